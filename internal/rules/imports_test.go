@@ -25,6 +25,10 @@ var layers = map[string][]string{
 	"internal/link":     {"internal/connlimit", "internal/secret", "internal/wakeup"},
 	"membership":        {"internal/wakeup"},
 
+	"internal/redact":              {},
+	"internal/textfile":            {},
+	"internal/textfile/savedforms": {},
+
 	"internal/acomm":         {"internal/safefile"},
 	"gateway/unixsocket":     {"internal/acomm", "internal/outcome", "internal/safefile", "transport"},
 	"internal/connlimit":     {},
@@ -106,6 +110,9 @@ var layers = map[string][]string{
 	"examples/replica": {".", "membership", "peers"},
 }
 
+// leaves lists packages that import only the standard library and that every package may import.
+var leaves = []string{"internal/redact", "internal/textfile"}
+
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{
 	"github.com/hashicorp/":    "membership",
@@ -175,7 +182,7 @@ func TestImportsFollowLayers(t *testing.T) {
 			continue
 		}
 		for _, imported := range p.Imports {
-			if other, ours := directory(imported); ours && !slices.Contains(allowed, other) {
+			if other, ours := directory(imported); ours && !slices.Contains(allowed, other) && !slices.Contains(leaves, other) {
 				t.Errorf("%s imports %s, which layers does not allow", name, other)
 			}
 			for prefix, importer := range onlyIn {
