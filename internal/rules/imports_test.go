@@ -110,7 +110,7 @@ var layers = map[string][]string{
 	"examples/replica": {".", "membership", "peers"},
 }
 
-// leaves lists packages that import only the standard library and that every package may import.
+// leaves lists packages without further dependencies that every package may import.
 var leaves = []string{"internal/redact", "internal/textfile"}
 
 // onlyIn lists dependencies that only one package may import.

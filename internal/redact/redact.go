@@ -1,0 +1,150 @@
+// Package redact keeps secrets out of errors and logs, including secrets that were given in the
+// wrong place or inside a malformed URL.
+//
+// Cluster keys and the credentials in URLs have a known form, so [Text] and [Error] find them in any
+// message. Tokens have none: [Value] and [SecretPath] judge a single input by its looks. All
+// functions are safe for concurrent use.
+package redact
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// Mask replaces a secret.
+const Mask = "xxxxx"
+
+var (
+	// clusterKey also matches a key that was cut off, but not a name such as "kith1-eu-west".
+	clusterKey = regexp.MustCompile(`kith1-[\w-]{16,}`)
+	urlInText  = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*://[^\s"]*[@?#][^\s"]*[^\s":,;.)]`)
+
+	uuid      = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+	base64    = regexp.MustCompile(`^[\w+/-]{20,}={0,2}$`)
+	longWord  = regexp.MustCompile(`[[:alnum:]]{16,}`)
+	extension = regexp.MustCompile(`\.[a-z]{2,5}$`)
+)
+
+// Text returns a message without cluster keys, and with each URL as [URL] returns it.
+func Text(message string) string {
+	return hideKeys(urlInText.ReplaceAllStringFunc(message, URL))
+}
+
+// HasKey reports whether s contains a cluster key or a large part of one.
+func HasKey(s string) bool { return hideKeys(s) != s }
+
+func hideKeys(s string) string {
+	return clusterKey.ReplaceAllStringFunc(s, func(match string) string {
+		if !strings.ContainsFunc(match, unicode.IsUpper) {
+			return match // a long name: keys have both cases
+		}
+		return "kith1-" + Mask
+	})
+}
+
+// Replace returns message with shown in place of each occurrence of secret, also where the verb %q
+// has escaped it.
+func Replace(message, secret, shown string) string {
+	if secret == "" || secret == shown {
+		return message
+	}
+
+	quoted := strconv.Quote(secret)
+	return strings.NewReplacer(quoted[1:len(quoted)-1], shown, secret, shown).Replace(message)
+}
+
+// Error returns err with a message that has passed through [Text] and contains none of the secrets.
+// The result wraps err, whose own message is unchanged. It returns err itself if err is nil or has
+// nothing to hide.
+func Error(err error, secrets ...string) error {
+	if err == nil {
+		return nil
+	}
+
+	message := err.Error()
+	for _, secret := range secrets {
+		message = Replace(message, secret, Mask)
+	}
+	if message = Text(message); message == err.Error() {
+		return err
+	}
+	return &redactedError{message, err}
+}
+
+type redactedError struct {
+	message string
+	cause   error
+}
+
+func (e *redactedError) Error() string { return e.message }
+
+func (e *redactedError) Unwrap() error { return e.cause }
+
+// Value returns an input, such as an address or the value of a flag, as a message may show it. An
+// input that looks like a generated token becomes [Mask], unless a file has that name.
+func Value(input string) string {
+	switch {
+	case strings.Contains(input, "://"), strings.Contains(input, ":") && strings.Contains(input, "@"):
+		return URL(input)
+	case HasKey(input):
+		return hideKeys(input)
+	case looksRandom(input) && !startsInDirectory(input):
+		return Mask
+	}
+	return input
+}
+
+// SecretPath returns the path of a file that holds a secret, as a message may show it. Users often
+// give the secret itself instead, so it returns [Mask] unless path clearly is the name of a file.
+func SecretPath(path string) string {
+	const longestPlainName = 10 // such as "token" or "api-key"
+
+	plainName := len(path) <= longestPlainName && strings.Trim(path, "abcdefghijklmnopqrstuvwxyz-_") == ""
+	if plainName || startsInDirectory(path) || extension.MatchString(path) {
+		return Value(path)
+	}
+	return Mask
+}
+
+// startsInDirectory reports whether path exists, or its first element is a directory that exists.
+// It inspects the file system.
+func startsInDirectory(path string) bool {
+	if _, err := os.Lstat(path); err == nil {
+		return true
+	}
+
+	slashed := filepath.ToSlash(path)
+	first, _, nested := strings.Cut(strings.TrimLeft(slashed, "/"), "/")
+	if !nested {
+		return false
+	}
+	if strings.HasPrefix(slashed, "/") {
+		first = "/" + first
+	}
+	info, err := os.Stat(first)
+	return first == "~" || err == nil && info.IsDir()
+}
+
+// looksRandom reports whether s looks like the output of a generator of tokens or keys.
+func looksRandom(s string) bool {
+	s = strings.TrimSpace(s)
+	has := func(s string, class func(rune) bool) bool { return strings.ContainsFunc(s, class) }
+
+	switch {
+	case uuid.MatchString(s), strings.Contains(s, "PRIVATE KEY-----"):
+		return true
+	case base64.MatchString(s) && has(s, unicode.IsUpper) && has(s, unicode.IsLower):
+		return true
+	}
+
+	for _, word := range longWord.FindAllString(s, -1) {
+		if has(word, unicode.IsUpper) || has(word, unicode.IsDigit) && has(word, unicode.IsLetter) {
+			return true
+		}
+	}
+	return false
+}
