@@ -147,6 +147,11 @@ func contextError(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+// canceled is contextError with an outcome. It hides that of the cause, which belongs to another call.
+func canceled(ctx context.Context, o outcome.Outcome) error {
+	return &outcome.Error{Err: contextError(ctx), Outcome: o}
+}
+
 // timedOutError is ErrTimedOut with the cause of a context.
 type timedOutError struct{ cause error }
 

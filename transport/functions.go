@@ -28,7 +28,8 @@ const unknownHandlers = time.Second
 // It chooses the handler with the lowest [Priority]; among equal ones that of this node, then that of the peer with the
 // fewest requests of this node in progress. It asks the next one only if the first certainly did not run the request:
 // the peer cannot be reached, is overloaded or has removed the handler. With [Idempotent] it also repeats requests whose
-// outcome is unknown. With [LeaderOf], only the leader of a group is asked.
+// outcome is unknown; if no later attempt runs, the error is that of the last attempt that may have run. With [LeaderOf],
+// only the leader of a group is asked.
 //
 // It blocks until the reply arrives or ctx ends. If no node handles the subject, it fails with ErrNoHandler; it waits up
 // to a second for peers that are not connected. Peers learn of a new handler within about a round trip. The other errors are those of Request.
@@ -53,13 +54,16 @@ func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions)
 	if err != nil {
 		return Message{}, err
 	}
+
+	var result callResult
 	for asked := []string{peer}; ; asked = append(asked, peer) {
 		reply, err := m.request(ctx, peer, request, true)
+		result.add(reply, err)
 		if !o.mayRepeat(err) || ctx.Err() != nil {
-			return reply, err
+			return result.reply, result.err
 		}
 		if peer, _ = m.findHandler(request.Subject, asked); peer == "" {
-			return reply, err
+			return result.reply, result.err
 		}
 	}
 }
@@ -69,22 +73,40 @@ func (m *Messenger) callLeader(ctx context.Context, request Message, o callOptio
 	if m.config.Leader == nil {
 		return Message{}, notDone(errors.ErrUnsupported, "this messenger knows no groups")
 	}
+
 	var wait retryDelay
+	var result callResult
 	for {
 		var reply Message
 		leader, err := m.config.Leader(ctx, o.leaderOf)
 		if err == nil {
 			reply, err = m.request(ctx, leader, request, true)
 		}
+		result.add(reply, err)
 		if o.failFast || !o.mayRepeat(err) {
-			return reply, err
+			return result.reply, result.err
 		}
+
 		select {
 		case <-wait.next():
 		case <-ctx.Done():
-			return Message{}, err
+			return result.reply, result.err
 		}
 	}
+}
+
+// callResult is the result of all attempts of a call.
+type callResult struct {
+	reply Message
+	err   error
+}
+
+// add records an attempt. One that did not run does not replace one that may have run.
+func (r *callResult) add(reply Message, err error) {
+	if errors.Is(r.err, outcome.ErrUnknown) && outcome.Of(withOutcome(err, outcome.NotDone)) == outcome.NotDone {
+		return
+	}
+	r.reply, r.err = reply, err
 }
 
 // mayRepeat reports whether another node may run a request that ended with err.
@@ -119,7 +141,7 @@ func (m *Messenger) chooseHandler(ctx context.Context, subject string, failFast 
 		select {
 		case <-wait.next():
 		case <-ctx.Done():
-			return "", contextError(ctx)
+			return "", canceled(ctx, outcome.NotDone)
 		}
 	}
 }

@@ -36,6 +36,7 @@ type Middleware func(next Handler) Handler
 type Caller func(ctx context.Context, peer string, request Message) (reply Message, err error)
 
 // CallerMiddleware wraps a Caller. It may call next once or never, and again after an error whose outcome is NotDone.
+// An error that it returns after next has at least the outcome of that request.
 type CallerMiddleware func(next Caller) Caller
 
 // CallOption changes one call.

@@ -50,7 +50,7 @@ func (p *Peer) OpenStream(ctx context.Context, subject string, opts ...CallOptio
 // openStream opens a stream along this connection and waits for the peer to accept it.
 func (c *peerConn) openStream(ctx context.Context, request Message) (s *Stream, sent bool, err error) {
 	if ctx.Err() != nil {
-		return nil, false, contextError(ctx)
+		return nil, false, canceled(ctx, outcome.NotDone)
 	}
 	s = newStream(c, c.m.lastID.Add(1), request)
 	if err := c.streams.add(s.id, s, c.m.config.Limits.Streams); err != nil {
@@ -78,7 +78,7 @@ func (c *peerConn) openStream(ctx context.Context, request Message) (s *Stream, 
 		return nil, true, withOutcome(err, outcome.Unknown)
 	}
 	_ = s.CloseWithError(Coded("canceled", context.Cause(ctx)))
-	return nil, true, &outcome.Error{Err: contextError(ctx), Outcome: outcome.Unknown}
+	return nil, true, canceled(ctx, outcome.Unknown)
 }
 
 // serveStream starts the handler of a stream that the peer opens. The handler's first

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
@@ -41,14 +42,25 @@ func (m *Messenger) request(ctx context.Context, peer string, request Message, f
 	if len(m.config.Callers) == 0 {
 		return m.roundTrip(ctx, peer, request, failFast)
 	}
+
+	// A middleware may return an error of its own after the handler has run.
+	var sent atomic.Uint32 // the highest outcome of an attempt; Unknown during one
 	next := func(ctx context.Context, peer string, request Message) (Message, error) {
+		before := sent.Swap(uint32(outcome.Unknown))
 		reply, err := m.roundTrip(ctx, peer, request, failFast)
-		return reply, requestError(peer, request.Subject, err)
+		err = requestError(peer, request.Subject, err)
+		sent.Store(max(before, uint32(outcome.Of(err))))
+		return reply, err
 	}
 	for i := len(m.config.Callers) - 1; i >= 0; i-- {
 		next = m.config.Callers[i](next)
 	}
-	return next(ctx, peer, request)
+
+	reply, err := next(ctx, peer, request)
+	if o := outcome.Outcome(sent.Load()); o != outcome.NotDone {
+		err = outcome.AtLeast(err, o)
+	}
+	return reply, err
 }
 
 func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message, failFast bool) (reply Message, err error) {
@@ -124,7 +136,7 @@ func (c *peerConn) request(ctx context.Context, request Message) (a answer, sent
 		if _, ok := c.pending.remove(id); ok {
 			// If this packet is lost, the handler still has the deadline.
 			_ = c.send(packet{kind: kindCancel, id: id})
-			return answer{err: &outcome.Error{Err: contextError(ctx), Outcome: outcome.Unknown}}, true
+			return answer{err: canceled(ctx, outcome.Unknown)}, true
 		}
 		a = <-ch
 	}
@@ -135,7 +147,7 @@ func (c *peerConn) request(ctx context.Context, request Message) (a answer, sent
 // timeLeft returns the milliseconds until ctx ends, 0 if it has no deadline.
 func timeLeft(ctx context.Context) (uint32, error) {
 	if ctx.Err() != nil {
-		return 0, contextError(ctx)
+		return 0, canceled(ctx, outcome.NotDone)
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -152,7 +164,9 @@ func notSent(err error) error {
 	case errors.Is(err, ErrFull):
 		return notDone(ErrOverloaded, "the connection's send queue is full")
 	case errors.Is(err, ErrPeerRestarted):
-		return ErrUnreachable
+		return withOutcome(ErrUnreachable, outcome.NotDone)
+	case errors.Is(err, ErrUnreachable):
+		return withOutcome(err, outcome.NotDone)
 	}
 	return err
 }

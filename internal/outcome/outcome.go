@@ -125,3 +125,23 @@ func With(op, name string, err error, otherwise Outcome) error {
 	}
 	return &Error{Op: op, Name: name, Outcome: otherwise, Err: err}
 }
+
+// AtLeast returns err with the outcome o, unless it is an *Error with a higher one, in the order
+// NotDone, Unknown, Done. Use it when err is that of a later step or attempt, and an earlier one
+// has had the outcome o. It returns nil for nil.
+func AtLeast(err error, o Outcome) error {
+	if err == nil {
+		return nil
+	}
+
+	e, ok := errors.AsType[*Error](err)
+	switch {
+	case !ok:
+		return &Error{Outcome: o, Err: err}
+	case e.Outcome >= o:
+		return err
+	}
+	raised := *e
+	raised.Outcome = o
+	return &raised
+}
