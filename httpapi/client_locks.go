@@ -266,6 +266,10 @@ func (h *heldSlot) leave(ctx context.Context, op string) error {
 		}
 		if !isGone(h.leaveErr) {
 			h.session.spawn(func() { h.session.leaveInBackground(r) })
+			maybeDone = true
+		}
+		if maybeDone {
+			h.leaveErr = outcome.AtLeast(h.leaveErr, outcome.Unknown)
 		}
 	})
 	return h.leaveErr

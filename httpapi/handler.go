@@ -328,9 +328,7 @@ func (h *Handler) limits(w http.ResponseWriter, r *http.Request) error {
 		if err := h.node.SetLimits(ctx, limits); err != nil {
 			return err
 		}
-		if limits, err = h.node.Limits(ctx); err != nil {
-			return err
-		}
+		limits = h.appliedLimits(limits)
 	}
 	return reply(w, limits)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/queue"
 	"github.com/kith-go/kith/internal/remote"
 	"github.com/kith-go/kith/internal/state"
@@ -117,9 +118,11 @@ func (q *queueRequest) take(ctx context.Context, request queue.Request) (Slot, k
 		q.abandon(slot)
 		return Slot{}, 0, notDone(kith.ErrSessionEnded)
 	}
-	var revision kv.Revision
-	err = q.View(func(m *state.Machine) { revision = kv.Revision(m.LastChange(q.name.Name)) })
-	return slot, revision, err
+
+	// The client holds the slot, even if this node's state cannot be read any more.
+	revision := kv.Revision(slot.Token)
+	_ = q.View(func(m *state.Machine) { revision = kv.Revision(m.LastChange(q.name.Name)) })
+	return slot, revision, nil
 }
 
 func (q *queueRequest) heldError(holder *state.Slot) error {
@@ -151,7 +154,15 @@ func (q *queueRequest) leaveOwn(ctx context.Context, match func(Slot) bool) (kv.
 		if !s.Self || !match(s) {
 			continue
 		}
-		if revision, err = remote.Leave(ctx, q.Replica, q.name, s.Session, s.Token); err != nil {
+
+		left, err := remote.Leave(ctx, q.Replica, q.name, s.Session, s.Token)
+		switch {
+		case err == nil:
+			revision = left
+		case errors.Is(err, lock.ErrLost): // since it was read
+		case revision != 0: // another slot was given up
+			return 0, outcome.AtLeast(err, outcome.Unknown)
+		default:
 			return 0, err
 		}
 	}

@@ -7,6 +7,9 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/state"
 )
 
 // Leader is the reply to POST /leader.
@@ -74,6 +77,20 @@ func (h *Handler) leader(w http.ResponseWriter, r *http.Request) error {
 		now.Leader = c.Leader
 	}
 	return reply(w, now)
+}
+
+// appliedLimits returns the limits after a change, with defaults in place of zeros. It reads this
+// node's state, which has the change: a read that can fail would hide that the change was made.
+// If the node has ended meanwhile, it returns the limits as they were set.
+func (h *Handler) appliedLimits(set kith.Limits) kith.Limits {
+	_ = h.node.Sys().View(func(m *state.Machine) {
+		l := m.Limits()
+		set.StateBytes, set.KeyBytes, set.ValueBytes = l.GetStateBytes(), l.GetKeyBytes(), l.GetValueBytes()
+		set.HistoryEvents, set.HistoryBytes = l.GetHistoryEvents(), l.GetHistoryBytes()
+		set.TxnOps, set.QueueSlots = l.GetTxnOps(), l.GetQueueSlots()
+		set.Sessions, set.Events = l.GetSessions(), l.GetEvents()
+	})
+	return set
 }
 
 // Backup writes a copy of the replicated state to w, as [kith.Node.Backup] does. It blocks until the copy is complete or ctx ends.

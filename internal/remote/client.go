@@ -67,9 +67,17 @@ func open(ctx context.Context, r Replica, client string, ttl time.Duration) (*co
 // the call. It opens a session with this TTL if there is none, unless ttl is 0. It blocks until
 // a majority has confirmed the renewal or ctx ends.
 func RenewSession(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
+	existed := ttl == 0
+	if !existed {
+		_ = r.View(func(m *state.Machine) { _, existed = m.ClientSession(client) })
+	}
+
 	s, err := open(ctx, r, client, ttl)
-	if err == nil {
-		err = s.Renew(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err = s.Renew(ctx); !existed { // this call may have opened it
+		err = outcome.AtLeast(err, outcome.Unknown)
 	}
 	return s, err
 }
