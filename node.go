@@ -24,6 +24,7 @@ import (
 	"github.com/kith-go/kith/internal/raftnode"
 	"github.com/kith-go/kith/internal/remote"
 	"github.com/kith-go/kith/internal/replica"
+	"github.com/kith-go/kith/internal/state"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
@@ -183,7 +184,7 @@ func (n *Node) listen(ctx context.Context, host host.Host) error {
 	var err error
 	n.link, err = link.Listen(ctx, link.Config{
 		Network: n.cfg.Network, Bind: e.Bind, Advertise: e.Advertise,
-		Cluster: e.Cluster, Name: e.Self.Name, Incarnation: uint64(e.ID), Key: e.Key,
+		Cluster: e.Cluster, Name: e.Self.Name, Incarnation: uint64(e.ID), Feature: state.Feature, Key: e.Key,
 		Admit: func(ctx context.Context, h link.Hello) *link.Refusal {
 			if refusal := raft.Refuse(h); refusal != nil {
 				return refusal
@@ -322,16 +323,41 @@ func (n *Node) Close() error { return n.end(ErrClosed) }
 // Leave finishes the work in progress, leaves the cluster and closes the node. Requests from other
 // nodes fail from now on with transport.ErrUnreachable and the outcome [NotDone], so that callers ask
 // another node; running handlers have two seconds to finish. Then the node's session ends, which
-// passes its locks on, another voter takes over leadership if this node has it, and this node's own
-// calls finish; new ones fail with [ErrClosed]. Other nodes see this one as left, not failed.
+// passes its locks on, and another voter takes over leadership if this node has it. A learner takes
+// over its vote; without one, five voters become three, and three stay as they are. At last this
+// node's own calls finish; new ones fail with [ErrClosed]. Other nodes see this one as left, not
+// failed. It stays in the peers list and can start again; see also [Node.Retire].
 //
-// Leave takes one or two seconds, longer if handlers are busy or there is no quorum. If ctx ends first, the node is
-// closed three seconds later at most, and Leave returns the cause of ctx. Handlers must not call it.
+// Leave takes one or two seconds, and up to fifteen if handlers are busy, a learner is catching up,
+// or there is no quorum. If ctx ends first, the node is closed three seconds later at most, and
+// Leave returns the cause of ctx. Handlers must not call it.
 func (n *Node) Leave(ctx context.Context) error {
-	draining, cancel := context.WithTimeout(ctx, 2*time.Second)
-	n.messages.Drain(draining)
-	cancel()
+	n.drainMessages(ctx)
 	n.raft.Leave(ctx)
+	return n.leaveGossip(ctx)
+}
+
+// Retire is [Node.Leave] for a node that will not return: it also removes the node from the peers
+// list of the whole cluster. If that leaves two peers, they have one voter. A retired node that is
+// started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
+//
+// Retire blocks up to five seconds longer than Leave, and closes the node in any case. Beside the
+// errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such as
+// [ErrNoQuorum], or that the node is the last peer.
+func (n *Node) Retire(ctx context.Context) error {
+	n.drainMessages(ctx)
+	err := n.raft.Retire(ctx)
+	return errors.Join(err, n.leaveGossip(ctx))
+}
+
+func (n *Node) drainMessages(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	n.messages.Drain(ctx)
+}
+
+// leaveGossip announces that this node has left, and closes it.
+func (n *Node) leaveGossip(ctx context.Context) error {
 	n.stop()
 	n.raft.Close()
 	err := n.gossip.Leave(ctx)
@@ -426,9 +452,12 @@ func (n *Node) Group(name string, options ...group.Option) *group.Group {
 	return create(n.queues, n.endpoint.Self.PID, name, options...)
 }
 
-// Ready blocks until the cluster exists, has a leader, and this node has applied all writes that were acknowledged
-// before the call. Errors: [ErrNotMember] and [ErrStateLost] at once, [ErrNoQuorum] when ctx ends first, with the
-// names of the missing peers, and [ErrClosed].
+// Ready blocks until the cluster exists, has a leader, and this node has applied all writes that
+// were acknowledged before the call. A node that is due a vote also waits until it has it. So when
+// Ready returns nil on a node that has just started, the next node may be stopped.
+//
+// Errors: [ErrStateLost] and [ErrRemoved] at once; when ctx ends first, [ErrNotMember], or
+// [ErrNoQuorum] with the names of the missing peers, or the cause of ctx; and [ErrClosed].
 func (n *Node) Ready(ctx context.Context) error {
-	return outcome.With("wait for the cluster", "", n.raft.Barrier(ctx), NotDone)
+	return outcome.With("wait for the cluster", "", n.raft.Ready(ctx), NotDone)
 }

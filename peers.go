@@ -69,7 +69,7 @@ func (n *Node) apply(list *peers.Peers) error {
 	if !diff.Empty() {
 		n.log.Info("the peers list changed", "path", n.endpoint.PeersPath, "diff", diff.String())
 	}
-	if pendingChanged && pending != "" {
+	if pendingChanged && pending != "" && !n.raft.Leaving() {
 		n.log.Warn("this node keeps its former entry in the peers list", "reason", pending)
 	}
 	return nil

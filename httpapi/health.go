@@ -74,7 +74,8 @@ func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 	}{true})
 }
 
-// readyz serves /readyz. The node is ready when it has applied everything that was acknowledged before the request.
+// readyz serves /readyz. The node is ready when it has applied everything that was acknowledged before the request, and has
+// the vote that it is due: then the next node may be stopped.
 func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "bootstrap")
 	early := parameter(p, "bootstrap", "ok", func(text string) (bool, error) {
@@ -88,7 +89,7 @@ func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), readyzTimeout)
 	defer cancel()
-	err := h.node.Sys().Barrier(ctx)
+	err := h.ready(ctx)
 	if err == nil {
 		return reply(w, Readiness{Ready: true})
 	}
@@ -96,6 +97,14 @@ func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 		return reply(w, Readiness{Ready: true, Waiting: errorText(err)})
 	}
 	return err
+}
+
+// ready calls the node's Ready, which the interface Node does not require.
+func (h *Handler) ready(ctx context.Context) error {
+	if n, ok := h.node.(interface{ Ready(context.Context) error }); ok {
+		return n.Ready(ctx)
+	}
+	return h.node.Sys().Barrier(ctx)
 }
 
 // waitsForPeers reports whether a node is not ready because other nodes have not started: one of those that form the cluster, or

@@ -41,6 +41,7 @@ type agentOptions struct {
 	redis         redis.Options
 	sockets       socketOptions
 	health        string
+	retire        bool
 }
 
 func (a *app) agentCommand() *cobra.Command {
@@ -50,9 +51,9 @@ func (a *app) agentCommand() *cobra.Command {
 		GroupID: groupNode,
 		Short:   "run a node",
 		Long: `Runs a node as a separate process until SIGINT, SIGTERM or SIGHUP. Then it finishes the
-requests in progress, leaves the cluster and ends, which takes a few seconds and at most
-16. A second signal ends it at once. It does not fork and writes no PID file; under
-systemd, ExecStart=kith agent is enough.
+requests in progress, hands its vote to a learner if there is one, leaves the cluster and
+ends, which takes a few seconds and at most 16. A second signal ends it at once. It does
+not fork and writes no PID file; under systemd, ExecStart=kith agent is enough.
 
 Without flags, the configuration comes from the peers file ("kith peers path" prints
 which): the node is the only peer of this host in it, or the one that --name or --pid
@@ -86,6 +87,7 @@ node has taken its name, the agent fails with the reason.`,
 	numberFlag(f, &o.config.JoinPort, "port", "with --join, the message `port` of this node; the control port is 1000 above it (default: as that member)")
 	f.BoolVar(&o.config.WritePeers, "write-peers", false, "write the list that the cluster has agreed on to the peers file")
 	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list (default: never)")
+	f.BoolVar(&o.retire, "retire-on-stop", false, "remove this node from the peers list when the agent is stopped, for machines that do not return")
 	f.BoolVar(&o.config.Standalone, "standalone", false, "without a peers file, run a cluster of one node even if the node belongs to a cluster")
 	numberFlag(f, &o.config.PID, "pid", "precedence ID of this node in the list of peers, a `number`")
 	f.StringSliceVar(&o.config.BootstrapVoters, "bootstrap-voters", nil, "form the cluster with these voters (`names`) only: a majority at least, the same on each; only if the others are permanently lost")
@@ -194,7 +196,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		services.Go(func() { _ = gateway.Serve(ctx, node) }) // its error is that of the node
 	}
 	ctx, waitForSockets := o.sockets.serve(ctx, node, log)
-	err = a.serveNode(ctx, node, &services, ln, o.httpOpen, o.api)
+	err = a.serveNode(ctx, node, &services, ln, o)
 	return errors.Join(err, waitForSockets())
 }
 
@@ -207,12 +209,12 @@ func onlyNamed(c kith.Config) bool {
 
 // serveNode serves node on ln, if there is one, and on a unix socket in its state directory, until ctx is done or one of them ends.
 // Before the node leaves, it waits for the services that ctx ends.
-func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.WaitGroup, ln net.Listener, open bool, opts httpapi.Options) error {
-	address := ""
+func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.WaitGroup, ln net.Listener, o agentOptions) error {
+	address, opts := "", o.api
 	if ln != nil {
 		address = "http://" + ln.Addr().String()
 	}
-	access, err := openAccess(ctx, node.Status(), address, open, &opts)
+	access, err := openAccess(ctx, node.Status(), address, o.httpOpen, &opts)
 	if err != nil {
 		return err
 	}
@@ -237,6 +239,9 @@ func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.Wai
 		services.Wait()
 		leave, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
+		if o.retire {
+			return errors.Join(err, node.Retire(leave))
+		}
 		if err := node.Leave(leave); err != nil {
 			opts.Logger.Warn("leaving took too long; the other nodes will detect the end of this one", "error", err)
 		}

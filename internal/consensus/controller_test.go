@@ -13,7 +13,7 @@ import (
 )
 
 // TestController runs the script in testdata/controller.txt. Its input is a peers list, the leader, and the members: for each its Raft
-// ID, name, PID, role, and whether it is behind or silent. The output is the next configuration change, or what the leader waits for.
+// ID, name, PID, role, and whether it is behind, silent, gone or stopping. The output is the next configuration change, or what the leader waits for.
 func TestController(t *testing.T) {
 	datadriven.RunTest(t, "testdata/controller.txt", func(t *testing.T, d *datadriven.TestData) string {
 		p := planner{replaceAfter: 10 * time.Minute}
@@ -54,6 +54,8 @@ func parseCandidate(t *testing.T, words []string) candidate {
 			m.caughtUp = false
 		case "silent":
 			m.active, m.caughtUp, m.silent = false, false, time.Minute
+		case "stopping":
+			m.stopping = true
 		case "gone":
 			m.active, m.caughtUp, m.silent = false, false, time.Hour
 		default:

@@ -29,6 +29,11 @@ type member struct {
 	heard                   uint64 // tick of its last message
 	contact                 contact
 
+	// feature is the feature level in its last handshake, 0 for release 0.3.0.
+	feature uint64
+	// stopped is the incarnation that has announced an orderly stop, 0 if none has.
+	stopped uint64
+
 	response   time.Duration // how long it takes to answer heartbeats
 	measured   uint64        // tick of the last heartbeat that was timed
 	unanswered unanswered
@@ -79,10 +84,12 @@ func (r *Replica) updateMembers() {
 func (r *Replica) addMember(mb *statepb.Member) {
 	m := &member{Member: mb, gone: make(chan struct{})}
 	id := mb.GetRaftId()
-	m.pipe = r.newPipe(mb, func(addr string, incarnation uint64) { r.connected(id, addr, incarnation) },
-		func(err error) { r.disconnected(id, err) })
-	m.bulk = r.newPipe(mb, func(_ string, incarnation uint64) {
-		m.bulkIncarnation, m.unanswered = incarnation, unanswered{}
+	m.pipe = r.newPipe(mb, func(addr string, other link.Identity) {
+		m.feature = other.Feature
+		r.connected(id, addr, other.Incarnation)
+	}, func(err error) { r.disconnected(id, err) })
+	m.bulk = r.newPipe(mb, func(_ string, other link.Identity) {
+		m.bulkIncarnation, m.unanswered = other.Incarnation, unanswered{}
 		if id == r.lead {
 			r.proposals.retry(r.tick)
 		}
@@ -134,21 +141,21 @@ func (r *Replica) meet(hello link.Hello) bool {
 }
 
 // newPipe keeps a connection to a member. up and down run in the Raft loop.
-func (r *Replica) newPipe(to *statepb.Member, up func(addr string, incarnation uint64), down func(error)) *link.Pipe {
+func (r *Replica) newPipe(to *statepb.Member, up func(addr string, other link.Identity), down func(error)) *link.Pipe {
 	var addr string // of the latest connection
-	var incarnation uint64
+	var other link.Identity
 	return link.NewPipe(link.PipeConfig{
 		Dial: func(ctx context.Context) (net.Conn, error) {
 			conn, id, err := r.cfg.Dial(ctx, to, "", link.Raft)
 			if err == nil {
-				addr, incarnation = conn.RemoteAddr().String(), id.Incarnation
+				addr, other = conn.RemoteAddr().String(), id
 			}
 			return conn, err
 		},
 		Route: r.route(to.GetRaftId()),
 		OnUp: func() {
-			addr, incarnation := addr, incarnation
-			r.inbox.do(func() { up(addr, incarnation) })
+			addr, other := addr, other
+			r.inbox.do(func() { up(addr, other) })
 		},
 		OnDown: func(err error) { r.inbox.do(func() { down(err) }) },
 		Log:    r.log,
@@ -276,6 +283,18 @@ func (r *Replica) accept(kind link.Kind, body []byte, from uint64) error {
 				}
 			})
 		})
+	case link.KindRole:
+		questions, err := decodeValues[roleQuestion](body)
+		if err != nil {
+			return err
+		}
+		put(func(w *work) { w.calls = append(w.calls, func() { r.answerRole(from, questions) }) })
+	case link.KindSettled:
+		questions, err := decodeValues[roleQuestion](body)
+		if err != nil {
+			return err
+		}
+		put(func(w *work) { w.calls = append(w.calls, func() { r.roleAnswered(questions) }) })
 	case link.KindCrashed:
 		reports, err := decodeValues[crashReport](body)
 		if err != nil {

@@ -151,6 +151,7 @@ type Replica struct {
 
 	snapshots  snapshots
 	campaign   campaign
+	roles      roles
 	crashes    crashReports
 	lostClaims lostClaims
 	history    history
@@ -273,6 +274,16 @@ func (r *Replica) fail(err error) {
 	r.log.Error("this node leaves consensus", "error", err)
 	r.cfg.Timeline.Add(timeline.Event{Kind: timeline.Node, Text: "it takes no part in consensus any more", Cause: err.Error()})
 	r.cancel(fmt.Errorf("%w: %w", outcome.ErrStateLost, err))
+}
+
+// call runs fn in the Raft loop and waits for that. After an error fn may still run.
+func (r *Replica) call(ctx context.Context, fn func()) error {
+	done := make(chan struct{}, 1)
+	r.inbox.do(func() {
+		fn()
+		done <- struct{}{}
+	})
+	return r.wait(ctx, done)
 }
 
 // View calls fn with the local state, which may lag behind that of the cluster. fn must be fast, must not call the

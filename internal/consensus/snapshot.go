@@ -83,12 +83,11 @@ func (r *Replica) copyState() *state.Snapshot {
 // Snapshot returns a copy of the local state, which may lag behind that of the cluster. It takes as long as a write, and the copy
 // stays the same while the state changes.
 func (r *Replica) Snapshot(ctx context.Context) (*state.Snapshot, error) {
-	copied, done := make(chan *state.Snapshot, 1), make(chan struct{}, 1)
-	r.inbox.do(func() { copied <- r.copyState(); done <- struct{}{} })
-	if err := r.wait(ctx, done); err != nil {
+	var copied *state.Snapshot
+	if err := r.call(ctx, func() { copied = r.copyState() }); err != nil {
 		return nil, err
 	}
-	return <-copied, nil
+	return copied, nil
 }
 
 func writeSnapshot(to *snapshot.Store, s *state.Snapshot) error {

@@ -15,20 +15,6 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// Handover transfers leadership to another voter and blocks until that is done or ctx ends. It returns at once on a node
-// that does not lead.
-func (r *Replica) Handover(ctx context.Context) error {
-	for {
-		done := make(chan struct{}, 1)
-		var over bool
-		r.inbox.do(func() { over = r.lead != r.id || !r.transferLeadership(raft.None); done <- struct{}{} })
-		if err := r.wait(ctx, done); err != nil || over {
-			return err
-		}
-		sleep(ctx, tickInterval/2)
-	}
-}
-
 // TransferLeader makes the voter with this name the leader, or any other voter than the present leader if name is "". It blocks until
 // [Replica.Status] shows that, or until ctx ends. ErrInvalid means that the name is not that of a voter, ErrUnreachable that the voter
 // does not answer.
@@ -94,12 +80,15 @@ func findVoter(s *Status, name, leader string) (id uint64, err error) {
 }
 
 // transferLeadership begins to transfer leadership from this node to a voter, or to the one that has most of the log if to is raft.None. It
-// returns false if that voter, or every one, is silent: raft accepts no proposals during a transfer.
+// returns false if that voter, or every one, is silent or stops: raft accepts no proposals during a transfer.
 func (r *Replica) transferLeadership(to uint64) bool {
 	var best, match uint64
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		other := r.member(id) // p.RecentActive is false for everyone once in each election timeout
-		if other != nil && kind == raft.ProgressTypePeer && r.isActive(other) && p.Match > match && (to == raft.None || id == to) {
+		if other == nil || kind != raft.ProgressTypePeer || !r.isActive(other) || other.isStopping() {
+			return
+		}
+		if p.Match > match && (to == raft.None || id == to) {
 			best, match = id, p.Match
 		}
 	})

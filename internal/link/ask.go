@@ -29,7 +29,7 @@ func (l *Link) ask(ctx context.Context, call Call, question []byte) ([]byte, Ide
 }
 
 // AskToJoin sends a question to the control port at addr, for a node that has none itself; former is the one that it had in an earlier
-// run, if any. Of cfg it uses Network, Name, Incarnation, Key and Cluster, which may be "". It returns the answer and the identity of the node there, and blocks until the answer arrives or
+// run, if any. Of cfg it uses Network, Name, Incarnation, Feature, Key and Cluster, which may be "". It returns the answer and the identity of the node there, and blocks until the answer arrives or
 // ctx ends. The errors are those of Dial.
 func AskToJoin(ctx context.Context, cfg Config, former netip.AddrPort, addr string, question []byte) ([]byte, Identity, error) {
 	l, err := newLink(cfg)
@@ -40,7 +40,7 @@ func AskToJoin(ctx context.Context, cfg Config, former netip.AddrPort, addr stri
 	if !former.IsValid() {
 		former = netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
 	}
-	l.self = Identity{Cluster: cfg.Cluster, Name: cfg.Name, Incarnation: cfg.Incarnation, Addr: former}
+	l.self = Identity{Cluster: cfg.Cluster, Name: cfg.Name, Incarnation: cfg.Incarnation, Addr: former, Feature: cfg.Feature}
 	return l.ask(ctx, Call{Addr: addr, Purpose: Join}, question)
 }
 

@@ -57,6 +57,8 @@ const (
 	CodeRaftID Code = "raft-id"
 	// CodeRemoved: the caller was removed from the cluster.
 	CodeRemoved Code = "removed"
+	// CodeTooOld: the caller's release does not support the feature level of the cluster.
+	CodeTooOld Code = "too-old"
 )
 
 // Refusal is the error of a handshake that the peer refused. The peer writes the text.

@@ -31,6 +31,9 @@ const (
 	KindCrashed
 	// KindTransfer asks the leader to transfer leadership.
 	KindTransfer
+	// KindRole asks the leader whether the sender's role is about to change. KindSettled answers that it is not.
+	KindRole
+	KindSettled // see KindRole
 
 	// KindBeat has no body and keeps a connection from being idle. Readers skip it.
 	KindBeat Kind = 255

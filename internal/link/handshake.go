@@ -61,6 +61,8 @@ type Identity struct {
 	// ClusterID has 32 hexadecimal digits and RaftID is above 0; they are "" and 0 until the node belongs to a cluster.
 	ClusterID string `json:"cluster_id,omitempty"`
 	RaftID    uint64 `json:"raft_id,omitempty"`
+	// Feature is the highest feature level that the node supports (S9). Release 0.3.0, which supports level 1, sends none.
+	Feature uint64 `json:"feature,omitempty"`
 }
 
 // Hello is the dialler's half of a handshake.

@@ -51,6 +51,7 @@ type Config struct {
 	Cluster     string
 	Name        string
 	Incarnation uint64
+	Feature     uint64     // see Identity
 	Key         secret.Key // zero: no TLS
 
 	// Admit may refuse a hello that is otherwise acceptable. It may block for as long
@@ -182,6 +183,7 @@ func (l *Link) openOnce(ctx context.Context, host string) error {
 		ip = l.cfg.Advertise.Unmap()
 	}
 	l.self = Identity{
+		Feature:     l.cfg.Feature,
 		Cluster:     l.cfg.Cluster,
 		Name:        l.cfg.Name,
 		Incarnation: l.cfg.Incarnation,

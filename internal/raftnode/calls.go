@@ -43,6 +43,19 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return r.Barrier(ctx)
 }
 
+// Ready is Barrier, and also waits until this node has the vote that it is due. From then on another node may stop.
+func (n *Node) Ready(ctx context.Context) error {
+	if err := n.calls.begin(); err != nil {
+		return err
+	}
+	defer n.calls.end()
+	r, err := n.Replica(ctx)
+	if err != nil {
+		return err
+	}
+	return r.Ready(ctx)
+}
+
 // View runs fn with this node's copy of the state, which fn must not keep or change. It fails while there is none.
 func (n *Node) View(fn func(*state.Machine)) error {
 	if n.parent.Err() != nil {
@@ -180,26 +193,6 @@ func waitingFor(s bootstrap.State) (lines []string) {
 		lines = append(lines, w.Name+": "+w.Why)
 	}
 	return lines
-}
-
-// drainTimeout bounds each step of Leave.
-const drainTimeout = 2 * time.Second
-
-// Leave ends this node's session, so that its locks pass on at once, hands over leadership, and waits
-// for calls under way. Later calls fail with ErrClosed. It blocks for six seconds at most, or until ctx ends.
-func (n *Node) Leave(ctx context.Context) {
-	step := func(do func(context.Context) error, warning string) {
-		ctx, cancel := context.WithTimeout(ctx, drainTimeout)
-		defer cancel()
-		if err := do(ctx); err != nil && !errors.Is(err, outcome.ErrClosed) {
-			n.log.Warn(warning, "error", err)
-		}
-	}
-	if replica := n.current(); replica != nil {
-		step(replica.EndSession, "leaving without ending this node's session: its locks and ephemeral keys remain until the session times out")
-		step(replica.Handover, "leaving without handing over leadership: the other nodes elect a leader")
-	}
-	step(n.calls.drain, "leaving with calls under way")
 }
 
 // callGate counts calls under way, and refuses new ones once it is drained.

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/bootstrap"
@@ -61,6 +62,8 @@ type Node struct {
 	link  *link.Link // set by Attach
 	hub   consensus.Hub
 	calls callGate
+
+	leaving atomic.Bool // Leave or Retire was called
 
 	parent  context.Context // ends with the process's node
 	running context.Context // ends with Close
@@ -150,6 +153,10 @@ func (n *Node) run() {
 		began := time.Now()
 		err := n.runMember()
 		if n.running.Err() != nil {
+			return
+		}
+		if n.leaving.Load() && errors.Is(err, outcome.ErrRemoved) { // by Retire
+			n.endMembership(outcome.ErrClosed, true)
 			return
 		}
 		last := !canReturn(err)

@@ -1,0 +1,78 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/peers"
+)
+
+const (
+	// drainTimeout bounds the end of the session, and the wait for calls under way.
+	drainTimeout = 2 * time.Second
+	// changeTimeout bounds a change of the members, which takes several commits.
+	changeTimeout = 5 * time.Second
+)
+
+// Leave ends this node's session, so that its locks pass on at once, hands over its leadership and
+// its vote, and waits for calls under way. Later calls fail with ErrClosed. It blocks for nine
+// seconds at most, or until ctx ends.
+func (n *Node) Leave(ctx context.Context) {
+	n.handOver(ctx)
+	n.leaveStep(ctx, drainTimeout, n.calls.drain, "leaving with calls under way")
+}
+
+// Retire is Leave, and also removes this node from the agreed peers list, which takes up to five
+// seconds more. It returns why the node may still be listed.
+func (n *Node) Retire(ctx context.Context) error {
+	n.handOver(ctx)
+	err := n.removeSelf(ctx)
+	n.leaveStep(ctx, drainTimeout, n.calls.drain, "leaving with calls under way")
+	return outcome.With("retire", n.cfg.Name, err, outcome.NotDone)
+}
+
+// Leaving reports whether Leave or Retire was called.
+func (n *Node) Leaving() bool { return n.leaving.Load() }
+
+func (n *Node) handOver(ctx context.Context) {
+	n.leaving.Store(true)
+	if replica := n.current(); replica != nil {
+		n.leaveStep(ctx, drainTimeout, replica.EndSession,
+			"leaving without ending this node's session: its locks and ephemeral keys remain until the session times out")
+		n.leaveStep(ctx, changeTimeout, replica.Handover,
+			"leaving without handing over leadership and vote: the other nodes treat this one as failed")
+	}
+}
+
+func (n *Node) leaveStep(ctx context.Context, limit time.Duration, do func(context.Context) error, warning string) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	err := do(ctx)
+	if err != nil && !errors.Is(err, outcome.ErrClosed) && !errors.Is(err, outcome.ErrRemoved) {
+		n.log.Warn(warning, "error", err)
+	}
+}
+
+// removeSelf removes this node's entry, and waits while the change that follows needs its vote.
+func (n *Node) removeSelf(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+
+	_, err := n.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
+		list := agreed.Clone()
+		if list.Remove(n.cfg.Name) == nil && len(list.Peers) == 0 {
+			return nil, errors.New("it is the last peer of the cluster, and stays in the list")
+		}
+		return list, nil
+	})
+	if errors.Is(err, outcome.ErrRemoved) {
+		return nil
+	}
+	if replica := n.current(); replica != nil && err == nil {
+		n.leaveStep(ctx, changeTimeout, replica.Handover, "leaving before the voters have changed")
+	}
+	return err
+}
