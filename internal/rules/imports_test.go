@@ -97,6 +97,7 @@ var layers = map[string][]string{
 	"tests/docs":      {},
 	"tests/cluster":   {},
 	"tests/e2e":       {},
+	"tests/operator":  {},
 	"cmd/kith":        {".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/boottime", "internal/connlimit", "internal/disk", "internal/host", "internal/link", "internal/recovery", "internal/safefile", "internal/secret", "internal/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
 	"examples/config": {".", "kv"},
 

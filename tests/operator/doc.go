@@ -1,0 +1,18 @@
+// Package operator contains only a test, TestOperator. It does to a cluster what docs/operations.md
+// tells operators to do, in random order and in virtual time, while machines crash and the network
+// fails. It knows the cluster only as an operator does: by its files, its status and its answers.
+//
+//	go test ./tests/operator -operator.seeds 1000               # seeds 1 to 1000
+//	go test ./tests/operator -operator.from 42 -operator.seeds 1 -operator.log -v
+//
+// A seed chooses how the cluster is set up, and a few procedures: rebuild a machine, roll out new
+// ones, restore a backup, and so on. Files on other machines are left as they are, so they become
+// outdated. A program on each machine writes, reads, watches and holds a lock all the time.
+//
+// Safety is checked always: only one cluster serves, the history satisfies package check, no
+// acknowledged write is lost, tokens grow across restores, and local reads never go back.
+// Availability is checked after each orderly stop, and after each procedure: when the faults have
+// ended, all machines must serve the same keys, and the votes must be with machines that run.
+//
+// exclusions_test.go lists the situations that the test avoids.
+package operator

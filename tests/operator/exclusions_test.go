@@ -1,0 +1,76 @@
+package operator_test
+
+import "slices"
+
+// This file has every situation that the test avoids. Each is a limit in docs/guarantees.md. If a
+// seed fails on something else that an operator can do, fix kith: do not add it here.
+
+// expendable returns up to n random machines that may lose their state at the same time.
+//
+// Exclusion 1: a majority of the voters keeps its disks. A disk counts as lost until its node is a
+// member again. Beyond that, the operator recovers or restores, and later writes may be lost.
+func (o *operator) expendable(n int) []*machine {
+	var chosen []*machine
+	spare := len(o.voters) / 2
+	for _, m := range shuffled(o.dice, o.machines) {
+		if slices.Contains(o.voters, m) {
+			if spare == 0 {
+				continue
+			}
+			spare--
+		}
+		chosen = append(chosen, m)
+	}
+	return chosen[:min(n, len(chosen))]
+}
+
+// mayFormSecondCluster reports whether these machines, which have no state, must start without
+// faults.
+//
+// Exclusion 2: without NoBootstrap, empty machines whose outdated files name only each other form a
+// second cluster if no member can reach them.
+func (o *operator) mayFormSecondCluster(empty []*machine) bool {
+	if o.noBootstrap {
+		return false
+	}
+	return slices.ContainsFunc(empty, func(m *machine) bool {
+		listed := names(m.readFile())
+		if len(listed) == 0 {
+			return false
+		}
+		for _, e := range empty {
+			listed = without(listed, e.name)
+		}
+		return len(listed) == 0
+	})
+}
+
+// mustRemoveEntries reports whether the next machine that is taken out of service must leave the
+// list, too.
+//
+// Exclusion 3: three voters never become one by themselves. To go below three machines, remove the
+// entries of all others.
+func (o *operator) mustRemoveEntries() bool {
+	return len(o.machines) == 3 || len(o.machines) == 2 && (o.disturbed || len(o.voters) > 1)
+}
+
+// mustAwaitHandover reports whether a machine that was removed must run until it is not a member.
+//
+// Part of exclusion 1: the only voter is a majority until another machine has its vote, which a
+// fault can delay beyond the end of Leave.
+func (o *operator) mustAwaitHandover() bool {
+	return len(o.machines) == 2 && o.disturbed
+}
+
+// mayCopyDisk and prepareRollBack keep a disk that is rolled back from deciding anything.
+//
+// Exclusion 4: such a disk has forgotten votes and writes. That is harmless only if its node was not
+// the only voter in the copy, and if the others have a leader when it starts, and keep it.
+func (o *operator) mayCopyDisk(m *machine) bool {
+	return len(o.voters) > 1 || o.voters[0] != m
+}
+
+func (o *operator) prepareRollBack(others []*machine) {
+	o.disturbed = false
+	o.await("the others serve", func() error { return o.serves(others...) })
+}

@@ -1,0 +1,289 @@
+package operator_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/peers"
+)
+
+// syncInterval is how often nodes ask the server.
+const syncInterval = time.Minute
+
+// listServer is the server behind $PEERS_SYNC_URL. It runs on loopback, outside of virtual time,
+// which stands still during a request.
+type listServer struct {
+	list atomic.Pointer[peers.Peers] // not changed once it is stored
+}
+
+func startListServer(t *testing.T) *listServer {
+	s := &listServer{}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		json.NewEncoder(w).Encode(s.list.Load())
+	}))
+	t.Cleanup(server.Close)
+
+	t.Setenv("PEERS_SYNC_URL", server.URL)
+	t.Setenv("PEERS_SYNC_APIKEY", "test")
+	return s
+}
+
+// listEdit is a change of a peers list. It can be applied twice.
+type listEdit struct {
+	remove []string
+	put    []*peers.Peer
+}
+
+func (e listEdit) String() string {
+	var parts []string
+	for _, name := range e.remove {
+		parts = append(parts, "-"+name)
+	}
+	for _, p := range e.put {
+		parts = append(parts, fmt.Sprintf("+%s (pid %d, %s)", p.Name, p.PID, p.IPAddr))
+	}
+	return strings.Join(parts, " ")
+}
+
+// names returns the entries that e changes.
+func (e listEdit) names() []string {
+	return slices.Concat(e.remove, names(&peers.Peers{Peers: e.put}))
+}
+
+func (e listEdit) apply(list *peers.Peers) error {
+	changed := e.names()
+	list.Peers = slices.DeleteFunc(list.Peers, func(p *peers.Peer) bool { return slices.Contains(changed, p.Name) })
+	for _, p := range e.put {
+		list.Peers = append(list.Peers, p.Clone())
+	}
+	return nil
+}
+
+// of returns a changed copy of list.
+func (e listEdit) of(list *peers.Peers) *peers.Peers {
+	list = list.Clone()
+	e.apply(list)
+	return list
+}
+
+// sameEntries reports whether a and b agree on the entries that e changes.
+func (e listEdit) sameEntries(a, b *peers.Peers) bool {
+	return !slices.ContainsFunc(e.names(), func(name string) bool {
+		p, q := entry(a, name), entry(b, name)
+		return (p == nil) != (q == nil) || p != nil && (p.PID != q.PID || p.IPAddr != q.IPAddr)
+	})
+}
+
+// entry returns nil if the list lacks the name.
+func entry(list *peers.Peers, name string) *peers.Peer {
+	p, _ := list.Get(name)
+	return p
+}
+
+func names(list *peers.Peers) []string {
+	var all []string
+	for _, p := range list.Sorted() {
+		all = append(all, p.Name)
+	}
+	return all
+}
+
+// newEntry returns the entry of a new machine. Its PID is above all that joining nodes have chosen.
+func (o *operator) newEntry(m *machine) *peers.Peer {
+	return &peers.Peer{PID: uint32(100 * o.hosts), Name: m.name, IPAddr: m.addr.String(), Port: messagePort}
+}
+
+// readFile returns the peers file, or nil if there is no valid one.
+func (m *machine) readFile() *peers.Peers {
+	list, err := peers.LoadFrom(m.file)
+	if err != nil || list.Validate() != nil {
+		return nil
+	}
+	return list
+}
+
+// writeFile replaces the peers file of m, or removes it if list is nil.
+func (o *operator) writeFile(m *machine, list *peers.Peers) {
+	if list == nil {
+		o.must(os.RemoveAll(m.defaultFile()))
+		return
+	}
+
+	data, err := json.Marshal(list)
+	o.must(err)
+	m.file = m.defaultFile()
+	o.must(os.WriteFile(m.file+".new", data, 0o644))
+	o.must(os.Rename(m.file+".new", m.file))
+}
+
+// editFile makes the edit in the file of one of these machines, however outdated the rest of it is.
+// It returns the new content, or nil if no file has the entries as the cluster has them.
+func (o *operator) editFile(e listEdit, machines ...*machine) *peers.Peers {
+	for _, m := range shuffled(o.dice, machines) {
+		file := m.readFile()
+		if file == nil || !e.sameEntries(file, o.list) {
+			continue
+		}
+		if file = e.of(file); file.Validate() == nil && entry(file, m.name) != nil {
+			o.journal.step("edit the file on %s: %v, now %v", m, e, names(file))
+			o.writeFile(m, file)
+			return file
+		}
+	}
+	return nil
+}
+
+// edit changes the list on the server, in a file or through the API. It returns the list that a new
+// machine gets a copy of. The cluster may not have the change yet.
+func (o *operator) edit(e listEdit) *peers.Peers {
+	o.removed = append(o.removed, e.remove...)
+
+	if o.server != nil {
+		o.journal.step("edit the list on the server: %v", e)
+		o.server.list.Store(e.of(o.server.list.Load()))
+		return nil
+	}
+
+	serving := slices.DeleteFunc(slices.Clone(o.machines), func(m *machine) bool {
+		return !m.enabled || entry(o.list, m.name) == nil || slices.Contains(o.removed, m.name)
+	})
+	if !o.dice.oneIn(4) {
+		if file := o.editFile(e, serving...); file != nil {
+			return file
+		}
+	}
+
+	o.journal.step("edit the list through the API: %v", e)
+	o.await("EditPeers succeeds", func() error {
+		return o.ask(pick(o.faultDice, serving), func(ctx context.Context, node *kith.Node) error {
+			return node.EditPeers(ctx, e.apply)
+		})
+	})
+	return e.of(o.list)
+}
+
+// awaitEdit waits until the cluster has agreed on the edit.
+func (o *operator) awaitEdit(e listEdit) {
+	o.await(fmt.Sprint("the cluster has the edit ", e), func() error {
+		if err := o.readList(); err != nil {
+			return err
+		}
+		if !e.sameEntries(o.list, e.of(o.list)) {
+			return fmt.Errorf("the list is %v", names(o.list))
+		}
+		return nil
+	})
+}
+
+// remove is kith peers remove. It returns when the cluster has the edit.
+func (o *operator) remove(names ...string) {
+	e := listEdit{remove: names}
+	o.edit(e)
+	o.awaitEdit(e)
+}
+
+// removeRetired removes the entries of machines that do not exist any more.
+func (o *operator) removeRetired() {
+	for {
+		list := o.list
+		if o.server != nil {
+			list = o.server.list.Load()
+		}
+		stale := names(list)
+		for _, m := range o.machines {
+			stale = without(stale, m.name)
+		}
+		if len(stale) == 0 {
+			return
+		}
+
+		// Nodes refuse a list from the server that has lost more than half of its entries.
+		o.remove(stale[:min(len(stale), len(list.Peers)/2)]...)
+	}
+}
+
+// readList sets o.list to the list that the leader knows.
+func (o *operator) readList() error {
+	leader, _ := o.leader()
+	if leader == nil {
+		return errNoLeader
+	}
+	_, agreed, _ := leader.node().PeersLists()
+	if agreed == nil {
+		return fmt.Errorf("%s knows no agreed list", leader)
+	}
+	o.list = agreed.Clone()
+	return nil
+}
+
+// checkList returns nil if the agreed list has all machines, and nothing that was removed.
+func (o *operator) checkList() error {
+	if err := o.readList(); err != nil {
+		return err
+	}
+
+	for _, m := range o.machines {
+		if p := entry(o.list, m.name); p == nil || p.IPAddr != m.addr.String() {
+			return fmt.Errorf("the list lacks %s at %v", m, m.addr)
+		}
+	}
+	for _, name := range names(o.list) {
+		known := slices.ContainsFunc(o.all, func(m *machine) bool { return m.name == name })
+		if !known || slices.Contains(o.removed, name) {
+			return fmt.Errorf("the list has %s", name)
+		}
+	}
+	return nil
+}
+
+// wrongList puts a list in place by mistake, and corrects that later. It must change nothing.
+func (o *operator) wrongList() bool {
+	wrong := &peers.Peers{}
+	for i := range pick(o.dice, []int{0, 1, 3, 7, 7}) {
+		wrong.Peers = append(wrong.Peers, &peers.Peer{
+			PID:    uint32(i + 1),
+			Name:   fmt.Sprint("other", i),
+			IPAddr: fmt.Sprint("10.9.0.", i+1),
+			Port:   messagePort,
+		})
+	}
+
+	m := pick(o.dice, o.machines)
+	if o.server != nil {
+		right := o.server.list.Swap(wrong)
+		o.journal.step("the server has the list %v", names(wrong))
+		o.disturb()
+		o.wait(o.dice.upTo(syncInterval))
+		o.stop(m)
+		o.start(m)
+		o.awaitReady(o.machines...)
+
+		o.journal.step("the server has the right list again")
+		o.server.list.Store(right)
+		return true
+	}
+
+	right := m.readFile()
+	if right == nil {
+		return false
+	}
+	o.journal.step("the file on %s has the list %v", m, names(wrong))
+	o.writeFile(m, wrong)
+	o.disturb(m)
+	o.wait(o.dice.upTo(syncInterval / 10))
+	o.expectService(o.machines...)
+
+	o.journal.step("the file on %s is as before", m)
+	o.writeFile(m, right)
+	return true
+}
