@@ -6,7 +6,7 @@ GO       ?= go
 PACKAGES ?= $(shell pkg-config --exists libzmq 2>/dev/null && echo ./... || $(GO) list ./... | grep -v -e /transport/zmq$$ -e /transport/enginetest$$)
 FUZZTIME ?= 20s
 # Modules of their own, because of their dependencies.
-MODULES  := provider openstack tests/web
+MODULES  := provider openstack tests/web tests/compat
 OPENSTACK_TESTS := TestReal|TestContainers|TestObjects|Segments|Upload|TestResume|TestTimeLimit|TestDownload|TestKeep|TestScheduledBackups
 # "make soak" tests SEEDS seeds, starting with FROM.
 SEEDS    ?= 1000
@@ -14,7 +14,7 @@ FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
 
-.PHONY: build demo test test-openstack mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call fuzz generate tools clean
+.PHONY: build demo test test-openstack compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call fuzz generate tools clean
 
 # bin/kith is linked statically, so that it runs in an empty container.
 build:
@@ -29,7 +29,8 @@ demo:
 
 test: tools hosts-tools
 	$(GO) test $$(command -v gcc >/dev/null 2>&1 && echo -race) -timeout 40m $(PACKAGES)
-	@for m in $(MODULES); do (cd $$m && $(GO) test $$(command -v gcc >/dev/null 2>&1 && echo -race) -timeout 10m ./...) || exit 1; done
+	@# -count=1: the test cache does not know the files outside its module that tests/compat reads.
+	@for m in $(MODULES); do (cd $$m && $(GO) test -count=1 $$(command -v gcc >/dev/null 2>&1 && echo -race) -timeout 10m ./...) || exit 1; done
 	@# Without cgo, the tests of the other engines do not need libzmq.
 	@pkg-config --exists libzmq 2>/dev/null || CGO_ENABLED=0 $(GO) test -timeout 20m ./transport/enginetest
 
@@ -48,8 +49,26 @@ hosts: tools hosts-tools
 	$(GO) test -v -count=1 $(KEEP) -overlay bin/testdata/overlay.json -timeout 24h -run 'TestHosts$$' ./tests/e2e \
 		-hosts.for $(MINUTES)m -hosts.seed $(SEED) -hosts.seeds $(SEEDS)
 
-# Replaces the nodes of a cluster one by one by those of an earlier commit, and back, under load.
-REV ?= HEAD~1
+# Checks the API, commands, routes, JSON fields and stored data against the baselines of each
+# release in testdata. "make test" includes it.
+compat: tools
+	cd tests/compat && $(GO) test -count=1 -timeout 20m .
+
+# The commit of the latest release, and its version.
+REV     ?= 97a0b79
+RELEASE ?= 0.3.0
+
+# Writes the baselines of the commit REV to testdata/RELEASE; see testdata/README.md.
+baseline: tools
+	@mkdir -p testdata/$(RELEASE)
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && \
+		git archive -o "$$source/source.tar" "$(REV)" && tar -xf "$$source/source.tar" -C "$$source" && \
+		$(GO) -C "$$source" build -o kith ./cmd/kith && \
+		testdata/make-state "$$source/kith" testdata/$(RELEASE) && \
+		$(GO) -C tests/compat test -count=1 -timeout 20m -run '^Test(GoAPI|Commands|HTTPAPI|JSONFields|JSONOutput)$$' . \
+			-source "$$source" -record "$(CURDIR)/testdata/$(RELEASE)"
+
+# Upgrades a cluster of the commit REV node by node, and downgrades it again, under load.
 mixed: tools
 	$(GO) test -v -count=1 -timeout 20m -run 'TestMixedVersions$$' ./tests/e2e -e2e.previous "$(REV)"
 

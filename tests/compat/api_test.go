@@ -1,0 +1,105 @@
+package compat
+
+import (
+	"strings"
+	"testing"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+// TestGoAPI compares the exported names of the public modules with those of each release.
+func TestGoAPI(t *testing.T) {
+	all := sourcePackages(t)
+	if !hasLibzmq() {
+		t.Log("libzmq is missing: leaving out transport/zmq")
+	}
+
+	checkBaselines(t, "api.txt", declarations(t, all), func(t *testing.T, old, current string) []string {
+		return apiBreaks(t, old, current, all)
+	})
+}
+
+// apiBreaks returns the changes between two results of declarations that apidiff calls
+// incompatible.
+func apiBreaks(t *testing.T, old, current string, known []*packages.Package) []string {
+	t.Helper()
+	before, _ := compile(t, "api", old, known, nil)
+	after, _ := compile(t, "api", current, known, nil)
+
+	var breaks []string
+	for _, change := range apidiff.Changes(before, after).Changes {
+		notCompiled := strings.HasPrefix(change.Message, "Transport_zmq_") && !hasLibzmq()
+		if !change.Compatible && !notCompiled {
+			breaks = append(breaks, change.Message)
+		}
+	}
+	return breaks
+}
+
+const sampleAPI = `
+-- internal/raft --
+package raft
+type Status struct { Leader string; Members []Member }
+type Member struct { Name string; Voter bool }
+func (Member) String() string { return "" }
+type Unexposed struct { Index int }
+-- node --
+package node
+import "github.com/kith-go/kith/internal/raft"
+var _ raft.Unexposed
+type Status = raft.Status
+type Node struct { base; id int }
+type base struct { Cluster string }
+func (*Node) Close() error { return nil }
+func Start(name string) *Node { return nil }
+const Limit = 10
+type Option interface { apply() }
+type TTL int
+func (TTL) apply() {}
+type Box[T any] struct { Value T }
+-- server --
+package server
+type Closer interface { Close() error }
+`
+
+func TestGoAPIFindsBreaks(t *testing.T) {
+	old := declarations(t, samplePackages(t, sampleAPI))
+
+	testEdits(t, sampleAPI, []edit{
+		{"remove a function", "func Start", "func start", "Node_Start: removed"},
+		{"add a parameter", "name string", "name string, port int", "Node_Start: changed"},
+		{"remove a method", "(*Node) Close", "(*Node) Stop", "Close: removed"},
+		{"remove a package", "-- server --", "-- internal/server --", "Server_Closer: removed"},
+		{"remove a field behind an alias", "Leader string;", "", "Leader: removed"},
+		{"change a field two types behind an alias", "Voter bool", "Voter int", "Voter: changed"},
+		{"remove a method behind an alias", "(Member) String", "(Member) text", "String: removed"},
+		{"remove a promoted field", "Cluster string", "", "Cluster: removed"},
+		{"remove a field of a generic type", "Value T", "", "Value: removed"},
+		{"make a struct incomparable", "id int", "id []int", "old is comparable"},
+		{"add a method to an interface", "{ Close() error }", "{ Close() error; Flush() }", "Flush: added"},
+		{"stop implementing an interface", "(TTL) apply", "(TTL) use", "no longer implements"},
+		{"change a constant", "Limit = 10", "Limit = 5", "value changed"},
+
+		{"add a function", "const Limit", "func Stop() {}\nconst Limit", ""},
+		{"add a field behind an alias", "Voter bool", "Voter bool; Level int", ""},
+		{"change an internal type", "Index int", "", ""},
+		{"move an internal package", "internal/raft", "internal/storage/raft", ""},
+		{"replace an alias with a struct", "= raft.Status", "struct { Leader string; Members []raft.Member }", ""},
+	}, func(t *testing.T, edited string) []string {
+		return apiBreaks(t, old, declarations(t, samplePackages(t, edited)), nil)
+	})
+}
+
+// TestGoAPICoversAllModules renames declarations in each part of the real API.
+func TestGoAPICoversAllModules(t *testing.T) {
+	all := sourcePackages(t)
+	current := declarations(t, all)
+
+	testEdits(t, current, []edit{
+		{"root", "(*Kith_Node) Leave(", "(*Kith_Node) Quit(", "Leave: removed"},
+		{"alias of an internal type", "\tSnapshotIndex ", "\tSnapshotAt ", "SnapshotIndex: removed"},
+		{"provider", "func Provider_NewServer(", "func Provider_Listen(", "Provider_NewServer: removed"},
+		{"openstack", "func Openstack_Login(", "func Openstack_Connect(", "Openstack_Login: removed"},
+	}, func(t *testing.T, edited string) []string { return apiBreaks(t, current, edited, all) })
+}

@@ -1,0 +1,203 @@
+package compat
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// patience is the timeout for everything that must happen eventually.
+const patience = 2 * time.Minute
+
+// binDir has the programs that buildPrograms builds.
+var binDir string
+
+func TestMain(m *testing.M) {
+	var err error
+	if binDir, err = os.MkdirTemp("", "kith-compat-"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(binDir)
+
+	m.Run()
+}
+
+var buildPrograms = sync.OnceValue(func() error {
+	for _, dir := range []string{"cmd/kith", "openstack/cmd/kith-openstack"} {
+		build := exec.Command("go", "build", "-o", binDir, ".")
+		build.Dir = filepath.Join(*source, dir)
+		if out, err := build.CombinedOutput(); err != nil {
+			return fmt.Errorf("build %s: %w\n%s", dir, err, out)
+		}
+	}
+	return nil
+})
+
+// shell runs the programs in an empty directory, without the user's settings.
+type shell struct {
+	t   *testing.T
+	dir string
+}
+
+func newShell(t *testing.T) *shell {
+	t.Helper()
+	if err := buildPrograms(); err != nil {
+		t.Fatal(err)
+	}
+
+	// The path of t.TempDir can be too long for a unix socket.
+	dir, err := os.MkdirTemp(binDir, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &shell{t: t, dir: dir}
+}
+
+// command returns a command that asks the agent alpha, unless it has the flag --api.
+func (s *shell) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(binDir, program), args...)
+	cmd.Dir = s.dir
+	cmd.Env = []string{
+		"HOME=" + s.dir,
+		"PATH=" + binDir + ":" + os.Getenv("PATH"),
+		"KITH_API=" + s.api("alpha"),
+	}
+	return cmd
+}
+
+// api returns the address of an agent that startAgent has started.
+func (s *shell) api(name string) string { return "unix:" + filepath.Join(s.dir, name, "http.sock") }
+
+// try runs a program and returns its standard output. The error includes its standard error.
+func (s *shell) try(program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+
+	var stderr bytes.Buffer
+	cmd := s.command(ctx, program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, &stderr)
+	}
+	return string(out), err
+}
+
+// kith runs kith, which must succeed, and returns its output.
+func (s *shell) kith(args ...string) string {
+	s.t.Helper()
+	out, err := s.try("kith", args...)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return out
+}
+
+// await runs kith until it succeeds, and returns its output.
+func (s *shell) await(args ...string) (out string) {
+	s.t.Helper()
+	eventually(s.t, func() (err error) {
+		out, err = s.try("kith", args...)
+		return err
+	})
+	return out
+}
+
+// start runs kith in the background until stop is called or the test ends.
+func (s *shell) start(args ...string) (stop func()) {
+	s.t.Helper()
+	var log bytes.Buffer
+	ctx, kill := context.WithCancel(context.Background())
+	cmd := s.command(ctx, "kith", args...)
+	cmd.Stderr = &log
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+
+	stop = sync.OnceFunc(func() {
+		kill()
+		cmd.Wait()
+	})
+	s.t.Cleanup(func() {
+		stop()
+		if s.t.Failed() {
+			s.t.Logf("log of kith %s:\n%s", strings.Join(args, " "), &log)
+		}
+	})
+	return stop
+}
+
+// startAgent runs a node of peers.json, with the state directory of its name. stop kills it.
+func (s *shell) startAgent(name string) (stop func()) {
+	s.t.Helper()
+	return s.start("agent", "--name", name, "--peers", "peers.json", "--dir", name, "--http", "off")
+}
+
+// startSingleNode runs a new cluster whose only node is alpha.
+func (s *shell) startSingleNode() {
+	s.t.Helper()
+	s.kith("keygen", "--output", "key")
+	s.addPeer("alpha")
+	s.startAgent("alpha")
+	s.await("limits")
+}
+
+// addPeer adds a peer with free ports to peers.json.
+func (s *shell) addPeer(name string) {
+	s.t.Helper()
+	s.kith("peers", "add", name, "--ip", "127.0.0.1", "--port", freePort(s.t), "--file", "peers.json")
+}
+
+// freePort returns a message port that is free together with its control port. Both are below the
+// ports of outgoing connections.
+func freePort(t *testing.T) string {
+	t.Helper()
+	var port int
+	eventually(t, func() error {
+		port = 12000 + rand.IntN(18000)
+		return checkFree(port)
+	})
+	return fmt.Sprint(port)
+}
+
+// checkFree returns an error if a message port or its control port is in use.
+func checkFree(port int) error {
+	for _, port := range []int{port, port + 1000} {
+		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			return err
+		}
+		listener.Close()
+	}
+	return nil
+}
+
+// eventually calls try until it succeeds.
+func eventually(t *testing.T, try func() error) {
+	t.Helper()
+	deadline := time.Now().Add(patience)
+	for err := try(); err != nil; err = try() {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out: %v", err)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func decode[T any](t *testing.T, text string) (value T) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(text), &value); err != nil {
+		t.Fatalf("%v: %s", err, text)
+	}
+	return value
+}

@@ -1,0 +1,194 @@
+package compat
+
+import (
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"time"
+)
+
+// nodes are the members of the cluster that testdata/make-state runs. The last one was killed.
+var nodes = []string{"alpha", "bravo", "charlie"}
+
+// expected is the state of that cluster, as the release reported it.
+type expected struct {
+	Keys   []entry
+	Limits map[string]uint64
+	Tokens map[string]uint64 // of the holder of each lock
+}
+
+// entry is a key in the output of "kith ls --long".
+type entry struct {
+	Key               string
+	Value             any // a string, or an object for binary data
+	Revision, Created uint64
+	TTL               int64 `json:"ttl_ms"`
+}
+
+// TestStateOpens starts the current program on the state directories of each release.
+func TestStateOpens(t *testing.T) {
+	releases(t, func(t *testing.T, dir string) {
+		s, want := unpack(t, dir)
+
+		// alpha and charlie are a majority only if the log of the killed node opens, too.
+		stopAlpha, stopCharlie := s.startAgent("alpha"), s.startAgent("charlie")
+		s.checkState("charlie", want)
+		stopBravo := s.startAgent("bravo")
+		for _, name := range nodes {
+			s.checkState(name, want)
+			s.checkHolders(name, want)
+		}
+		s.checkNoRepair()
+		s.checkTokensGrow("other", want)
+
+		// The directories now have records of both versions.
+		for _, stop := range []func(){stopAlpha, stopBravo, stopCharlie} {
+			stop()
+		}
+		for _, name := range nodes {
+			s.startAgent(name)
+		}
+		for _, name := range nodes {
+			s.checkState(name, want)
+		}
+		s.checkNoRepair()
+	})
+}
+
+// TestStateRecovers begins a new cluster with one state directory of each release.
+func TestStateRecovers(t *testing.T) {
+	releases(t, func(t *testing.T, dir string) {
+		s, want := unpack(t, dir)
+		s.kith("recover", "--dir", "alpha", "--yes")
+		s.startAgent("alpha")
+
+		s.checkState("alpha", want)
+		s.checkTokensGrow("late", want)
+	})
+}
+
+// TestBackupRestores begins a new cluster with the backup of each release.
+func TestBackupRestores(t *testing.T) {
+	releases(t, func(t *testing.T, dir string) {
+		s, want := unpack(t, dir, "peers.json", "key")
+		backup := absolute(t, filepath.Join(dir, "backup"))
+		s.kith("backup", "--verify", backup)
+		s.kith("restore", backup, "--dir", "alpha", "--name", "alpha", "--yes")
+		for _, name := range nodes {
+			s.startAgent(name)
+		}
+
+		for _, name := range nodes {
+			s.checkState(name, want)
+		}
+		s.checkTokensGrow("late", want)
+	})
+}
+
+// unpack extracts the named files of a release's cluster, or all, and waits until the ports of the
+// cluster are free.
+func unpack(t *testing.T, dir string, files ...string) (*shell, expected) {
+	t.Helper()
+	s := newShell(t)
+	args := append([]string{"-xzof", filepath.Join(dir, "cluster.tar.gz"), "-C", s.dir}, files...)
+	if out, err := exec.Command("tar", args...).CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
+	}
+
+	list := decode[struct{ Replicas []struct{ Port int } }](t, readFile(t, filepath.Join(s.dir, "peers.json")))
+	for _, peer := range list.Replicas {
+		eventually(t, func() error { return checkFree(peer.Port) })
+	}
+
+	want := decode[expected](t, readFile(t, filepath.Join(dir, "expected.json")))
+	if len(want.Keys) == 0 || len(want.Limits) == 0 || len(want.Tokens) == 0 {
+		t.Fatalf("expected.json is incomplete: %+v", want)
+	}
+	return s, want
+}
+
+func absolute(t *testing.T, path string) string {
+	t.Helper()
+	path, err := filepath.Abs(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// checkState compares the keys and limits of a node with those of the release.
+func (s *shell) checkState(node string, want expected) {
+	s.t.Helper()
+	keys := decode[[]entry](s.t, s.await("ls", "--long", "--json", "--api", s.api(node)))
+	if len(keys) != len(want.Keys) {
+		s.t.Fatalf("%s has the keys %+v, want %+v", node, keys, want.Keys)
+	}
+	for i, got := range keys {
+		// Time passes only while the cluster runs.
+		if used := time.Duration(want.Keys[i].TTL-got.TTL) * time.Millisecond; used.Abs() < time.Hour {
+			got.TTL = want.Keys[i].TTL
+		}
+		if !reflect.DeepEqual(got, want.Keys[i]) || (keys[i].TTL == 0) != (got.TTL == 0) {
+			s.t.Errorf("%s has %+v, want %+v", node, keys[i], want.Keys[i])
+		}
+	}
+
+	limits := decode[map[string]uint64](s.t, s.await("limits", "--json", "--api", s.api(node)))
+	for name, value := range want.Limits {
+		if limits[name] != value {
+			s.t.Errorf("%s has the limit %s=%d, want %d", node, name, limits[name], value)
+		}
+	}
+}
+
+// checkHolders checks that the clients of the release still hold their locks.
+func (s *shell) checkHolders(node string, want expected) {
+	s.t.Helper()
+	type slot struct {
+		Name  string
+		Token uint64
+	}
+
+	for lock, token := range want.Tokens {
+		got := decode[struct{ Slots []slot }](s.t, s.await("explain", "lock", lock, "--json", "--api", s.api(node)))
+		if holder := (slot{"holder-of-" + lock, token}); len(got.Slots) != 1 || got.Slots[0] != holder {
+			s.t.Errorf("%s has %+v in the lock %s, want %+v", node, got.Slots, lock, holder)
+		}
+	}
+}
+
+// checkTokensGrow acquires a lock, which must be free, and checks that its token is new.
+func (s *shell) checkTokensGrow(lock string, want expected) {
+	s.t.Helper()
+	token := decode[uint64](s.t, s.await("lock", "--try", lock, "sh", "-c", "echo $KITH_TOKEN"))
+
+	for name, old := range want.Tokens {
+		if token <= old {
+			s.t.Errorf("the new token %d is not above the token %d of %s", token, old, name)
+		}
+	}
+	for _, key := range want.Keys {
+		if token <= key.Revision {
+			s.t.Errorf("the new token %d is not above the revision of %+v", token, key)
+		}
+	}
+}
+
+// checkNoRepair checks that each node is still the member that it was. A node that cannot read its
+// directory joins as a new member and copies the state from the others, which would hide the fault.
+func (s *shell) checkNoRepair() {
+	s.t.Helper()
+	type status struct {
+		Consensus struct {
+			RaftID int `json:"raft_id"`
+		}
+	}
+
+	for i, name := range nodes {
+		out, _ := s.try("kith", "status", "--json", "--api", s.api(name)) // problems cause an exit code
+		if id := decode[status](s.t, out).Consensus.RaftID; id != i+1 {
+			s.t.Errorf("%s has the Raft ID %d, want %d", name, id, i+1)
+		}
+	}
+}
