@@ -130,7 +130,14 @@ func (c *cluster) Node(name string) *Node {
 // the test has caused it.
 func (c *cluster) Start(name string) {
 	c.T.Helper()
-	p, err := c.launch(c.Config(name))
+	c.StartWith(c.Config(name))
+}
+
+// StartWith is Start with a configuration of the caller.
+func (c *cluster) StartWith(config Config) {
+	c.T.Helper()
+	name := config.Name
+	p, err := c.launch(config)
 	if err != nil {
 		c.T.Fatal(err)
 	}

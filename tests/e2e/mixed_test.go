@@ -4,49 +4,86 @@ package e2e
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
+
+	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/check"
 )
 
-// TestMixedVersions replaces the program of one node after the other by that of an earlier commit, and back, while clients write and hold
-// locks. Nothing is lost, and no lock is held twice.
+// current is the program of nodes that run this version.
+const current = ""
+
+// TestMixedVersions runs nodes of an earlier commit and of this one in one cluster, while clients
+// write and hold locks. Nothing is lost, and no lock is held twice.
 func TestMixedVersions(t *testing.T) {
 	if *previous == "" {
-		t.Skip(`SKIPPED: no earlier version to test with; use "make mixed REV=commit"`)
+		t.Skip(`SKIPPED: no earlier version to test with; use "make mixed"`)
 	}
 	old := buildPrevious(t, *previous)
-	c := startCluster(t, "alpha", "bravo", "charlie")
-	w := c.startWriters(0, c.anyOf(c.Names...))
-	var contenders sync.WaitGroup
-	ctx, stop := context.WithCancel(t.Context())
-	defer contenders.Wait()
-	defer stop()
-	contenders.Go(func() { c.UseLocks(ctx, 1) })
-	for _, program := range []string{old, ""} {
-		for _, name := range c.Names {
-			c.Kill(name)
-			c.Programs[name] = program
-			c.Start(name)
-			c.Ready()
-			for _, leader := range c.Names { // so that each version leads the other
-				if err := c.Node(leader).Lead(ctx); err != nil {
-					t.Fatal(err)
-				}
-				before := w.count()
-				c.Eventually("writes while "+leader+" leads", func() bool { return w.count() >= before+50 })
-			}
-		}
-	}
-	w.wait()
-	stop()
-	contenders.Wait()
-	c.WaitQueuesEmpty()
-	c.Verify("make mixed REV="+*previous, "k", "guarded/")
+
+	// The downgrade begins at once, long before the cluster raises its feature level.
+	t.Run("upgrade and downgrade", func(t *testing.T) {
+		c := startMixed(t, old, old, old)
+		c.takeSnapshots()
+		c.roll(current, c.stopNode)
+		c.takeSnapshots()
+		c.roll(old, c.stopNode)
+		c.verify()
+	})
+
+	t.Run("upgrade and downgrade with kills", func(t *testing.T) {
+		c := startMixed(t, old, old, old)
+		kill := func(name string) { c.Kill(name) }
+		c.roll(current, kill)
+		c.roll(old, kill)
+		c.verify()
+	})
+
+	t.Run("new nodes join an old leader", func(t *testing.T) {
+		c := newMixed(t, old, old, old)
+		c.Names = append(c.Names, "delta", "echo")
+		c.startClients()
+		c.lead("alpha")
+		c.join("delta", "alpha")
+		c.takeSnapshots()
+		c.join("echo", "bravo")
+		c.awaitVoters(c.Names...)
+		c.leadInTurns()
+		c.verify()
+	})
+
+	t.Run("old node is wiped under a new leader", func(t *testing.T) {
+		testWiped(t, current, old)
+	})
+	t.Run("new node is wiped under an old leader", func(t *testing.T) {
+		testWiped(t, old, current)
+	})
 }
 
-// buildPrevious builds this test's binary from an earlier commit. Nodes that it runs understand the same requests, because those are JSON.
+// testWiped deletes the state of a node twice. It catches up from the leader's log, and then from
+// the leader's snapshot.
+func testWiped(t *testing.T, leader, wiped string) {
+	c := startMixed(t, leader, leader, wiped)
+	c.lead("alpha")
+	c.wipe("charlie")
+
+	c.takeSnapshots()
+	c.wipe("charlie")
+	if s, _ := c.Status("charlie"); s.SnapshotIndex == 0 {
+		t.Error("charlie caught up without a snapshot")
+	}
+
+	c.leadInTurns()
+	c.verify()
+}
+
+// buildPrevious builds this test's binary from an earlier commit. Nodes that it runs understand
+// the same requests, because those are JSON.
 func buildPrevious(t *testing.T, revision string) string {
 	t.Helper()
 	source, program := t.TempDir(), filepath.Join(t.TempDir(), "previous.test")
@@ -55,4 +92,177 @@ func buildPrevious(t *testing.T, revision string) string {
 		t.Fatalf("building %s: %v\n%s", revision, err, out)
 	}
 	return program
+}
+
+// mixedCluster is a cluster of several versions under load.
+type mixedCluster struct {
+	*cluster
+	writers     *writers
+	stopClients func() // returns when they have ended
+}
+
+// newMixed bootstraps a cluster of alpha, bravo and charlie with these programs.
+func newMixed(t *testing.T, programs ...string) *mixedCluster {
+	t.Helper()
+	c := &mixedCluster{cluster: newCluster(t, "alpha", "bravo", "charlie")}
+	for i, name := range c.Names {
+		c.Programs[name] = programs[i]
+		c.Start(name)
+	}
+
+	c.Ready()
+	return c
+}
+
+// startMixed is newMixed with clients.
+func startMixed(t *testing.T, programs ...string) *mixedCluster {
+	t.Helper()
+	c := newMixed(t, programs...)
+	c.startClients()
+	return c
+}
+
+// startClients starts clients that write and use locks on each of c.Names, whenever it runs.
+func (c *mixedCluster) startClients() {
+	c.writers = c.startWriters(0, c.anyOf(c.Names...))
+
+	var contenders sync.WaitGroup
+	ctx, stop := context.WithCancel(c.T.Context())
+	contenders.Go(func() { c.UseLocks(ctx, 1) })
+
+	c.stopClients = func() {
+		c.writers.wait()
+		stop()
+		contenders.Wait()
+	}
+	c.T.Cleanup(c.stopClients)
+}
+
+// takeSnapshots writes large values until each running node has taken a new snapshot.
+func (c *mixedCluster) takeSnapshots() {
+	c.T.Helper()
+	filler := check.Op{Kind: check.Set, Key: "filler", Value: strings.Repeat("x", 512<<10)}
+	before, _ := c.Status("alpha")
+
+	for _, name := range c.Names {
+		if c.Node(name) == nil {
+			continue
+		}
+		c.Eventually("a snapshot on "+name, func() bool {
+			c.Must(name, filler)
+			s, _ := c.Status(name)
+			return s.SnapshotIndex > before.Applied
+		})
+	}
+}
+
+// roll restarts one node after the other with the program. After each restart, each node leads for
+// a while.
+func (c *mixedCluster) roll(program string, stop func(name string)) {
+	c.T.Helper()
+	for _, name := range c.Names {
+		before := c.raftID(name)
+		stop(name)
+		c.Programs[name] = program
+		c.Start(name)
+		c.Ready()
+
+		if after := c.raftID(name); after != before {
+			c.T.Fatalf("%s did not open its state: its Raft ID was %d and is %d", name, before, after)
+		}
+		c.leadInTurns()
+	}
+}
+
+// stopNode closes a node and waits until its process has exited.
+func (c *mixedCluster) stopNode(name string) {
+	c.T.Helper()
+	c.ClientsStopped(name)
+	if err := c.Node(name).close(patience); err != nil {
+		c.T.Fatalf("%s: %v", name, err)
+	}
+}
+
+// join starts a node of this version that has only the key and the address of a member.
+func (c *mixedCluster) join(name, member string) {
+	c.T.Helper()
+	key, err := os.ReadFile(filepath.Join(c.Dir, "key"))
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	list, err := peers.LoadFrom(c.Config("").PeersPath)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	contact, err := list.Get(member)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+
+	c.StartWith(Config{
+		Name: name,
+		Dir:  c.NodeDir(name),
+		Join: contact.ControlEndpoint(),
+		Key:  strings.TrimSpace(string(key)),
+	})
+	c.Ready()
+}
+
+// wipe kills a node, deletes its state, and waits until it votes again as a new member.
+func (c *mixedCluster) wipe(name string) {
+	c.T.Helper()
+	before := c.raftID(name)
+	c.Kill(name)
+	if err := os.RemoveAll(c.NodeDir(name)); err != nil {
+		c.T.Fatal(err)
+	}
+	c.awaitWrites("writes without " + name)
+
+	c.Start(name)
+	c.awaitVoters(c.Names...)
+	if after := c.raftID(name); after <= before {
+		c.T.Fatalf("%s has the Raft ID %d, and had %d before it lost its state", name, after, before)
+	}
+}
+
+func (c *mixedCluster) raftID(name string) uint64 {
+	c.T.Helper()
+	var s Status
+	c.Eventually("the Raft ID of "+name, func() bool {
+		s, _ = c.Status(name)
+		return s.RaftID != 0
+	})
+	return s.RaftID
+}
+
+// lead makes a node the leader and waits until writes succeed.
+func (c *mixedCluster) lead(name string) {
+	c.T.Helper()
+	ctx, cancel := context.WithTimeout(c.T.Context(), patience)
+	defer cancel()
+
+	// On a busy machine a transfer can time out.
+	c.Eventually(name+" to lead", func() bool { return c.Node(name).Lead(ctx) == nil })
+	c.awaitWrites("writes while " + name + " leads")
+}
+
+func (c *mixedCluster) leadInTurns() {
+	c.T.Helper()
+	for _, name := range c.Names {
+		c.lead(name)
+	}
+}
+
+func (c *mixedCluster) awaitWrites(what string) {
+	c.T.Helper()
+	before := c.writers.count()
+	c.Eventually(what, func() bool { return c.writers.count() >= before+50 })
+}
+
+// verify stops the clients and checks their histories.
+func (c *mixedCluster) verify() {
+	c.T.Helper()
+	c.stopClients()
+	c.WaitQueuesEmpty()
+	c.Verify("make mixed REV="+*previous, "k", "guarded/")
 }

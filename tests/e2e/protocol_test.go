@@ -19,6 +19,9 @@ const configVariable = "KITH_E2E_NODE"
 type Config struct {
 	Name, PeersPath, Dir string
 	UID                  int // to become before anything else; 0: as started
+
+	// For a node without a peers file. Nodes of 0.3.0 ignore these fields.
+	Join, Key string
 }
 
 // request is a line to a node. Exactly one of the fields below Millis is set, except that a

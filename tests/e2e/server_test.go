@@ -94,7 +94,14 @@ func start(ctx context.Context, config string) (*kith.Node, error) {
 		}
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil)).With("process", os.Getpid())
-	return kith.Start(ctx, kith.Config{Name: c.Name, PeersPath: c.PeersPath, Dir: c.Dir, Logger: log})
+	return kith.Start(ctx, kith.Config{
+		Name:      c.Name,
+		PeersPath: c.PeersPath,
+		Dir:       c.Dir,
+		Join:      c.Join,
+		Key:       c.Key,
+		Logger:    log,
+	})
 }
 
 func (s *server) handle(ctx context.Context, q request) {
