@@ -1,6 +1,7 @@
 package safefile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,7 +25,9 @@ const (
 // replaced; one that another user has made is refused with ErrOtherUser, on Linux also if it appears while Replace runs.
 //
 // The new file gets the permissions perm. With 0 it keeps those of the old file, or gets 0644
-// less the umask. It keeps its owner if the process may set that.
+// less the umask. It keeps its owner if the process may set that, its group, and on Linux its ACL
+// and extended attributes; perm limits the ACL as chmod does. Replace fails, and the old file stays,
+// if it cannot keep an attribute, or a group that decides who may read the file.
 func Replace(path string, data []byte, perm fs.FileMode) error {
 	return ReplaceWith(path, perm, func(f *os.File) error {
 		_, err := f.Write(data)
@@ -87,23 +90,21 @@ func unpinned(err error, pinned, dir string) error {
 // writeBeside writes durably to a new file in the directory of target and returns its
 // name, also after an error if there is something to remove.
 func writeBeside(target string, write func(*os.File) error, perm fs.FileMode, old fs.FileInfo) (string, error) {
-	if perm == 0 && old != nil {
-		perm = old.Mode().Perm()
-	}
 	initial := fs.FileMode(0o644)
-	if perm != 0 {
-		initial = 0o600 // until it has its owner
+	if perm != 0 || old != nil {
+		initial = 0o600 // until it has its owner and ACL
 	}
+
 	dir, base := filepath.Split(target)
 	name := fmt.Sprintf("%s.%s.%08x%s", dir, base, rand.Uint32(), tempSuffix)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, initial)
 	if err != nil {
 		return "", err
 	}
+
 	if old != nil {
-		keepOwner(f, old) // before Chmod: a change of owner can clear permission bits
-	}
-	if perm != 0 {
+		err = keepAccess(f, target, old, cmp.Or(perm, old.Mode().Perm()))
+	} else if perm != 0 {
 		err = f.Chmod(perm)
 	}
 	if err == nil {
@@ -113,6 +114,23 @@ func writeBeside(target string, write func(*os.File) error, perm fs.FileMode, ol
 		err = f.Sync()
 	}
 	return name, errors.Join(err, f.Close())
+}
+
+// keepAccess gives f the owner and the attributes of the old file at target, and the permissions perm.
+// It runs before f has content, and no step admits a user that the result does not admit.
+func keepAccess(f *os.File, target string, old fs.FileInfo, perm fs.FileMode) error {
+	if err := keepOwner(f, old, perm); err != nil {
+		return &fs.PathError{Op: "replace", Path: target, Err: err}
+	}
+	if err := keepAttributes(f, target, perm); err != nil {
+		return &fs.PathError{Op: "replace", Path: target, Err: err}
+	}
+
+	// Setting an ACL has set the permissions too, and on NFS a chmod would rewrite the ACL.
+	if info, err := f.Stat(); err == nil && info.Mode().Perm() == perm {
+		return nil
+	}
+	return f.Chmod(perm)
 }
 
 // removeLeftovers removes unfinished files of processes that were killed in Replace.

@@ -19,4 +19,4 @@ func OwnedByGroup(fs.FileInfo) bool { return false }
 
 func describeOwner(fs.FileInfo) string { return "unknown" }
 
-func keepOwner(*os.File, fs.FileInfo) {}
+func keepOwner(*os.File, fs.FileInfo, fs.FileMode) error { return nil }

@@ -3,6 +3,7 @@
 package safefile
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -39,9 +40,23 @@ func describeOwner(info fs.FileInfo) string {
 	return "unknown"
 }
 
-// keepOwner gives f the owner of old if the process may do that.
-func keepOwner(f *os.File, old fs.FileInfo) {
-	if stat, ok := old.Sys().(*syscall.Stat_t); ok {
-		_ = f.Chown(int(stat.Uid), int(stat.Gid))
+// keepOwner gives f the owner and the group of old, as far as the process may. It fails if f has
+// another group, and perm lets the group read what others cannot, or the reverse.
+func keepOwner(f *os.File, old fs.FileInfo, perm fs.FileMode) error {
+	stat, ok := old.Sys().(*syscall.Stat_t)
+	if !ok || f.Chown(int(stat.Uid), int(stat.Gid)) == nil {
+		return nil
 	}
+
+	err := f.Chown(-1, int(stat.Gid))
+	if groupReads, othersRead := perm&0o040 != 0, perm&0o004 != 0; err == nil || groupReads == othersRead {
+		return nil
+	}
+
+	// Some file systems refuse every chown and give all files the same group.
+	if info, err := f.Stat(); err == nil && info.Sys().(*syscall.Stat_t).Gid == stat.Gid {
+		return nil
+	}
+	return fmt.Errorf("cannot keep its group (ID %d), which decides who may read it: %w; run as a member of that group",
+		stat.Gid, errors.Unwrap(err))
 }
