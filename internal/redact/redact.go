@@ -19,9 +19,13 @@ import (
 const Mask = "xxxxx"
 
 var (
+	wholeKey = regexp.MustCompile(`kith1-[\w-]{48}`)
+
 	// clusterKey also matches a key that was cut off, but not a name such as "kith1-eu-west".
 	clusterKey = regexp.MustCompile(`kith1-[\w-]{16,}`)
-	urlInText  = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*://[^\s"]*[@?#][^\s"]*[^\s":,;.)]`)
+
+	// urlInText also matches a URL that was taken for a path and lost a slash.
+	urlInText = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*:(//[^\s"]*[@?#]|/[^\s"/]*:[^\s"]*@)[^\s"]*[^\s":,;.)]`)
 
 	uuid      = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 	base64    = regexp.MustCompile(`^[\w+/-]{20,}={0,2}$`)
@@ -34,8 +38,8 @@ func Text(message string) string {
 	return hideKeys(urlInText.ReplaceAllStringFunc(message, URL))
 }
 
-// HasKey reports whether s contains a cluster key or a large part of one.
-func HasKey(s string) bool { return hideKeys(s) != s }
+// HasKey reports whether s contains text in the form of a whole cluster key.
+func HasKey(s string) bool { return wholeKey.MatchString(s) }
 
 func hideKeys(s string) string {
 	return clusterKey.ReplaceAllStringFunc(s, func(match string) string {
@@ -69,7 +73,24 @@ func Error(err error, secrets ...string) error {
 	for _, secret := range secrets {
 		message = Replace(message, secret, Mask)
 	}
-	if message = Text(message); message == err.Error() {
+	return withMessage(err, Text(message))
+}
+
+// Input is like [Error] for an error that may quote inputs: it shows them as [Value] returns them.
+func Input(err error, inputs ...string) error {
+	if err == nil {
+		return nil
+	}
+
+	message := err.Error()
+	for _, input := range inputs {
+		message = Replace(message, input, Value(input))
+	}
+	return withMessage(err, Text(message))
+}
+
+func withMessage(err error, message string) error {
+	if message == err.Error() {
 		return err
 	}
 	return &redactedError{message, err}
@@ -90,7 +111,7 @@ func Value(input string) string {
 	switch {
 	case strings.Contains(input, "://"), strings.Contains(input, ":") && strings.Contains(input, "@"):
 		return URL(input)
-	case HasKey(input):
+	case hideKeys(input) != input:
 		return hideKeys(input)
 	case looksRandom(input) && !startsInDirectory(input):
 		return Mask
@@ -137,6 +158,8 @@ func looksRandom(s string) bool {
 	switch {
 	case uuid.MatchString(s), strings.Contains(s, "PRIVATE KEY-----"):
 		return true
+	case extension.MatchString(strings.TrimRight(s, ":0123456789")):
+		return false // a file name or a host name
 	case base64.MatchString(s) && has(s, unicode.IsUpper) && has(s, unicode.IsLower):
 		return true
 	}

@@ -12,6 +12,9 @@ import (
 var (
 	scheme   = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
 	hostPort = regexp.MustCompile(`^(\[[\w:.%]*\]|[\w.-]*)(:\d{0,5})?$`)
+
+	// qualifiedHost matches a start that is a host and not a user, so a later "@" is in the path.
+	qualifiedHost = regexp.MustCompile(`^([\w-]+(\.[\w-]+)+|localhost|\[[\w:.%]+\])(:\d{1,5})?/`)
 )
 
 // URL returns a URL or an address without user, password, query and fragment. The text need not be
@@ -20,7 +23,7 @@ func URL(text string) string {
 	prefix := scheme.FindString(text)
 	rest := text[len(prefix):]
 
-	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
+	if at := strings.LastIndexByte(rest, '@'); at >= 0 && !qualifiedHost.MatchString(rest) {
 		if strings.ContainsAny(rest[:at], "?#") {
 			return prefix + Mask // the "@" ends a password or is in a query
 		}

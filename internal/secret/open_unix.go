@@ -1,8 +1,0 @@
-//go:build unix
-
-package secret
-
-import "syscall"
-
-// nonblock lets a named pipe without a writer be opened at once.
-const nonblock = syscall.O_NONBLOCK
