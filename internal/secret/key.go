@@ -21,12 +21,12 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"runtime"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/kith-go/kith/internal/safefile"
+	"github.com/kith-go/kith/internal/textfile"
 )
 
 // Size is the length of a key in bytes.
@@ -36,8 +36,6 @@ const (
 	prefix      = "kith1-"
 	sumSize     = 4
 	maxFileSize = 4 << 10
-	// pipeTimeout limits how long Load waits for a key from a pipe.
-	pipeTimeout = 5 * time.Second
 )
 
 // ErrMalformed marks text that is not a key.
@@ -132,38 +130,65 @@ func (k Key) Format(f fmt.State, _ rune) { io.WriteString(f, k.String()) }
 // LogValue returns the placeholder.
 func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 
-// Parse reads a key in the form of [Key.Text]; white space around it is
-// ignored. Errors are ErrMalformed and never show the text.
+// Parse reads a key in the form of [Key.Text], saved in any form that package textfile accepts. It
+// ignores blank lines, lines that begin with "#", and space around a line. Errors match
+// ErrMalformed and never show the text.
 func Parse(text string) (Key, error) {
-	first, second, two := strings.Cut(strings.TrimSpace(text), "\n")
-	k, err := parseOne(strings.TrimSpace(first))
-	if err != nil || !two {
-		return k, err
+	lines, err := contentLines([]byte(text))
+	switch {
+	case err != nil:
+		return Key{}, fmt.Errorf("%w: %w", ErrMalformed, err)
+	case len(lines) == 0:
+		return Key{}, fmt.Errorf("%w: it is empty; `kith keygen` prints one", ErrMalformed)
 	}
-	second = strings.TrimSpace(second)
-	next, isNext := strings.CutPrefix(second, nextWord)
-	former, isFormer := strings.CutPrefix(second, formerWord)
-	if !isNext && !isFormer {
-		return Key{}, fmt.Errorf("%w: its second line begins neither with %q nor with %q", ErrMalformed, nextWord, formerWord)
-	}
-	if isFormer {
-		next = former
-	}
-	other, err := parseOne(strings.TrimSpace(next))
+
+	k, err := parseOne(lines[0].text)
 	if err != nil {
-		return Key{}, fmt.Errorf("the second key: %w", err)
+		return Key{}, inLine(err, lines[0])
 	}
-	k.second, k.former = other.b, isFormer
+	if len(lines) == 1 {
+		return k, nil
+	}
+
+	second, isNext := strings.CutPrefix(lines[1].text, nextWord)
+	if !isNext {
+		if second, k.former = strings.CutPrefix(second, formerWord); !k.former {
+			err := fmt.Errorf("%w: its second line begins neither with %q nor with %q", ErrMalformed, nextWord, formerWord)
+			return Key{}, inLine(err, lines[1])
+		}
+	}
+	other, err := parseOne(textfile.Trim(second))
+	if err != nil {
+		return Key{}, inLine(fmt.Errorf("the second key: %w", err), lines[1])
+	}
+	if len(lines) > 2 {
+		return Key{}, inLine(fmt.Errorf("%w: more text follows the second key", ErrMalformed), lines[2])
+	}
+
+	k.second = other.b
 	return k, nil
+}
+
+// inLine adds the position to an error, unless that is the first line.
+func inLine(err error, l line) error {
+	if l.number == 1 {
+		return err
+	}
+	return fmt.Errorf("%w, in line %d", err, l.number)
 }
 
 func parseOne(text string) (Key, error) {
 	switch {
-	case text == "":
-		return Key{}, fmt.Errorf("%w: it is empty; `kith keygen` prints one", ErrMalformed)
+	case textfile.Confusable(text) != "":
+		return Key{}, fmt.Errorf("%w: it contains %s", ErrMalformed, textfile.Confusable(text))
+	case !strings.HasPrefix(text, prefix) && strings.Contains(text, prefix):
+		return Key{}, fmt.Errorf("%w: it does not begin with %q: remove the quotes or other text before that", ErrMalformed, prefix)
 	case !strings.HasPrefix(text, prefix):
 		return Key{}, fmt.Errorf("%w: it does not begin with %q; `kith keygen` prints one", ErrMalformed, prefix)
+	case strings.ContainsAny(text, " \t"):
+		return Key{}, fmt.Errorf("%w: it contains white space: write a comment on a line of its own", ErrMalformed)
 	}
+
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(text[len(prefix):])
 	if err != nil || len(raw) != Size+sumSize {
 		return Key{}, fmt.Errorf("%w: %d characters after %q instead of 48 of A-Z a-z 0-9 - _: truncated or mistyped",
@@ -182,8 +207,11 @@ func parseOne(text string) (Key, error) {
 // Load reads a key file. It must belong to root or to this user, and other users must not be able to
 // read it, with two exceptions for orchestrators that mount it: a group of this process may read it,
 // and so may everyone if the file is read-only and root's, or on a read-only file system. Errors name
-// the path and match ErrMalformed, ErrExposed, safefile.ErrOtherUser or the file system's own error.
+// the path, unless it may be a key itself, and match ErrMalformed, ErrExposed, safefile.ErrOtherUser or the file system's own error.
 func Load(path string) (Key, error) {
+	if err := CheckPath(path); err != nil {
+		return Key{}, fmt.Errorf("secret: key file: %w", err)
+	}
 	if _, err := safefile.Check(path); err != nil {
 		return Key{}, fmt.Errorf("secret: key file %w", err)
 	}
@@ -199,7 +227,7 @@ func Load(path string) (Key, error) {
 }
 
 func read(path string, exposed func(string, fs.FileInfo) bool) (string, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|nonblock, 0) // a named pipe may have no writer
+	f, err := textfile.Open(path)
 	if err != nil {
 		return "", fmt.Errorf("secret: %w", err)
 	}
@@ -214,15 +242,13 @@ func read(path string, exposed func(string, fs.FileInfo) bool) (string, error) {
 	if exposed(path, info) {
 		return "", fmt.Errorf("%w: %s has mode %04o; fix it with: chmod 600 %s", ErrExposed, path, info.Mode().Perm(), path)
 	}
-	if !info.Mode().IsRegular() {
-		f.SetReadDeadline(time.Now().Add(pipeTimeout)) // best effort
+
+	text, err := textfile.ReadRaw(f, maxFileSize)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		return "", fmt.Errorf("%w: %w", ErrMalformed, textfile.WithPath(err, path))
 	}
-	text, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if err != nil {
 		return "", fmt.Errorf("secret: %w", err)
-	}
-	if len(text) > maxFileSize {
-		return "", fmt.Errorf("%w: %s is larger than %d bytes", ErrMalformed, path, maxFileSize)
 	}
 	return string(text), nil
 }
@@ -244,7 +270,12 @@ func exposed(path string, info fs.FileInfo) bool {
 // file that cannot be read for lack of permission counts as one.
 func IsKeyFile(path string) bool {
 	text, err := read(path, func(string, fs.FileInfo) bool { return false })
-	return errors.Is(err, fs.ErrPermission) || err == nil && strings.HasPrefix(strings.TrimSpace(text), prefix)
+	if err != nil {
+		return errors.Is(err, fs.ErrPermission)
+	}
+
+	lines, _ := contentLines([]byte(text))
+	return slices.ContainsFunc(lines, func(l line) bool { return strings.Contains(l.text, prefix) })
 }
 
 // derive returns n bytes for one purpose. Purposes contain a version.
