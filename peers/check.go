@@ -80,10 +80,7 @@ func (c *checker) list(p *Peers) {
 	if len(p.Peers) == 0 {
 		c.faults = append(c.faults, fault("replicas", "the list is empty", "give at least one peer"))
 	}
-	if n, ok := p.Info[infoCount].(float64); ok && n != float64(len(p.Peers)) {
-		c.warnings = append(c.warnings, fault("info",
-			fmt.Sprintf("%s is %v, but the list has %d", infoCount, n, len(p.Peers)), ""))
-	}
+	c.info(p)
 	c.keys(p.origin, p.extra, listKeys, Fault{Index: -1})
 }
 
@@ -250,6 +247,9 @@ func (c *checker) keys(o *origin, extra []member, known []string, blank Fault) {
 	if o != nil {
 		for _, k := range o.repeated {
 			c.faults = appendFault(c.faults, fault(k.key, "the key occurs twice, and only the last value counts", "remove one of them", k.position))
+		}
+		for _, k := range o.harmless {
+			c.warnings = appendFault(c.warnings, fault(k.key, "the key occurs twice, and only the last value counts", "", k.position))
 		}
 	}
 	for _, m := range extra {

@@ -8,7 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/kith-go/kith/internal/textfile"
 )
 
 // maxMembers limits the peers in a list and the keys in an object.
@@ -117,57 +118,43 @@ type field struct {
 	value
 }
 
-// newDecoder returns the value that the text consists of, or why it is not valid JSON.
-func newDecoder(text []byte) (*decoder, value, error) {
-	text = bytes.TrimPrefix(text, []byte("\ufeff")) // some Windows editors write a byte order mark
+// newDecoder returns the value that the saved text consists of, or why it is not valid JSON.
+func newDecoder(data []byte) (*decoder, value, error) {
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return nil, value{}, unreadable(err)
+	}
+
 	d := &decoder{source: newSource(text)}
-	if at := invalidUTF8(text); at >= 0 {
-		return nil, value{}, d.fail(at, "the text is not UTF-8", "save the file as UTF-8", nil)
-	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		return nil, value{}, d.fail(0, "the file is empty", "an example is "+exampleFile, nil)
+		return nil, value{}, d.fail(0, "the file is empty", "an example is "+exampleFile)
 	}
-	root := value{offset: nextToken(text, 0)}
-	if err := json.Unmarshal(text, &root.raw); err != nil {
-		return nil, value{}, d.syntaxError(err)
+	if err := textfile.CheckJSONSyntax(text); err != nil {
+		return nil, value{}, unreadable(err)
 	}
-	return d, root, nil
+	return d, value{raw: bytes.TrimSpace(text), offset: nextToken(text, 0)}, nil
 }
 
-// invalidUTF8 returns the offset of the first byte that is not UTF-8, or -1.
-func invalidUTF8(text []byte) int {
-	for at, r := range string(text) {
-		if r == utf8.RuneError && !bytes.HasPrefix(text[at:], []byte("\uFFFD")) {
-			return at
-		}
-	}
-	return -1
-}
-
-// syntaxError adds the position and a hint at two common mistakes to an error of encoding/json.
-func (d *decoder) syntaxError(err error) error {
-	syntax, ok := errors.AsType[*json.SyntaxError](err)
+// unreadable converts an error of package textfile to an InvalidError.
+func unreadable(err error) error {
+	e, ok := errors.AsType[*textfile.Error](err)
 	if !ok {
-		return d.fail(0, err.Error(), "", err)
+		return err
 	}
-	if strings.HasPrefix(syntax.Error(), "unexpected end") {
-		return d.fail(len(d.source.text), "the file ends in the middle", "it was cut off, or is still being written", err)
+
+	problem := strings.Replace(e.Problem, "the text ends", "the file ends", 1)
+	fault := Fault{Index: -1, Line: max(e.Line, 1), Column: max(e.Column, 1), Problem: problem, Hint: e.Hint}
+	invalid := &InvalidError{Faults: []Fault{fault}}
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		invalid.cause = syntax
 	}
-	at := int(syntax.Offset) - 1 // the offset is that after the offending byte
-	hint := ""
-	switch c := d.source.text[at]; {
-	case c == '/' || c == '#':
-		hint = "JSON has no comments"
-	case (c == ']' || c == '}') && bytes.HasSuffix(bytes.TrimSpace(d.source.text[:at]), []byte(",")):
-		hint = "remove the last comma"
-	}
-	return d.fail(at, "not JSON: "+syntax.Error(), hint, err)
+	return invalid
 }
 
 // fail returns the error for a text that cannot be decoded any further.
-func (d *decoder) fail(offset int, problem, hint string, cause error) error {
+func (d *decoder) fail(offset int, problem, hint string) error {
 	fault := Fault{Index: -1, Problem: problem, Hint: hint}.at(d.source.position(offset))
-	return &InvalidError{Faults: []Fault{fault}, cause: cause}
+	return &InvalidError{Faults: []Fault{fault}}
 }
 
 // err returns the values of the wrong type as an error. It also holds what Validate finds in
@@ -202,7 +189,7 @@ func (d *decoder) err(list *Peers) error {
 
 func (d *decoder) list(root value) (*Peers, error) {
 	if root.raw[0] != '{' {
-		return nil, d.fail(root.offset, "expected an object", "an example is "+exampleFile, nil)
+		return nil, d.fail(root.offset, "expected an object", "an example is "+exampleFile)
 	}
 	fields, origin, err := d.object(root, listKeys)
 	if err != nil {
@@ -214,6 +201,7 @@ func (d *decoder) list(root value) (*Peers, error) {
 		case "info":
 			list.info = f.raw
 			d.assign(f, &list.Info, -1)
+			d.nestedKeys(f, origin)
 		case "replicas":
 			if list.Peers, err = d.replicas(f); err != nil {
 				return nil, err
@@ -255,6 +243,9 @@ func (d *decoder) peer(v value, index int) (*Peer, error) {
 	peer := &Peer{origin: origin}
 	before := len(d.faults)
 	for _, f := range fields {
+		if f.key == "aws_instance" {
+			d.nestedKeys(f, origin)
+		}
 		if target := peer.field(f.key); target != nil {
 			d.assign(f, target, index)
 		} else {
@@ -328,7 +319,7 @@ func (d *decoder) split(v value) ([]field, error) {
 	for err == nil && dec.More() {
 		if len(fields) == maxMembers {
 			problem := fmt.Sprintf("more than %d entries", maxMembers)
-			return nil, d.fail(v.offset+next(), problem, "is it the right file?", nil)
+			return nil, d.fail(v.offset+next(), problem, "is it the right file?")
 		}
 		var f field
 		if v.raw[0] == '{' {

@@ -1,12 +1,13 @@
 package peers
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/textfile"
 )
 
 func seeds(f *testing.F) {
@@ -66,8 +67,11 @@ func FuzzLoad(f *testing.F) {
 func FuzzPositions(f *testing.F) {
 	seeds(f)
 	f.Fuzz(func(t *testing.T, text []byte) {
-		text = bytes.TrimPrefix(text, []byte("\ufeff"))
-		lines := strings.Split(string(text), "\n")
+		decoded, _ := textfile.Decode(text)
+		if decoded == nil {
+			return // not text
+		}
+		lines := strings.Split(string(decoded), "\n")
 		inside := func(at position) string {
 			if at.line < 1 || at.line > len(lines) || at.column < 1 || at.column > len(lines[at.line-1])+1 {
 				t.Fatalf("%v is outside of %q", at, text)

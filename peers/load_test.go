@@ -22,7 +22,8 @@ func TestLoadBad(t *testing.T) {
 		{"truncated", "{\n  \"replicas\": [\n    {\"pid\": 1, \"na", []string{"3:19: the file ends in the middle"}},
 		{"not JSON", "{\n\"info\": {},,\n}", []string{"2:12: not JSON: invalid character ','"}},
 		{"not UTF-8", "{\"replicas\": [\n{\"name\": \"caf\xe9\"}]}", []string{"2:14: the text is not UTF-8"}},
-		{"UTF-16", "\xff\xfe{\x00}\x00", []string{"1:1: the text is not UTF-8"}},
+		{"UTF-16 cut off", "\xff\xfe{\x00}", []string{"1:2: the UTF-16 text is cut off"}},
+		{"typographic quote", "{\r“replicas”: []}", []string{"2:1: not JSON: a typographic quote"}},
 		{"array", "\n [{\"pid\": 1}]", []string{"2:2: expected an object"}},
 		{"null", `null`, []string{"1:1: expected an object"}},
 		{"trailing garbage", "{\"replicas\": []}\n}", []string{"2:1: not JSON: invalid character '}' after top-level value"}},
@@ -92,7 +93,7 @@ func TestSyntaxHints(t *testing.T) {
 		"{\"replicas\": [],\r\n\t}":     last,
 		"{ // the list\n}":              comment,
 		"{\"replicas\": [{}, # one\n]}": comment,
-		`{} {}`:                         "",
+		`{} {}`:                         "only one JSON value is allowed",
 		`{,}`:                           "",
 		`}`:                             "",
 	} {

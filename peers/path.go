@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/kith-go/kith/internal/redact"
 )
 
 const (
@@ -50,7 +52,7 @@ func Find() (string, error) {
 	path, err := firstExisting(paths, os.Stat)
 	if errors.Is(err, fs.ErrNotExist) && os.Getenv(envPath) != "" {
 		return "", &noFileError{fmt.Sprintf("peers: $%s names %s, which does not exist: create it, or unset $%s",
-			envPath, paths[0], envPath)}
+			envPath, redact.Value(paths[0]), envPath)}
 	}
 	return path, err
 }
@@ -69,7 +71,7 @@ func firstExisting(paths []string, stat func(string) (fs.FileInfo, error)) (stri
 			// Services often run with the home directory of another user.
 			closed = append(closed, err.Error())
 		default:
-			return "", fmt.Errorf("peers: cannot look for a peers file: %w", err)
+			return "", fmt.Errorf("peers: cannot look for a peers file: %w", redact.Error(err))
 		}
 	}
 	text := "peers: no peers file: create one of " + strings.Join(missing, ", ")

@@ -37,7 +37,9 @@ type origin struct {
 	position
 	name     string              // the file or URL; of a list only
 	keys     map[string]position // known keys as the package spells them
+	nested   map[string]position // keys of info and aws_instance, as "info.KEY"
 	repeated []keyPosition       // further occurrences of the same keys
+	harmless []keyPosition       // further occurrences that change nothing that kith uses
 }
 
 type keyPosition struct {
@@ -51,6 +53,9 @@ func (o *origin) find(key string) position {
 		return position{}
 	}
 	if at, ok := o.keys[key]; ok {
+		return at
+	}
+	if at, ok := o.nested[key]; ok {
 		return at
 	}
 	return o.position

@@ -10,6 +10,9 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/textfile"
 )
 
 // syncTimeout limits a whole request, including DNS and the transfer of the list.
@@ -62,14 +65,16 @@ type fetcher struct {
 	client  http.Client
 	timeout time.Duration
 
-	etag, lastModified string // of the last list; fetch returns nil while the server still has it
+	// etag is that of the last list; fetch returns nil while the server still has it. Last-Modified
+	// cannot serve instead: servers answer "not modified" after a rollback to an older file.
+	etag string
 }
 
 func newFetcher(url, apikey string) *fetcher {
 	// Idle connections would never be closed.
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	client := http.Client{Transport: transport, CheckRedirect: sameHostOnly}
-	return &fetcher{url: url, apikey: apikey, client: client, timeout: syncTimeout}
+	return &fetcher{url: textfile.Trim(url), apikey: textfile.Trim(apikey), client: client, timeout: syncTimeout}
 }
 
 // sameHostOnly refuses redirects that would send the API key to another server or unencrypted:
@@ -78,7 +83,7 @@ func sameHostOnly(req *http.Request, via []*http.Request) error {
 	from, to := via[0].URL, req.URL
 	switch {
 	case from.Scheme != to.Scheme || !strings.EqualFold(from.Host, to.Host):
-		return fmt.Errorf("refusing to send the API key to another server: if that is right, use %s", redact(to))
+		return fmt.Errorf("refusing to send the API key to another server: if that is right, use %s", redact.URL(to.String()))
 	case len(via) >= 10:
 		return errors.New("more than 10 redirects")
 	}
@@ -87,10 +92,10 @@ func sameHostOnly(req *http.Request, via []*http.Request) error {
 
 // parseURL accepts the URLs that can be fetched.
 func parseURL(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
+	u, err := redact.ParseURL(textfile.Trim(text))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("bad URL: %w", withoutURL(err))
+		return nil, fmt.Errorf("bad URL: %w", err)
 	case u.Scheme != "http" && u.Scheme != "https":
 		return nil, errors.New("bad URL: it must begin with http:// or https://")
 	case u.Hostname() == "":
@@ -105,18 +110,6 @@ func withoutURL(err error) error {
 		return u.Err
 	}
 	return err
-}
-
-// redact returns the URL without user, password and query.
-func redact(u *url.URL) string {
-	shown := *u
-	if shown.User != nil {
-		shown.User = url.User("xxxxx")
-	}
-	if shown.RawQuery != "" {
-		shown.RawQuery = "xxxxx"
-	}
-	return shown.String()
 }
 
 // statusError is an answer other than 200. Programs match its exact text, so it has no prefix.
@@ -136,11 +129,11 @@ func (f *fetcher) fetch(ctx context.Context) (*Peers, error) {
 	if _, ok := errors.AsType[*statusError](err); ok || err == nil {
 		return list, err
 	}
-	err = withoutURL(err)
+	err = redact.Error(withoutURL(err))
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w: %w", cause, err)
 	}
-	return nil, fmt.Errorf("peers: could not synchronize peers from %s: %w", redact(u), err)
+	return nil, fmt.Errorf("peers: could not synchronize peers from %s: %w", redact.URL(u.String()), err)
 }
 
 func (f *fetcher) request(ctx context.Context, u *url.URL) (*Peers, error) {
@@ -154,15 +147,12 @@ func (f *fetcher) request(ctx context.Context, u *url.URL) (*Peers, error) {
 	if f.etag != "" {
 		req.Header.Set("If-None-Match", f.etag)
 	}
-	if f.lastModified != "" {
-		req.Header.Set("If-Modified-Since", f.lastModified)
-	}
 	resp, err := f.client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotModified && f.etag+f.lastModified != "" {
+	if resp.StatusCode == http.StatusNotModified && f.etag != "" {
 		return nil, nil
 	}
 	if resp.StatusCode != http.StatusOK {
@@ -172,12 +162,12 @@ func (f *fetcher) request(ctx context.Context, u *url.URL) (*Peers, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the answer: %w", err)
 	}
-	list, err := decodePeers(data, redact(u))
+	list, err := decodePeers(data, redact.URL(u.String()))
 	if err != nil {
 		return nil, fmt.Errorf("the answer (%s) is not a list of peers: %w",
 			cmp.Or(resp.Header.Get("Content-Type"), "without Content-Type"), err)
 	}
 	list.path = "" // Dump("") has no file to write to
-	f.etag, f.lastModified = resp.Header.Get("ETag"), resp.Header.Get("Last-Modified")
+	f.etag = resp.Header.Get("ETag")
 	return list, nil
 }

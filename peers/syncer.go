@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/redact"
 )
 
 // ErrShrink is matched by the error of a [Syncer] that was offered less than half the peers of its list.
@@ -91,7 +93,7 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 		log:      cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 		turn:     make(chan struct{}, 1),
 		fetcher:  newFetcher(cfg.URL, cfg.APIKey),
-		state:    SyncState{URL: redact(u)},
+		state:    SyncState{URL: redact.URL(u.String())},
 		changed:  make(chan struct{}),
 	}
 	if cfg.Path != "" {
@@ -172,7 +174,7 @@ func (s *Syncer) Once(ctx context.Context) error {
 	list, err := s.fetcher.fetch(ctx)
 	if err == nil && list != nil {
 		if err = s.acceptable(list, last); err != nil {
-			s.fetcher.etag, s.fetcher.lastModified = "", "" // or the next answer would be "not modified"
+			s.fetcher.etag = "" // or the next answer would be "not modified"
 		}
 	}
 	if err != nil {
