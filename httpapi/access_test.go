@@ -93,6 +93,7 @@ func TestReadToken(t *testing.T) {
 	mustSet(t, f, "k", "v")
 	for name, h := range map[string]*Handler{
 		"both":  New(f, Options{Token: "all", ReadToken: "look"}),
+		"equal": New(f, Options{Token: "look", ReadToken: "look"}),
 		"alone": New(f, Options{ReadToken: "look"}),
 	} {
 		for _, tt := range []struct {

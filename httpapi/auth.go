@@ -29,7 +29,9 @@ type accessToken struct {
 
 func newAuthorizer(o Options) authorizer {
 	a := authorizer{local: o.Local || o.Token == "" && o.ReadToken == ""}
-	if o.Token != "" {
+
+	// If the tokens are equal, readers have both, so that token only reads.
+	if o.Token != "" && o.Token != o.ReadToken {
 		a.tokens = append(a.tokens, accessToken{sha256.Sum256([]byte(o.Token)), false})
 	}
 	if o.ReadToken != "" {

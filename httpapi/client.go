@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/redact"
 )
 
 // Client sends requests to the HTTP API of an agent. It is safe for concurrent use.
@@ -77,6 +78,9 @@ func parseBase(base string) (string, error) {
 	if base == "" {
 		return "", errors.New("it is empty")
 	}
+	if redact.HasKey(base) {
+		return "", errors.New("it contains a cluster key")
+	}
 	if !strings.Contains(base, "://") {
 		if host, port, err := net.SplitHostPort(base); err != nil {
 			_, port, _ = net.SplitHostPort(DefaultAddr)
@@ -86,10 +90,10 @@ func parseBase(base string) (string, error) {
 		}
 		base = "http://" + base
 	}
-	u, err := url.Parse(base)
+	u, err := redact.ParseURL(base)
 	switch {
 	case err != nil:
-		return "", errors.Unwrap(err)
+		return "", err
 	case u.Scheme != "http" && u.Scheme != "https":
 		return "", fmt.Errorf("the scheme %q is neither http nor https", u.Scheme)
 	case u.Hostname() == "":

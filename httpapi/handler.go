@@ -64,6 +64,7 @@ type Options struct {
 	// It must not contain white space.
 	Token string
 	// ReadToken is a token that allows only to read. If it is set and Token is not, no request over TCP can change anything.
+	// If it equals Token, that token allows only to read, and [New] logs an error.
 	ReadToken string
 	// Local restricts the API and the proxies to programs of this machine, as without a token.
 	Local bool
@@ -144,6 +145,9 @@ func New(node Node, opts Options) *Handler {
 		idle:          idleTimeout,
 		sessionTTL:    DefaultSessionTTL,
 		proxyToken:    opts.ProxyToken,
+	}
+	if opts.Token != "" && opts.Token == opts.ReadToken {
+		logger.Error("the token and the read token are equal: it allows only to read")
 	}
 	h.addProxies(opts.Proxies)
 	h.metrics = metrics.Handler(node)

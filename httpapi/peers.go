@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/kith-go/kith/internal/textfile"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -26,7 +27,7 @@ func (h *Handler) editPeer(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		if err := json.Unmarshal(body, p); err != nil {
+		if err := decodePeer(body, p); err != nil {
 			return invalid("%w", err)
 		}
 	}
@@ -49,6 +50,18 @@ func (h *Handler) editPeer(w http.ResponseWriter, r *http.Request) error {
 	}
 	s := h.node.Status()
 	return reply(w, Peers{PeersSource{Path: s.PeersPath, Loaded: s.PeersLoaded}, edited})
+}
+
+// decodePeer reads the body of a request into p.
+func decodePeer(body []byte, p *peers.Peer) error {
+	text, err := textfile.Decode(body)
+	if err != nil {
+		return err
+	}
+	if err := textfile.CheckJSON(text, "aws_instance"); err != nil {
+		return err
+	}
+	return json.Unmarshal(text, p)
 }
 
 // setPeer replaces the peer called name with p, or adds p if that is its name. Repeated, it changes nothing.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/state/statepb"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -35,7 +36,7 @@ type Proxy struct {
 func NewProxy(path, target string) (Proxy, error) {
 	segment, ok := strings.CutPrefix(path, "/")
 	if !ok || segment == "" || strings.ContainsFunc(segment, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`/\%?#`, r) }) || strings.Trim(segment, ".") == "" {
-		return Proxy{}, fmt.Errorf("httpapi: a proxy needs a path with one segment, such as /admin, not %q", path)
+		return Proxy{}, fmt.Errorf("httpapi: a proxy needs a path with one segment, such as /admin, not %q", redact.Value(path))
 	}
 	if slices.ContainsFunc(routes(), func(rt route) bool { first, _ := cutPath(rt.Path); return first == segment }) {
 		return Proxy{}, fmt.Errorf("httpapi: a proxy cannot replace %s, a path of the API", path)
@@ -55,7 +56,7 @@ func NewProxy(path, target string) (Proxy, error) {
 
 func parseTarget(text string) (*url.URL, error) {
 	if _, _, err := net.SplitHostPort(text); err != nil && !strings.Contains(text, "://") {
-		return nil, fmt.Errorf("%.100q is neither a URL nor host:port", text)
+		return nil, fmt.Errorf("%.100q is neither a URL nor host:port", redact.Value(text))
 	}
 	base, err := parseBase(text)
 	if err != nil {

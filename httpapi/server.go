@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/redact"
 )
 
 // DefaultAddr is where an agent serves the API by default.
@@ -35,7 +36,8 @@ var ErrExposed = errors.New("httpapi: refusing to serve other machines without a
 func Listen(ctx context.Context, addr, token string) (net.Listener, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return nil, fmt.Errorf("httpapi: %q is not an address to listen on (want host:port, such as %s): %w", addr, DefaultAddr, err)
+		err = fmt.Errorf("httpapi: %q is not an address to listen on (want host:port, such as %s): %w", addr, DefaultAddr, err)
+		return nil, redact.Input(err, addr)
 	}
 	network := "tcp"
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Is4() {
@@ -44,7 +46,7 @@ func Listen(ctx context.Context, addr, token string) (net.Listener, error) {
 	var lc net.ListenConfig
 	ln, err := lc.Listen(ctx, network, addr)
 	if err != nil {
-		return nil, fmt.Errorf("httpapi: cannot listen on %s: %w", addr, err)
+		return nil, redact.Input(fmt.Errorf("httpapi: cannot listen on %s: %w", addr, err), addr)
 	}
 	if err := checkExposed(ln, token == ""); err != nil {
 		return nil, err

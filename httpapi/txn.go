@@ -5,12 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"time"
-	"unicode/utf8"
 
+	"github.com/kith-go/kith/internal/textfile"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -134,34 +133,49 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 	return reply(w, answer)
 }
 
-// ParseTxn reads a transaction in JSON. Unknown fields are errors: a misspelt condition must not become no condition. For more operations than any
-// cluster allows, the error matches [kv.ErrTooLarge].
+// ParseTxn reads a transaction in JSON, encoded in UTF-8 or UTF-16, with or without a byte order mark.
+// Unknown and repeated fields are errors: a condition must not be dropped silently. For more
+// operations than any cluster allows, the error matches [kv.ErrTooLarge].
 func ParseTxn(text []byte) (Txn, error) {
 	var t struct {
 		If   limitedList[TxnCondition] `json:"if"`
 		Then limitedList[TxnOp]        `json:"then"`
 		Else limitedList[TxnOp]        `json:"else"`
 	}
-	if !utf8.Valid(text) {
-		return Txn{}, errors.New(`the transaction is not UTF-8; give such values as {"base64": "…"}`)
+
+	text, err := textfile.Decode(text)
+	if errors.Is(err, textfile.ErrNotUTF8) {
+		return Txn{}, fmt.Errorf(`malformed transaction: %w, or give such values as {"base64": "…"}`, err)
 	}
-	if err := decodeStrict(text, &t); err != nil {
+	if err == nil {
+		err = textfile.CheckJSONSyntax(text)
+	}
+	if err == nil {
+		err = decodeStrict(text, &t)
+	}
+	if err == nil {
+		err = textfile.CheckJSON(text) // last, when the number of objects is known to be small
+	}
+	if err != nil {
 		return Txn{}, fmt.Errorf("malformed transaction: %w", err)
 	}
 	return Txn{If: t.If, Then: t.Then, Else: t.Else}, nil
 }
 
-// decodeStrict decodes one JSON value without unknown fields.
+// decodeStrict decodes a JSON object without unknown fields.
 func decodeStrict(text []byte, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
-	if err := dec.Decode(v); err != nil {
+
+	err := dec.Decode(v)
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	switch {
+	case !ok:
 		return err
+	case wrong.Field == "":
+		return fmt.Errorf(`expected an object with "if", "then" and "else", not a JSON %s`, wrong.Value)
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("more text follows the JSON value")
-	}
-	return nil
+	return fmt.Errorf("%q cannot be a JSON %s", wrong.Field, wrong.Value)
 }
 
 // build returns t as package kv has it.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/textfile/savedforms"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -49,27 +50,31 @@ func TestBadTxns(t *testing.T) {
 	f := newFake(t)
 	srv, _ := serve(t, New(f, Options{}), "")
 	for body, wantText := range map[string]string{
-		``:                                  "EOF",
-		`[]`:                                "cannot unmarshal",
-		`{"then":[]} {}`:                    "follows",
-		`{"then":[{"put":"a","value":"1"}]`: "EOF",
-		`{"than":[]}`:                       "unknown field",
-		`{"if":[{"key":"a","revison":1}]}`:  "unknown field", // misspelt; must not be ignored
-		`{"if":[{"key":"a"}]}`:              "condition 1: give one of",
-		`{"if":[{"revision":1}]}`:           "key is missing",
-		`{"if":[{"key":"a","revision":1,"exists":true}]}`: "give one of",
-		`{"if":[{"key":"a","revision":-1}]}`:              "cannot unmarshal",
-		`{"then":[{}]}`:                                   "operation 1 of then: give one of",
-		`{"then":[{"delete_prefix":""}]}`:                 "all=true",
-		`{"else":[{"get":"a"},{"get":"a","delete":"b"}]}`: "operation 2 of else: give one of",
-		`{"then":[{"put":"a"}]}`:                          "without a value",
-		`{"then":[{"put":"a","value":null}]}`:             "without a value",
-		`{"then":[{"put":"a","value":5}]}`:                "base64",
-		`{"then":[{"get":"a","value":"1"}]}`:              "belong to put",
-		`{"then":[{"delete":"a","ttl_ms":5}]}`:            "belong to put",
-		`{"then":[{"put":"a","value":"1","ttl_ms":-5}]}`:  "TTL",
-		`{"then":[{"put":"","value":"1"}]}`:               "empty",
-		"{\"then\":[{\"put\":\"a\",\"value\":\"\xff\"}]}": "UTF-8",
+		``:                                  "empty",
+		`[]`:                                "expected an object",
+		`{"then":[]} {}`:                    "only one JSON value",
+		`{"then":[{"put":"a","value":"1"}]`: "ends in the middle",
+		`{"if":[{"key":"a","exists":true}],"if":[]}`:                   `"if" is repeated`,
+		`{"then":[{"put":"a","value":"1","PUT":"b"}]}`:                 `"put" is repeated as "PUT"`,
+		`{"then":[{"put":"a","value":{"base64":"","base64":"/w=="}}]}`: `"base64" is repeated`,
+		"{\r\n“then”: []}":                                             "line 2, column 1: not JSON: a typographic quote",
+		`{"than":[]}`:                                                  "unknown field",
+		`{"if":[{"key":"a","revison":1}]}`:                             "unknown field", // misspelt; must not be ignored
+		`{"if":[{"key":"a"}]}`:                                         "condition 1: give one of",
+		`{"if":[{"revision":1}]}`:                                      "key is missing",
+		`{"if":[{"key":"a","revision":1,"exists":true}]}`:              "give one of",
+		`{"if":[{"key":"a","revision":-1}]}`:                           `"if.revision" cannot be a JSON number -1`,
+		`{"then":[{}]}`:                                                "operation 1 of then: give one of",
+		`{"then":[{"delete_prefix":""}]}`:                              "all=true",
+		`{"else":[{"get":"a"},{"get":"a","delete":"b"}]}`:              "operation 2 of else: give one of",
+		`{"then":[{"put":"a"}]}`:                                       "without a value",
+		`{"then":[{"put":"a","value":null}]}`:                          "without a value",
+		`{"then":[{"put":"a","value":5}]}`:                             "base64",
+		`{"then":[{"get":"a","value":"1"}]}`:                           "belong to put",
+		`{"then":[{"delete":"a","ttl_ms":5}]}`:                         "belong to put",
+		`{"then":[{"put":"a","value":"1","ttl_ms":-5}]}`:               "TTL",
+		`{"then":[{"put":"","value":"1"}]}`:                            "empty",
+		"{\"then\":[{\"put\":\"a\",\"value\":\"\xff\"}]}":              "UTF-8",
 	} {
 		p := send(t, srv.URL, "POST", "/txn", body).wantError(t, body, 400, "invalid", outcome.NotDone)
 		if !strings.Contains(p.Error, wantText) {
@@ -81,6 +86,18 @@ func TestBadTxns(t *testing.T) {
 	large := `{"then":[{"put":"a","value":"` + strings.Repeat("x", MaxValue+1) + `"}]}`
 	send(t, srv.URL, "POST", "/txn", large).wantError(t, "a large value", 413, "too large", outcome.NotDone)
 	send(t, srv.URL, "GET", "/data", "").want(t, "afterwards", 200, "0")
+}
+
+func TestTxnSavedForms(t *testing.T) {
+	srv, c := serve(t, New(newFake(t), Options{}), "")
+	for _, form := range savedforms.All("{\"then\": [\n{\"put\": \"é\", \"value\": \"a\\r\\nb\"}]}\n") {
+		r := send(t, srv.URL, "POST", "/txn", string(form.Data))
+		entry, err := c.Get(t.Context(), "é")
+		if err != nil || string(entry.Value) != "a\r\nb" {
+			t.Fatalf("%s: the reply is %s, the value %q, %v", form.Name, r.body, entry.Value, err)
+		}
+		send(t, srv.URL, "DELETE", "/data?all=true", "")
+	}
 }
 
 // FuzzTxn: no input panics, and valid transactions survive encoding.
