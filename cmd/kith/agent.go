@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"time"
 
@@ -143,9 +142,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		o.config.Standalone = true
 	}
 	o.api.Logger = log
-	if o.api.Token, err = agentToken(o.httpTokenFile, log); err == nil {
-		o.api.ReadToken, err = agentToken(o.httpReadToken, log)
-	}
+	o.api.Token, o.api.ReadToken, err = agentTokens(o.httpTokenFile, o.httpReadToken, log)
 	token := cmp.Or(o.api.Token, o.api.ReadToken)
 	if err == nil && o.httpOpen && token != "" {
 		err = usageError(errors.New("--http-open and tokens exclude each other"))
@@ -278,15 +275,4 @@ func (a *app) newLogger(level, format string) (*slog.Logger, error) {
 		return slog.New(slog.NewJSONHandler(a.stderr, opts)), nil
 	}
 	return nil, fmt.Errorf("--log-format must be text or json, not %q", format)
-}
-
-// agentToken reads the token file of an agent. It returns "" without one.
-func agentToken(path string, log *slog.Logger) (string, error) {
-	if path == "" {
-		return "", nil
-	}
-	if info, err := os.Stat(path); err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
-		log.Warn("other users can read the token file; use chmod 600", "file", path, "mode", info.Mode().Perm().String())
-	}
-	return readToken(path)
 }

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -80,6 +82,41 @@ func openAccess(ctx context.Context, s kith.Status, address string, open bool, o
 		return nil, fmt.Errorf("the HTTP API: %w", err)
 	}
 	return a, nil
+}
+
+// agentTokens reads the files of --http-token-file and --http-read-token-file. A token is "" without its file.
+func agentTokens(path, readPath string, log *slog.Logger) (token, readOnly string, err error) {
+	if token, err = agentToken(path, log); err != nil {
+		return "", "", fmt.Errorf("--http-token-file: %w", err)
+	}
+	if readOnly, err = agentToken(readPath, log); err != nil {
+		return "", "", fmt.Errorf("--http-read-token-file: %w", err)
+	}
+
+	if token != "" && token == readOnly {
+		return "", "", errors.New("--http-token-file and --http-read-token-file hold the same token, so readers could write: " +
+			"give each its own, or omit --http-read-token-file")
+	}
+	return token, readOnly, nil
+}
+
+func agentToken(path string, log *slog.Logger) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+
+	token, err := readToken(path)
+	if err != nil {
+		return "", err
+	}
+
+	if info, err := os.Stat(path); err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
+		log.Warn("other users can read the token file; use chmod 600", "file", path, "mode", info.Mode().Perm().String())
+	}
+	if quote := token[0]; (quote == '"' || quote == '\'') && token[len(token)-1] == quote {
+		log.Warn("the quotes in the token file are part of the token", "file", path)
+	}
+	return token, nil
 }
 
 // listeners returns ln, which may be nil, and the socket.

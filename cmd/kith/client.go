@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/secret"
 )
 
 // agentFlags adds the flags that say which agent a command asks.
@@ -124,13 +125,12 @@ func (a *app) asksAgent(cmd *cobra.Command, do func(context.Context, *httpapi.Cl
 
 // readToken reads a token file.
 func readToken(path string) (string, error) {
-	text, err := os.ReadFile(path)
+	token, err := secret.LoadToken(path)
+	if errors.Is(err, secret.ErrEmpty) {
+		return "", fmt.Errorf("token file %w; fill it with a long random word, such as: kith keygen --force --output %s", err, path)
+	}
 	if err != nil {
 		return "", fmt.Errorf("token file: %w", err)
-	}
-	token := strings.TrimSpace(string(text))
-	if token == "" {
-		return "", fmt.Errorf("token file %s is empty; fill it with a long random word, such as: kith keygen --force --output %s", path, path)
 	}
 	return token, nil
 }

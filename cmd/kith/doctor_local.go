@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/host"
 	"github.com/kith-go/kith/internal/link"
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/internal/statedir"
 	"github.com/kith-go/kith/peers"
@@ -101,7 +102,8 @@ func (l *localFindings) peersFile(path string) *peers.Peers {
 		err = list.Validate()
 	}
 	if err != nil {
-		l.add(httpapi.LevelProblem, aboutPeersFile, "%s; no node can start with it: correct it, and check it with `kith peers validate %s`", errorText(err), path)
+		l.add(httpapi.LevelProblem, aboutPeersFile, "%s; no node can start with it: correct it, and check it with `kith peers validate %s`",
+			errorText(redact.Input(err, path)), redact.Value(path))
 		return nil
 	}
 	for _, w := range list.Warnings() {
@@ -116,14 +118,14 @@ func (l *localFindings) peersFile(path string) *peers.Peers {
 // keyFile examines the file with the cluster key. It returns the key, which is zero if there is none, and whether a node could start with
 // that.
 func (l *localFindings) keyFile(files nodeFiles, needed bool) (key secret.Key, usable bool) {
-	path := cmp.Or(files.key, filepath.Join(filepath.Dir(files.peers), "key"))
+	path := cmp.Or(files.key, keyBeside(files.peers))
 	key, err := secret.Load(path)
 	switch {
 	case err == nil:
 		l.add(httpapi.LevelOK, aboutKey, "%s can be used", path)
 	case errors.Is(err, fs.ErrNotExist) && !needed && files.key == "":
 		return key, true // the node may have its key from elsewhere
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist) && secret.CheckPath(path) == nil:
 		l.add(httpapi.LevelProblem, aboutKey, "there is no cluster key: copy that of another node to %s, or make the first one with `kith keygen --output %[1]s`", path)
 	default:
 		l.add(httpapi.LevelProblem, aboutKey, "%s; no node can start with it", errorText(err))
@@ -165,7 +167,7 @@ func localPeers(list *peers.Peers) []*peers.Peer {
 
 // tryControlPorts tries to reach the control port of each peer.
 func tryControlPorts(ctx context.Context, list *peers.Peers, key secret.Key) []kith.PortCheckup {
-	cluster, _ := list.Info["cluster"].(string)
+	cluster, _ := list.Cluster() // an ignored label is among the warnings of the list
 	cfg := link.Config{Network: link.System{}, Cluster: cmp.Or(cluster, "kith"), Name: "kith-doctor", Key: key}
 	ports := make([]kith.PortCheckup, len(list.Peers))
 	var running sync.WaitGroup

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -125,8 +126,7 @@ The output is shell assignments, with the variables that examples/python-client 
 			if args[0] == "" || len(args[0]) > 255 {
 				return usageError(errors.New("NAME must have 1 to 255 bytes"))
 			}
-			file := cmp.Or(keyFile, a.getenv("KITH_KEY_FILE"), filepath.Join(filepath.Dir(peers.Path()), "key"))
-			key, err := secret.Load(file)
+			key, err := loadClusterKey(cmp.Or(keyFile, a.getenv("KITH_KEY_FILE")))
 			if err != nil {
 				return fmt.Errorf("the cluster key: %w; name its file with --key-file", err)
 			}
@@ -148,6 +148,26 @@ The output is shell assignments, with the variables that examples/python-client 
 	o.add(cmd.Flags())
 	return cmd
 }
+
+// loadClusterKey reads the key in file, or with "" the key beside the peers file that a node would use.
+func loadClusterKey(file string) (secret.Key, error) {
+	if file != "" {
+		return secret.Load(file)
+	}
+
+	peersFile, err := peers.Find()
+	if errors.Is(err, fs.ErrNotExist) { // a node that joins has a key and no peers file
+		paths := append([]string{peers.Path()}, peers.SearchPaths()...)
+		i := slices.IndexFunc(paths, func(path string) bool { return secret.IsKeyFile(keyBeside(path)) })
+		peersFile, err = paths[max(i, 0)], nil
+	}
+	if err != nil {
+		return secret.Key{}, err
+	}
+	return secret.Load(keyBeside(peersFile))
+}
+
+func keyBeside(peersFile string) string { return filepath.Join(filepath.Dir(peersFile), "key") }
 
 // writeKey stores text in a file that only its owner can read.
 func writeKey(o keyOutput, text string) error {

@@ -38,6 +38,7 @@ type app struct {
 	terminal       bool          // standard output is one
 	running        bool          // the command line was accepted
 	watchdog       *watchdogLink // of this process, if it is a holder
+	inputs         []string      // flags and variables that may be secrets in the wrong place
 
 	// Flags that several commands have.
 	asJSON         bool
@@ -52,8 +53,12 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		a.watchdog, args = connectWatchdog(), args[1:]
 	}
 	root := a.rootCommand()
-	root.SetArgs(normalise(root, args))
-	cmd, err := root.ExecuteContextC(ctx)
+	args = normalise(root, args)
+	root.SetArgs(args)
+	cmd, err := root, a.checkInputs(root, args)
+	if err == nil {
+		cmd, err = root.ExecuteContextC(ctx)
+	}
 	if err == nil && out.err == nil {
 		return exitOK
 	}
@@ -75,6 +80,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		e = &exitError{codeOf(err), err}
 	}
 	if e.err != nil {
+		a.suspectArguments(e.err, args)
 		a.note("kith: %s", errorText(e.err))
 	}
 	if _, ok := errors.AsType[wrongUsage](e.err); ok {

@@ -88,7 +88,7 @@ func (a *app) say(format string, args ...any) {
 
 // note writes a line to standard error.
 func (a *app) note(format string, args ...any) {
-	io.WriteString(a.stderr, clean(fmt.Sprintf(format, args...))+"\n")
+	io.WriteString(a.stderr, clean(a.withoutSecrets(fmt.Sprintf(format, args...)))+"\n")
 }
 
 // style is how text looks on a terminal.

@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -48,7 +49,7 @@ $PEERS_SYNC_APIKEY, which is only sent to the server of $PEERS_SYNC_URL.`,
 }
 
 func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
-	address := cmp.Or(sf.url, a.getenv("PEERS_SYNC_URL"))
+	address := strings.TrimSpace(cmp.Or(sf.url, a.getenv("PEERS_SYNC_URL")))
 	if address == "" {
 		return usageError(errors.New("there is no URL to fetch from: give --url, or set $PEERS_SYNC_URL"))
 	}
@@ -61,7 +62,7 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 		err = fetched.Validate()
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", withoutSecrets(address), err)
+		return fmt.Errorf("%s: %w", serverName(address), err)
 	}
 	if sf.output == "-" {
 		return a.printJSON(fetched, "  ")
@@ -87,14 +88,14 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 // apiKey returns the key for the server at address.
 func (a *app) apiKey(address, file string) (string, error) {
 	if file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
+		key, err := secret.LoadLine(file)
+		if err != nil && !errors.Is(err, secret.ErrEmpty) { // a server may need no key
 			return "", fmt.Errorf("--api-key-file: %w", err)
 		}
-		return strings.TrimSpace(string(text)), nil
+		return key, nil
 	}
 	key := a.getenv("PEERS_SYNC_APIKEY")
-	if key != "" && !sameServer(address, a.getenv("PEERS_SYNC_URL")) {
+	if key != "" && !sameServer(address, strings.TrimSpace(a.getenv("PEERS_SYNC_URL"))) {
 		a.note("$PEERS_SYNC_APIKEY is for $PEERS_SYNC_URL and not sent elsewhere; use --api-key-file")
 		return "", nil
 	}
@@ -108,11 +109,14 @@ func sameServer(a, b string) bool {
 	return errU == nil && errV == nil && u.Scheme == v.Scheme && strings.EqualFold(u.Host, v.Host)
 }
 
-// withoutSecrets returns a URL without its user and query.
-func withoutSecrets(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
+// serverName returns a URL without its user and query. It shows nothing of text that is not the URL
+// of a server, which may be the API key.
+func serverName(address string) string {
+	u, err := redact.ParseURL(address)
+	if err != nil || u.Host == "" {
 		return "the server"
 	}
-	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+
+	u.User, u.RawQuery, u.Fragment = nil, "", ""
+	return redact.URL(u.String())
 }

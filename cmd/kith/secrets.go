@@ -1,0 +1,96 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kith-go/kith/internal/redact"
+)
+
+// Users paste keys and tokens where paths and addresses belong, and errors of the system and of
+// cobra quote what they were given. This file keeps such input off standard error.
+
+// locationVariables are the environment variables that hold a path or an address.
+var locationVariables = []string{"KITH_API", "KITH_KEY_FILE", "KITH_TOKEN_FILE", "PEERS_PATH", "PEERS_SYNC_URL"}
+
+// dataFlags hold the user's data, in which random text is normal.
+var dataFlags = []string{"data", "description", "exec", "header", "prefix", "start", "stop"}
+
+// flagValue is a flag as it was given on the command line.
+type flagValue struct{ name, value string }
+
+// flagValues returns the flags in normalised args that have a value, including unknown flags that
+// are written with "=".
+func flagValues(root *cobra.Command, args []string) (all []flagValue) {
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		if !strings.HasPrefix(args[i], "-") {
+			continue
+		}
+
+		name, value, hasValue := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
+		flag := root.Flags().Lookup(name)
+		if len(name) == 1 {
+			flag = root.Flags().ShorthandLookup(name)
+		}
+		if !hasValue && flag != nil && flag.NoOptDefVal == "" && i+1 < len(args) {
+			i++
+			value = args[i]
+		}
+
+		if value != "" && !slices.Contains(dataFlags, name) {
+			all = append(all, flagValue{name, value})
+		}
+	}
+	return all
+}
+
+// checkInputs records the flags and variables that messages may quote. It refuses a cluster key in a
+// flag, before that becomes the name of a file or is sent to a DNS server.
+func (a *app) checkInputs(root *cobra.Command, args []string) error {
+	for _, name := range locationVariables {
+		a.inputs = append(a.inputs, a.getenv(name))
+	}
+
+	for _, flag := range flagValues(root, args) {
+		if redact.HasKey(flag.value) {
+			return usageError(fmt.Errorf("the value of --%s is a secret key: save it in a file, and give the path of that file", flag.name))
+		}
+		a.inputs = append(a.inputs, flag.value)
+	}
+	return nil
+}
+
+// suspectArguments adds all of args to the inputs if err shows that one is in the wrong place.
+// Otherwise arguments are the names of keys and locks, which may well be random.
+func (a *app) suspectArguments(err error, args []string) {
+	_, usage := errors.AsType[wrongUsage](err)
+	_, path := errors.AsType[*fs.PathError](err)
+	if !usage && !path {
+		return
+	}
+
+	for _, arg := range args {
+		if !strings.HasPrefix(arg, "-") {
+			a.inputs = append(a.inputs, arg)
+		}
+	}
+}
+
+// withoutSecrets returns a message without cluster keys, credentials in URLs, and inputs that look
+// like tokens.
+func (a *app) withoutSecrets(message string) string {
+	for _, input := range a.inputs {
+		message = redact.Replace(message, input, redact.Value(input))
+
+		// Lists and pairs are also quoted in parts.
+		for part := range strings.FieldsFuncSeq(input, func(r rune) bool { return r == ',' || r == '=' }) {
+			message = redact.Replace(message, part, redact.Value(part))
+		}
+	}
+	return redact.Text(message)
+}
