@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/link"
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -191,6 +192,16 @@ func (c Config) validate() error {
 			errs = append(errs, fmt.Errorf("field %s: %w", field, err))
 		}
 	}
+
+	// These fields end up in logs, file names, gossip and DNS queries.
+	for field, value := range map[string]string{
+		"Name": c.Name, "Cluster": c.Cluster, "Dir": c.Dir, "PeersPath": c.PeersPath, "Join": c.Join, "Tags": fmt.Sprint(c.Tags),
+	} {
+		if redact.HasKey(value) {
+			return fmt.Errorf("kith: config: field %s contains a cluster key, which belongs in the field Key", field)
+		}
+	}
+
 	if c.Peers != nil {
 		check("Peers", c.Peers.Validate())
 		if c.PeersPath != "" {
@@ -221,7 +232,7 @@ func (c Config) validate() error {
 		check("Key", err)
 	}
 	if len(errs) > 0 {
-		return fmt.Errorf("kith: config: %w", errors.Join(errs...))
+		return fmt.Errorf("kith: config: %w", redact.Error(errors.Join(errs...)))
 	}
 	return nil
 }

@@ -127,6 +127,9 @@ func (n *Node) faults(s Status) checkup.Problems {
 	if s.ControlAddr.Addr().IsLoopback() && slices.ContainsFunc(n.Peers().Peers, remote) {
 		found.Add("this node advertises %s, which other hosts cannot reach: give it an ip_address in the peers file", s.ControlAddr)
 	}
+	if _, err := n.Peers().Cluster(); err != nil && n.cfg.Cluster == "" {
+		found.Add("the peers list: %v", err)
+	}
 	if s.PeersPending != "" {
 		found.Add("%s", s.PeersPending)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kith-go/kith/internal/link"
 	"github.com/kith-go/kith/internal/peerlist"
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/internal/statedir"
 	"github.com/kith-go/kith/membership"
@@ -147,7 +148,7 @@ func (j joiner) askAll(ctx context.Context, addresses []string) (list *peers.Pee
 func (j joiner) ask(ctx context.Context, addr string) (list *peers.Peers, final bool, err error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return nil, true, fmt.Errorf("%w: give the address of a member's control port as HOST:PORT", err)
+		return nil, true, fmt.Errorf("%w: give the address of a member's control port as HOST:PORT", redact.Input(err, addr))
 	}
 	if local := (&peers.Peer{Domain: host}).IsLoopback(); j.key.IsZero() && !j.Insecure && !local {
 		return nil, true, fmt.Errorf("%w: copy the key file of a member to this machine and set Config.Key or $KITH_KEY_FILE (kith agent --key-file)", ErrNoKey)

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith/internal/disk"
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/safefile"
 	"github.com/kith-go/kith/internal/statedir"
 	"github.com/kith-go/kith/peers"
@@ -54,7 +55,7 @@ func Open(ctx, running context.Context, cfg Config) (Source, *peers.Peers, error
 	if path == "" {
 		path, missing = peers.Find()
 	} else if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		path, missing = "", fmt.Errorf("peers: Config.PeersPath: %w", err)
+		path, missing = "", fmt.Errorf("peers: Config.PeersPath: %w", redact.Input(err, path))
 	}
 	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
 		return Source{}, nil, fmt.Errorf("kith: %w", missing)
@@ -126,6 +127,9 @@ func (cfg Config) openStandalone(missing error) (Source, *peers.Peers, error) {
 	list, err := standaloneList(cfg.Name)
 	if err != nil {
 		return Source{}, nil, err
+	}
+	for i, path := range paths {
+		paths[i] = redact.Value(path)
 	}
 	cfg.Log.Warn("no peers file: starting standalone, a cluster of one on loopback", "looked_in", paths)
 	return Source{Standalone: true}, list, nil
