@@ -158,7 +158,7 @@ func TestTxnCommand(t *testing.T) {
 	}
 	txn(`{"then":[{"putt":"a"}]}`).want(t, exitFailed, "unknown field", "standard input")
 	txn(`{"then":[{"put":"a"}]}`).want(t, exitFailed, "without a value", "not done")
-	txn(``).want(t, exitFailed, "EOF")
+	txn(``).want(t, exitFailed, "empty")
 
 	// The example in the help works.
 	example := (&app{}).txnCommand().Example
