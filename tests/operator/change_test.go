@@ -36,10 +36,7 @@ func (o *operator) firstStart() {
 	}
 
 	o.disturb()
-	for _, m := range shuffled(o.dice, o.machines) {
-		o.start(m)
-		o.wait(o.dice.upTo(time.Second))
-	}
+	o.startOneByOne(o.machines)
 
 	for founder := o.machines[0]; len(o.machines) < o.size; {
 		o.addByJoin(o.newMachine(), founder)
@@ -282,6 +279,39 @@ func (o *operator) renameOrMove() bool {
 
 	o.hesitate()
 	o.start(m)
+	return true
+}
+
+// moveAll moves all machines to other addresses at once.
+func (o *operator) moveAll() bool {
+	if slices.ContainsFunc(o.machines, func(m *machine) bool { return m.readFile() == nil }) {
+		return false
+	}
+	o.stopAll()
+
+	var all listEdit
+	for _, m := range o.machines {
+		o.network.Host(m.addr).PowerOff()
+		_, m.addr = o.newIdentity()
+		m.copy = nil
+
+		moved := entry(o.list, m.name).Clone()
+		moved.IPAddr = m.addr.String()
+		all.put = append(all.put, moved)
+	}
+
+	if o.server != nil {
+		o.edit(all)
+	} else {
+		o.journal.step("copy a list to all machines: %v", all)
+		for _, m := range o.machines {
+			m.original = all.of(o.list)
+			o.writeFile(m, m.original)
+		}
+	}
+
+	o.disturb()
+	o.startOneByOne(o.machines)
 	return true
 }
 

@@ -24,6 +24,13 @@ func (o *operator) expendable(n int) []*machine {
 	return chosen[:min(n, len(chosen))]
 }
 
+// mayKeepFormerMember reports whether one machine may keep its state after a restore or recovery.
+//
+// Part of exclusion 1: a majority of the former voters must not return, or there are two clusters.
+func (o *operator) mayKeepFormerMember() bool {
+	return len(o.voters) >= 3
+}
+
 // mayFormSecondCluster reports whether these machines, which have no state, must start without
 // faults.
 //

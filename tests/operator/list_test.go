@@ -246,6 +246,22 @@ func (o *operator) checkList() error {
 	return nil
 }
 
+// wrongEntry lists a machine that does not exist, and removes it again, maybe on another machine.
+func (o *operator) wrongEntry() bool {
+	name, addr := o.newIdentity()
+	e := listEdit{put: []*peers.Peer{o.newEntry(&machine{name: name, addr: addr})}}
+
+	o.disturb()
+	o.edit(e)
+	o.awaitEdit(e)
+	o.expectService(o.machines...)
+
+	o.hesitate()
+	o.disturb()
+	o.remove(name)
+	return true
+}
+
 // wrongList puts a list in place by mistake, and corrects that later. It must change nothing.
 func (o *operator) wrongList() bool {
 	wrong := &peers.Peers{}

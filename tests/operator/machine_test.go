@@ -112,6 +112,14 @@ func (o *operator) start(machines ...*machine) {
 	o.supervise()
 }
 
+// startOneByOne starts the machines in any order, within some seconds.
+func (o *operator) startOneByOne(machines []*machine) {
+	for _, m := range shuffled(o.dice, machines) {
+		o.start(m)
+		o.wait(o.dice.upTo(time.Second))
+	}
+}
+
 // supervise does the work of the service managers.
 func (o *operator) supervise() {
 	for _, m := range o.all {

@@ -145,9 +145,30 @@ func (o *operator) startCluster(first *machine, dir *recovery.Directory, receipt
 	o.beginCluster(receipts)
 
 	others := without(o.machines, first)
+	var overlooked []*machine
+	if o.mayKeepFormerMember() && o.dice.oneIn(3) {
+		overlooked = []*machine{pick(o.dice, others)}
+		others = without(others, overlooked...)
+	}
+
 	for _, m := range others {
 		o.wipe(m, []*machine{first})
 	}
 	o.start(first)
-	o.startEmpty(others)
+	for _, m := range overlooked {
+		if m.join != "" {
+			o.setJoin(m, []*machine{first})
+		}
+	}
+	o.startEmpty(slices.Concat(others, overlooked))
+
+	// A machine that was overlooked belongs to the former cluster until its directory is removed.
+	for _, m := range overlooked {
+		o.journal.step("the state directory of %s was not removed", m)
+		o.wait(o.dice.upTo(8 * time.Second))
+		o.endFaults()
+		o.stopSomehow(m)
+		o.wipe(m, []*machine{first})
+		o.startEmpty(overlooked)
+	}
 }

@@ -58,10 +58,7 @@ func (o *operator) startEmpty(machines []*machine) {
 
 	o.hesitate()
 	o.disturb(machines...)
-	for _, m := range shuffled(o.dice, machines) {
-		o.start(m)
-		o.wait(o.dice.upTo(time.Second))
-	}
+	o.startOneByOne(machines)
 }
 
 // damagedFile flips a bit in the log, a snapshot or the identity of a stopped node, or removes that.
