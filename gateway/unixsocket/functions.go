@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith/internal/acomm"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -106,7 +107,7 @@ func (g *gateway) respond(hook *url.URL, r acomm.Response) {
 		r.StreamURL = acomm.HTTPStreamURL(g.streams, r.StreamURL)
 	}
 	if err := acomm.Send(g.calls, hook, r); err != nil {
-		g.Logger.Warn("the response was not accepted", "request", r.ID, "hook", hook.Redacted(), "error", err)
+		g.Logger.Warn("the response was not accepted", "request", r.ID, "hook", redact.URL(hook.String()), "error", err)
 	}
 }
 

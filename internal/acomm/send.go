@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/kith-go/kith/internal/redact"
 )
 
 // Timeout limits each exchange of a message and its acknowledgement.
@@ -38,6 +40,7 @@ func Send(ctx context.Context, to *url.URL, message any) error {
 		reply, err = exchange(ctx, to.Path, payload)
 	case "http", "https":
 		reply, err = post(ctx, to, payload)
+		err = redact.Error(err) // net/http shows the user and the query
 	default:
 		return errors.New("unknown url type")
 	}

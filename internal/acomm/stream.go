@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"path/filepath"
 	"time"
+
+	"github.com/kith-go/kith/internal/redact"
 )
 
 // Offer creates a socket in dir whose first client receives what src contains. It removes the socket and closes src
@@ -71,11 +73,11 @@ func OpenStream(ctx context.Context, from *url.URL) (io.ReadCloser, error) {
 	case "http", "https":
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, from.String(), nil)
 		if err != nil {
-			return nil, err
+			return nil, redact.Error(err)
 		}
 		response, err := httpClient().Do(r)
 		if err != nil {
-			return nil, err
+			return nil, redact.Error(err)
 		}
 		if response.StatusCode != http.StatusOK {
 			response.Body.Close()
