@@ -33,9 +33,10 @@ type Node interface {
 
 // Schedule is one job of [Add], or those of a crontab.
 type Schedule struct {
-	node   Node
-	wg     sync.WaitGroup
-	writes chan struct{} // has an element for each write in progress
+	node     Node
+	wg       sync.WaitGroup
+	writes   chan struct{} // has an element for each write in progress
+	problems problems
 
 	ctx     context.Context // ends with the node, too
 	cancel  context.CancelFunc
@@ -95,7 +96,12 @@ func CatchUp(d time.Duration) Option { return func(j *job) { j.catchUp = d } }
 // Overlap makes calls also while earlier ones of the same job are in progress.
 func Overlap() Option { return func(j *job) { j.overlap = true } }
 
-// AtLeastOnce repeats calls whose outcome is unknown because a node has failed. The function must tolerate repetitions.
+// Delay makes each call so long after its fire time, for example to spread jobs over a minute. Jobs
+// that differ only in their delay are different jobs.
+func Delay(d time.Duration) Option { return func(j *job) { j.delay = d } }
+
+// AtLeastOnce repeats calls that were interrupted, because a node or the program that serves the
+// function has failed or was stopped. The function must tolerate repetitions.
 func AtLeastOnce() Option { return func(j *job) { j.atLeastOnce = true } }
 
 // Logger receives failed calls as warnings and, from [AddFile], invalid lines. By default nothing is logged.
@@ -109,11 +115,23 @@ type job struct {
 	function string
 	args     []byte // JSON
 
-	timeLimit, catchUp   time.Duration
-	overlap, atLeastOnce bool
-	log                  *slog.Logger
-	now                  func() time.Time
-	added                time.Time // on this node
+	timeLimit, catchUp, delay time.Duration
+	overlap, atLeastOnce      bool
+	log                       *slog.Logger
+	now                       func() time.Time
+	added                     time.Time // on this node, by the job's clock
+}
+
+// clock returns the time that fire times are compared with.
+func (j *job) clock() time.Time { return j.now().UTC().Add(-j.delay) }
+
+// untilNext returns the time until the next call, but at most limit.
+func (j *job) untilNext(limit time.Duration) time.Duration {
+	now := j.clock()
+	if next := j.times.next(now); !next.IsZero() {
+		return min(limit, next.Sub(now))
+	}
+	return limit
 }
 
 func newJob(schedule, function string, args []byte, options []Option) (*job, error) {
@@ -138,9 +156,16 @@ func newJob(schedule, function string, args []byte, options []Option) (*job, err
 		return nil, fmt.Errorf("a time limit of %v", j.timeLimit)
 	case j.catchUp <= 0:
 		return nil, fmt.Errorf("catching up within %v", j.catchUp)
+	case j.delay < 0:
+		return nil, fmt.Errorf("a delay of %v", j.delay)
 	}
-	hash := sha256.Sum256(fmt.Appendf(nil, "%s\n%s", schedule, j.args))
-	j.added = j.now().UTC()
+
+	identity := fmt.Appendf(nil, "%s\n%s", schedule, j.args)
+	if j.delay != 0 {
+		identity = fmt.Appendf(identity, "\n%v", j.delay)
+	}
+	hash := sha256.Sum256(identity)
+	j.added = j.clock()
 	j.name = cmp.Or(j.name, fmt.Sprintf("%s-%x", function, hash[:4]))
 	return j, nil
 }

@@ -4,247 +4,334 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"math"
+	"slices"
 	"time"
 
-	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
-	"github.com/kith-go/kith/transport"
 )
 
 const (
 	// retryDelay is the time between attempts of anything that fails.
 	retryDelay = time.Second
-	// joinDelay is the same for joining the group of a job. That fails for lasting reasons only, for example if this node has
-	// added the job twice.
-	joinDelay = 10 * time.Second
-	// handlerPatience is how long a call waits for a node that handles the function, for example while one restarts.
-	handlerPatience = 30 * time.Second
 	// maxSleep is how late a change of the clock may be noticed.
 	maxSleep = time.Minute
 	// keepStatus is how long the status of a job outlives its next fire time, at least.
 	keepStatus = 24 * time.Hour
-	maxResult  = 200 // bytes of a reply in the status
+	// stopGrace is how long a leader may still write after its schedule was stopped.
+	stopGrace = 2 * time.Second
 )
-
-// run takes part in a job until scheduling ends, which is s.ctx or a child of it. Calls in progress end with s.ctx.
-func (s *Schedule) run(scheduling context.Context, j *job) {
-	for {
-		err := s.node.Group(Prefix+j.name).Lead(scheduling, 1, func(leading context.Context) error { return s.lead(leading, j) })
-		if scheduling.Err() != nil || errors.Is(err, outcome.ErrClosed) {
-			return
-		}
-		j.log.Warn("cannot schedule calls; trying again", "job", j.name, "error", err)
-		sleep(scheduling, joinDelay)
-	}
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // leader makes the calls of a job.
 type leader struct {
 	*job
-	node     Node
-	writes   chan struct{} // see Schedule
-	member   *group.Member
-	ctx      context.Context // of writes and calls; it ends before another node can lead
-	statuses *kv.View[Status]
-	revision kv.Revision // of the status
-	status   Status
-	running  int // number of calls
-	finished chan Run
+	owner *Schedule
+	store store
+	lease *time.Timer // of a stand-in; it ends the term
+
+	// term is the context of writes, and ends before another node can lead. calls is its child.
+	term, calls context.Context
+	resign      context.CancelFunc // ends the term
+	close       func()
+
+	record   record
+	since    time.Time // when it took over, by the job's clock
+	running  int       // number of calls
+	finished chan callEnd
+	previous *Run // record.Last before the last claim
 }
 
-// lead makes the calls of j until leading ends, and waits for the last ones.
-func (s *Schedule) lead(leading context.Context, j *job) error {
+// newLeader returns a leader whose term ends with held. Call close after use.
+func (s *Schedule) newLeader(held context.Context, j *job) *leader {
 	l := &leader{
-		job: j, node: s.node, writes: s.writes, member: group.MemberOf(leading),
-		statuses: kv.Typed[Status](s.node.KV(), Prefix, nil), finished: make(chan Run),
+		job:      j,
+		owner:    s,
+		store:    store{keys: s.node.KV(), key: Prefix + j.name, writes: s.writes},
+		finished: make(chan callEnd),
 	}
-	var cancel context.CancelFunc
-	l.ctx, cancel = context.WithCancel(l.member.Context())
-	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	if err := l.takeOver(); err != nil {
+	l.term, l.resign = context.WithCancel(held)
+
+	var cancelCalls context.CancelFunc
+	l.calls, cancelCalls = context.WithCancel(l.term)
+	stopped := make(chan struct{})
+	forget := context.AfterFunc(s.ctx, func() {
+		defer close(stopped)
+		cancelCalls()
+		sleep(l.term, stopGrace)
+		l.resign()
+	})
+	l.close = func() {
+		l.resign()
+		if !forget() {
+			<-stopped
+		}
+	}
+	return l
+}
+
+// lead makes the calls until scheduling or the term ends, and waits for the last ones. A stand-in
+// returns as soon as it has no call in progress.
+func (l *leader) lead(scheduling context.Context) error {
+	leading, stop := context.WithCancel(scheduling)
+	defer stop()
+	defer context.AfterFunc(l.term, stop)()
+
+	if err := l.takeOver(leading); err != nil {
 		return err
 	}
-	for leading.Err() == nil {
-		now := l.now().UTC()
-		due, next := l.due(now)
-		pause := maxSleep
-		if !next.IsZero() {
-			pause = min(pause, next.Sub(now))
+
+	var err error
+	for leading.Err() == nil && l.term.Err() == nil {
+		var pause time.Duration
+		pause, err = l.fireDue()
+		if l.isStandIn() && (err != nil || l.running == 0) {
+			break
 		}
-		if !due.IsZero() {
-			err := l.fire(due, next, now)
-			if err == nil {
-				continue
-			}
-			if l.ctx.Err() == nil {
-				l.log.Warn("cannot claim a fire time; trying again", "job", l.name, "time", due, "error", err)
-			}
-			pause = min(pause, retryDelay)
+		if err != nil && l.term.Err() == nil {
+			l.log.Warn("cannot claim a fire time; trying again", "job", l.name, "error", err)
 		}
-		select {
-		case <-time.After(pause):
-		case run := <-l.finished:
-			l.finish(run)
-		case <-leading.Done():
-		}
+		l.wait(leading.Done(), pause)
 	}
 	for l.running > 0 {
-		l.finish(<-l.finished)
+		l.wait(nil, maxSleep)
 	}
-	if s.ctx.Err() == nil { // the job was removed from the crontab, or this node has lost its position
-		l.status.Next = time.Time{}
+
+	if scheduling.Err() != nil && l.owner.ctx.Err() == nil { // the job was removed from the crontab
+		l.record.Next = time.Time{}
 		l.saveResult()
 	}
-	return context.Cause(leading)
+	return err
 }
 
-// takeOver reads the status that the last leader has left.
-func (l *leader) takeOver() error {
-	item, err := l.statuses.Get(l.ctx, l.name)
-	if _, ok := errors.AsType[*kv.DecodeError](err); err != nil && !ok && !errors.Is(err, kv.ErrNotFound) {
+// wait returns after a pause, the end of a call, or when done is closed.
+func (l *leader) wait(done <-chan struct{}, pause time.Duration) {
+	if l.isStandIn() {
+		pause = min(pause, leaseRenewal)
+	}
+
+	select {
+	case <-time.After(pause):
+		if l.isStandIn() {
+			_ = l.save() // without a renewal, the lease ends the term
+		}
+	case end := <-l.finished:
+		l.finish(end)
+	case <-done:
+	}
+}
+
+// takeOver continues where the last leader has stopped.
+func (l *leader) takeOver(ctx context.Context) error {
+	found, revision, err := l.readUnleased(ctx)
+	if err == nil && l.isStandIn() {
+		err = l.checkNoMembers(math.MaxUint64)
+	}
+	if err != nil {
 		return err
 	}
-	l.status, l.revision = item.Value, item.Revision
-	changed := l.status.Schedule != l.schedule || l.status.Next.IsZero() // or the job was removed for a while
-	if claimed := l.status.Claimed; changed && !claimed.IsZero() && claimed.Before(l.added) {
-		l.status.Claimed = l.added // it has missed no fire times before
+
+	l.record, l.since = found, l.clock()
+	r := &l.record
+	changed := r.Schedule != l.schedule || r.Next.IsZero() // or the job was removed for a while
+	restored := !l.atLeastOnce && !r.Claimed.IsZero() && isRestored(r.Claimed, l.store.revision, revision)
+	if changed && !r.Claimed.IsZero() && r.Claimed.Before(l.added) {
+		r.Claimed = l.added // it has missed no fire times before
 	}
-	if last := l.status.Last; last.Running() {
-		last.Error = fmt.Sprintf("unknown: %s stopped during the call", l.status.Leader)
-		if l.atLeastOnce {
-			l.status.Claimed = last.FireTime.Add(-time.Nanosecond)
+	if due, _ := l.due(l.since); restored && !due.IsZero() {
+		l.log.Warn("fire time not caught up: the call may have been made before the restore", "job", l.name, "time", due)
+		r.Claimed = l.since
+	}
+
+	interrupted := r.Last.Running() || r.Leased || len(r.Unfinished) > 0
+	repeats := l.inheritCalls()
+	r.Name, r.Schedule, r.Function, r.Leader = l.name, l.schedule, l.function, l.owner.node.Name()
+	_, r.Next = l.due(l.since)
+	if l.isStandIn() && !changed && !restored && !interrupted {
+		return nil // stand-ins look at the job often, and write only what is new
+	}
+	return l.begin(repeats, true)
+}
+
+// isRestored reports whether a record is older than the cluster, which was restored or recovered.
+// Then it may lack fire times that the former cluster has dealt with.
+//
+// Such a cluster continues its revisions with the time in microseconds, and no cluster makes a
+// million changes per second (S19). So the revision, read as a time, is never later than the last
+// restore by much. Millions of changes can make a record of the first seconds after a restore seem
+// older; then a new leader does not catch up.
+func isRestored(claimed time.Time, written, current kv.Revision) bool {
+	const leastJump = 1_000_000
+	return current-written > leastJump && time.UnixMicro(int64(current)).After(claimed)
+}
+
+// inheritCalls deals with the calls that the last leader had in progress, and returns those to
+// repeat.
+func (l *leader) inheritCalls() (repeats []Run) {
+	r := &l.record
+	if r.Last.Running() && !slices.ContainsFunc(r.Unfinished, r.Last.FireTime.Equal) {
+		r.Unfinished = append(r.Unfinished, r.Last.FireTime)
+	}
+
+	if !l.atLeastOnce {
+		if r.Last.Running() {
+			r.Last.Error = fmt.Sprintf("unknown: %s stopped during the call", r.Leader)
 		}
+		r.Unfinished = nil
 	}
-	l.status.Name, l.status.Schedule, l.status.Function, l.status.Leader = l.name, l.schedule, l.function, l.node.Name()
-	_, l.status.Next = l.due(l.now().UTC())
-	return l.save(l.ctx)
+	for _, fireTime := range r.Unfinished {
+		repeats = append(repeats, Run{FireTime: fireTime, Started: l.now().UTC()})
+	}
+	return repeats
 }
 
 // due returns the fire time to claim now, if there is one, and the next one.
 func (l *leader) due(now time.Time) (due, next time.Time) {
-	if last := l.status.Claimed; last.IsZero() || last.Sub(now) > l.catchUp { // a new job, or clocks were corrected
-		l.status.Claimed = now
+	if last := l.record.Claimed; last.IsZero() || last.Sub(now) > l.catchUp { // a new job, or clocks were corrected
+		l.record.Claimed = now
 	}
-	return l.times.due(l.status.Claimed, now, l.catchUp)
+	return l.times.due(l.record.Claimed, now, l.catchUp)
 }
 
-// save writes the status. No other node does, so if the revision is another one, an earlier attempt with an unknown outcome has
-// succeeded, or the key has expired or was edited.
-func (l *leader) save(ctx context.Context) error {
-	l.writes <- struct{}{}
-	defer func() { <-l.writes }()
-	lifetime := max(0, l.status.Next.Sub(l.now())) + max(keepStatus, l.catchUp)
-	for {
-		revision, err := l.statuses.Set(ctx, l.name, l.status, kv.IfHeld(l.member), kv.IfRevision(l.revision), kv.TTL(lifetime))
-		if conflict, ok := errors.AsType[*kv.ConflictError](err); ok {
-			l.revision = conflict.Actual
-			continue
-		}
-		if err == nil {
-			l.revision = revision
-		}
-		return err
+// fireDue deals with the fire time that is due, if there is one, and returns when to look again.
+func (l *leader) fireDue() (pause time.Duration, err error) {
+	due, next := l.due(l.clock())
+	busy := l.running > 0 && !l.overlap
+	missed := due.Before(l.since) // it waits for a call that is repeated
+
+	if !due.IsZero() && (!busy || !missed) {
+		err = l.fire(due, next, busy)
 	}
+
+	pause = maxSleep
+	if err != nil {
+		pause = retryDelay
+	}
+	if !next.IsZero() {
+		pause = min(pause, next.Sub(l.clock()))
+	}
+	return pause, err
 }
 
-// fire claims a fire time and begins the call, unless an earlier one is in progress.
-func (l *leader) fire(due, next, now time.Time) error {
-	ctx, cancel := context.WithTimeout(l.ctx, l.catchUp-now.Sub(due))
-	defer cancel()
-	before := l.status
-	l.status.Claimed, l.status.Next = due, next
-	run := Run{FireTime: due, Started: now}
-	skip := l.running > 0 && !l.overlap
+// fire claims a fire time, and begins the call unless skip is set.
+func (l *leader) fire(due, next time.Time, skip bool) error {
+	before := l.record
+	l.record.Claimed, l.record.Next = due, next
+
+	var runs []Run
 	if skip {
-		l.status.Skipped = due
+		l.record.Skipped = due
 	} else {
-		l.status.Last = &run
+		runs = []Run{{FireTime: due, Started: l.now().UTC()}}
+		if l.atLeastOnce {
+			l.record.Unfinished = append(slices.Clip(before.Unfinished), due)
+		}
 	}
-	if err := l.save(ctx); err != nil {
-		l.status = before
+
+	written := l.store.revision
+	if err := l.begin(runs, false); err != nil {
+		l.record = before
+		if l.store.revision != written { // the claim of a stand-in does not count
+			_ = l.save()
+		}
 		return err
 	}
+
 	if skip {
 		l.log.Warn("fire time skipped: the last call is still in progress", "job", l.name, "time", due)
-		return nil
+	} else {
+		l.previous = before.Last
 	}
-	l.running++
-	go func() { l.finished <- l.call(run) }()
 	return nil
 }
 
-// call calls the function and returns run with the result.
-func (l *leader) call(run Run) Run {
-	ctx, cancel := context.WithTimeout(l.ctx, l.timeLimit)
-	defer cancel()
-	header := transport.WithHeader(transport.Header{
-		transport.ContentType: "application/json", FireTime: run.FireTime.Format(time.RFC3339),
-	})
-	begun := time.Now()
-	reply, err := l.node.Call(ctx, l.function, l.args, header)
-	for searching := begun; l.mayRepeat(err) && time.Since(searching) < handlerPatience && sleep(ctx, retryDelay); {
-		if outcome.Of(err) == outcome.Unknown {
-			searching = time.Now() // for another node than the one that has failed
+// begin saves the record with these calls in progress, and then begins them.
+func (l *leader) begin(runs []Run, repeated bool) error {
+	for _, run := range runs {
+		if last := l.record.Last; !repeated || last == nil || last.FireTime.Equal(run.FireTime) {
+			l.record.Last = &run
 		}
-		reply, err = l.node.Call(ctx, l.function, l.args, header)
 	}
-	run.Ended = run.Started.Add(time.Since(begun))
-	if outcome.Of(err) != outcome.NotDone {
-		run.Node = reply.Peer
+
+	l.running += len(runs)
+	err := l.save()
+	if err == nil && len(runs) > 0 {
+		err = l.confirmClaim()
 	}
 	if err != nil {
-		run.Error = err.Error()
-	} else {
-		run.Result = strings.ToValidUTF8(string(reply.Body[:min(len(reply.Body), maxResult)]), "")
+		l.running -= len(runs)
+		return err
 	}
-	return run
+
+	for _, run := range runs {
+		go func() { l.finished <- l.call(run, repeated) }()
+	}
+	return nil
 }
 
-// mayRepeat reports whether a call that ended with err did not run or, with AtLeastOnce, may have been cut short.
-func (l *leader) mayRepeat(err error) bool {
-	switch outcome.Of(err) {
-	case outcome.NotDone:
-		return true
-	case outcome.Unknown:
-		_, ran := errors.AsType[*transport.RemoteError](err) // a panic
-		return l.atLeastOnce && !ran
-	}
-	return false
-}
-
-// finish records the result of a call.
-func (l *leader) finish(run Run) {
+// finish records the end of a call.
+func (l *leader) finish(end callEnd) {
 	l.running--
-	if run.Error != "" {
-		l.log.Warn("scheduled call failed", "job", l.name, "time", run.FireTime, "error", run.Error)
-	}
-	if l.status.Last.FireTime.Equal(run.FireTime) { // else a later one has begun
-		l.status.Last = &run
+	r := &l.record
+	latest := r.Last != nil && r.Last.FireTime.Equal(end.FireTime) // else a later one has begun
+
+	switch {
+	case end.canceled && l.atLeastOnce: // it stays in progress, so the next leader repeats it
+	case end.canceled && !end.sent && latest: // the next leader catches it up
+		r.Claimed, r.Last = end.FireTime.Add(-time.Nanosecond), l.previous
+	default:
+		if end.Error != "" {
+			l.log.Warn("scheduled call failed", "job", l.name, "time", end.FireTime, "error", end.Error)
+		}
+		r.Unfinished = slices.DeleteFunc(r.Unfinished, end.FireTime.Equal)
+		if latest {
+			r.Last = &end.Run
+		}
 	}
 	l.saveResult()
 }
 
-// saveResult saves the status, as soon as that succeeds. If l.ctx ends first, the next leader records that the outcome is unknown.
+// saveResult saves the record, as soon as that succeeds. If the term ends first, the next leader
+// records that the outcome is unknown.
 func (l *leader) saveResult() {
-	for l.ctx.Err() == nil {
-		err := l.save(l.ctx)
-		if err == nil {
+	for l.term.Err() == nil {
+		err := l.save()
+		if err == nil || l.term.Err() != nil {
 			return
 		}
 		l.log.Warn("cannot record a result; trying again", "job", l.name, "error", err)
-		sleep(l.ctx, retryDelay)
+		sleep(l.term, retryDelay)
 	}
+}
+
+// save writes the record. It ends the term if another node may lead, or if the write may still take
+// effect and so replace a later one.
+func (l *leader) save() error {
+	lifetime := max(keepStatus, l.catchUp)
+	if next := l.record.Next; !next.IsZero() {
+		lifetime += max(0, next.Sub(l.clock()))
+	}
+	l.record.Leased = l.isStandIn() && l.running > 0
+
+	sent := time.Now()
+	err := l.store.write(l.term, l.record, lifetime)
+	switch {
+	case err == nil:
+		l.owner.problems.clear(l.job)
+	case errors.Is(err, errNoRoom) && l.isStandIn():
+		l.owner.problems.set(l.job, "job %s is not scheduled: no session or slot is free, and %v", l.name, err)
+	case errors.Is(err, errNoRoom):
+		// Without a record, the next leader treats the job as new and repeats no fire time.
+		l.owner.problems.set(l.job, "job %s runs, but cannot catch up or repeat calls: %v", l.name, err)
+		err = l.store.remove(l.term)
+	}
+
+	_, conflict := errors.AsType[*kv.ConflictError](err)
+	switch {
+	case conflict, errors.Is(err, kv.ErrNotHeld), outcome.Of(err) == outcome.Unknown:
+		l.resign()
+	case err == nil && l.isStandIn():
+		l.lease.Reset(leaseUsable - time.Since(sent))
+	}
+	return err
 }

@@ -17,6 +17,10 @@ const FireTime = "fire-time"
 
 // Status describes a job. It is the JSON value of the key "cron/NAME", which the job's leader writes. If no node has the job any more,
 // the key expires a day after the next fire time, or later with a longer [CatchUp].
+//
+// The value is padded with spaces to 1 KiB, so that it can be replaced when the cluster has reached
+// its quota. If a limit leaves less room, texts are shortened, and fields other than Schedule, Next
+// and Claimed may be empty.
 type Status struct {
 	Name     string `json:"name"`
 	Schedule string `json:"schedule"`

@@ -1,0 +1,86 @@
+package cron
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/outcome"
+)
+
+const (
+	// minJoinDelay and maxJoinDelay bound the time between attempts to take part in a job.
+	minJoinDelay, maxJoinDelay = 50 * time.Millisecond, 10 * time.Second
+	// leaveTimeout limits how long a node waits until it has left the group of a job.
+	leaveTimeout = 3 * time.Second
+)
+
+// run takes part in a job until scheduling ends, which is s.ctx or a child of it. Calls in progress
+// end with s.ctx.
+//
+// No error ends it: a node that was removed or has lost its state can return as a new member.
+func (s *Schedule) run(scheduling context.Context, j *job) {
+	defer s.problems.clear(j)
+
+	warned := false
+	for delay := minJoinDelay; ; delay = min(2*delay, maxJoinDelay) {
+		begun := time.Now()
+		err := s.takePart(scheduling, j)
+		if scheduling.Err() != nil {
+			return
+		}
+
+		if err == nil && time.Since(begun) > maxJoinDelay {
+			delay = minJoinDelay
+		}
+		if err != nil && !warned && !errors.Is(err, outcome.ErrClosed) {
+			j.log.Warn("cannot schedule calls; trying again", "job", j.name, "error", err)
+		}
+		warned = err != nil
+
+		if !sleep(scheduling, j.untilNext(delay)) {
+			return
+		}
+	}
+}
+
+// takePart joins the group of the job and makes the calls while this node leads it. It returns nil
+// when scheduling ends or the node has lost its position.
+func (s *Schedule) takePart(scheduling context.Context, j *job) error {
+	member, err := s.node.Group(Prefix + j.name).Join(scheduling)
+	switch {
+	case errors.Is(err, group.ErrQuota), errors.Is(err, outcome.ErrOverloaded):
+		return s.standIn(scheduling, j)
+	case errors.Is(err, group.ErrTooLarge), errors.Is(err, group.ErrInvalid), errors.Is(err, group.ErrOrder):
+		s.problems.set(j, "job %s is not scheduled: %v", j.name, err)
+		return err
+	case err != nil:
+		return err
+	}
+
+	s.problems.clear(j)
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(scheduling), leaveTimeout)
+		defer cancel()
+		_ = member.Leave(ctx) // it continues in the background
+	}()
+	if member.Wait(scheduling, 1) != nil {
+		return nil
+	}
+
+	l := s.newLeader(member.Context(), j)
+	l.store.holder = member
+	defer l.close()
+	return l.lead(scheduling)
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
