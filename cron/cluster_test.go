@@ -448,6 +448,8 @@ func TestAddErrors(t *testing.T) {
 		words              string
 	}{
 		{"99 * * * *", "f", nil, cron.Overlap(), `cron: schedule "99 * * * *": `},
+		{"0 0 31 4,6 *", "f", nil, cron.Overlap(), "no fire times"},
+		{"* * * * *", "f", nil, cron.Delay(-1), "delay of -1ns"},
 		{"* * * * *", "", nil, cron.Overlap(), "no function"},
 		{"* * * * *", "f", make(chan int), cron.Overlap(), "arguments of f"},
 		{"* * * * *", "f", nil, cron.TimeLimit(0), "time limit of 0s"},

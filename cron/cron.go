@@ -1,6 +1,7 @@
 package cron
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -75,6 +76,10 @@ func Add(ctx context.Context, node Node, schedule, function string, args any, op
 	if err != nil {
 		return nil, fmt.Errorf("cron: %w", err)
 	}
+	if j.times.next(j.added).IsZero() {
+		return nil, fmt.Errorf("cron: schedule %q: %w", j.schedule, errNever)
+	}
+
 	s := newSchedule(ctx, node)
 	s.wg.Go(func() { s.run(s.ctx, j) })
 	return s, nil
@@ -122,6 +127,13 @@ type job struct {
 	added                     time.Time // on this node, by the job's clock
 }
 
+// equal reports whether two jobs of the same name make the same calls.
+func (j *job) equal(other *job) bool {
+	return j.schedule == other.schedule && j.function == other.function && bytes.Equal(j.args, other.args) &&
+		j.timeLimit == other.timeLimit && j.catchUp == other.catchUp && j.delay == other.delay &&
+		j.overlap == other.overlap && j.atLeastOnce == other.atLeastOnce
+}
+
 // clock returns the time that fire times are compared with.
 func (j *job) clock() time.Time { return j.now().UTC().Add(-j.delay) }
 
@@ -149,7 +161,7 @@ func newJob(schedule, function string, args []byte, options []Option) (*job, err
 	var err error
 	switch j.times, err = parseTimes(schedule); {
 	case err != nil:
-		return nil, fmt.Errorf("schedule %q: %w", schedule, err)
+		return nil, explain(fmt.Errorf("schedule %.100q: %w", schedule, err), schedule)
 	case function == "":
 		return nil, errors.New("no function is named")
 	case j.timeLimit <= 0:

@@ -3,41 +3,50 @@ package cron
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
-	"os"
-	"strings"
+	"slices"
 	"time"
 )
 
-// pollInterval is the time between two looks at a crontab. A change takes effect when two looks have found the same.
+// pollInterval is the time between two looks at a crontab. A change takes effect when two looks
+// have found the same.
 const pollInterval = time.Second
 
-// AddFile adds the jobs of a crontab, and follows its changes until ctx or the node ends, or until [Schedule.Stop]. It blocks
-// only while it reads the file, and fails if that fails. The options apply to all lines that do not say otherwise.
+// AddFile adds the jobs of a crontab, and follows its changes until ctx or the node ends, or until
+// [Schedule.Stop]. It blocks only while it reads the file, and fails if that fails. The options
+// apply to all lines that do not say otherwise.
 //
-// Each line has a schedule, "|", and a call in JSON. Empty lines and those that begin with # are ignored.
+// A job is a line with a schedule, "|", and a call in JSON. # begins a comment. A line CRON_TZ=ZONE
+// sets the time zone of the jobs below it; other lines of the form NAME=VALUE are ignored.
 //
 //	# minute hour day month weekday | call
 //	0 3 * * * | {"func": "backup", "args": {"to": "s3"}}
-//	CRON_TZ=Europe/Berlin 0 9 * * MON-FRI | {"func": "report", "timeout": "10m"}
+//	CRON_TZ=Europe/Berlin
+//	0 9 * * MON-FRI | {"func": "report", "timeout": "10m"}
 //
-// Fields of a call are "func" and, optionally, "args"; the options of this package, "name", "timeout", "catch_up" (durations
-// such as "90s"), "overlap" and "at_least_once" (true); and "user" and "source", which are ignored.
+// Fields of a call are "func" and, optionally, "args"; the options of this package, "name",
+// "timeout", "catch_up" (durations such as "90s"), "delay" (a duration, or milliseconds), "overlap"
+// and "at_least_once" (true); and "user" and "source", which are ignored. The file is UTF-8 or
+// UTF-16 with any line ends, of at most [MaxFileSize] bytes.
 //
-// The [Logger] receives the number and the fault of each invalid line; the other lines apply. While the file is missing, empty
-// or ends within a line, its former jobs stay scheduled. To remove all jobs, leave a comment in the file. Changes do not affect
-// calls in progress.
+// [Schedule.Problems] and the [Logger] report each invalid line; the other lines apply. A line that
+// an edit makes invalid keeps its previous job. While the file is missing, empty or ends within a
+// line, all former jobs stay scheduled. To remove all jobs, leave a comment in the file. Changes do
+// not affect calls in progress.
 func AddFile(ctx context.Context, node Node, path string, options ...Option) (*Schedule, error) {
-	text, err := os.ReadFile(path)
+	text, err := readText(path)
 	if err != nil {
 		return nil, fmt.Errorf("cron: %w", err)
 	}
-	c := &crontab{Schedule: newSchedule(ctx, node), path: path, options: options, entries: make(map[string]*entry)}
+
+	c := &crontab{
+		Schedule: newSchedule(ctx, node),
+		path:     path,
+		options:  options,
+		entries:  make(map[string]*entry),
+	}
 	c.log = c.logger()
 	c.apply(text)
 	c.wg.Go(func() { c.follow(text) })
@@ -50,14 +59,20 @@ type crontab struct {
 	path    string
 	options []Option
 	log     *slog.Logger
+
+	lines   []line            // that were applied last
+	faults  []string          // of the text that was read last
 	entries map[string]*entry // by the job's name
 }
 
 // entry is a job while it is scheduled, and until its last call has ended.
 type entry struct {
-	line   string // "" after it was removed
-	remove context.CancelFunc
-	ended  chan struct{}
+	job  *job
+	text string // of its line, which may have become invalid
+
+	removed bool
+	remove  context.CancelFunc
+	ended   chan struct{}
 }
 
 func (c *crontab) logger() *slog.Logger {
@@ -72,14 +87,17 @@ func (c *crontab) logger() *slog.Logger {
 func (c *crontab) follow(applied []byte) {
 	seen, failure := applied, ""
 	for sleep(c.ctx, pollInterval) {
-		text, err := os.ReadFile(c.path)
-		switch {
-		case err != nil:
+		text, err := readText(c.path)
+		if err != nil {
 			if err.Error() != failure {
-				c.log.Warn("the crontab cannot be read; its jobs stay scheduled", "error", err)
 				failure = err.Error()
+				c.log.Warn("the crontab cannot be read; its jobs stay scheduled", "error", err)
+				c.problems.setFile([]string{"the crontab cannot be read; its jobs stay scheduled: " + failure})
 			}
 			continue
+		}
+
+		switch {
 		case !bytes.Equal(text, seen): // perhaps it is being written
 			seen = text
 		case !bytes.Equal(text, applied):
@@ -87,32 +105,76 @@ func (c *crontab) follow(applied []byte) {
 			applied = text
 		}
 		failure = ""
+		c.problems.setFile(c.faults)
 	}
 }
 
 // apply schedules the jobs of text instead of the former ones.
 func (c *crontab) apply(text []byte) {
-	jobs, faults, complete := parseCrontab(string(text), c.options)
-	for _, fault := range faults {
-		c.log.Warn("invalid line in the crontab", "error", fmt.Errorf("%s:%w", c.path, fault))
-	}
-	if !complete && len(c.entries) > 0 {
+	lines := parseCrontab(text, c.options)
+	maps.DeleteFunc(c.entries, func(_ string, e *entry) bool { return e.removed && isClosed(e.ended) })
+	scheduled := slices.ContainsFunc(slices.Collect(maps.Values(c.entries)), func(e *entry) bool { return !e.removed })
+
+	if scheduled && !isComplete(text, lines) {
 		c.log.Warn("the crontab is incomplete; its former jobs stay scheduled", "file", c.path)
+		c.faults = []string{fmt.Sprintf("the crontab %s is empty or ends within a line; its former jobs stay scheduled", c.path)}
+		c.report(lines, nil)
 		return
 	}
-	maps.DeleteFunc(c.entries, func(_ string, e *entry) bool { return e.line == "" && isClosed(e.ended) })
+
+	kept := keptJobs(c.lines, lines, c.entries)
+	jobs := c.replaceJobs(lines, kept)
+	c.lines, c.faults = lines, nil
+	c.log.Info("crontab applied", "file", c.path, "jobs", jobs, "invalid", c.report(lines, kept))
+}
+
+// report makes the faults of lines known, and returns their number.
+func (c *crontab) report(lines []line, kept map[int]string) (invalid int) {
+	for _, l := range lines {
+		if l.warning != nil {
+			c.log.Warn("doubtful line in the crontab", "warning", &LineError{c.path, l.number, l.warning})
+		}
+		if l.err == nil {
+			continue
+		}
+
+		var err error = &LineError{c.path, l.number, l.err}
+		if name, ok := kept[l.number]; ok {
+			err = fmt.Errorf("%w; its previous job %s stays scheduled until this node restarts", err, name)
+		}
+		c.log.Warn("invalid line in the crontab", "error", err)
+		c.faults = append(c.faults, "invalid line in the crontab: "+err.Error())
+		invalid++
+	}
+
+	c.problems.setFile(c.faults)
+	return invalid
+}
+
+// replaceJobs schedules the jobs of lines and those that are kept, and returns their number.
+func (c *crontab) replaceJobs(lines []line, kept map[int]string) int {
+	wanted := make(map[string]line)
+	for _, l := range lines {
+		if l.job != nil {
+			wanted[l.job.name] = l
+		} else if name, ok := kept[l.number]; ok {
+			wanted[name] = l
+		}
+	}
+
 	for name, e := range c.entries {
-		if j := jobs[name]; j == nil || j.line != e.line {
-			e.line = ""
+		if l, ok := wanted[name]; !ok || l.job != nil && !l.job.equal(e.job) {
+			e.removed = true
 			e.remove()
 		}
 	}
-	for name, j := range jobs {
-		if e := c.entries[name]; e == nil || e.line == "" {
-			c.entries[name] = c.start(j, e)
+	for name, l := range wanted {
+		if e := c.entries[name]; e == nil || e.removed {
+			c.entries[name] = c.start(l.job, e)
 		}
+		c.entries[name].text = l.text
 	}
-	c.log.Info("crontab applied", "file", c.path, "jobs", len(jobs), "invalid", len(faults))
+	return len(wanted)
 }
 
 func isClosed(c chan struct{}) bool {
@@ -125,114 +187,16 @@ func isClosed(c chan struct{}) bool {
 }
 
 // start schedules a job, when the former one of that name has ended.
-func (c *crontab) start(j *crontabJob, former *entry) *entry {
-	e := &entry{line: j.line, ended: make(chan struct{})}
-	var scheduling context.Context
-	scheduling, e.remove = context.WithCancel(c.ctx)
+func (c *crontab) start(j *job, former *entry) *entry {
+	scheduling, remove := context.WithCancel(c.ctx)
+	e := &entry{job: j, remove: remove, ended: make(chan struct{})}
 	c.wg.Go(func() {
 		defer close(e.ended)
-		defer e.remove()
+		defer remove()
 		if former != nil {
 			<-former.ended
 		}
-		c.run(scheduling, j.job)
+		c.run(scheduling, j)
 	})
 	return e
-}
-
-// crontabJob is a job and the line that it comes from.
-type crontabJob struct {
-	*job
-	line   string
-	number int
-}
-
-// parseCrontab returns the jobs by name, and an error for each line that has none. complete is false if the text is empty or
-// ends within a line.
-func parseCrontab(text string, options []Option) (jobs map[string]*crontabJob, faults []error, complete bool) {
-	jobs, complete = make(map[string]*crontabJob), text != ""
-	number := 0
-	for line := range strings.Lines(text) {
-		number++
-		trimmed := strings.TrimSpace(line)
-		if trimmed == "" || trimmed[0] == '#' {
-			continue
-		}
-		j, err := parseLine(trimmed, options)
-		if err == nil && jobs[j.name] != nil {
-			err = fmt.Errorf("line %d has the same job, %s", jobs[j.name].number, j.name)
-		}
-		if err != nil {
-			faults = append(faults, fmt.Errorf("%d: %w", number, err))
-			complete = complete && strings.HasSuffix(line, "\n")
-			continue
-		}
-		jobs[j.name] = &crontabJob{j, trimmed, number}
-	}
-	return jobs, faults, complete
-}
-
-// call is the JSON of a line.
-type call struct {
-	Function string          `json:"func"`
-	Args     json.RawMessage `json:"args"`
-
-	Name        string   `json:"name"`
-	Timeout     duration `json:"timeout"`
-	CatchUp     duration `json:"catch_up"`
-	Overlap     bool     `json:"overlap"`
-	AtLeastOnce bool     `json:"at_least_once"`
-
-	User   any `json:"user"`   // ignored
-	Source any `json:"source"` // ignored
-}
-
-type duration time.Duration
-
-// UnmarshalText implements [encoding.TextUnmarshaler].
-func (d *duration) UnmarshalText(text []byte) error {
-	parsed, err := time.ParseDuration(string(text))
-	*d = duration(parsed)
-	return err
-}
-
-func parseLine(line string, options []Option) (*job, error) {
-	schedule, text, found := strings.Cut(line, "|")
-	if !found {
-		return nil, errors.New(`no "|" between the schedule and the call`)
-	}
-	var c call
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.DisallowUnknownFields()
-	err := decoder.Decode(&c)
-	if err == nil && decoder.More() {
-		err = errors.New("text after the end")
-	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("it is incomplete")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the call is not valid: %w", err)
-	}
-	options = append(options[:len(options):len(options)], func(j *job) {
-		j.name = c.Name
-		j.overlap = j.overlap || c.Overlap
-		j.atLeastOnce = j.atLeastOnce || c.AtLeastOnce
-		if c.Timeout != 0 {
-			j.timeLimit = time.Duration(c.Timeout)
-		}
-		if c.CatchUp != 0 {
-			j.catchUp = time.Duration(c.CatchUp)
-		}
-	})
-	return newJob(schedule, c.Function, compact(c.Args), options)
-}
-
-// compact removes white space, so that the same call on several nodes is one job.
-func compact(text json.RawMessage) []byte {
-	var out bytes.Buffer
-	if len(text) > 0 && json.Compact(&out, text) != nil {
-		return text
-	}
-	return out.Bytes()
 }

@@ -197,3 +197,82 @@ func TestLongCrontab(t *testing.T) {
 		}
 	})
 }
+
+// A line that becomes invalid keeps its job through later edits, and is a problem until it is fixed.
+func TestLineBecomesInvalid(t *testing.T) {
+	const (
+		valid  = `* * * * * | {"func": "tick"}` + "\n"
+		broken = `* * * * * | {"func": "tick", "timeout": "2h",}` + "\n"
+		other  = `0 12 * * * | {"func": "other"}` + "\n"
+	)
+	file := newCrontab(t, valid)
+	s := &site{jobs: file.add}
+	virtual(t, 1, s, func() {
+		for i, step := range []struct {
+			text, problem string
+			calls         int
+		}{
+			{broken, "crontab:1: the call is not valid", 1},
+			{other + broken, "its previous job tick-", 2},
+			{other + "* * * * * {}\n", "crontab:2: no", 3},
+			{"-", "cannot be read", 4},
+			{"", "is empty", 5},
+			{"CRON_TZ=Mars/Base\n" + valid, "unknown time zone", 6},
+			{valid, "", 7},
+			{other, "", 7},
+			{other + broken, "remove the last comma", 7},
+		} {
+			if step.text == "-" {
+				os.Remove(file.path)
+			} else {
+				file.write(step.text)
+			}
+			until(fmt.Sprintf("00:%02d:10", i+1))
+
+			problems := strings.Join(s.schedules[0].Problems(), "\n")
+			if !strings.Contains(problems, step.problem) || step.problem == "" && problems != "" {
+				t.Errorf("step %d: the problems are %q, want %q", i, problems, step.problem)
+			}
+			if calls := len(s.counted().ended); calls != step.calls {
+				t.Errorf("step %d: the calls were %s, want %d", i, s.calls(), step.calls)
+			}
+		}
+	})
+}
+
+// A change of CRON_TZ applies to named jobs, whose lines stay the same.
+func TestZoneChanged(t *testing.T) {
+	const job = `40 5 * * * | {"func": "tick", "name": "a"}` + "\n"
+	file := newCrontab(t, job)
+	s := &site{jobs: file.add}
+	virtual(t, 1, s, func() {
+		until("00:00:30")
+		file.write("CRON_TZ=Asia/Kolkata\n" + job)
+		until("00:10:30")
+		s.want("at 5:40 in India", "00:10:00*1")
+	})
+}
+
+// A delayed call is made after its fire time, also if the leader fails in between.
+func TestDelay(t *testing.T) {
+	file := newCrontab(t, `* * * * * | {"func": "tick", "delay": 30000}`)
+	s := &site{jobs: file.add}
+	virtual(t, 3, s, func() {
+		until("00:01:10")
+		s.Kill(s.status().Leader)
+		until("00:01:29")
+		s.want("during the delay", "00:00:00*1")
+		until("00:01:31")
+		s.want("after the delay", "00:00:00*1 00:01:00*1")
+	})
+}
+
+func TestManyProblems(t *testing.T) {
+	file := newCrontab(t, strings.Repeat("invalid\n", 25))
+	s := &site{jobs: file.add}
+	virtual(t, 1, s, func() {
+		if problems := s.schedules[0].Problems(); len(problems) != 11 || !strings.Contains(problems[10], "15 more") {
+			t.Errorf("the problems are %q", problems)
+		}
+	})
+}

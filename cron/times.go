@@ -2,6 +2,8 @@ package cron
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	parser "github.com/netresearch/go-cron"
@@ -14,18 +16,42 @@ type times struct {
 	zone *time.Location
 }
 
+// errNever is about a schedule such as "0 0 30 2 *". Crontabs use that to disable a line.
+var errNever = errors.New("the schedule has no fire times: the day never occurs in the month")
+
+// searchYears is more than the longest time between two fire times: February 29 falls on the same
+// weekday again after at most 40 years.
+const searchYears = 41
+
+// parseTimes reads a schedule whose fields are separated by single spaces.
 func parseTimes(schedule string) (times, error) {
+	fields := strings.Fields(schedule)
+	if namesZone(schedule) {
+		fields = fields[1:]
+	}
+	switch {
+	case slices.Contains(fields, "@reboot"):
+		return times{}, errors.New("a cluster has no time of a reboot; call the function when the program starts")
+	case slices.ContainsFunc(fields, func(field string) bool { return strings.Trim(field, ",") == "" }):
+		return times{}, errors.New("a field is an empty list")
+	}
+
 	p := parser.MustNewParser(parser.Minute | parser.Hour | parser.Dom | parser.Month | parser.Dow | parser.Descriptor |
-		parser.DowOrDom | parser.StepWildcard | parser.StrictDays | parser.AlignEvery)
-	parsed, err := p.Parse(schedule)
+		parser.DowOrDom | parser.StepWildcard | parser.LenientSteps | parser.AlignEvery)
+	parsed, err := p.WithMaxSearchYears(searchYears).Parse(schedule)
 	if err != nil {
 		return times{}, err
 	}
+
 	switch s := parsed.(type) {
 	case *parser.SpecSchedule:
 		const allHours = 1<<24 - 1
 		if s.Location == time.Local { // no zone is named
 			s.Location = time.UTC
+		}
+		if len(fields) == 5 { // only a * at the start of a day field counts, not that of "1,*"
+			s.DowOrDom = !isWildcard(fields[2]) && !isWildcard(fields[4])
+			s.Dom, s.Dow = uint64(uint32(s.Dom)), uint64(uint32(s.Dow)) // without the parser's mark
 		}
 		if s.Hour&allHours != allHours {
 			return times{s, s.Location}, nil
@@ -36,6 +62,8 @@ func parseTimes(schedule string) (times, error) {
 	}
 	return times{Schedule: parsed}, nil
 }
+
+func isWildcard(field string) bool { return field[0] == '*' || field[0] == '?' }
 
 // next returns the first fire time after t, zero if there is none.
 func (s times) next(t time.Time) time.Time {
