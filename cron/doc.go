@@ -11,32 +11,50 @@
 //
 // # Schedules
 //
-// A schedule has five fields: minute, hour, day of the month, month, and day of the week, where both 0 and 7 are Sunday.
-// Fields are numbers, names such as MON or JAN, ranges (1-5), lists (1,15), steps (*/10), or *. If neither of the
-// day fields begins with *, one of them must match, as in other versions of cron. @hourly, @daily, @weekly, @monthly,
-// @yearly and @every 90s are accepted, too; the times of @every are multiples of its interval since 1970.
+// A schedule has five fields, as in Debian's cron: minute, hour, day of the month, month, and day of
+// the week, where both 0 and 7 are Sunday. Fields are numbers, names such as MON or JAN, ranges
+// (1-5), lists (1,15), steps (*/10, 5-55/10), or *. A range may wrap around (22-2, FRI-MON). If
+// neither of the day fields begins with *, one of them must match. @hourly, @daily, @midnight,
+// @weekly, @monthly, @yearly, @annually and @every 90s are accepted, too; the times of @every are
+// multiples of its interval since 1970.
 //
-// Times are UTC, unless the schedule names a time zone: "CRON_TZ=Europe/Berlin 30 2 * * *". In a zone with daylight
-// saving, a time that is skipped when clocks are set forward is moved by as much, here to 3:30. A time that occurs twice
-// counts once, unless the schedule includes every hour.
+// Times are UTC, unless the schedule names a time zone: "CRON_TZ=Europe/Berlin 30 2 * * *". In a
+// zone with daylight saving, a time that is skipped when clocks are set forward is moved by as much,
+// here to 3:30. A time that occurs twice counts once, unless the schedule includes every hour.
 //
 // # Guarantees
 //
-// The nodes that have added a job form the group "cron/NAME", and its leader makes the calls. Before each one it records the fire
-// time, on the disks of a majority, under the condition that it still leads. So one node claims each fire time, while nodes crash,
-// leaders change and clocks differ. If the leader fails, the next one takes over within milliseconds, or after the session's TTL
-// if the leader is silent.
+// The nodes that have added a job form the group "cron/NAME", and its leader makes the calls. Before
+// each one it records the fire time, on the disks of a majority, under the condition that it still
+// leads. So one node claims each fire time, while nodes crash, leaders change and clocks differ. If
+// the leader fails, the next one takes over within milliseconds, or after the session's TTL if the
+// leader is silent.
 //
-// A call is made at most once. If the leader fails or is stopped between recording the fire time and the end of the call, or the
-// node that runs the function does, the call is not repeated, and the job's status says so. With [AtLeastOnce] it is repeated; the
-// function can recognize that by the header [FireTime].
+// A call is made at most once. If the leader fails or is stopped between recording the fire time and
+// the end of the call, or the node that runs the function does, the call is not repeated, and the
+// job's status says so. With [AtLeastOnce] it is repeated, however old its fire time is; the function
+// can recognize that by the header [FireTime]. Each repetition has the whole [TimeLimit], and waits
+// for a node with the function as long as [CatchUp] says. A leader gives up after ten repetitions.
+// An error of the function, a panic and the time limit are results, and are not repeated.
 //
-// A fire time that was missed, because no node was running or there was no majority, is caught up within an hour, or what
-// [CatchUp] says. Of several ones, only the latest is. A new or changed schedule does not begin with past fire times.
+// A fire time that was missed, because no node was running or there was no majority, is caught up
+// within an hour, or what CatchUp says. Of several ones, only the latest is. A new or changed
+// schedule does not begin with past fire times. Nor does a cluster that was restored or recovered,
+// because it cannot know which calls were made; only jobs with AtLeastOnce catch up there.
 //
-// If a call is still in progress at the next fire time, that one is skipped, unless [Overlap] is given. This holds across nodes:
-// the context of the call ends before another node can lead.
+// If a call is still in progress at the next fire time, that one is skipped, unless [Overlap] is
+// given. This holds across nodes: the context of the call ends before another node can lead.
 //
-// Clocks of nodes may differ, and may be set back, by up to the time of CatchUp. After a greater correction the new time applies,
-// and fire times may be repeated or missed.
+// Clocks of nodes may differ, and may be set back, by up to the time of CatchUp. After a greater
+// correction the new time applies, and fire times may be repeated or missed.
+//
+// # Limits of the cluster
+//
+// Jobs keep running when the cluster has reached its limits. The status of a job reserves 1 KiB of
+// state_bytes. If no node can join the job's group, for lack of a session or a slot, the nodes claim
+// each fire time by the revision of the status; then a failed node is replaced after ten seconds.
+//
+// A job that is added while the keys are at their quota runs without a status until there is room.
+// Each of its leaders treats it as new: it catches up and repeats nothing, and relies on the clocks
+// to agree. If it has no session or slot either, it does not run. [Schedule.Problems] reports both.
 package cron

@@ -66,6 +66,10 @@ func parseLine(line, zone string, options []Option) (*job, error) {
 	if !utf8.ValidString(line) {
 		return nil, errors.New("the line is not UTF-8: save the file as UTF-8")
 	}
+	if strings.Contains(line, "\x1b") {
+		return nil, errors.New("the line contains escape codes of a terminal, such as colors: remove them")
+	}
+
 	schedule, text, found := strings.Cut(line, "|")
 	if !found {
 		return nil, explain(errors.New(`no "|" between the schedule and the call`), line)

@@ -143,6 +143,7 @@ var lineTests = []struct{ text, want string }{
 	{`0 3 * * * | {"func": "f", "overlap": "yes"}`, `"overlap" must be true or false`},
 	{`0 3 * * * | "backup"`, "it must be an object"},
 	{"0 3 * * * | {\"func\": \"f\", \"args\": \"Z\xfcrich\"}", "not UTF-8"},
+	{"\x1b[34m# comment\x1b[0m", "escape codes"},
 	{`0 3 * * * /usr/bin/backup`, `no "|"`},
 	{`0 0 3 * * * | {"func": "f"}`, "5 fields"},
 	{`@reboot | {"func": "f"}`, "no time of a reboot"},

@@ -154,7 +154,8 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	if err != nil {
 		return err
 	}
-	o.config.Problems = func() []string { return redisProblems(gateway) }
+	var crontab agentCrontab
+	o.config.Problems = func() []string { return append(crontab.problems(), redisProblems(gateway)...) }
 	// Listen first: a node should not join only to leave because the port is in use.
 	var ln net.Listener
 	if o.http == "" || o.http == "off" {
@@ -175,7 +176,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		return err
 	}
 	defer node.Close()
-	stopCrontab, err := followCrontab(ctx, node, o.crontab, log)
+	stopCrontab, err := crontab.follow(ctx, node, o.crontab, log)
 	if err != nil {
 		return err
 	}

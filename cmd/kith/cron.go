@@ -7,6 +7,8 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"strings"
+	"sync/atomic"
 	"time"
 	_ "time/tzdata" // for CRON_TZ= on systems without time zones
 
@@ -25,21 +27,37 @@ func crontabFlag(f *pflag.FlagSet, path *string) {
 		if info, err := os.Stat(text); err != nil || !info.Mode().IsRegular() {
 			return cmp.Or(err, errors.New("it must be a regular file, because it is read again after changes"))
 		}
-		_, err := os.ReadFile(text)
+		_, err := cron.ReadFile(text)
 		return err
 	})
 }
 
-// followCrontab schedules the calls of a crontab, if there is one. stop cancels those in progress and waits for their end.
-func followCrontab(ctx context.Context, node *kith.Node, path string, log *slog.Logger) (stop func(), err error) {
+// agentCrontab is the crontab of an agent. The zero value has no jobs.
+type agentCrontab struct {
+	schedule atomic.Pointer[cron.Schedule] // the node may ask for problems before it is set
+}
+
+// follow schedules the calls of a crontab, if there is one. stop cancels those in progress and
+// waits for their end.
+func (c *agentCrontab) follow(ctx context.Context, node *kith.Node, path string, log *slog.Logger) (stop func(), err error) {
 	if path == "" {
 		return func() {}, nil
 	}
+
 	schedule, err := cron.AddFile(ctx, node, path, cron.Logger(log))
 	if err != nil {
 		return nil, err
 	}
+	c.schedule.Store(schedule)
 	return schedule.Stop, nil
+}
+
+// problems returns what the agent cannot schedule.
+func (c *agentCrontab) problems() []string {
+	if schedule := c.schedule.Load(); schedule != nil {
+		return schedule.Problems()
+	}
+	return nil
 }
 
 func (a *app) cronCommand() *cobra.Command {
@@ -54,18 +72,24 @@ Agents with --crontab FILE make the calls in that file. Give the same file to se
 each call is made once, by one of them. A line has a schedule, "|", and a call in JSON:
 
   # minute hour day month weekday | call
-  0 3 * * *                            | {"func": "backup", "args": {"to": "s3"}}
-  CRON_TZ=Europe/Berlin 0 9 * * MON-FRI | {"func": "report", "timeout": "10m"}
-  @hourly                              | {"func": "cleanup"}
+  0 3 * * *       | {"func": "backup", "args": {"to": "s3"}}
+  @hourly         | {"func": "cleanup"}
+  CRON_TZ=Europe/Berlin
+  0 9 * * MON-FRI | {"func": "report", "timeout": "10m"}
 
-Changes of the file apply within seconds. Invalid lines are reported in the agent's log.
-A call may also have "name", "catch_up" (how late a missed fire time may be caught up,
-by default "1h"), and "overlap" or "at_least_once": true.`,
-		Example: `  kith agent --crontab /etc/kith/crontab
+A call may also have "name", "delay" (after the fire time, such as "30s"), "catch_up" (how
+late a missed fire time may be caught up, by default "1h"), and "overlap" or
+"at_least_once": true.
+
+Changes of the file apply within seconds. "kith status" and "kith doctor" report invalid
+lines. A line that an edit makes invalid keeps its previous job.`,
+		Example: `  kith cron check /etc/kith/crontab
+  kith agent --crontab /etc/kith/crontab
   kith cron
   kith cron --json | jq '.[] | select(.last.error)'`,
 		Args: cobra.NoArgs,
 	}
+	cmd.AddCommand(a.cronCheckCommand())
 	return a.asksAgent(cmd, a.listJobs)
 }
 
@@ -83,6 +107,7 @@ func (a *app) listJobs(ctx context.Context, c *httpapi.Client, _ []string) error
 				a.note("kith: the key %s is not the status of a job: %v", e.Key, err)
 				continue
 			}
+			job.Name = cmp.Or(job.Name, strings.TrimPrefix(e.Key, cron.Prefix)) // omitted at the quota
 			jobs = append(jobs, job)
 			last := cmp.Or(job.Last, new(cron.Run))
 			took := "-"

@@ -90,3 +90,114 @@ func TestCrontab(t *testing.T) {
 		}
 	}
 }
+
+func TestCronCheck(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "crontab")
+	valid := "CRON_TZ=Asia/Tokyo\n" +
+		`0 9 * * * | {"func": "report", "name": "daily", "delay": 1500}` + "\n" +
+		`0 0 30 2 * | {"func": "off"}` + "\n"
+	write(t, path, valid)
+
+	cli(t, "cron", "check", path).want(t, exitOK, "daily", "CRON_TZ=Asia/Tokyo 0 9 * * *", " 00:00:00, ", "1.5s later", "never")
+	got := decode[crontabCheck](t, cli(t, "cron", "check", path, "--count", "2", "--json").want(t, exitOK).out)
+	if !got.Valid || len(got.Jobs) != 2 || len(got.Warnings) != 1 {
+		t.Fatalf("the result is %+v", got)
+	}
+	if next := got.Jobs[0].Next; len(next) != 2 || next[0].Hour() != 0 || next[1].Sub(next[0]) != 24*time.Hour {
+		t.Errorf("the fire times are %v", next)
+	}
+
+	write(t, path, valid+`0 3 * * * | {“func”: “backup”}`+"\n")
+	r := cli(t, "cron", "check", path).want(t, exitInvalid)
+	if !strings.Contains(r.out, "daily") || !strings.Contains(r.err, "crontab:4: ") || !strings.Contains(r.err, "typographic quote") {
+		t.Errorf("the output is\n%s%s", r.out, r.err)
+	}
+	cli(t, "cron", "check", path+".missing").want(t, exitFailed)
+	cli(t, "cron", "check", path, "--count", "0").want(t, exitUsage)
+}
+
+// An invalid edit of an agent's crontab shows in status and doctor until it is fixed.
+func TestCrontabProblems(t *testing.T) {
+	needSignals(t)
+	dir := t.TempDir()
+	writePeers(t, dir, "alpha")
+	crontab := filepath.Join(dir, "crontab")
+	const valid = `0 3 * * * | {"func": "backup"}` + "\n"
+	write(t, crontab, valid)
+	agent := launch(t, dir, "agent", "--name", "alpha", "--dir", "alpha", "--http", "127.0.0.1:0", "--http-open", "--json", "--crontab", crontab)
+	api := agent.ready(t).HTTP
+
+	reported := func(command string) bool {
+		return strings.Contains(cli(t, command, "--api", api, "--json").out, "crontab:1: the call is not valid")
+	}
+	write(t, crontab, strings.Replace(valid, "}", ",}", 1))
+	eventually(t, "status reports the line", func() bool { return reported("status") })
+	eventually(t, "doctor reports the line", func() bool { return reported("doctor") })
+	eventually(t, "the job is scheduled", func() bool {
+		jobs := decode[[]cron.Status](t, cli(t, "cron", "--api", api, "--json").out)
+		return len(jobs) == 1 && !jobs[0].Next.IsZero()
+	})
+
+	write(t, crontab, valid)
+	eventually(t, "the problem is gone", func() bool { return !reported("status") })
+}
+
+// A fire time that had its call after a backup gets no second one in the restored cluster.
+func TestCronAfterRestore(t *testing.T) {
+	dir := t.TempDir()
+	file := writePeers(t, dir, "alpha")
+	const interval = 4 * time.Second
+
+	var mu sync.Mutex
+	var calls []string
+	made := func() []string {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Clone(calls)
+	}
+	start := func(state string) (*kith.Node, *cron.Schedule) {
+		node, err := kith.Start(t.Context(), kith.Config{Name: "alpha", PeersPath: file, Dir: filepath.Join(dir, state)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { node.Close() })
+		err = node.Handle("invoice", func(_ context.Context, m transport.Message) (transport.Message, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			calls = append(calls, m.Header[cron.FireTime])
+			return m, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		schedule, err := cron.Add(t.Context(), node, "@every "+interval.String(), "invoice", nil, cron.Name("invoice"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(schedule.Stop)
+		return node, schedule
+	}
+
+	node, schedule := start("former")
+	eventually(t, "the job has a status", func() bool {
+		_, err := node.KV().Get(t.Context(), cron.Prefix+"invoice")
+		return err == nil
+	})
+	var backup strings.Builder
+	if err := node.Backup(t.Context(), &backup); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(dir, "backup"), backup.String())
+	inBackup := len(made())
+	eventually(t, "a call after the backup", func() bool { return len(made()) > inBackup })
+	schedule.Stop()
+	node.Close()
+
+	before := len(made())
+	cli(t, "restore", filepath.Join(dir, "backup"), "--dir", filepath.Join(dir, "restored"), "--name", "alpha", "--yes").want(t, exitOK)
+	start("restored")
+	eventually(t, "a call after the restore", func() bool { return len(made()) > before })
+	if all := made(); len(slices.Compact(slices.Clone(all))) != len(all) {
+		t.Errorf("the calls were at %v", all)
+	}
+}

@@ -41,7 +41,7 @@ var exitCodes = []struct {
 	{exitUsage, "wrong usage", "The command line is wrong; nothing was done."},
 	{exitUnhealthy, "not healthy", "The command succeeded, but reports a problem."},
 	{exitUnreachable, "no agent", "No agent answers at the address."},
-	{exitInvalid, "invalid list", "The list of peers is invalid."},
+	{exitInvalid, "invalid list", "The list of peers, or the crontab, is invalid."},
 	{exitDiffers, "differs", "The two lists differ."},
 	{exitConflict, "conflict", "The condition does not hold; nothing was done."},
 	{exitAbsent, "absent", "The key, peer, handler or holder does not exist."},

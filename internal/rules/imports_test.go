@@ -90,7 +90,7 @@ var layers = map[string][]string{
 	"httpapi": {
 		".", "internal/boottime", "internal/connlimit", "internal/gossip", "internal/outcome", "internal/queue", "internal/remote", "internal/state", "internal/state/statepb", "internal/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
 	},
-	"cron":            {"group", "internal/outcome", "kv", "transport"},
+	"cron":            {"group", "internal/outcome", "internal/textfile", "kv", "transport"},
 	"kithtest":        {".", "internal/bubble", "internal/disk", "internal/disk/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
 	"gateway/redis":   {"transport"},
 	"metrics":         {".", "membership", "transport"},
