@@ -13,26 +13,6 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// request is what a client stores in Redis. takeScript handles its delay.
-type request struct {
-	Func   string          `json:"func"`
-	Args   json.RawMessage `json:"args"`
-	User   label           `json:"user"`
-	Source label           `json:"source"`
-	Reply  string          `json:"reply"` // "list" for a reply in a list
-}
-
-// label is a string in JSON, or the text of any other value.
-type label string
-
-// UnmarshalJSON implements [json.Unmarshaler].
-func (l *label) UnmarshalJSON(value []byte) error {
-	if json.Unmarshal(value, (*string)(l)) != nil {
-		*l = label(value)
-	}
-	return nil
-}
-
 // clientError is an error whose text clients compare.
 type clientError string
 
@@ -46,25 +26,23 @@ const (
 	errUser      clientError = "cerbas authorization - invalid user"
 )
 
+// channel returns the name of the channel and the list for the reply to a request.
+func (g *Gateway) channel(number string) string {
+	padding := strings.Repeat("0", max(10-len(number), 0))
+	return fmt.Sprintf("%s%d-%s%s", channelStart, g.target.database, padding, number)
+}
+
 // serve answers one entry of the queue.
 func (g *Gateway) serve(ctx context.Context, call, entry string) {
 	number, body, taken := strings.Cut(entry, " ")
 	g.active.Add(1)
 	defer g.active.Add(-1)
-	padded := strings.Repeat("0", max(10-len(number), 0)) + number
-	r := &reply{call: call, channel: fmt.Sprintf("%s%d-%s", channelStart, g.redis.DB, padded), made: time.Now()}
-	var q request
-	malformed := json.Unmarshal([]byte(body), &q)
-	switch {
-	case malformed != nil:
-		r.to = toBoth
-	case q.Reply == "list":
-		r.to = toList
-	default:
-		r.to = toChannel
-	}
+
+	q, malformed := decodeRequest(body)
+	r := &reply{call: call, channel: g.channel(number), to: q.destination(), made: time.Now()}
+
 	var data []byte
-	var err error
+	err := g.check(q, malformed)
 	switch {
 	case !taken:
 		err = errors.New("the gateway that called the function has died; the function may have run")
@@ -72,11 +50,18 @@ func (g *Gateway) serve(ctx context.Context, call, entry string) {
 		// The client may have pushed its number twice, and the function runs. So this reply is sent later, to clients
 		// that still wait then.
 		err = errors.New("bad call: there is no request of this number")
+		r.rejection = err.Error()
 		r.made = r.made.Add(g.options.Timeout + time.Second)
+	case err != nil:
+		r.rejection = err.Error()
 	default:
-		data, err = g.call(ctx, q, malformed)
+		data, err = g.call(ctx, q)
 		r.made = time.Now()
 	}
+	if err == errUndefined {
+		r.rejection = fmt.Sprintf("%s %.64q", err, q.Func)
+	}
+
 	g.calls.Add(1)
 	if err != nil {
 		g.failed.Add(1)
@@ -85,21 +70,25 @@ func (g *Gateway) serve(ctx context.Context, call, entry string) {
 	g.send(r)
 }
 
-// call runs the function that a request names and returns its result as JSON. The text of the error is what the client
-// receives. malformed is why the request could not be decoded, or nil.
-func (g *Gateway) call(ctx context.Context, r request, malformed error) ([]byte, error) {
+// check returns the error for a request that may not be served. malformed is why the request could
+// not be decoded, or nil.
+func (g *Gateway) check(r request, malformed error) error {
 	switch o := g.options; {
 	case len(o.Sources) > 0 && !slices.Contains(o.Sources, string(r.Source)):
-		return nil, errSource
+		return errSource
 	case len(o.Users) > 0 && !slices.Contains(o.Users, string(r.User)):
-		return nil, errUser
+		return errUser
 	case malformed != nil:
-		return nil, fmt.Errorf("bad call: the request is not a JSON object with the fields of the protocol: %w", malformed)
-	case r.Func == "":
-		return nil, errors.New("bad call: the request names no func")
+		return fmt.Errorf("bad call: %w", malformed)
 	case len(o.Functions) > 0 && !slices.Contains(o.Functions, r.Func), strings.HasPrefix(r.Func, "kith."):
-		return nil, errUndefined
+		return errUndefined
 	}
+	return nil
+}
+
+// call runs the function that a request names and returns its result as JSON. The text of the error
+// is what the client receives.
+func (g *Gateway) call(ctx context.Context, r request) ([]byte, error) {
 	if len(r.Args) == 0 || string(r.Args) == "null" {
 		r.Args = json.RawMessage("{}")
 	}

@@ -40,6 +40,11 @@
 // A client may subscribe up to 30 seconds after the function has returned; while there are more than 64 MiB of such
 // replies, up to a second.
 //
+// # Problems
+//
+// [Gateway.Problems] reports why Redis cannot be used, replies that fail, an eviction policy that
+// loses requests, and rejected requests whose client did not wait for the error.
+//
 // # Security
 //
 // Everyone who can write to the Redis database can call functions. [Options.Functions] limits which. The user and

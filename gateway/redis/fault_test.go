@@ -94,12 +94,21 @@ func TestWrongPassword(t *testing.T) {
 func TestOutOfMemory(t *testing.T) {
 	s := startRedis(t)
 	channel := s.push(clientNames, `{"func":"echo","args":{"a":1}}`)
-	if err := s.ConfigSet(t.Context(), "maxmemory", "1").Err(); err != nil {
+	list := s.push(clientNames, `{"func":"text","reply":"list"}`)
+	sub := s.Subscribe(t.Context(), channel) // Redis 8 refuses that when it is full
+	defer sub.Close()
+	if _, err := sub.Receive(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	s.do("CONFIG SET maxmemory 1")
 	startGateway(t, startNode(t), Options{URL: s.url()})
-	if got := s.receive(channel); got != `{"status":"ok","data":{"a":1}}` {
-		t.Error(got)
+
+	if got := s.BLPop(t.Context(), 2*time.Minute, list).Val(); len(got) != 2 || got[1] != helloReply {
+		t.Fatal(got)
+	}
+	if m, err := sub.ReceiveMessage(t.Context()); err != nil || m.Payload != `{"status":"ok","data":{"a":1}}` {
+		t.Error(m, err)
 	}
 }
 

@@ -4,18 +4,16 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/kith-go/kith/transport"
 )
@@ -46,22 +44,30 @@ type Node interface {
 type Options struct {
 	// URL names the server and the database: redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// for TLS, or
 	// unix://USER:PASSWORD@/PATH?db=DATABASE. The default database is 1, which the protocol's clients use for
-	// development; in production they use 8. Redis must be of version 6.2 or later.
+	// development; in production they use 8. Redis must be of version 6.2 or later. Redis Cluster is not
+	// supported.
+	//
+	// With the option master_name, the URL names a Sentinel, and each option addr another one:
+	// redis://:PASSWORD@HOST1:26379/1?master_name=NAME&addr=HOST2:26379. User and password apply
+	// to the Sentinels, and also to the servers unless the options username or password are given.
 	URL string
+	// TLS configures the connections of a rediss:// URL, for example with a client certificate or a
+	// private CA. Nil trusts the CAs of the system. New makes a copy.
+	TLS *tls.Config
 	// Timeout limits each call of a function, without the delay that the request asks for. The default is 5 s.
 	Timeout time.Duration
 	// Functions, if not empty, are the only ones that clients may call.
 	Functions []string
 	// Users and Sources, if not empty, are the only values accepted in the fields "user" and "source" of requests.
 	Users, Sources []string
-	// Logger receives a line when the gateway connects to Redis, when it can no longer use it, and why. Nil discards
-	// them.
+	// Logger receives a line when the gateway connects to Redis, when it can no longer use it, and why, and
+	// for other problems. Nil discards them. See also [SetClientLogger].
 	Logger *slog.Logger
 }
 
 // Status describes a gateway at one moment.
 type Status struct {
-	// Problem is why the gateway cannot serve all requests, "" if it can.
+	// Problem is why the gateway cannot serve all requests, "" if it can. It joins [Gateway.Problems].
 	Problem string `json:"problem,omitempty"`
 	// Running is the number of functions that run, and Waiting that of replies without a subscriber.
 	Running int `json:"running"`
@@ -74,11 +80,13 @@ type Status struct {
 // Gateway serves the requests of one Redis database. Its methods may be called concurrently.
 type Gateway struct {
 	options Options
-	redis   *goredis.Options
+	target  *target
+	log     *slog.Logger
 	id      string // names this gateway in Redis
 	lease   time.Duration
 	scripts scripts
 	health  *health
+	notices *notices
 	replies *outbox
 
 	// Serve sets these three.
@@ -91,20 +99,34 @@ type Gateway struct {
 	calls, failed atomic.Uint64
 }
 
-// New returns a gateway, which does nothing before Serve. The error is about the URL.
+// New returns a gateway, which does nothing before Serve. The error is about the URL or TLS,
+// and never contains a password.
 func New(o Options) (*Gateway, error) {
-	server, err := parseURL(o.URL)
+	target, err := parseURL(o.URL)
 	if err != nil {
 		return nil, err
 	}
+	if err := target.setTLS(o.TLS); err != nil {
+		return nil, err
+	}
+
 	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	log := o.Logger.With("redis", target.name, "database", target.database)
+
 	return &Gateway{
-		options: o, redis: server, id: rand.Text(), lease: defaultLease, scripts: newScripts(),
-		health: newHealth(o.Logger.With("redis", server.Addr, "database", server.DB)),
-		slots:  make(chan struct{}, maxCalls), replies: newOutbox(),
+		options: o,
+		target:  target,
+		log:     log,
+		id:      rand.Text(),
+		lease:   defaultLease,
+		scripts: newScripts(),
+		health:  newHealth(log, target.explain),
+		notices: &notices{log: log},
+		replies: newOutbox(),
+		slots:   make(chan struct{}, maxCalls),
 	}, nil
 }
 
@@ -126,17 +148,16 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	defer stop()
 	defer context.AfterFunc(node.Context(), stop)()
 
-	g.client = goredis.NewClient(g.redis)
+	g.client = g.target.newClient(requestTimeout)
 	defer g.client.Close()
-	blocking := *g.redis
-	blocking.ReadTimeout = blockTime + requestTimeout
-	g.blocking = goredis.NewClient(&blocking)
+	g.blocking = g.target.newClient(blockTime + requestTimeout)
 
 	calling, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	var takers, sender sync.WaitGroup
 	takers.Go(func() { g.takeRequests(taking, calling) })
 	takers.Go(func() { g.forwardRequests(taking) })
+	takers.Go(func() { g.inspect(taking) })
 	sender.Go(g.sendWaiting)
 
 	<-taking.Done()
@@ -159,47 +180,21 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 // Status returns the state of the gateway. It does not block.
 func (g *Gateway) Status() Status {
 	return Status{
-		Problem: g.health.problem(), Running: int(g.active.Load()), Waiting: g.replies.len(), Calls: g.calls.Load(), Failed: g.failed.Load(),
+		Problem: strings.Join(g.Problems(), "; "),
+		Running: int(g.active.Load()),
+		Waiting: g.replies.len(),
+		Calls:   g.calls.Load(),
+		Failed:  g.failed.Load(),
 	}
 }
 
-// parseURL returns the options of a client. Its errors do not contain the URL, which may contain a password.
-func parseURL(text string) (*goredis.Options, error) {
-	const usage = "kith: invalid URL of a Redis server: use redis://USER:PASSWORD@HOST:PORT/DATABASE"
-	u, err := url.Parse(text)
-	if err != nil {
-		return nil, errors.New(usage + " and escape special characters")
+// Problems returns a sentence for each reason why requests or replies are not served or may be
+// lost. Assign it to kith.Config.Problems to have them in the status of the node. Single events,
+// such as a lost reply, are listed for five minutes. It does not block.
+func (g *Gateway) Problems() []string {
+	var problems []string
+	if cause := g.health.problem(); cause != "" {
+		problems = append(problems, "functions cannot be called through Redis: "+cause)
 	}
-	o, err := goredis.ParseURL(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", usage, err)
-	}
-	if !u.Query().Has("db") && (u.Scheme == "unix" || strings.Trim(u.Path, "/") == "") {
-		o.DB = defaultDatabase
-	}
-	// A command that was repeated could take requests twice, and hide for how long Redis is away.
-	o.MaxRetries, o.DialerRetries = -1, 1
-	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = requestTimeout, requestTimeout, requestTimeout
-	o.Protocol = 2
-	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	dial := goredis.NewDialer(o)
-	o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := dial(ctx, network, addr)
-		if err != nil {
-			conn, _ = net.Pipe()
-			return failedConn{conn, err}, nil
-		}
-		return conn, nil
-	}
-	return o, nil
+	return append(problems, g.notices.all()...)
 }
-
-// failedConn stands for a connection that could not be made. If the dialer returned the error, go-redis would print a
-// line for each attempt.
-type failedConn struct {
-	net.Conn
-	err error
-}
-
-func (c failedConn) Read([]byte) (int, error)  { return 0, c.err }
-func (c failedConn) Write([]byte) (int, error) { return 0, c.err }

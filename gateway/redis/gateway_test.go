@@ -43,6 +43,9 @@ func TestRequests(t *testing.T) {
 		{"internal", `{"func":"kith.info"}`, `{"status":"error","data":"Undefined function"}`},
 		{"invalid name", `{"func":"a\nb"}`, `{"status":"error","data":"Undefined function"}`},
 		{"no function", `{"func":"","args":{}}`, `{"status":"error","data":"bad call: the request names no func"}`},
+		{"delay with a unit", `{"func":"echo","delay":"5s"}`, `{"status":"error","data":"bad call: delay must be a number of milliseconds"}`},
+		{"null delay", `{"func":"echo","delay":null}`, `{"status":"ok","data":{}}`},
+		{"unknown kind of reply", `{"func":"echo","reply":"queue"}`, `{"status":"error","data":"bad call: `},
 		{"array", `[]`, `{"status":"error","data":"bad call: `},
 		{"infinite delay", `{"func":"echo","delay":Infinity}`, `{"status":"error","data":"bad call: `},
 		{"numbers for names", `{"func":"echo","user":42,"source":null}`, `{"status":"ok","data":{}}`},
@@ -291,22 +294,6 @@ func TestNodeEnds(t *testing.T) {
 	}
 }
 
-func TestURL(t *testing.T) {
-	for url, database := range map[string]int{
-		"redis://127.0.0.1": 1, "redis://127.0.0.1:6379/": 1, "redis://127.0.0.1/0": 0, "redis://:pw@redis:6379/8": 8,
-		"rediss://redis?db=8": 8, "unix:///run/redis.sock": 1, "unix:///run/redis.sock?db=2": 2,
-	} {
-		if o, err := parseURL(url); err != nil || o.DB != database {
-			t.Errorf("%s: database %v, want %d; %v", url, o, database, err)
-		}
-	}
-	for _, url := range []string{"", "127.0.0.1:6379", "http://secret@redis", "redis://:secret:x@redis:port", "redis://:secret@redis/x"} {
-		if err := Serve(t.Context(), nil, Options{URL: url}); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %v", url, err)
-		}
-	}
-}
-
 // TestAccessLists: the users that docs/functions.md defines have sufficient rights.
 func TestAccessLists(t *testing.T) {
 	s := startRedis(t)
@@ -338,5 +325,12 @@ func TestAccessLists(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 	}
-	await(t, "the gateway has no problem", func() bool { return g.Status().Problem == "" })
+	if got := client.callList(`{"func":"text","reply":"list"}`); got != helloReply {
+		t.Error(got)
+	}
+	awaitProblem(t, g, "")
+
+	s.do("CONFIG SET maxmemory-policy allkeys-lfu")
+	s.do("CONFIG SET maxmemory 1gb")
+	awaitProblem(t, g, "eviction policy")
 }

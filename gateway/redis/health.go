@@ -19,7 +19,8 @@ const (
 
 // health is the last result of each part of a gateway. It logs one line when the kind of the errors changes.
 type health struct {
-	log *slog.Logger
+	log     *slog.Logger
+	explain func(error) string
 
 	mu     sync.Mutex
 	errors [parts]error
@@ -28,8 +29,8 @@ type health struct {
 
 var errConnecting = errors.New("not connected yet")
 
-func newHealth(log *slog.Logger) *health {
-	h := &health{log: log, errors: [parts]error{errConnecting, errConnecting}}
+func newHealth(log *slog.Logger, explain func(error) string) *health {
+	h := &health{log: log, explain: explain, errors: [parts]error{errConnecting, errConnecting}}
 	h.kind = h.kindLocked()
 	return h
 }
@@ -47,18 +48,23 @@ func (h *health) report(part int, err error) {
 	case kind == "":
 		h.log.Info("serving functions through Redis")
 	case err != nil:
-		h.log.Warn("cannot use Redis; trying again", "error", err)
+		h.log.Warn("cannot use Redis; trying again", "error", h.explain(err))
 	}
 }
 
 // problem returns the text of the errors, "" without one.
 func (h *health) problem() string {
 	h.mu.Lock()
-	defer h.mu.Unlock()
+	latest := h.errors
+	h.mu.Unlock()
+
 	var texts []string
-	for _, err := range h.errors {
-		if err != nil && !slices.Contains(texts, err.Error()) {
-			texts = append(texts, err.Error())
+	for _, err := range latest {
+		if err == nil {
+			continue
+		}
+		if text := h.explain(err); !slices.Contains(texts, text) {
+			texts = append(texts, text)
 		}
 	}
 	return strings.Join(texts, "; ")
@@ -69,7 +75,7 @@ func (h *health) kindLocked() string {
 	var kinds []string
 	for _, err := range h.errors {
 		if e, ok := errors.AsType[goredis.Error](err); ok {
-			code, _, _ := strings.Cut(e.Error(), " ")
+			code, _, _ := strings.Cut(errorText(e), " ")
 			kinds = append(kinds, code)
 		} else if err != nil && err != errConnecting {
 			kinds = append(kinds, "unreachable")

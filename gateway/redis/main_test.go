@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -31,13 +32,14 @@ func TestMain(m *testing.M) {
 	if url := os.Getenv(beGateway); url != "" {
 		runGateway(url)
 	}
+	SetClientLogger(nil)
 	leak.Main(m)
 }
 
 // await waits until a condition holds.
 func await(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("timeout waiting until ", what)
 		}
@@ -54,22 +56,53 @@ type server struct {
 	cmd  *exec.Cmd
 }
 
+// startRedis starts a server with more arguments.
 func startRedis(t testing.TB, args ...string) *server {
+	t.Helper()
+	return startRedisAt(t, freePort(t), 1, args...)
+}
+
+func startRedisAt(t testing.TB, port, database int, args ...string) *server {
+	t.Helper()
+	s := newServer(t, port, database)
+	s.args = append([]string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", s.dir, "--save", "", "--appendonly", "yes"}, args...)
+	s.start()
+	t.Cleanup(s.stop)
+	return s
+}
+
+// newServer returns a server that has no arguments yet.
+func newServer(t testing.TB, port, database int) *server {
 	t.Helper()
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is missing; to run this test, install it: apt-get install redis-server")
 	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &server{t: t, port: ln.Addr().(*net.TCPAddr).Port, dir: t.TempDir(), args: args}
-	ln.Close()
-	s.Client = goredis.NewClient(&goredis.Options{Addr: s.addr(), DB: 1, Protocol: 2, PoolSize: 100, ReadTimeout: 3 * time.Minute})
+	s := &server{t: t, port: port, dir: t.TempDir()}
+	s.Client = goredis.NewClient(&goredis.Options{Addr: s.addr(), DB: database, Protocol: 2, PoolSize: 100, ReadTimeout: 3 * time.Minute})
 	t.Cleanup(func() { s.Client.Close() })
-	s.start()
-	t.Cleanup(s.stop)
 	return s
+}
+
+// portsTried counts the ports that freePort has tried, from a random start.
+var portsTried atomic.Int64
+
+// freePort returns a port that no other test gets. It is below the range of outgoing connections,
+// and so is the port 10,000 above it, which Redis Cluster needs and which is free, too.
+func freePort(t testing.TB) int {
+	t.Helper()
+	isFree := func(port int) bool {
+		ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+		return err == nil && ln.Close() == nil
+	}
+
+	portsTried.CompareAndSwap(0, rand.Int64N(4000))
+	for range 4000 {
+		if port := 3000 + int(portsTried.Add(1)%4000); isFree(port) && isFree(port+10000) {
+			return port
+		}
+	}
+	t.Fatal("no free port")
+	return 0
 }
 
 func (s *server) addr() string { return "127.0.0.1:" + strconv.Itoa(s.port) }
@@ -77,8 +110,7 @@ func (s *server) url() string  { return "redis://" + s.addr() + "/1" }
 
 func (s *server) start() {
 	s.t.Helper()
-	args := append([]string{"--port", strconv.Itoa(s.port), "--bind", "127.0.0.1", "--dir", s.dir, "--save", "", "--appendonly", "yes"}, s.args...)
-	s.cmd = exec.Command("redis-server", args...)
+	s.cmd = exec.Command("redis-server", s.args...)
 	if err := s.cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}

@@ -15,6 +15,8 @@ const (
 	maxBatch = 16
 	// blockTime is how long a command waits for a request.
 	blockTime = 3 * time.Second
+	// minBlockTime is the shortest wait. Redis 6.2 rounds a millisecond down to 0, which means no limit.
+	minBlockTime = 2 * time.Millisecond
 	// defaultLease is how long a gateway that does not renew it is taken for alive. It renews it four times as often.
 	defaultLease = 10 * time.Second
 )
@@ -107,7 +109,7 @@ func (g *Gateway) take(ctx context.Context, batch, max int, wait time.Duration) 
 		// Redis runs the script as soon as the first command ends, without another round trip. The script takes only one
 		// request: if this machine has lost power or network, which Redis does not notice at once, that request fails.
 		commands := g.blocking.Pipeline()
-		waited := commands.Do(running, "BLMOVE", queue, inboxStart+g.id, "LEFT", "RIGHT", wait.Seconds())
+		waited := commands.Do(running, "BLMOVE", queue, inboxStart+g.id, "LEFT", "RIGHT", blockSeconds(wait))
 		taken = g.scripts.take.EvalSha(running, commands, keys, batch, 1)
 		_, _ = commands.Exec(running)
 		if ignoreNil(waited.Err()) != nil {
@@ -125,11 +127,19 @@ func (g *Gateway) take(ctx context.Context, batch, max int, wait time.Duration) 
 	if err != nil {
 		return nil, 0, err
 	}
-	for _, entry := range result[1:] {
+
+	if invalid := result[1].(int64); invalid > 0 {
+		g.notices.raise(topicInvalidEntries, "entries of the Redis list "+queue+" were dropped because they are not request numbers "+
+			"(clients must store the request in CERBAS-REQUEST-NUMBER and push only its number, of at most 19 digits)")
+	}
+	for _, entry := range result[2:] {
 		entries = append(entries, entry.(string))
 	}
 	return entries, time.Duration(result[0].(int64)) * time.Millisecond, nil
 }
+
+// blockSeconds returns the time limit of a blocking command.
+func blockSeconds(d time.Duration) float64 { return max(d, minBlockTime).Seconds() }
 
 // renew extends the lease of this gateway.
 func (g *Gateway) renew(lease time.Duration) error {
@@ -141,7 +151,7 @@ func (g *Gateway) renew(lease time.Duration) error {
 // await waits until there is an element in one list and moves it to the end of another one, so that it is always in
 // Redis.
 func (g *Gateway) await(ctx context.Context, from, to string, limit time.Duration) error {
-	return ignoreNil(g.blocking.Do(ctx, "BLMOVE", from, to, "LEFT", "RIGHT", limit.Seconds()).Err())
+	return ignoreNil(g.blocking.Do(ctx, "BLMOVE", from, to, "LEFT", "RIGHT", blockSeconds(limit)).Err())
 }
 
 // forwardRequests moves what clients push to the queue with the other name, until ctx ends.

@@ -3,9 +3,12 @@ package redis
 import (
 	"container/heap"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	goredis "github.com/redis/go-redis/v9"
 )
 
 const (
@@ -38,6 +41,16 @@ type reply struct {
 	made          time.Time
 	next          time.Time // of the next attempt
 	sent          bool      // Redis has received it once, so that only a subscriber is missing
+	failure       error     // of the last attempt
+	rejection     string    // why the function was not called, if the request was rejected
+}
+
+// topic returns the topic of problems with sending r.
+func (r *reply) topic() topic {
+	if r.to == toList {
+		return topicListReplies
+	}
+	return topicChannelReplies
 }
 
 // encode sets the reply to the data or the error.
@@ -66,6 +79,7 @@ func (g *Gateway) keep(replies ...*reply) {
 	for _, r := range replies {
 		if !g.replies.add(r) {
 			dropped = append(dropped, r.call)
+			g.reportDropped(r)
 		}
 	}
 	if len(dropped) > 0 {
@@ -73,16 +87,49 @@ func (g *Gateway) keep(replies ...*reply) {
 	}
 }
 
-// publish reports whether the reply is in its list, or a subscriber has received it.
+// reportDropped reports a reply that has reached no client, unless that is normal: clients need not
+// wait for replies.
+func (g *Gateway) reportDropped(r *reply) {
+	switch {
+	case r.failure != nil && !r.sent:
+		g.notices.raise(r.topic(), "a reply to a client of Redis was lost: "+g.target.explain(r.failure))
+	case r.rejection != "":
+		g.notices.raise(topicRejected, "a request through Redis was rejected, and its client may not have seen the error: "+r.rejection)
+	}
+}
+
+// reportFailure records why an attempt to send r has failed. Only refusals are reported at once:
+// other parts of the gateway report broken connections.
+func (g *Gateway) reportFailure(r *reply, err error) {
+	r.failure = err
+	if _, refused := errors.AsType[goredis.Error](err); refused {
+		g.notices.raise(r.topic(), "replies to clients of Redis fail: "+g.target.explain(err))
+	}
+}
+
+// publish reports whether the reply needs no further attempt: it is in its list, a subscriber has
+// received it, or Redis no longer knows its request.
 func (g *Gateway) publish(r *reply) bool {
 	subscribers, err := g.scripts.reply.Run(context.Background(), g.client, []string{callsStart + g.id}, r.call, r.to, r.channel, r.json, r.packed).Int()
-	if err == nil {
-		r.sent = true
-		if r.to == toBoth {
-			r.to = toChannel // it is in its list
-		}
+	if err != nil {
+		g.reportFailure(r, err)
+		return false
 	}
-	return err == nil && subscribers > 0
+
+	if subscribers < 0 {
+		if r.failure == nil && !r.sent { // otherwise an earlier attempt may have arrived
+			g.notices.raise(topicForgotten, "a reply to a client of Redis was dropped because Redis no longer knows its request: "+
+				"Redis has lost or evicted data, or this gateway was out of contact for too long")
+		}
+		return true
+	}
+
+	g.notices.clear(r.topic())
+	r.sent = true
+	if r.to == toBoth {
+		r.to = toChannel // it is in its list
+	}
+	return subscribers > 0
 }
 
 // sendWaiting sends the replies in the outbox when their subscribers appear, until it is closed and empty.
@@ -94,8 +141,12 @@ func (g *Gateway) sendWaiting() {
 		}
 		subscribers, err := g.client.PubSubNumSub(context.Background(), channels(due)...).Result()
 		g.keep(slices.DeleteFunc(due, func(r *reply) bool {
+			if err != nil {
+				g.reportFailure(r, err)
+				return false
+			}
 			wanted := !r.sent || subscribers[r.channel]+subscribers[packedStart+r.channel] > 0
-			return err == nil && wanted && g.publish(r)
+			return wanted && g.publish(r)
 		})...)
 	}
 }

@@ -23,26 +23,32 @@ const (
 
 // Redis runs scripts atomically. If it is out of memory, it refuses commands that need some, unless the script has
 // written before.
-type scripts struct{ take, renew, reply *goredis.Script }
+type scripts struct{ take, renew, reply, rights *goredis.Script }
 
 func newScripts() scripts {
-	return scripts{goredis.NewScript(takeScript), goredis.NewScript(renewScript), goredis.NewScript(replyScript)}
+	return scripts{
+		take:   goredis.NewScript(takeScript),
+		renew:  goredis.NewScript(renewScript),
+		reply:  goredis.NewScript(replyScript),
+		rights: goredis.NewScript(rightsScript),
+	}
 }
 
 // takeScript returns up to ARGV[2] entries whose functions are to be called now, after the number of milliseconds until
-// the next one, or -1. Each is stored in the gateway's calls as ARGV[1]:1, ARGV[1]:2 and so on. ARGV[1] is a number that
+// the next one, or -1, and the number of invalid entries that it has dropped from the queue.
+// Each is stored in the gateway's calls as ARGV[1]:1, ARGV[1]:2 and so on. ARGV[1] is a number that
 // grows. If it is the same as last time, because the reply was lost, the result is the same, too; if it is lower, a command
 // of a broken connection runs late, and takes nothing. Entries without a space are requests whose gateway died.
 const takeScript = `
 local queue, inbox, calls, delayed, lost = unpack(KEYS)
 local batch, max = ARGV[1], tonumber(ARGV[2])
-local taken = {}
+local taken, invalid = {}, 0
 repeat
 	local entry = redis.call('HGET', calls, batch .. ':' .. #taken + 1)
 	taken[#taken + 1] = entry or nil
 until not entry
-if #taken > 0 then return {0, unpack(taken)} end
-if tonumber(batch) <= tonumber(string.match(redis.call('HGET', calls, 'batch') or '0', '%d+')) then return {0} end
+if #taken > 0 then return {0, 0, unpack(taken)} end
+if tonumber(batch) <= tonumber(string.match(redis.call('HGET', calls, 'batch') or '0', '%d+')) then return {0, 0} end
 
 local function take(entry)
 	taken[#taken + 1] = entry
@@ -61,9 +67,9 @@ local function request(number)
 end
 
 local function delay(body)
-	if not string.find(body, '"delay"', 1, true) then return 0 end
+	if not string.find(body, 'elay"', 1, true) and not string.find(body, 'ELAY"', 1, true) then return 0 end
 	local ok, decoded = pcall(cjson.decode, body)
-	local wait = ok and type(decoded) == 'table' and tonumber(decoded.delay) or 0
+	local wait = ok and type(decoded) == 'table' and tonumber(decoded.delay or decoded.Delay or decoded.DELAY) or 0
 	return wait < math.huge and wait or 0 -- cjson accepts Infinity, which is not valid JSON: the gateway replies with an error
 end
 
@@ -81,7 +87,9 @@ end
 for _ = #taken + 1, max do
 	local number = redis.call('LPOP', inbox) or redis.call('LPOP', queue)
 	if not number then break end
-	if #number < 20 and string.match(number, '^%d+$') then -- otherwise it has no channel for a reply
+	if #number >= 20 or not string.match(number, '^%d+$') then -- it has no channel for a reply
+		invalid = invalid + 1
+	else
 		local body = request(number)
 		local entry, wait = number .. ' ' .. body, delay(body)
 		if wait > 0 then
@@ -92,9 +100,9 @@ for _ = #taken + 1, max do
 	end
 end
 redis.call('HSET', calls, 'batch', 'batch ' .. batch) -- renewScript takes values that begin with a number for entries
-if redis.call('LLEN', inbox) + redis.call('LLEN', queue) > 0 then return {0, unpack(taken)} end
+if redis.call('LLEN', inbox) + redis.call('LLEN', queue) > 0 then return {0, invalid, unpack(taken)} end
 local next = redis.call('ZRANGE', delayed, 0, 0, 'WITHSCORES')[2]
-return {next and math.max(0, math.ceil(next - now)) or -1, unpack(taken)}
+return {next and math.max(0, math.ceil(next - now)) or -1, invalid, unpack(taken)}
 `
 
 // renewScript extends the lease of the gateway ARGV[1] by ARGV[2] milliseconds, and clears up after those whose leases
@@ -132,15 +140,18 @@ if math.abs(first - second) < 5e8 then redis.pcall('INCRBY', readme_counter, fir
 // with "list", it does nothing else and returns 1.
 //
 // If the call does not exist any more, Redis has lost its data, or other gateways have taken this one for dead and reply
-// themselves. Then it drops the reply: the channel may belong to another request by now.
+// themselves. Then it drops the reply and returns -1: the channel may belong to another request by now.
 const replyScript = `
 local call, to, channel, json, packed = unpack(ARGV)
-if redis.call('HEXISTS', KEYS[1], call) == 0 then return 1 end
+if redis.call('HEXISTS', KEYS[1], call) == 0 then return -1 end
 if to ~= 'channel' then
-	redis.call('HDEL', KEYS[1], call)
+	redis.call('PEXPIRE', channel, 30000) -- a first write, so that RPUSH works without free memory
 	redis.call('RPUSH', channel, json)
 	redis.call('PEXPIRE', channel, 30000)
-	if to == 'list' then return 1 end
+	if to == 'list' then
+		redis.call('HDEL', KEYS[1], call) -- last, so that the reply can be retried after an error
+		return 1
+	end
 end
 redis.call('PUBLISH', channel, json)
 redis.call('PUBLISH', 'MSGPACK:' .. channel, packed)
@@ -152,4 +163,19 @@ else
 	redis.pcall('HSET', KEYS[1], call, string.match(channel, '%d+$'))
 end
 return subscribers
+`
+
+// rightsScript returns the commands of replyScript that the user may not run for the channel
+// ARGV[1]. Redis 6.2 cannot check that, and the result is empty.
+const rightsScript = `
+local channel, denied = ARGV[1], {}
+local function check(name, ...)
+	if redis.acl_check_cmd and not redis.acl_check_cmd(...) then denied[#denied + 1] = name end
+end
+check('PUBLISH on the channels CERBAS-RESPONSE-*', 'PUBLISH', channel, '')
+check('PUBLISH on the channels MSGPACK:CERBAS-RESPONSE-*', 'PUBLISH', 'MSGPACK:' .. channel, '')
+check('PUBSUB NUMSUB', 'PUBSUB', 'NUMSUB', channel)
+check('RPUSH on the keys CERBAS-RESPONSE-*', 'RPUSH', channel, '')
+check('PEXPIRE on the keys CERBAS-RESPONSE-*', 'PEXPIRE', channel, '1')
+return denied
 `

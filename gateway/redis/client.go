@@ -1,0 +1,134 @@
+package redis
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
+)
+
+const defaultSentinelPort = "26379"
+
+// target is the Redis server of a gateway.
+type target struct {
+	direct   *goredis.Options         // nil with Sentinel
+	sentinel *goredis.FailoverOptions // nil without
+	name     string                   // for logs: the address, or the name that Sentinel knows
+	database int
+	tls      *tls.Config // nil without TLS
+}
+
+// setTLS replaces the TLS configuration that the URL implies with a copy of config, unless it is nil.
+func (t *target) setTLS(config *tls.Config) error {
+	if t.tls == nil {
+		if config != nil {
+			return errors.New("kith: TLS is configured for Redis, but the URL does not begin with rediss://")
+		}
+		return nil
+	}
+
+	t.tls.ServerName = "" // dial takes it from each address, because Sentinel names other hosts
+	if config != nil {
+		skipVerify := t.tls.InsecureSkipVerify
+		t.tls = config.Clone()
+		t.tls.InsecureSkipVerify = config.InsecureSkipVerify || skipVerify
+	}
+	return nil
+}
+
+// newClient returns a client that waits readTimeout for each reply. It never retries a command:
+// that could take requests twice, and would hide how long Redis is away.
+func (t *target) newClient(readTimeout time.Duration) *goredis.Client {
+	var client *goredis.Client
+	if t.sentinel != nil {
+		o := *t.sentinel
+		o.DB, o.Protocol, o.Dialer = t.database, 2, t.dial
+		o.MaxRetries, o.DialerRetries = -1, 1
+		o.DialTimeout, o.ReadTimeout, o.WriteTimeout = requestTimeout, readTimeout, requestTimeout
+		client = goredis.NewFailoverClient(&o)
+	} else {
+		o := *t.direct
+		o.DB, o.Protocol, o.Dialer = t.database, 2, t.dial
+		o.MaxRetries, o.DialerRetries = -1, 1
+		o.DialTimeout, o.ReadTimeout, o.WriteTimeout = requestTimeout, readTimeout, requestTimeout
+		o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+		client = goredis.NewClient(&o)
+	}
+
+	client.AddHook(quietDial{})
+	return client
+}
+
+// dial connects to a server or a Sentinel.
+func (t *target) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return goredis.NewDialer(&goredis.Options{DialTimeout: requestTimeout, TLSConfig: t.tls})(ctx, network, address)
+}
+
+// quietDial is a hook that defers the error of a dial to the first use of the connection.
+// Otherwise go-redis would print a line for each attempt.
+type quietDial struct{}
+
+// DialHook implements [goredis.Hook].
+func (quietDial) DialHook(dial goredis.DialHook) goredis.DialHook {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err == nil {
+			return conn, nil
+		}
+
+		if errors.Is(err, goredis.Nil) { // must not pass for the null reply of a command
+			err = errUnknownMaster
+		}
+		conn, _ = net.Pipe()
+		return failedConn{conn, dialError{err.Error()}}, nil
+	}
+}
+
+// ProcessHook implements [goredis.Hook].
+func (quietDial) ProcessHook(next goredis.ProcessHook) goredis.ProcessHook { return next }
+
+// ProcessPipelineHook implements [goredis.Hook].
+func (quietDial) ProcessPipelineHook(next goredis.ProcessPipelineHook) goredis.ProcessPipelineHook {
+	return next
+}
+
+var errUnknownMaster = errors.New("no Sentinel knows the master_name of the URL")
+
+// dialError has only the text of its cause, so that go-redis does not take the refusal of a
+// Sentinel for one of the server.
+type dialError struct{ text string }
+
+func (e dialError) Error() string { return e.text }
+
+// failedConn stands for a connection that could not be made.
+type failedConn struct {
+	net.Conn
+	err error
+}
+
+func (c failedConn) Read([]byte) (int, error)  { return 0, c.err }
+func (c failedConn) Write([]byte) (int, error) { return 0, c.err }
+
+// SetClientLogger sends the messages of the client library go-redis to log, at level debug. By
+// default go-redis prints them to standard error, mainly while it looks for a server through
+// Sentinel. The setting applies to every user of go-redis in the process, so only package main
+// should call it. It is safe for concurrent use. Nil discards the messages.
+func SetClientLogger(log *slog.Logger) {
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	goredis.SetLogger(clientLogger{log})
+}
+
+type clientLogger struct{ log *slog.Logger }
+
+// Printf is what go-redis calls.
+func (l clientLogger) Printf(ctx context.Context, format string, args ...any) {
+	l.log.DebugContext(ctx, "go-redis", "message", withoutArguments(fmt.Sprintf(format, args...)))
+}
