@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/gateway/redis"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/disk"
 	"github.com/kith-go/kith/internal/secret"
@@ -37,7 +36,7 @@ type agentOptions struct {
 	logFormat     string
 	api           httpapi.Options
 	crontab       string
-	redis         redis.Options
+	redis         redisOptions
 	sockets       socketOptions
 	health        string
 	retire        bool
