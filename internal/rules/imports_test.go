@@ -102,6 +102,7 @@ var layers = map[string][]string{
 	"examples/config": {".", "kv"},
 
 	"examples/demo":              {".", "cron", "group", "httpapi", "kv", "membership", "peers", "transport"},
+	"examples/cerbas":            {".", "gateway/redis", "transport"},
 	"examples/failover":          {".", "group"},
 	"examples/three-of-n":        {".", "group"},
 	"examples/cron-once":         {".", "cron", "transport"},
