@@ -8,13 +8,14 @@ FUZZTIME ?= 20s
 # Modules of their own, because of their dependencies.
 MODULES  := provider openstack tests/web tests/compat
 OPENSTACK_TESTS := TestReal|TestContainers|TestObjects|Segments|Upload|TestResume|TestTimeLimit|TestDownload|TestKeep|TestScheduledBackups
+LONG_REDIS_TESTS := TestKilledGateways|TestPowerLoss|TestBrokenConnections|TestRestarts|TestSeveralGateways|TestRequests/keys
 # "make soak" tests SEEDS seeds, starting with FROM.
 SEEDS    ?= 1000
 FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
 
-.PHONY: build demo test test-openstack compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call fuzz generate tools clean
+.PHONY: build demo test test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call fuzz generate tools clean
 
 # bin/kith is linked statically, so that it runs in an empty container.
 build:
@@ -75,6 +76,11 @@ mixed: tools
 # The tests of the module openstack that need no servers or volumes, with Keystone, Swift and Neutron. Needs root the first time.
 test-openstack:
 	TOKEN_LIFETIME=30 .ci/openstack sh -c 'cd openstack && $(GO) test -p 1 -count=1 -v -timeout 10m -run "$(OPENSTACK_TESTS)" . ./cluster -real'
+
+# The tests of gateway/redis with Redis 6.2 and 8, if micromamba can install them; "make test" uses
+# Debian's version. Leaves out the long tests, which kill gateways or wait for replies to expire.
+test-redis:
+	.ci/redis $(GO) test -count=1 -parallel 4 -timeout 10m -skip '$(LONG_REDIS_TESTS)' ./gateway/redis
 
 check: lint test
 
