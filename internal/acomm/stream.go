@@ -111,6 +111,8 @@ func StreamHandler(allowed func(*url.URL) bool) http.HandlerFunc {
 // HTTPStreamURL returns the URL under which a StreamHandler at base serves the stream.
 func HTTPStreamURL(base, stream *url.URL) *url.URL {
 	u := *base
-	u.RawQuery = url.Values{"addr": {stream.String()}}.Encode()
+	query := u.Query()
+	query.Set("addr", stream.String())
+	u.RawQuery = query.Encode()
 	return &u
 }

@@ -24,6 +24,7 @@ package acomm
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -32,14 +33,28 @@ import (
 	"github.com/kith-go/kith/internal/acomm"
 )
 
+// Errors for nil arguments, with the texts of the original where it has one.
+var (
+	errNoAddr    = errors.New("missing addr")
+	errNoConn    = errors.New("missing conn")
+	errNoRequest = errors.New("missing request")
+)
+
 // Send sends payload, a [*Request] or [*Response], to a URL with the scheme unix, http or https, and waits for the
 // acknowledgement. If the receiver refuses it, the error has the receiver's text.
 func Send(addr *url.URL, payload interface{}) error {
+	if addr == nil {
+		return errNoAddr
+	}
 	return acomm.Send(context.Background(), addr, payload)
 }
 
 // SendConnData writes payload to conn, as JSON after its length.
 func SendConnData(conn net.Conn, payload interface{}) error {
+	if conn == nil {
+		return errNoConn
+	}
+
 	data, err := json.Marshal(payload)
 	if err != nil {
 		return err
@@ -50,6 +65,10 @@ func SendConnData(conn net.Conn, payload interface{}) error {
 // UnmarshalConnData reads what SendConnData has written, and decodes it into dest. It blocks until the data is
 // complete.
 func UnmarshalConnData(conn net.Conn, dest interface{}) error {
+	if conn == nil {
+		return errNoConn
+	}
+
 	data, err := acomm.ReadFrame(conn)
 	if err != nil {
 		return err
@@ -59,6 +78,13 @@ func UnmarshalConnData(conn net.Conn, dest interface{}) error {
 
 // Stream copies the stream at addr, the StreamURL of a response, to dest. It blocks until the stream ends.
 func Stream(dest io.Writer, addr *url.URL) error {
+	switch {
+	case dest == nil:
+		return errors.New("missing dest") // before the stream is opened, which works only once
+	case addr == nil:
+		return errNoAddr
+	}
+
 	src, err := acomm.OpenStream(context.Background(), addr)
 	if err != nil {
 		return err

@@ -27,13 +27,17 @@ type Request struct {
 	ErrorHandler   ResponseHandler `json:"-"`
 }
 
-// NewRequest returns a request with a new ID. args can be any value that has a JSON encoding. The error is that of an
-// invalid URL or value.
+// NewRequest returns a request with a new ID. args can be any value that has a JSON encoding. It fails for an empty
+// task, an invalid URL, or a value without an encoding.
 func NewRequest(task, responseHook string, args interface{}, sh ResponseHandler, eh ResponseHandler) (*Request, error) {
 	hook, err := url.ParseRequestURI(responseHook)
 	if err != nil {
 		return nil, err
 	}
+	if task == "" {
+		return nil, errors.New("missing task")
+	}
+
 	data, err := encode(args)
 	if err != nil {
 		return nil, err
@@ -43,14 +47,21 @@ func NewRequest(task, responseHook string, args interface{}, sh ResponseHandler,
 
 // Validate returns an error if the ID, the task or the response hook is missing.
 func (req *Request) Validate() error {
+	if req == nil {
+		return errNoRequest
+	}
 	return acomm.Request{ID: req.ID, Task: req.Task, ResponseHook: req.ResponseHook}.Validate()
 }
 
 // UnmarshalArgs decodes the arguments into dest. Without arguments dest stays as it is.
 func (req *Request) UnmarshalArgs(dest interface{}) error { return decode(req.Args, dest) }
 
-// HandleResponse calls the handler for the response, if there is one.
+// HandleResponse calls the handler for the response, if there is one. It ignores nil.
 func (req *Request) HandleResponse(resp *Response) {
+	if resp == nil {
+		return
+	}
+
 	handler := req.SuccessHandler
 	if resp.Error != nil {
 		handler = req.ErrorHandler
@@ -61,7 +72,15 @@ func (req *Request) HandleResponse(resp *Response) {
 }
 
 // Respond sends a response to the response hook, as Send does.
-func (req *Request) Respond(resp *Response) error { return Send(req.ResponseHook, resp) }
+func (req *Request) Respond(resp *Response) error {
+	switch {
+	case req == nil:
+		return errNoRequest
+	case resp == nil:
+		return errors.New("missing response")
+	}
+	return Send(req.ResponseHook, resp)
+}
 
 // Response is the result of a task, or its error.
 type Response struct {
@@ -75,9 +94,12 @@ type Response struct {
 	Error error `json:"error"`
 }
 
-// NewResponse returns the response to a request. It fails if there are both a result and an error, or if the result has
-// no JSON encoding.
+// NewResponse returns the response to a request. It fails without a request, if there are both a result
+// and an error, or if the result has no JSON encoding.
 func NewResponse(req *Request, result interface{}, streamURL *url.URL, respErr error) (*Response, error) {
+	if req == nil {
+		return nil, errors.New("cannot create response without request")
+	}
 	if result != nil && respErr != nil {
 		return nil, errors.New("cannot set both result and err")
 	}

@@ -1,6 +1,7 @@
 package acomm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -64,6 +65,13 @@ func (t *Tracker) TrackRequest(req *Request, timeout time.Duration) error {
 }
 
 func (t *Tracker) track(req *Request, timeout time.Duration, done func(*Response)) error {
+	switch {
+	case t == nil:
+		return errors.New("missing tracker")
+	case req == nil:
+		return errNoRequest
+	}
+
 	if timeout <= 0 {
 		timeout = t.timeout
 	}
@@ -72,22 +80,34 @@ func (t *Tracker) track(req *Request, timeout time.Duration, done func(*Response
 
 // RemoveRequest ends the tracking of a request that could not be sent. Its handlers are not called. It returns false if
 // the request was not tracked.
-func (t *Tracker) RemoveRequest(req *Request) bool { return t.tracker.Forget(req.ID) }
+func (t *Tracker) RemoveRequest(req *Request) bool {
+	return t != nil && req != nil && t.tracker.Forget(req.ID)
+}
 
 // NumRequests returns the number of tracked requests.
 func (t *Tracker) NumRequests() int { return t.tracker.Len() }
 
 // HandleResponse passes a response to its request, as if it had arrived at the socket. It blocks until the handler
-// returns.
-func (t *Tracker) HandleResponse(resp *Response) { t.tracker.Deliver(resp.message()) }
+// returns. It ignores nil.
+func (t *Tracker) HandleResponse(resp *Response) {
+	if resp != nil {
+		t.tracker.Deliver(resp.message())
+	}
+}
 
 // ProxyUnix returns a request whose response hook is a unix socket. If req has another one, the tracker receives the
 // response and sends it to the hook of req, with a stream as ProxyStreamHTTPURL has it. That request is tracked and
-// must not be passed to TrackRequest.
+// must not be passed to TrackRequest. After an error, the request is nil.
 func (t *Tracker) ProxyUnix(req *Request, timeout time.Duration) (*Request, error) {
-	if req.ResponseHook.Scheme == "unix" {
+	switch {
+	case req == nil:
+		return nil, errNoRequest
+	case req.ResponseHook == nil:
+		return nil, errors.New("missing response hook")
+	case req.ResponseHook.Scheme == "unix":
 		return req, nil
 	}
+
 	err := t.track(req, timeout, func(resp *Response) {
 		if resp.StreamURL != nil && t.streams != nil {
 			resp.StreamURL = acomm.HTTPStreamURL(t.streams, resp.StreamURL)
@@ -96,12 +116,25 @@ func (t *Tracker) ProxyUnix(req *Request, timeout time.Duration) (*Request, erro
 			slog.Warn("the response was not accepted", "request", req.ID, "hook", req.ResponseHook.Redacted(), "error", err)
 		}
 	})
-	return &Request{ID: req.ID, Task: req.Task, ResponseHook: t.URL(), Args: req.Args}, err
+	if err != nil {
+		return nil, err
+	}
+	return &Request{ID: req.ID, Task: req.Task, ResponseHook: t.URL(), Args: req.Args}, nil
 }
 
 // NewStreamUnix returns the URL of a new socket in dir whose first client receives what src contains. The socket is
 // removed afterwards, or after one minute without a client, and src is closed. The tracker must run.
+// An empty dir means the directory for temporary files.
 func (t *Tracker) NewStreamUnix(dir string, src io.ReadCloser) (*url.URL, error) {
+	if src == nil {
+		return nil, errors.New("missing stream src")
+	}
+
+	dir, err := filepath.Abs(cmp.Or(dir, os.TempDir())) // the client has another working directory
+	if err != nil {
+		src.Close()
+		return nil, err
+	}
 	return t.tracker.Offer(dir, src)
 }
 
@@ -110,6 +143,9 @@ func (t *Tracker) NewStreamUnix(dir string, src io.ReadCloser) (*url.URL, error)
 func (t *Tracker) ProxyStreamHTTPURL(addr *url.URL) (*url.URL, error) {
 	if t.streams == nil {
 		return nil, errors.New("acomm: the tracker has no URL for streams over HTTP")
+	}
+	if addr == nil {
+		return nil, errNoAddr
 	}
 	return acomm.HTTPStreamURL(t.streams, addr), nil
 }

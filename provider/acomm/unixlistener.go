@@ -1,6 +1,7 @@
 package acomm
 
 import (
+	"errors"
 	"net"
 	"net/url"
 	"sync"
@@ -24,8 +25,12 @@ func NewUnixListener(socketPath string, acceptLimit int) *UnixListener {
 	return &UnixListener{path: socketPath, limit: acceptLimit, conns: make(chan net.Conn)}
 }
 
-// Start begins to listen. It replaces the socket of a process that was killed. It may be called once.
+// Start begins to listen. It replaces the socket of a process that was killed. A second call fails.
 func (ul *UnixListener) Start() error {
+	if ul.listener != nil {
+		return errors.New("acomm: the listener was started before")
+	}
+
 	ln, err := acomm.Listen(ul.path)
 	if err != nil {
 		return err
@@ -50,15 +55,22 @@ func (ul *UnixListener) Start() error {
 // Pass the connection to DoneConn after use.
 func (ul *UnixListener) NextConn() net.Conn { return <-ul.conns }
 
-// DoneConn closes a connection that NextConn has returned.
+// DoneConn closes a connection that NextConn has returned. It ignores nil.
 func (ul *UnixListener) DoneConn(conn net.Conn) {
+	if conn == nil {
+		return
+	}
 	conn.Close()
 	ul.open.Done()
 }
 
 // Stop removes the socket and blocks until all connections have been passed to DoneConn, at most for timeout if that is
-// positive. Meanwhile, NextConn must be called until it returns nil.
+// positive. Meanwhile, NextConn must be called until it returns nil. Before Start, it does nothing.
 func (ul *UnixListener) Stop(timeout time.Duration) {
+	if ul.listener == nil {
+		return
+	}
+
 	ul.listener.Close()
 	done := make(chan struct{})
 	go func() {
