@@ -32,6 +32,8 @@
 //
 // A provider replaces the sockets that it left when it was killed. If a handler panics, or returns both a result and an
 // error, the caller gets the error. Messages that arrive in parts are read completely. The package logs with log/slog.
+// A priority or timeout that is not a number is an error instead of 0, and so is a repeated key in
+// the configuration file. A timeout may be a duration such as "30s".
 package provider
 
 import (

@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -31,8 +32,15 @@ type tasks struct {
 	sockets  []*wire.Server // while the server runs
 }
 
-// NewServer returns a server with a loaded configuration.
+// NewServer returns a server with a loaded configuration. It fails if [Config.Validate] does.
 func NewServer(config *Config) (*Server, error) {
+	if config == nil || config.viper == nil {
+		return nil, errors.New("missing config: create it with NewConfig")
+	}
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+
 	responses := filepath.Join(config.SocketDir(), "response", config.ServiceName()+".sock")
 	tracker, err := acomm.NewTracker(responses, nil, config.RequestTimeout())
 	if err != nil {
@@ -73,16 +81,32 @@ func (s *Server) Start() error {
 		s.tasks.mu.Lock()
 		handler := s.tasks.handlers[name]
 		s.tasks.mu.Unlock()
-		socket, err := wire.Serve(s.TaskSocketPath(name), accept(handler))
+		socket, err := s.serve(name, handler)
 		if err != nil {
 			s.Stop()
-			return fmt.Errorf("provider: task %s: %w", name, err)
+			return fmt.Errorf("provider: task %q: %w", name, err)
 		}
 		s.tasks.mu.Lock()
 		s.tasks.sockets = append(s.tasks.sockets, socket)
 		s.tasks.mu.Unlock()
 	}
 	return nil
+}
+
+// serve creates the socket of a task.
+func (s *Server) serve(name string, handler TaskHandler) (*wire.Server, error) {
+	switch {
+	case name == "":
+		return nil, errors.New("missing name")
+	case handler == nil:
+		return nil, errors.New("missing handler")
+	}
+
+	// Validate cannot list the settings that viper takes from the environment.
+	if err := s.config.validateTask(name); err != nil {
+		return nil, err
+	}
+	return wire.Serve(s.TaskSocketPath(name), accept(handler))
 }
 
 // Stop removes the sockets, and blocks until all tasks in progress have sent their responses and the tracker has
