@@ -22,7 +22,7 @@ build:
 	@mkdir -p bin
 	CGO_ENABLED=0 $(GO) build -o bin/kith ./cmd/kith
 
-# Kills, restarts, adds and removes replicas of a small program on this machine; see examples/demo.
+# Kills, restarts, adds, removes and replaces replicas of a small program on this machine; see examples/demo.
 demo:
 	@mkdir -p bin
 	CGO_ENABLED=0 $(GO) build -o bin/demo ./examples/demo

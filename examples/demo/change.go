@@ -4,69 +4,12 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"time"
-
-	"github.com/kith-go/kith/httpapi"
 )
-
-// writer writes keys one after the other until it is stopped.
-type writer struct {
-	stop   context.CancelFunc
-	wg     sync.WaitGroup
-	keys   []string // whose writes were acknowledged
-	failed int
-	gap    time.Duration // the longest between two acknowledged writes
-}
-
-// startWriter has alpha write until stopWriter.
-func startWriter(ctx context.Context, c *cluster) (string, error) {
-	writing, stop := context.WithCancel(context.WithoutCancel(ctx))
-	w, alpha := &writer{stop: stop}, c.running["alpha"]
-	c.writer = w
-	w.wg.Go(func() { w.run(writing, alpha.api) })
-	return "alpha writes", nil
-}
-
-func (w *writer) run(ctx context.Context, api *httpapi.Client) {
-	pace := time.NewTicker(2 * time.Millisecond)
-	defer pace.Stop()
-	last := time.Now()
-	for n := 0; ctx.Err() == nil; n++ {
-		key := fmt.Sprintf("demo/write/during-changes/%06d", n)
-		if _, err := api.Set(ctx, key, nil, httpapi.WriteOptions{}); err == nil {
-			w.keys = append(w.keys, key)
-			w.gap, last = max(w.gap, time.Since(last)), time.Now()
-		} else if ctx.Err() == nil {
-			w.failed++
-		}
-		<-pace.C
-	}
-}
-
-func (w *writer) close() {
-	w.stop()
-	w.wg.Wait()
-}
-
-// stopWriter checks that all running replicas have what was written.
-func stopWriter(ctx context.Context, c *cluster) (string, error) {
-	w := c.writer
-	w.close()
-	c.written = append(c.written, w.keys...)
-	for _, r := range c.running {
-		if err := c.checkWritten(ctx, r); err != nil {
-			return "", err
-		}
-	}
-	return fmt.Sprintf("%d writes, %d failed, none lost, longest pause %d ms", len(w.keys), w.failed, w.gap.Milliseconds()), nil
-}
 
 // joinEcho starts a replica that has no peers file, only the key and the address of alpha.
 func joinEcho(ctx context.Context, c *cluster) (string, error) {

@@ -33,6 +33,7 @@ type cluster struct {
 	stopped string   // the replica that was killed or stopped last
 	newest  string   // the replica that was started last
 	writer  *writer  // writes while the cluster changes; nil before that
+	update  *update  // replaces all replicas; nil before that
 }
 
 func newCluster(dir string) *cluster {
@@ -82,7 +83,7 @@ func isFree(port int) bool {
 func (c *cluster) start(ctx context.Context, names ...string) error {
 	c.newest = names[len(names)-1]
 	for _, name := range names {
-		r, err := c.startReplica(name)
+		r, err := c.startReplica(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -185,11 +186,16 @@ type line struct {
 	at   time.Time
 }
 
-func (c *cluster) startReplica(name string) (*replica, error) {
+func (c *cluster) startReplica(ctx context.Context, name string) (*replica, error) {
 	member := "" // to join through
 	if _, err := c.peers.Get(name); err != nil {
-		member = c.peers.Peers[0].ControlEndpoint()
+		status, err := c.any("").api.Status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		member = status.ControlAddr.String()
 	}
+
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -255,6 +261,24 @@ func (r *replica) kill() {
 	if r.api != nil {
 		r.api.Close()
 	}
+}
+
+// terminate sends SIGTERM and waits until the replica has ended without an error.
+func (r *replica) terminate(ctx context.Context) error {
+	defer r.kill()
+	if err := r.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+
+	select {
+	case <-r.ended:
+	case <-ctx.Done():
+		return fmt.Errorf("waiting until %s ends: %w", r.name, context.Cause(ctx))
+	}
+	if !r.cmd.ProcessState.Success() {
+		return fmt.Errorf("%s ended with %v", r.name, r.cmd.ProcessState)
+	}
+	return nil
 }
 
 // writeKey makes the key that all replicas of the cluster share.

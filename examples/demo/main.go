@@ -1,8 +1,9 @@
 //go:build unix
 
 // Command demo demonstrates kith: replicas of a small program form a cluster on this machine, are
-// killed, stopped and started again, and the others continue. After each step it waits until the
-// effect is visible everywhere, and prints how long that took. Run it with "make demo".
+// killed, stopped, started again and at last all replaced, and the cluster continues. After each
+// step it waits until the effect is visible everywhere, and prints how long that took. Run it with
+// "make demo".
 //
 // The program that the replicas run is in replica.go; the steps of the demo are in steps.go.
 package main
@@ -21,12 +22,16 @@ import (
 )
 
 // stepTimeout is more than several elections and the end of a session take on a busy machine.
-const stepTimeout = 30 * time.Second
+const stepTimeout = time.Minute
 
 func main() {
 	if len(os.Args) == 5 && os.Args[1] == "replica" {
-		log.Fatal(runReplica(os.Args[2], os.Args[3], os.Args[4]))
+		if err := runReplica(os.Args[2], os.Args[3], os.Args[4]); err != nil {
+			log.Fatal(err)
+		}
+		return
 	}
+
 	keep := flag.Bool("keep", false, "keep the directory with the peers file, the state and the logs")
 	flag.Parse()
 	// SIGPIPE comes when nothing reads the output any more, as in "demo | head -1".

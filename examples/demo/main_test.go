@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/httpapi"
 )
 
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "replica" {
 		main()
+		return
 	}
 	replicas.Main(m, main)
 }
@@ -57,7 +59,8 @@ func TestDemo(t *testing.T) {
 	}
 	for _, text := range []string{"each sees all four alive", "none lost", "leads instead of", "its late write is refused",
 		`charlie replies "hello alpha"`, "each on one replica",
-		"delta and echo become voters", "votes again", "of four nodes, three vote", " 0 failed, none lost", "done in"} {
+		"delta and echo become voters", "votes again", "of four nodes, three vote", " 0 failed, none lost",
+		"the peers are foxtrot, golf, hotel, india", "never two at a time", "done in"} {
 		if !strings.Contains(out, text) {
 			t.Errorf("the output lacks %q", text)
 		}
@@ -101,4 +104,25 @@ func TestDemoKilled(t *testing.T) {
 	}
 	p.Kill()
 	replicas.Await(t, "the replicas have ended", func() bool { return processes(files) == 0 })
+}
+
+// TestDemoNoticesLostWrite deletes an acknowledged key while the writer runs.
+func TestDemoNoticesLostWrite(t *testing.T) {
+	lose := step{"lose a write", func(ctx context.Context, c *cluster) (string, error) {
+		return "", c.await(ctx, "a key is deleted", func() bool {
+			// The second key shows that the write of the first has returned.
+			api := c.running["bravo"].api
+			names, _ := api.Names(ctx, "demo/write/", "", 2)
+			if len(names) < 2 {
+				return false
+			}
+			_, err := api.Delete(ctx, names[0], httpapi.WriteOptions{})
+			return err == nil
+		})
+	}}
+
+	_, err := runIn(t, t.Context(), []step{steps[0], {"write", startWriter}, lose, {"stop writing", stopWriter}})
+	if err == nil || !strings.Contains(err.Error(), "whose write was acknowledged") {
+		t.Errorf("got %v", err)
+	}
 }

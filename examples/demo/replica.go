@@ -4,11 +4,16 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"os/signal"
+	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
@@ -21,14 +26,16 @@ import (
 const (
 	workers   = "demo/workers" // the group that all replicas join; its first member leads
 	leaderKey = "demo/leader"  // the key to which the leader writes its name
+	counter   = "demo/counter" // the key that the leader increments
 	news      = "demo/news"    // the topic that all replicas subscribe to
 	greet     = "demo/greet"   // a function that only charlie has
 	tick      = "demo/tick"    // a function that the cluster calls every second, on one replica
 )
 
 // runReplica is the program that the demo runs several copies of: a node with its HTTP API, a
-// subscription, and work that one replica at a time does. It prints a line for each event. A replica that is not in the peers file
-// joins the cluster through the address of a member.
+// subscription, and work that one replica at a time does. It prints a line for each event. A
+// replica that is not in the peers file joins the cluster through the address of a member. After
+// SIGTERM it leaves the cluster for good.
 func runReplica(dir, name, member string) error {
 	go func() { // standard input ends with the demo, however that ends
 		io.Copy(io.Discard, os.Stdin)
@@ -46,6 +53,9 @@ func runReplica(dir, name, member string) error {
 	}
 	if member != "" {
 		config.PeersPath, config.Join = "", member
+		if config.JoinPort, err = freePort(); err != nil {
+			return err
+		}
 	}
 	node, err := kith.Start(ctx, config)
 	if err != nil {
@@ -70,11 +80,22 @@ func runReplica(dir, name, member string) error {
 	if err := addFunctions(ctx, node); err != nil {
 		return err
 	}
+
+	terminated := make(chan os.Signal, 1)
+	signal.Notify(terminated, syscall.SIGTERM)
 	fmt.Println("ready", ln.Addr())
-	err = node.Group(workers).Lead(ctx, 1, func(ctx context.Context) error { return lead(ctx, node) })
-	slog.Warn("this replica never leads", "error", err)
-	<-node.Context().Done()
-	return context.Cause(node.Context())
+
+	go func() {
+		err := node.Group(workers).Lead(ctx, 1, func(ctx context.Context) error { return lead(ctx, node) })
+		slog.Info("this replica does not lead again", "error", err)
+	}()
+
+	select {
+	case <-terminated:
+		return node.Retire(ctx)
+	case <-node.Context().Done():
+		return context.Cause(node.Context())
+	}
 }
 
 // addFunctions registers the functions of this replica, and the schedule of tick.
@@ -108,7 +129,39 @@ func lead(ctx context.Context, node *kith.Node) error {
 	} else {
 		fmt.Println("leads", group.MemberOf(ctx).Token())
 	}
-	<-ctx.Done()
+	work(ctx, node)
 	fmt.Println("late write:", write())
 	return nil
+}
+
+// work increments the counter until ctx ends. For each increment it prints the fencing token, a
+// time at which this replica led, and the new value.
+func work(ctx context.Context, node *kith.Node) {
+	pace := time.NewTicker(5 * time.Millisecond)
+	defer pace.Stop()
+
+	// The clock is read before the context is checked, so the replica still led at that time.
+	for now := time.Now(); ctx.Err() == nil; now = time.Now() {
+		if value, err := increment(ctx, node); err == nil {
+			fmt.Println("works", group.MemberOf(ctx).Token(), now.UnixNano(), value)
+		}
+		<-pace.C
+	}
+}
+
+// increment reads the counter and writes the next value. That is correct only if no other replica
+// does it at the same time.
+func increment(ctx context.Context, node *kith.Node) (int, error) {
+	value := 0
+	entry, err := node.KV().Get(ctx, counter)
+	if err == nil {
+		value, err = strconv.Atoi(string(entry.Value))
+	}
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return 0, err
+	}
+
+	value++
+	_, err = node.KV().Set(ctx, counter, []byte(strconv.Itoa(value)), kv.IfHeld(group.MemberOf(ctx)))
+	return value, err
 }

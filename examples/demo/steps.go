@@ -52,6 +52,15 @@ var steps = []step{
 	{"kill charlie, delete its state, start it again", wipeCharlie},
 	{"remove bravo from peers.json", removeBravo},
 	{"stop writing", stopWriter},
+	// A rolling update: start a replica with a new name, wait until all are ready, stop an old one.
+	{"write keys on all replicas from now on", beginUpdate},
+	{"start foxtrot, then stop the leader (SIGTERM)", replaceLeader("foxtrot")},
+	{"the same with golf", replaceLeader("golf")},
+	{"the same with hotel", replaceLeader("hotel")},
+	{"the same with india", replaceLeader("india")},
+	{"check that no old replica is left", checkReplaced},
+	{"stop writing", stopWriter},
+	{"check the work of the leaders", checkLeaders},
 }
 
 // initial are the peers that formed the cluster.
