@@ -84,16 +84,18 @@ test-redis:
 
 check: lint test
 
-# Clusters in virtual time with random faults: more seeds than "make test", without the race
-# detector.
+# Clusters in virtual time with random faults, and with random procedures of an operator: more
+# seeds than "make test", without the race detector.
 faults: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 40m -run 'TestRandomFaults$$' -faults.seeds 150
+	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 40m -run 'TestOperator$$' -operator.seeds 100
 
-# Takes about an hour. A failed test prints the command that repeats its seed.
+# Takes an hour or two. A failed test prints the command that repeats its seed.
 soak: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run 'TestRandomFaults$$' -faults.seeds $(SEEDS) -faults.from $(FROM)
+	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 4h -run 'TestOperator$$' -operator.seeds $(SEEDS) -operator.from $(FROM)
 	$(GO) test -count=1 -timeout 1h ./internal/bootstrap -times 50
 	$(GO) test -count=1 -timeout 1h ./internal/wal -seeds 500
 	$(GO) test -count=1 -timeout 1h ./internal/state -rapid.checks 50000
