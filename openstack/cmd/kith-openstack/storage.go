@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kith-go/kith/internal/safefile"
 	"github.com/kith-go/kith/openstack"
 )
 
@@ -133,18 +134,18 @@ func (a *app) objectDownload() *cobra.Command {
 		})
 }
 
-// save writes everything that r returns to a file, which appears when it is complete.
+// save writes everything that r returns to a file, which appears when it is complete. A new file
+// gets mode 0600; one that exists keeps its permissions, owner and ACL.
 func save(name string, r io.Reader) error {
-	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
-	if err != nil {
-		return err
+	var perm os.FileMode
+	if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) {
+		perm = 0o600
 	}
-	defer os.Remove(file.Name())
-	_, err = io.Copy(file, r)
-	if err := errors.Join(err, file.Close()); err != nil {
+
+	return safefile.ReplaceWith(name, perm, func(file *os.File) error {
+		_, err := io.Copy(file, r)
 		return err
-	}
-	return os.Rename(file.Name(), name)
+	})
 }
 
 func (a *app) objectCopy() *cobra.Command {
