@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	wire "github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/provider/acomm"
 )
 
@@ -163,7 +164,7 @@ func run(handler TaskHandler, req *acomm.Request) {
 		resp = &acomm.Response{ID: req.ID, Error: err}
 	}
 	if err := req.Respond(resp); err != nil {
-		slog.Warn("the response was not accepted", "task", req.Task, "request", req.ID, "hook", req.ResponseHook.Redacted(), "error", err)
+		slog.Warn("the response was not accepted", "task", req.Task, "request", req.ID, "hook", redact.URL(req.ResponseHook.String()), "error", err)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/redact"
 )
 
 // ResponseHandler is called with a request and its response.
@@ -31,8 +32,8 @@ type Request struct {
 // task, an invalid URL, or a value without an encoding.
 func NewRequest(task, responseHook string, args interface{}, sh ResponseHandler, eh ResponseHandler) (*Request, error) {
 	hook, err := url.ParseRequestURI(responseHook)
-	if err != nil {
-		return nil, err
+	if err != nil { // the error of net/url quotes the URL, which may have a password
+		return nil, &url.Error{Op: "parse", URL: redact.URL(responseHook), Err: errors.New("invalid URL of the response hook")}
 	}
 	if task == "" {
 		return nil, errors.New("missing task")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/redact"
 )
 
 // Tracker receives responses at a unix socket and passes each to its request. It is safe for concurrent use. It must be
@@ -113,7 +114,7 @@ func (t *Tracker) ProxyUnix(req *Request, timeout time.Duration) (*Request, erro
 			resp.StreamURL = acomm.HTTPStreamURL(t.streams, resp.StreamURL)
 		}
 		if err := req.Respond(resp); err != nil {
-			slog.Warn("the response was not accepted", "request", req.ID, "hook", req.ResponseHook.Redacted(), "error", err)
+			slog.Warn("the response was not accepted", "request", req.ID, "hook", redact.URL(req.ResponseHook.String()), "error", err)
 		}
 	})
 	if err != nil {
