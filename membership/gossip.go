@@ -149,6 +149,7 @@ type Gossip struct {
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
 	joining    chan struct{} // holds a token during a join, and from Leave on
+	ending     chan struct{} // holds a token during the Leave and the Shutdown of memberlist, which panics in the wrong order
 	joined     chan struct{} // closed by joinedOnce when another member is alive
 	joinedOnce func()
 	settled    atomic.Bool // Start has returned
@@ -175,6 +176,7 @@ func New(cfg Config) (*Gossip, error) {
 		packets: make(chan *memberlist.Packet, packetQueue),
 		streams: make(chan net.Conn),
 		joining: make(chan struct{}, 1),
+		ending:  make(chan struct{}, 1),
 		joined:  make(chan struct{}),
 	}
 	g.joinedOnce = sync.OnceFunc(func() { close(g.joined) })
@@ -289,10 +291,18 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	case g.joining <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
+	case <-g.ctx.Done():
+		return ErrClosed
 	}
 	g.list.UpdateNode(leaveTimeout) // broadcasts meta.Leaving; an error means that it may reach some later
 	if !wakeup.Sleep(ctx, leaveSpread) {
 		return context.Cause(ctx)
+	}
+
+	g.ending <- struct{}{}
+	defer func() { <-g.ending }()
+	if g.ctx.Err() != nil {
+		return ErrClosed
 	}
 	if err := g.list.Leave(leaveTimeout); err != nil {
 		return fmt.Errorf("membership: leaving: %w", err)
@@ -305,7 +315,9 @@ func (g *Gossip) Leave(ctx context.Context) error {
 func (g *Gossip) Close() {
 	g.cancel()
 	if g.list != nil {
+		g.ending <- struct{}{}
 		g.list.Shutdown()
+		<-g.ending
 	}
 	g.wg.Wait()
 	g.members.close()
