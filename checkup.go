@@ -20,6 +20,8 @@ type Checkup struct {
 	SyncP99 time.Duration `json:"sync_p99_ns"`
 	// Faults are those of Status.Problems that concern this node itself, not the other nodes or the quorum.
 	Faults []string `json:"faults"`
+	// Warnings describe what works now and may fail later, because of this node's configuration.
+	Warnings []string `json:"warnings,omitempty"`
 	// StateLimit is the quota for Consensus.StateBytes, 0 if the node does not know it.
 	StateLimit uint64 `json:"state_limit"`
 	// DiskFree is how many bytes the node can still write to the file system of its state directory, -1 if that is unknown.
@@ -45,6 +47,11 @@ type PortCheckup = checkup.Port
 func (n *Node) Checkup(ctx context.Context) Checkup {
 	s := n.Status()
 	c := Checkup{Status: s, Consensus: s.Consensus, SyncP99: s.Consensus.SyncP99, Faults: n.faults(s), DiskFree: -1, Peers: n.checkPeers(ctx)}
+	if own, _, _ := n.PeersLists(); !n.cfg.NoBootstrap {
+		if warning := checkup.SecondCluster(own, n.Name(), s.Consensus); warning != "" {
+			c.Warnings = append(c.Warnings, warning)
+		}
+	}
 	c.OpenFiles, c.MaxFiles = host.Descriptors()
 	if s.Dir != "" {
 		if free, ok := host.FreeSpace(s.Dir); ok {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/link"
@@ -40,8 +41,11 @@ type Config struct {
 	// Join is the address of the control port of any member, HOST:PORT, or several with commas, for a new
 	// machine that has no peers file. The member adds this node to the list of the whole cluster, under Name (by
 	// default the host's name) and with the address from which it connects, and the node takes part like every
-	// other one. Later starts need no answer from there: the node remembers the list. A node that was removed from
-	// the cluster is added again. Join has no effect if there is a list.
+	// other one. Later starts need no answer from there, nor Join: the node remembers the list. A node that was removed from
+	// the cluster is added again when it starts.
+	//
+	// A node that has a list, and no state, also looks for its cluster at these addresses: a cluster that it finds there
+	// wins over the list. If none answers, the list applies.
 	Join string
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means the ports of the
 	// member that it asks or, on the same machine, the next free ones of the list.
@@ -56,7 +60,7 @@ type Config struct {
 	ForgetAfter time.Duration
 
 	// Standalone permits a node without a peers file although its configuration says that it belongs to a cluster:
-	// Name, PID, Dir, Key, PeersPath or BootstrapVoters is set, or $PEERS_PATH or $KITH_KEY_FILE, or there is a key
+	// Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set, or $PEERS_PATH or $KITH_KEY_FILE, or there is a key
 	// where the peers file is searched for, or a state directory from a run with peers. Without it Start then fails
 	// with [ErrNoPeers], so that replicas which all miss their file do not become as many leaders. It has no effect
 	// if there is a list.
@@ -67,7 +71,7 @@ type Config struct {
 	Cluster string
 
 	// Dir is the state directory. If it is empty, a cluster of one keeps its state in memory, unless it had other
-	// peers in an earlier run, and other nodes use <cluster>/<name> in the first directory of $STATE_DIRECTORY, else
+	// peers in an earlier run or Join or NoBootstrap is set, and other nodes use <cluster>/<name> in the first directory of $STATE_DIRECTORY, else
 	// in /var/lib/kith for root, else in $XDG_STATE_HOME/kith (by default ~/.local/state/kith).
 	//
 	// The directory is the node's identity: a node that has it is the same member of the cluster whatever its name,
@@ -117,14 +121,18 @@ type Config struct {
 	// the first one's session ends. The cluster notices when it reaches that node again, and then stops crash
 	// detection by itself; see [ConsensusStatus] and [Node.TrustRefusals].
 	NoCrashDetection bool
-	// ReplaceAfter is how long a voter may be silent before a learner, if there is one, gets its vote; 0 means
-	// [DefaultReplaceAfter], and a negative value never. The voter becomes a learner when it returns. Only the value of the
-	// leader matters, so set the same on all nodes.
+	// ReplaceAfter is how long a voter may be silent before it counts as stopped: a learner gets its vote or, without
+	// one, five voters become three. 0 means [DefaultReplaceAfter], and a negative value never. The voter is a learner when
+	// it returns. Only the value of the leader matters, so set the same on all nodes.
 	ReplaceAfter time.Duration
 	// BootstrapVoters names the voters that form the cluster if the others are gone for good: a majority of the
 	// voters at least, and the same on each of them. Those left out join when they start. Empty means all voters. If
 	// the ones left out have already formed a cluster, this creates a second one.
 	BootstrapVoters []string
+	// NoBootstrap forbids this node to form a cluster: without state it waits until it finds a member. Set it on all nodes
+	// once the cluster exists. Without it, a node that has an empty disk and an outdated list, and is cut off from the
+	// members, can form a second cluster.
+	NoBootstrap bool
 }
 
 // Timing configures failure detection; see [membership.Timing] for the formula. The zero value suits one data centre.
@@ -214,6 +222,9 @@ func (c Config) validate() error {
 	if c.Join != "" && c.Standalone {
 		check("Standalone", errors.New("must not be set if Join is"))
 	}
+	if c.NoBootstrap && (c.Standalone || len(c.BootstrapVoters) > 0) {
+		check("NoBootstrap", errors.New("must not be set if Standalone or BootstrapVoters is"))
+	}
 	if c.ForgetAfter != 0 && c.ForgetAfter < time.Minute {
 		check("ForgetAfter", fmt.Errorf("%v is less than a minute", c.ForgetAfter))
 	}
@@ -253,6 +264,11 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// joinAddrs returns the addresses in Join.
+func (c Config) joinAddrs() []string {
+	return strings.FieldsFunc(c.Join, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
 // clusterSign returns which field, or flag of kith agent, shows that the node belongs to a cluster, "" if none does.
 func (c Config) clusterSign() string {
 	switch {
@@ -270,6 +286,8 @@ func (c Config) clusterSign() string {
 		return "Config.Key (--key-file) is set"
 	case len(c.BootstrapVoters) > 0:
 		return "Config.BootstrapVoters (--bootstrap-voters) is set"
+	case c.NoBootstrap:
+		return "Config.NoBootstrap (--no-bootstrap) is set"
 	}
 	return ""
 }

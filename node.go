@@ -79,7 +79,9 @@ type Node struct {
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
 // and groups work once all voters have started for the first time, and a majority of them later on;
-// calls wait for that, as [Node.Ready] does. A cluster of one is ready when Start returns.
+// calls wait for that, as [Node.Ready] does. A cluster of one is ready when Start returns. At its first
+// start with a peers list and a state directory that takes two seconds, in which it listens for a
+// cluster that it may have belonged to.
 //
 // ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
 // turns out to have its name first; see [Node.Context].
@@ -106,7 +108,7 @@ func (n *Node) start(ctx context.Context) error {
 	host := host.Of(n.cfg.Network)
 	self := endpoint.Config{
 		Name: n.cfg.Name, PID: n.cfg.PID, Cluster: n.cfg.Cluster, Dir: n.cfg.Dir, Key: n.cfg.Key, Insecure: n.cfg.Insecure,
-		Network: n.cfg.Network, Host: host, Log: n.log,
+		Durable: n.cfg.Join != "" || n.cfg.NoBootstrap, Feature: state.Feature, Network: n.cfg.Network, Host: host, Log: n.log,
 	}
 	list, err := n.openList(ctx, host, &self)
 	if err != nil {
@@ -165,9 +167,10 @@ func (n *Node) raftConfig(host host.Host) raftnode.Config {
 	list, members := n.list, n.gossip
 	cfg := raftnode.Config{
 		Name: n.Name(), PID: n.endpoint.Self.PID, Incarnation: uint64(n.endpoint.ID), Peers: list.Get,
-		Locate:          func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
-		BootstrapVoters: n.cfg.BootstrapVoters, Join: n.joined,
-		FS: host.FS, Dir: n.dir, Clock: host.Clock, Log: n.log, Timeline: n.timeline,
+		Locate: func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
+		Self:   n.Self(), Contacts: n.contacts, JoinAddrs: n.cfg.joinAddrs(),
+		BootstrapVoters: n.cfg.BootstrapVoters, Join: n.joined, NoBootstrap: n.cfg.NoBootstrap, Standalone: n.source.Standalone,
+		FS: host.FS, Dir: n.dir, Clock: host.Clock, Now: host.Now, Log: n.log, Timeline: n.timeline,
 		SessionTTL: n.cfg.SessionTTL, SessionGrace: sessionGrace, NoCrashDetection: n.cfg.NoCrashDetection,
 		ReplaceAfter:  n.cfg.ReplaceAfter,
 		SnapshotBytes: host.SnapshotBytes,
@@ -185,6 +188,7 @@ func (n *Node) listen(ctx context.Context, host host.Host) error {
 	n.link, err = link.Listen(ctx, link.Config{
 		Network: n.cfg.Network, Bind: e.Bind, Advertise: e.Advertise,
 		Cluster: e.Cluster, Name: e.Self.Name, Incarnation: uint64(e.ID), Feature: state.Feature, Key: e.Key,
+		Heard: raft.Heard,
 		Admit: func(ctx context.Context, h link.Hello) *link.Refusal {
 			if refusal := raft.Refuse(h); refusal != nil {
 				return refusal
@@ -255,7 +259,7 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 
 // awaitSingle waits until a cluster of one is ready. If its disk prevents that, Status has the reason.
 func (n *Node) awaitSingle(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if err := n.Ready(ctx); err != nil {
 		n.log.Warn("started, but not ready", "error", err)

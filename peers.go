@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/gossip"
 	"github.com/kith-go/kith/internal/host"
 	"github.com/kith-go/kith/internal/peerlist"
+	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -18,22 +19,63 @@ func (n *Node) openList(ctx context.Context, host host.Host, self *endpoint.Conf
 	n.source, list, err = peerlist.Open(ctx, n.running, peerlist.Config{
 		Peers: n.cfg.Peers, Path: n.cfg.PeersPath, Dir: n.cfg.Dir, Name: n.cfg.Name,
 		Standalone: n.cfg.Standalone, ClusterSign: n.cfg.clusterSign(), FS: host.FS, Log: n.log,
+		Members: func(current *peers.Peers) *peers.Peers { return n.memberPeers(self, current) },
 	})
-	if n.cfg.Join == "" || !errors.Is(err, ErrNoPeers) {
+	if !errors.Is(err, ErrNoPeers) {
 		return list, err
 	}
+
 	files := peers.SearchPaths()
 	if n.cfg.PeersPath != "" {
 		files = []string{n.cfg.PeersPath}
 	}
-	if list, err = self.Join(ctx, n.cfg.Join, n.cfg.JoinPort, files); err != nil {
+	switch {
+	case n.cfg.Join != "":
+		list, err = self.Join(ctx, n.cfg.Join, n.cfg.JoinPort, files)
+	case n.cfg.PeersPath == "":
+		list = self.Resume(files)
+	}
+	if list == nil {
 		return nil, err
 	}
+
 	n.joined = true
 	if n.cfg.WritePeers && n.cfg.PeersPath != "" {
 		n.source = peerlist.File(n.running, n.cfg.PeersPath)
 	}
 	return list, nil
+}
+
+// contacts returns the control addresses of all nodes that this one knows, by name: those of the last
+// agreed list, also from an earlier run, and those that gossip sees alive.
+func (n *Node) contacts() map[string]string {
+	all := make(map[string]string)
+	for _, p := range n.edits.LastAgreed().Sorted() {
+		all[p.Name] = p.ControlEndpoint()
+	}
+	for _, m := range n.Members() {
+		if m.Status == membership.StatusAlive {
+			all[m.Name] = m.Addr.String()
+		}
+	}
+	return all
+}
+
+// memberPeers returns the peers that a list from the server must overlap with, given the current one.
+// Until this node knows the members, those are the current peers, if it is one of them.
+func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.Peers {
+	select {
+	case <-n.started:
+		if members := n.raft.MemberPeers(); members != nil {
+			return members
+		}
+	default:
+	}
+
+	if current == nil || !self.IsListed(current) {
+		return nil
+	}
+	return current
 }
 
 // firstEdit puts the list that this node starts with into force.
@@ -80,7 +122,8 @@ func (n *Node) apply(list *peers.Peers) error {
 // Raft's voters follow. Changes to a node's own entry take effect when it restarts.
 //
 // SetPeers does not block: the edit is in force on this node at once, and elsewhere when a majority of the voters has
-// agreed. An edit of an entry that was changed elsewhere meanwhile does not apply; see [Status].PeersConflicts.
+// agreed. An edit of an entry that was changed elsewhere meanwhile does not apply, nor does a list that has too few of the
+// present members to be this cluster's (see [peers.Peers.CheckOverlap]); [Status].PeersConflicts reports both.
 //
 // Errors, after which the former list stays in force: [ErrPeersFromFile] if the node follows a file or a server,
 // [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the list.

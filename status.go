@@ -104,7 +104,7 @@ func (n *Node) Status() Status {
 	s.Alive, s.Leaving = count[membership.StatusAlive], count[membership.StatusLeaving]
 	s.Left, s.Failed = count[membership.StatusLeft], count[membership.StatusFailed]
 	found := n.faults(s)
-	found.AddMissing(s.Missing)
+	found.AddMissing(s.Missing, s.Consensus)
 	found.AddMembers(n.Peers(), members)
 	found.AddQuorum(s.Consensus, members)
 	s.Problems = found

@@ -118,8 +118,8 @@ func (g *Group) read() (view View, changed uint64, err error) {
 }
 
 // Watch returns the group, and again after each change. Slow readers may miss intermediate states, but not the last one. It blocks
-// as Members does before the first one. From then on it reads this node's copy of the state, also while there is no majority. It ends when ctx
-// ends; if the node ends, or the watch cannot begin, an error is the last element.
+// as Members does before the first one. From then on it reads this node's copy of the state, also while there is no majority,
+// and waits while the node returns as a new member. It ends when ctx ends; if the node ends, or the watch cannot begin, an error is the last element.
 func (g *Group) Watch(ctx context.Context) iter.Seq2[View, error] {
 	return func(yield func(View, error) bool) {
 		changed, cancel := g.replica.Subscribe(g.name)
@@ -128,7 +128,11 @@ func (g *Group) Watch(ctx context.Context) iter.Seq2[View, error] {
 		for last, first := uint64(0), true; err == nil; first = false {
 			var view View
 			var revision uint64
-			if view, revision, err = g.read(); err != nil {
+			err = replica.Follow(ctx, g.replica, changed, func() (err error) {
+				view, revision, err = g.read()
+				return err
+			})
+			if err != nil {
 				break
 			}
 			if (first || revision != last) && !yield(view, nil) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
@@ -21,7 +22,8 @@ const (
 // member from the context, for example for kv.IfHeld.
 //
 // If the position is lost while fn runs, because the session ended or because of Revoke, Lead waits until fn returns, whatever it
-// returns, and begins again. It never runs fn twice at the same time.
+// returns, and begins again. It never runs fn twice at the same time. While the node has lost its state or is removed from the cluster,
+// Lead waits until it is a member again.
 //
 // Lead blocks until fn returns while it has the position, and returns the result of fn; until ctx ends; until the node ends; or until
 // Join fails for a reason that is not temporary. Then it leaves the group; if that takes longer than five seconds, it continues in the
@@ -103,5 +105,7 @@ func MemberOf(ctx context.Context) *Member {
 
 // temporary reports whether joining may succeed later.
 func temporary(err error) bool {
-	return errors.Is(err, outcome.ErrSessionEnded) || errors.Is(err, outcome.ErrNoQuorum) || errors.Is(err, outcome.ErrOverloaded)
+	return slices.ContainsFunc([]error{
+		outcome.ErrSessionEnded, outcome.ErrNoQuorum, outcome.ErrOverloaded, outcome.ErrStateLost, outcome.ErrRemoved,
+	}, func(target error) bool { return errors.Is(err, target) })
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/checkup"
 	"github.com/kith-go/kith/membership"
 )
 
@@ -77,6 +78,11 @@ func (d *diagnosis) faults() {
 	for _, text := range slices.Sorted(maps.Keys(by)) {
 		d.add(LevelProblem, "nodes", "%s: %s", list(by[text]), text)
 	}
+	for _, n := range d.nodes {
+		for _, w := range n.Warnings {
+			d.add(LevelWarning, "nodes", "%s: %s", n.Status.Name, w)
+		}
+	}
 	d.fine("nodes", "%s: no problems of their own", list(names))
 }
 
@@ -108,7 +114,7 @@ func (d *diagnosis) connections(silent []string) {
 		failed := slices.DeleteFunc(slices.Clone(all), func(v view) bool { return v.Control.Failure == "" })
 		switch {
 		case len(failed) == len(all):
-			d.add(LevelProblem, about, "%s", down(failed))
+			d.add(LevelProblem, about, "%s", down(failed, d.lacksQuorum()))
 			continue
 		case len(failed) > 0:
 			d.add(LevelProblem, about, "%s cannot reach %s at %s, and others can: %s; allow TCP to that port between them", origins(failed), name,
@@ -156,14 +162,28 @@ func (d *diagnosis) port(all []view, format string, port func(view) kith.PortChe
 	}
 }
 
+// lacksQuorum reports whether no node knows a leader. Without any node, it goes by the ports that answer.
+func (d *diagnosis) lacksQuorum() bool {
+	return !slices.ContainsFunc(d.nodes, func(n examined) bool {
+		if n.Consensus != nil {
+			return !checkup.LacksQuorum(n.Consensus)
+		}
+		answering := slices.DeleteFunc(slices.Clone(n.Peers), func(p kith.PeerCheckup) bool { return p.Control.Failure != "" })
+		return 2*len(answering) > len(n.Peers)
+	})
+}
+
 // down describes a peer that no node reaches.
-func down(all []view) string {
+func down(all []view, noQuorum bool) string {
 	// A node with another key, or another program, is more specific than a silence.
 	order := []string{"key", "program", "other", "refused", "silent"}
 	v := slices.MinFunc(all, func(a, b view) int {
 		return cmp.Compare(slices.Index(order, a.Control.Failure), slices.Index(order, b.Control.Failure))
 	})
 	remove := fmt.Sprintf("if it is gone for good, run `kith peers remove %s`", v.Name)
+	if noQuorum {
+		remove = checkup.RecoverAdvice
+	}
 	switch v.Control.Failure {
 	case "key":
 		return fmt.Sprintf("%s at %s has another cluster key than %s: copy the right one with `scp %s %[1]s:%[4]s`, and restart the node there",
@@ -206,7 +226,8 @@ func (d *diagnosis) quorum() {
 	case c.Leader == "" && len(missing) == 0:
 		d.add(LevelProblem, about, "there is no leader, and all voters answer: an election should end within seconds; if not, see the logs")
 	case c.Leader == "":
-		d.add(LevelProblem, about, "there is no leader: writes wait for a majority of the voters %s; not answering: %s; start them", list(voters), list(missing))
+		d.add(LevelProblem, about, "there is no leader: writes wait for a majority of the voters %s; not answering: %s; start them; %s",
+			list(voters), list(missing), checkup.RecoverAdvice)
 	case len(missing) > 0 && left <= 0:
 		d.add(LevelWarning, about, "if one more voter fails, writes stop; not answering: %s; start them, or see `kith peers explain`", list(missing))
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/checkup"
 	"github.com/kith-go/kith/internal/gossip"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -80,7 +81,7 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 	if e.agreed != nil {
 		p.compareLists(file, agreed, wanted, e.file != nil)
 	}
-	p.compareGossip(wanted, member, seen)
+	p.compareGossip(wanted, member, seen, checkup.LacksQuorum(e.consensus))
 	p.compareConsensus(wanted != nil, e.consensus)
 	return p
 }
@@ -103,13 +104,17 @@ func (p *PeerExplanation) compareLists(file, agreed, wanted *peers.Peer, hasFile
 	}
 }
 
-func (p *PeerExplanation) compareGossip(wanted *peers.Peer, m membership.Member, seen bool) {
+func (p *PeerExplanation) compareGossip(wanted *peers.Peer, m membership.Member, seen, noQuorum bool) {
 	alive := seen && m.Status == membership.StatusAlive
+	remedy := fmt.Sprintf("start it, or run `kith peers remove %s`", p.Name)
+	if noQuorum {
+		remedy = "start it; " + checkup.RecoverAdvice
+	}
 	switch {
 	case wanted != nil && !seen:
-		p.differs("gossip has never seen it: start it, or run `kith peers remove %s`; `kith status` has the last error", p.Name)
+		p.differs("gossip has never seen it: %s; `kith status` has the last error", remedy)
 	case wanted != nil && !alive:
-		p.differs("it does not run, or cannot be reached: start it, or run `kith peers remove %s`", p.Name)
+		p.differs("it does not run, or cannot be reached: %s", remedy)
 	case wanted != nil && gossip.Moved(wanted, m.Addr):
 		p.differs("it runs at %s: restart it to apply the list", m.Addr)
 	case wanted != nil && m.PID != wanted.PID:

@@ -1063,6 +1063,7 @@ components:
         groups: {type: integer, description: The number of groups that have members}
         pending: {type: array, items: {type: string}, description: 'What the leader waits for before it changes the members. Other nodes do not know that.'}
         refusals_forged: {type: boolean, description: 'Connections to a live node were refused, so the sessions of crashed nodes end by time-out only.'}
+        feature_level: {type: integer, format: int64, description: 'The feature level of the cluster. Releases that do not support it cannot be members.'}
         problem: {type: string, description: What keeps the node from working}
     ConsensusMember:
       type: object
@@ -1074,6 +1075,7 @@ components:
         voter: {type: boolean}
         learner: {type: boolean, description: 'It has a full copy and no vote. A member that is neither voter nor learner does not take part yet.'}
         connected: {type: boolean, description: Whether the answering node has a connection to it}
+        feature_level: {type: integer, format: int64, description: The highest feature level that it supports. It is absent without a connection.}
         match: {type: integer, format: int64, description: The last log index that it is known to have. Only the leader knows that.}
         lag: {type: integer, format: int64, description: The number of log entries that it lacks. Only the leader knows that.}
         active: {type: boolean, description: Whether it has answered recently. Only the leader knows that.}
@@ -1203,6 +1205,7 @@ components:
         consensus: {$ref: '#/components/schemas/Consensus'}
         sync_p99_ns: {type: integer, format: int64, description: 'The 99th percentile of recent fsync times, in nanoseconds'}
         faults: {type: array, items: {type: string}, description: The problems that concern this node itself}
+        warnings: {type: array, items: {type: string}, description: 'What works now and may fail later, because of the configuration of this node'}
         state_limit: {type: integer, format: int64, description: 'The quota of the state in bytes, 0 if the node does not know it'}
         disk_free: {type: integer, format: int64, description: 'How many bytes the node can still write to its disk, -1 if that is unknown'}
         open_files: {type: integer, description: 'How many file descriptors the process uses, 0 if that is unknown'}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/queue"
 	"github.com/kith-go/kith/internal/remote"
+	"github.com/kith-go/kith/internal/replica"
 	"github.com/kith-go/kith/internal/state"
 	"github.com/kith-go/kith/internal/state/statepb"
 	"github.com/kith-go/kith/kv"
@@ -292,7 +293,13 @@ func (q *queueRequest) watch(ctx context.Context) iter.Seq2[Queue, error] {
 		for yield(all, err) && err == nil {
 			select {
 			case <-changed:
-				all, err = q.local()
+				err = replica.Follow(ctx, q.Replica, changed, func() (err error) {
+					all, err = q.local()
+					return err
+				})
+				if ctx.Err() != nil {
+					return
+				}
 			case <-ctx.Done():
 				return
 			case <-q.Context().Done():

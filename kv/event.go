@@ -94,7 +94,9 @@ func (s *Store) await(ctx context.Context, op, name string, since Revision, done
 	for changed := false; err == nil; changed = true {
 		var revision Revision
 		var ok bool
-		err = s.replica.View(func(m *state.Machine) { revision, ok = done(m, changed) })
+		err = replica.Follow(ctx, s.replica, wake, func() error {
+			return s.replica.View(func(m *state.Machine) { revision, ok = done(m, changed) })
+		})
 		if err == nil && ok {
 			return revision, nil
 		}

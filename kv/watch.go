@@ -65,6 +65,7 @@ const maxChanges = 256
 // being read, the node keeps it in memory, also values that have been replaced since.
 //
 // Watch blocks as Get does at first. From then on it reads this node's copy, also while there is no majority.
+// If the node loses its state or is removed, the stream waits, and continues when the node is a member again.
 // The stream ends when ctx ends; if the node ends, or the watch cannot begin, an error is the last element.
 func (s *Store) Watch(ctx context.Context, prefix string, after Revision) iter.Seq2[Change, error] {
 	return s.watch(ctx, prefix, false, after)
@@ -91,6 +92,8 @@ type watcher struct {
 	exact bool
 	seen  uint64 // the revision up to which the reader has everything
 	yield func(Change, error) bool
+
+	changed <-chan uint64
 }
 
 // errStopped means that the reader has ended the watch.
@@ -100,6 +103,7 @@ var errStopped = errors.New("kv: the reader stopped")
 func (w *watcher) run() error {
 	changed, cancel := w.replica.Subscribe(w.name)
 	defer cancel()
+	w.changed = changed
 	err := w.barrierSince(w.ctx, "watch", w.name, Revision(w.seen))
 	if err == nil && w.seen == 0 {
 		err = w.sendState()
@@ -121,6 +125,11 @@ func (w *watcher) run() error {
 	return err
 }
 
+// view calls fn with the local state, as soon as the node has one.
+func (w *watcher) view(fn func(*state.Machine)) error {
+	return replica.Follow(w.ctx, w.replica, w.changed, func() error { return w.replica.View(fn) })
+}
+
 // send gives one change to the reader.
 func (w *watcher) send(c Change) error {
 	if w.ctx.Err() != nil || !w.yield(c, nil) {
@@ -133,7 +142,7 @@ func (w *watcher) send(c Change) error {
 func (w *watcher) sendState() error {
 	var items iter.Seq[state.Item]
 	var now uint64
-	err := w.replica.View(func(m *state.Machine) { w.seen, now, items = m.Revision(), m.Time(), m.Range(w.name, "") })
+	err := w.view(func(m *state.Machine) { w.seen, now, items = m.Revision(), m.Time(), m.Range(w.name, "") })
 	if err != nil {
 		return err
 	}
@@ -153,7 +162,7 @@ func (w *watcher) sendChanges() (more bool, err error) {
 	var changes []state.Change
 	var current, next, now uint64
 	var lost error
-	err = w.replica.View(func(m *state.Machine) {
+	err = w.view(func(m *state.Machine) {
 		current, now = m.Revision(), m.Time()
 		changes, next, lost = m.Changes(w.name, w.seen, maxChanges)
 	})

@@ -54,9 +54,9 @@ type SyncState struct {
 }
 
 // Syncer keeps a list of peers the same as that of a server. Its list is the last that the server gave and that was
-// accepted, and until there is one the copy of it on disk. A list is accepted if it is valid (see [Peers.Validate])
-// and has at least half the peers of the one before: losing more is probably a mistake of the server. To accept a
-// shorter list, write it into the copy on disk, as kith peers sync --force does. Any other change of the copy is
+// accepted, and until there is one the copy of it on disk. A list is accepted if it is valid (see [Peers.Validate]),
+// has at least half the peers of the one before, and overlaps with it (see [Peers.CheckOverlap]): anything else is
+// probably a mistake of the server. To accept it all the same, write it into the copy on disk, as kith peers sync --force does. Any other change of the copy is
 // undone after the next answer.
 //
 // The methods are safe for concurrent use.
@@ -68,7 +68,8 @@ type Syncer struct {
 
 	// Owned by the holder of the token.
 	fetcher *fetcher
-	saved   *Peers // what the copy on disk held when it was read or written last
+	members func(current *Peers) *Peers // see SetMembers
+	saved   *Peers                      // what the copy on disk held when it was read or written last
 
 	mu      sync.Mutex    // guards the fields below
 	current *Peers        // never changed, only replaced
@@ -159,7 +160,7 @@ func retryDelay(interval time.Duration, failures int, random float64) time.Durat
 
 // Once fetches the list once. It blocks for 5 s at most, and while another attempt is under way. It returns nil if
 // the server's list is the current one afterwards. Otherwise the list stays, and the error is that of [SyncContext],
-// an [*InvalidError], or one that matches [ErrShrink]. A copy that could not be written is not an error of Once; see
+// an [*InvalidError], or one that matches [ErrShrink] or [ErrForeign]. A copy that could not be written is not an error of Once; see
 // [SyncState].
 func (s *Syncer) Once(ctx context.Context) error {
 	select {
@@ -200,23 +201,48 @@ func (s *Syncer) Once(ctx context.Context) error {
 	return nil
 }
 
+// SetMembers replaces the peers that a new list is compared with, by default those of the current
+// list, by those that really take part. members gets the current list, which may be nil and must not
+// be changed, and may return nil if any list will do. It is called by [Syncer.Once] and must not call
+// that. SetMembers blocks while an attempt is under way; nil restores the default.
+func (s *Syncer) SetMembers(members func(current *Peers) *Peers) {
+	<-s.turn
+	defer func() { s.turn <- struct{}{} }()
+	s.members = members
+}
+
 // acceptable returns why the server's list must not replace the last one, nil if it may.
 func (s *Syncer) acceptable(list, last *Peers) error {
 	if err := list.Validate(); err != nil {
 		return err
 	}
-	now, before := len(list.Peers), len(last.entries())
-	if 2*now >= before {
+
+	members := last
+	if s.members != nil {
+		members = s.members(last)
+	}
+	refusal := checkSuccessor(list, last, members)
+	if refusal == nil {
 		return nil
 	}
-	path := s.copyPath()
+
 	// The copy has another content than this Syncer wrote if an operator replaced it.
-	if edited := readCopy(path); !edited.same(s.saved) && edited.Validate() == nil && 2*now >= len(edited.Peers) {
-		s.log.Info("the copy on disk allows a shorter peers list", "path", path, "before", before, "peers", now)
+	path := s.copyPath()
+	if edited := readCopy(path); !edited.same(s.saved) && edited.Validate() == nil && checkSuccessor(list, edited, edited) == nil {
+		s.log.Info("the copy on disk allows the new peers list", "path", path, "before", len(last.entries()), "peers", len(list.Peers))
 		return nil
 	}
-	return fmt.Errorf("peers: %w: from %d peers to %d: if that is right, run kith peers sync --force --output %s",
-		ErrShrink, before, now, path)
+	return fmt.Errorf("peers: %w: if that is right, run kith peers sync --force --output %s", refusal, path)
+}
+
+// checkSuccessor returns an error if list has lost more than half of the last one and of the members,
+// or does not overlap with them.
+func checkSuccessor(list, last, members *Peers) error {
+	now, before := len(list.Peers), len(last.entries())
+	if kept, _ := list.overlap(members); 2*now < before && 2*kept < len(members.entries()) {
+		return fmt.Errorf("%w: from %d peers to %d", ErrShrink, before, now)
+	}
+	return list.CheckOverlap(members)
 }
 
 // copyPath returns where the copy on disk is or will be, "" if none is kept.

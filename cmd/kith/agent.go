@@ -81,7 +81,7 @@ node has taken its name, the agent fails with the reason.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.config.Name, "name", "", "`name` of this node in the list of peers")
-	f.StringVar(&o.config.Join, "join", "", "without a peers file, join the cluster of the member whose control port is `host:port`; several with commas")
+	f.StringVar(&o.config.Join, "join", "", "join the cluster of the member whose control port is `host:port`; several with commas")
 	numberFlag(f, &o.config.JoinPort, "port", "with --join, the message `port` of this node; the control port is 1000 above it (default: as that member)")
 	f.BoolVar(&o.config.WritePeers, "write-peers", false, "write the list that the cluster has agreed on to the peers file")
 	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list (default: never)")
@@ -89,6 +89,7 @@ node has taken its name, the agent fails with the reason.`,
 	f.BoolVar(&o.config.Standalone, "standalone", false, "without a peers file, run a cluster of one node even if the node belongs to a cluster")
 	numberFlag(f, &o.config.PID, "pid", "precedence ID of this node in the list of peers, a `number`")
 	f.StringSliceVar(&o.config.BootstrapVoters, "bootstrap-voters", nil, "form the cluster with these voters (`names`) only: a majority at least, the same on each; only if the others are permanently lost")
+	f.BoolVar(&o.config.NoBootstrap, "no-bootstrap", false, "never form a cluster: with an empty state directory, wait for a member; set it on all nodes once the cluster exists")
 	timeFlag(f, &o.config.SessionTTL, "session-ttl", "`time` that the cluster waits for this node before it releases its locks and deletes its ephemeral keys (default "+kith.DefaultSessionTTL.String()+")")
 	f.StringVar(&o.config.PeersPath, "peers", "", "the peers `file` (default: searched, see kith peers path)")
 	f.StringVar(&o.config.Dir, "dir", "", "state `directory` (default: CLUSTER/NAME in $STATE_DIRECTORY, /var/lib/kith for root, else ~/.local/state/kith)")
@@ -201,7 +202,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 // node of that name: the user tries kith and wants a cluster of one node.
 func onlyNamed(c kith.Config) bool {
 	return c.Name != "" && c.PID == 0 && c.Join == "" && c.Dir == "" && c.Key == "" && c.PeersPath == "" && len(c.BootstrapVoters) == 0 &&
-		statedir.Evidence(disk.System{}, c.Name, peers.SearchPaths()) == ""
+		!c.NoBootstrap && statedir.Evidence(disk.System{}, c.Name, peers.SearchPaths()) == ""
 }
 
 // serveNode serves node on ln, if there is one, and on a unix socket in its state directory, until ctx is done or one of them ends.

@@ -29,19 +29,19 @@ func (b *Bootstrapper) act(ctx context.Context, r round, d *decision) bool {
 func (b *Bootstrapper) create(ctx context.Context, r round, d *decision) bool {
 	var others []string
 	for _, p := range r.plan.Peers {
-		if _, asked := r.reports[p.Name]; !asked && p.Name != r.id.Name {
+		if _, answered := r.reports[p.Name]; !answered {
 			others = append(others, p.Name)
+			delete(r.errs, p.Name)
 		}
 	}
 	b.poll(ctx, &r, others)
+	b.remember(ctx, r)
 	if len(r.clusters()) > 0 {
 		*d = r.decide()
 		return b.act(ctx, r, d)
 	}
-	if b.cfg.Join {
-		for _, name := range others {
-			d.waitFor(name, "not answering: %v", r.errs[name])
-		}
+
+	if d.state.Waiting = r.objections().state.Waiting; len(d.state.Waiting) > 0 {
 		return false
 	}
 	return b.bind(ctx, r.newRecord(), r.plan)
@@ -96,7 +96,9 @@ func (b *Bootstrapper) complete(ctx context.Context, r round, d *decision) bool 
 // install makes this node a member, if it has promised rec.
 func (b *Bootstrapper) install(ctx context.Context, rec *Record) bool {
 	ok, _ := b.update(ctx, func(id Identity, _ plan) (Identity, bool) {
-		return id.withRecord(rec), id.Promise.Same(rec)
+		next := id.withRecord(rec)
+		next.Formed, next.Alone = b.cfg.Now().UnixMilli(), len(rec.Members) == 1
+		return next, id.Promise.Same(rec)
 	})
 	if ok {
 		b.log.Info("cluster formed", "cluster_id", rec.ClusterID, "voters", join(rec.Members))
@@ -115,16 +117,31 @@ func (b *Bootstrapper) join(ctx context.Context, r round, d *decision) bool {
 		return false
 	case response.Kind == notListed:
 		d.state.Phase, d.state.Err = NotMember, fmt.Errorf("%w %s: %s", ErrNotMember, d.record.ClusterID, response.Text)
-		return false
+		return b.enlist(ctx, via, d)
 	case response.Kind != granted || response.RaftID == 0:
 		d.waitFor(via, "did not admit this node: %s", response.Text)
 		return false
 	}
 	ok, _ := b.update(ctx, func(id Identity, _ plan) (Identity, bool) {
-		return id.joined(d.record, response.RaftID), id.mayJoin() && id.Directory == r.id.Directory
+		next := id.joined(d.record, response.RaftID)
+		next.Formed = response.From.Formed
+		return next, id.mayJoin() && id.Directory == r.id.Directory
 	})
 	if ok {
 		b.log.Info("joined the cluster", "cluster_id", d.record.ClusterID, "raft_id", response.RaftID, "via", via)
 	}
 	return ok
+}
+
+// enlist returns true if a member has added this node to the cluster's peers list.
+func (b *Bootstrapper) enlist(ctx context.Context, via string, d *decision) bool {
+	if b.cfg.Enlist == nil {
+		return false
+	}
+
+	asked, err := b.cfg.Enlist(ctx, via)
+	if err != nil {
+		d.waitFor(via, "did not add this node to the peers list: %v", err)
+	}
+	return asked && err == nil
 }

@@ -31,8 +31,18 @@ type Config struct {
 	// Override names the voters that must be present if an operator does without the others: a majority at
 	// least, and the same on all of them. The package documentation describes the risk.
 	Override []string
-	// Join means that a cluster exists, and that this node must not form another one.
-	Join bool
+	// Join means that a cluster exists, NoBootstrap that one may. With either, this node forms none.
+	Join, NoBootstrap bool
+	// Listen is how long after New this node helps to form no cluster, so that the members of an existing one can dial it.
+	Listen time.Duration
+	// Contacts returns the names of nodes that may be members although the list does not have them. It
+	// is called in each round, and may block until ctx ends. Nil means none.
+	Contacts func(ctx context.Context) []string
+	// Enlist is called when the cluster's peers list does not have this node. It may ask the named member
+	// to add it, and returns whether it did so, and why that failed. Nil means never.
+	Enlist func(ctx context.Context, via string) (asked bool, err error)
+	// Now is the wall clock; nil means time.Now.
+	Now func() time.Time
 	// Store keeps the identity. Nil means memory, which only a cluster of one may use.
 	Store *Store
 	// Ask sends a request to the named peer, which answers it with Answer. It returns when ctx ends.
@@ -50,6 +60,8 @@ type Config struct {
 type Bootstrapper struct {
 	cfg Config
 	log *slog.Logger
+	// listened is when Config.Listen has passed.
+	listened time.Time
 
 	// writing is a mutex, held while the identity is decided on and saved. It contains a token while unlocked.
 	writing chan struct{}
@@ -77,6 +89,12 @@ func New(cfg Config) (*Bootstrapper, error) {
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)), plan: newPlan(cfg.Peers, cfg.Override),
 		writing: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		reports: make(map[string]report), foreign: make(map[string]string),
+	}
+	if len(cfg.Override) == 0 {
+		b.listened = time.Now().Add(cfg.Listen)
+	}
+	if b.cfg.Now == nil {
+		b.cfg.Now = time.Now
 	}
 	b.writing <- struct{}{}
 	if err := b.check(b.plan); err != nil {
@@ -108,7 +126,7 @@ func (b *Bootstrapper) load() error {
 		return fmt.Errorf("bootstrap: the state directory belongs to %s, which has promised to form a cluster, and this node is called %s: "+
 			"use the name %s until the cluster exists, or remove the state directories of all nodes, which contain nothing else", id.Name, b.cfg.Name, id.Name)
 	}
-	b.id = Identity{Name: b.cfg.Name, Directory: newID()} // another name: the directory may be a copy
+	b.id = Identity{Name: b.cfg.Name, Directory: newID(), Seen: id.Seen} // another name: the directory may be a copy
 	return b.cfg.Store.Save(b.id)
 }
 
@@ -130,6 +148,9 @@ const (
 // It fails with the error of a failed disk, and the cause of ctx.
 func (b *Bootstrapper) Run(ctx context.Context) (Identity, error) {
 	pause := minPause
+	if left := time.Until(b.listened); left > 0 {
+		defer time.AfterFunc(left, b.Wake).Stop()
+	}
 	for {
 		b.mu.Lock()
 		id, err := b.id, b.err

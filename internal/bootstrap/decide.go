@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,9 +13,12 @@ type round struct {
 	number  int
 	plan    plan
 	id      Identity
+	excuse  excuse            // why this node forms no cluster, "" if it may
 	reports map[string]report // of the peers that answered
 	errs    map[string]error  // of those that did not
 	known   map[string]string // directories of peers before this round
+
+	listening bool // see Config.Listen
 }
 
 // action is what a node does next.
@@ -57,11 +61,8 @@ func (r round) decide() decision {
 			}
 		}
 		return d
-	case r.id.lost != nil: // only an existing cluster can take it back
-		for _, name := range slices.Sorted(maps.Keys(r.errs)) {
-			d.waitFor(name, "not answering: %v", r.errs[name])
-		}
-		return d
+	case r.id.lost != nil || r.id.Seen != "" || r.excuse != "":
+		return r.decideWithoutMember()
 	case len(promises) > 1:
 		d.state.Err = ErrConflict
 		for _, name := range r.answered() {
@@ -80,10 +81,57 @@ func (r round) decide() decision {
 	return r.decideFree()
 }
 
+// decideWithoutMember is for a node that only an existing cluster can take, if no member answers.
+func (r round) decideWithoutMember() decision {
+	d := decision{action: wait, state: State{Phase: Joining, ClusterID: r.id.Seen}}
+	for _, name := range slices.Sorted(maps.Keys(r.errs)) {
+		d.waitFor(name, "not answering: %v", r.errs[name])
+	}
+
+	switch {
+	case r.id.lost != nil:
+	case r.id.Seen != "":
+		d.state.Err = fmt.Errorf("this node has met cluster %s and forms no other one: start a member of that cluster; "+
+			"if its state is not needed, stop this node and remove its state directory", r.id.Seen)
+	case r.excuse == forbidden:
+		d.state.Err = errors.New("no member of a cluster answers, and Config.NoBootstrap (--no-bootstrap) forbids forming one: " +
+			"start a member or, for a new cluster, start the first voters once without that option")
+	}
+	return d
+}
+
+// objections returns the peers to wait for before this node creates a record, after all listed ones
+// were asked: those that know of a cluster and, if this node is the only voter, those that are
+// silent. Any of them may have the vote by now.
+func (r round) objections() (d decision) {
+	if len(r.plan.Override) > 0 {
+		return d
+	}
+
+	for _, name := range r.answered() {
+		if rep := r.reports[name]; rep.Failed && rep.Why != forbidden {
+			d.waitFor(name, "%s", r.obstacle(name, nil))
+		}
+	}
+	if len(r.plan.voters()) > 1 {
+		return d
+	}
+	for _, p := range r.plan.learners() {
+		if err := r.errs[p.Name]; err != nil {
+			d.waitFor(p.Name, "not answering: %v; it may belong to a cluster: start it or, if it has never run, "+
+				"name this node with Config.BootstrapVoters (--bootstrap-voters)", err)
+		}
+	}
+	return d
+}
+
 // decideFree is for a node that is free, among others that are.
 func (r round) decideFree() decision {
 	d := decision{action: wait, state: State{Phase: Waiting}}
 	required := r.plan.required()
+	if r.listening {
+		d.waitFor(r.id.Name, "%s", listening)
+	}
 	for _, p := range required {
 		if p.Name == r.id.Name {
 			continue
@@ -191,6 +239,10 @@ func (r round) obstacle(name string, rec *Record) string {
 		return "not asked yet"
 	case !ok:
 		return fmt.Sprintf("not answering: %v", r.errs[name])
+	case rep.Why == knowsCluster:
+		return "knows of an existing cluster, and forms no other one"
+	case rep.Why == forbidden:
+		return "has Config.NoBootstrap (--no-bootstrap), and forms no cluster"
 	case rep.Failed:
 		return "its disk failed, or its state is lost"
 	case rep.Record != nil && !rep.Record.Same(rec):
@@ -199,9 +251,13 @@ func (r round) obstacle(name string, rec *Record) string {
 		return promised(rep.Promise)
 	case rec == nil && !rep.Plan.same(r.plan):
 		return printable(fmt.Sprintf("has another peers list: %v; this node has %v", rep.Plan, r.plan))
+	case rec == nil && rep.Listening:
+		return listening
 	}
 	return ""
 }
+
+const listening = "listens for members of an existing cluster"
 
 func promised(rec *Record) string {
 	return fmt.Sprintf("has promised to form cluster %s with %s; if those do not come, stop it and remove its state directory, which contains no data",

@@ -30,6 +30,19 @@
 // Requests other than [hello] name the directory of the receiver: one that was sent before the receiver
 // lost its disk does not bind its replacement.
 //
+// # Looking for an existing cluster
+//
+// A node with an empty directory cannot know from its files whether its cluster exists, and its list
+// may be outdated. So it looks for evidence, and a cluster that it finds wins over the list:
+//
+//   - It asks all listed peers, and [Config.Contacts].
+//   - It first listens for members that dial it ([Config.Listen]).
+//   - If it is the only voter, it needs an answer from each other listed peer.
+//   - Once it has met a cluster it saves that, and neither forms one nor lets its peers do so.
+//
+// A node that has formed a cluster alone all the same, because it was cut off, stops serving it when
+// the older one turns up ([Bootstrapper.Supersede]). [Config.NoBootstrap] prevents even that.
+//
 // # Disks lost during the bootstrap
 //
 // A voter that lost its disk after the cluster was formed meets a member, and joins as a new member. If no member

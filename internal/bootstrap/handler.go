@@ -59,6 +59,9 @@ func (b *Bootstrapper) handlePromise(ctx context.Context, m message) (kind, stri
 	var text string
 	_, err := b.update(ctx, func(id Identity, p plan) (Identity, bool) {
 		text = objection(id, p, reports, m)
+		if text == "" && id.free() && (b.cfg.Join || b.cfg.NoBootstrap) {
+			text = "it must not form a cluster"
+		}
 		ok := text == "" && id.free()
 		id.Promise = m.Record
 		return id, ok
@@ -88,6 +91,8 @@ func objection(id Identity, p plan, reports map[string]report, m message) string
 		return fmt.Sprintf("it has promised to form cluster %s", id.Promise.ClusterID)
 	case id.lost != nil:
 		return "it has lost its state"
+	case id.Seen != "":
+		return fmt.Sprintf("it has met cluster %s", id.Seen)
 	case !self || !sender:
 		return "the record does not include both nodes"
 	case !slices.ContainsFunc(p.voters(), func(v Peer) bool { return v.Name == m.From.Name || reports[v.Name].Promise.Same(m.Record) }):

@@ -114,7 +114,7 @@ func TestAnswers(t *testing.T) {
 			tc.now.Directory, tc.now.Name = directoryOf("bravo"), "bravo"
 			kept, _, err := InDirectory(d.Mount(), stateDir).Load()
 			for what, id := range map[string]Identity{"the disk": kept, "the bootstrapper": f.Identity()} {
-				if err != nil || !same(id, tc.now) {
+				if id.Formed = 0; err != nil || !same(id, tc.now) {
 					t.Errorf("%s has %s, %v; want %s", what, encodeIdentity(id), err, encodeIdentity(tc.now))
 				}
 			}

@@ -27,6 +27,17 @@ type Identity struct {
 	Promise *Record `json:"promise,omitempty"`
 	Record  *Record `json:"record,omitempty"`
 
+	// The next four fields were added after release 0.3.0, which ignores them.
+
+	// Seen is the ID of a cluster that the node has met without being a member. It then forms none.
+	Seen string `json:"seen,omitempty"`
+	// Formed is when the cluster was formed, in milliseconds of Unix time, 0 if that is unknown.
+	Formed int64 `json:"formed,omitempty"`
+	// Alone means that this node has formed its cluster without any other one, and without data.
+	Alone bool `json:"alone,omitempty"`
+	// Superseded is the ID of an older cluster that lists this node, which therefore must not serve its own.
+	Superseded string `json:"superseded,omitempty"`
+
 	// lost is why the node cannot use the state in its directory, nil if it can. It then has a new identity, which
 	// is saved when a member has admitted it to formerCluster, or to any cluster if that is "".
 	lost          error
@@ -36,7 +47,7 @@ type Identity struct {
 func (id Identity) isMember() bool { return id.Record != nil }
 
 // free reports whether the node may promise any record.
-func (id Identity) free() bool { return id.mayJoin() && id.lost == nil }
+func (id Identity) free() bool { return id.mayJoin() && id.lost == nil && id.Seen == "" }
 
 // mayJoin reports whether the node may join any cluster.
 func (id Identity) mayJoin() bool { return id.Record == nil && id.Promise == nil }
@@ -168,7 +179,7 @@ func encodeIdentity(id Identity) []byte {
 	return append(b, '\n')
 }
 
-// errFormat means that a newer release has written the identity.
+// errFormat means that another release has written the identity. The state is neither lost nor damaged.
 var errFormat = errors.New("it has format")
 
 func decodeIdentity(b []byte) (id Identity, err error) {
@@ -176,11 +187,11 @@ func decodeIdentity(b []byte) (id Identity, err error) {
 	if err := json.Unmarshal(b, &c); err != nil {
 		return id, err
 	}
-	if c.Format > identityFormat {
-		return id, fmt.Errorf("%w %d, and this release reads format %d: use the release that wrote it", errFormat, c.Format, identityFormat)
+	if c.Format <= 0 || c.Format == 2 {
+		return id, fmt.Errorf("it has format %d, which no release has written", c.Format)
 	}
 	if c.Format != identityFormat {
-		return id, fmt.Errorf("it has the former format %d", c.Format)
+		return id, fmt.Errorf("%w %d, and this release reads format %d: the state is intact; use the release that wrote it", errFormat, c.Format, identityFormat)
 	}
 	if c.SHA256 != fmt.Sprintf("%x", sha256.Sum256(c.Identity)) {
 		return id, errors.New("wrong checksum")

@@ -47,13 +47,28 @@ type report struct {
 	Plan      plan    `json:"plan"`
 	Promise   *Record `json:"promise,omitempty"`
 	Record    *Record `json:"record,omitempty"`
-	// Failed nodes do not help to form a cluster: their disk failed, their state is lost, or they join an existing one.
-	Failed bool `json:"failed,omitempty"`
+	// Failed nodes do not help to form a cluster: their disk failed, their state is lost, they know of an existing
+	// cluster, or their configuration forbids it. Why says which; release 0.3.0 leaves it out.
+	Failed bool   `json:"failed,omitempty"`
+	Why    excuse `json:"why,omitempty"`
+	// Listening nodes help to form no cluster yet; see Config.Listen.
+	Listening bool `json:"listening,omitempty"`
+	// Formed is Identity.Formed. Volatile means that the cluster is in memory, and ends with its only node.
+	Formed   int64 `json:"formed,omitempty"`
+	Volatile bool  `json:"volatile,omitempty"`
 }
+
+// excuse is why a node with a usable state directory does not help to form a cluster.
+type excuse string
+
+const (
+	knowsCluster excuse = "knows a cluster"
+	forbidden    excuse = "forbidden"
+)
 
 func (r report) same(o report) bool {
 	sameRecord := func(a, b *Record) bool { return a == nil && b == nil || a.Same(b) }
-	return r.Directory == o.Directory && r.Failed == o.Failed && r.Plan.same(o.Plan) &&
+	return r.Directory == o.Directory && r.Failed == o.Failed && r.Listening == o.Listening && r.Plan.same(o.Plan) &&
 		sameRecord(r.Promise, o.Promise) && sameRecord(r.Record, o.Record)
 }
 

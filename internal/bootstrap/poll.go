@@ -24,15 +24,22 @@ const (
 
 // newRound polls the peers that matter for a decision.
 func (b *Bootstrapper) newRound(ctx context.Context) round {
+	var contacts []string
+	if b.cfg.Contacts != nil && b.cfg.Store != nil { // a node in memory can join no cluster
+		contacts = b.cfg.Contacts(ctx)
+	}
+
 	b.mu.Lock()
-	r := round{number: b.rounds, plan: b.plan, reports: make(map[string]report), errs: make(map[string]error), known: make(map[string]string)}
+	r := round{number: b.rounds, plan: b.plan, excuse: b.excuse(), reports: make(map[string]report), errs: make(map[string]error), known: make(map[string]string)}
 	for name, rep := range b.reports {
 		r.known[name] = rep.Directory
 	}
+	r.listening = time.Now().Before(b.listened)
 	b.rounds++
 	names := b.toPoll(r.number)
 	b.mu.Unlock()
-	b.poll(ctx, &r, names)
+	b.poll(ctx, &r, append(names, contacts...))
+	b.remember(ctx, r)
 	r.id = b.Identity() // another node may have received a promise meanwhile
 	return r
 }
@@ -70,6 +77,7 @@ func (b *Bootstrapper) poll(ctx context.Context, r *round, names []string) {
 	for _, name := range names {
 		requests[name] = b.request(hello, name, "", nil)
 	}
+	delete(requests, b.cfg.Name)
 	responses, errs := b.askAll(ctx, helloTimeout, requests)
 	for name, m := range responses {
 		r.reports[name] = m.From
@@ -94,10 +102,31 @@ func (b *Bootstrapper) keep(rep report) bool {
 func (b *Bootstrapper) report() report {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return report{
-		Name: b.cfg.Name, Directory: b.id.Directory, Plan: b.plan,
-		Promise: b.id.Promise, Record: b.id.Record, Failed: b.err != nil || b.id.lost != nil || b.cfg.Join && b.id.Record == nil,
+	rep := report{
+		Name: b.cfg.Name, Directory: b.id.Directory, Plan: b.plan, Promise: b.id.Promise, Record: b.id.Record,
+		Formed: b.id.Formed, Volatile: b.cfg.Store == nil,
 	}
+	switch {
+	case b.err != nil || b.id.lost != nil:
+		rep.Failed = true
+	case b.id.Superseded != "": // new nodes must join the older cluster
+		rep.Record, rep.Failed, rep.Why = nil, true, knowsCluster
+	case b.id.mayJoin():
+		rep.Why = b.excuse()
+		rep.Failed, rep.Listening = rep.Why != "", time.Now().Before(b.listened)
+	}
+	return rep
+}
+
+// excuse returns why this node forms no cluster, "" if it may. mu is held.
+func (b *Bootstrapper) excuse() excuse {
+	switch {
+	case b.cfg.Join || b.id.Seen != "":
+		return knowsCluster
+	case b.cfg.NoBootstrap:
+		return forbidden
+	}
+	return ""
 }
 
 func (b *Bootstrapper) request(k kind, to, directory string, rec *Record) message {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/consensus"
 	"github.com/kith-go/kith/internal/link"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -49,15 +50,20 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 	return missing
 }
 
-// AddMissing adds peers that are missing.
-func (p *Problems) AddMissing(missing []MissingPeer) {
+// AddMissing adds peers that are missing. s is this node's part in Raft.
+func (p *Problems) AddMissing(missing []MissingPeer, s *consensus.Status) {
+	remedy := "; start it, or remove it from the peers list"
+	if LacksQuorum(s) {
+		remedy = "; start it"
+	}
+
 	for _, m := range missing {
 		status, reason := "never seen", cmp.Or(m.LastError, "not contacted yet")
 		if m.Status != 0 {
 			status = m.Status.String()
 		}
 		if m.notRunning {
-			reason += "; start it, or remove it from the peers list"
+			reason += remedy
 		}
 		p.Add("%s at %s is missing (%s): %s", m.Name, m.Addr, status, reason)
 	}

@@ -18,15 +18,54 @@ type Problems []string
 // Add adds a sentence.
 func (p *Problems) Add(format string, args ...any) { *p = append(*p, fmt.Sprintf(format, args...)) }
 
+// RecoverAdvice is the remedy for a lost majority.
+const RecoverAdvice = "if a majority of the voters is lost for good, stop the other nodes and run `kith recover` on the one with the newest state"
+
+// LacksQuorum reports whether a cluster exists and this node knows no leader. Then edits of the peers
+// list have no effect.
+func LacksQuorum(s *consensus.Status) bool {
+	return s != nil && s.Leader == "" && s.State != "bootstrapping" && s.State != "not a member"
+}
+
+// SecondCluster returns a warning if a node with this list of its own, and an empty disk, would form
+// a cluster without asking any other member; else "".
+func SecondCluster(own *peers.Peers, self string, s *consensus.Status) string {
+	if own == nil {
+		return ""
+	}
+
+	var others []string
+	for _, m := range s.Members {
+		if _, err := own.Get(m.Name); err == nil && m.Name != self {
+			return ""
+		}
+		if m.Name != self {
+			others = append(others, m.Name)
+		}
+	}
+	if len(others) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("its own peers list has none of the other members (%s): if it loses its disk while it is cut off, it can form a second cluster; "+
+		"update the list, also where machines are set up from, or start it with Config.NoBootstrap (--no-bootstrap)", strings.Join(others, ", "))
+}
+
 // AddConsensus adds what keeps the node from taking part in consensus.
 func (p *Problems) AddConsensus(s *consensus.Status) {
 	switch s.State {
 	case "bootstrapping", "joining":
-		p.Add("the cluster is not complete yet: %s", cmp.Or(strings.Join(s.Waiting, "; "), "this node is about to take part"))
+		waiting := cmp.Or(strings.Join(s.Waiting, "; "), "this node is about to take part")
+		if LacksQuorum(s) && len(s.Waiting) > 0 {
+			waiting += "; " + RecoverAdvice
+		}
+		p.Add("the cluster is not complete yet: %s", waiting)
 	case "not a member":
 		p.Add("the cluster was formed without this node: %s", s.Problem)
 		return
-	case "lost", "halted":
+	case "lost":
+		p.Add("this node takes no part in consensus: %s; it returns when a majority of the voters admits it; %s", s.Problem, RecoverAdvice)
+		return
+	case "halted":
 		p.Add("this node takes no part in consensus: %s", s.Problem)
 		return
 	}
@@ -54,7 +93,7 @@ func (p *Problems) AddQuorum(s *consensus.Status, members []membership.Member) {
 		return
 	}
 	if s.Leader == "" {
-		p.Add("there is no leader: writes wait until a majority of the voters is available")
+		p.Add("there is no leader: writes wait until a majority of the voters is available; %s", RecoverAdvice)
 	}
 	var down []string
 	voters, view := 0, membership.View{Members: members}

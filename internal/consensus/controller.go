@@ -47,7 +47,7 @@ func (r *Replica) controlMembers() {
 	r.pending = next.reasons
 	switch {
 	case next.handOver:
-		if !r.transferLeadership(raft.None) {
+		if !r.transferLeadership(next.successor) {
 			r.pending = append(r.pending, "this leader is to leave, and no other voter answers")
 		}
 	case next.change != nil:

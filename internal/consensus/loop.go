@@ -114,6 +114,7 @@ func (r *Replica) onTick() {
 	r.forgetCrashReports()
 	r.expireSessions()
 	r.controlMembers()
+	r.raiseFeature()
 	r.saveHardState()
 	r.publish()
 }
@@ -122,6 +123,12 @@ func (r *Replica) onTick() {
 func (r *Replica) step(m *pb.Message) {
 	from := r.member(m.GetFrom())
 	from.heard = r.tick
+	if index := r.contradicts(m); index != 0 {
+		r.diverge(m.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
+	}
+	if r.ctx.Err() != nil {
+		return
+	}
 	switch m.GetType() {
 	case pb.MsgHeartbeat:
 		if m.GetTerm() >= r.term {
@@ -212,6 +219,7 @@ func (r *Replica) followLeader(rd raft.Ready) {
 		r.log.Info("no leader", "term", term)
 		r.recordLoss()
 	} else {
+		r.hadLeader.Store(true)
 		r.recordLeader()
 		if lead == r.id {
 			r.pending = []string{"a majority must confirm the new leader, and the changes of the voters that are under way"}
@@ -306,6 +314,7 @@ func (r *Replica) apply(entries []*pb.Entry) error {
 	if r.machine.Cluster() != before {
 		r.updateMembers()
 	}
+	r.updateHasState()
 	r.updateAgreedTime()
 	r.recordEvents(out.Events, before)
 	r.sessions.end(out.Ended) // before callers here learn that locks are free
@@ -335,6 +344,7 @@ func (r *Replica) applyEntries(entries []*pb.Entry) (all state.Outcome, err erro
 		if err != nil {
 			return all, err
 		}
+		r.rememberPeers()
 		for _, a := range out.Answers {
 			if r.isOwn(a) {
 				all.Answers = append(all.Answers, a)

@@ -16,6 +16,9 @@ import (
 // ReadState returns the state in the directory of a replica that does not run. Its whole log is applied, also the entries that the replica
 // does not know to be committed: a majority may have acknowledged them. Of cfg it uses Cluster, Self, FS, Dir and Log. Damaged or lost
 // state is outcome.ErrStateLost. The caller must lock the directory.
+//
+// It also reads the state of a member that must not take part any more, because an fsync has failed or the leader has contradicted it:
+// such a log may lack entries, but those that it has were verified.
 func ReadState(cfg Config) (m *state.Machine, err error) {
 	r := &Replica{cfg: cfg, id: cfg.Self, log: cfg.Log}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -24,6 +25,8 @@ const (
 
 	// damagedFile is written when the disk has failed. While it exists the node stays out of consensus (S3, S4).
 	damagedFile = "damaged"
+	// divergedFile is written when the leader contradicts this node's state, with the same effect (S3).
+	divergedFile = "diverged"
 	// memberFile shows that the directory has had a log. It is written before other nodes hear of anything in that log.
 	memberFile = "member"
 
@@ -31,11 +34,35 @@ const (
 )
 
 // StateFiles returns the names of what a replica creates in its directory.
-func StateFiles() []string { return []string{logDir, snapshotDir, memberFile, damagedFile} }
+func StateFiles() []string {
+	return append([]string{logDir, snapshotDir, memberFile}, MarkerFiles()...)
+}
+
+// MarkerFiles returns the names of the files that keep a replica from starting.
+func MarkerFiles() []string { return []string{damagedFile, divergedFile} }
 
 func (r *Replica) lastIndex() uint64 {
 	index, _ := r.storage.LastIndex() // never fails
 	return index
+}
+
+// checkUsable returns an error if an earlier run has found that this member must not take part any more.
+func (r *Replica) checkUsable() error {
+	if r.cfg.Dir == "" {
+		return nil
+	}
+
+	text, err := r.readFile(divergedFile)
+	if text != "" {
+		return r.diverged(strings.TrimSpace(text))
+	}
+	if err == nil {
+		text, err = r.readFile(damagedFile)
+	}
+	if text != "" {
+		return fmt.Errorf("%w: its disk has failed before, see %s: %.200q", outcome.ErrStateLost, filepath.Join(r.cfg.Dir, damagedFile), text)
+	}
+	return err
 }
 
 // open restores the state machine and the log.
@@ -50,13 +77,7 @@ func (r *Replica) open() (err error) {
 		}
 		return r.setStorage(initialIndex, initialTerm, nil, wal.State{Term: initialTerm, Commit: initialIndex})
 	}
-	text, err := r.readFile(damagedFile)
-	if text != "" {
-		return fmt.Errorf("%w: its disk has failed before, see %s: %.200q", outcome.ErrStateLost, filepath.Join(r.cfg.Dir, damagedFile), text)
-	}
-	if err == nil {
-		err = r.openSnapshots()
-	}
+	err = r.openSnapshots()
 	if err == nil {
 		err = r.openLog()
 	}
@@ -197,7 +218,8 @@ func (r *Replica) markDamaged(err error) error {
 
 // writeDamaged writes the file that keeps this node from using its log again.
 func (r *Replica) writeDamaged(err error) {
-	text := fmt.Sprintf("%s\n%v\n\nThis node's log cannot be trusted any more. The node returns as a new member.\n", time.Now().Format(time.RFC3339), err)
+	text := fmt.Sprintf("%s\n%v\n\nThis node's log cannot be trusted any more. The node returns as a new member.\n"+
+		"If a majority of the voters has this file, `kith recover` begins a new cluster with what the log contains.\n", time.Now().Format(time.RFC3339), err)
 	if failed := disk.WriteFile(r.cfg.FS, filepath.Join(r.cfg.Dir, damagedFile), []byte(text)); failed != nil {
 		r.log.Error("cannot mark the state directory as damaged", "dir", r.cfg.Dir, "error", failed)
 	}

@@ -50,8 +50,9 @@ type candidate struct {
 // plannedChange is what the leader does next. At most one of its fields is set, apart from the reasons.
 type plannedChange struct {
 	change *state.Reconfiguration
-	// handOver: this leader is to leave, or to lose its vote, and another voter must lead first.
-	handOver bool
+	// handOver: this leader is to leave, or to lose its vote, and another voter must lead first: successor, or any if that is 0.
+	handOver  bool
+	successor uint64
 	// reasons say what the leader waits for, for Status.
 	reasons []string
 }
@@ -86,9 +87,11 @@ func (p *planner) plan() plannedChange {
 	if len(next.Voters)+len(next.Learners)+len(next.Removed) == 0 {
 		return p.plannedChange
 	}
-	if p.keepLeader(next) && len(next.Voters)+len(next.Learners)+len(next.Removed) == 0 {
-		p.handOver = true // now all other voters stay
-		return p.plannedChange
+	if p.keepLeader(next) {
+		p.successor = p.remainingVoter(next)
+		if p.handOver = p.successor != 0 || len(next.Voters)+len(next.Learners)+len(next.Removed) == 0; p.handOver {
+			return p.plannedChange
+		}
 	}
 	if why := p.lostQuorum(next); why != "" {
 		p.wait("%s", why)
@@ -98,13 +101,25 @@ func (p *planner) plan() plannedChange {
 	return p.plannedChange
 }
 
-// keepLeader takes this leader out of a change that removes it or takes its vote, and reports whether it did. The leader makes the rest
-// of the change first, and then hands over.
+// keepLeader takes this leader out of a change that removes it or takes its vote, and reports whether it did. If another voter
+// remains, that one leads first and makes the whole change: a configuration in between could depend on a node that is about to stop.
+// Otherwise this leader makes the rest of the change, and then hands over.
 func (p *planner) keepLeader(next *state.Reconfiguration) bool {
 	leader := func(id uint64) bool { return id == p.self }
 	before := len(next.Learners) + len(next.Removed)
 	next.Learners, next.Removed = slices.DeleteFunc(next.Learners, leader), slices.DeleteFunc(next.Removed, leader)
 	return len(next.Learners)+len(next.Removed) < before
+}
+
+// remainingVoter returns another voter that keeps its vote in a change and can lead, 0 if there is none.
+func (p *planner) remainingVoter(next *state.Reconfiguration) uint64 {
+	for _, m := range p.members {
+		changed := slices.Contains(next.Learners, m.id) || slices.Contains(next.Removed, m.id)
+		if m.role == voter && m.id != p.self && !changed && m.active && m.caughtUp && !m.stopping {
+			return m.id
+		}
+	}
+	return 0
 }
 
 // divide returns the members that stay and those that leave: they are not listed, or their node has returned with another state
@@ -305,7 +320,6 @@ func (p *planner) lostQuorum(next *state.Reconfiguration) string {
 	}
 	return fmt.Sprintf("a change to %d voters waits for %s, since a majority of them must answer", after, strings.Join(silent, ", "))
 }
-
 
 // isSettled reports whether a member need not wait for a change of the voters. A member that runs
 // waits if it gets a vote once it has caught up. A voter that stops waits for every change of the

@@ -19,6 +19,9 @@ func (r *Replica) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.R
 	if ctx.Err() != nil {
 		return nil, r.failed(context.Cause(ctx), outcome.NotDone)
 	}
+	if err := r.checkFeature(cmd); err != nil {
+		return nil, r.failed(err, outcome.NotDone)
+	}
 	size := cmd.SizeVT()
 	if size > maxCommandBytes {
 		return nil, r.failed(fmt.Errorf("%w: the command has %d bytes, the limit is %d", outcome.ErrTooLarge, size, maxCommandBytes), outcome.NotDone)

@@ -108,8 +108,12 @@ type Replica struct {
 	// logProblem and snapshotProblem say what this node lacks to write its log and its snapshots.
 	logProblem, snapshotProblem diskProblem
 
-	mu      sync.RWMutex // guards machine, which only changes while raftMu is held
-	machine *state.Machine
+	hasState  atomic.Bool // see HasState
+	hadLeader atomic.Bool
+
+	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
+	machine    *state.Machine
+	peersLists []*statepb.Cluster // see PeersLists
 
 	// raftMu is a mutex for the fields below: it contains a token while locked. A channel lets virtual time pass
 	// while the holder waits for the disk.
@@ -129,6 +133,10 @@ type Replica struct {
 	term    uint64
 	lead    uint64
 	applied uint64
+	// committedAtStart is the commit index that was on disk.
+	committedAtStart uint64
+	// featureSince is the tick since which all members support a higher feature level.
+	featureSince uint64
 	// leaderLost is the tick at which the last leader was lost.
 	leaderLost uint64
 	// termCommitted: this node leads and has applied an entry of its own term.
@@ -158,7 +166,7 @@ type Replica struct {
 }
 
 // Start opens the state of the replica and takes part in Raft. It blocks while it reads the state. Damaged or lost state
-// is outcome.ErrStateLost; other errors are those of the disk.
+// is outcome.ErrStateLost, intact state that it must not use a *HaltError; other errors are those of the disk.
 func Start(cfg Config) (*Replica, error) {
 	r := &Replica{
 		cfg: cfg, id: cfg.Self, log: cfg.Log, clock: cfg.Clock,
@@ -176,9 +184,14 @@ func Start(cfg Config) (*Replica, error) {
 	if r.cfg.SnapshotBytes == 0 {
 		r.cfg.SnapshotBytes, r.cfg.TrailBytes = 64<<20, 16<<20
 	}
-	if err := r.open(); err != nil {
+	if err := r.checkUsable(); err != nil {
 		return nil, err
 	}
+	if err := r.open(); err != nil {
+		return nil, haltIfNewer(err)
+	}
+	r.committedAtStart = r.hard.GetCommit()
+	r.rememberPeers()
 	r.agreedTime = agreedClock{base: r.machine.Time(), at: r.clock(), heard: r.machine.Time()}
 	if err := r.startRaft(); err != nil {
 		return nil, errors.Join(err, r.closeLog())
@@ -186,6 +199,7 @@ func Start(cfg Config) (*Replica, error) {
 	r.members.Store(new(make(map[uint64]*member)))
 	r.limits.update(r.term, raft.None, r.lastIndex(), raft.Ready{})
 	r.updateMembers()
+	r.updateHasState()
 	r.publish()
 	r.proposeNext = time.NewTimer(maxEntryDelay)
 	r.wg.Go(r.loop)
@@ -240,6 +254,12 @@ func (r *Replica) spawn(fn func()) bool {
 	return !r.closed
 }
 
+// Stop ends the replica with a cause, which calls and sessions report. It does not block; Close must follow.
+func (r *Replica) Stop(cause error) { r.cancel(cause) }
+
+// HadLeader reports whether the replica has known a leader since it started.
+func (r *Replica) HadLeader() bool { return r.hadLeader.Load() }
+
 // Close ends the replica and waits for all its goroutines. Calls in progress fail with outcome.ErrClosed.
 func (r *Replica) Close() error {
 	r.cancel(outcome.ErrClosed)
@@ -271,9 +291,13 @@ func (r *Replica) fail(err error) {
 	if r.ctx.Err() != nil {
 		return
 	}
+	err = haltIfNewer(err)
 	r.log.Error("this node leaves consensus", "error", err)
 	r.cfg.Timeline.Add(timeline.Event{Kind: timeline.Node, Text: "it takes no part in consensus any more", Cause: err.Error()})
-	r.cancel(fmt.Errorf("%w: %w", outcome.ErrStateLost, err))
+	if !errors.Is(err, outcome.ErrStateLost) {
+		err = fmt.Errorf("%w: %w", outcome.ErrStateLost, err)
+	}
+	r.cancel(err)
 }
 
 // call runs fn in the Raft loop and waits for that. After an error fn may still run.

@@ -152,3 +152,8 @@ func (r *Replica) isSettled(id uint64) bool {
 	}
 	return r.planner().isSettled(id)
 }
+
+// IsOnlyVoter reports whether no other member votes, as far as this node knows.
+func (r *Replica) IsOnlyVoter() bool {
+	return slices.Equal(r.cluster.Load().GetConfiguration().GetVoters(), []uint64{r.id})
+}

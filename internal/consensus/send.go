@@ -46,6 +46,7 @@ func (r *Replica) sendMessage(m *pb.Message) {
 	if to == nil {
 		return
 	}
+	r.addFingerprint(m)
 	if m.GetType() != pb.MsgApp {
 		r.addTiming(m, to)
 		to.pipe.Send(link.KindRaft, encodeMessage(m)) // raft repeats all of these

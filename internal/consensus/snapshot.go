@@ -38,7 +38,7 @@ type snapshots struct {
 	index     uint64 // of the newest one on disk, 0 if there is none
 	logBytes  int64  // appended to the log since then
 	writing   bool
-	wanted    bool   // a new member needs one
+	wanted    bool   // a new member needs one, or the newest is damaged
 	failures  int    // since the last success
 	notBefore uint64 // tick of the next attempt
 	// received is a state that was restored from the leader's snapshot, until raft has decided about it.
@@ -250,9 +250,11 @@ func (r *Replica) installSnapshot(rd raft.Ready) error {
 	}
 	r.mu.Lock()
 	r.machine = machine
+	r.rememberPeers()
 	r.mu.Unlock()
 	r.conf, r.applied, r.snapshots.index, r.snapshots.logBytes = confState(machine.Cluster()), index, index, 0
 	r.updateMembers()
+	r.updateHasState()
 	r.updateAgreedTime()
 	r.proposals.retry(r.tick) // their results may be in the snapshot (S8)
 	r.sessions.endMissing(machine)

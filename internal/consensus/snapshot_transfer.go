@@ -33,6 +33,8 @@ const (
 type transfer struct {
 	index       uint64
 	sent, total atomic.Int64
+	// unreachable is set if the transfer has failed before the file was read.
+	unreachable bool
 }
 
 // sendSnapshot sends the newest snapshot to a member that lacks entries which the log does not have any more.
@@ -55,6 +57,7 @@ func (r *Replica) sendSnapshot(msg *pb.Message) {
 		err := r.transferSnapshot(to, t, msg)
 		if err != nil {
 			r.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
+			r.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
 			sleep(r.ctx, time.Second<<min(failures, 5)) // raft asks for it again at once
 		}
 		r.inbox.do(func() {
@@ -71,6 +74,31 @@ func (r *Replica) sendSnapshot(msg *pb.Message) {
 	})
 }
 
+// replaceIfDamaged reads a snapshot whose transfer has failed. If the file is damaged or missing,
+// the state in memory is written again: the member needs that, and so does this node's next start.
+func (r *Replica) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
+	if t.unreachable || r.ctx.Err() != nil {
+		return
+	}
+
+	file, err := r.snaps.Open(snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm()})
+	if err == nil {
+		_, err = io.Copy(io.Discard, file)
+		file.Close()
+	}
+	if err == nil || disk.IsTemporary(err) {
+		return
+	}
+
+	r.inbox.do(func() {
+		if r.snapshots.index == of.GetIndex() && !r.snapshots.writing { // else there is a newer one
+			r.log.Error("the newest snapshot cannot be read, writing another one; check the disk", "error", err)
+			r.recordDisk("it cannot read its newest snapshot, and writes another one", err)
+			r.snapshots.wanted = true
+		}
+	})
+}
+
 func (r *Replica) transferSnapshot(to *member, t *transfer, msg *pb.Message) error {
 	file, size, err := r.snaps.Raw(snapshot.Meta{Index: t.index, Term: msg.GetSnapshot().GetMetadata().GetTerm()})
 	if err != nil {
@@ -81,6 +109,7 @@ func (r *Replica) transferSnapshot(to *member, t *transfer, msg *pb.Message) err
 	conn, _, err := r.cfg.Dial(ctx, to.Member, "", link.Snapshot)
 	cancel()
 	if err != nil {
+		t.unreachable = true
 		return err
 	}
 	defer conn.Close()
@@ -184,7 +213,7 @@ func (r *Replica) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 	if msg.GetFrom() != hello.RaftID || msg.GetTo() != r.id || msg.GetType() != pb.MsgSnap || size < 0 {
 		return fmt.Errorf("%w: the snapshot is not for this node", errMessage) // S2
 	}
-	machine, err := r.receiveChunks(conn, frames, snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm(), Size: size})
+	machine, err := r.receiveChunks(conn, frames, hello.RaftID, snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm(), Size: size})
 	if disk.IsTemporary(err) { // the leader tries again
 		r.snapshotProblem.set("cannot write a snapshot from %s: %v", hello.Name, err)
 	}
@@ -232,7 +261,7 @@ func (r *Replica) beginWith(s *pb.Snapshot) error {
 }
 
 // receiveChunks receives a snapshot and restores it while it arrives. It is stored with the others only after that, because the next start relies on them.
-func (r *Replica) receiveChunks(conn net.Conn, frames *link.FrameReader, meta snapshot.Meta) (*state.Machine, error) {
+func (r *Replica) receiveChunks(conn net.Conn, frames *link.FrameReader, from uint64, meta snapshot.Meta) (*state.Machine, error) {
 	w, err := r.snaps.Receive(meta)
 	if err != nil {
 		return nil, err
@@ -248,7 +277,10 @@ func (r *Replica) receiveChunks(conn net.Conn, frames *link.FrameReader, meta sn
 	if err != nil {
 		w.Abort()
 	}
-	if err = cmp.Or(err, <-restored); err != nil {
+	if err = cmp.Or(err, <-restored); err == nil {
+		err = r.compare(machine, from)
+	}
+	if err != nil {
 		w.Abort()
 		return nil, err
 	}

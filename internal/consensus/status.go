@@ -56,6 +56,8 @@ type Status struct {
 	// RefusalsForged is set after a node was reported as crashed, because connections to it were refused, and
 	// turned out to be alive. From then on, sessions of crashed nodes end by time-out; see [Replica.TrustRefusals].
 	RefusalsForged bool `json:"refusals_forged,omitempty"`
+	// FeatureLevel is that of the cluster, 0 before there is a replica. Releases that do not support it cannot be members.
+	FeatureLevel uint64 `json:"feature_level,omitzero"`
 	// Problem is what keeps the node from working, "" if nothing does.
 	Problem string `json:"problem,omitempty"`
 }
@@ -71,6 +73,8 @@ type MemberStatus struct {
 	// Connected reports whether this node has a connection to the member and, while there is no leader, whether
 	// it has heard from it since the last leader was lost.
 	Connected bool `json:"connected"`
+	// FeatureLevel is the highest one that the member supports, 0 without a connection to it.
+	FeatureLevel uint64 `json:"feature_level,omitzero"`
 	// Match is the last log index that the member is known to have, Lag the number of entries it lacks, and
 	// Active whether it has answered recently. Only the leader knows them.
 	Match  uint64 `json:"match,omitzero"`
@@ -119,6 +123,7 @@ func (r *Replica) publish() {
 		AgreedTime:     r.agreedTime.now(r.clock()),
 		SnapshotIndex:  r.snapshots.index,
 		Pending:        r.pending,
+		FeatureLevel:   r.machine.Cluster().GetFeature(),
 		RefusalsForged: r.machine.Cluster().GetRefusalsForged(),
 	}
 	switch {
@@ -148,7 +153,12 @@ func (r *Replica) memberStatus(leads bool) []MemberStatus {
 		s := MemberStatus{Name: m.GetName(), RaftID: m.GetRaftId(), PID: m.GetPid(), Connected: true,
 			Voter: slices.Contains(r.conf.GetVoters(), m.GetRaftId()), Learner: slices.Contains(r.conf.GetLearners(), m.GetRaftId())}
 		other := r.member(s.RaftID)
-		if other != nil {
+		if other == nil {
+			s.FeatureLevel = state.Feature
+		} else {
+			if other.contact.connected {
+				s.FeatureLevel = max(other.feature, 1)
+			}
 			s.Connected = other.pipe.Up() && (r.lead != raft.None || other.heard > r.leaderLost)
 			if t := other.transfer; t != nil {
 				s.SnapshotSent, s.SnapshotTotal = t.sent.Load(), t.total.Load()

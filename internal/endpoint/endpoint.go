@@ -35,7 +35,9 @@ type Config struct {
 	Dir        string
 	Key        string
 	Insecure   bool
-	Standalone bool // the list was made for this node alone
+	Standalone bool   // the list was made for this node alone
+	Durable    bool   // the node needs a state directory even if it is the only peer
+	Feature    uint64 // see link.Identity
 	Network    link.Network
 	Host       host.Host
 	Log        *slog.Logger

@@ -36,17 +36,9 @@ const (
 // returns the list of this node's last run, if there is one with this node. files are the paths where the peers file was searched for: the
 // cluster key can be beside them. It sets the fields of c that it finds out: Name, Cluster, Dir and Key. It blocks for joinTimeout at most.
 func (c *Config) Join(ctx context.Context, addresses string, port uint16, files []string) (*peers.Peers, error) {
-	if c.Name == "" {
-		host, _ := os.Hostname()
-		c.Name, _, _ = strings.Cut(host, ".")
-	}
-	key, err := joinKey(c.Key, files)
+	key, former, err := c.prepareJoin(files)
 	if err != nil {
 		return nil, err
-	}
-	former := c.formerList(key)
-	if !key.IsZero() {
-		c.Key = key.Text()
 	}
 	patience := joinTimeout
 	if former != nil {
@@ -81,6 +73,39 @@ func (c *Config) Join(ctx context.Context, addresses string, port uint16, files 
 			return nil, fmt.Errorf("kith: %s cannot join: %w", c.Name, err)
 		}
 	}
+}
+
+// Resume returns the list that a node which has joined, and has never had a peers file, remembers from
+// its last run; nil for other nodes. If there is one, it sets the fields of c as Join does.
+func (c *Config) Resume(files []string) *peers.Peers {
+	resumed := *c
+	_, former, err := resumed.prepareJoin(files)
+	if err != nil || former == nil {
+		return nil
+	}
+	if owner, err := statedir.Owner(c.Host.FS, resumed.Dir); err != nil || owner.Peers != "" {
+		return nil
+	}
+
+	*c = resumed
+	return former
+}
+
+// prepareJoin completes c, and returns the cluster key and the list of the last run, nil if there is none.
+func (c *Config) prepareJoin(files []string) (secret.Key, *peers.Peers, error) {
+	if c.Name == "" {
+		host, _ := os.Hostname()
+		c.Name, _, _ = strings.Cut(host, ".")
+	}
+	key, err := joinKey(c.Key, files)
+	if err != nil {
+		return key, nil, err
+	}
+
+	if !key.IsZero() {
+		c.Key = key.Text()
+	}
+	return key, c.formerList(key), nil
 }
 
 // joinKey returns the cluster key, which may be beside any of the files.
@@ -155,7 +180,7 @@ func (j joiner) ask(ctx context.Context, addr string) (list *peers.Peers, final 
 	}
 	question, _ := json.Marshal(j.request) // numbers and addresses
 	answer, id, err := link.AskToJoin(ctx, link.Config{
-		Network: j.Network, Cluster: j.Cluster, Name: j.Name, Key: j.key, Log: j.Log,
+		Network: j.Network, Cluster: j.Cluster, Name: j.Name, Key: j.key, Feature: j.Feature, Log: j.Log,
 		Incarnation: uint64(membership.NewIncarnation(j.Host.Now(), rand.Uint64())),
 	}, j.former, addr, question)
 	if refusal, ok := errors.AsType[*link.Refusal](err); ok && refusal.Code == link.CodeNameTaken {

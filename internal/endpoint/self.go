@@ -71,3 +71,9 @@ func describe(list []*peers.Peer) string {
 	}
 	return strings.Join(lines, ", ")
 }
+
+// IsListed reports whether Find would find this node in the list.
+func (c *Config) IsListed(list *peers.Peers) bool {
+	_, err := self(list, c.Name, c.PID, c.Host.Addresses)
+	return err == nil
+}

@@ -14,9 +14,9 @@ import (
 )
 
 // OpenStateDir finds, creates and locks the state directory. A cluster of one without a configured directory
-// has none, unless it had other peers before: then dir is "" and lock nil. The caller closes lock.
+// has none, unless it had one before or may join a cluster: then dir is "" and lock nil. The caller closes lock.
 func (e *Endpoint) OpenStateDir(list *peers.Peers) (dir string, lock io.Closer, err error) {
-	if e.cfg.Dir == "" && len(list.Peers) < 2 && (e.cfg.Standalone || !e.hasState(list)) {
+	if e.cfg.Dir == "" && len(list.Peers) < 2 && (e.cfg.Standalone || !e.cfg.Durable && !e.mayHaveState(list)) {
 		return "", nil, nil
 	}
 	const remedy = "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
@@ -80,14 +80,15 @@ func (e *Endpoint) findDir(list *peers.Peers, self statedir.Node) (string, error
 	return dir, nil
 }
 
-// hasState reports whether this node has a state directory from an earlier run.
-func (e *Endpoint) hasState(list *peers.Peers) bool {
+// mayHaveState reports whether this node has a state directory from an earlier run, under any name,
+// or whether one of several may be its own.
+func (e *Endpoint) mayHaveState(list *peers.Peers) bool {
 	dir, err := e.findDir(list, e.dirOwner(e.Self, list))
 	if err != nil {
-		return false
+		return errors.Is(err, statedir.ErrUnclear)
 	}
-	owner, err := statedir.Owner(e.cfg.Host.FS, dir)
-	return err == nil && owner.Name == e.Self.Name
+	_, err = statedir.Owner(e.cfg.Host.FS, dir)
+	return err == nil
 }
 
 // createDir creates a missing directory. It rejects a directory or a symbolic link that another user

@@ -169,6 +169,9 @@ func (l *Link) judge(self Identity, f handshake) *Refusal {
 	case !h.Purpose.known():
 		return &Refusal{Code: CodePurpose, Text: fmt.Sprintf("%s does not serve %q", self.Name, clip(string(h.Purpose)))}
 	}
+	if l.cfg.Heard != nil {
+		l.cfg.Heard(f.Hello)
+	}
 	var refusal *Refusal
 	if f.Purpose.forConsensus() {
 		refusal = judgeMember(self, f.Hello)

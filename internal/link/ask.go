@@ -9,10 +9,12 @@ import (
 	"time"
 )
 
-// Ask sends a question to another node over a new Bootstrap connection and returns the answer and that node's
-// identity. Call.Purpose is ignored. It blocks until the answer arrives or ctx ends. The errors are those of Dial.
+// Ask sends a question to another node over a new connection and returns the answer and that node's identity. The purpose
+// is Bootstrap unless the call says Join. It blocks until the answer arrives or ctx ends. The errors are those of Dial.
 func (l *Link) Ask(ctx context.Context, call Call, question []byte) ([]byte, Identity, error) {
-	call.Purpose = Bootstrap
+	if call.Purpose != Join {
+		call.Purpose = Bootstrap
+	}
 	return l.ask(ctx, call, question)
 }
 

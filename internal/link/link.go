@@ -40,7 +40,7 @@ const (
 	portAttempts = 32
 )
 
-// Config configures a link. All fields but Key, Advertise and Log are required.
+// Config configures a link. All fields but Feature, Key, Advertise, Heard and Log are required.
 type Config struct {
 	Network Network
 	// Bind is "ip:port" or ":port"; port 0 chooses one that is free for TCP and UDP.
@@ -54,6 +54,8 @@ type Config struct {
 	Feature     uint64     // see Identity
 	Key         secret.Key // zero: no TLS
 
+	// Heard sees each valid hello that is meant for this node, whichever cluster ID it has. It must not block.
+	Heard func(h Hello)
 	// Admit may refuse a hello that is otherwise acceptable. It may block for as long
 	// as a handshake may take; ctx ends with the link.
 	Admit func(ctx context.Context, h Hello) *Refusal

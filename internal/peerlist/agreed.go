@@ -1,9 +1,12 @@
 package peerlist
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +25,12 @@ var ErrNotMember = errors.New("kith: this node is not a member of a cluster yet"
 type Cluster interface {
 	// AgreedPeers returns the list and its revision, which is 0 if there is none yet, or if this node does not know it.
 	AgreedPeers() (list *peers.Peers, revision uint64)
+	// PeersHistory returns the agreed lists from a revision on, by revision, as far as this node remembers them.
+	PeersHistory(since uint64) map[uint64]*peers.Peers
+	// MemberPeers returns the entries of the members, nil if they are unknown.
+	MemberPeers() *peers.Peers
+	// Barrier blocks until this node has every change that was agreed before the call, or ctx ends.
+	Barrier(ctx context.Context) error
 	// ProposePeers replaces the list if it is still at that revision. It blocks until the result is known, or ctx ends.
 	ProposePeers(ctx context.Context, list *peers.Peers, revision uint64) error
 	// WatchPeers returns a channel that receives a value after each change of the list, and when this node becomes a member.
@@ -47,8 +56,12 @@ type Reconciler struct {
 	base      *peers.Peers
 	writing   *peers.Peers // see Base; nil after the first Edit
 	proposed  *peers.Peers // see Base
+	revision  uint64       // see Base
+	saved     *peers.Peers // Base.Agreed
+	agreed    *peers.Peers // the latest that this process has seen
 	edited    *peers.Peers
 	conflicts []Conflict
+	undone    []Conflict // until the file or the agreed list has another entry
 }
 
 // NewReconciler returns a Reconciler. dir is the state directory, "" without one. apply puts a list into force, or returns an
@@ -64,7 +77,7 @@ func NewReconciler(cluster Cluster, fs disk.FS, dir string, log *slog.Logger, ap
 	} else if err != nil {
 		return nil, err
 	}
-	r.base, r.writing, r.proposed = base.Read, base.Writing, base.Proposed
+	r.base, r.writing, r.proposed, r.revision, r.saved = base.Read, base.Writing, base.Proposed, base.Revision, base.Agreed
 	return r, nil
 }
 
@@ -94,14 +107,14 @@ func (r *Reconciler) edit(list *peers.Peers) (first bool, err error) {
 		return false, nil
 	}
 	if first = r.base == nil || r.writing != nil && Same(r.writing, list); first {
-		r.base = list
+		r.base, r.proposed = list, nil
 	}
 	r.writing = nil
 	before := r.edited
 	r.edited = list
-	merged, _, _ := r.merged()
+	merged := r.merged()
 	r.mu.Unlock()
-	if err = r.apply(merged); err != nil {
+	if err = r.apply(merged.list); err != nil {
 		r.mu.Lock()
 		r.edited = before
 		r.mu.Unlock()
@@ -116,26 +129,61 @@ func (r *Reconciler) wake() {
 	}
 }
 
-// merged returns the list that this node wants, and whether it differs from the agreed one of that revision. mu is held.
-func (r *Reconciler) merged() (list *peers.Peers, revision uint64, differs bool) {
-	agreed, revision := r.cluster.AgreedPeers()
-	if revision == 0 {
-		r.conflicts = nil
-		return r.edited, 0, true
+// merger is the result of applying this node's edits to the agreed list.
+type merger struct {
+	agreed   *peers.Peers
+	revision uint64       // of agreed, 0 if this node does not know the present one
+	list     *peers.Peers // that this node wants
+	differs  bool         // from agreed
+
+	base, edited *peers.Peers // between which the edits are
+	next         *peers.Peers // the base once the cluster has the edits
+	undone       []Conflict
+}
+
+// merged applies the edits, and updates the conflicts. mu is held.
+func (r *Reconciler) merged() merger {
+	m := merger{base: r.base, edited: r.edited, list: r.edited, next: r.edited, differs: true}
+	if agreed, revision := r.cluster.AgreedPeers(); revision > 0 {
+		r.agreed, m.revision = agreed, revision
 	}
-	base := r.base
+	if r.conflicts = nil; r.agreed == nil {
+		return m
+	}
+
+	m.agreed = r.agreed // also while this node returns as a new member: its file may be outdated
+	pending := !Same(r.base, r.edited)
+	if pending {
+		h := history{from: r.revision, to: m.revision, lists: r.cluster.PeersHistory(r.revision)}
+		m.base, m.undone = h.withoutUndone(r.base, r.proposed, r.edited, m.agreed)
+	}
 	if mutation.Bug(mutation.DiffAgreed) {
-		base = agreed
+		m.base = m.agreed
 	}
-	list, r.conflicts = merge(base, r.edited, agreed)
+	m.list, r.conflicts = merge(m.base, r.edited, m.agreed)
 	if r.proposed != nil { // the cluster may have that edit already, and the content may have changed since
-		list, _ = merge(r.proposed, r.edited, list)
+		m.list, _ = merge(r.proposed, r.edited, m.list)
+	}
+
+	if why := r.refusal(m.list, pending); why != "" {
+		r.conflicts = append(r.conflicts, Conflict{Entry: wholeList, Edited: why})
+		m.list = m.agreed
+	}
+	m.differs, m.next = !Same(m.list, m.agreed), nextBase(m.base, r.edited, r.conflicts)
+	return m
+}
+
+// refusal returns why the edits must not lead to this list, "" if they may. mu is held.
+func (r *Reconciler) refusal(list *peers.Peers, pending bool) string {
+	if pending {
+		if err := r.edited.CheckOverlap(r.cluster.MemberPeers()); err != nil {
+			return fmt.Sprintf("%v; if the list is right, add the new peers before you remove the others", err)
+		}
 	}
 	if err := list.Validate(); err != nil {
-		r.conflicts = append(r.conflicts, Conflict{Entry: wholeList, Edited: err.Error()})
-		return agreed, revision, false
+		return "the list of the cluster would be invalid: " + err.Error()
 	}
-	return list, revision, !Same(list, agreed)
+	return ""
 }
 
 // Lists returns the content of this node's file, nil without one; the list that the cluster has agreed on, nil if this node does not know it;
@@ -143,25 +191,40 @@ func (r *Reconciler) merged() (list *peers.Peers, revision uint64, differs bool)
 func (r *Reconciler) Lists() (file, agreed, wanted *peers.Peers) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	wanted, revision, _ := r.merged()
-	if revision > 0 {
-		agreed, _ = r.cluster.AgreedPeers()
+	m := r.merged()
+	if m.revision > 0 {
+		agreed = m.agreed.Clone()
 	}
 	if r.self == "" || r.file != "" {
 		file = r.edited
 	}
-	return file, agreed, wanted
+	return file, agreed, m.list
+}
+
+// LastAgreed returns the latest agreed list that this node knows, also from an earlier run, nil if there is none. It must not be changed.
+func (r *Reconciler) LastAgreed() *peers.Peers {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return cmp.Or(r.agreed, r.saved)
 }
 
 // Conflicts returns the edits that were not applied.
 func (r *Reconciler) Conflicts() []Conflict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.conflicts
+	if len(r.undone) > 0 {
+		mine, now := entries(r.edited), entries(r.agreed)
+		r.undone = slices.DeleteFunc(r.undone, func(c Conflict) bool { return mine[c.Entry] != c.Edited || now[c.Entry] == c.Edited })
+	}
+	return slices.Concat(r.conflicts, r.undone)
 }
 
-// retryPause is the time between two attempts to propose an edit.
-const retryPause = 250 * time.Millisecond
+const (
+	// retryPause is the time between two attempts to propose an edit.
+	retryPause = 250 * time.Millisecond
+	// barrierTimeout bounds one attempt to learn the present list.
+	barrierTimeout = 5 * time.Second
+)
 
 // Run follows the agreed list and proposes this node's edits, until ctx ends.
 func (r *Reconciler) Run(ctx context.Context) {
@@ -186,47 +249,116 @@ func (r *Reconciler) Run(ctx context.Context) {
 // reconcile puts the list into force, and proposes it unless it is the agreed one.
 func (r *Reconciler) reconcile(ctx context.Context) error {
 	r.readFile()
-	r.applying.Lock()
-	r.mu.Lock()
-	list, revision, differs := r.merged()
-	before, edited := r.base, r.edited
-	base := nextBase(before, edited, r.conflicts)
-	r.mu.Unlock()
-	err := r.apply(list)
-	r.applying.Unlock()
-	if err != nil {
-		if ctx.Err() == nil {
-			r.log.Warn("the peers list cannot be used, and this node proposes no edits until it changes", "error", err)
+	m, ok := r.applyMerged(ctx)
+
+	// An edit that changes nothing is done. That is only true of the present list, and this node's
+	// copy may be older. A proposal needs no such check, because it names its revision.
+	if ok && !m.differs && r.isPending(m) {
+		waiting, cancel := context.WithTimeout(ctx, barrierTimeout)
+		defer cancel()
+		if err := r.cluster.Barrier(waiting); err != nil {
+			return err
 		}
+		confirmed := m.edited
+		if m, ok = r.applyMerged(ctx); m.edited != confirmed {
+			return nil // Edit has woken Run
+		}
+	}
+	if !ok {
 		return nil
 	}
-	if differs {
-		if err := r.propose(ctx, Base{Read: before, Proposed: edited}, list, revision); err != nil {
+
+	if r.mayStillApply(m) { // the next revision decides that
+		return cmp.Or(r.cluster.ProposePeers(ctx, m.agreed, m.revision), ErrListChanged)
+	}
+	if m.differs {
+		if err := r.propose(ctx, m); err != nil {
 			return err
 		}
+		m.agreed, m.revision = m.list, m.revision+1
 	}
-	if differs || !Same(before, base) {
-		if err := r.save(Base{Read: base}); err != nil {
-			return err
-		}
+	if m.revision == 0 {
+		return ErrNotMember
 	}
-	r.mu.Lock()
-	r.base, r.proposed = base, nil
-	r.mu.Unlock()
+
+	if err := r.advance(m, Base{Read: m.next}); err != nil {
+		return err
+	}
 	return r.writeBack(ctx)
 }
 
-// propose makes list the agreed one. The result may never be known, so what was proposed is on disk before.
-func (r *Reconciler) propose(ctx context.Context, base Base, list *peers.Peers, revision uint64) error {
-	if !Same(base.Read, base.Proposed) {
-		if err := r.save(base); err != nil {
-			return err
-		}
+// applyMerged puts the list that this node wants into force. It returns false if that is not usable.
+func (r *Reconciler) applyMerged(ctx context.Context) (merger, bool) {
+	r.applying.Lock()
+	defer r.applying.Unlock()
+	r.mu.Lock()
+	m := r.merged()
+	r.mu.Unlock()
+
+	err := r.apply(m.list)
+	if err != nil && ctx.Err() == nil {
+		r.log.Warn("the peers list cannot be used, and this node proposes no edits until it changes", "error", err)
+	}
+	return m, err == nil
+}
+
+// isPending reports whether the base is about to change.
+func (r *Reconciler) isPending(m merger) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.proposed != nil || !Same(r.base, m.next)
+}
+
+// mayStillApply reports whether an earlier proposal, of other content than the present one, can still take effect.
+func (r *Reconciler) mayStillApply(m merger) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.proposed != nil && m.revision > 0 && m.revision == r.revision && !Same(r.proposed, m.edited)
+}
+
+// propose makes m.list the agreed one. The result may never be known, so what was proposed is on disk before.
+func (r *Reconciler) propose(ctx context.Context, m merger) error {
+	if m.revision == 0 && m.agreed != nil {
+		return ErrNotMember
+	}
+	if m.revision == 0 { // the first list of the cluster
+		return r.cluster.ProposePeers(ctx, m.list, 0)
+	}
+
+	first := r.proposed == nil // only this goroutine changes it
+	if err := r.advance(m, Base{Read: m.base, Proposed: m.edited}); err != nil {
+		return err
+	}
+	err := r.cluster.ProposePeers(ctx, m.list, m.revision)
+	if first && errors.Is(err, ErrListChanged) { // the cluster certainly does not have the edit from this node
 		r.mu.Lock()
-		r.proposed = base.Proposed
+		r.proposed = nil
 		r.mu.Unlock()
 	}
-	return r.cluster.ProposePeers(ctx, list, revision)
+	return err
+}
+
+// advance replaces the base by one that is valid at the revision of m: on disk, then in memory.
+func (r *Reconciler) advance(m merger, next Base) error {
+	next.Agreed, next.Revision = m.agreed, m.revision
+	r.mu.Lock()
+	same := r.revision == next.Revision && Same(r.base, next.Read) && (r.proposed == nil) == (next.Proposed == nil)
+	r.mu.Unlock()
+	if !same {
+		if err := r.write(next); err != nil {
+			return err
+		}
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.base, r.proposed, r.revision, r.saved = next.Read, next.Proposed, next.Revision, next.Agreed
+	for _, c := range m.undone {
+		if !slices.Contains(r.undone, c) {
+			r.undone = append(r.undone, c)
+		}
+	}
+	return nil
 }
 
 // nextBase returns the base once the cluster has the edits: the edited content, except for edits in conflict.
@@ -246,7 +378,15 @@ func nextBase(base, edited *peers.Peers, conflicts []Conflict) *peers.Peers {
 	return fromEntries(all)
 }
 
+// save writes other content of the file, at the present revision.
 func (r *Reconciler) save(base Base) error {
+	r.mu.Lock()
+	base.Agreed, base.Revision = r.saved, r.revision
+	r.mu.Unlock()
+	return r.write(base)
+}
+
+func (r *Reconciler) write(base Base) error {
 	if r.dir == "" {
 		return nil
 	}

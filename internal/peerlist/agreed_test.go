@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,7 +20,18 @@ type fakeCluster struct {
 	mu       sync.Mutex
 	list     *peers.Peers
 	revision uint64
+	history  map[uint64]*peers.Peers
 }
+
+func (c *fakeCluster) PeersHistory(uint64) map[uint64]*peers.Peers {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.history)
+}
+
+func (c *fakeCluster) MemberPeers() *peers.Peers { return nil }
+
+func (c *fakeCluster) Barrier(context.Context) error { return nil }
 
 func (c *fakeCluster) AgreedPeers() (*peers.Peers, uint64) {
 	c.mu.Lock()
@@ -34,6 +46,10 @@ func (c *fakeCluster) ProposePeers(_ context.Context, list *peers.Peers, revisio
 		return ErrListChanged
 	}
 	c.list, c.revision = list.Clone(), revision+1
+	if c.history == nil {
+		c.history = make(map[uint64]*peers.Peers)
+	}
+	c.history[c.revision] = list.Clone()
 	return nil
 }
 

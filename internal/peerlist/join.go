@@ -12,6 +12,8 @@ import (
 type JoinRequest struct {
 	PID  uint32 `json:"pid,omitempty"`  // 0 means the next free one
 	Port uint16 `json:"port,omitempty"` // of messages; 0 means that of the member, or the next free one at the same address
+	// ControlPort is that of a new entry with Port; 0 means the default.
+	ControlPort uint16 `json:"control_port,omitempty"`
 	// Addresses are those of the node's machine.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
@@ -37,7 +39,7 @@ func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from 
 		}
 		return joined, nil
 	}
-	p := &peers.Peer{Name: name, PID: r.PID, Port: r.Port}
+	p := &peers.Peer{Name: name, PID: r.PID, Port: r.Port, ControlPort: r.ControlPort}
 	if p.PID == 0 {
 		for _, other := range list.Peers {
 			p.PID = max(p.PID, other.PID+1)

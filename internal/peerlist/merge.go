@@ -16,21 +16,27 @@ type Conflict struct {
 	Entry          string // the name of the peer, "info/" and a key, or wholeList
 	Before, Edited string // in this node's file
 	Agreed         string // in the list of the cluster
+	// Undone means that the cluster has had the edit, or may have, and has Before again.
+	Undone bool
 }
 
-// wholeList is the entry of a conflict between all edits and the agreed list: together they are invalid, for the reason in Edited.
+// wholeList is the entry of a conflict between all edits and the agreed list: together they are invalid or foreign, for the reason in Edited.
 const wholeList = ""
 
 // String describes the conflict and the remedy.
 func (c Conflict) String() string {
 	if c.Entry == wholeList {
-		return "the edits made here do not apply until they are corrected, because the list of the cluster would be invalid: " + c.Edited
+		return "the edits made here do not apply until they are corrected, because " + c.Edited
 	}
 	or := func(s string) string {
 		if s == "" {
 			return "no entry"
 		}
 		return s
+	}
+	if c.Undone {
+		return fmt.Sprintf("%s was changed here from %s to %s, and the cluster has been changed back since: change the file back, too, "+
+			"and repeat the edit if you want it", c.Entry, or(c.Before), or(c.Edited))
 	}
 	return fmt.Sprintf("%s was changed here from %s to %s, and the cluster has %s: change the file again, to one of the last two",
 		c.Entry, or(c.Before), or(c.Edited), or(c.Agreed))
@@ -41,13 +47,11 @@ func (c Conflict) String() string {
 func merge(base, edited, agreed *peers.Peers) (*peers.Peers, []Conflict) {
 	before, mine, now := entries(base), entries(edited), entries(agreed)
 	var conflicts []Conflict
-	names := maps.Clone(before)
-	maps.Copy(names, mine)
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for _, name := range allNames(before, mine) {
 		switch {
 		case before[name] == mine[name] || now[name] == mine[name]:
 		case now[name] != before[name] && !derived(name):
-			conflicts = append(conflicts, Conflict{name, before[name], mine[name], now[name]})
+			conflicts = append(conflicts, Conflict{Entry: name, Before: before[name], Edited: mine[name], Agreed: now[name]})
 		case mine[name] == "":
 			delete(now, name)
 		default:
@@ -59,6 +63,13 @@ func merge(base, edited, agreed *peers.Peers) (*peers.Peers, []Conflict) {
 		list.Info[infoCount] = float64(len(list.Peers))
 	}
 	return list, conflicts
+}
+
+// allNames returns the names of the entries that either list has, sorted.
+func allNames(a, b map[string]string) []string {
+	names := maps.Clone(a)
+	maps.Copy(names, b)
+	return slices.Sorted(maps.Keys(names))
 }
 
 // infoCount and infoUpdated are metadata that every edit changes; see peers.Peers.Add.

@@ -34,6 +34,8 @@ type Config struct {
 	Name        string // of a standalone node, "" for the host's
 	FS          disk.FS
 	Log         *slog.Logger
+	// Members: see peers.Syncer.SetMembers. It may be nil.
+	Members func(current *peers.Peers) *peers.Peers
 }
 
 // Source is where the list comes from.
@@ -165,6 +167,7 @@ func (cfg Config) openServer(ctx, running context.Context, url, apikey, path str
 	if err != nil {
 		return Source{}, nil, fmt.Errorf("kith: %w", err)
 	}
+	s.SetMembers(cfg.Members)
 	err = s.Once(ctx)
 	list := s.Current()
 	if list == nil {

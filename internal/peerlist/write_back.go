@@ -49,11 +49,11 @@ func (r *Reconciler) writeBack(ctx context.Context) error {
 		return nil
 	}
 	r.mu.Lock()
-	list, revision, differs := r.merged()
+	m := r.merged()
 	before, base, conflicts := r.edited, r.base, len(r.conflicts)
 	r.mu.Unlock()
-	next := rewrite(before, list)
-	if _, err := list.Get(r.self); err != nil || revision == 0 || differs || conflicts > 0 || Same(before, next) {
+	next := rewrite(before, m.list)
+	if _, err := m.list.Get(r.self); err != nil || m.revision == 0 || m.differs || conflicts > 0 || Same(before, next) {
 		return nil
 	}
 	if r.file != "" {

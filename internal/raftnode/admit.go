@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/bootstrap"
+	"github.com/kith-go/kith/internal/consensus"
 	"github.com/kith-go/kith/internal/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/state/statepb"
@@ -51,19 +52,41 @@ func (n *Node) admit(ctx context.Context, name string, pid uint32, directory str
 	return 0, fmt.Errorf("the cluster does not admit %s: %v %s", name, result.GetCode(), result.GetDetail())
 }
 
-// Refuse returns why a handshake is refused: the caller is a member that has left the cluster, and may not know that.
-// Nil accepts it.
+// Refuse returns why a handshake is refused: the caller's release is too old for the cluster (S9), or it
+// is a member that has left the cluster, and may not know that. Nil accepts it.
 func (n *Node) Refuse(hello link.Hello) *link.Refusal {
 	replica := n.current()
-	if replica == nil || hello.Purpose != link.Raft && hello.Purpose != link.Snapshot || !replica.IsRemoved(hello.RaftID) {
+	if replica == nil || hello.Purpose == link.Probe {
 		return nil
 	}
-	return &link.Refusal{Code: link.CodeRemoved, Text: fmt.Sprintf("member %d was removed from the cluster", hello.RaftID)}
+
+	if err := checkFeature(replica, hello.Identity); err != nil {
+		return &link.Refusal{Code: link.CodeTooOld, Text: err.Error()}
+	}
+	if (hello.Purpose == link.Raft || hello.Purpose == link.Snapshot) && replica.IsRemoved(hello.RaftID) {
+		return &link.Refusal{Code: link.CodeRemoved, Text: fmt.Sprintf("member %d was removed from the cluster", hello.RaftID)}
+	}
+	return nil
 }
 
-// checkRemoved ends a membership if err is the refusal of a member that has left the cluster.
-func (m membership) checkRemoved(err error) {
-	if refusal, ok := errors.AsType[*link.Refusal](err); ok && refusal.Code == link.CodeRemoved {
+// checkFeature returns an error if another node could not apply the log.
+func checkFeature(replica *consensus.Replica, other link.Identity) error {
+	supported, level := max(other.Feature, 1), replica.Feature()
+	if supported >= level {
+		return nil
+	}
+	return fmt.Errorf("%s is too old for this cluster: it supports feature level %d, and the cluster has level %d; "+
+		"install the release that the other nodes run", other.Name, supported, level)
+}
+
+// checkRefusal ends a membership if err is a refusal that every member would repeat.
+func (m membership) checkRefusal(err error) {
+	refusal, ok := errors.AsType[*link.Refusal](err)
+	switch {
+	case !ok:
+	case refusal.Code == link.CodeRemoved:
 		m.end(outcome.ErrRemoved)
+	case refusal.Code == link.CodeTooOld:
+		m.end(&consensus.HaltError{Err: refusal})
 	}
 }

@@ -56,19 +56,22 @@ func (n *Node) Ready(ctx context.Context) error {
 	return r.Ready(ctx)
 }
 
-// View runs fn with this node's copy of the state, which fn must not keep or change. It fails while there is none.
+var errNoState = errors.New("kith: no state yet")
+
+// View runs fn with this node's copy of the state, which fn must not keep or change. It fails while there is none, or
+// only one that is catching up.
 func (n *Node) View(fn func(*state.Machine)) error {
 	if n.parent.Err() != nil {
 		return &outcome.Error{Op: "read state", Err: context.Cause(n.parent)}
 	}
-	if r := n.current(); r != nil {
+	if r := n.current(); r != nil && r.HasState() {
 		r.View(fn)
 		return nil
 	}
 	n.mu.Lock()
 	final := n.err
 	n.mu.Unlock()
-	err := cmp.Or(final, n.outsider(), errors.New("kith: no state yet"))
+	err := cmp.Or(final, n.outsider(), errNoState)
 	return &outcome.Error{Op: "read state", Err: err, Hint: n.waitReason()}
 }
 
@@ -101,9 +104,9 @@ func (n *Node) ClientSession(ctx context.Context, client string, ttl time.Durati
 	return r.ClientSession(ctx, client, ttl)
 }
 
-// Context ends with the node, or when Raft stops on it. Its cause is the reason. If the node returns as
-// a new member, Context returns another one.
-func (n *Node) Context() context.Context { return n.membership().ctx }
+// Context ends with the node, or when it has halted. Its cause is the reason. It does not end while the node returns
+// as a new member.
+func (n *Node) Context() context.Context { return n.usable }
 
 // Replica waits for the bootstrap and returns the replica. Its errors are *outcome.Error with the
 // outcome NotDone: ErrStateLost and ErrRemoved at once, ErrNotMember and ErrNoQuorum when ctx ends, ErrClosed.

@@ -16,9 +16,9 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// ask sends a bootstrap request to a listed peer.
+// ask sends a bootstrap request to another node.
 func (n *Node) ask(ctx context.Context, name string, question []byte) ([]byte, error) {
-	addr, err := n.cfg.Locate(name)
+	addr, err := n.locate(name)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 	}
 	if addr == "" {
 		var err error
-		if addr, err = n.cfg.Locate(name); err != nil {
+		if addr, err = n.locate(name); err != nil {
 			// The member was renamed and this node has not met it since. Any peer may be it: the
 			// others refuse, by the Raft ID, and callers retry.
 			if name, addr, err = n.anyPeer(err); err != nil {
@@ -44,11 +44,19 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 		}
 	}
 	conn, id, err := n.link.Dial(ctx, link.Call{Name: name, Addr: addr, Purpose: purpose, RaftID: to.GetRaftId()})
-	if err == nil {
-		n.Met(id)
+	if err != nil {
+		member.checkRefusal(err)
+		return nil, id, err
 	}
-	member.checkRemoved(err)
-	return conn, id, err
+	n.Met(id)
+
+	if replica := n.current(); replica != nil && conn != nil {
+		if err := checkFeature(replica, id); err != nil { // the log would halt it
+			conn.Close()
+			return nil, id, err
+		}
+	}
+	return conn, id, nil
 }
 
 // others returns the listed peers without this node.
@@ -129,6 +137,7 @@ func (n *Node) Met(id link.Identity) {
 	}
 	member := n.membership()
 	n.bootstrap.Met(id.Name, id.ClusterID)
+	n.addCaller(id.Name, id.Addr.String())
 	own := n.bootstrap.Identity()
 	if own.Record == nil || own.Record.ClusterID != id.ClusterID || id.RaftID == 0 {
 		return

@@ -58,3 +58,42 @@ func (n *Node) join(ctx context.Context, name string, from netip.Addr, request p
 	}
 	return peerlist.JoinReply{Peers: list}
 }
+
+// enlist asks a member to add this node to the agreed list, if it has addresses to join. A node that
+// is removed while it runs stays removed.
+func (n *Node) enlist(ctx context.Context, via string) (asked bool, err error) {
+	if len(n.cfg.JoinAddrs) == 0 || n.served {
+		return false, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	for _, pid := range []uint32{n.cfg.PID, 0} { // another peer may have the PID by now
+		if err = n.askToJoin(ctx, via, peerlist.JoinRequest{PID: pid, Port: n.cfg.Self.Port, ControlPort: n.cfg.Self.ControlPort}); err == nil {
+			break
+		}
+	}
+	return true, err
+}
+
+func (n *Node) askToJoin(ctx context.Context, via string, request peerlist.JoinRequest) error {
+	addr, err := n.locate(via)
+	if err != nil {
+		return err
+	}
+
+	question, _ := json.Marshal(request) // numbers
+	answer, _, err := n.link.Ask(ctx, link.Call{Name: via, Addr: addr, Purpose: link.Join}, question)
+	if err != nil {
+		return err
+	}
+
+	var reply peerlist.JoinReply
+	if err := json.Unmarshal(answer, &reply); err != nil {
+		return err
+	}
+	if reply.Error != "" {
+		return errors.New(reply.Error)
+	}
+	return nil
+}

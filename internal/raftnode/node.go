@@ -34,16 +34,23 @@ type Config struct {
 	Incarnation uint64
 	// Peers returns the peers list in force.
 	Peers func() *peers.Peers
+	// Self is this node's entry, with which it runs.
+	Self *peers.Peer
 	// Locate returns the control address of the peer with this name.
 	Locate func(name string) (addr string, err error)
+	// Contacts returns the control addresses of nodes that may be members, by name, whether or not Peers has them.
+	Contacts func() map[string]string
+	// JoinAddrs are control addresses of possible members. A node that has them asks to be added if it is not listed.
+	JoinAddrs []string
 	// BootstrapVoters overrides which voters must be present for the bootstrap (S1).
 	BootstrapVoters []string
-	// Join means that the cluster exists.
-	Join bool
+	// Join means that the cluster exists. NoBootstrap forbids forming one. Standalone means that no member can know this node.
+	Join, NoBootstrap, Standalone bool
 
 	FS    disk.FS
 	Dir   string
 	Clock func() time.Duration
+	Now   func() time.Time
 	Log   *slog.Logger
 	// Timeline: see consensus.Config.
 	Timeline *timeline.Log
@@ -70,6 +77,12 @@ type Node struct {
 	stop    context.CancelCauseFunc
 	done    sync.WaitGroup
 
+	usable context.Context // ends with parent, or when this node has halted
+	halt   context.CancelCauseFunc
+
+	strangers chan link.Hello // of members of clusters that this node does not belong to
+	served    bool            // a replica has known a leader; belongs to run
+
 	bootstrap *bootstrap.Bootstrapper
 
 	mu      sync.Mutex // guards the fields below
@@ -80,6 +93,7 @@ type Node struct {
 	changed chan struct{}     // closed and replaced whenever one of the fields above changes
 	warned  time.Time         // when calls that wait for the bootstrap were last logged
 	names   map[uint64]string // of members that this node has met, by Raft ID
+	callers map[string]string // addresses of members of any cluster that this node has met, by name
 }
 
 // membership is the time during which this node is one member of the cluster, with the bootstrap before it.
@@ -92,12 +106,34 @@ type membership struct {
 // contexts; Close must be called before that. A damaged directory is not an error: the node then
 // tries to return as a new member, which Status shows (S3).
 func New(ctx context.Context, cfg Config) (*Node, error) {
-	n := &Node{cfg: cfg, log: cfg.Log, parent: ctx, changed: make(chan struct{}), names: make(map[uint64]string)}
+	n := &Node{
+		cfg:       cfg,
+		log:       cfg.Log,
+		parent:    ctx,
+		strangers: make(chan link.Hello, maxCallers),
+		changed:   make(chan struct{}),
+		names:     make(map[uint64]string),
+		callers:   make(map[string]string),
+	}
 	n.running, n.stop = context.WithCancelCause(ctx)
+	n.usable, n.halt = context.WithCancelCause(ctx)
 	n.member.ctx, n.member.end = context.WithCancelCause(ctx)
+
 	b := bootstrap.Config{
-		Name: cfg.Name, Peers: bootstrapPeers(cfg.Peers()), Override: cfg.BootstrapVoters, Join: cfg.Join,
-		Ask: n.ask, Admit: n.admit, Log: cfg.Log,
+		Name:        cfg.Name,
+		Peers:       bootstrapPeers(cfg.Peers()),
+		Override:    cfg.BootstrapVoters,
+		Join:        cfg.Join,
+		NoBootstrap: cfg.NoBootstrap,
+		Contacts:    n.contacts,
+		Enlist:      n.enlist,
+		Now:         cfg.Now,
+		Ask:         n.ask,
+		Admit:       n.admit,
+		Log:         cfg.Log,
+	}
+	if cfg.listens() {
+		b.Listen = listenTime
 	}
 	if cfg.Dir != "" {
 		b.Store = bootstrap.InDirectory(cfg.FS, cfg.Dir, consensus.StateFiles()...)
@@ -118,7 +154,10 @@ func (n *Node) Attach(l *link.Link) {
 }
 
 // Start begins the bootstrap, or the replica of a node that is a member already, after Attach. It does not block.
-func (n *Node) Start() { n.done.Go(n.run) }
+func (n *Node) Start() {
+	n.done.Go(n.run)
+	n.done.Go(n.followStrangers)
+}
 
 // Close stops the replica and waits for it. Calls that wait fail when the context given to New ends.
 func (n *Node) Close() {
@@ -182,11 +221,11 @@ func (n *Node) run() {
 	}
 }
 
-// canReturn reports whether becoming a new member helps after err. It does not if the log has commands that only a later
-// release knows (S9): that release can use the state as it is.
+// canReturn reports whether becoming a new member helps after err.
 func canReturn(err error) bool {
-	_, unknown := errors.AsType[*state.UnknownCommandError](err)
-	return !unknown && (errors.Is(err, outcome.ErrStateLost) || errors.Is(err, outcome.ErrRemoved))
+	_, halted := errors.AsType[*consensus.HaltError](err)
+	_, inconsistent := errors.AsType[*state.UnknownCommandError](err)
+	return !halted && !inconsistent && (errors.Is(err, outcome.ErrStateLost) || errors.Is(err, outcome.ErrRemoved))
 }
 
 // runMember takes the node from the bootstrap to the end of its membership, and returns the reason for that.
@@ -198,6 +237,9 @@ func (n *Node) runMember() error {
 	member := n.membership()
 	if err == nil {
 		err = context.Cause(member.ctx)
+	}
+	if err == nil && id.Superseded != "" {
+		err = n.superseded(id.Record.ClusterID, id.Superseded)
 	}
 	if err == nil && n.bootstrap.Renamed() {
 		err = n.bootstrap.Confirm(n.running)
@@ -222,9 +264,11 @@ func (n *Node) runMember() error {
 	case <-member.ctx.Done():
 		err = context.Cause(member.ctx)
 		n.set(func() { n.replica = nil })
+		replica.Stop(err)
 	case <-replica.Context().Done():
 		err = context.Cause(replica.Context())
 	}
+	n.served = n.served || replica.HadLeader()
 	if err := replica.Close(); err != nil {
 		n.log.Error("closing the log failed", "error", err)
 	}
@@ -237,13 +281,14 @@ func (n *Node) membership() membership {
 	return n.member
 }
 
-// endMembership ends the contexts of calls, and begins the next membership unless this was the last one.
+// endMembership begins the next membership or, if this was the last one, ends the calls that follow the state.
 func (n *Node) endMembership(err error, last bool) {
 	n.set(func() {
 		n.replica = nil
 		n.member.end(err)
 		if last {
 			n.err = err
+			n.halt(err)
 		} else {
 			n.member.ctx, n.member.end = context.WithCancelCause(n.parent)
 			clear(n.names)

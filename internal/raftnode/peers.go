@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/kith-go/kith/internal/consensus"
 	"github.com/kith-go/kith/internal/outcome"
@@ -19,7 +18,7 @@ import (
 // know it yet.
 func (n *Node) AgreedPeers() (list *peers.Peers, revision uint64) {
 	replica := n.current()
-	if replica == nil {
+	if replica == nil || !replica.HasState() {
 		return nil, 0
 	}
 	var c *statepb.Cluster
@@ -47,7 +46,7 @@ func PeersOf(c *statepb.Cluster) *peers.Peers {
 // with peerlist.ErrNotMember.
 func (n *Node) ProposePeers(ctx context.Context, list *peers.Peers, revision uint64) error {
 	replica := n.current()
-	if replica == nil || revision == 0 && !n.isIn(replica) {
+	if replica == nil || !replica.HasState() {
 		return peerlist.ErrNotMember
 	}
 	set := &statepb.SetPeers{PeersRevision: revision}
@@ -74,12 +73,34 @@ func (n *Node) ProposePeers(ctx context.Context, list *peers.Peers, revision uin
 	return nil
 }
 
-// isIn reports whether the state has this node as a member. While a node joins, its own copy of the state is older than that.
-func (n *Node) isIn(replica *consensus.Replica) (found bool) {
-	replica.View(func(m *state.Machine) {
-		found = slices.ContainsFunc(m.Cluster().GetMembers(), func(m *statepb.Member) bool { return m.GetName() == n.cfg.Name })
-	})
-	return found
+// PeersHistory returns the agreed lists from a revision on, by revision, as far as this node remembers them.
+func (n *Node) PeersHistory(since uint64) map[uint64]*peers.Peers {
+	lists := make(map[uint64]*peers.Peers)
+	if replica := n.current(); replica != nil {
+		for _, c := range replica.PeersLists() {
+			if c.GetPeersRevision() >= since {
+				lists[c.GetPeersRevision()] = PeersOf(c)
+			}
+		}
+	}
+	return lists
+}
+
+// MemberPeers returns the entries of the members of the cluster, this node's as it runs. It returns nil while they are unknown.
+func (n *Node) MemberPeers() *peers.Peers {
+	var c *statepb.Cluster
+	if n.View(func(m *state.Machine) { c = m.Cluster() }) != nil {
+		return nil
+	}
+
+	agreed, members := PeersOf(c), &peers.Peers{Peers: []*peers.Peer{n.cfg.Self}}
+	for _, m := range c.GetMembers() {
+		entry, err := agreed.Get(m.GetName())
+		if _, missing := members.Get(m.GetName()); err == nil && missing != nil {
+			members.Peers = append(members.Peers, entry)
+		}
+	}
+	return members
 }
 
 // EditPeers replaces the agreed list by the one that edit returns for it, and returns that. edit is called again if the list changes

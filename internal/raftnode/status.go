@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 
 	"github.com/kith-go/kith/internal/bootstrap"
@@ -31,6 +32,9 @@ func (n *Node) Status() consensus.Status {
 	}
 	if err != nil {
 		s.State, s.Problem = "lost", err.Error()
+		if _, halted := errors.AsType[*consensus.HaltError](err); halted {
+			s.State = "halted"
+		}
 	}
 	return s
 }

@@ -110,6 +110,10 @@ func (d *Directory) read() error {
 	if err != nil {
 		return err
 	}
+	if id.RaftID >= d.State.Cluster().GetNextMember() {
+		return fmt.Errorf("%s belongs to a member that has not received the state of its cluster yet: use the directory of another node, "+
+			"or an earlier state of this one, in files whose names contain .lost-", d.Path)
+	}
 	d.Name = id.Name
 	for _, m := range d.State.Cluster().GetMembers() {
 		if m.GetRaftId() == id.RaftID {
@@ -136,7 +140,7 @@ func (d *Directory) StartCluster(now time.Time) (former string, err error) {
 }
 
 func (d *Directory) create(dir string, now time.Time) error {
-	id := bootstrap.NewCluster(d.Name, d.pid)
+	id := bootstrap.NewCluster(d.Name, d.pid, now)
 	if err := d.State.StartCluster(raftnode.InitialState(id.Record), uint64(now.UnixMicro())); err != nil {
 		return err
 	}
@@ -168,8 +172,9 @@ func (d *Directory) install() (former string, err error) {
 		return "", err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == identityFile })
-	if slices.ContainsFunc(names, func(name string) bool { return exists(filepath.Join(d.Path, name)) }) {
-		mark, err := bootstrap.InDirectory(disk.System{}, d.Path, names...).SetAside()
+	replaced := slices.Concat(names, consensus.MarkerFiles())
+	if slices.ContainsFunc(replaced, func(name string) bool { return exists(filepath.Join(d.Path, name)) }) {
+		mark, err := bootstrap.InDirectory(disk.System{}, d.Path, replaced...).SetAside()
 		if err != nil {
 			return "", err
 		}

@@ -79,7 +79,7 @@ func acquire(t *testing.T, r *consensus.Replica) uint64 {
 func newMember(t *testing.T) (dir string, token uint64) {
 	t.Helper()
 	dir = t.TempDir()
-	must(t, bootstrap.InDirectory(disk.System{}, dir).Save(bootstrap.NewCluster("alpha", 1)))
+	must(t, bootstrap.InDirectory(disk.System{}, dir).Save(bootstrap.NewCluster("alpha", 1, time.Now())))
 	r := start(t, dir)
 	propose(t, r, &statepb.Command{Op: &statepb.Command_SetPeers{SetPeers: &statepb.SetPeers{Peers: []*statepb.Peer{
 		{Name: "alpha", Pid: 1, Entry: []byte(`{"pid":1,"name":"alpha","ip_address":"10.0.0.1","port":6000}`)},

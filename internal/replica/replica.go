@@ -18,7 +18,8 @@ type Replica interface {
 	Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error)
 	// Barrier waits until the local state has every change that was acknowledged before the call (S10).
 	Barrier(ctx context.Context) error
-	// View calls fn with the local state, which does not change meanwhile. fn must not block.
+	// View calls fn with the local state, which does not change meanwhile. fn must not block. It fails
+	// while the node has no state that is as new as any that it has shown before.
 	View(fn func(*state.Machine)) error
 	// Subscribe returns a channel with room for one value: the revision of a change of a name that begins with
 	// prefix, or 0 after the state was replaced by a snapshot. While the channel is full, further values are dropped.
@@ -29,7 +30,8 @@ type Replica interface {
 	// Session returns the session that owns the keys and slots created through this replica. If there is
 	// none it opens one, and blocks as Propose does.
 	Session(ctx context.Context) (Session, error)
-	// Context ends with the node. Its cause is outcome.ErrClosed or why the replica has stopped.
+	// Context ends with the node, or when it has halted; not while it returns as a new member. Its cause is
+	// outcome.ErrClosed or why the node has halted.
 	Context() context.Context
 }
 
@@ -51,6 +53,18 @@ func Wait(ctx context.Context, r Replica, changed <-chan uint64) (revision uint6
 	case <-node.Done():
 		return 0, context.Cause(node)
 	}
+}
+
+// Follow is for calls that follow the state, and continue when the node has returned as a new member.
+// It calls read, whose error is that of a View. While that fails, it waits for changed and calls it again,
+// until ctx or the node ends.
+func Follow(ctx context.Context, r Replica, changed <-chan uint64, read func() error) error {
+	for read() != nil {
+		if _, err := Wait(ctx, r, changed); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Refused returns the error for a result whose code is not OK.

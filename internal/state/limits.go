@@ -10,9 +10,6 @@ import (
 	"github.com/kith-go/kith/internal/state/statepb"
 )
 
-// Feature is the newest feature level that this release can apply (S9).
-const Feature = 1
-
 // These constants decide what a command does: changing one takes a new feature level (S9).
 const (
 	maxExpiredPerEntry = 1000     // keys

@@ -96,7 +96,7 @@ func New() *Machine {
 func (m *Machine) Apply(index, term uint64, data []byte) (Outcome, error) {
 	entry, err := decodeEntry(data)
 	if err != nil {
-		return Outcome{}, &UnknownCommandError{Index: index, Err: err}
+		return Outcome{}, &UnknownCommandError{Index: index, Err: fmt.Errorf("%w: %w", ErrNewer, err)}
 	}
 	if err := m.advance(index, term); err != nil {
 		return Outcome{}, err

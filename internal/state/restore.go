@@ -24,7 +24,7 @@ func Restore(r io.Reader) (*Machine, error) {
 	s := &restorer{Machine: New(), parts: partReader{r: bufio.NewReaderSize(r, 64<<10)}}
 	for !s.complete {
 		if err := s.next(); err != nil {
-			if errors.Is(err, errUnknown) {
+			if errors.Is(err, ErrNewer) {
 				return nil, &UnknownCommandError{Index: s.index, Err: err}
 			}
 			return nil, &CorruptError{Offset: s.parts.offset, Err: err}
@@ -38,9 +38,6 @@ func Restore(r io.Reader) (*Machine, error) {
 	}
 	return s.Machine, nil
 }
-
-// errUnknown marks errors about content that a newer release may have written.
-var errUnknown = errors.New("unknown to this release")
 
 // restorer is a machine that is being restored.
 type restorer struct {
@@ -74,7 +71,7 @@ func (s *restorer) next() error {
 		err = checkFields(part.GetItem())
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", errUnknown, err)
+		return fmt.Errorf("%w: %w", ErrNewer, err)
 	}
 	var stage int
 	switch p := part.Part.(type) {
@@ -113,7 +110,7 @@ func (s *restorer) next() error {
 
 func (s *restorer) restoreHeader(h *statepb.Header) error {
 	if h.Format != format {
-		return fmt.Errorf("format %d: %w", h.Format, errUnknown)
+		return fmt.Errorf("format %d: %w", h.Format, ErrNewer)
 	}
 	if h.Compacted > h.Revision {
 		return fmt.Errorf("compacted revision %d is above revision %d", h.Compacted, h.Revision)
@@ -125,7 +122,7 @@ func (s *restorer) restoreHeader(h *statepb.Header) error {
 
 func (s *restorer) restoreCluster(c *statepb.Cluster) error {
 	if c.Feature > Feature {
-		return fmt.Errorf("feature level %d: %w", c.Feature, errUnknown)
+		return fmt.Errorf("feature level %d: %w", c.Feature, ErrNewer)
 	}
 	return s.setCluster(c)
 }

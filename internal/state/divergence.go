@@ -1,0 +1,38 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
+
+// Contradiction returns an error if the machine cannot be a later state of earlier, because it
+// lacks a change that earlier has, or has another one at the same revision. It finds that in the
+// keys that have not changed since, and in the history if that goes back far enough. It reads all
+// keys.
+func (m *Machine) Contradiction(earlier *Snapshot) error {
+	revision := earlier.Revision()
+	if m.revision < revision || m.term < earlier.Term() {
+		return fmt.Errorf("it has revision %d in term %d, and this node revision %d in term %d", m.revision, m.term, revision, earlier.Term())
+	}
+
+	if n := len(earlier.changes); n > 0 && earlier.changes[n-1].Revision > m.history.compacted {
+		last := earlier.changes[n-1]
+		same := func(c Change) bool { return c.Revision == last.Revision && c.Kind == last.Kind && c.Name == last.Name }
+		if !slices.ContainsFunc(m.history.changes, same) {
+			return fmt.Errorf("it lacks the change of %q at revision %d", last.Name, last.Revision)
+		}
+	}
+
+	var err error
+	m.items.Scan(func(key string, item *Item) bool {
+		if item.Revision > revision {
+			return true
+		}
+		if before, ok := earlier.items.Get(key); !ok || before.Revision != item.Revision || !bytes.Equal(before.Value, item.Value) {
+			err = fmt.Errorf("its key %q, of revision %d, differs from that of this node", key, item.Revision)
+		}
+		return err == nil
+	})
+	return err
+}

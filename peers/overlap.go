@@ -1,0 +1,38 @@
+package peers
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// ErrForeign is matched by the error about a list that has too little in common with the members of a cluster.
+var ErrForeign = errors.New("the list seems to belong to another cluster")
+
+// CheckOverlap returns an error that matches [ErrForeign] unless the list can be a later one of the
+// cluster with these members. That takes one member with both its name and its control address, or
+// half of them with either: all peers may be renamed, or may move, but not both at once. If members is
+// nil or empty, every list passes.
+func (p *Peers) CheckOverlap(members *Peers) error {
+	kept, unchanged := p.overlap(members)
+	if unchanged > 0 || 2*kept >= len(members.entries()) {
+		return nil
+	}
+	return fmt.Errorf("%w: it has %d of the %d present peers", ErrForeign, kept, len(members.entries()))
+}
+
+// overlap counts the members whose name or control address the list has, and those with both in one entry.
+func (p *Peers) overlap(members *Peers) (kept, unchanged int) {
+	for _, m := range members.entries() {
+		name := func(q *Peer) bool { return q.Name == m.Name }
+		address := func(q *Peer) bool { return q.ControlEndpoint() == m.ControlEndpoint() }
+
+		if slices.ContainsFunc(p.entries(), func(q *Peer) bool { return name(q) || address(q) }) {
+			kept++
+		}
+		if slices.ContainsFunc(p.entries(), func(q *Peer) bool { return name(q) && address(q) }) {
+			unchanged++
+		}
+	}
+	return kept, unchanged
+}

@@ -1,0 +1,304 @@
+package cluster_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/peers"
+)
+
+// rebuild kills nodes and empties their disks.
+func rebuild(c *kithtest.Cluster, names ...string) {
+	for _, name := range names {
+		c.Kill(name)
+		c.Wipe(name)
+	}
+}
+
+// checkServesNothing checks that a node answers no read for half a minute.
+func checkServesNothing(t *testing.T, n *kith.Node) {
+	t.Helper()
+	if _, err := n.KV().Get(withTimeout(t, 30*time.Second), "owner"); err == nil || errors.Is(err, kv.ErrNotFound) {
+		t.Errorf("%s serves a cluster: %v", n.Name(), err)
+	}
+}
+
+// checkOwner checks that all running nodes are in the cluster that has the key "owner".
+func checkOwner(t *testing.T, c *kithtest.Cluster) {
+	t.Helper()
+	checkCluster(t, c)
+	for _, n := range c.Nodes() {
+		if !keyExists(t, n, "owner") {
+			t.Errorf("%s is in another cluster", n.Name())
+		}
+	}
+}
+
+// grownCluster runs fn with five nodes that have the key "owner". The lists of the first ones have no others.
+func grownCluster(t *testing.T, first int, configure func(string, *kith.Config), fn func(*testing.T, *kithtest.Cluster)) {
+	t.Helper()
+	withJoiners(t, first, 5, configure, func(t *testing.T, c *kithtest.Cluster) {
+		mustSet(t, c.Node("alpha"), "owner", "shop")
+		startReady(t, c, kithtest.Names(5)[first:]...)
+		awaitVotersOf(t, c, kithtest.Names(5)...)
+		fn(t, c)
+	})
+}
+
+// Machines that are rebuilt with their original list, which has no other member, return to their cluster.
+func TestFirstNodesRebuilt(t *testing.T) {
+	for _, first := range []int{1, 2} {
+		t.Run(fmt.Sprint(first), func(t *testing.T) {
+			grownCluster(t, first, nil, func(t *testing.T, c *kithtest.Cluster) {
+				names := kithtest.Names(first)
+				rebuild(c, names...)
+				time.Sleep(time.Minute)
+				for _, name := range names {
+					c.Restart(name)
+				}
+
+				checkOwner(t, c)
+				awaitVotersOf(t, c, kithtest.Names(5)...)
+			})
+		})
+	}
+}
+
+// The same holds for all three first voters, after others have taken their place.
+func TestReplacedNodesReturnEmpty(t *testing.T) {
+	withJoiners(t, 3, 6, nil, func(t *testing.T, c *kithtest.Cluster) {
+		mustSet(t, c.Node("alpha"), "owner", "shop")
+		startReady(t, c, "delta", "echo", "foxtrot")
+		for _, name := range kithtest.Names(3) {
+			c.Leave(name)
+			c.Wipe(name)
+		}
+
+		time.Sleep(time.Minute)
+		for _, name := range kithtest.Names(3) {
+			c.Restart(name)
+		}
+		checkOwner(t, c)
+	})
+}
+
+// A node that the cluster has forgotten finds it at the address to join, although it has a list.
+func TestJoinWinsOverList(t *testing.T) {
+	join := ""
+	configure := func(name string, cfg *kith.Config) {
+		if name == "alpha" {
+			cfg.Join = join
+		}
+	}
+	grownCluster(t, 1, configure, func(t *testing.T, c *kithtest.Cluster) {
+		if err := c.Node("alpha").Retire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.Wipe("alpha")
+		time.Sleep(time.Minute)
+
+		join = "10.0.0.99:8318," + c.Node("charlie").Self().ControlEndpoint()
+		startReady(t, c, "alpha")
+		checkOwner(t, c)
+	})
+}
+
+// A node that has joined starts again without Join.
+func TestRestartWithoutJoin(t *testing.T) {
+	first := true
+	configure := func(_ string, cfg *kith.Config) {
+		if !first {
+			cfg.Join = ""
+		}
+	}
+	grownCluster(t, 3, configure, func(t *testing.T, c *kithtest.Cluster) {
+		first = false
+		c.Kill("delta")
+		startReady(t, c, "delta")
+		checkOwner(t, c)
+	})
+}
+
+// A node that was cut off, and has formed a cluster alone, halts when the older one reaches it.
+func TestLoneClusterYields(t *testing.T) {
+	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
+		older := c.Node("bravo").Status().Consensus.ClusterID
+		rebuild(c, "alpha")
+		c.Partition([]string{"alpha"})
+		alpha := c.Restart("alpha")
+		held := mustAcquire(t, alpha, "db")
+		newer := alpha.Status().Consensus.ClusterID
+
+		c.Heal()
+		awaitProblem(t, c, alpha, older, newer, "kith recover")
+		checkServesNothing(t, alpha)
+		if held.Context().Err() == nil {
+			t.Error("the lock of the second cluster is still held")
+		}
+
+		c.Kill("alpha")
+		c.Partition([]string{"alpha"})
+		alpha = c.Restart("alpha")
+		checkServesNothing(t, alpha)
+		awaitProblem(t, c, alpha, older, newer)
+
+		c.Heal()
+		rebuild(c, "alpha")
+		c.Restart("alpha")
+		checkOwner(t, c)
+	})
+}
+
+// Of two clusters of one that list each other, the newer one yields.
+func TestOlderLoneClusterStays(t *testing.T) {
+	alone := func(name string, cfg *kith.Config) { cfg.Peers = sublist(cfg.Peers, name) }
+	kithtest.Virtual(t, 2, kithtest.Options{Absent: []string{"alpha"}, Configure: alone}, func(t *testing.T, c *kithtest.Cluster) {
+		bravo := c.Node("bravo")
+		mustSet(t, bravo, "owner", "shop")
+		alpha := c.Restart("alpha")
+
+		c.SetPeers(c.Peers())
+		awaitProblem(t, c, alpha, "the older cluster")
+		time.Sleep(time.Minute)
+		mustGet(t, bravo, "owner")
+	})
+}
+
+func TestNoBootstrap(t *testing.T) {
+	exists := false
+	configure := func(_ string, cfg *kith.Config) { cfg.NoBootstrap = exists }
+	grownCluster(t, 1, configure, func(t *testing.T, c *kithtest.Cluster) {
+		warns := func() bool {
+			return strings.Contains(strings.Join(c.Node("alpha").Checkup(t.Context()).Warnings, ""), "second cluster")
+		}
+		if !warns() {
+			t.Error("no warning about a list without other members")
+		}
+
+		exists = true
+		rebuild(c, "alpha")
+		c.Partition([]string{"alpha"})
+		alpha := c.Restart("alpha")
+		checkServesNothing(t, alpha)
+		awaitProblem(t, c, alpha, "--no-bootstrap")
+
+		c.Heal()
+		checkOwner(t, c)
+		if warns() {
+			t.Error("a warning in spite of NoBootstrap")
+		}
+	})
+}
+
+// The first of two peers needs an answer from the other one, which may have the vote.
+func TestOneOfTwoRebuilt(t *testing.T) {
+	withJoiners(t, 2, 2, nil, func(t *testing.T, c *kithtest.Cluster) {
+		mustSet(t, c.Node("alpha"), "owner", "shop")
+		c.Leave("alpha")
+		c.Wipe("alpha")
+
+		c.CutBoth("alpha", "bravo")
+		alpha := c.Restart("alpha")
+		checkServesNothing(t, alpha)
+		awaitProblem(t, c, alpha, "bravo: not answering", "--bootstrap-voters")
+
+		c.Heal()
+		checkOwner(t, c)
+	})
+}
+
+// A node that has met its cluster forms no other one, whatever its list says later.
+func TestSeenClusterIsRemembered(t *testing.T) {
+	names := []string{"alpha", "bravo"}
+	configure := func(_ string, cfg *kith.Config) { cfg.Peers = sublist(cfg.Peers, names...) }
+	withJoiners(t, 2, 2, configure, func(t *testing.T, c *kithtest.Cluster) {
+		id := c.Node("bravo").Status().Consensus.ClusterID
+		rebuild(c, "alpha")
+		alpha := c.Restart("alpha")
+		awaitProblem(t, c, alpha, "did not admit", "kith recover")
+
+		c.Leave("bravo")
+		c.Kill("alpha")
+		names = names[:1]
+		alpha = c.Restart("alpha")
+		checkServesNothing(t, alpha)
+		awaitProblem(t, c, alpha, id, "remove its state directory")
+	})
+}
+
+// A damaged node finds the members although all peers of its own list are gone, and they cannot dial it.
+func TestDamagedNodeWithOutdatedList(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
+			withJoiners(t, 3, 5, nil, func(t *testing.T, c *kithtest.Cluster) {
+				mustSet(t, c.Node("alpha"), "owner", "shop")
+				startReady(t, c, "delta", "echo")
+				for _, name := range []string{"bravo", "charlie"} {
+					if err := c.Node(name).Retire(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				alpha := c.Node("alpha")
+				before := alpha.Status().Consensus.RaftID
+				if restart {
+					c.Partition([]string{"alpha"})
+					c.Kill("alpha")
+					removeFiles(t, c, "alpha", "log")
+					alpha = c.Restart("alpha")
+					c.Heal()
+				} else {
+					failNextSync(t, c, "alpha")
+				}
+				c.Await("a new member", func() bool { return alpha.Status().Consensus.RaftID > before })
+				checkOwner(t, c)
+			})
+		})
+	}
+}
+
+// Without a quorum, edits of the peers list have no effect, and the advice does not name them.
+func TestAdviceWithoutQuorum(t *testing.T) {
+	withJoiners(t, 3, 3, nil, func(t *testing.T, c *kithtest.Cluster) {
+		alpha := c.Node("alpha")
+		c.Kill("charlie")
+		awaitProblem(t, c, alpha, "remove it from the peers list")
+
+		c.Kill("bravo")
+		awaitProblem(t, c, alpha, "bravo at", "kith recover")
+		if i := slices.IndexFunc(alpha.Status().Problems, func(p string) bool { return strings.Contains(p, "remove") }); i >= 0 {
+			t.Errorf("the advice is: %s", alpha.Status().Problems[i])
+		}
+	})
+}
+
+// A node that is the only peer under a new name continues with the state that it had.
+func TestRenamedAloneKeepsState(t *testing.T) {
+	isolatedEnv(t)
+	t.Setenv("STATE_DIRECTORY", t.TempDir())
+	list, key := loopbackPeers(t, "alpha", "bravo"), kith.NewKey()
+	nodes := startAll(t, list, func(_ int, cfg *kith.Config) { cfg.Dir, cfg.Key = "", key })
+	mustSet(t, nodes[0], "owner", "shop")
+	if err := nodes[1].Ready(withTimeout(t, time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	if err := nodes[1].Retire(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	dir := nodes[0].Status().Dir
+	closeAll(nodes)
+
+	renamed := &peers.Peers{Peers: sublist(list, "alpha").Peers}
+	renamed.Peers[0].Name = "zulu"
+	zulu := startNode(t, kith.Config{Name: "zulu", Peers: renamed, Key: key})
+	if got := zulu.Status().Dir; got != dir || !keyExists(t, zulu, "owner") {
+		t.Errorf("it has the directory %q, want %q with its key", got, dir)
+	}
+}

@@ -1,0 +1,139 @@
+package cluster_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/peers"
+)
+
+// withOwnList runs fn with three nodes, and a fourth peer that is not listed and does not run. *own
+// names the peers in the list with which alpha starts.
+func withOwnList(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, own *[]string)) {
+	t.Helper()
+	own := kithtest.Names(3)
+	opts := kithtest.Options{Conditions: lan, SnapshotBytes: 64 << 10, Patience: time.Minute, Absent: []string{"delta"}}
+	opts.Configure = func(name string, cfg *kith.Config) {
+		if name == "alpha" {
+			cfg.Peers = sublist(cfg.Peers, own...)
+		} else {
+			cfg.Peers = sublist(cfg.Peers, kithtest.Names(3)...)
+		}
+	}
+	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
+		checkCluster(t, c)
+		time.Sleep(time.Second)
+		fn(t, c, &own)
+	})
+}
+
+func removePeer(t *testing.T, n *kith.Node, name string) {
+	t.Helper()
+	must(t, n.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove(name) }))
+}
+
+// An edit of a stopped node applies, although the list in its snapshot has that edit already.
+func TestEditAppliesAtStart(t *testing.T) {
+	withOwnList(t, func(t *testing.T, c *kithtest.Cluster, _ *[]string) {
+		alpha, bravo := c.Node("alpha"), c.Node("bravo")
+		writeUntilSnapshot(t, alpha)
+		must(t, alpha.SetPeers(t.Context(), c.Peers()))
+		c.Await("delta to be added", func() bool { return isListed(bravo, "delta") })
+
+		c.PowerOff("alpha")
+		c.Restart("alpha")
+		c.Await("delta to be removed", func() bool { return !isListed(bravo, "delta") })
+	})
+}
+
+// A node is killed before it learns that its edit has applied, and the edit is undone meanwhile.
+func TestUndoneEditIsNotReplayed(t *testing.T) {
+	for _, snapshot := range []bool{false, true} {
+		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
+			withOwnList(t, func(t *testing.T, c *kithtest.Cluster, own *[]string) {
+				bravo := c.Node("bravo")
+				must(t, bravo.TransferLeader(t.Context(), "bravo"))
+				time.Sleep(time.Second)
+				c.Cut("bravo", "alpha")
+				*own = kithtest.Names(4)
+				must(t, c.Node("alpha").SetPeers(t.Context(), c.Peers()))
+				c.Await("delta to be added", func() bool { return isListed(bravo, "delta") })
+				c.Kill("alpha")
+				c.Heal()
+
+				removePeer(t, bravo, "delta")
+				if snapshot {
+					writeUntilSnapshot(t, bravo)
+				}
+				for range 2 {
+					startReady(t, c, "alpha")
+					time.Sleep(30 * time.Second)
+					if isListed(bravo, "delta") {
+						t.Fatal("the edit was applied twice")
+					}
+					c.Kill("alpha")
+				}
+			})
+		})
+	}
+}
+
+// A stopped node gets the same edit as another one, and starts after it was undone. It reports the
+// edit, and applies it if it is repeated.
+func TestUndoneEditOfAnotherNode(t *testing.T) {
+	withOwnList(t, func(t *testing.T, c *kithtest.Cluster, own *[]string) {
+		bravo := c.Node("bravo")
+		c.Kill("alpha")
+		*own = kithtest.Names(4)
+		must(t, bravo.SetPeers(t.Context(), c.Peers()))
+		c.Await("delta to be added", func() bool { return isListed(bravo, "delta") })
+		removePeer(t, bravo, "delta")
+
+		alpha := c.Restart("alpha")
+		awaitProblem(t, c, alpha, "delta was changed here", "changed back")
+		time.Sleep(30 * time.Second)
+		if isListed(bravo, "delta") {
+			t.Fatal("the edit was applied twice")
+		}
+
+		must(t, alpha.SetPeers(t.Context(), sublist(c.Peers(), kithtest.Names(3)...)))
+		c.Await("the report to end", isHealthy(alpha))
+		time.Sleep(time.Second)
+		must(t, alpha.SetPeers(t.Context(), c.Peers()))
+		c.Await("delta to be added again", func() bool { return isListed(bravo, "delta") })
+	})
+}
+
+func isHealthy(n *kith.Node) func() bool { return func() bool { return n.Status().Healthy() } }
+
+// The list of another cluster changes nothing, and neither does its correction.
+func TestForeignList(t *testing.T) {
+	for name, first := range map[string]string{"no name in common": "other", "one name in common": "alpha"} {
+		t.Run(name, func(t *testing.T) {
+			withJoiners(t, 3, 3, nil, func(t *testing.T, c *kithtest.Cluster) {
+				foreign := new(peers.Peers)
+				for i := range 7 {
+					foreign.Peers = append(foreign.Peers, &peers.Peer{PID: uint32(i + 1), Name: fmt.Sprint("other", i), IPAddr: fmt.Sprint("10.0.7.", i+1), Port: 6000})
+				}
+				foreign.Peers[0].Name = first
+
+				bravo := c.Node("bravo")
+				must(t, bravo.SetPeers(t.Context(), foreign))
+				awaitProblem(t, c, bravo, "another cluster", "add the new peers before")
+				time.Sleep(time.Minute)
+				for _, n := range c.Nodes() {
+					if diff := n.Peers().Diff(c.Peers()); !diff.Empty() {
+						t.Errorf("the list of %s has changed: %s", n.Name(), diff)
+					}
+				}
+
+				must(t, bravo.SetPeers(t.Context(), c.Peers()))
+				c.Await("the report to end", isHealthy(bravo))
+				checkCluster(t, c)
+			})
+		})
+	}
+}
