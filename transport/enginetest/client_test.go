@@ -73,11 +73,16 @@ type socket struct {
 // newSocket returns a DEALER that is not connected yet. It uses CURVE if there is a key pair.
 func newSocket(t *testing.T, server string, pair secret.CurvePair) *socket {
 	t.Helper()
+	return newSocketOfType(t, libzmq.DEALER, server, pair)
+}
+
+func newSocketOfType(t *testing.T, kind libzmq.Type, server string, pair secret.CurvePair) *socket {
+	t.Helper()
 	ctx, err := libzmq.NewContext()
 	if err != nil {
 		t.Fatal(err)
 	}
-	z, err := ctx.NewSocket(libzmq.DEALER)
+	z, err := ctx.NewSocket(kind)
 	if err != nil {
 		t.Fatal(err)
 	}

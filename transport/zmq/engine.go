@@ -60,7 +60,7 @@ func (e *engine) Start(setup transport.Setup) (err error) {
 	}
 	if err == nil {
 		e.node, err = peering.NewNode(peering.Config{
-			Key: e.cfg.Key, Clients: e.cfg.Clients, Heartbeat: e.cfg.Heartbeat, Dial: e.dial,
+			Key: e.cfg.Key, Clients: e.cfg.Clients, Heartbeat: e.cfg.Heartbeat, ProbeREQ: true, Dial: e.dial,
 		}, setup)
 	}
 	if err != nil {

@@ -59,6 +59,11 @@ func (l *link) send(m peering.Message) error {
 			return err
 		}
 	}
+	for _, frame := range m.Envelope.Frames() {
+		if _, err := l.socket.SendBytes(frame, libzmq.DONTWAIT|libzmq.SNDMORE); err != nil {
+			return err
+		}
+	}
 	_, err := l.socket.SendBytes(m.Frame[peering.Headroom:], libzmq.DONTWAIT|more)
 	if err == nil && m.Two {
 		_, err = l.socket.SendBytes(m.Body, libzmq.DONTWAIT)
@@ -70,6 +75,10 @@ func (l *link) send(m peering.Message) error {
 func (l *link) receive(frames [][]byte) error {
 	l.session.Heard()
 	err := l.session.Frame(frames[0], len(frames) > 1)
+	for err == nil && l.session.InEnvelope() {
+		frames = frames[1:]
+		err = l.session.Frame(frames[0], len(frames) > 1)
+	}
 	if err != nil || len(frames) == 1 {
 		return err
 	}
@@ -107,7 +116,7 @@ func (e *engine) receive() {
 		if err != nil {
 			return
 		}
-		frames, metadata, err := e.router.RecvMessageBytesWithMetadata(libzmq.DONTWAIT, "User-Id", "Peer-Address")
+		frames, metadata, err := e.router.RecvMessageBytesWithMetadata(libzmq.DONTWAIT, "User-Id", "Peer-Address", "Socket-Type")
 		if err != nil {
 			return
 		}
@@ -117,7 +126,7 @@ func (e *engine) receive() {
 		}
 		if err := r.receive(frames); err != nil {
 			if refusal := peering.Refusal(err); refusal != nil {
-				_ = r.send(peering.Message{Frame: append(make([]byte, peering.Headroom), refusal...)})
+				_ = r.send(peering.Message{Envelope: r.session.Envelope(), Frame: append(make([]byte, peering.Headroom), refusal...)})
 			}
 			r.end(err)
 		}
@@ -128,6 +137,7 @@ func (e *engine) receive() {
 func (e *engine) accept(id []byte, metadata map[string]string) *route {
 	r := &route{link{engine: e, socket: e.router, id: id}}
 	r.session = e.node.Accept(r, metadata["Peer-Address"])
+	r.session.SetSocketType(metadata["Socket-Type"])
 	if key, err := hex.DecodeString(metadata["User-Id"]); err == nil {
 		r.session.Authenticate(key)
 	}

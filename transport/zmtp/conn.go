@@ -121,10 +121,11 @@ func (c *conn) write() {
 // could discard the message.
 func (c *conn) refuse(refusal []byte) {
 	c.tcp.SetDeadline(time.Now().Add(lingerTime))
+	envelope := appendEnvelope(nil, c.session.Envelope(), c.cipher)
 	if c.cipher != nil {
-		refusal = c.cipher.seal(nil, 0, refusal)
+		refusal = c.cipher.seal(envelope, 0, refusal)
 	} else {
-		refusal = append(appendHeader(nil, 0, len(refusal)), refusal...)
+		refusal = append(appendHeader(envelope, 0, len(refusal)), refusal...)
 	}
 	if _, err := c.tcp.Write(refusal); err == nil && c.tcp.CloseWrite() == nil {
 		io.Copy(io.Discard, c.tcp)
@@ -146,7 +147,7 @@ func (c *conn) receive() error {
 		switch {
 		case err != nil:
 			return err
-		case h.command:
+		case h.command, c.session.InEnvelope():
 		case h.more:
 			frames++
 		default:

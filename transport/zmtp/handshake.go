@@ -64,7 +64,13 @@ func (c *conn) handshake() error {
 	if err != nil {
 		return err
 	}
-	return checkMetadata(metadata, socketType)
+	if err := checkMetadata(metadata, socketType); err != nil {
+		return err
+	}
+
+	theirs, _ := property(metadata, "Socket-Type")
+	c.session.SetSocketType(theirs)
+	return nil
 }
 
 // exchange sends a command, if any, and returns the content of the one that follows.

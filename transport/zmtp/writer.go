@@ -56,6 +56,9 @@ func (w *writer) frame(batch []peering.Message) {
 		w.headers = make([]byte, 0, need) // appending to it must not move it
 	}
 	for _, m := range batch {
+		if envelope := appendEnvelope(nil, m.Envelope, nil); envelope != nil {
+			w.rest = append(w.rest, envelope)
+		}
 		if !m.Two {
 			flags := byte(0)
 			if m.Command {
@@ -70,10 +73,23 @@ func (w *writer) frame(batch []peering.Message) {
 	}
 }
 
+// appendEnvelope appends the frames of an envelope, encrypted unless cipher is nil.
+func appendEnvelope(dst []byte, e peering.Envelope, cipher *cipher) []byte {
+	for _, frame := range e.Frames() {
+		if cipher != nil {
+			dst = cipher.seal(dst, sealedMore, frame)
+		} else {
+			dst = append(appendHeader(dst, flagMore, len(frame)), frame...)
+		}
+	}
+	return dst
+}
+
 // seal encrypts the messages into one buffer.
 func (w *writer) seal(batch []peering.Message) {
 	w.sealed = w.sealed[:0]
 	for _, m := range batch {
+		w.sealed = appendEnvelope(w.sealed, m.Envelope, w.cipher)
 		flags := byte(0)
 		switch {
 		case m.Command:

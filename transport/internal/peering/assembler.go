@@ -15,6 +15,7 @@ type assembler struct {
 	plain     bool // the other end is a client
 
 	partial bool   // a packet's head has arrived, but not all of its body
+	skipped bool   // that packet is not delivered
 	head    []byte // of that packet; reused
 	size    int    // of its body
 	body    []byte // memory for the whole body, once its first part arrives
@@ -63,6 +64,11 @@ func (a *assembler) plainHead(head []byte, more bool) error {
 	}
 	a.head, a.partial = append(a.head[:0], head...), true
 	return nil
+}
+
+// skip discards a message of a client, including its second frame if more is set.
+func (a *assembler) skip(more bool) {
+	a.head, a.partial, a.skipped = append(a.head[:0], 0), more, more // room expects a valid head
 }
 
 // bundle delivers copies of the bodies: a small body must not keep the bundle's memory alive.
@@ -121,5 +127,9 @@ func (a *assembler) second() {
 	}
 	body := a.body
 	a.body, a.got, a.partial = nil, 0, false
+	if a.skipped {
+		a.skipped = false
+		return
+	}
 	a.receiver.Receive(a.head, body)
 }

@@ -48,8 +48,9 @@ const (
 )
 
 var (
-	errFrame   = errors.New("kith: malformed frame")
-	errVersion = errors.New("kith: unsupported version of the wire protocol")
+	errFrame      = errors.New("kith: malformed frame")
+	errEmptyFrame = fmt.Errorf("%w: empty frame", errFrame)
+	errVersion    = errors.New("kith: unsupported version of the wire protocol")
 )
 
 // Greeting is the content of a hello or welcome.

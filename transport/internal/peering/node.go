@@ -28,6 +28,9 @@ type Config struct {
 	Clients []string
 	// Heartbeat is the interval of heartbeats; 0 means a second.
 	Heartbeat time.Duration
+	// ProbeREQ is for engines that detect the end of an accepted connection only by sending: it makes
+	// the node send heartbeats to REQ sockets, too.
+	ProbeREQ bool
 	// Dial connects to an address, such as "10.0.0.7:7000". It blocks until ctx ends at the latest.
 	Dial func(ctx context.Context, address string) (Connection, error)
 }

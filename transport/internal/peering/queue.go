@@ -36,7 +36,7 @@ const (
 	concurrentBatches = 32
 )
 
-// Message is a ZeroMQ message of one or two frames.
+// Message is a ZeroMQ message of one or two frames, after those of its envelope.
 type Message struct {
 	// Frame is the first frame, after Headroom unused bytes.
 	Frame []byte
@@ -45,6 +45,8 @@ type Message struct {
 	Two  bool
 	// Command is set if Frame is the content of a command that the engine has queued with SendCommand.
 	Command bool
+	// Envelope precedes Frame. Only messages to some clients have one.
+	Envelope Envelope
 
 	size   int     // of its packets
 	pooled *[]byte // where Frame came from
@@ -64,6 +66,7 @@ type queue struct {
 	bundles    *sync.Pool // of newBundle
 	part       int        // partSize or sealedSize
 	plain      bool       // the other end is a client: no bundles, no window
+	envelope   Envelope   // for messages to a client
 	urgent     []Message  // not packets; outside the window
 	waiting    []Message
 	spare      []Message // an empty slice for waiting
@@ -83,7 +86,7 @@ func (q *queue) add(p transport.Packet) {
 	switch {
 	case q.plain:
 		frame := append(make([]byte, Headroom, Headroom+len(p.Head)), p.Head...)
-		q.waiting = append(q.waiting, Message{Frame: frame, Body: p.Body, Two: true, size: size})
+		q.waiting = append(q.waiting, Message{Envelope: q.envelope, Frame: frame, Body: p.Body, Two: true, size: size})
 	case len(p.Body) >= LargeBody:
 		q.addLarge(p)
 	default:

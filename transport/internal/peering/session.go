@@ -37,12 +37,19 @@ type Session struct {
 	received uint64 // bytes of messages that have arrived
 	acked    uint64 // how many of them have been acknowledged
 
+	arriving      Envelope // of the message that is arriving
+	envelopeState envelopeState
+
 	mu     sync.Mutex // guards the fields below
 	out    queue
 	cause  error // why the session ended; nil until then
 	isOpen bool
 	remote transport.Identity // zero for clients
 	beat   time.Duration      // the longer one of both sides' heartbeat intervals
+
+	isREQ     bool // the other end is a REQ socket; the goroutine that receives reads it without mu
+	awaiting  bool // it waits for the answer with awaitedID
+	awaitedID uint64
 }
 
 func (n *Node) newSession(link Link, endpoint string) *Session {
@@ -75,7 +82,9 @@ func (s *Session) Send(packets ...transport.Packet) error {
 		return transport.ErrFull
 	}
 	for _, p := range packets {
-		s.out.add(p)
+		if s.wantsLocked(p) {
+			s.out.add(p)
+		}
 	}
 	s.out.senders++
 	wake := s.out.claim()
@@ -193,11 +202,19 @@ func (s *Session) Heard() { s.heard.Store(int64(time.Since(s.node.started))) }
 
 // Frame takes the first frame of a message. If more is set, a second one follows: Room returns the memory
 // for it, and Second takes it. Further frames are dropped by the engine. The frame is valid during the call.
+// The frames of an envelope come before the first one; see InEnvelope.
 //
 // After an error the engine ends the session. If it accepted the connection, it sends Refusal first.
 func (s *Session) Frame(frame []byte, more bool) error {
+	if taken, err := s.unwrap(frame, more); taken || err != nil {
+		return err
+	}
+	if s.InEnvelope() {
+		return s.enveloped(frame, more)
+	}
+
 	if len(frame) == 0 {
-		return fmt.Errorf("%w: empty frame", errFrame)
+		return errEmptyFrame
 	}
 	kind := frame[0]
 	if kind >= ownFrames && more != (kind == FrameSingle || kind == FramePart) {
@@ -274,9 +291,16 @@ func (s *Session) open(frame []byte) error {
 		return s.greeted(frame)
 	case frame[0] >= ownFrames:
 		return refuse(RefusedNoHello, "the first message must be a hello")
-	case !s.node.isClient(s.user):
+	}
+	return s.openClient()
+}
+
+// openClient opens the session to a client.
+func (s *Session) openClient() error {
+	if !s.node.isClient(s.user) {
 		return refuse(RefusedIdentity, "the key does not belong to a client")
 	}
+
 	s.mu.Lock()
 	s.out.plain = true
 	s.mu.Unlock()
@@ -353,7 +377,7 @@ func (s *Session) pulse(paused, probe bool) {
 		return
 	case peer.Name == "":
 		if probe {
-			s.sendHeartbeat()
+			s.probe()
 		}
 		return
 	case paused:

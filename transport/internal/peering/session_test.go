@@ -56,6 +56,9 @@ func (e *end) put(first, second []byte, two bool) error {
 	if err := e.Frame(first, two); err != nil || !two {
 		return err
 	}
+	if e.InEnvelope() {
+		return e.Frame(second, false)
+	}
 	room, err := e.Room(len(second))
 	if err == nil {
 		copy(room, second)
@@ -190,6 +193,7 @@ func FuzzSession(f *testing.F) {
 	f.Add(true, single, []byte("12345678"), bundle, none, []byte{FramePart}, []byte("9"))
 	f.Add(true, []byte{FrameBundle, 0, 1, 0xff, 0xff, 0xff, 0xff, 1}, none, []byte{FrameSingle, 0xff, 0xff, 0xff, 0xff, 1}, []byte("x"), []byte{255}, none)
 	f.Add(false, []byte("\x01head"), []byte("body"), []byte("\x02"), none, []byte{FrameAck}, none)
+	f.Add(false, none, []byte("\x01head"), []byte("\x02"), none, none, []byte{FrameAck})
 	f.Fuzz(func(t *testing.T, peer bool, first1, second1, first2, second2, first3, second3 []byte) {
 		e := newEnd(t, "bravo", "")
 		if peer {
