@@ -114,6 +114,9 @@ func (n *Node) Heard(hello link.Hello) {
 	}
 
 	n.addCaller(hello.Name, hello.Addr.String())
+	if hello.Purpose != link.Raft && hello.Purpose != link.Gossip {
+		return // it may be another node's yieldTo, and asking back would never end
+	}
 	select {
 	case n.strangers <- hello:
 	default: // it will dial again
