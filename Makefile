@@ -71,7 +71,7 @@ baseline: tools
 
 # Upgrades a cluster of the commit REV node by node, and downgrades it again, under load.
 mixed: tools
-	$(GO) test -v -count=1 -timeout 20m -run 'TestMixedVersions$$' ./tests/e2e -e2e.previous "$(REV)"
+	$(GO) test -v -count=1 -timeout 20m -run '^TestMixedVersions' ./tests/e2e -e2e.previous "$(REV)"
 
 # The tests of the module openstack that need no servers or volumes, with Keystone, Swift and Neutron. Needs root the first time.
 test-openstack:

@@ -65,6 +65,19 @@ func TestDiagnose(t *testing.T) {
 			"problem connections: charlie does not run: nothing listens at 10.0.0.3:7000|systemctl start kith|kith peers remove charlie",
 			"warning quorum: if one more voter fails, writes stop; not answering: charlie",
 		}},
+		{"a lost majority", func(n []examined) []examined {
+			n = stop(n, "refused")[:1]
+			peer(n, 0, "bravo").Control.Failure = "refused"
+			n[0].Consensus.State, n[0].Consensus.Leader, n[0].Consensus.Members[1].Connected = "candidate", "", false
+			return n
+		}, "", []string{
+			"problem connections: bravo does not run|kith recover", "problem connections: charlie does not run|kith recover",
+			"problem quorum: there is no leader|kith recover",
+		}},
+		{"a list that could form a second cluster", func(n []examined) []examined {
+			n[0].Warnings = []string{"it can form a second cluster"}
+			return n
+		}, "", []string{"warning nodes: alpha: it can form a second cluster"}},
 		{"a host that is down", func(n []examined) []examined { return stop(n, "silent") }, "charlie", []string{
 			"problem connections: charlie does not answer at 10.0.0.3:7000: its host is down|kith peers remove charlie", "warning quorum: ",
 		}},

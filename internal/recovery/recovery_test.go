@@ -229,3 +229,37 @@ func TestInterrupted(t *testing.T) {
 	}
 	must(t, d.Close())
 }
+
+// A node that must not take part any more, after a failed fsync or a divergence, can be recovered from.
+func TestRecoverMarkedDirectory(t *testing.T) {
+	for _, marker := range consensus.MarkerFiles() {
+		t.Run(marker, func(t *testing.T) {
+			dir, _ := newMember(t)
+			must(t, os.WriteFile(filepath.Join(dir, marker), []byte("input/output error"), 0o600))
+
+			d, err := OpenDirectory(dir)
+			must(t, err)
+			_, err = d.StartCluster(time.Now())
+			must(t, errors.Join(err, d.Close()))
+
+			r := start(t, dir)
+			propose(t, r, set("b"))
+			r.View(func(m *state.Machine) {
+				if _, ok := m.Get("a"); !ok {
+					t.Error("the key is lost")
+				}
+			})
+		})
+	}
+}
+
+// A member that has not received anything yet would begin an empty cluster.
+func TestRecoverRefusesEmptyMember(t *testing.T) {
+	dir, id := t.TempDir(), bootstrap.NewCluster("alpha", 1, time.Now())
+	id.Name, id.RaftID = "bravo", 2
+	must(t, bootstrap.InDirectory(disk.System{}, dir).Save(id))
+
+	if _, err := OpenDirectory(dir); err == nil || !strings.Contains(err.Error(), "has not received the state") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -222,21 +222,16 @@ func TestFsyncFails(t *testing.T) {
 				left := otherNodes(c, victim)
 				mustSet(t, victim, "before", "x")
 				session := setEphemeral(t, victim, "mine")
-				watched := make(chan error, 1)
-				go func() {
-					var last error
-					for _, last = range victim.KV().Watch(t.Context(), "", 0) {
-					}
-					watched <- last
-				}()
 				time.Sleep(time.Second)
 				before := victim.Status().Consensus.RaftID
 				failSync(c, victim.Name())
 				if took := writeLatency(t, left[0]); took > 3*time.Second {
 					t.Errorf("the write during the failure took %v", took)
 				}
-				checkError(t, "the watch", <-watched, kith.NotDone, kith.ErrStateLost, "input/output error")
 				<-session.Done()
+				if cause := context.Cause(session); !errors.Is(cause, kith.ErrStateLost) || !errors.Is(cause, syscall.EIO) {
+					t.Errorf("the session has ended with %v", cause)
+				}
 				awaitReturn(t, c, victim.Name(), before)
 				c.Await("the ephemeral key to be deleted", func() bool { return !keyExists(t, left[0], "mine") })
 				setEphemeral(t, victim, "mine")

@@ -45,7 +45,7 @@ func TestLastPeerKeepsState(t *testing.T) {
 	path := filepath.Join(isolatedEnv(t), "peers.json")
 	list := loopbackPeers(t, "alpha", "bravo") // one voter
 	writePeers(t, list, path)
-	alpha := startNode(t, kith.Config{Name: "alpha"})
+	alpha := startNode(t, kith.Config{Name: "alpha", BootstrapVoters: []string{"alpha"}})
 	mustSet(t, alpha, "k", "v")
 	alpha.Close()
 	if err := list.Remove("bravo"); err != nil {
