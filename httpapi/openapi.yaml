@@ -69,7 +69,7 @@ paths:
     get:
       tags: [health]
       operationId: getReady
-      summary: Whether the node serves reads and writes
+      summary: Whether the node serves reads and writes, and has the vote that it is due
       parameters:
         - name: bootstrap
           in: query

@@ -4,6 +4,7 @@
 #
 # To grow, add pods to peers.json and raise the number of replicas. To shrink, remove the last pods from
 # peers.json, wait until "kith peers explain" shows them as "no member", and lower the number.
+# Once the cluster exists, add --no-bootstrap to the command.
 apiVersion: v1
 kind: Service
 metadata:
@@ -63,7 +64,7 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: health, containerPort: 2034} # also for Prometheus; see docs/monitoring.md
-          readinessProbe: # an update of the image continues when the new pod serves reads and writes
+          readinessProbe: # an update of the image continues when the new pod serves, and has its vote
             httpGet: {path: /readyz, port: health}
             periodSeconds: 5
             timeoutSeconds: 2
