@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,6 +56,7 @@ type Cluster struct {
 	messages *inproc.Network // of virtual nodes
 	patience time.Duration
 	poll     time.Duration
+	started  atomic.Bool // the first nodes have started
 
 	mu      sync.Mutex // guards the fields below
 	list    *peers.Peers
@@ -177,6 +179,7 @@ func (c *Cluster) startAll() {
 		wg.Go(func() { _, errs[i] = c.TryStart(p.Name) })
 	}
 	wg.Wait()
+	c.started.Store(true)
 	for i, err := range errs {
 		if err != nil {
 			c.t.Fatalf("kithtest: starting %s: %v", c.list.Peers[i].Name, err)
@@ -196,7 +199,7 @@ func (c *Cluster) config(name string) kith.Config {
 	if c.network != nil {
 		cfg.Network = machine{
 			c.network.Host(c.Addr(name)), c.messages, c.Disk(name).Mount(), c.opts.Drift[name], c.opts.SnapshotBytes,
-			func() time.Time { return c.wall(name) },
+			func() time.Time { return c.wall(name) }, !c.started.Load(),
 		}
 	}
 	if c.opts.Configure != nil {
@@ -215,6 +218,8 @@ type machine struct {
 	snapshotBytes int64
 
 	wall func() time.Time
+
+	pristine bool
 }
 
 // Files returns the disk.
@@ -231,6 +236,9 @@ func (m machine) Clock() func() time.Duration {
 
 // SnapshotBytes returns Options.SnapshotBytes.
 func (m machine) SnapshotBytes() int64 { return m.snapshotBytes }
+
+// Pristine reports whether the node is one of the first on its network.
+func (m machine) Pristine() bool { return m.pristine }
 
 // Now returns the time of its wall clock.
 func (m machine) Now() time.Time { return m.wall() }

@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"context"
+	"time"
 
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -28,6 +29,9 @@ func (b *Bootstrapper) See(ctx context.Context, clusterID string) {
 		return id, free
 	})
 }
+
+// Listening reports whether Config.Listen has not passed yet.
+func (b *Bootstrapper) Listening() bool { return time.Now().Before(b.listened) }
 
 // Wake starts the next round now, for example because Config.Contacts has a new name.
 func (b *Bootstrapper) Wake() { wakeup.Signal(b.news) }

@@ -34,7 +34,7 @@ func (b *Bootstrapper) newRound(ctx context.Context) round {
 	for name, rep := range b.reports {
 		r.known[name] = rep.Directory
 	}
-	r.listening = time.Now().Before(b.listened)
+	r.listening = b.Listening()
 	b.rounds++
 	names := b.toPoll(r.number)
 	b.mu.Unlock()
@@ -113,7 +113,7 @@ func (b *Bootstrapper) report() report {
 		rep.Record, rep.Failed, rep.Why = nil, true, knowsCluster
 	case b.id.mayJoin():
 		rep.Why = b.excuse()
-		rep.Failed, rep.Listening = rep.Why != "", time.Now().Before(b.listened)
+		rep.Failed, rep.Listening = rep.Why != "", b.Listening()
 	}
 	return rep
 }

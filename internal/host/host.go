@@ -28,6 +28,8 @@ type Host struct {
 	Engine func(zmtp.Config) (transport.Engine, error)
 	// Simulated means that FS is a small disk in memory.
 	Simulated bool
+	// Pristine means that no cluster has ever existed on the network, so that a node need not listen for one.
+	Pristine bool
 	// SnapshotBytes is the size of the log that triggers a snapshot; 0 means the default of package consensus.
 	SnapshotBytes int64
 }
@@ -51,6 +53,9 @@ func Of(network link.Network) Host {
 	}
 	if n, ok := network.(interface{ SnapshotBytes() int64 }); ok {
 		h.SnapshotBytes = n.SnapshotBytes()
+	}
+	if n, ok := network.(interface{ Pristine() bool }); ok {
+		h.Pristine = n.Pristine()
 	}
 	if n, ok := network.(interface{ Clock() func() time.Duration }); ok {
 		h.Clock = n.Clock()

@@ -159,6 +159,10 @@ func (n *Node) waitError(err error) error {
 
 // warnWaiting logs once a minute that calls wait for the bootstrap, and for which peers.
 func (n *Node) warnWaiting() {
+	if n.bootstrap.Listening() { // that is part of each first start
+		return
+	}
+
 	reason := n.waitReason()
 	n.mu.Lock()
 	due := reason != "" && n.replica == nil && (n.warned.IsZero() || time.Since(n.warned) >= time.Minute)

@@ -32,7 +32,7 @@ const (
 func (c Config) listens() bool {
 	all := c.Peers().Peers
 	trial := len(all) > 1 && !slices.ContainsFunc(all, func(p *peers.Peer) bool { return !p.IsLoopback() })
-	return c.Dir != "" && !c.Standalone && !trial
+	return c.Dir != "" && !c.Unknown && !trial
 }
 
 // contacts returns the names of the nodes that may be members, apart from those in the peers list.

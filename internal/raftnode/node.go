@@ -44,8 +44,8 @@ type Config struct {
 	JoinAddrs []string
 	// BootstrapVoters overrides which voters must be present for the bootstrap (S1).
 	BootstrapVoters []string
-	// Join means that the cluster exists. NoBootstrap forbids forming one. Standalone means that no member can know this node.
-	Join, NoBootstrap, Standalone bool
+	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.
+	Join, NoBootstrap, Unknown bool
 
 	FS    disk.FS
 	Dir   string
