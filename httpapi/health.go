@@ -117,7 +117,7 @@ func waitsForPeers(s kith.Status) bool {
 	case "bootstrapping":
 		return len(s.Missing) > 0
 	case "joining": // it does not know the voters yet
-		return len(s.Missing) >= s.Alive
+		return s.Consensus.Leader == "" && len(s.Missing) >= s.Alive
 	case "leader", "follower", "candidate", "learner":
 	default:
 		return false

@@ -88,7 +88,7 @@ var layers = map[string][]string{
 		"internal/state/statepb", "internal/timeline", "kv", "lock", "membership", "peers", "transport", "transport/zmtp",
 	},
 	"httpapi": {
-		".", "internal/boottime", "internal/connlimit", "internal/gossip", "internal/outcome", "internal/queue", "internal/remote", "internal/state", "internal/state/statepb", "internal/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
+		".", "internal/boottime", "internal/checkup", "internal/connlimit", "internal/gossip", "internal/outcome", "internal/queue", "internal/remote", "internal/replica", "internal/state", "internal/state/statepb", "internal/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
 	},
 	"cron":            {"group", "internal/outcome", "internal/textfile", "kv", "transport"},
 	"kithtest":        {".", "internal/bubble", "internal/disk", "internal/disk/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
