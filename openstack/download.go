@@ -8,9 +8,13 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 )
+
+// downloadStall is how long a download waits for data before it tries a new connection.
+const downloadStall = patience / 2
 
 // Reader reads the content of an object. It is not safe for concurrent use.
 type Reader struct {
@@ -30,8 +34,8 @@ type Reader struct {
 // must close the reader.
 //
 // The reader compares the MD5 of what it has read with that of the object. At the end it returns [io.EOF] if they
-// are equal, and otherwise [ErrChecksum]: do not use the data before that. If the connection breaks, it reads on
-// over a new one.
+// are equal, and otherwise [ErrChecksum]: do not use the data before that. If the connection breaks or
+// delivers nothing for 30 seconds, it reads on over a new one. A read fails after a minute without data.
 func (c *Client) OpenObject(ctx context.Context, container, name string) (*Reader, error) {
 	if name == "" {
 		return nil, errNoName
@@ -48,7 +52,8 @@ func (c *Client) OpenObject(ctx context.Context, container, name string) (*Reade
 
 func (r *Reader) get(name string, header map[string]string, status int) (*http.Response, error) {
 	header["Accept-Encoding"] = "identity" // the MD5 is that of the stored bytes
-	return r.client.storage(r.ctx, r.op(name), http.MethodGet, objectPath(r.container, name), &gophercloud.RequestOpts{
+	ctx := withDelivery(r.ctx, &delivery{stallLimit: downloadStall})
+	return r.client.storage(ctx, r.op(name), http.MethodGet, objectPath(r.container, name), &gophercloud.RequestOpts{
 		MoreHeaders:      header,
 		OkCodes:          []int{status},
 		KeepResponseBody: true,
@@ -59,6 +64,7 @@ func (r *Reader) op(name string) string { return "read object " + r.container + 
 
 // Read implements [io.Reader].
 func (r *Reader) Read(p []byte) (int, error) {
+	giveUp := time.Now().Add(patience)
 	for {
 		n, err := r.body.Read(p)
 		r.hash.Write(p[:n])
@@ -74,15 +80,15 @@ func (r *Reader) Read(p []byte) (int, error) {
 			}
 			return 0, io.EOF
 		}
-		if err := r.reopen(err); err != nil {
+		if err := r.reopen(err, giveUp); err != nil {
 			return 0, err
 		}
 	}
 }
 
 // reopen continues after a read failed with err, if the object has not changed.
-func (r *Reader) reopen(err error) error {
-	if r.failures++; r.failures == maxFailures || r.ctx.Err() != nil {
+func (r *Reader) reopen(err error, giveUp time.Time) error {
+	if r.failures++; r.failures >= maxFailures || !time.Now().Before(giveUp) || r.ctx.Err() != nil {
 		return fmt.Errorf("openstack: %s: %w", r.op(r.Object.Name), err)
 	}
 	resp, err := r.get(r.Object.Name, map[string]string{

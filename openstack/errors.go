@@ -41,7 +41,11 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "openstack: %s: %d %s", e.Op, e.Status, http.StatusText(e.Status))
+	text := http.StatusText(e.Status)
+	if e.Status == statusRateLimited {
+		text = "Rate Limited"
+	}
+	fmt.Fprintf(&b, "openstack: %s: %d %s", e.Op, e.Status, text)
 	if e.Message != "" {
 		b.WriteString(": " + e.Message)
 	}
@@ -115,7 +119,11 @@ func message(body []byte) string {
 // temporary reports whether a login that failed with err can succeed later without a change of the options.
 func temporary(err error) bool {
 	if reply, ok := errors.AsType[*Error](err); ok {
-		return reply.Status >= 500 || reply.Status == http.StatusTooManyRequests || reply.Status == http.StatusRequestTimeout
+		switch reply.Status {
+		case http.StatusTooManyRequests, statusRateLimited, http.StatusRequestTimeout:
+			return true
+		}
+		return reply.Status >= 500
 	}
 	return !errors.Is(err, ErrClosed)
 }

@@ -49,6 +49,14 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
+// needRealCloud skips a test of behaviour that the cloud in memory does not have.
+func needRealCloud(t *testing.T) {
+	t.Helper()
+	if !*realCloud {
+		t.Skip("needs .ci/openstack")
+	}
+}
+
 // newContainer creates a container, and deletes it with everything in it when the test ends.
 func newContainer(t *testing.T) string {
 	t.Helper()

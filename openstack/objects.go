@@ -2,6 +2,9 @@ package openstack
 
 import (
 	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"iter"
 	"maps"
@@ -12,8 +15,12 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 )
 
-// md5Header holds the MD5 of an object that consists of segments. The ETag of such an object is not its MD5.
-const md5Header = "X-Object-Meta-Md5"
+const (
+	// md5Header holds the MD5 of a static large object. The ETag of such an object is not its MD5.
+	md5Header = "X-Object-Meta-Md5"
+	// manifestHeader says where the segments of a dynamic large object are.
+	manifestHeader = "X-Object-Manifest"
+)
 
 var errNoName = errors.New("openstack: an object needs a name")
 
@@ -24,7 +31,8 @@ type Object struct {
 	ContentType string
 	Modified    time.Time
 	// MD5 is the checksum of the content, in hexadecimal. It is empty in lists if the object consists of segments,
-	// and always if another program uploaded it in segments.
+	// and always if another program uploaded it in segments without X-Object-Meta-Md5. Lists show
+	// size and MD5 of a dynamic large object's empty manifest.
 	MD5 string
 	// Header has the headers of the object, for example X-Object-Meta-Color and X-Delete-At. It is nil in lists.
 	Header http.Header
@@ -52,7 +60,7 @@ func (c *Client) Objects(ctx context.Context, container, prefix string) iter.Seq
 
 // Object returns the properties of an object, or [ErrNotFound].
 func (c *Client) Object(ctx context.Context, container, name string) (Object, error) {
-	if name == "" { // Upload and DeleteObject would change the container
+	if name == "" { // the request would be about the container
 		return Object{}, errNoName
 	}
 	resp, err := c.storage(ctx, "get object "+container+"/"+name, http.MethodHead, objectPath(container, name), nil)
@@ -66,38 +74,70 @@ func (c *Client) Object(ctx context.Context, container, name string) (Object, er
 func newObject(name string, resp *http.Response) Object {
 	o := Object{Name: name, Size: resp.ContentLength, ContentType: resp.Header.Get("Content-Type"), Header: resp.Header}
 	o.Modified, _ = http.ParseTime(resp.Header.Get("Last-Modified"))
-	o.MD5 = resp.Header.Get(md5Header)
-	if o.MD5 == "" && !segmented(resp.Header) {
-		o.MD5 = etag(resp.Header)
-	}
+	o.MD5 = contentMD5(resp.Header)
 	return o
 }
 
-// segmented reports whether an object consists of segments.
-func segmented(header http.Header) bool {
-	return strings.EqualFold(header.Get("X-Static-Large-Object"), "true") || header.Get("X-Object-Manifest") != ""
+// contentMD5 returns the MD5 of an object's content, or "" if it is unknown. Any program can write
+// anything to md5Header, so it counts only where the cloud has no checksum of its own.
+func contentMD5(header http.Header) string {
+	switch {
+	case static(header):
+		return parseMD5(header.Get(md5Header))
+	case dynamic(header): // its content can change while its headers stay
+		return ""
+	}
+	return etag(header)
 }
 
+// static reports whether an object is a static large object: a list of segments.
+func static(header http.Header) bool {
+	return strings.EqualFold(header.Get("X-Static-Large-Object"), "true")
+}
+
+// dynamic reports whether an object is a dynamic large object: all objects with some prefix.
+func dynamic(header http.Header) bool { return header.Get(manifestHeader) != "" }
+
+// etag returns the ETag of a reply if it is an MD5, and otherwise "".
 func etag(header http.Header) string {
-	return strings.ToLower(strings.Trim(header.Get("Etag"), `"`))
+	return parseMD5(strings.Trim(strings.TrimPrefix(header.Get("Etag"), "W/"), `"`))
 }
 
-// DeleteObject deletes an object and its segments. It fails with [ErrNotFound] if the object does not exist.
+// parseMD5 converts an MD5 in hexadecimal or base64 to lowercase hexadecimal, and other text to "".
+func parseMD5(text string) string {
+	digest, err := hex.DecodeString(text)
+	if err != nil {
+		digest, err = base64.StdEncoding.DecodeString(text)
+	}
+	if err != nil || len(digest) != md5.Size {
+		return ""
+	}
+	return hex.EncodeToString(digest)
+}
+
+// DeleteObject deletes an object and its segments. It fails with [ErrNotFound] if the object does
+// not exist. In a versioned container the segments stay, because a version may need them.
+//
+// In a container with X-Versions-Location, each deletion restores the previous version. There, a
+// request whose outcome is unknown is not sent again.
 func (c *Client) DeleteObject(ctx context.Context, container, name string) error {
 	segments, err := c.segments(ctx, container, name)
 	if err != nil {
 		return err
 	}
-	_, err = c.storage(ctx, "delete object "+container+"/"+name, http.MethodDelete, objectPath(container, name), nil)
+
+	err = c.deleteCurrent(ctx, "delete object "+container+"/"+name, container, objectPath(container, name))
 	if err != nil {
 		return err
 	}
-	c.deleteSegments(ctx, container, segments)
+
+	c.releaseSegments(ctx, container, name, segments)
 	return nil
 }
 
-// CopyObject copies an object within the cloud, together with its headers, and replaces the target if it exists.
-// The headers, which may be nil, are added. Clouds limit the size of copies, usually to 5 GiB.
+// CopyObject copies an object within the cloud, together with its headers, and replaces the target
+// as [Client.Upload] does. The headers, which may be nil, are added. Clouds limit the size of
+// copies, usually to 5 GiB.
 func (c *Client) CopyObject(
 	ctx context.Context, container, name, toContainer, toName string, header map[string]string,
 ) error {
@@ -105,6 +145,7 @@ func (c *Client) CopyObject(
 	if err != nil {
 		return err
 	}
+
 	headers := map[string]string{"X-Copy-From": objectPath(container, name)}
 	maps.Copy(headers, header)
 	_, err = c.storage(ctx, "copy object "+container+"/"+name, http.MethodPut, objectPath(toContainer, toName),
@@ -112,53 +153,7 @@ func (c *Client) CopyObject(
 	if err != nil {
 		return err
 	}
-	c.deleteSegments(ctx, toContainer, replaced)
+
+	c.releaseSegments(ctx, toContainer, toName, replaced)
 	return nil
-}
-
-// segment is a part of a large object, as a manifest lists it.
-type segment struct {
-	Path string `json:"name"` // /container/object
-	Size int64  `json:"bytes"`
-	MD5  string `json:"hash"`
-}
-
-// segmentContainer returns the name of the container that holds the segments of the objects in another one. Other
-// clients use the same name.
-func segmentContainer(container string) string { return container + "_segments" }
-
-// segments returns the names of an object's segments in the container for segments. It returns none if the object
-// has none there, or does not exist.
-func (c *Client) segments(ctx context.Context, container, name string) ([]string, error) {
-	object, err := c.Object(ctx, container, name)
-	if errors.Is(err, ErrNotFound) || err == nil && !segmented(object.Header) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var manifest []segment
-	_, err = c.storage(ctx, "get the segments of object "+container+"/"+name, http.MethodGet,
-		objectPath(container, name)+"?multipart-manifest=get", &gophercloud.RequestOpts{JSONResponse: &manifest})
-	var names []string
-	for _, s := range manifest {
-		prefix := "/" + segmentContainer(container) + "/"
-		if strings.HasPrefix(s.Path, prefix+name+"/") {
-			names = append(names, strings.TrimPrefix(s.Path, prefix))
-		}
-	}
-	return names, err
-}
-
-// deleteSegments deletes segments of the objects in a container. What cannot be deleted stays: it costs space, but
-// does no other harm.
-func (c *Client) deleteSegments(ctx context.Context, container string, names []string) {
-	for _, name := range names {
-		path := objectPath(segmentContainer(container), name)
-		_, err := c.storage(ctx, "delete segment "+name, http.MethodDelete, path, nil)
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			c.session.logger.Warn("openstack: unused segments remain", "first", path, "error", err)
-			return
-		}
-	}
 }

@@ -1,9 +1,9 @@
 package openstack
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/redact"
 )
 
 const (
@@ -20,7 +22,32 @@ const (
 	placeholder = "current"
 	// maxFailures is how often a request is sent that fails with 500, or with 401 although its token is new.
 	maxFailures = 3
+	// statusRateLimited is Swift's equivalent of 429.
+	statusRateLimited = 498
 )
+
+// delivery adjusts how authTransport sends one request, and records its effect.
+type delivery struct {
+	// progress, if not nil, is called with the number of bytes of the body that have been sent. It
+	// starts again at 0 if the request is repeated.
+	progress func(int64)
+	// once means that the request is not idempotent, whatever its method.
+	once bool
+	// heartbeat means that the request has the parameter heartbeat=on; see awaitResult.
+	heartbeat bool
+	// stallLimit limits each read from the reply. 0 means patience.
+	stallLimit time.Duration
+
+	// maybeDone is set if any attempt has or may have taken effect. The last reply does not show
+	// that: a service can refuse the repetition of a request that it has executed.
+	maybeDone bool
+}
+
+type deliveryKey struct{}
+
+func withDelivery(ctx context.Context, d *delivery) context.Context {
+	return context.WithValue(ctx, deliveryKey{}, d)
+}
 
 // authTransport adds the token to requests, and sends them again if the service has refused the token or was
 // unavailable.
@@ -40,6 +67,12 @@ func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !ok {
 		giveUp = time.Now().Add(patience)
 	}
+	d, ok := req.Context().Value(deliveryKey{}).(*delivery)
+	if !ok {
+		d = new(delivery)
+	}
+	idempotent := req.Method != http.MethodPost && req.Method != http.MethodPatch && !d.once
+
 	refused, failures, unknown := "", 0, false
 	for sent := 0; ; sent++ {
 		token, err := t.session.token(req.Context(), refused)
@@ -49,9 +82,12 @@ func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 			}
 			return nil, err
 		}
-		resp, err := t.send(req, token, sent)
+
+		resp, err := t.send(req, d, token, sent)
+		d.maybeDone = d.maybeDone || !rejected(resp, err)
+
 		var delay time.Duration
-		switch classify(req.Method, resp, err) {
+		switch classify(idempotent, resp, err) {
 		case final:
 			if unknown && err == nil && req.Method == http.MethodDelete && resp.StatusCode == http.StatusNotFound {
 				resp.StatusCode = http.StatusNoContent // an earlier request has deleted it
@@ -73,10 +109,10 @@ func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 			return resp, err
 		}
 		if now := time.Now().Unix(); delay > 0 && t.warned.Swap(now) != now {
-			t.logger.Warn("openstack: repeating a request", "method", req.Method, "url", req.URL.Redacted(),
-				"status", status(resp), "error", err, "delay", delay)
+			t.logger.Warn("openstack: repeating a request", "method", req.Method, "url", redact.URL(req.URL.String()),
+				"status", status(resp), "error", redact.Error(err), "delay", delay)
 		}
-		unknown = unknown || status(resp) != http.StatusUnauthorized
+		unknown = unknown || !rejected(resp, err)
 		discard(resp)
 		if err := sleep(req.Context(), delay); err != nil {
 			return nil, err
@@ -85,7 +121,7 @@ func (t *authTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // send sends a copy of req with a token.
-func (t *authTransport) send(req *http.Request, token *token, sent int) (*http.Response, error) {
+func (t *authTransport) send(req *http.Request, d *delivery, token *token, sent int) (*http.Response, error) {
 	r := req.Clone(req.Context())
 	r.Header.Set(tokenHeader, token.id)
 	if sent > 0 && req.GetBody != nil {
@@ -94,59 +130,34 @@ func (t *authTransport) send(req *http.Request, token *token, sent int) (*http.R
 			return nil, err
 		}
 	}
-	if report, ok := r.Context().Value(progressKey{}).(func(int64)); ok && r.Body != nil {
-		r.Body = &progressBody{ReadCloser: r.Body, report: report}
-	}
-	if r.Method == http.MethodPut || r.Method == http.MethodPost { // uploads and copies may take any time
-		return t.next.RoundTrip(r)
-	}
+
 	ctx, cancel := context.WithCancelCause(r.Context())
-	timer := time.AfterFunc(patience, func() { cancel(errSilent) })
-	resp, err := t.next.RoundTrip(r.WithContext(ctx))
-	if !timer.Stop() && context.Cause(ctx) == errSilent {
-		discard(resp)
-		return nil, errSilent
+	sending := &stallTimer{cancel: cancel}
+	if r.Body != nil && r.Body != http.NoBody {
+		r.Body = &requestBody{ReadCloser: r.Body, length: r.ContentLength, report: d.progress, timer: sending}
 	}
-	if err != nil {
+	if r.Method != http.MethodPut && r.Method != http.MethodPost { // uploads and copies may take any time
+		sending.start(patience)
+	}
+
+	resp, err := t.next.RoundTrip(r.WithContext(ctx))
+	sending.end()
+	if err = stalled(ctx, err); err != nil {
+		discard(resp)
 		cancel(nil)
 		return nil, err
 	}
-	resp.Body = readBody{resp.Body, cancel}
+
+	resp.Body = &replyBody{
+		ReadCloser: resp.Body,
+		ctx:        ctx,
+		limit:      cmp.Or(d.stallLimit, patience),
+		timer:      &stallTimer{cancel: cancel},
+	}
+	if d.heartbeat {
+		return awaitResult(resp)
+	}
 	return resp, nil
-}
-
-var errSilent = fmt.Errorf("no reply for %v", patience)
-
-// readBody is the body of a reply. Its end is that of the request's context.
-type readBody struct {
-	io.ReadCloser
-	cancel context.CancelCauseFunc
-}
-
-func (b readBody) Close() error {
-	defer b.cancel(nil)
-	return b.ReadCloser.Close()
-}
-
-// progressKey is the key of a context value: a function that is called with the number of bytes of the request's
-// body that have been sent. It starts again at 0 if the request is repeated.
-type progressKey struct{}
-
-func withProgress(ctx context.Context, report func(int64)) context.Context {
-	return context.WithValue(ctx, progressKey{}, report)
-}
-
-type progressBody struct {
-	io.ReadCloser
-	sent   int64
-	report func(int64)
-}
-
-func (b *progressBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.sent += int64(n)
-	b.report(b.sent)
-	return n, err
 }
 
 // outcome says what to do after a request.
@@ -160,13 +171,11 @@ const (
 )
 
 // classify returns the outcome of a request. A request without a reply, or with the status of a gateway that got
-// none, may have taken effect: it is sent again only if that does not change the result. 429 and 503 mean that the
-// service has done nothing; services also answer 503 if they cannot ask the identity service about a token.
-func classify(method string, resp *http.Response, err error) outcome {
-	idempotent := method != http.MethodPost && method != http.MethodPatch
+// none, may have taken effect: it is sent again only if that does not change the result. 429, 498 and 503 ask for
+// another attempt; services also answer 503 if they cannot ask the identity service about a token.
+func classify(idempotent bool, resp *http.Response, err error) outcome {
 	if err != nil {
-		dial, ok := errors.AsType[*net.OpError](err)
-		if idempotent || ok && dial.Op == "dial" {
+		if idempotent || rejected(nil, err) {
 			return unavailable
 		}
 		return final
@@ -174,7 +183,7 @@ func classify(method string, resp *http.Response, err error) outcome {
 	switch resp.StatusCode {
 	case http.StatusUnauthorized:
 		return unauthorized
-	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+	case http.StatusTooManyRequests, statusRateLimited, http.StatusServiceUnavailable:
 		return unavailable
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		if idempotent {
@@ -186,6 +195,19 @@ func classify(method string, resp *http.Response, err error) outcome {
 		}
 	}
 	return final
+}
+
+// rejected reports whether an attempt has certainly had no effect. No status from 500 on proves
+// that: Swift answers 503 if too few replicas have stored an object, and those that have spread it.
+func rejected(resp *http.Response, err error) bool {
+	if err != nil {
+		dial, ok := errors.AsType[*net.OpError](err)
+		return ok && dial.Op == "dial"
+	}
+
+	const statusClientClosed = 499
+	code := resp.StatusCode
+	return code >= 400 && code < statusClientClosed && code != http.StatusRequestTimeout
 }
 
 // repeatable reports whether the body of a request can be sent again.

@@ -26,6 +26,7 @@ func TestOutage(t *testing.T) {
 	}{
 		{"unavailable", http.MethodGet, http.StatusServiceUnavailable, 8, true},
 		{"rate limit", http.MethodPost, http.StatusTooManyRequests, 8, true},
+		{"rate limit of Swift", http.MethodPost, 498, 8, true},
 		{"create without an answer", http.MethodPost, http.StatusGatewayTimeout, 1, false},
 		{"create with a broken connection", http.MethodPost, 0, 1, false},
 		{"list with a broken connection", http.MethodGet, 0, 8, true},

@@ -16,7 +16,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -55,10 +54,17 @@ type UploadOptions struct {
 // The cloud compares the MD5 of what arrives with that of what was read. If they differ, Upload fails with
 // [ErrChecksum], and the object is as it was before. The object appears when all of it has arrived. Large objects
 // are stored in segments, in a container whose name ends in _segments, which Upload creates. If the upload of a
-// large object fails, it deletes the segments, which can take a few seconds after the end of ctx.
+// large object fails, it deletes the segments, which can take a few seconds after the end of ctx. They stay
+// if the object may exist although Upload fails, for example after a gateway has timed out.
+//
+// The segments of a replaced object are deleted, unless the container keeps versions.
 func (c *Client) Upload(ctx context.Context, container, name string, r io.Reader, opts UploadOptions) (Object, error) {
 	u := &upload{client: c, container: container, name: name, opts: opts, whole: md5.New()}
 	u.opts.SegmentSize = cmp.Or(opts.SegmentSize, defaultSegmentSize)
+	if u.opts.SegmentSize < 0 {
+		return Object{}, fmt.Errorf("openstack: %s: the segment size is negative", u.op())
+	}
+
 	data, err := u.read(r)
 	if err != nil {
 		return Object{}, err
@@ -79,7 +85,7 @@ func (c *Client) Upload(ctx context.Context, container, name string, r io.Reader
 		return Object{}, err
 	}
 	object := Object{Name: name, Size: u.sent, ContentType: u.opts.ContentType, MD5: sum(u.whole)}
-	c.deleteSegments(ctx, container, replaced)
+	c.releaseSegments(ctx, container, name, replaced)
 	return object, nil
 }
 
@@ -90,6 +96,17 @@ type upload struct {
 	opts            UploadOptions
 	whole           hash.Hash // of everything that was read
 	sent            int64
+
+	// Of large objects:
+	versioned bool     // the container keeps versions
+	stored    []string // segments that this call has sent, and that no manifest can refer to
+}
+
+// manifestEntry is a segment in the manifest of a static large object.
+type manifestEntry struct {
+	Path string `json:"path"`
+	MD5  string `json:"etag"`
+	Size int    `json:"size_bytes"`
 }
 
 func (u *upload) op() string { return "upload object " + u.container + "/" + u.name }
@@ -109,7 +126,9 @@ func (u *upload) read(r io.Reader) ([]byte, error) {
 // header returns the headers of the object.
 func (u *upload) header() map[string]string {
 	header := map[string]string{"Content-Type": u.opts.ContentType}
-	maps.Copy(header, u.opts.Header)
+	for name, value := range u.opts.Header {
+		header[http.CanonicalHeaderKey(name)] = value
+	}
 	return header
 }
 
@@ -133,15 +152,17 @@ func (u *upload) segmentHeader() map[string]string {
 func (u *upload) put(ctx context.Context, path string, data []byte, header map[string]string) error {
 	digest := md5.Sum(data)
 	want := hex.EncodeToString(digest[:])
-	header["ETag"] = want
+	header["Etag"] = want
 	if len(data) > 1<<20 {
 		header["Expect"] = "100-continue" // a refused token costs no transfer
 	}
+
+	sending := new(delivery)
 	if u.opts.Progress != nil {
 		before := u.sent
-		ctx = withProgress(ctx, func(n int64) { u.opts.Progress(before + n) })
+		sending.progress = func(n int64) { u.opts.Progress(before + n) }
 	}
-	resp, err := u.client.storage(ctx, u.op(), http.MethodPut, path, &gophercloud.RequestOpts{
+	resp, err := u.client.storage(withDelivery(ctx, sending), u.op(), http.MethodPut, path, &gophercloud.RequestOpts{
 		RawBody:     bytes.NewReader(data),
 		MoreHeaders: header,
 	})
@@ -151,8 +172,10 @@ func (u *upload) put(ctx context.Context, path string, data []byte, header map[s
 	if err != nil {
 		return err
 	}
-	if got := etag(resp.Header); got != want {
-		_, err := u.client.storage(ctx, "delete the damaged object "+path, http.MethodDelete, path, nil)
+
+	// A reply without an MD5 is no evidence of damage, and 202 is about a newer object.
+	if got := etag(resp.Header); got != "" && got != want && resp.StatusCode == http.StatusCreated {
+		err := u.client.deleteCurrent(ctx, "delete the damaged object "+path, u.container, path)
 		return errors.Join(fmt.Errorf("openstack: %s: %w: sent %s, the cloud has %s", u.op(), ErrChecksum, want, got), err)
 	}
 	u.sent += int64(len(data))
@@ -162,43 +185,32 @@ func (u *upload) put(ctx context.Context, path string, data []byte, header map[s
 // large stores an object in segments, of which data is the first. It returns the segments that are not needed any
 // more, among them those of the object that it replaces.
 func (u *upload) large(ctx context.Context, r io.Reader, data []byte, replaced []string) (unused []string, err error) {
-	if err := u.client.CreateContainer(ctx, segmentContainer(u.container), nil); err != nil {
-		return nil, err
-	}
-	// The prefix is unique, so that concurrent uploads of the same object do not share segments. It is a time, so
-	// that the latest is the last in a list.
-	prefix := u.name + "/" + time.Now().UTC().Format("20060102T150405.000000000Z") + "/"
-	existing := map[string]Object{}
-	if u.opts.Resume {
-		if prefix, existing, err = u.interrupted(ctx, prefix, replaced); err != nil {
-			return nil, err
-		}
-	}
-	type entry struct {
-		Path string `json:"path"`
-		MD5  string `json:"etag"`
-		Size int    `json:"size_bytes"`
-	}
-	var manifest []entry
-	var stored []string
 	defer func() {
 		if err != nil && !u.opts.Resume {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpFor)
 			defer cancel()
-			u.client.deleteSegments(ctx, u.container, stored)
+			u.client.deleteSegments(ctx, u.container, u.stored)
 		}
 	}()
+
+	prefix, existing, err := u.begin(ctx, replaced)
+	if err != nil {
+		return nil, err
+	}
+
+	var manifest []manifestEntry
 	for ; len(data) > 0; data, err = u.read(r) {
 		if len(manifest) == maxSegments {
 			return nil, fmt.Errorf("openstack: %s: more than %d segments: set a larger segment size", u.op(), maxSegments)
 		}
+
 		name := fmt.Sprintf("%s%08d", prefix, len(manifest))
 		digest := md5.Sum(data)
-		entry := entry{"/" + segmentContainer(u.container) + "/" + name, hex.EncodeToString(digest[:]), len(data)}
+		entry := manifestEntry{"/" + segmentContainer(u.container) + "/" + name, hex.EncodeToString(digest[:]), len(data)}
 		if existing[name].MD5 == entry.MD5 {
 			u.skip(len(data))
 		} else {
-			stored = append(stored, name)
+			u.stored = append(u.stored, name)
 			if err := u.put(ctx, objectPath(segmentContainer(u.container), name), data, u.segmentHeader()); err != nil {
 				return nil, err
 			}
@@ -209,16 +221,62 @@ func (u *upload) large(ctx context.Context, r io.Reader, data []byte, replaced [
 	if err != nil {
 		return nil, err
 	}
+
+	if err := u.markComplete(ctx, prefix); err != nil {
+		return nil, err
+	}
+	if err := u.commit(ctx, manifest); err != nil {
+		return nil, err
+	}
+
+	surplus := slices.Collect(maps.Keys(existing))
+	if u.versioned { // they were marked as incomplete, so no version has them
+		u.client.deleteSegments(ctx, u.container, surplus)
+		return nil, nil
+	}
+	return append(replaced, surplus...), nil
+}
+
+// begin returns the prefix for the names of the segments, and those that exist already. The
+// segments in use belong to the present object.
+func (u *upload) begin(ctx context.Context, inUse []string) (prefix string, existing map[string]Object, err error) {
+	mode, err := u.client.versioning(ctx, u.container)
+	if err != nil {
+		return "", nil, err
+	}
+	u.versioned = mode != unversioned
+
+	if err := u.client.CreateContainer(ctx, segmentContainer(u.container), nil); err != nil {
+		return "", nil, err
+	}
+	if u.opts.Resume {
+		if prefix, existing, err = u.interrupted(ctx, inUse); err != nil {
+			return "", nil, err
+		}
+	}
+
+	// The prefix is unique, so that concurrent uploads of the same object do not share segments. It
+	// is a time, so that the latest is the last in a list.
+	prefix = cmp.Or(prefix, u.name+"/"+time.Now().UTC().Format(uploadTime)+"/")
+	return prefix, existing, u.markIncomplete(ctx, prefix)
+}
+
+// commit stores the manifest, which makes the object appear.
+func (u *upload) commit(ctx context.Context, manifest []manifestEntry) error {
 	header := u.header()
 	header[md5Header] = sum(u.whole)
-	_, err = u.client.storage(ctx, u.op(), http.MethodPut, u.objectPath()+"?multipart-manifest=put", &gophercloud.RequestOpts{
+
+	sending := &delivery{heartbeat: true}
+	path := u.objectPath() + "?multipart-manifest=put&heartbeat=on"
+	_, err := u.client.storage(withDelivery(ctx, sending), u.op(), http.MethodPut, path, &gophercloud.RequestOpts{
 		JSONBody:    manifest,
 		MoreHeaders: header,
 	})
-	if _, refused := errors.AsType[*Error](err); !refused {
-		stored = nil // the object exists, or may exist
+	if err != nil && sending.maybeDone {
+		u.stored = nil
+		return fmt.Errorf("%w; the object may have been stored, so its segments stay", err)
 	}
-	return slices.AppendSeq(replaced, maps.Keys(existing)), err
+	return err
 }
 
 func (u *upload) skip(n int) {
@@ -226,29 +284,6 @@ func (u *upload) skip(n int) {
 	if u.opts.Progress != nil {
 		u.opts.Progress(u.sent)
 	}
-}
-
-// interrupted returns the prefix and the segments of the latest upload of the object that did not complete, or the
-// given prefix. The segments in use belong to the present object.
-func (u *upload) interrupted(ctx context.Context, prefix string, inUse []string) (string, map[string]Object, error) {
-	segments := map[string]Object{}
-	latest := prefix
-	for o, err := range u.client.Objects(ctx, segmentContainer(u.container), u.name+"/") {
-		if err != nil {
-			return "", nil, err
-		}
-		dir, _ := path.Split(o.Name)
-		// Names below the object's own may belong to other objects, for example a/b/… to a/b.
-		if strings.Count(dir, "/") != strings.Count(prefix, "/") || slices.Contains(inUse, o.Name) {
-			continue
-		}
-		if dir != latest {
-			latest = dir
-			clear(segments)
-		}
-		segments[o.Name] = o
-	}
-	return latest, segments, nil
 }
 
 func sum(h hash.Hash) string { return hex.EncodeToString(h.Sum(nil)) }
