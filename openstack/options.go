@@ -3,23 +3,25 @@ package openstack
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 
 	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack/config/clouds"
+
+	"github.com/kith-go/kith/internal/textfile"
 )
 
 // Options are the settings of [Login]. The zero value takes everything from the environment.
 //
 // If AuthURL is set, the fields below it hold the credentials. Otherwise, if Cloud or the variable OS_CLOUD names a
-// cloud, they come from its entry in clouds.yaml, which is searched where the openstack command searches it.
-// Otherwise they come from the variables of an openrc file: OS_AUTH_URL, OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME
-// and so on.
+// cloud, they come from its entry in clouds.yaml, which is searched where the openstack command searches it;
+// variables such as OS_PASSWORD supply those that the entry omits. Otherwise they come from the variables of an openrc
+// file: OS_AUTH_URL, OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME and so on.
 type Options struct {
 	// Cloud is the name of an entry in clouds.yaml.
 	Cloud string
@@ -37,11 +39,13 @@ type Options struct {
 	ProjectDomainName, ProjectDomainID string
 	// ApplicationCredentialID and ApplicationCredentialSecret replace user, password and project.
 	ApplicationCredentialID, ApplicationCredentialSecret string
+	// ApplicationCredentialName replaces ApplicationCredentialID. It needs Username or UserID.
+	ApplicationCredentialName string
 
-	// Region selects the endpoints of one region. Default: that of clouds.yaml or OS_REGION_NAME.
+	// Region selects the endpoints of one region. Default: that of OS_REGION_NAME or clouds.yaml.
 	Region string
-	// Interface selects the endpoints to use: public, internal or admin. Default: that of clouds.yaml or
-	// OS_INTERFACE, or else public.
+	// Interface selects the endpoints to use: public, internal or admin. Default: that of OS_INTERFACE or
+	// clouds.yaml, or else public.
 	Interface string
 
 	// Transport sends all requests. Default: a transport that uses the proxy of HTTPS_PROXY and HTTP_PROXY, and the
@@ -56,127 +60,117 @@ type settings struct {
 	auth     gophercloud.AuthOptions
 	endpoint gophercloud.EndpointOpts
 	tls      *tls.Config
+
+	// identity is the URL of the identity service as it was given. Its user and password are for a
+	// gateway. auth has the URL without them, because gophercloud and net/http show URLs in errors.
+	identity *url.URL
 }
 
+// settings reads and checks the settings. Its errors name settings but do not show their values,
+// because any of them may be a secret in the wrong place.
 func (o Options) settings() (settings, error) {
-	var s settings
-	cloud := cmp.Or(o.Cloud, os.Getenv("OS_CLOUD"))
-	switch {
-	case o.AuthURL != "":
-		s.auth = o.auth()
-	case cloud != "":
-		var err error
-		s.auth, s.endpoint, s.tls, err = clouds.Parse(clouds.WithCloudName(cloud))
+	p, err := o.profile()
+	if err != nil {
+		return settings{}, err
+	}
+	p.set("region_name", o.Region)
+	p.set("interface", o.Interface)
+
+	s, err := p.settings()
+	if err != nil {
+		return settings{}, fmt.Errorf("openstack: %w", err)
+	}
+	return s, nil
+}
+
+// profile returns the settings from the first source that names a cloud.
+func (o Options) profile() (profile, error) {
+	if o.AuthURL != "" {
+		fields := map[string]string{
+			"auth_url":                      o.AuthURL,
+			"username":                      o.Username,
+			"user_id":                       o.UserID,
+			"password":                      o.Password,
+			"user_domain_name":              o.DomainName,
+			"user_domain_id":                o.DomainID,
+			"project_name":                  o.ProjectName,
+			"project_id":                    o.ProjectID,
+			"project_domain_name":           o.ProjectDomainName,
+			"project_domain_id":             o.ProjectDomainID,
+			"application_credential_id":     o.ApplicationCredentialID,
+			"application_credential_name":   o.ApplicationCredentialName,
+			"application_credential_secret": o.ApplicationCredentialSecret,
+		}
+		return newProfile(func(name string) string { return fields[name] }), nil
+	}
+
+	env := fromEnvironment()
+	if cloud := textfile.Trim(cmp.Or(o.Cloud, os.Getenv("OS_CLOUD"))); cloud != "" {
+		p, err := readCloud(cloud)
 		if err != nil {
-			return s, fmt.Errorf("openstack: read clouds.yaml: %w", err)
+			return nil, fmt.Errorf("openstack: read clouds.yaml: %w", err)
 		}
-	default:
-		env := fromEnvironment()
-		if env.AuthURL == "" {
-			return s, ErrNoCredentials
-		}
-		s.auth = env.auth()
-		o.Region = cmp.Or(o.Region, env.Region)
-		o.Interface = cmp.Or(o.Interface, env.Interface)
-		if file := os.Getenv("OS_CACERT"); file != "" {
-			pem, err := os.ReadFile(file)
-			if err != nil {
-				return s, fmt.Errorf("openstack: read OS_CACERT: %w", err)
-			}
-			s.tls = &tls.Config{RootCAs: x509.NewCertPool()}
-			if !s.tls.RootCAs.AppendCertsFromPEM(pem) {
-				return s, fmt.Errorf("openstack: read OS_CACERT: no certificate in %s", file)
-			}
-		}
+		return p.withEnvironment(env), nil
 	}
-	if err := complete(&s.auth); err != nil {
-		return s, fmt.Errorf("openstack: %w", err)
+
+	if !env.has("auth_url") {
+		return nil, ErrNoCredentials
 	}
-	s.endpoint.Region = cmp.Or(o.Region, s.endpoint.Region)
-	switch o.Interface {
-	case "":
-		s.endpoint.Availability = cmp.Or(s.endpoint.Availability, gophercloud.AvailabilityPublic)
-	case "public", "publicURL":
+	return env, nil
+}
+
+func (p profile) settings() (s settings, err error) {
+	if s.identity, err = p.identityURL(); err != nil {
+		return s, err
+	}
+	if s.auth, err = p.auth(); err != nil {
+		return s, err
+	}
+	public := *s.identity
+	public.User = nil
+	s.auth.IdentityEndpoint = public.String()
+
+	v2 := strings.HasSuffix(strings.TrimSuffix(s.identity.Path, "/"), "/v2.0")
+	if v2 && s.auth.TokenID == "" && (s.auth.Username == "" || s.auth.Password == "") {
+		return s, errors.New("the identity service v2.0 needs a username and a password: use the URL of v3")
+	}
+
+	s.endpoint.Region = p["region_name"]
+	switch p["interface"] {
+	case "", "public", "publicURL":
 		s.endpoint.Availability = gophercloud.AvailabilityPublic
 	case "internal", "internalURL":
 		s.endpoint.Availability = gophercloud.AvailabilityInternal
 	case "admin", "adminURL":
 		s.endpoint.Availability = gophercloud.AvailabilityAdmin
 	default:
-		return s, fmt.Errorf("openstack: unknown interface %q: want public, internal or admin", o.Interface)
+		return s, errors.New("unknown " + describe("interface") + ": want public, internal or admin")
 	}
-	return s, nil
+
+	s.tls, err = p.tls()
+	return s, err
 }
 
-// fromEnvironment returns the options of an openrc file. Older files say tenant instead of project.
-func fromEnvironment() Options {
-	return Options{
-		AuthURL:                     os.Getenv("OS_AUTH_URL"),
-		Username:                    os.Getenv("OS_USERNAME"),
-		UserID:                      cmp.Or(os.Getenv("OS_USER_ID"), os.Getenv("OS_USERID")),
-		Password:                    os.Getenv("OS_PASSWORD"),
-		DomainName:                  cmp.Or(os.Getenv("OS_USER_DOMAIN_NAME"), os.Getenv("OS_DOMAIN_NAME")),
-		DomainID:                    cmp.Or(os.Getenv("OS_USER_DOMAIN_ID"), os.Getenv("OS_DOMAIN_ID")),
-		ProjectName:                 cmp.Or(os.Getenv("OS_PROJECT_NAME"), os.Getenv("OS_TENANT_NAME")),
-		ProjectID:                   cmp.Or(os.Getenv("OS_PROJECT_ID"), os.Getenv("OS_TENANT_ID")),
-		ProjectDomainName:           os.Getenv("OS_PROJECT_DOMAIN_NAME"),
-		ProjectDomainID:             os.Getenv("OS_PROJECT_DOMAIN_ID"),
-		ApplicationCredentialID:     os.Getenv("OS_APPLICATION_CREDENTIAL_ID"),
-		ApplicationCredentialSecret: os.Getenv("OS_APPLICATION_CREDENTIAL_SECRET"),
-		Region:                      os.Getenv("OS_REGION_NAME"),
-		Interface:                   cmp.Or(os.Getenv("OS_INTERFACE"), os.Getenv("OS_ENDPOINT_TYPE")),
+// identityURL returns auth_url.
+func (p profile) identityURL() (*url.URL, error) {
+	if err := p.require("auth_url"); err != nil {
+		return nil, err
 	}
-}
 
-// auth returns the credentials for both versions of the identity service: v2 reads the tenant, v3 the scope. Where
-// v3 wants either an ID or a name, the ID is used.
-func (o Options) auth() gophercloud.AuthOptions {
-	a := gophercloud.AuthOptions{IdentityEndpoint: o.AuthURL}
-	if o.ApplicationCredentialID != "" {
-		a.ApplicationCredentialID, a.ApplicationCredentialSecret = o.ApplicationCredentialID, o.ApplicationCredentialSecret
-		return a
+	text := p["auth_url"]
+	u, err := url.Parse(text)
+	var problem string
+	switch lower := strings.ToLower(text); {
+	case textfile.Confusable(text) != "":
+		problem = "contains " + textfile.Confusable(text)
+	case !strings.HasPrefix(lower, "https://") && !strings.HasPrefix(lower, "http://"):
+		problem = "does not begin with https:// or http://"
+	case err != nil || u.Hostname() == "" || strings.ContainsAny(u.Path, "@ "):
+		problem = "is not a valid URL: want https://HOST:PORT/PATH"
+	case u.RawQuery != "" || u.Fragment != "":
+		problem = "must not contain ? or #"
+	default:
+		return u, nil
 	}
-	a.Password = o.Password
-	if a.UserID = o.UserID; a.UserID == "" {
-		a.Username = o.Username
-		a.DomainID, a.DomainName = either(o.DomainID, o.DomainName)
-	}
-	if a.TenantID = o.ProjectID; a.TenantID != "" {
-		a.Scope = &gophercloud.AuthScope{ProjectID: o.ProjectID}
-	} else if a.TenantName = o.ProjectName; a.TenantName != "" {
-		a.Scope = &gophercloud.AuthScope{ProjectName: o.ProjectName}
-		a.Scope.DomainID, a.Scope.DomainName = either(o.ProjectDomainID, o.ProjectDomainName)
-	}
-	return a
-}
-
-func either(id, name string) (string, string) {
-	if id != "" {
-		return id, ""
-	}
-	return "", name
-}
-
-// complete fills in the domains that v3 demands, and checks that the credentials are complete.
-func complete(a *gophercloud.AuthOptions) error {
-	if !strings.HasPrefix(a.IdentityEndpoint, "http") {
-		return fmt.Errorf("the URL %q of the identity service does not begin with https:// or http://", a.IdentityEndpoint)
-	}
-	if a.Username != "" && a.DomainID == "" && a.DomainName == "" {
-		a.DomainID = "default"
-	}
-	if s := a.Scope; s != nil && s.ProjectName != "" && s.DomainID == "" && s.DomainName == "" {
-		if s.DomainID, s.DomainName = a.DomainID, a.DomainName; a.UserID != "" {
-			s.DomainID = "default"
-		}
-	}
-	if strings.HasSuffix(strings.TrimSuffix(a.IdentityEndpoint, "/"), "/v2.0") {
-		_, err := a.ToTokenV2CreateMap()
-		return err
-	}
-	scope, err := a.ToTokenV3ScopeMap()
-	if err == nil {
-		_, err = a.ToTokenV3CreateMap(scope)
-	}
-	return err
+	return nil, errors.New(describe("auth_url") + " " + problem)
 }

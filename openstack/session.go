@@ -70,6 +70,9 @@ type login struct {
 }
 
 func newSession(settings settings, transport http.RoundTripper, logger *slog.Logger) *session {
+	if settings.identity.User != nil {
+		transport = basicAuth{url: settings.identity, next: transport}
+	}
 	s := &session{settings: settings, client: http.Client{Transport: transport}, logger: logger}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	return s
@@ -158,6 +161,7 @@ func (s *session) run(l *login, wait time.Duration) {
 	ctx, cancel := context.WithTimeout(s.ctx, loginTimeout)
 	defer cancel()
 	t, err := s.authenticate(ctx)
+	err = s.settings.hideSecrets(err)
 	if s.ctx.Err() != nil {
 		err = context.Cause(s.ctx)
 	}
