@@ -73,9 +73,10 @@ baseline: tools
 mixed: tools
 	$(GO) test -v -count=1 -timeout 20m -run '^TestMixedVersions' ./tests/e2e -e2e.previous "$(REV)"
 
-# The tests of the module openstack that need no servers or volumes, with Keystone, Swift and Neutron. Needs root the first time.
+# Tests the module openstack with Keystone, Swift, Neutron, Nova, Glance and Cinder. Needs root the
+# first time.
 test-openstack:
-	TOKEN_LIFETIME=30 .ci/openstack sh -c 'cd openstack && $(GO) test -p 1 -count=1 -v -timeout 10m -run "$(OPENSTACK_TESTS)" . ./cluster -real'
+	TOKEN_LIFETIME=30 .ci/openstack sh -c 'cd openstack && $(GO) test -p 1 -count=1 -v -timeout 20m -run "$(OPENSTACK_TESTS)" . ./cluster -real'
 
 # The tests of gateway/redis with Redis 6.2 and 8, if micromamba can install them; "make test" uses
 # Debian's version. Leaves out the long tests, which kill gateways or wait for replies to expire.
