@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -14,7 +15,7 @@ import (
 // pageSize is the number of servers in a reply. Real clouds have 1000.
 const pageSize = 4
 
-// compute is a compute service that answers to GET /servers/detail as the API reference says.
+// compute is a compute service that lists and shows servers as Nova does.
 type compute struct {
 	*cloudtest.Cloud
 
@@ -30,6 +31,8 @@ type server struct {
 	Addresses map[string][]address `json:"addresses"`
 	// Unreachable means that the part of the cloud that has the server does not answer.
 	Unreachable bool `json:"-"`
+	// Unlisted means that lists omit the server, as they can while it moves to another cell.
+	Unlisted bool `json:"-"`
 }
 
 type address struct {
@@ -40,7 +43,7 @@ type address struct {
 
 func newCompute(servers ...server) *compute {
 	c := &compute{Cloud: cloudtest.New(), servers: servers}
-	c.Intercept = c.list
+	c.Intercept = c.serve
 	return c
 }
 
@@ -51,39 +54,62 @@ func (c *compute) set(servers ...server) {
 	c.servers = servers
 }
 
-func (c *compute) list(w http.ResponseWriter, r *http.Request) bool {
-	if !strings.HasSuffix(r.URL.Path, "/servers/detail") {
+func (c *compute) serve(w http.ResponseWriter, r *http.Request) bool {
+	_, id, ok := strings.Cut(r.URL.Path, "/servers/")
+	if !ok {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := []any{}
-	body := map[string]any{}
-	marker, last := r.FormValue("marker"), ""
-	for _, s := range c.servers {
-		if marker != "" {
-			if s.ID == marker {
-				marker = ""
-			}
-			continue
-		}
-		if len(all) == pageSize {
-			body["servers_links"] = []any{map[string]string{"rel": "next", "href": c.URL + r.URL.Path + "?marker=" + last}}
-			break
-		}
-		last = s.ID
-		s.Status = cmp.Or(s.Status, "ACTIVE")
-		switch {
-		case !s.Unreachable:
-			all = append(all, s)
-		case r.Header.Get("OpenStack-API-Version") == "compute 2.69": // earlier versions leave the server out
-			all = append(all, map[string]any{"id": s.ID, "status": "UNKNOWN", "tenant_id": cloudtest.ProjectID, "created": "2026-12-01T12:00:00Z"})
+
+	w.Header().Set("Content-Type", "application/json")
+	i := slices.IndexFunc(c.servers, func(s server) bool { return s.ID == id })
+	switch {
+	case id == "detail":
+		json.NewEncoder(w).Encode(c.list(r))
+	case i < 0:
+		w.WriteHeader(http.StatusNotFound)
+	case c.servers[i].Unreachable && !partial(r):
+		w.WriteHeader(http.StatusInternalServerError)
+	default:
+		json.NewEncoder(w).Encode(map[string]any{"server": c.servers[i].shown()})
+	}
+	return true
+}
+
+// list returns a page. Unreachable servers appear only in the space that is left on the first one.
+func (c *compute) list(r *http.Request) map[string]any {
+	marker := r.FormValue("marker")
+	var page []server
+	for _, s := range c.servers[slices.IndexFunc(c.servers, func(s server) bool { return s.ID == marker })+1:] {
+		if !s.Unreachable && !s.Unlisted && len(page) < pageSize {
+			page = append(page, s.shown())
 		}
 	}
-	body["servers"] = all
-	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(body)
-	return true
+	for _, s := range c.servers {
+		if s.Unreachable && marker == "" && partial(r) && len(page) < pageSize {
+			page = slices.Insert(page, 0, s.shown())
+		}
+	}
+
+	body := map[string]any{"servers": append([]server{}, page...)}
+	if len(page) == pageSize {
+		next := c.URL + r.URL.Path + "?marker=" + page[pageSize-1].ID
+		body["servers_links"] = []map[string]string{{"rel": "next", "href": next}}
+	}
+	return body
+}
+
+// partial reports whether a request accepts servers that cannot be read.
+func partial(r *http.Request) bool { return r.Header.Get("OpenStack-API-Version") == "compute 2.69" }
+
+// shown returns the server as the service shows it.
+func (s server) shown() server {
+	if s.Unreachable {
+		return server{ID: s.ID, Status: "UNKNOWN"}
+	}
+	s.Status = cmp.Or(s.Status, "ACTIVE")
+	return s
 }
 
 // machine returns a server of the cluster shop with more metadata.

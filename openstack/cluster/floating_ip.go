@@ -15,7 +15,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/common/extensions"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
-	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/kv"
@@ -46,6 +45,9 @@ type FloatingIP struct {
 	Address string // such as 203.0.113.7
 	// FixedIP is the address of this server in its network. Lead takes that of the node in the peers list by default.
 	FixedIP string
+	// Network is the name or ID of this server's network. It is needed only if ports in several
+	// networks have FixedIP, and neither this machine's MAC addresses nor the routers identify one.
+	Network string
 	// Logger receives failures of Lead. Nil means slog.Default().
 	Logger *slog.Logger
 }
@@ -66,7 +68,8 @@ type Node interface {
 // the name of the node.
 //
 // Errors are those of group.Group.Lead and, before this node joins the group, those of finding the address and the port
-// of this server.
+// of this server. It is also an error if FixedIP has another floating IP of the same network that kith does not manage:
+// the cloud allows only one, and Lead does not take it away.
 func (f FloatingIP) Lead(ctx context.Context, node Node, name string, fn func(context.Context) error, options ...group.Option) error {
 	f.FixedIP = cmp.Or(f.FixedIP, node.Self().Host())
 	logger := cmp.Or(f.Logger, slog.Default())
@@ -140,34 +143,65 @@ func (f FloatingIP) port(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, err := f.get(ctx, client); err != nil {
-		return "", err
-	}
-	pages, err := ports.List(client, ports.ListOpts{FixedIPs: []ports.FixedIPOpts{{IPAddress: f.FixedIP}}}).AllPages(ctx)
+
+	ip, err := f.get(ctx, client)
 	if err != nil {
 		return "", err
 	}
-	found, err := ports.ExtractPorts(pages)
+	port, err := f.findPort(ctx, client, ip)
 	if err != nil {
 		return "", err
 	}
-	if len(found) != 1 {
-		return "", fmt.Errorf("%d ports of the project have the fixed address %q, which must be that of this server", len(found), f.FixedIP)
+
+	// An address with a token moves on when its group has another leader.
+	other, err := f.rival(ctx, client, ip, port)
+	if err == nil && other != nil && !tokenText.MatchString(other.Description) {
+		err = occupied(other)
 	}
-	return found[0].ID, nil
+	return port, err
+}
+
+// rival returns the other floating IP that prevents an association of ip with a port, or nil.
+func (f FloatingIP) rival(
+	ctx context.Context, client *gophercloud.ServiceClient, ip *floatingips.FloatingIP, port string,
+) (*floatingips.FloatingIP, error) {
+	found, err := listFloatingIPs(ctx, client, floatingips.ListOpts{PortID: port})
+	for _, other := range found {
+		sameAddress := other.PortID == port && (other.FixedIP == f.FixedIP || f.FixedIP == "")
+		if sameAddress && other.ID != ip.ID && other.FloatingNetworkID == ip.FloatingNetworkID {
+			return &other, nil
+		}
+	}
+	return nil, err
+}
+
+func occupied(other *floatingips.FloatingIP) error {
+	return fmt.Errorf("%w: the fixed address %s already has the floating IP %s, and the cloud allows only one: "+
+		"disassociate it, or give the port %s a second fixed address and use that",
+		openstack.ErrConflict, other.FixedIP, other.FloatingIP, other.PortID)
+}
+
+func listFloatingIPs(ctx context.Context, client *gophercloud.ServiceClient, opts floatingips.ListOpts) ([]floatingips.FloatingIP, error) {
+	pages, err := floatingips.List(client, opts).AllPages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return floatingips.ExtractFloatingIPs(pages)
 }
 
 func (f FloatingIP) get(ctx context.Context, client *gophercloud.ServiceClient) (*floatingips.FloatingIP, error) {
-	pages, err := floatingips.List(client, floatingips.ListOpts{FloatingIP: f.Address}).AllPages(ctx)
-	if err != nil {
-		return nil, err
+	if f.Address == "" { // the filter would match any address
+		return nil, errors.New("no address is given")
 	}
-	found, err := floatingips.ExtractFloatingIPs(pages)
-	if err != nil {
+
+	found, err := listFloatingIPs(ctx, client, floatingips.ListOpts{FloatingIP: f.Address})
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if len(found) != 1 {
+	case len(found) == 0:
 		return nil, errors.New("the project has no such address")
+	case len(found) > 1:
+		return nil, fmt.Errorf("the project has this address in %d networks", len(found))
 	}
 	return &found[0], nil
 }
@@ -193,6 +227,11 @@ func (f FloatingIP) associate(ctx context.Context, port string, token uint64) er
 		err = floatingips.Update(ctx, client, ip.ID, floatingips.UpdateOpts{
 			PortID: &port, FixedIP: f.FixedIP, Description: &description, RevisionNumber: &ip.RevisionNumber,
 		}).Err
+		if gophercloud.ResponseCodeIs(err, http.StatusConflict) {
+			if other, _ := f.rival(ctx, client, ip, port); other != nil { // otherwise the reply says more
+				return occupied(other)
+			}
+		}
 		if !gophercloud.ResponseCodeIs(err, http.StatusPreconditionFailed) {
 			return err
 		}

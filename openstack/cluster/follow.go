@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"sync"
 	"time"
@@ -21,7 +22,8 @@ const retryDelay = time.Second
 //
 // Follow blocks until there is a file. If the cloud does not answer, that is the one from the last run. Without one,
 // Follow tries again until ctx ends, and then returns an error with the last reason. While the list is incomplete or
-// invalid, the file stays as it is.
+// invalid, the file stays as it is. A peer is removed only after the cloud has confirmed that its server is gone; for
+// that, Follow keeps the IDs of the servers in a second file, whose name is path with .ids appended.
 //
 // stop waits until the file is not written any more. Other changes of the file are not undone before the servers
 // change.
@@ -68,6 +70,7 @@ type follower struct {
 	Servers
 	path string
 	last *peers.Peers // that was written, nil before the first time
+	ids  serverIDs    // of last
 	err  error        // of the last attempt
 }
 
@@ -75,16 +78,7 @@ type follower struct {
 func (f *follower) update(ctx context.Context) bool {
 	asking, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := f.Peers(asking)
-	if err == nil && f.last == nil {
-		f.last, _ = peers.LoadFrom(f.path) // an empty list if there is no file
-	}
-	if err == nil && !f.last.Diff(list).Empty() {
-		if err = list.Dump(f.path); err == nil {
-			f.Logger.Info("the servers of the cluster have changed", "cluster", f.Cluster, "file", f.path, "diff", f.last.Diff(list).String())
-			f.last = list
-		}
-	}
+	err := f.write(asking)
 	if err != nil && ctx.Err() == nil && (f.err == nil || f.err.Error() != err.Error()) {
 		f.Logger.Warn("cannot follow the servers of the cluster; the peers file stays as it is", "cluster", f.Cluster, "error", err)
 	}
@@ -92,4 +86,47 @@ func (f *follower) update(ctx context.Context) bool {
 		f.err = err
 	}
 	return err == nil
+}
+
+// write asks for the servers, and writes the files that do not match them.
+func (f *follower) write(ctx context.Context) error {
+	last, known := f.last, f.ids
+	if last == nil {
+		last, known = f.load()
+	}
+	list, ids, err := f.next(ctx, known)
+	if err != nil {
+		return err
+	}
+
+	// The peers file comes first, because Dump creates the directory. After a crash between the two,
+	// new peers have no ID, which is safe.
+	if diff := last.Diff(list); !diff.Empty() {
+		if err := list.Dump(f.path); err != nil {
+			return err
+		}
+		f.Logger.Info("the servers of the cluster have changed", "cluster", f.Cluster, "file", f.path, "diff", diff.String())
+	}
+	f.last, f.ids = list, ids
+
+	if !maps.Equal(ids, loadIDs(f.path)) {
+		return ids.save(f.path)
+	}
+	return nil
+}
+
+// load returns the list of the last run, which is empty if there is no file, and its IDs.
+func (f *follower) load() (*peers.Peers, serverIDs) {
+	list, err := peers.LoadFrom(f.path)
+	if err != nil {
+		return new(peers.Peers), loadIDs(f.path)
+	}
+
+	saved, known := loadIDs(f.path), serverIDs{}
+	for _, p := range list.Peers {
+		if p != nil {
+			known[p.Name] = saved[p.Name]
+		}
+	}
+	return list, known
 }

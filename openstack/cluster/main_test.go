@@ -14,7 +14,7 @@ import (
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )
 
-var realCloud = flag.Bool("real", false, "test backups with the cloud that the OS_* variables name, instead of one in memory")
+var realCloud = flag.Bool("real", false, "test with the cloud that the OS_* variables name, instead of one in memory")
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -78,3 +78,23 @@ func loginThrough(t testing.TB, cloud *cloudtest.Cloud, transport http.RoundTrip
 }
 
 func logger(t testing.TB) *slog.Logger { return slog.New(slog.NewTextHandler(t.Output(), nil)) }
+
+// realClient returns a client for the cloud of the OS_* variables, or skips the test.
+func realClient(t *testing.T) *openstack.Client {
+	t.Helper()
+	if !*realCloud {
+		t.Skip("needs .ci/openstack")
+	}
+
+	client, err := openstack.Login(t.Context(), openstack.Options{Logger: logger(t)})
+	must(t, err)
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"hash/crc32"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/peers"
@@ -34,9 +33,6 @@ const (
 
 	// requestTimeout limits an attempt to read the servers.
 	requestTimeout = 10 * time.Second
-	// partialResults is the version of the compute service, from 2019, that also lists servers whose details it cannot
-	// read at the moment. Earlier ones leave them out, so that peers would be removed from the cluster.
-	partialResults = "2.69"
 )
 
 // ErrIncomplete is returned while the cloud does not know all servers of a cluster: one of them is being built, has no
@@ -64,66 +60,82 @@ type Servers struct {
 	Logger *slog.Logger
 }
 
-// server is what this package reads of a server.
-type server struct {
-	ID        string
-	Name      string
-	Status    string
-	Metadata  map[string]string
-	Addresses map[string][]address
-}
-
-type address struct {
-	Addr string
-	Type string `json:"OS-EXT-IPS:type"`
-}
-
 // Peers returns the present list, sorted by PID. It blocks until the compute service has answered or ctx ends.
 //
 // Errors are [ErrIncomplete], a *peers.InvalidError with all faults of the list, for example because there is no such
 // server or two have the same name, and those of the client.
 func (s Servers) Peers(ctx context.Context) (*peers.Peers, error) {
-	list, err := s.peers(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("cluster: servers with %s=%s: %w", metadataCluster, s.Cluster, err)
-	}
-	return list, nil
+	list, _, err := s.next(ctx, nil)
+	return list, err
 }
 
-func (s Servers) peers(ctx context.Context) (*peers.Peers, error) {
-	client, err := s.Client.Service(ctx, "compute")
+// next returns the list that follows one with the known peers, and the IDs of its servers. A known
+// peer is absent from it only if the cloud has confirmed that. Its ID may be "".
+func (s Servers) next(ctx context.Context, known serverIDs) (list *peers.Peers, ids serverIDs, err error) {
+	inv, err := s.inventory(ctx, known)
+	if err == nil {
+		list, ids, err = s.peers(inv.servers)
+	}
+	if err == nil && inv.paged {
+		err = unconfirmed(known, inv.servers)
+	}
 	if err != nil {
-		return nil, err
+		return nil, nil, fmt.Errorf("cluster: servers with %s=%s: %w", metadataCluster, s.Cluster, err)
 	}
-	compute := *client
-	compute.Microversion = partialResults
-	// A filter would leave out servers that cannot be read.
-	pages, err := servers.List(&compute, nil).AllPages(ctx)
-	if err != nil {
-		return nil, err
+	return list, ids, nil
+}
+
+// inventory lists the servers of the project, and asks for those that the list may have omitted.
+func (s Servers) inventory(ctx context.Context, known serverIDs) (*inventory, error) {
+	inv, err := listServers(ctx, s.Client)
+	if err != nil || slices.ContainsFunc(inv.servers, server.unreadable) {
+		return inv, err
 	}
-	var all []server
-	if err := servers.ExtractServersInto(pages, &all); err != nil {
-		return nil, err
+
+	expected := slices.DeleteFunc(slices.Sorted(maps.Values(known)), func(id string) bool { return id == "" })
+	if len(expected) == 0 && inv.paged && len(inv.servers) > 0 {
+		if expected, err = attachedServers(ctx, s.Client, inv.servers[0].Project); err != nil {
+			return nil, fmt.Errorf("%w: cannot compare it with the ports of the project: %w", ErrIncomplete, err)
+		}
 	}
+	return inv, inv.confirm(ctx, expected)
+}
+
+// unconfirmed returns an error if a known peer has neither an ID nor a server with its name.
+func unconfirmed(known serverIDs, all []server) error {
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		if known[name] == "" && !slices.ContainsFunc(all, func(s server) bool { return s.Name == name }) {
+			return fmt.Errorf("%w: cannot confirm that the server %s was deleted, because its ID is unknown: "+
+				"if it was, remove it from the peers file", ErrIncomplete, name)
+		}
+	}
+	return nil
+}
+
+// peers returns the list for the servers of a project.
+func (s Servers) peers(all []server) (*peers.Peers, serverIDs, error) {
 	list := &peers.Peers{Info: map[string]any{"cluster": s.Cluster}}
+	ids := serverIDs{}
 	for _, server := range all {
 		switch {
-		case server.Status == "UNKNOWN":
-			return nil, fmt.Errorf("%w: the cloud cannot read %s at the moment", ErrIncomplete, server.ID)
+		case server.unreadable():
+			return nil, nil, fmt.Errorf("%w: the cloud cannot read %s at the moment", ErrIncomplete, server.ID)
 		case server.Metadata[metadataCluster] != s.Cluster:
 			continue
 		case len(server.Addresses) == 0 && server.Status == "ERROR": // it was never built
 			continue
 		}
+
 		p, err := s.peer(server)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		list.Peers = append(list.Peers, p)
+		ids[p.Name] = server.ID
 	}
+
 	list.Peers = list.Sorted()
-	return list, list.Validate()
+	return list, ids, list.Validate()
 }
 
 func (s Servers) peer(server server) (*peers.Peer, error) {

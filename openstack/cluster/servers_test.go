@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/bubble"
 	"github.com/kith-go/kith/openstack/cluster"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 	"github.com/kith-go/kith/peers"
@@ -135,6 +136,75 @@ func TestFollowWithoutCloud(t *testing.T) {
 	stop()
 	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {
 		t.Errorf("the file was %s and is %s, %v", before, after, err)
+	}
+}
+
+// expectFollow lets Follow make one attempt, as after a restart, and checks the names in the file.
+func expectFollow(t *testing.T, servers cluster.Servers, path, want string) {
+	t.Helper()
+	stop, err := servers.Follow(t.Context(), path)
+	must(t, err)
+	stop()
+	expectFile(t, path, want)
+}
+
+func expectFile(t *testing.T, path, want string) {
+	t.Helper()
+	list, err := peers.LoadFrom(path)
+	must(t, err)
+	if got := peerNames(list); got != want {
+		t.Errorf("the file has the peers %s, want %s", got, want)
+	}
+}
+
+// TestFollowConfirmsAbsence: a peer that the list omits is removed only if its server is gone.
+func TestFollowConfirmsAbsence(t *testing.T) {
+	alpha, bravo := machine(1, "alpha"), machine(2, "bravo")
+	down, unlisted, left, deleted := bravo, bravo, machine(2, "bravo", "kith-cluster=web"), bravo
+	down.Unreachable, unlisted.Unlisted = true, true
+	deleted.Unlisted, deleted.Status = true, "SOFT_DELETED"
+	withFullPage := func(servers ...server) []server {
+		for n := range pageSize {
+			servers = slices.Insert(servers, 0, machine(10+n, "other", "kith-cluster=web"))
+		}
+		return servers
+	}
+
+	tests := []struct {
+		name    string
+		servers []server
+		noIDs   bool // the file is that of an earlier release
+		want    string
+	}{
+		{"cell down", withFullPage(alpha, down), false, "alpha bravo"},
+		{"cell down, exactly one page", withFullPage(alpha, down)[1:], false, "alpha bravo"},
+		{"cell down, no IDs", withFullPage(alpha, down), true, "alpha bravo"},
+		{"omitted", []server{alpha, unlisted, machine(3, "charlie")}, false, "alpha bravo charlie"},
+		{"deleted", withFullPage(alpha), false, "alpha"},
+		{"deleted, no IDs, short list", []server{alpha}, true, "alpha"},
+		{"deleted, but recoverable", []server{alpha, deleted}, false, "alpha"},
+		{"in another cluster", withFullPage(alpha, left), true, "alpha"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				cloud := newCompute(alpha, bravo)
+				servers := cluster.Servers{Client: login(t, cloud.Cloud), Cluster: "shop", Logger: logger(t)}
+				running, restarted := filepath.Join(t.TempDir(), "peers.json"), filepath.Join(t.TempDir(), "peers.json")
+				stop, err := servers.Follow(t.Context(), running)
+				must(t, err)
+				defer stop()
+				expectFollow(t, servers, restarted, "alpha bravo")
+				if test.noIDs {
+					must(t, os.Remove(restarted+".ids"))
+				}
+
+				cloud.set(test.servers...)
+				time.Sleep(time.Minute)
+				expectFile(t, running, test.want)
+				expectFollow(t, servers, restarted, test.want)
+			})
+		})
 	}
 }
 
