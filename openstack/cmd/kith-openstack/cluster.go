@@ -7,13 +7,17 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/textfile"
 	"github.com/kith-go/kith/openstack/cluster"
 )
+
+// maxTokenFile limits the file that KITH_TOKEN_FILE names.
+const maxTokenFile = 64 << 10
 
 func (a *app) clusterPeers() *cobra.Command {
 	var servers cluster.Servers
@@ -81,6 +85,7 @@ func (a *app) clusterAssociate() *cobra.Command {
 			return ip.Associate(a.ctx, number)
 		})
 	cmd.Flags().StringVar(&ip.FixedIP, "fixed-ip", "", "the address of this server in its network")
+	cmd.Flags().StringVar(&ip.Network, "network", "", "the name or ID of that network; needed if several networks have the address")
 	cmd.Flags().StringVar(&token, "token", "", "the fencing token: an address that a holder with a higher one has had is refused (default $KITH_TOKEN)")
 	cmd.MarkFlagRequired("fixed-ip")
 	return cmd
@@ -114,11 +119,11 @@ func agent() (*httpapi.Client, error) {
 	var token []byte
 	if file := os.Getenv("KITH_TOKEN_FILE"); file != "" {
 		var err error
-		if token, err = os.ReadFile(file); err != nil {
-			return nil, fmt.Errorf("KITH_TOKEN_FILE: %w", err)
+		if token, err = textfile.ReadFile(file, maxTokenFile); err != nil {
+			return nil, fmt.Errorf("KITH_TOKEN_FILE: %s", redact.Replace(err.Error(), file, redact.SecretPath(file)))
 		}
 	}
-	return httpapi.NewClient(cmp.Or(os.Getenv("KITH_API"), httpapi.DefaultAddr), strings.TrimSpace(string(token)))
+	return httpapi.NewClient(cmp.Or(os.Getenv("KITH_API"), httpapi.DefaultAddr), textfile.Trim(string(token)))
 }
 
 func (a *app) clusterBackups() *cobra.Command {

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -16,7 +17,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/openstack"
 )
 
@@ -35,6 +38,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	if err := root.ExecuteContext(ctx); err != nil {
+		err = redact.Error(err)
 		fmt.Fprintln(stderr, "kith-openstack:", strings.TrimPrefix(strings.TrimPrefix(err.Error(), "openstack: "), "cluster: "))
 		if a.running {
 			return 1
@@ -70,6 +74,8 @@ variable OS_CLOUD names, or the variables of an openrc file.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	root.SetFlagErrorFunc(flagError)
+
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.opts.Cloud, "cloud", "", "the entry of clouds.yaml to use")
 	flags.StringVar(&a.opts.Region, "region", "", "the region to use")
@@ -87,6 +93,21 @@ variable OS_CLOUD names, or the variables of an openrc file.`,
 			a.clusterBackup(), a.clusterBackups(), a.clusterFetch()),
 	)
 	return root
+}
+
+// flagError describes a wrong flag without its value, which may be a password, as in -pPASSWORD.
+func flagError(_ *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() != "" {
+		return fmt.Errorf("unknown flag: -%c", unknown.GetSpecifiedShortnames()[0])
+	}
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		flag := invalid.GetFlag()
+		return fmt.Errorf("invalid value for --%s (%s)", flag.Name, flag.Usage)
+	}
+	if _, ok := errors.AsType[*pflag.InvalidSyntaxError](err); ok {
+		return errors.New("bad flag syntax: want --NAME or --NAME=VALUE")
+	}
+	return err
 }
 
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {

@@ -70,3 +70,31 @@ func TestCommands(t *testing.T) {
 		t.Errorf("temporary files: %q", files)
 	}
 }
+
+// TestSecretsStayHidden gives a secret in wrong places of the command line and the environment.
+func TestSecretsStayHidden(t *testing.T) {
+	cloud := cloudtest.New()
+	cloud.Serve(t)
+	t.Setenv("OS_CLOUD", "")
+	for name, value := range cloud.Environment() {
+		t.Setenv(name, value)
+	}
+	t.Setenv("KITH_TOKEN_FILE", "hunter2")
+
+	for _, args := range [][]string{
+		{"server", "list", "-phunter2"},
+		{"server", "list", "--os-password=hunter2"},
+		{"server", "list", "---password=hunter2"},
+		{"server", "list", "--cloud", "hunter2"},
+		{"server", "list", "https://alice:hunter2@cloud.test"},
+		{"server", "create", "web", "--flavor", "1", "--metadata", "password:hunter2"},
+		{"container", "create", "c", "--header", "X-Container-Meta-Temp-URL-Key hunter2"},
+		{"container", "create", "c", "--header", "X-Container-Meta-Temp-URL-Key=hunter2:x"},
+		{"cluster", "backup", "shop", "backups"},
+	} {
+		var output strings.Builder
+		if code := run(t.Context(), args, nil, &output, &output); code == 0 || strings.Contains(output.String(), "hunter2") {
+			t.Errorf("%q: exit code %d, output:\n%s", args, code, &output)
+		}
+	}
+}

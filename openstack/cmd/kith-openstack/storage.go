@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -220,14 +221,18 @@ func headerFlag(cmd *cobra.Command, header *[]string) {
 		"a header of the Object Storage API, for example \"X-Delete-After: 3600\"; can be repeated")
 }
 
+// headerName matches the names that HTTP allows.
+var headerName = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
+
 func parseHeaders(lines []string) (map[string]string, error) {
 	header := map[string]string{}
-	for _, line := range lines {
+	for i, line := range lines {
 		name, value, ok := strings.Cut(line, ":")
-		if !ok {
-			return nil, fmt.Errorf("%q is not a header: want NAME: VALUE", line)
+		name = strings.TrimSpace(name)
+		if !ok || !headerName.MatchString(name) { // the line is not shown: it may hold a key
+			return nil, fmt.Errorf("--header number %d is not a header: want NAME: VALUE", i+1)
 		}
-		header[strings.TrimSpace(name)] = strings.TrimSpace(value)
+		header[name] = strings.TrimSpace(value)
 	}
 	return header, nil
 }
