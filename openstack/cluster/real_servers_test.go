@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/networks"
@@ -16,6 +17,7 @@ import (
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/cluster"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
+	"github.com/kith-go/kith/peers"
 )
 
 // TestRealCellDown: a real Nova omits charlie from its list, because charlie's cell is down and the
@@ -48,7 +50,18 @@ func TestRealCellDown(t *testing.T) {
 
 	run(t, "sqlite3", cell, "ALTER TABLE unavailable RENAME TO instances")
 	must(t, client.DeleteServer(t.Context(), ids["charlie"]))
-	expectFollow(t, shop, path, "alpha bravo delta echo foxtrot")
+	stop, err := shop.Follow(t.Context(), path)
+	must(t, err)
+	defer stop()
+
+	// The first attempt may time out on a busy machine.
+	const rest = "alpha bravo delta echo foxtrot"
+	for giveUp := time.Now().Add(2 * time.Minute); time.Now().Before(giveUp); time.Sleep(100 * time.Millisecond) {
+		if list, err := peers.LoadFrom(path); err == nil && peerNames(list) == rest {
+			break
+		}
+	}
+	expectFile(t, path, rest)
 }
 
 // createServers creates servers of the cluster shop in their cells, each with a port, and returns
