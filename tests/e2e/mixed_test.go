@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,6 +55,13 @@ func TestMixedVersions(t *testing.T) {
 		c.join("echo", "bravo")
 		c.awaitVoters(c.Names...)
 		c.leadInTurns()
+
+		// An old leader does not know how to pass on the vote of a node that leaves.
+		c.lead("alpha")
+		c.stopNode("echo")
+		c.awaitWrites("writes without echo")
+		c.join("echo", "bravo")
+		c.awaitVoters(c.Names...)
 		c.verify()
 	})
 
@@ -174,11 +182,18 @@ func (c *mixedCluster) roll(program string, stop func(name string)) {
 	}
 }
 
-// stopNode closes a node and waits until its process has exited.
+// stopNode makes a node leave, and waits until its process has exited.
 func (c *mixedCluster) stopNode(name string) {
 	c.T.Helper()
-	c.ClientsStopped(name)
-	if err := c.Node(name).close(patience); err != nil {
+	ctx, cancel := context.WithTimeout(c.T.Context(), patience)
+	defer cancel()
+
+	reliable := c.Unreliable(name)
+	defer reliable()
+
+	p := c.Node(name)
+	_, _, err := p.ask(ctx, request{Leave: true}, nil)
+	if err := errors.Join(err, p.close(patience)); err != nil {
 		c.T.Fatalf("%s: %v", name, err)
 	}
 }

@@ -40,6 +40,7 @@ type request struct {
 	Slots   *Queue        `json:",omitempty"` // returns the slots of the queue
 	Backup  string        `json:",omitempty"` // writes a backup to the file
 	Lead    bool          `json:",omitempty"` // makes the node the leader
+	Leave   bool          `json:",omitempty"` // calls Node.Leave; nodes of 0.3.0 do nothing
 }
 
 // Queue names a lock, a semaphore or a group, and says how to acquire a slot there.

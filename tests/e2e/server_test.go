@@ -151,6 +151,8 @@ func (s *server) do(ctx context.Context, q request, r *response) (err error) {
 		return s.backup(ctx, q.Backup)
 	case q.Lead:
 		return s.node.TransferLeader(ctx, s.node.Name())
+	case q.Leave:
+		return s.node.Leave(ctx)
 	}
 	return err
 }
