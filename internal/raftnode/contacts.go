@@ -19,7 +19,7 @@ import (
 // and among those that dial it.
 
 const (
-	// listenTime is how long a node without state waits for members, which dial every 1.5 s at least.
+	// listenTime is how long a node without state waits for members, which dial it every announcePause.
 	listenTime = 2 * time.Second
 	// probeTimeout bounds the search at the addresses to join.
 	probeTimeout = time.Second
@@ -114,7 +114,7 @@ func (n *Node) Heard(hello link.Hello) {
 	}
 
 	n.addCaller(hello.Name, hello.Addr.String())
-	if hello.Purpose != link.Raft && hello.Purpose != link.Gossip {
+	if hello.Purpose == link.Bootstrap {
 		return // it may be another node's yieldTo, and asking back would never end
 	}
 	select {

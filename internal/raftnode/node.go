@@ -157,6 +157,7 @@ func (n *Node) Attach(l *link.Link) {
 func (n *Node) Start() {
 	n.done.Go(n.run)
 	n.done.Go(n.followStrangers)
+	n.done.Go(n.announce)
 }
 
 // Close stops the replica and waits for it. Calls that wait fail when the context given to New ends.

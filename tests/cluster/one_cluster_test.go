@@ -89,6 +89,25 @@ func TestReplacedNodesReturnEmpty(t *testing.T) {
 	})
 }
 
+// A peer that is listed and no member, as all others are after kith recover, is found in time, too.
+func TestListedNodeIsDialled(t *testing.T) {
+	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
+		alpha, bravo := c.Node("alpha"), c.Node("bravo")
+		must(t, alpha.Retire(t.Context()))
+		c.Wipe("alpha")
+		c.Await("the member to be removed", func() bool { return len(bravo.Status().Consensus.Members) == 4 })
+		must(t, bravo.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Add(alpha.Self()) }))
+
+		for range 3 {
+			time.Sleep(time.Minute)
+			startReady(t, c, "alpha")
+			checkOwner(t, c)
+			c.PowerOff("alpha")
+			c.Wipe("alpha")
+		}
+	})
+}
+
 // A node that the cluster has forgotten finds it at the address to join, although it has a list.
 func TestJoinWinsOverList(t *testing.T) {
 	join := ""
