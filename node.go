@@ -110,10 +110,11 @@ func (n *Node) start(ctx context.Context) error {
 		Name: n.cfg.Name, PID: n.cfg.PID, Cluster: n.cfg.Cluster, Dir: n.cfg.Dir, Key: n.cfg.Key, Insecure: n.cfg.Insecure,
 		Durable: n.cfg.Join != "" || n.cfg.NoBootstrap, Feature: state.Feature, Network: n.cfg.Network, Host: host, Log: n.log,
 	}
-	list, err := n.openList(ctx, host, &self)
+	own, err := n.openList(ctx, host, &self)
 	if err != nil {
 		return err
 	}
+	list := n.startList(own, &self)
 	self.Standalone = n.source.Standalone
 	if n.endpoint, err = endpoint.Find(ctx, self, list, n.source.Path); err != nil {
 		return err
@@ -145,7 +146,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.startGossip(ctx, list); err != nil {
 		return err
 	}
-	if err := n.firstEdit(list); err != nil {
+	if err := n.firstEdit(own); err != nil {
 		return err
 	}
 	close(n.started)

@@ -46,6 +46,22 @@ func (n *Node) openList(ctx context.Context, host host.Host, self *endpoint.Conf
 	return list, nil
 }
 
+// startList returns the list in which this node finds its entry: its own, unless only the list that the
+// cluster had last has it. The cluster may need its vote to agree on its removal, or the own list may be
+// that of another cluster.
+func (n *Node) startList(own *peers.Peers, self *endpoint.Config) *peers.Peers {
+	if n.source.Standalone || self.IsListed(own) {
+		return own
+	}
+
+	agreed := self.LastAgreed(n.source.Path)
+	if agreed == nil {
+		return own
+	}
+	n.log.Warn("the peers list does not have this node: starting with its entry of the last run", "path", n.source.Path)
+	return agreed
+}
+
 // contacts returns the control addresses of all nodes that this one knows, by name: those of the last
 // agreed list, also from an earlier run, and those that gossip sees alive.
 func (n *Node) contacts() map[string]string {

@@ -90,9 +90,7 @@ func New(cfg Config) (*Bootstrapper, error) {
 		writing: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		reports: make(map[string]report), foreign: make(map[string]string),
 	}
-	if len(cfg.Override) == 0 {
-		b.listened = time.Now().Add(cfg.Listen)
-	}
+	b.listened = time.Now().Add(cfg.Listen)
 	if b.cfg.Now == nil {
 		b.cfg.Now = time.Now
 	}

@@ -264,13 +264,25 @@ func promised(rec *Record) string {
 		rec.ClusterID, join(rec.Members))
 }
 
-// clusters returns the clusters to which peers belong. A node that has lost its state returns to its own only.
-func (r round) clusters() (all []*Record) {
+// clusters returns the clusters to which listed peers belong or, if there are none, those of other
+// contacts, which may be left over from a former cluster. A node that has lost its state returns to its own only.
+func (r round) clusters() []*Record {
+	var listed, all []*Record
 	for _, name := range r.answered() {
 		rec := r.reports[name].Record
-		if rec != nil && !slices.ContainsFunc(all, rec.Same) && (r.id.formerCluster == "" || r.id.formerCluster == rec.ClusterID) {
+		if rec == nil || r.id.formerCluster != "" && r.id.formerCluster != rec.ClusterID {
+			continue
+		}
+		if !slices.ContainsFunc(all, rec.Same) {
 			all = append(all, rec)
 		}
+		if r.plan.lists(name) && !slices.ContainsFunc(listed, rec.Same) {
+			listed = append(listed, rec)
+		}
+	}
+
+	if len(listed) > 0 {
+		return listed
 	}
 	return all
 }

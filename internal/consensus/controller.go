@@ -93,7 +93,7 @@ func (r *Replica) candidates(c *statepb.Cluster) []candidate {
 			m.active = other.contact.connected && (!takesPart || r.isActive(other))
 			m.caughtUp = p.State == tracker.StateReplicate && p.Match+maxPromotionLag >= r.lastIndex()
 			m.silent = time.Duration(r.tick-max(other.heard, r.ledSince)) * tickInterval
-			m.stopping = other.isStopping()
+			m.stopping = r.isStopping(other)
 		}
 		all = append(all, m)
 	}

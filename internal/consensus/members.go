@@ -31,8 +31,6 @@ type member struct {
 
 	// feature is the feature level in its last handshake, 0 for release 0.3.0.
 	feature uint64
-	// stopped is the incarnation that has announced an orderly stop, 0 if none has.
-	stopped uint64
 
 	response   time.Duration // how long it takes to answer heartbeats
 	measured   uint64        // tick of the last heartbeat that was timed
@@ -87,6 +85,7 @@ func (r *Replica) addMember(mb *statepb.Member) {
 	m.pipe = r.newPipe(mb, func(addr string, other link.Identity) {
 		m.feature = other.Feature
 		r.connected(id, addr, other.Incarnation)
+		r.sendStops(id)
 	}, func(err error) { r.disconnected(id, err) })
 	m.bulk = r.newPipe(mb, func(_ string, other link.Identity) {
 		m.bulkIncarnation, m.unanswered = other.Incarnation, unanswered{}
@@ -295,6 +294,12 @@ func (r *Replica) accept(kind link.Kind, body []byte, from uint64) error {
 			return err
 		}
 		put(func(w *work) { w.calls = append(w.calls, func() { r.roleAnswered(questions) }) })
+	case link.KindStopped:
+		stops, err := decodeValues[stop](body)
+		if err != nil {
+			return err
+		}
+		put(func(w *work) { w.calls = append(w.calls, func() { r.addStops(stops...) }) })
 	case link.KindCrashed:
 		reports, err := decodeValues[crashReport](body)
 		if err != nil {

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 // Only the leader knows whether a member is about to get or lose a vote. A node that has started
 // asks it until the answer is no, and only then calls itself ready. A node that stops does the same
 // before it ends, and its question announces the stop to all members, since any of them may be the
-// next leader. Release 0.3.0 ignores both frames.
+// next leader; they repeat it to members that connect later. Release 0.3.0 ignores these frames.
 
 // roleQuestion asks whether the sender's role is settled. The answer repeats it.
 type roleQuestion struct {
@@ -23,14 +24,46 @@ type roleQuestion struct {
 	Stopping            bool
 }
 
-// roles is this node's side of the questions. It belongs to the Raft loop.
+// stop says that an incarnation of a member has announced an orderly stop.
+type stop struct{ Member, Incarnation uint64 }
+
+// roles is what this node knows about the questions. It belongs to the Raft loop.
 type roles struct {
-	stopping        bool
-	asked, answered uint64 // numbers of the latest questions
+	stopping        bool              // this node
+	asked, answered uint64            // numbers of its latest questions
+	stops           map[uint64]uint64 // incarnations, by member
 }
 
-// isStopping reports whether the member has announced an orderly stop and has not started again.
-func (m *member) isStopping() bool { return m.stopped != 0 && m.stopped == m.contact.incarnation }
+// isStopping reports whether a member has announced an orderly stop and has not started again.
+func (r *Replica) isStopping(m *member) bool {
+	stopped, ok := r.roles.stops[m.GetRaftId()]
+	return ok && (m.contact.incarnation == stopped || m.contact.incarnation == 0)
+}
+
+func (r *Replica) addStops(stops ...stop) {
+	if r.roles.stops == nil {
+		r.roles.stops = make(map[uint64]uint64)
+	}
+	for _, s := range stops {
+		if m := r.member(s.Member); m == nil || !r.isStopping(m) { // else the report may be older
+			r.roles.stops[s.Member] = s.Incarnation
+		}
+	}
+	maps.DeleteFunc(r.roles.stops, func(id, _ uint64) bool { return r.IsRemoved(id) })
+}
+
+// sendStops names the voters that have stopped to a member, which may have started since.
+func (r *Replica) sendStops(to uint64) {
+	var stops []stop
+	for _, id := range r.conf.GetVoters() {
+		if m := r.member(id); m != nil && id != to && r.isStopping(m) {
+			stops = append(stops, stop{id, r.roles.stops[id]})
+		}
+	}
+	if len(stops) > 0 {
+		r.send(to, link.KindStopped, encodeValues(stops...))
+	}
+}
 
 // Ready is Barrier, and also blocks until this node has the vote that it is due and no change of
 // the voters is under way. Its errors are those of Barrier.
@@ -126,7 +159,8 @@ func (r *Replica) awaitsVote() bool {
 func (r *Replica) answerRole(from uint64, questions []roleQuestion) {
 	for _, q := range questions {
 		if q.Stopping {
-			r.member(from).stopped = q.Incarnation
+			delete(r.roles.stops, from)
+			r.addStops(stop{from, q.Incarnation})
 		}
 		if r.lead == r.id && r.isSettled(from) {
 			r.send(from, link.KindSettled, encodeValues(q))

@@ -85,7 +85,7 @@ func (r *Replica) transferLeadership(to uint64) bool {
 	var best, match uint64
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		other := r.member(id) // p.RecentActive is false for everyone once in each election timeout
-		if other == nil || kind != raft.ProgressTypePeer || !r.isActive(other) || other.isStopping() {
+		if other == nil || kind != raft.ProgressTypePeer || !r.isActive(other) || r.isStopping(other) {
 			return
 		}
 		if p.Match > match && (to == raft.None || id == to) {

@@ -93,10 +93,7 @@ func (c *Config) Resume(files []string) *peers.Peers {
 
 // prepareJoin completes c, and returns the cluster key and the list of the last run, nil if there is none.
 func (c *Config) prepareJoin(files []string) (secret.Key, *peers.Peers, error) {
-	if c.Name == "" {
-		host, _ := os.Hostname()
-		c.Name, _, _ = strings.Cut(host, ".")
-	}
+	c.Name = cmp.Or(c.Name, hostName())
 	key, err := joinKey(c.Key, files)
 	if err != nil {
 		return key, nil, err
@@ -118,8 +115,29 @@ func joinKey(configured string, files []string) (secret.Key, error) {
 	return findKey(configured, "")
 }
 
-// formerList returns the list of this node's last run, nil if there is none or if it does not have this node.
-func (c *Config) formerList(key secret.Key) *peers.Peers {
+// LastAgreed returns the list of the cluster as this node knew it in its last run, nil if there is none
+// or if it does not have this node. peersPath is the peers file, which may have the key beside it.
+func (c *Config) LastAgreed(peersPath string) *peers.Peers {
+	key, err := findKey(c.Key, peersPath)
+	if err != nil {
+		return nil
+	}
+
+	_, base := c.formerBase(cmp.Or(c.Name, hostName()), key)
+	if base.Agreed == nil || !c.IsListed(base.Agreed) {
+		return nil
+	}
+	return base.Agreed
+}
+
+func hostName() string {
+	host, _ := os.Hostname()
+	name, _, _ := strings.Cut(host, ".")
+	return name
+}
+
+// formerBase returns the state directory of the node with this name, and the lists in it. Both are zero if there is none.
+func (c *Config) formerBase(name string, key secret.Key) (string, peerlist.Base) {
 	dir := c.Dir
 	if parent, err := statedir.Parent(os.Geteuid()); dir == "" && err == nil {
 		for _, each := range key.All() { // the directory may have been used with the former key
@@ -127,16 +145,20 @@ func (c *Config) formerList(key secret.Key) *peers.Peers {
 			if !each.IsZero() {
 				fingerprint = each.Fingerprint()
 			}
-			dir = cmp.Or(dir, statedir.Former(c.Host.FS, parent, c.Name, fingerprint))
+			dir = cmp.Or(dir, statedir.Former(c.Host.FS, parent, name, fingerprint))
 		}
 	}
 	if dir == "" {
-		return nil
+		return "", peerlist.Base{}
 	}
-	base, err := peerlist.LoadBase(c.Host.FS, filepath.Clean(dir))
-	if err != nil || base.Read == nil {
-		return nil
-	}
+
+	base, _ := peerlist.LoadBase(c.Host.FS, filepath.Clean(dir)) // the start reports a damaged one
+	return dir, base
+}
+
+// formerList returns the list of this node's last run, nil if there is none or if it does not have this node.
+func (c *Config) formerList(key secret.Key) *peers.Peers {
+	dir, base := c.formerBase(c.Name, key)
 	if _, err := base.Read.Get(c.Name); err != nil {
 		return nil
 	}

@@ -34,6 +34,8 @@ const (
 	// KindRole asks the leader whether the sender's role is about to change. KindSettled answers that it is not.
 	KindRole
 	KindSettled // see KindRole
+	// KindStopped names voters that have announced an orderly stop.
+	KindStopped
 
 	// KindBeat has no body and keeps a connection from being idle. Readers skip it.
 	KindBeat Kind = 255

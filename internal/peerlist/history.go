@@ -30,7 +30,7 @@ func (h history) changed(name, before, after string) (found, certain bool) {
 // withoutUndone returns a base that contains the edits which the cluster has had and has undone
 // since, so that they do not apply a second time (S18). It also returns those of them that this
 // node cannot tell from a new edit, to be reported: another node has made them, or a gap in the
-// history hides whether this node's proposal took effect. proposed is the content that it has
+// history hides whether the cluster has had them. proposed is the content that it has
 // proposed at the revision h.from, nil if there is none.
 func (h history) withoutUndone(base, proposed, edited, agreed *peers.Peers) (*peers.Peers, []Conflict) {
 	if h.from == 0 || h.from >= h.to {
@@ -47,7 +47,7 @@ func (h history) withoutUndone(base, proposed, edited, agreed *peers.Peers) (*pe
 
 		own := proposed != nil && sent[name] == mine[name]
 		found, certain := h.changed(name, before[name], mine[name])
-		if !found && (certain || !own) {
+		if !found && certain {
 			continue
 		}
 		if !found || !own {

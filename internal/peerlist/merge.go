@@ -35,8 +35,8 @@ func (c Conflict) String() string {
 		return s
 	}
 	if c.Undone {
-		return fmt.Sprintf("%s was changed here from %s to %s, and the cluster has been changed back since: change the file back, too, "+
-			"and repeat the edit if you want it", c.Entry, or(c.Before), or(c.Edited))
+		return fmt.Sprintf("%s was changed here from %s to %s, and the cluster may have had that edit and been changed back since: "+
+			"change the file back, and repeat the edit if you want it", c.Entry, or(c.Before), or(c.Edited))
 	}
 	return fmt.Sprintf("%s was changed here from %s to %s, and the cluster has %s: change the file again, to one of the last two",
 		c.Entry, or(c.Before), or(c.Edited), or(c.Agreed))

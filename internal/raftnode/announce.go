@@ -57,7 +57,9 @@ func (n *Node) dialAll(list []*peers.Peer) {
 
 	var wg sync.WaitGroup
 	for _, p := range list {
-		wg.Go(func() { _, _, _ = n.link.Dial(ctx, link.Call{Name: p.Name, Addr: p.ControlEndpoint(), Purpose: link.Probe}) })
+		wg.Go(func() {
+			_, _, _ = n.link.Dial(ctx, link.Call{Name: p.Name, Addr: p.ControlEndpoint(), Purpose: link.Probe})
+		})
 	}
 	wg.Wait()
 }

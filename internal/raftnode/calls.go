@@ -45,6 +45,9 @@ func (n *Node) Barrier(ctx context.Context) error {
 
 // Ready is Barrier, and also waits until this node has the vote that it is due. From then on another node may stop.
 func (n *Node) Ready(ctx context.Context) error {
+	if n.Leaving() {
+		return errLeaving()
+	}
 	if err := n.calls.begin(); err != nil {
 		return err
 	}
@@ -213,9 +216,13 @@ func (g *callGate) begin() error {
 	g.open.Add(1)
 	if g.closed.Load() {
 		g.open.Add(-1)
-		return &outcome.Error{Op: "call the cluster", Err: outcome.ErrClosed, Hint: "this node is leaving; ask another one"}
+		return errLeaving()
 	}
 	return nil
+}
+
+func errLeaving() error {
+	return &outcome.Error{Op: "call the cluster", Err: outcome.ErrClosed, Hint: "this node is leaving; ask another one"}
 }
 
 func (g *callGate) end() { g.open.Add(-1) }

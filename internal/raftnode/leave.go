@@ -62,8 +62,17 @@ func (n *Node) removeSelf(ctx context.Context) error {
 	defer cancel()
 
 	_, err := n.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
+		name := n.cfg.Name
+		if _, err := agreed.Get(name); err != nil { // the entry may have been renamed since this node started
+			for _, p := range agreed.Peers {
+				if p.PID == n.cfg.PID && p.ControlEndpoint() == n.cfg.Self.ControlEndpoint() {
+					name = p.Name
+				}
+			}
+		}
+
 		list := agreed.Clone()
-		if list.Remove(n.cfg.Name) == nil && len(list.Peers) == 0 {
+		if list.Remove(name) == nil && len(list.Peers) == 0 {
 			return nil, errors.New("it is the last peer of the cluster, and stays in the list")
 		}
 		return list, nil

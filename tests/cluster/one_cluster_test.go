@@ -321,3 +321,31 @@ func TestRenamedAloneKeepsState(t *testing.T) {
 		t.Errorf("it has the directory %q, want %q with its key", got, dir)
 	}
 }
+
+// A node of a former cluster that still dials its members does not keep them out of the new one.
+func TestLeftoverOfFormerCluster(t *testing.T) {
+	names := []string{"alpha", "bravo", "charlie"}
+	configure := func(name string, cfg *kith.Config) {
+		if name != "charlie" {
+			cfg.Peers = sublist(cfg.Peers, names...)
+		} else {
+			cfg.Peers = sublist(cfg.Peers, kithtest.Names(3)...)
+		}
+	}
+	opts := kithtest.Options{Conditions: lan, Absent: []string{"delta"}, Configure: configure}
+	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		c.Kill("charlie")
+		rebuild(c, "alpha", "bravo")
+		names = []string{"alpha", "bravo", "delta"}
+		for _, name := range names {
+			c.Restart(name)
+		}
+		mustSet(t, c.Node("alpha"), "owner", "shop")
+
+		c.Restart("charlie")
+		rebuild(c, "bravo")
+		startReady(t, c, "bravo")
+		mustGet(t, c.Node("bravo"), "owner")
+	})
+}

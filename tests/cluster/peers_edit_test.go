@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -84,6 +85,11 @@ func TestUndoneEditIsNotReplayed(t *testing.T) {
 // A stopped node gets the same edit as another one, and starts after it was undone. It reports the
 // edit, and applies it if it is repeated.
 func TestUndoneEditOfAnotherNode(t *testing.T) {
+	t.Run("from the log", func(t *testing.T) { testUndoneEditOfAnotherNode(t, false) })
+	t.Run("from a snapshot", func(t *testing.T) { testUndoneEditOfAnotherNode(t, true) })
+}
+
+func testUndoneEditOfAnotherNode(t *testing.T, snapshot bool) {
 	withOwnList(t, func(t *testing.T, c *kithtest.Cluster, own *[]string) {
 		bravo := c.Node("bravo")
 		c.Kill("alpha")
@@ -91,6 +97,9 @@ func TestUndoneEditOfAnotherNode(t *testing.T) {
 		must(t, bravo.SetPeers(t.Context(), c.Peers()))
 		c.Await("delta to be added", func() bool { return isListed(bravo, "delta") })
 		removePeer(t, bravo, "delta")
+		if snapshot {
+			writeUntilSnapshot(t, awaitLeader(t, c))
+		}
 
 		alpha := c.Restart("alpha")
 		awaitProblem(t, c, alpha, "delta was changed here", "changed back")
@@ -136,4 +145,20 @@ func TestForeignList(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A voter whose own list no longer has it starts, because the cluster needs its vote to remove it.
+func TestRemovedFromOwnListWhileDown(t *testing.T) {
+	names := []string{"alpha", "bravo"}
+	configure := func(_ string, cfg *kith.Config) { cfg.Peers = sublist(cfg.Peers, names...) }
+	withJoiners(t, 2, 2, configure, func(t *testing.T, c *kithtest.Cluster) {
+		time.Sleep(time.Second)
+		c.Kill("alpha")
+		names = names[1:]
+		alpha := c.Restart("alpha")
+
+		c.Await("the removal", func() bool { return errors.Is(alpha.Ready(withTimeout(t, time.Second)), kith.ErrRemoved) })
+		c.Leave("alpha")
+		checkCluster(t, c)
+	})
 }

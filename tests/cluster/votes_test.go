@@ -214,3 +214,39 @@ func TestRetireWithoutQuorum(t *testing.T) {
 		checkError(t, "Retire", c.Node("alpha").Retire(t.Context()), kith.NotDone, kith.ErrNoQuorum, "bravo", "charlie")
 	})
 }
+
+// An orderly stop is remembered while the other nodes restart one after the other.
+func TestStopIsRemembered(t *testing.T) {
+	withJoiners(t, 3, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
+		c.Leave("alpha")
+		for _, name := range []string{"bravo", "charlie"} {
+			c.Kill(name)
+			startReady(t, c, name)
+		}
+
+		startReady(t, c, "delta")
+		c.Kill("bravo")
+		checkCluster(t, c)
+	})
+}
+
+// A node whose entry was renamed since its start removes that entry, and is not ready while it does.
+func TestRetireAfterRename(t *testing.T) {
+	withJoiners(t, 4, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
+		alpha, bravo := c.Node("alpha"), c.Node("bravo")
+		must(t, alpha.EditPeers(t.Context(), func(l *peers.Peers) error {
+			l.Peers[1].Name = "zulu"
+			return nil
+		}))
+
+		retired := make(chan error)
+		go func() { retired <- bravo.Retire(t.Context()) }()
+		time.Sleep(5 * time.Millisecond)
+		checkError(t, "Ready", bravo.Ready(t.Context()), kith.NotDone, kith.ErrClosed)
+
+		must(t, <-retired)
+		if isListed(alpha, "zulu") {
+			t.Error("the entry is still listed")
+		}
+	})
+}
