@@ -56,7 +56,7 @@ func (t *target) remedy(text string) string {
 	case has("noperm", "acl failure", "the user executing the script"):
 		return "give the user the access list in docs/functions.md"
 	case has("noauth"):
-		return "put the password into the URL: redis://:PASSWORD@HOST"
+		return "put the password into the URL, after a colon and before the host"
 	case has("readonly") && t.sentinel == nil:
 		return "the server is a replica: name the primary, or use Sentinel"
 	case has("tls: certificate required", "tls: unknown certificate authority", "tls: bad certificate", "tls: expired certificate"):

@@ -16,9 +16,10 @@ import (
 
 // A password with an unescaped special character spills into the host, path or query of a URL.
 // So errors in this file quote no part of it, and those of net/url and go-redis are not passed on.
+// Their examples have no credentials or options, which the command line would mask.
 
 const (
-	urlForm    = "use redis://USER:PASSWORD@HOST:PORT/DATABASE"
+	urlForm    = "use a URL such as redis://127.0.0.1:6379/1 (host, port, database)"
 	escapeHint = "in a password, write special characters such as / ? # @ % as %2F %3F %23 %40 %25"
 	noCluster  = "Redis Cluster is not supported: use a single server, or Sentinel"
 )
@@ -69,9 +70,9 @@ func splitURL(text string) (*url.URL, url.Values, error) {
 	case strings.HasPrefix(scheme, "redis") && strings.HasSuffix(scheme, "cluster"):
 		return nil, nil, errors.New("it names a cluster; " + noCluster)
 	case strings.HasSuffix(scheme, "sentinel"):
-		return nil, nil, errors.New("for Sentinel, use redis://HOST:PORT/DATABASE?master_name=NAME")
+		return nil, nil, errors.New("for Sentinel, use the scheme redis and the option master_name=NAME")
 	case !slices.Contains([]string{"redis", "rediss", "unix"}, scheme) || !strings.HasPrefix(rest, "/"):
-		return nil, nil, errors.New("it must begin with redis://, rediss:// or unix://")
+		return nil, nil, errors.New("it must begin with redis:// or rediss:// or unix://")
 	}
 
 	u, err := url.Parse(text)
@@ -89,7 +90,7 @@ func splitURL(text string) (*url.URL, url.Values, error) {
 
 	if u.Scheme == "unix" {
 		if strings.Trim(u.Path, "/ ") == "" || strings.Contains(u.Path, "password=") {
-			return nil, nil, errors.New("invalid path of the socket: use unix://USER:PASSWORD@/PATH?db=DATABASE")
+			return nil, nil, errors.New("invalid path of the socket: use a URL such as unix:///run/redis.sock")
 		}
 	} else if database := strings.Trim(u.Path, "/"); database != "" {
 		if n, err := strconv.Atoi(database); err != nil || n < 0 {

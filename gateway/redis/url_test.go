@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/redact"
 )
 
 func TestURL(t *testing.T) {
@@ -50,10 +52,10 @@ func TestInvalidURL(t *testing.T) {
 		"hunter:4711@redis":                    "must begin with redis://",
 		"http://hunter@redis":                  "must begin with redis://",
 		"redis::hunter@redis":                  "must begin with redis://",
-		"redis://:hunter":                      "HOST:PORT",
-		"redis://:47114711":                    "HOST:PORT",
-		"redis://:hunter:4711":                 "HOST:PORT",
-		"redis://:hunter@redis:port":           "HOST:PORT",
+		"redis://:hunter":                      "host, port",
+		"redis://:47114711":                    "host, port",
+		"redis://:hunter:4711":                 "host, port",
+		"redis://:hunter@redis:port":           "host, port",
 		"redis://:hunter@redis/x":              "database is not a number",
 		"redis://redis/1/hunter":               "database is not a number",
 		"redis://:4711/hunter@redis/1":         "%2F",
@@ -65,12 +67,12 @@ func TestInvalidURL(t *testing.T) {
 		"redis://:hunter%zz@redis":             "%25",
 		"unix://:4711/hunter@/run/redis.sock":  "%2F",
 		"unix://:x@/hunter@/run/redis.sock":    "%2F",
-		"unix:///run/sock&password=hunter":     "PASSWORD@",
+		"unix:///run/sock&password=hunter":     "path of the socket",
 		"unix://:hunter@/":                     "path of the socket",
 		"redis://redis,password=hunter":        "one host",
 		"redis://redis?hunter":                 "option is unknown",
 		"redis://redis?db=hunter":              "option db",
-		"redis://redis?db=1;password=hunter":   "PASSWORD@",
+		"redis://redis?db=1;password=hunter":   "host, port",
 		"redis://redis?password=hunter":        "before the host",
 		"redis://:hunter@redis?timeout=5":      "option timeout",
 		"redis+cluster://:hunter@redis":        "Redis Cluster is not supported",
@@ -89,6 +91,8 @@ func TestInvalidURL(t *testing.T) {
 		_, err := New(Options{URL: url})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter") || strings.Contains(err.Error(), "4711") {
 			t.Errorf("%s: got %v, want %q", url, err, want)
+		} else if shown := redact.Text(err.Error()); shown != err.Error() {
+			t.Errorf("%s: the command line garbles the error: %s", url, shown)
 		}
 	}
 }
