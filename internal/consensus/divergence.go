@@ -22,6 +22,7 @@ import (
 //   - the terms and the data of a leader's entries with their own;
 //   - the entry that precedes an append, and that of a read index, by a fingerprint in a field that
 //     raft and release 0.3.0 ignore;
+//   - a read index with what they had applied when they asked for it;
 //   - a snapshot with their own state, before they install it.
 //
 // A follower that finds a contradiction may have the only copy of acknowledged writes. It halts,
@@ -99,6 +100,17 @@ func (r *Replica) isConsistent(index, term uint64, sameData func(own []byte) boo
 	first, _ := r.storage.FirstIndex()
 	last, _ := r.storage.Term(first - 1)
 	return term == last || term < last && index < first-1
+}
+
+// checkDiscarded begins a read if an append is about entries that this node has discarded. They cannot
+// be compared, but the read index shows whether the leader lacks committed entries.
+func (r *Replica) checkDiscarded(m *pb.Message) {
+	if m.GetType() != pb.MsgApp || len(r.reads.rounds) > 0 {
+		return
+	}
+	if first, _ := r.storage.FirstIndex(); m.GetIndex()+1 < first && !r.reads.waiting() {
+		_ = r.reads.add(&read{done: func(uint64, error) {}}) // fails only when the replica has ended
+	}
 }
 
 // errDiverged means that the leader contradicts what this node has.

@@ -129,6 +129,7 @@ func (r *Replica) step(m *pb.Message) {
 	if r.ctx.Err() != nil {
 		return
 	}
+	r.checkDiscarded(m)
 	switch m.GetType() {
 	case pb.MsgHeartbeat:
 		if m.GetTerm() >= r.term {

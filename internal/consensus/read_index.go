@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -50,6 +51,7 @@ type readRound struct {
 	key     string // its context, which is never used twice
 	reads   []*read
 	started uint64 // tick
+	applied uint64 // by this node when the round began
 	index   uint64
 }
 
@@ -135,7 +137,7 @@ func (r *Replica) startRound() {
 	if len(q.rounds) >= maxRounds {
 		q.removeUnneeded()
 	}
-	q.rounds = append(q.rounds, &readRound{key: string(key), reads: q.take(), started: r.tick})
+	q.rounds = append(q.rounds, &readRound{key: string(key), reads: q.take(), started: r.tick, applied: r.applied})
 	r.node.ReadIndex(key)
 }
 
@@ -158,6 +160,10 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 		i := slices.IndexFunc(q.rounds, func(round *readRound) bool { return round.key == string(s.RequestCtx) })
 		if i < 0 {
 			continue // a later one was answered before
+		}
+		if applied := q.rounds[i].applied; s.Index < applied {
+			r.diverge(r.lead, fmt.Sprintf("it has committed up to index %d, and this node had applied %d before", s.Index, applied))
+			return
 		}
 		for _, round := range q.rounds[:i+1] {
 			round.index = s.Index

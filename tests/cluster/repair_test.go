@@ -132,12 +132,14 @@ func TestRolledBackDisk(t *testing.T) {
 		name          string
 		election      bool // between the copy and the write, so that there are two leaders of one term
 		lost, written int  // the numbers of writes before and after the rollback
-		snapshot      bool
+		snapshot      bool // after the rollback
+		compacted     bool // the node that has the writes has discarded its log
 	}{
 		{name: "the others are ahead", lost: 1, written: 10},
 		{name: "the others are behind", lost: 10, written: 1},
 		{name: "same term, ahead", election: true, lost: 1, written: 10},
 		{name: "same term, behind", election: true, lost: 10, written: 1},
+		{name: "same term, log discarded", election: true, lost: 100, written: 1, compacted: true},
 		{name: "by a snapshot", lost: 1, written: 1, snapshot: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -153,6 +155,10 @@ func TestRolledBackDisk(t *testing.T) {
 				}
 				for range test.lost {
 					mustSet(t, alpha, "order", "paid")
+				}
+				if test.compacted {
+					writeUntilSnapshot(t, alpha)
+					writeUntilSnapshot(t, alpha)
 				}
 
 				time.Sleep(time.Second)
@@ -170,6 +176,9 @@ func TestRolledBackDisk(t *testing.T) {
 
 				for range 2 {
 					alpha = c.Restart("alpha")
+					if test.compacted { // also without a caller
+						awaitProblem(t, c, alpha, "diverged")
+					}
 					if e, err := alpha.KV().Get(withTimeout(t, time.Minute), "order"); !errors.Is(err, kith.ErrStateLost) {
 						t.Errorf("alpha reads %q, %v; the others read %q", e.Value, err, mustGet(t, bravo, "order"))
 					}
