@@ -54,7 +54,7 @@ kith serve is interrupted, new calls go to other nodes, and those in progress ha
 seconds to finish. Processes that a call leaves running are killed at its end.
 
 COMMAND finds the name of the function in $KITH_FUNCTION, and that of the calling node in
-$KITH_CALLER.`,
+$KITH_CALLER. In a scheduled call, $KITH_FIRE_TIME is the fire time.`,
 		Example: `  kith serve upper tr a-z A-Z
   kith serve report --timeout 1m --concurrency 2 -- ./report.py --format json
   kith serve rates --cache 30s -- curl -sf https://example.com/rates`,

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/transport"
 )
@@ -28,7 +29,7 @@ func (f *functionCommand) call(ctx context.Context, m transport.Message) (reply 
 	defer end(nil)
 	out, errs := &functionOutput{end: end}, &errorOutput{to: f.stderr}
 	cmd := exec.Command(f.argv[0], f.argv[1:]...)
-	cmd.Env = slices.Concat(os.Environ(), f.env, []string{"KITH_CALLER=" + m.Peer})
+	cmd.Env = slices.Concat(os.Environ(), f.env, []string{"KITH_CALLER=" + m.Peer, "KITH_FIRE_TIME=" + m.Header[cron.FireTime]})
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(m.Body), out, errs
 	cmd.WaitDelay = killTimeout // for processes that have left the group and keep the output open
 	ownGroup(cmd, true)

@@ -24,6 +24,7 @@ const functionScript = `echo $$ > $D/pid; read what
 case $what in
 upper) tr a-z A-Z;;
 env) echo $KITH_FUNCTION $KITH_CALLER $KITH_API;;
+when) echo $KITH_FIRE_TIME;;
 fail) echo one >&2; echo two >&2; echo >&2; exit 3;;
 quiet) exit 4;;
 die) kill -SEGV $$;;
@@ -82,6 +83,7 @@ func TestServeCommand(t *testing.T) {
 		}
 		eventually(t, "its processes are gone", func() bool { return gone(t, dir) })
 	}
+	cli(t, "call", "f", "when\n", "--header", "fire-time=2026-06-01T03:00:00Z", "--api", api).want(t, exitOK, "2026-06-01T03:00:00Z")
 	eventually(t, "a command was ended by its time limit", func() bool { // not before it has begun
 		os.Remove(filepath.Join(dir, "pid"))
 		kithWith("call", "short", "hang\n").want(t, exitFailed, "timeout: the time limit of 300ms has passed")
