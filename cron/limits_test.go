@@ -190,28 +190,48 @@ func TestStandIn(t *testing.T) {
 	}
 }
 
-// A leader that appears at a fire time does not repeat the call of a stand-in, nor the reverse.
-func TestStandInMeetsLeader(t *testing.T) {
-	s := &site{jobs: noJobs}
-	virtual(t, 3, s, func() {
-		// Only alpha has a session, so it leads whenever it has the job.
-		_, err := s.Node("alpha").KV().Set(s.t.Context(), "session", nil, kv.Ephemeral())
-		must(s.t, err)
-		s.useUpSessions()
-		s.add(s.Node("bravo"), "@every 2s")
-		s.add(s.Node("charlie"), "@every 2s")
+// slowNode delays its jobs between reading and writing their status, when they ask for its name.
+type slowNode struct {
+	*kith.Node
+	delay time.Duration
+}
 
-		until("00:00:11")
-		const rounds = 60
-		for i := range rounds {
-			fireTime := time.Now().Truncate(2 * time.Second).Add(2 * time.Second)
-			time.Sleep(time.Until(fireTime) + time.Duration(i-10)*200*time.Microsecond)
-			leader := s.add(s.Node("alpha"), "@every 2s")
-			time.Sleep(1500 * time.Millisecond)
-			leader.Stop()
-			if calls := s.counted().begun["{} "+fireTime.UTC().Format(time.RFC3339)]; calls != 1 {
-				t.Errorf("round %d: %d calls", i, calls)
-			}
-		}
-	})
+func (n slowNode) Name() string {
+	time.Sleep(n.delay)
+	return n.Node.Name()
+}
+
+// A leader that appears at a fire time does not repeat the call of a stand-in, nor the reverse. The
+// stand-in has read the status at the fire time, and writes it 200 ms later.
+func TestStandInMeetsLeader(t *testing.T) {
+	for name, leader := range map[string]struct{ joins, delay time.Duration }{
+		"the leader writes first":           {100 * time.Millisecond, 0},
+		"the leader overwrites the claim":   {100 * time.Millisecond, 300 * time.Millisecond},
+		"the leader joins during the call":  {300 * time.Millisecond, 0},
+		"the leader joins before the claim": {-100 * time.Millisecond, 400 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := &site{jobs: noJobs, take: time.Second}
+			virtual(t, 3, s, func() {
+				add := func(name string, delay time.Duration) {
+					schedule, err := cron.Add(s.t.Context(), slowNode{s.Node(name), delay}, "* * * * *", "tick", nil)
+					must(s.t, err)
+					s.schedules = append(s.schedules, schedule)
+				}
+
+				// Only alpha has a session.
+				_, err := s.Node("alpha").KV().Set(s.t.Context(), "session", nil, kv.Ephemeral())
+				must(s.t, err)
+				s.useUpSessions()
+				add("bravo", 200*time.Millisecond)
+
+				until("00:00:59")
+				time.Sleep(time.Second + leader.joins)
+				add("alpha", leader.delay)
+				until("00:01:30")
+				s.want("with both", "00:01:00*1")
+				s.wantEnded("00:01:00")
+			})
+		})
+	}
 }
