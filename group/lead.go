@@ -27,16 +27,23 @@ const (
 //
 // Lead blocks until fn returns while it has the position, and returns the result of fn; until ctx ends; until the node ends; or until
 // Join fails for a reason that is not temporary. Then it leaves the group; if that takes longer than five seconds, it continues in the
-// background.
+// background. Lead's own errors have the outcome Unknown once fn has run, and NotDone before.
 func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error, options ...JoinOption) error {
 	const op = "lead"
 	if err := g.checkFirst(n); err != nil {
 		return notDone(op, g.name, err)
 	}
+	result := outcome.NotDone // until fn has run
+	fail := func(err error) error {
+		failure := outcome.With(op, g.name, err, result).(*outcome.Error)
+		failure.Outcome = result
+		return failure
+	}
+
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		member, err := g.Join(ctx, options...)
 		if err != nil && (ctx.Err() != nil || !temporary(err)) {
-			return outcome.With(op, g.name, err, outcome.NotDone)
+			return fail(err)
 		}
 		if err == nil {
 			ran, err := member.lead(ctx, n, fn)
@@ -44,15 +51,19 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 				return err
 			}
 			if ran {
-				pause = minPause
+				pause, result = minPause, outcome.Unknown
 			}
 		}
+		if ctx.Err() != nil {
+			return fail(context.Cause(ctx))
+		}
+
 		select { // with jitter, so that members do not all retry at the same time
 		case <-time.After(pause/2 + rand.N(pause)):
 		case <-ctx.Done():
-			return notDone(op, g.name, context.Cause(ctx))
+			return fail(context.Cause(ctx))
 		case <-g.replica.Context().Done():
-			return notDone(op, g.name, context.Cause(g.replica.Context()))
+			return fail(context.Cause(g.replica.Context()))
 		}
 	}
 }
@@ -67,10 +78,7 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 		m.Leave(ctx)
 	}()
 	err = m.slot.Await(ctx, n)
-	if ctx.Err() != nil {
-		return false, notDone("lead", m.group.name, context.Cause(ctx))
-	}
-	if err != nil {
+	if err != nil || ctx.Err() != nil {
 		return false, errPositionLost
 	}
 	// A child of the member's context, which has the values of ctx: it ends before another member can have the position.
@@ -86,13 +94,10 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 	if cause := context.Cause(m.Context()); cause == nil || cause == ErrLeft { // fn may call Leave
 		return true, err
 	}
-	if ctx.Err() != nil {
-		if err == nil { // fn may have returned too late
-			err = notDone("lead", m.group.name, context.Cause(ctx))
-		}
+	if ctx.Err() != nil && err != nil {
 		return true, err
 	}
-	return true, errPositionLost
+	return true, errPositionLost // fn may have returned too late
 }
 
 type memberKey struct{}

@@ -19,7 +19,7 @@ import (
 // [Replica.Status] shows that, or until ctx ends. ErrInvalid means that the name is not that of a voter, ErrUnreachable that the voter
 // does not answer.
 func (r *Replica) TransferLeader(ctx context.Context, name string) error {
-	former := ""
+	former, asked := "", false
 	for {
 		s := r.status.Load()
 		if former == "" {
@@ -30,8 +30,13 @@ func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 		}
 		to, err := findVoter(s, name, former)
 		if err != nil {
-			return r.failed(err, outcome.NotDone)
+			return r.failed(err, unknownIf(asked))
 		}
+		if r.ctx.Err() != nil {
+			return r.failed(context.Cause(r.ctx), unknownIf(asked))
+		}
+
+		asked = true
 		r.inbox.do(func() {
 			switch {
 			case r.name(r.lead) != s.Leader: // since the last tick another one leads
@@ -41,9 +46,6 @@ func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 				r.send(r.lead, link.KindTransfer, binary.AppendUvarint(nil, to))
 			}
 		})
-		if r.ctx.Err() != nil {
-			return r.failed(context.Cause(r.ctx), outcome.NotDone)
-		}
 		if !sleep(ctx, tickInterval) {
 			err := r.timedOut(ctx)
 			if !errors.Is(err, outcome.ErrNoQuorum) && name != "" {
