@@ -339,3 +339,23 @@ func TestLeadLeaveTimeout(t *testing.T) {
 		}
 	})
 }
+
+// Once the function has run, Lead does not claim that it has done nothing.
+func TestLeadOutcomeAfterRun(t *testing.T) {
+	withCluster(t, 1, func(t *testing.T, w *testCluster) {
+		job, g := newWork(), w.nodes[0].Group("g")
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := lead(ctx, g, 1, job)
+		run := <-job.runs
+		if err := g.Revoke(ctx, group.MemberOf(run).Token()); err != nil {
+			t.Fatal(err)
+		}
+
+		<-run.Done()
+		cancel()
+		job.finish <- nil
+		if err := <-ended; !errors.Is(err, context.Canceled) || outcome.Of(err) != outcome.Unknown {
+			t.Errorf("got %v", err)
+		}
+	})
+}
