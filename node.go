@@ -167,14 +167,29 @@ func (n *Node) start(ctx context.Context) error {
 func (n *Node) raftConfig(host host.Host) raftnode.Config {
 	list, members := n.list, n.gossip
 	cfg := raftnode.Config{
-		Name: n.Name(), PID: n.endpoint.Self.PID, Incarnation: uint64(n.endpoint.ID), Peers: list.Get,
-		Locate: func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
-		Self:   n.Self(), Contacts: n.contacts, JoinAddrs: n.cfg.joinAddrs(),
-		BootstrapVoters: n.cfg.BootstrapVoters, Join: n.joined, NoBootstrap: n.cfg.NoBootstrap, Unknown: n.source.Standalone || host.Pristine,
-		FS: host.FS, Dir: n.dir, Clock: host.Clock, Now: host.Now, Log: n.log, Timeline: n.timeline,
-		SessionTTL: n.cfg.SessionTTL, SessionGrace: sessionGrace, NoCrashDetection: n.cfg.NoCrashDetection,
-		ReplaceAfter:  n.cfg.ReplaceAfter,
-		SnapshotBytes: host.SnapshotBytes,
+		Name:             n.Name(),
+		PID:              n.endpoint.Self.PID,
+		Incarnation:      uint64(n.endpoint.ID),
+		Self:             n.Self(),
+		Peers:            list.Get,
+		Locate:           func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
+		Contacts:         n.contacts,
+		JoinAddrs:        n.cfg.joinAddrs(),
+		BootstrapVoters:  n.cfg.BootstrapVoters,
+		Join:             n.joined,
+		NoBootstrap:      n.cfg.NoBootstrap,
+		Unknown:          n.source.Standalone || host.Pristine,
+		FS:               host.FS,
+		Dir:              n.dir,
+		Clock:            host.Clock,
+		Now:              host.Now,
+		Log:              n.log,
+		Timeline:         n.timeline,
+		SessionTTL:       n.cfg.SessionTTL,
+		SessionGrace:     sessionGrace,
+		NoCrashDetection: n.cfg.NoCrashDetection,
+		ReplaceAfter:     n.cfg.ReplaceAfter,
+		SnapshotBytes:    host.SnapshotBytes,
 	}
 	if host.Simulated {
 		cfg.SegmentBytes = 256 << 10

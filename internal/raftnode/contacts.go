@@ -88,7 +88,7 @@ func (n *Node) addCaller(name, addr string) {
 }
 
 // locate returns a control address of the node with this name. A node that has the state relies on
-// the peers list in force. Others take any address that they know, and callers retry.
+// the current peers list. Others take any address that they know, and callers retry.
 func (n *Node) locate(name string) (string, error) {
 	listed, err := n.cfg.Locate(name)
 	if replica := n.current(); err == nil && replica != nil && replica.HasState() {

@@ -1,0 +1,151 @@
+package peerlist
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+const (
+	// retryPause is the time between two attempts to propose an edit.
+	retryPause = 250 * time.Millisecond
+	// barrierTimeout bounds one attempt to learn the present list.
+	barrierTimeout = 5 * time.Second
+)
+
+// Run follows the agreed list and proposes this node's edits, until ctx ends.
+func (r *Reconciler) Run(ctx context.Context) {
+	agreed, cancel := r.cluster.WatchPeers()
+	defer cancel()
+	for ctx.Err() == nil {
+		var retry <-chan time.Time
+		err := r.reconcile(ctx)
+		if err != nil && !errors.Is(err, ErrNotMember) && !errors.Is(err, ErrListChanged) { // for those two, agreed receives a value
+			r.log.Debug("cannot propose a change of the peers list yet", "error", err)
+			retry = time.After(retryPause)
+		}
+		select {
+		case <-agreed:
+		case <-r.changed:
+		case <-retry:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// reconcile puts the list into force, and proposes it unless it is the agreed one.
+func (r *Reconciler) reconcile(ctx context.Context) error {
+	r.readFile()
+	m, ok := r.applyMerged(ctx)
+
+	// An edit that changes nothing is done. That is only true of the present list, and this node's
+	// copy may be older. A proposal needs no such check, because it names its revision.
+	if ok && !m.differs && r.isPending(m) {
+		waiting, cancel := context.WithTimeout(ctx, barrierTimeout)
+		defer cancel()
+		if err := r.cluster.Barrier(waiting); err != nil {
+			return err
+		}
+		confirmed := m.edited
+		if m, ok = r.applyMerged(ctx); m.edited != confirmed {
+			return nil // Edit has woken Run
+		}
+	}
+	if !ok {
+		return nil
+	}
+
+	if r.mayStillApply(m) { // the next revision decides that
+		return cmp.Or(r.cluster.ProposePeers(ctx, m.agreed, m.revision), ErrListChanged)
+	}
+	if m.differs {
+		if err := r.propose(ctx, m); err != nil {
+			return err
+		}
+		m.agreed, m.revision = m.list, m.revision+1
+	}
+	if m.revision == 0 {
+		return ErrNotMember
+	}
+
+	if err := r.advance(m, Base{Read: m.next}); err != nil {
+		return err
+	}
+	return r.writeBack(ctx)
+}
+
+// applyMerged puts the list that this node wants into force. It returns false if that is not usable.
+func (r *Reconciler) applyMerged(ctx context.Context) (merger, bool) {
+	r.applying.Lock()
+	defer r.applying.Unlock()
+	r.mu.Lock()
+	m := r.merged()
+	r.mu.Unlock()
+
+	err := r.apply(m.list)
+	if err != nil && ctx.Err() == nil {
+		r.log.Warn("the peers list cannot be used, and this node proposes no edits until it changes", "error", err)
+	}
+	return m, err == nil
+}
+
+// isPending reports whether the base is about to change.
+func (r *Reconciler) isPending(m merger) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.proposed != nil || !Same(r.base, m.next)
+}
+
+// mayStillApply reports whether an earlier proposal, of other content than the present one, can still take effect.
+func (r *Reconciler) mayStillApply(m merger) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.proposed != nil && m.revision > 0 && m.revision == r.revision && !Same(r.proposed, m.edited)
+}
+
+// propose makes m.list the agreed one. The result may never be known, so what was proposed is on disk before.
+func (r *Reconciler) propose(ctx context.Context, m merger) error {
+	if m.revision == 0 && m.agreed != nil {
+		return ErrNotMember
+	}
+	if m.revision == 0 { // the first list of the cluster
+		return r.cluster.ProposePeers(ctx, m.list, 0)
+	}
+
+	first := r.proposed == nil // only this goroutine changes it
+	if err := r.advance(m, Base{Read: m.base, Proposed: m.edited}); err != nil {
+		return err
+	}
+	err := r.cluster.ProposePeers(ctx, m.list, m.revision)
+	if first && errors.Is(err, ErrListChanged) { // the cluster certainly does not have the edit from this node
+		r.mu.Lock()
+		r.proposed = nil
+		r.mu.Unlock()
+	}
+	return err
+}
+
+// advance replaces the base by one that is valid at the revision of m: on disk, then in memory.
+func (r *Reconciler) advance(m merger, next Base) error {
+	next.Agreed, next.Revision = m.agreed, m.revision
+	r.mu.Lock()
+	same := r.revision == next.Revision && Same(r.base, next.Read) && (r.proposed == nil) == (next.Proposed == nil)
+	r.mu.Unlock()
+	if !same {
+		if err := r.write(next); err != nil {
+			return err
+		}
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.base, r.proposed, r.revision, r.saved = next.Read, next.Proposed, next.Revision, next.Agreed
+	for _, c := range m.undone {
+		if !slices.Contains(r.undone, c) {
+			r.undone = append(r.undone, c)
+		}
+	}
+	return nil
+}
