@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -20,6 +21,12 @@ var locationVariables = []string{"KITH_API", "KITH_KEY_FILE", "KITH_TOKEN_FILE",
 
 // dataFlags hold the user's data, in which random text is normal.
 var dataFlags = []string{"data", "description", "exec", "header", "prefix", "start", "stop"}
+
+// nameFlags hold public names, which are often the IDs of machines. Messages must show them.
+var nameFlags = []string{"bootstrap-voters", "cluster", "hostname", "leader-of", "name", "peer"}
+
+// urlFlags hold a URL with credentials, which may have been made by "kith keygen".
+var urlFlags = []string{"redis", "url"}
 
 // flagValue is a flag as it was given on the command line.
 type flagValue struct{ name, value string }
@@ -57,12 +64,26 @@ func (a *app) checkInputs(root *cobra.Command, args []string) error {
 	}
 
 	for _, flag := range flagValues(root, args) {
-		if redact.HasKey(flag.value) {
+		if redact.HasKey(withoutCredentials(flag)) {
 			return usageError(fmt.Errorf("the value of --%s is a secret key: save it in a file, and give the path of that file", flag.name))
 		}
-		a.inputs = append(a.inputs, flag.value)
+		if !slices.Contains(nameFlags, flag.name) {
+			a.inputs = append(a.inputs, flag.value)
+		}
 	}
 	return nil
+}
+
+// withoutCredentials returns the value of a flag without the parts in which a secret is in its place:
+// the user, password and query of a URL.
+func withoutCredentials(flag flagValue) string {
+	u, err := url.Parse(strings.TrimSpace(flag.value))
+	if err != nil || u.Scheme == "" || !slices.Contains(urlFlags, flag.name) {
+		return flag.value
+	}
+
+	u.User, u.RawQuery = nil, ""
+	return u.String()
 }
 
 // suspectArguments adds all of args to the inputs if err shows that one is in the wrong place.
@@ -75,8 +96,11 @@ func (a *app) suspectArguments(err error, args []string) {
 	}
 
 	for _, arg := range args {
-		if !strings.HasPrefix(arg, "-") {
+		switch {
+		case !strings.HasPrefix(arg, "-"):
 			a.inputs = append(a.inputs, arg)
+		case len(arg) > 2 && arg[1] != '-': // a value after a short flag, as in -tTOKEN
+			a.inputs = append(a.inputs, arg[2:])
 		}
 	}
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +19,7 @@ func TestMessagesShowNoSecret(t *testing.T) {
 
 	// Each line fails before it opens a connection, except to a socket that does not exist.
 	lines := []string{
-		"SECRET", "status SECRET", "status --token=SECRET", "status -token=SECRET", "--json=SECRET",
+		"SECRET", "status SECRET", "status --token=SECRET", "status -token=SECRET", "--json=SECRET", "status -tSECRET",
 		"status --api " + noAgent + " --token-file SECRET",
 		"status --api http://user:SECRET", "status --api http://user:SECRET/x@127.0.0.1", "status --api SECRET:1:2@127.0.0.1",
 		"doctor --api " + noAgent + " --key-file SECRET", "doctor --api " + noAgent + " --peers SECRET",
@@ -49,6 +51,41 @@ func TestMessagesShowNoSecret(t *testing.T) {
 
 	cli(t, "keygen", "--output", kith.NewKey()).want(t, exitUsage, "--output is a secret key")
 	cli(t, "status", "--api", noAgent, "--token-file", "./missing").want(t, exitFailed, "./missing")
+}
+
+// "kith keygen" is also a way to make passwords and API keys.
+func TestGeneratedSecretInURL(t *testing.T) {
+	workdir(t, "")
+	secret := kith.NewKey()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != secret && r.FormValue("token") != secret {
+			http.Error(w, "who are you?", http.StatusUnauthorized)
+			return
+		}
+		fmt.Fprint(w, threePeers)
+	}))
+	defer server.Close()
+
+	for _, url := range []string{server.URL + "?token=" + secret, strings.Replace(server.URL, "//", "//kith:"+secret+"@", 1)} {
+		cli(t, "peers", "sync", "--url", url, "--output", "-").want(t, exitOK, "alpha")
+	}
+
+	r := cli(t, "agent", "--http", "off", "--dir", "state", "--redis", "redis://:"+secret+"@127.0.0.1/first")
+	if r.want(t, exitUsage, "the database is not a number"); strings.Contains(r.err, secret[8:20]) {
+		t.Errorf("the error shows the password: %s", r.err)
+	}
+	cli(t, "peers", "sync", "--url", secret).want(t, exitUsage, "--url is a secret key")
+}
+
+func TestMessagesShowNamesOfMachines(t *testing.T) {
+	workdir(t, threePeers)
+
+	for _, name := range []string{"i-0123456789abcdef0", "3f2c8a1e-9b7d-4c55-a0e3-6d1f2b4c8e90", "Production-Database-01"} {
+		r := cli(t, "agent", "--http", "off", "--dir", "state", "--peers", "peers.json", "--name", name)
+		if r.code == exitOK || !strings.Contains(r.err, name) {
+			t.Errorf("--name %s: code %d\n%s", name, r.code, r.err)
+		}
+	}
 }
 
 func TestEqualTokensAreRefused(t *testing.T) {
