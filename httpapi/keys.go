@@ -50,7 +50,7 @@ func (v *Value) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	var b base64Value
-	if err := json.Unmarshal(data, &b); err != nil || b.Base64 == nil {
+	if err := decodeStrict(data, &b); err != nil || b.Base64 == nil {
 		return errors.New(`a value is a string, or {"base64": "…"}`)
 	}
 	*v = *b.Base64

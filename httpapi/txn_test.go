@@ -70,6 +70,7 @@ func TestBadTxns(t *testing.T) {
 		`{"then":[{"put":"a"}]}`:                                       "without a value",
 		`{"then":[{"put":"a","value":null}]}`:                          "without a value",
 		`{"then":[{"put":"a","value":5}]}`:                             "base64",
+		`{"then":[{"put":"a","value":{"base64":"","ttl_ms":5}}]}`:      "base64",
 		`{"then":[{"get":"a","value":"1"}]}`:                           "belong to put",
 		`{"then":[{"delete":"a","ttl_ms":5}]}`:                         "belong to put",
 		`{"then":[{"put":"a","value":"1","ttl_ms":-5}]}`:               "TTL",
