@@ -11,13 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/openstack/cluster"
 )
-
-// maxTokenFile limits the file that KITH_TOKEN_FILE names.
-const maxTokenFile = 64 << 10
 
 func (a *app) clusterPeers() *cobra.Command {
 	var servers cluster.Servers
@@ -116,14 +112,14 @@ The state comes from the agent that $KITH_API names, by default 127.0.0.1:2033, 
 
 // agent returns a client for the agent that the variables of the kith command name.
 func agent() (*httpapi.Client, error) {
-	var token []byte
+	var token string
 	if file := os.Getenv("KITH_TOKEN_FILE"); file != "" {
 		var err error
-		if token, err = textfile.ReadFile(file, maxTokenFile); err != nil {
-			return nil, fmt.Errorf("KITH_TOKEN_FILE: %s", redact.Replace(err.Error(), file, redact.SecretPath(file)))
+		if token, err = secret.LoadToken(file); err != nil && !errors.Is(err, secret.ErrEmpty) {
+			return nil, fmt.Errorf("KITH_TOKEN_FILE: %w", err)
 		}
 	}
-	return httpapi.NewClient(cmp.Or(os.Getenv("KITH_API"), httpapi.DefaultAddr), textfile.Trim(string(token)))
+	return httpapi.NewClient(cmp.Or(os.Getenv("KITH_API"), httpapi.DefaultAddr), token)
 }
 
 func (a *app) clusterBackups() *cobra.Command {

@@ -23,7 +23,7 @@ func TestClusterCommands(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("token", []byte("secret\n"), 0o600); err != nil {
+	if err := os.WriteFile("token", []byte("\ufeff# of the shop\r\nsecret\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
