@@ -42,11 +42,12 @@ type PeerCheckup = checkup.Peer
 // another cluster key), "program" (another program listens there) or "other"; then there is an Error.
 type PortCheckup = checkup.Port
 
-// Checkup examines this node, and tries to reach each listed peer on each port. It blocks until that is done, six seconds at most for a
+// Checkup examines this node, and tries to reach each listed peer on each port. It blocks until that is done, seven seconds at most for a
 // small cluster, or until ctx ends; then ports that were not reached count as silent.
 func (n *Node) Checkup(ctx context.Context) Checkup {
 	s := n.Status()
 	c := Checkup{Status: s, Consensus: s.Consensus, SyncP99: s.Consensus.SyncP99, Faults: n.faults(s), DiskFree: -1, Peers: n.checkPeers(ctx)}
+	c.Warnings = n.raft.CheckJoinAddrs(ctx)
 	if own, _, _ := n.PeersLists(); !n.cfg.NoBootstrap {
 		if warning := checkup.SecondCluster(own, n.Name(), s.Consensus); warning != "" {
 			c.Warnings = append(c.Warnings, warning)

@@ -209,8 +209,14 @@ func (d *diagnosis) quorum() {
 		return cmp.Compare(rank(a), rank(b))
 	})
 	c := best.Consensus
-	var voters, missing []string
+	var voters, missing, empty []string
 	for _, m := range c.Members {
+		waits := func(n examined) bool {
+			return n.Status.Name == m.Name && n.Consensus.RaftID == 0 && slices.Contains([]string{"joining", "lost"}, n.Consensus.State)
+		}
+		if m.Voter && slices.ContainsFunc(d.nodes, waits) {
+			empty = append(empty, m.Name)
+		}
 		if m.Voter {
 			voters = append(voters, m.Name)
 		}
@@ -225,6 +231,9 @@ func (d *diagnosis) quorum() {
 	switch {
 	case c.Leader == "" && len(missing) == 0:
 		d.add(LevelProblem, about, "there is no leader, and all voters answer: an election should end within seconds; if not, see the logs")
+	case c.Leader == "" && 2*len(empty) >= len(voters):
+		d.add(LevelProblem, about, "there is no leader, because these voters run without their former state: %s; unless they get it back, "+
+			"stop all nodes, and run `kith recover` on the one with the newest state", list(empty))
 	case c.Leader == "":
 		d.add(LevelProblem, about, "there is no leader: writes wait for a majority of the voters %s; not answering: %s; start them; %s",
 			list(voters), list(missing), checkup.RecoverAdvice)

@@ -74,6 +74,14 @@ func TestDiagnose(t *testing.T) {
 			"problem connections: bravo does not run|kith recover", "problem connections: charlie does not run|kith recover",
 			"problem quorum: there is no leader|kith recover",
 		}},
+		{"a majority with empty disks", func(n []examined) []examined {
+			n[0].Consensus.State, n[0].Consensus.Leader = "candidate", ""
+			for i := 1; i < 3; i++ {
+				n[0].Consensus.Members[i].Connected = false
+				n[i].Consensus = &kith.ConsensusStatus{State: "joining"}
+			}
+			return n
+		}, "", []string{"problem quorum: there is no leader, because these voters run without their former state: bravo and charlie|kith recover"}},
 		{"a list that could form a second cluster", func(n []examined) []examined {
 			n[0].Warnings = []string{"it can form a second cluster"}
 			return n

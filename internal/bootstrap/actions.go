@@ -110,6 +110,9 @@ func (b *Bootstrapper) install(ctx context.Context, rec *Record) bool {
 func (b *Bootstrapper) join(ctx context.Context, r round, d *decision) bool {
 	members := slices.DeleteFunc(r.answered(), func(name string) bool { return !r.reports[name].Record.Same(d.record) })
 	via := members[r.number%len(members)]
+	if r.id.lost == nil && b.State().Phase == Waiting { // without a majority the answer takes long
+		b.setState(d.state)
+	}
 	response, err := b.ask(ctx, admitTimeout, via, b.request(admit, via, r.reports[via].Directory, d.record))
 	switch {
 	case err != nil:

@@ -95,7 +95,7 @@ func (r round) decideWithoutMember() decision {
 			"if its state is not needed, stop this node and remove its state directory", r.id.Seen)
 	case r.excuse == forbidden:
 		d.state.Err = errors.New("no member of a cluster answers, and Config.NoBootstrap (--no-bootstrap) forbids forming one: " +
-			"start a member or, for a new cluster, start the first voters once without that option")
+			"start a member, or name one with Config.Join (--join); for a new cluster, start the first voters once without that option")
 	}
 	return d
 }

@@ -37,7 +37,11 @@ func (c Config) listens() bool {
 
 // contacts returns the names of the nodes that may be members, apart from those in the peers list.
 func (n *Node) contacts(ctx context.Context) []string {
-	n.probeJoinAddrs(ctx)
+	if !n.cfg.Join || n.served { // else a member has just sent the list
+		for _, id := range n.membersAtJoinAddrs(ctx) {
+			n.addCaller(id.Name, id.Addr.String())
+		}
+	}
 
 	list := n.cfg.Peers()
 	names := slices.DeleteFunc(slices.Collect(maps.Keys(n.cfg.Contacts())), func(name string) bool {
@@ -50,23 +54,34 @@ func (n *Node) contacts(ctx context.Context) []string {
 	return slices.AppendSeq(names, maps.Keys(n.callers))
 }
 
-// probeJoinAddrs finds out which members answer at the addresses to join.
-func (n *Node) probeJoinAddrs(ctx context.Context) {
-	if n.cfg.Join && !n.served { // a member has just sent the list
-		return
-	}
-
+// membersAtJoinAddrs returns the members, of any cluster, that answer at the addresses to join.
+func (n *Node) membersAtJoinAddrs(ctx context.Context) []link.Identity {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
+	found := make([]link.Identity, len(n.cfg.JoinAddrs))
 	var wg sync.WaitGroup
-	for _, addr := range n.cfg.JoinAddrs {
-		wg.Go(func() {
-			if _, id, err := n.link.Dial(ctx, link.Call{Addr: addr, Purpose: link.Probe}); err == nil && id.ClusterID != "" {
-				n.addCaller(id.Name, id.Addr.String())
-			}
-		})
+	for i, addr := range n.cfg.JoinAddrs {
+		wg.Go(func() { _, found[i], _ = n.link.Dial(ctx, link.Call{Addr: addr, Purpose: link.Probe}) })
 	}
 	wg.Wait()
+	return slices.DeleteFunc(found, func(id link.Identity) bool { return id.ClusterID == "" })
+}
+
+// CheckJoinAddrs returns a warning for each member of another cluster at the addresses to join. It blocks for a second at most.
+func (n *Node) CheckJoinAddrs(ctx context.Context) (warnings []string) {
+	own := n.bootstrap.Identity().Record
+	if own == nil {
+		return nil
+	}
+
+	for _, id := range n.membersAtJoinAddrs(ctx) {
+		if id.ClusterID != own.ClusterID {
+			warnings = append(warnings, fmt.Sprintf("it belongs to cluster %s, and Config.Join (--join) names %s at %s, which belongs to cluster %s: "+
+				"correct the address or, to join that cluster, stop this node, move %s away, and start it", own.ClusterID, id.Name, id.Addr, id.ClusterID, n.cfg.Dir))
+		}
+	}
+	return warnings
 }
 
 // addCaller remembers the address of a member of any cluster.

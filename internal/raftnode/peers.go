@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -86,14 +87,17 @@ func (n *Node) PeersHistory(since uint64) map[uint64]*peers.Peers {
 	return lists
 }
 
-// MemberPeers returns the entries of the members of the cluster, this node's as it runs. It returns nil while they are unknown.
+// MemberPeers returns the agreed entries of the members of the cluster, nil while they are unknown. If this node runs under
+// a new name, its entry is the one that it runs with: that is how all peers can be renamed and moved at once.
 func (n *Node) MemberPeers() *peers.Peers {
 	var c *statepb.Cluster
 	if n.View(func(m *state.Machine) { c = m.Cluster() }) != nil {
 		return nil
 	}
 
-	agreed, members := PeersOf(c), &peers.Peers{Peers: []*peers.Peer{n.cfg.Self}}
+	agreed := PeersOf(c)
+	self, _ := agreed.Get(n.cfg.Name)
+	members := &peers.Peers{Peers: []*peers.Peer{cmp.Or(self, n.cfg.Self)}}
 	for _, m := range c.GetMembers() {
 		entry, err := agreed.Get(m.GetName())
 		if _, missing := members.Get(m.GetName()); err == nil && missing != nil {

@@ -349,3 +349,18 @@ func TestLeftoverOfFormerCluster(t *testing.T) {
 		mustGet(t, c.Node("bravo"), "owner")
 	})
 }
+
+// Join has no effect on a member of another cluster, and the checkup says so.
+func TestJoinOfOtherClusterIsReported(t *testing.T) {
+	join := ""
+	opts := kithtest.Options{Configure: func(name string, cfg *kith.Config) { cfg.Peers, cfg.Join = sublist(cfg.Peers, name), join }}
+	kithtest.Virtual(t, 2, opts, func(t *testing.T, c *kithtest.Cluster) {
+		c.Kill("alpha")
+		join = c.Node("bravo").Self().ControlEndpoint()
+
+		warnings := strings.Join(c.Restart("alpha").Checkup(t.Context()).Warnings, "\n")
+		if !strings.Contains(warnings, c.Node("bravo").Status().Consensus.ClusterID) {
+			t.Errorf("the warnings are %q", warnings)
+		}
+	})
+}

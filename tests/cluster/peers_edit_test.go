@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"testing"
@@ -160,5 +161,26 @@ func TestRemovedFromOwnListWhileDown(t *testing.T) {
 		c.Await("the removal", func() bool { return errors.Is(alpha.Ready(withTimeout(t, time.Second)), kith.ErrRemoved) })
 		c.Leave("alpha")
 		checkCluster(t, c)
+	})
+}
+
+// A node that is restarted with the list of another cluster, which has a peer of the same name, does not apply it.
+func TestForeignListAtStart(t *testing.T) {
+	var foreign *peers.Peers
+	configure := func(_ string, cfg *kith.Config) { cfg.Peers = cmp.Or(foreign, cfg.Peers) }
+	withJoiners(t, 3, 3, configure, func(t *testing.T, c *kithtest.Cluster) {
+		time.Sleep(time.Second)
+		c.Kill("charlie")
+		foreign = c.Peers()
+		for i, p := range foreign.Peers {
+			if p.Port = 6000; p.Name != "charlie" {
+				p.Name, p.IPAddr = fmt.Sprint("other", i), fmt.Sprint("10.0.7.", i+1)
+			}
+		}
+
+		awaitProblem(t, c, c.Restart("charlie"), "another cluster")
+		if diff := c.Node("alpha").Peers().Diff(c.Peers()); !diff.Empty() {
+			t.Errorf("the list has changed: %s", diff)
+		}
 	})
 }
