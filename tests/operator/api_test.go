@@ -2,36 +2,21 @@ package operator_test
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/kith-go/kith"
 )
 
-// This file has all calls that release 0.3.0 lacks. Replace it to run the test on that release.
+// This file has the calls that release 0.3.0 lacks, or that work differently there. Replace it to run
+// the test on that release.
 
 // forbidBootstrap is --no-bootstrap.
-func forbidBootstrap(*kith.Config) {}
+func forbidBootstrap(cfg *kith.Config) { cfg.NoBootstrap = true }
 
-// leave is an orderly stop. In release 0.3.0 it panics if the node is closed meanwhile.
-func leave(ctx context.Context, node *kith.Node) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v", p)
-		}
-	}()
-	return node.Leave(ctx)
-}
+// leave is an orderly stop. A crash may close the node meanwhile.
+func leave(ctx context.Context, node *kith.Node) error { return node.Leave(ctx) }
 
 // retire is an orderly stop with --retire-on-stop.
-func retire(ctx context.Context, node *kith.Node) error {
-	name := node.Name()
-	if err := node.EditPeers(ctx, listEdit{remove: []string{name}}.apply); err != nil {
-		return err
-	}
-	return leave(ctx, node)
-}
+func retire(ctx context.Context, node *kith.Node) error { return node.Retire(ctx) }
 
 // readyz is GET /readyz: nil means that the next node may be stopped.
-func readyz(ctx context.Context, node *kith.Node) error {
-	return node.Ready(ctx)
-}
+func readyz(ctx context.Context, node *kith.Node) error { return node.Ready(ctx) }

@@ -111,8 +111,12 @@ func (o *operator) awaitReady(machines ...*machine) {
 
 // serves returns nil if each of the machines answers a linearizable read.
 func (o *operator) serves(machines ...*machine) error {
+	read := func(ctx context.Context, node *kith.Node) error {
+		_, err := node.KV().List(ctx, "", kv.Limit(1))
+		return err
+	}
 	for _, m := range machines {
-		if err := o.ask(m, func(ctx context.Context, node *kith.Node) error { return node.Ready(ctx) }); err != nil {
+		if err := o.ask(m, read); err != nil {
 			return err
 		}
 	}
