@@ -56,9 +56,9 @@ func (o *operator) mayFormSecondCluster(empty []*machine) bool {
 // list, too.
 //
 // Exclusion 3: three voters never become one by themselves. To go below three machines, remove the
-// entries of all others.
+// entries of all others. The same goes for the only voter if a fault may prevent its hand-over.
 func (o *operator) mustRemoveEntries() bool {
-	return len(o.machines) == 3 || len(o.machines) == 2 && (o.disturbed || len(o.voters) > 1)
+	return len(o.machines) == 3 || len(o.machines) == 2 && o.disturbed
 }
 
 // mustAwaitHandover reports whether a machine that was removed must run until it is not a member.

@@ -11,9 +11,13 @@ import (
 	"github.com/kith-go/kith/internal/disk/memdisk"
 )
 
-// shownLogLines is how many lines of the nodes' log a failure shows from the beginning of the last
-// procedure, and how many from its end.
-const shownLogLines = 60
+const (
+	// shownLogLines is how many lines of the nodes' log a failure shows from the beginning of the
+	// last procedure, and how many from its end.
+	shownLogLines = 60
+	// shownRepeats is how often it shows the same line.
+	shownRepeats = 3
+)
 
 // journal has the operator's steps and the log of the nodes, in order, and the violations that
 // programs have found. It is safe for concurrent use.
@@ -117,9 +121,13 @@ func (j *journal) text(wholeLog bool) string {
 	j.mu.Unlock()
 
 	var b strings.Builder
+	repeats := make(map[string]int)
 	for i, l := range lines {
 		shown := i >= procedure && (i < procedure+shownLogLines || i >= len(lines)-shownLogLines)
-		if !l.log || wholeLog || shown {
+		if shown {
+			repeats[l.text]++
+		}
+		if !l.log || wholeLog || shown && repeats[l.text] <= shownRepeats {
 			fmt.Fprintf(&b, "%8.3f %s\n", l.at.Seconds(), l.text)
 		}
 	}
