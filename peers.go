@@ -96,6 +96,7 @@ func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.P
 
 // firstEdit puts the list that this node starts with into force.
 func (n *Node) firstEdit(list *peers.Peers) error {
+	n.edits.Describe(n.Name(), n.source.Syncer != nil)
 	if n.cfg.WritePeers && n.source.Path != "" && n.source.Syncer == nil {
 		n.edits.WriteBack(n.source.Path, n.Name())
 	}

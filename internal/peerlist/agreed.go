@@ -49,6 +49,9 @@ type Reconciler struct {
 	changed chan struct{} // contains a token if there may be something to propose
 
 	file, self string // see WriteBack
+	name       string // see Describe
+	fromServer bool
+	wrote      bool // the file, since Run has last looked; belongs to Run
 
 	applying  sync.Mutex // serialises calls of apply, so that the last one has the newest list; locked before mu
 	mu        sync.Mutex // guards the fields below
@@ -79,6 +82,9 @@ func NewReconciler(cluster Cluster, fs disk.FS, dir string, log *slog.Logger, ap
 	r.base, r.writing, r.proposed, r.revision, r.saved = base.Read, base.Writing, base.Proposed, base.Revision, base.Agreed
 	return r, nil
 }
+
+// Describe names this node, and says whether its list comes from a server. It must be called before the first Edit.
+func (r *Reconciler) Describe(name string, fromServer bool) { r.name, r.fromServer = name, fromServer }
 
 // Edit takes the present content of this node's peers file. Its edits are in force on this node at once, and in the cluster when
 // Run has proposed them. The first call blocks for the disk.
@@ -153,8 +159,11 @@ func (r *Reconciler) merged() merger {
 	m.agreed = r.agreed // also while this node returns as a new member: its file may be outdated
 	pending := !Same(r.base, r.edited)
 	if pending {
-		h := history{from: r.revision, to: m.revision, lists: r.cluster.PeersHistory(r.revision)}
+		h := history{self: r.name, from: r.revision, to: m.revision, lists: r.cluster.PeersHistory(r.revision)}
 		m.base, m.undone = h.withoutUndone(r.base, r.proposed, r.edited, m.agreed)
+	}
+	if pending && r.fromServer {
+		m.base = withRemovalsDue(m.base, r.edited, m.agreed)
 	}
 	if mutation.Bug(mutation.DiffAgreed) {
 		m.base = m.agreed
@@ -211,11 +220,16 @@ func (r *Reconciler) LastAgreed() *peers.Peers {
 func (r *Reconciler) Conflicts() []Conflict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.expireUndone()
+	return slices.Concat(r.conflicts, r.undone)
+}
+
+// expireUndone ends the reports of edits that the file no longer has, or that the cluster has now. mu is held.
+func (r *Reconciler) expireUndone() {
 	if len(r.undone) > 0 {
 		mine, now := entries(r.edited), entries(r.agreed)
 		r.undone = slices.DeleteFunc(r.undone, func(c Conflict) bool { return mine[c.Entry] != c.Edited || now[c.Entry] == c.Edited })
 	}
-	return slices.Concat(r.conflicts, r.undone)
 }
 
 // nextBase returns the base once the cluster has the edits: the edited content, except for edits in conflict.

@@ -9,6 +9,7 @@ import (
 
 // history is what has become of the agreed list while an edit was pending.
 type history struct {
+	self     string                  // this node, whose own entry says where it runs
 	from, to uint64                  // revisions; from is 0 if it is unknown
 	lists    map[uint64]*peers.Peers // by revision; some may be missing
 }
@@ -47,7 +48,7 @@ func (h history) withoutUndone(base, proposed, edited, agreed *peers.Peers) (*pe
 
 		own := proposed != nil && sent[name] == mine[name]
 		found, certain := h.changed(name, before[name], mine[name])
-		if !found && certain {
+		if !found && (certain || name == h.self && mine[name] != "") {
 			continue
 		}
 		if !found || !own {

@@ -65,6 +65,18 @@ func merge(base, edited, agreed *peers.Peers) (*peers.Peers, []Conflict) {
 	return list, conflicts
 }
 
+// withRemovalsDue returns a base from which every removal of a peer applies, also if the entry was
+// changed meanwhile. It is for lists of a server: another node may have fetched a version in between.
+func withRemovalsDue(base, edited, agreed *peers.Peers) *peers.Peers {
+	before, mine, now := entries(base), entries(edited), entries(agreed)
+	for name := range before {
+		if mine[name] == "" && now[name] != "" {
+			before[name] = now[name]
+		}
+	}
+	return fromEntries(before)
+}
+
 // allNames returns the names of the entries that either list has, sorted.
 func allNames(a, b map[string]string) []string {
 	names := maps.Clone(a)

@@ -11,6 +11,8 @@ import (
 const (
 	// retryPause is the time between two attempts to propose an edit.
 	retryPause = 250 * time.Millisecond
+	// rereadPause is longer than the watcher of the file takes to notice a change.
+	rereadPause = 3 * time.Second
 	// barrierTimeout bounds one attempt to learn the present list.
 	barrierTimeout = 5 * time.Second
 )
@@ -19,6 +21,7 @@ const (
 func (r *Reconciler) Run(ctx context.Context) {
 	agreed, cancel := r.cluster.WatchPeers()
 	defer cancel()
+	var reread <-chan time.Time
 	for ctx.Err() == nil {
 		var retry <-chan time.Time
 		err := r.reconcile(ctx)
@@ -26,7 +29,12 @@ func (r *Reconciler) Run(ctx context.Context) {
 			r.log.Debug("cannot propose a change of the peers list yet", "error", err)
 			retry = time.After(retryPause)
 		}
+		if r.wrote { // the watcher sees no change if an edit restores the former content at once
+			r.wrote, reread = false, time.After(rereadPause)
+		}
+
 		select {
+		case <-reread:
 		case <-agreed:
 		case <-r.changed:
 		case <-retry:

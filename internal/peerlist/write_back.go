@@ -50,7 +50,8 @@ func (r *Reconciler) writeBack(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	m := r.merged()
-	before, base, conflicts := r.edited, r.base, len(r.conflicts)
+	r.expireUndone()
+	before, base, conflicts := r.edited, r.base, len(r.conflicts)+len(r.undone)
 	r.mu.Unlock()
 	next := rewrite(before, m.list)
 	if _, err := m.list.Get(r.self); err != nil || m.revision == 0 || m.differs || conflicts > 0 || Same(before, next) {
@@ -88,6 +89,7 @@ func (r *Reconciler) replaceFile(ctx context.Context, base, before, next *peers.
 		r.log.Warn("cannot write the agreed peers list to the peers file", "path", r.file, "error", err)
 		return false, nil
 	}
+	r.wrote = true
 	r.log.Info("wrote the agreed peers list to the peers file", "path", r.file)
 	return true, nil
 }

@@ -5,6 +5,9 @@ import "slices"
 // This file has every situation that the test avoids. Each is a limit in docs/guarantees.md. If a
 // seed fails on something else that an operator can do, fix kith: do not add it here.
 
+// Part of exclusion 1: two faults of disks are not mixed with others, because a restart would then
+// lose a second disk. They are a damaged snapshot on the leader, and a failed fsync on all machines.
+
 // expendable returns up to n random machines that may lose their state at the same time.
 //
 // Exclusion 1: a majority of the voters keeps its disks. A disk counts as lost until its node is a
