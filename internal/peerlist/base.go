@@ -22,8 +22,8 @@ type Base struct {
 	Writing *peers.Peers `json:"writing,omitempty"`
 	// Proposed is the content whose edits this node has proposed to the cluster. After a crash the cluster knows either.
 	Proposed *peers.Peers `json:"proposed,omitempty"`
-	// Agreed is the list of the cluster at Revision, the last one at which this node had no edit or was about to propose it.
-	// Release 0.3.0 ignores and drops both.
+	// Revision is the last one at which this node had no edit or was about to propose it. Agreed is the list of the cluster
+	// then, or the last one that had this node. Release 0.3.0 ignores and drops both.
 	Agreed   *peers.Peers `json:"agreed,omitempty"`
 	Revision uint64       `json:"revision,omitempty"`
 }

@@ -139,6 +139,9 @@ func (r *Reconciler) propose(ctx context.Context, m merger) error {
 func (r *Reconciler) advance(m merger, next Base) error {
 	next.Agreed, next.Revision = m.agreed, m.revision
 	r.mu.Lock()
+	if _, err := m.agreed.Get(r.name); err != nil { // this node may have to start again before it has handed over its vote
+		next.Agreed = r.saved
+	}
 	same := r.revision == next.Revision && Same(r.base, next.Read) && (r.proposed == nil) == (next.Proposed == nil)
 	r.mu.Unlock()
 	if !same {

@@ -120,3 +120,19 @@ func TestEditRightAfterWriteBack(t *testing.T) {
 		}
 	})
 }
+
+// A node that is removed keeps its last entry, with which it can start to hand over its vote.
+func TestBaseKeepsOwnEntry(t *testing.T) {
+	dir := t.TempDir()
+	node, cluster := startWithTwo(t, dir)
+	node.Describe("a", false)
+	for _, edit := range []func(*peers.Peers) error{move("a", "10.0.0.8"), func(l *peers.Peers) error { return l.Remove("a") }} {
+		cluster.change(t, edit)
+		node.read()
+	}
+
+	base, err := LoadBase(disk.System{}, dir)
+	if own, _ := base.Agreed.Get("a"); err != nil || own == nil || own.IPAddr != "10.0.0.8" {
+		t.Errorf("the base has the entry %v, %v", own, err)
+	}
+}
