@@ -173,7 +173,7 @@ func (r *Reconciler) merged() merger {
 		m.list, _ = merge(r.proposed, r.edited, m.list)
 	}
 
-	if why := r.refusal(m.list, pending); why != "" {
+	if why := r.refusal(m.list); why != "" {
 		r.conflicts = append(r.conflicts, Conflict{Entry: wholeList, Edited: why})
 		m.list = m.agreed
 	}
@@ -182,8 +182,9 @@ func (r *Reconciler) merged() merger {
 }
 
 // refusal returns why the edits must not lead to this list, "" if they may. mu is held.
-func (r *Reconciler) refusal(list *peers.Peers, pending bool) string {
-	if pending {
+func (r *Reconciler) refusal(list *peers.Peers) string {
+	// An outdated file may have few members. That does no harm while the edit keeps its names.
+	if diff := r.base.Diff(r.edited); len(diff.Added)+len(diff.Removed) > 0 {
 		if err := r.edited.CheckOverlap(r.cluster.MemberPeers()); err != nil {
 			return fmt.Sprintf("%v; if the list is right, add the new peers before you remove the others", err)
 		}

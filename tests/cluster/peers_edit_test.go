@@ -184,3 +184,23 @@ func TestForeignListAtStart(t *testing.T) {
 		}
 	})
 }
+
+// The first node, whose list has no other member, changes its port.
+func TestMoveWithOutdatedList(t *testing.T) {
+	var port uint16
+	configure := func(name string, cfg *kith.Config) {
+		if name == "alpha" && port != 0 {
+			cfg.Peers.Peers[0].Port = port
+		}
+	}
+	grownCluster(t, 1, configure, func(t *testing.T, c *kithtest.Cluster) {
+		c.Leave("alpha")
+		port = 6000
+		startReady(t, c, "alpha")
+
+		c.Await("the new port", func() bool {
+			alpha, _ := c.Node("bravo").Peers().Get("alpha")
+			return alpha.Port == port
+		})
+	})
+}
