@@ -116,7 +116,7 @@ func (r *Reconciler) edit(list *peers.Peers) (first bool, err error) {
 	}
 	r.writing = nil
 	before := r.edited
-	r.edited = list
+	r.setEdited(list)
 	merged := r.merged()
 	r.mu.Unlock()
 	if err = r.apply(merged.list); err != nil {
@@ -125,6 +125,19 @@ func (r *Reconciler) edit(list *peers.Peers) (first bool, err error) {
 		r.mu.Unlock()
 	}
 	return first, err
+}
+
+// setEdited takes new content of the file. If it changes an entry again whose former edit the cluster
+// has already, that one is its base, although Run has not recorded it yet. mu is held.
+func (r *Reconciler) setEdited(list *peers.Peers) {
+	base, former, mine, now := entries(r.base), entries(r.edited), entries(list), entries(r.agreed)
+	for name, value := range former {
+		if value != base[name] && value != mine[name] && value == now[name] {
+			base[name] = value
+			r.base = fromEntries(base)
+		}
+	}
+	r.edited = list
 }
 
 func (r *Reconciler) wake() {

@@ -129,7 +129,9 @@ func (r *Reconciler) propose(ctx context.Context, m merger) error {
 	err := r.cluster.ProposePeers(ctx, m.list, m.revision)
 	if first && errors.Is(err, ErrListChanged) { // the cluster certainly does not have the edit from this node
 		r.mu.Lock()
-		r.proposed = nil
+		if Same(r.edited, m.edited) { // else it is the base of the newer edit, if another node has made the same one
+			r.proposed = nil
+		}
 		r.mu.Unlock()
 	}
 	return err

@@ -136,3 +136,21 @@ func TestBaseKeepsOwnEntry(t *testing.T) {
 		t.Errorf("the base has the entry %v, %v", own, err)
 	}
 }
+
+// An entry is edited twice. The cluster gets the first edit from another node, before this one has proposed it.
+func TestSecondEditOfAnEntry(t *testing.T) {
+	node, cluster := startWithTwo(t, t.TempDir())
+	cluster.change(t, move("b", "10.0.0.9"))
+	for _, ip := range []string{"10.0.0.9", "10.0.0.7"} {
+		list, _, _ := node.Lists()
+		if list = list.Clone(); move("b", ip)(list) != nil || list.Dump(node.path) != nil {
+			t.Fatal("cannot edit the file")
+		}
+		node.readFile()
+	}
+
+	node.read()
+	if got := cluster.address("b"); got != "10.0.0.7" {
+		t.Errorf("b is at %s; conflicts: %v", got, node.Conflicts())
+	}
+}

@@ -39,7 +39,7 @@ func (r *Reconciler) readFile() {
 	if list, err := peers.LoadFrom(r.file); err == nil && list.Validate() == nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.edited = list
+		r.setEdited(list)
 	}
 }
 
