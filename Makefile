@@ -97,9 +97,9 @@ soak: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run 'TestRandomFaults$$' -faults.seeds $(SEEDS) -faults.from $(FROM)
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 4h -run 'TestOperator$$' -operator.seeds $(SEEDS) -operator.from $(FROM)
-	$(GO) test -count=1 -timeout 1h ./internal/bootstrap -times 50
-	$(GO) test -count=1 -timeout 1h ./internal/wal -seeds 500
-	$(GO) test -count=1 -timeout 1h ./internal/state -rapid.checks 50000
+	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50
+	$(GO) test -count=1 -timeout 1h ./internal/storage/wal -seeds 500
+	$(GO) test -count=1 -timeout 1h ./internal/raft/state -rapid.checks 50000
 	$(GO) test -count=1 -timeout 1h ./kv -rapid.checks 50000
 	$(GO) test -count=1 -timeout 1h ./transport/zmtp -run LongStream -zmtp.stream 10240
 	$(GO) test -count=1 $(KEEP) -timeout 2h ./tests/e2e -e2e.seeds 50 -e2e.from $(FROM) -e2e.rounds 200
@@ -155,11 +155,11 @@ fuzz: tools
 		done; \
 	done
 
-# Generates Go code from internal/state/statepb/state.proto.
+# Generates Go code from internal/raft/state/statepb/state.proto.
 generate:
 	@command -v protoc >/dev/null 2>&1 || ./.ci/install protobuf-compiler || \
-		{ echo "protoc is missing and could not be installed; see internal/state/statepb/doc.go"; exit 1; }
-	$(GO) generate ./internal/state/statepb
+		{ echo "protoc is missing and could not be installed; see internal/raft/state/statepb/doc.go"; exit 1; }
+	$(GO) generate ./internal/raft/state/statepb
 
 # Installs a C compiler, which the race detector needs, libzmq for the tests of transport/zmq, Redis for those of
 # gateway/redis, promtool for those of docs/monitoring, and chromium for that of the status page.

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/kith-go/kith/internal/checkup"
-	"github.com/kith-go/kith/internal/host"
-	"github.com/kith-go/kith/internal/state"
+	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -36,11 +36,11 @@ type Checkup struct {
 }
 
 // PeerCheckup is how a node reaches the peer Name: on its Control port over TCP, on the same port over UDP (Packets), and on its port for Messages.
-type PeerCheckup = checkup.Peer
+type PeerCheckup = doctor.Peer
 
 // PortCheckup is the result of an attempt to reach the port at Address. Failure is "" if the peer has answered, and otherwise "refused", "silent", "key" (it has
 // another cluster key), "program" (another program listens there) or "other"; then there is an Error.
-type PortCheckup = checkup.Port
+type PortCheckup = doctor.Port
 
 // Checkup examines this node, and tries to reach each listed peer on each port. It blocks until that is done, seven seconds at most for a
 // small cluster, or until ctx ends; then ports that were not reached count as silent.
@@ -49,7 +49,7 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 	c := Checkup{Status: s, Consensus: s.Consensus, SyncP99: s.Consensus.SyncP99, Faults: n.faults(s), DiskFree: -1, Peers: n.checkPeers(ctx)}
 	c.Warnings = n.raft.CheckJoinAddrs(ctx)
 	if own, _, _ := n.PeersLists(); !n.cfg.NoBootstrap {
-		if warning := checkup.SecondCluster(own, n.Name(), s.Consensus); warning != "" {
+		if warning := doctor.SecondCluster(own, n.Name(), s.Consensus); warning != "" {
 			c.Warnings = append(c.Warnings, warning)
 		}
 	}
@@ -65,7 +65,7 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 }
 
 func (n *Node) checkPeers(ctx context.Context) []PeerCheckup {
-	c := checkup.Node{
+	c := doctor.Node{
 		Name: n.Name(), List: n.Peers(), Members: n.Members(), Link: n.link, Ping: n.gossip.Ping,
 		Endpoint: func(name string) string { return n.Peer(name).Status().Endpoint },
 	}

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/link"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"

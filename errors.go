@@ -3,11 +3,11 @@ package kith
 import (
 	"errors"
 
-	"github.com/kith-go/kith/internal/endpoint"
-	"github.com/kith-go/kith/internal/messaging"
+	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/messaging"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/peerlist"
-	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/membership"
 )
 

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/kith-go/kith/internal/endpoint"
-	"github.com/kith-go/kith/internal/gossip"
-	"github.com/kith-go/kith/internal/host"
-	"github.com/kith-go/kith/internal/peerlist"
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )

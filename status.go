@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/checkup"
-	"github.com/kith-go/kith/internal/consensus"
+	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -60,7 +60,7 @@ type Status struct {
 func (s Status) Healthy() bool { return len(s.Problems) == 0 }
 
 // MissingPeer is a listed peer that is not alive, with its Name and address (Addr), its last known Status, and the LastError of the Attempts to reach it.
-type MissingPeer = checkup.MissingPeer
+type MissingPeer = doctor.MissingPeer
 
 // ConsensusStatus describes a node's part in Raft: State, such as "leader" or "follower", the names of the Leader and the Members, Term, the log
 // indexes Committed and Applied, what the leader waits for (Pending), and a Problem, "" if there is none. The schema Consensus in
@@ -79,7 +79,7 @@ func (n *Node) Status() Status {
 		Name: e.Self.Name, PID: e.Self.PID, Cluster: e.Cluster, Version: Version,
 		Incarnation: e.ID, Started: e.ID.Started(), ControlAddr: n.link.Addr(), Dir: n.dir, Encrypted: !e.Key.IsZero(),
 		PeersPath: e.PeersPath, PeersLoaded: list.Loaded, PeersPending: list.Pending,
-		Missing: checkup.Missing(n.Peers(), n.Members(), n.gossip.SeedPeers()), Consensus: &raft,
+		Missing: doctor.Missing(n.Peers(), n.Members(), n.gossip.SeedPeers()), Consensus: &raft,
 	}
 	if list.Err != nil {
 		s.PeersError = list.Err.Error()
@@ -112,8 +112,8 @@ func (n *Node) Status() Status {
 }
 
 // faults returns the problems of this node itself.
-func (n *Node) faults(s Status) checkup.Problems {
-	var found checkup.Problems
+func (n *Node) faults(s Status) doctor.Problems {
+	var found doctor.Problems
 	if n.running.Err() != nil {
 		found.Add("this node has ended: %v", cmp.Or(context.Cause(n.ctx), ErrClosed))
 	}

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
-	"github.com/kith-go/kith/internal/leak"
+	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"

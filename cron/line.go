@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // callSpec is the JSON of a line.

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/bubble"
-	"github.com/kith-go/kith/internal/leak"
-	"github.com/kith-go/kith/internal/replicatest"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/replicatest"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }

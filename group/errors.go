@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/queue"
+	"github.com/kith-go/kith/internal/raft/queue"
 )
 
 // Errors of this package. Calls also return those that package kith defines for all calls to the cluster.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/replicatest"
+	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
 

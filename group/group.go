@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/queue"
-	"github.com/kith-go/kith/internal/replica"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // Group is an ordered group of members across the cluster. kith's Node.Group returns one; [Group.Join] and [Group.Lead] add

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/queue"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // JoinOption is an option of Join and Lead.

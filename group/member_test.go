@@ -14,7 +14,7 @@ import (
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 )
 

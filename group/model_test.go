@@ -14,10 +14,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kith-go/kith/group"
-	"github.com/kith-go/kith/internal/bubble"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // memberModel is the expected state of a group.

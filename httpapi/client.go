@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/node/boottime"
 	"github.com/kith-go/kith/internal/redact"
 )
 

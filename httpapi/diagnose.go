@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/checkup"
+	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/membership"
 )
 
@@ -166,7 +166,7 @@ func (d *diagnosis) port(all []view, format string, port func(view) kith.PortChe
 func (d *diagnosis) lacksQuorum() bool {
 	return !slices.ContainsFunc(d.nodes, func(n examined) bool {
 		if n.Consensus != nil {
-			return !checkup.LacksQuorum(n.Consensus)
+			return !doctor.LacksQuorum(n.Consensus)
 		}
 		answering := slices.DeleteFunc(slices.Clone(n.Peers), func(p kith.PeerCheckup) bool { return p.Control.Failure != "" })
 		return 2*len(answering) > len(n.Peers)
@@ -182,7 +182,7 @@ func down(all []view, noQuorum bool) string {
 	})
 	remove := fmt.Sprintf("if it is gone for good, run `kith peers remove %s`", v.Name)
 	if noQuorum {
-		remove = checkup.RecoverAdvice
+		remove = doctor.RecoverAdvice
 	}
 	switch v.Control.Failure {
 	case "key":
@@ -236,7 +236,7 @@ func (d *diagnosis) quorum() {
 			"stop all nodes, and run `kith recover` on the one with the newest state", list(empty))
 	case c.Leader == "":
 		d.add(LevelProblem, about, "there is no leader: writes wait for a majority of the voters %s; not answering: %s; start them; %s",
-			list(voters), list(missing), checkup.RecoverAdvice)
+			list(voters), list(missing), doctor.RecoverAdvice)
 	case len(missing) > 0 && left <= 0:
 		d.add(LevelWarning, about, "if one more voter fails, writes stop; not answering: %s; start them, or see `kith peers explain`", list(missing))
 	}

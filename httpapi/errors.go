@@ -9,7 +9,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/queue"
+	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/transport"

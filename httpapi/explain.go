@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/checkup"
-	"github.com/kith-go/kith/internal/gossip"
+	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -81,7 +81,7 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 	if e.agreed != nil {
 		p.compareLists(file, agreed, wanted, e.file != nil)
 	}
-	p.compareGossip(wanted, member, seen, checkup.LacksQuorum(e.consensus))
+	p.compareGossip(wanted, member, seen, doctor.LacksQuorum(e.consensus))
 	p.compareConsensus(wanted != nil, e.consensus)
 	return p
 }
@@ -108,7 +108,7 @@ func (p *PeerExplanation) compareGossip(wanted *peers.Peer, m membership.Member,
 	alive := seen && m.Status == membership.StatusAlive
 	remedy := fmt.Sprintf("start it, or run `kith peers remove %s`", p.Name)
 	if noQuorum {
-		remedy = "start it; " + checkup.RecoverAdvice
+		remedy = "start it; " + doctor.RecoverAdvice
 	}
 	switch {
 	case wanted != nil && !seen:

@@ -13,10 +13,10 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/queue"
-	"github.com/kith-go/kith/internal/remote"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
 )

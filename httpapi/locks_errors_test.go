@@ -13,9 +13,9 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/queue"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // TestSlotRequestsRefused: invalid requests get a status and a reason, and leave no slots.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/state"
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // Leader is the reply to POST /leader.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/consensus"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/remote"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // losesMajority is a node that loses the majority after one write.

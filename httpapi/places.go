@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/connlimit"
+	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/membership"
 )
 

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/state/statepb"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 

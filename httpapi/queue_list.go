@@ -3,8 +3,8 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // Queues is the reply to GET /locks and to GET /groups: the locks that are held, or the groups that have members.

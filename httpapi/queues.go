@@ -11,11 +11,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/kith-go/kith/internal/queue"
-	"github.com/kith-go/kith/internal/remote"
-	"github.com/kith-go/kith/internal/replica"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/connlimit"
-	"github.com/kith-go/kith/internal/remote"
+	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/remote"
-	"github.com/kith-go/kith/internal/state"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 )
 

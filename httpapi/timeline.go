@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 	"github.com/kith-go/kith/kv"
 )
 

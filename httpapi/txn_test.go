@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/textfile/savedforms"
+	"github.com/kith-go/kith/internal/storage/textfile/savedforms"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // Condition makes a change depend on the state at the moment when the change is committed. Set and

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/replica"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // Event is a name that nodes can fire and wait for. Events, keys, locks and groups have separate names.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"strconv"
 
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/state"
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 const (

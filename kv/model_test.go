@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kith-go/kith/internal/replicatest"
+	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kith-go/kith/internal/leak"
-	"github.com/kith-go/kith/internal/replicatest"
+	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
 

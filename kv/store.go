@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/replica"
-	"github.com/kith-go/kith/internal/state"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // Revision identifies a change. Each change of a key, lock, group, session or event increases the

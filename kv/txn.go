@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // maxTxn limits the size of a transaction in bytes: while it is replicated, nothing else is.

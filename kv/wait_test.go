@@ -7,10 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/kith-go/kith/internal/bubble"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/replicatest"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/replicatest"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -6,9 +6,9 @@ import (
 	"iter"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/replica"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // Kind is the kind of a [Change].

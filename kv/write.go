@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/replica"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // SetOption is an option of Set: a [Condition] or a [Lifetime].

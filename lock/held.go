@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/queue"
+	"github.com/kith-go/kith/internal/raft/queue"
 )
 
 // Held is a lock that was acquired. Its methods are safe for concurrent use.

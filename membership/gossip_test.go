@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/kith-go/kith/internal/bubble"
-	"github.com/kith-go/kith/internal/leak"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/leak"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }

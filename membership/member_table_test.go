@@ -13,7 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func member(name string, status Status, inc Incarnation) Member {

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/leak"
+	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/metrics"

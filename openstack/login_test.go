@@ -23,7 +23,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/applicationcredentials"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )

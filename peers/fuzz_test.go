@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 func seeds(f *testing.F) {

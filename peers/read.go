@@ -7,7 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // MaxFileSize is the largest peers file that is read, and the largest list that is accepted from a server, in bytes:

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/textfile/savedforms"
+	"github.com/kith-go/kith/internal/storage/textfile/savedforms"
 )
 
 func TestSavedForms(t *testing.T) {

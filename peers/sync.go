@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // syncTimeout limits a whole request, including DNS and the transfer of the list.

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // defaultPriority is that of tasks if the configuration has none.

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"syscall"
 
-	wire "github.com/kith-go/kith/internal/acomm"
+	wire "github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/provider/acomm"
 )

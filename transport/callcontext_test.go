@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func newCall(parent context.Context, timeout time.Duration) *call {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // fakeEngine is an engine whose connections the test controls.

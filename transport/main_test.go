@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/kith-go/kith/internal/leak"
+	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/transport"
 )
 

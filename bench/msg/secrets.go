@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 )
 
 // Files in the directory with the secrets: the key of a kith cluster, and a self-signed

@@ -15,9 +15,9 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/disk"
-	"github.com/kith-go/kith/internal/secret"
-	"github.com/kith-go/kith/internal/statedir"
+	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/peers"
 )
 

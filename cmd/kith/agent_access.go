@@ -16,8 +16,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/safefile"
-	"github.com/kith-go/kith/internal/statedir"
+	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/storage/statedir"
 )
 
 // Files in the state directory of an agent, with which programs of the same user find its API.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/connlimit"
+	"github.com/kith-go/kith/internal/net/connlimit"
 )
 
 // maxHealthConns bounds the connections to the port of --health. One address has a quarter of them at most, so that a stranger cannot keep an

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kith-go/kith/gateway/redis"
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 // maxPEMFile is the size limit of files with certificates and keys, in bytes.

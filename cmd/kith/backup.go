@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/recovery"
-	"github.com/kith-go/kith/internal/safefile"
+	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/storage/safefile"
 )
 
 func (a *app) backupCommand() *cobra.Command {

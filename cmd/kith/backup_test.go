@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kith-go/kith/internal/recovery"
+	"github.com/kith-go/kith/internal/storage/recovery"
 )
 
 // TestBackupAndRestore makes a backup of an agent, and begins new clusters with the backup and with the agent's directory.

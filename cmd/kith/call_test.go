@@ -13,7 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )

@@ -15,11 +15,11 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/host"
-	"github.com/kith-go/kith/internal/link"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/secret"
-	"github.com/kith-go/kith/internal/statedir"
+	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/peers"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/safefile"
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
 )
 

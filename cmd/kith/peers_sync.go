@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/peers"
 )
 

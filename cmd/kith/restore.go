@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kith-go/kith/internal/recovery"
+	"github.com/kith-go/kith/internal/storage/recovery"
 )
 
 // newCluster are the flags of the commands that begin a new cluster with existing state.

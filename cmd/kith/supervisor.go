@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/node/boottime"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/node/boottime"
 )
 
 // alive reports whether there is a process that has not ended.

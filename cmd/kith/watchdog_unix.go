@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/node/boottime"
 )
 
 const (

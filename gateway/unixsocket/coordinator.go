@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/transport"

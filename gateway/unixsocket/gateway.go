@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/acomm"
-	"github.com/kith-go/kith/internal/safefile"
+	"github.com/kith-go/kith/internal/net/acomm"
+	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/transport"
 )
 

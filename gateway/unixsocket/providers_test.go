@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/acomm"
-	"github.com/kith-go/kith/internal/leak"
-	"github.com/kith-go/kith/internal/safefile"
+	"github.com/kith-go/kith/internal/net/acomm"
+	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )

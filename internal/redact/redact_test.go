@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/secret"
 )
 
 func TestURL(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/kith-go/kith/internal/textfile"
+	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
 var (

@@ -20,7 +20,7 @@ var testHooks = []string{
 	"internal/mutation/on.go: active", // in builds with deliberate bugs only
 	"httpapi/openapi.go: openAPI",     // embedded
 	// set when the program starts, and never again
-	"internal/replica/construct.go: NewStore", "internal/replica/construct.go: NewLock", "internal/replica/construct.go: NewGroup",
+	"internal/raft/replica/construct.go: NewStore", "internal/raft/replica/construct.go: NewLock", "internal/raft/replica/construct.go: NewGroup",
 }
 
 // mutableGlobals returns the package-level variables of file that can hold state: all but error
@@ -145,7 +145,7 @@ func foreignTypes(file *ast.File) (found []string) {
 // no exported declaration uses a type of a dependency.
 func TestNoGlobalState(t *testing.T) {
 	libraryFiles(t, func(path string, _ *token.FileSet, file *ast.File) {
-		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || path == "internal/leak/leak.go" || path == "internal/bubble/bubble.go" {
+		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || path == "internal/testutil/leak/leak.go" || path == "internal/testutil/bubble/bubble.go" {
 			return
 		}
 		for _, name := range mutableGlobals(file) {

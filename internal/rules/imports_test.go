@@ -15,90 +15,90 @@ const module = "github.com/kith-go/kith"
 // layers lists the packages of this module that each package may import. Every package must
 // be listed.
 var layers = map[string][]string{
-	"peers":             {"internal/safefile"},
-	"kithtest/memnet":   {},
-	"internal/leak":     {},
-	"internal/bubble":   {},
-	"internal/safefile": {},
-	"internal/secret":   {"internal/safefile"},
-	"internal/rules":    {},
-	"internal/link":     {"internal/connlimit", "internal/secret", "internal/wakeup"},
-	"membership":        {"internal/wakeup"},
+	"peers":                     {"internal/storage/safefile"},
+	"kithtest/memnet":           {},
+	"internal/testutil/leak":    {},
+	"internal/testutil/bubble":  {},
+	"internal/storage/safefile": {},
+	"internal/net/secret":       {"internal/storage/safefile"},
+	"internal/rules":            {},
+	"internal/net/link":         {"internal/net/connlimit", "internal/net/secret", "internal/wakeup"},
+	"membership":                {"internal/wakeup"},
 
-	"internal/redact":              {},
-	"internal/textfile":            {},
-	"internal/textfile/savedforms": {},
+	"internal/redact":                      {},
+	"internal/storage/textfile":            {},
+	"internal/storage/textfile/savedforms": {},
 
-	"internal/acomm":         {"internal/safefile"},
-	"gateway/unixsocket":     {"internal/acomm", "internal/outcome", "internal/safefile", "transport"},
-	"internal/connlimit":     {},
-	"internal/outcome":       {},
-	"internal/timeline":      {},
-	"internal/mutation":      {},
-	"tests/check":            {"internal/outcome", "internal/wakeup", "kv"},
-	"internal/disk":          {},
-	"internal/disk/memdisk":  {"internal/disk"},
-	"internal/wal":           {"internal/disk", "internal/mutation"},
-	"internal/snapshot":      {"internal/disk"},
-	"internal/bootstrap":     {"internal/disk", "internal/wakeup"},
-	"internal/statedir":      {"internal/disk", "internal/secret"},
-	"internal/state/statepb": {},
-	"internal/state":         {"internal/mutation", "internal/state/statepb"},
-	"internal/consensus": {
-		"internal/disk", "internal/link", "internal/outcome", "internal/mutation",
-		"internal/snapshot", "internal/state", "internal/state/statepb", "internal/timeline", "internal/wal",
+	"internal/net/acomm":            {"internal/storage/safefile"},
+	"gateway/unixsocket":            {"internal/net/acomm", "internal/outcome", "internal/storage/safefile", "transport"},
+	"internal/net/connlimit":        {},
+	"internal/outcome":              {},
+	"internal/node/timeline":        {},
+	"internal/mutation":             {},
+	"tests/check":                   {"internal/outcome", "internal/wakeup", "kv"},
+	"internal/storage/disk":         {},
+	"internal/storage/disk/memdisk": {"internal/storage/disk"},
+	"internal/storage/wal":          {"internal/storage/disk", "internal/mutation"},
+	"internal/storage/snapshot":     {"internal/storage/disk"},
+	"internal/raft/bootstrap":       {"internal/storage/disk", "internal/wakeup"},
+	"internal/storage/statedir":     {"internal/storage/disk", "internal/net/secret"},
+	"internal/raft/state/statepb":   {},
+	"internal/raft/state":           {"internal/mutation", "internal/raft/state/statepb"},
+	"internal/raft/consensus": {
+		"internal/storage/disk", "internal/net/link", "internal/outcome", "internal/mutation",
+		"internal/storage/snapshot", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/storage/wal",
 	},
-	"internal/replica":     {"internal/outcome", "internal/state", "internal/state/statepb"},
-	"kv":                   {"internal/outcome", "internal/replica", "internal/state", "internal/state/statepb"},
-	"internal/queue":       {"internal/outcome", "internal/mutation", "internal/replica", "internal/state", "internal/state/statepb"},
-	"lock":                 {"internal/outcome", "internal/queue", "internal/replica", "internal/state", "internal/state/statepb"},
-	"group":                {"internal/outcome", "internal/queue", "internal/replica", "internal/state", "internal/state/statepb"},
-	"internal/replicatest": {"group", "internal/outcome", "internal/queue", "internal/replica", "internal/state", "internal/state/statepb", "kv", "lock"},
-	"internal/remote":      {"internal/consensus", "internal/outcome", "internal/queue", "internal/replica", "internal/state", "internal/state/statepb"},
-	"internal/boottime":    {},
-	"internal/wakeup":      {},
+	"internal/raft/replica":         {"internal/outcome", "internal/raft/state", "internal/raft/state/statepb"},
+	"kv":                            {"internal/outcome", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb"},
+	"internal/raft/queue":           {"internal/outcome", "internal/mutation", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb"},
+	"lock":                          {"internal/outcome", "internal/raft/queue", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb"},
+	"group":                         {"internal/outcome", "internal/raft/queue", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb"},
+	"internal/testutil/replicatest": {"group", "internal/outcome", "internal/raft/queue", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "kv", "lock"},
+	"internal/raft/remote":          {"internal/raft/consensus", "internal/outcome", "internal/raft/queue", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb"},
+	"internal/node/boottime":        {},
+	"internal/wakeup":               {},
 
 	"transport":        {"internal/outcome"},
 	"transport/inproc": {"internal/wakeup", "transport"},
-	"transport/zmtp":   {"internal/connlimit", "internal/secret", "internal/wakeup", "transport", "transport/internal/peering"},
-	"transport/zmq":    {"internal/connlimit", "internal/secret", "transport", "transport/internal/peering", "transport/zmtp"},
+	"transport/zmtp":   {"internal/net/connlimit", "internal/net/secret", "internal/wakeup", "transport", "transport/internal/peering"},
+	"transport/zmq":    {"internal/net/connlimit", "internal/net/secret", "transport", "transport/internal/peering", "transport/zmtp"},
 
 	"transport/enginetest":       {},
-	"transport/internal/peering": {"internal/secret", "internal/wakeup", "transport"},
+	"transport/internal/peering": {"internal/net/secret", "internal/wakeup", "transport"},
 
-	"internal/host":     {"internal/boottime", "internal/disk", "internal/link", "transport", "transport/zmtp"},
-	"internal/peerlist": {"internal/disk", "internal/mutation", "internal/safefile", "internal/statedir", "peers"},
-	"internal/endpoint": {
-		"internal/disk", "internal/host", "internal/link", "internal/peerlist", "internal/safefile", "internal/secret", "internal/statedir", "membership", "peers",
+	"internal/node/host":     {"internal/node/boottime", "internal/storage/disk", "internal/net/link", "transport", "transport/zmtp"},
+	"internal/node/peerlist": {"internal/storage/disk", "internal/mutation", "internal/storage/safefile", "internal/storage/statedir", "peers"},
+	"internal/node/endpoint": {
+		"internal/storage/disk", "internal/node/host", "internal/net/link", "internal/node/peerlist", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "membership", "peers",
 	},
-	"internal/gossip":    {"internal/link", "internal/timeline", "membership", "peers"},
-	"internal/checkup":   {"internal/consensus", "internal/gossip", "internal/link", "membership", "peers"},
-	"internal/messaging": {"internal/endpoint", "internal/gossip", "internal/outcome", "membership", "peers", "transport", "transport/zmtp"},
-	"internal/raftnode": {
-		"internal/bootstrap", "internal/consensus", "internal/disk", "internal/link", "internal/outcome", "internal/peerlist",
-		"internal/replica", "internal/state", "internal/state/statepb", "internal/timeline", "peers",
+	"internal/node/gossip":    {"internal/net/link", "internal/node/timeline", "membership", "peers"},
+	"internal/doctor":         {"internal/raft/consensus", "internal/node/gossip", "internal/net/link", "membership", "peers"},
+	"internal/node/messaging": {"internal/node/endpoint", "internal/node/gossip", "internal/outcome", "membership", "peers", "transport", "transport/zmtp"},
+	"internal/raft/raftnode": {
+		"internal/raft/bootstrap", "internal/raft/consensus", "internal/storage/disk", "internal/net/link", "internal/outcome", "internal/node/peerlist",
+		"internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "peers",
 	},
-	"internal/recovery": {
-		"internal/bootstrap", "internal/consensus", "internal/disk", "internal/peerlist", "internal/raftnode", "internal/safefile", "internal/state",
+	"internal/storage/recovery": {
+		"internal/raft/bootstrap", "internal/raft/consensus", "internal/storage/disk", "internal/node/peerlist", "internal/raft/raftnode", "internal/storage/safefile", "internal/raft/state",
 	},
 
 	".": {
-		"group", "internal/checkup", "internal/consensus", "internal/endpoint", "internal/gossip", "internal/host", "internal/link", "internal/messaging",
-		"internal/outcome", "internal/peerlist", "internal/queue", "internal/raftnode", "internal/recovery", "internal/remote", "internal/replica", "internal/secret", "internal/state",
-		"internal/state/statepb", "internal/timeline", "kv", "lock", "membership", "peers", "transport", "transport/zmtp",
+		"group", "internal/doctor", "internal/raft/consensus", "internal/node/endpoint", "internal/node/gossip", "internal/node/host", "internal/net/link", "internal/node/messaging",
+		"internal/outcome", "internal/node/peerlist", "internal/raft/queue", "internal/raft/raftnode", "internal/storage/recovery", "internal/raft/remote", "internal/raft/replica", "internal/net/secret", "internal/raft/state",
+		"internal/raft/state/statepb", "internal/node/timeline", "kv", "lock", "membership", "peers", "transport", "transport/zmtp",
 	},
 	"httpapi": {
-		".", "internal/boottime", "internal/checkup", "internal/connlimit", "internal/gossip", "internal/outcome", "internal/queue", "internal/remote", "internal/replica", "internal/state", "internal/state/statepb", "internal/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
+		".", "internal/node/boottime", "internal/doctor", "internal/net/connlimit", "internal/node/gossip", "internal/outcome", "internal/raft/queue", "internal/raft/remote", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
 	},
-	"cron":            {"group", "internal/outcome", "internal/textfile", "kv", "transport"},
-	"kithtest":        {".", "internal/bubble", "internal/disk", "internal/disk/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
+	"cron":            {"group", "internal/outcome", "internal/storage/textfile", "kv", "transport"},
+	"kithtest":        {".", "internal/testutil/bubble", "internal/storage/disk", "internal/storage/disk/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
 	"gateway/redis":   {"transport"},
 	"metrics":         {".", "membership", "transport"},
 	"tests/docs":      {},
 	"tests/cluster":   {},
 	"tests/e2e":       {},
 	"tests/operator":  {},
-	"cmd/kith":        {".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/boottime", "internal/connlimit", "internal/disk", "internal/host", "internal/link", "internal/recovery", "internal/safefile", "internal/secret", "internal/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
+	"cmd/kith":        {".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/node/boottime", "internal/net/connlimit", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/storage/recovery", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
 	"examples/config": {".", "kv"},
 
 	"examples/demo":              {".", "cron", "group", "httpapi", "kv", "membership", "peers", "transport"},
@@ -107,20 +107,20 @@ var layers = map[string][]string{
 	"examples/three-of-n":        {".", "group"},
 	"examples/cron-once":         {".", "cron", "transport"},
 	"examples/fenced-writer":     {".", "lock"},
-	"examples/internal/replicas": {"internal/leak", "peers"},
+	"examples/internal/replicas": {"internal/testutil/leak", "peers"},
 
 	"examples/replica": {".", "membership", "peers"},
 }
 
 // leaves lists packages without further dependencies that every package may import.
-var leaves = []string{"internal/redact", "internal/textfile"}
+var leaves = []string{"internal/redact", "internal/storage/textfile"}
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{
 	"github.com/hashicorp/":    "membership",
 	"github.com/spf13/cobra":   "cmd/kith",
-	"go.etcd.io/raft":          "internal/consensus",
-	"github.com/tidwall/btree": "internal/state",
+	"go.etcd.io/raft":          "internal/raft/consensus",
+	"github.com/tidwall/btree": "internal/raft/state",
 	"github.com/anishathalye/": "tests/check",
 	"github.com/pebbe/zmq4":    "transport/zmq",
 	"github.com/redis/":        "gateway/redis",
@@ -132,11 +132,11 @@ var onlyIn = map[string]string{
 
 // mayBeUnsafe lists the packages that may import unsafe, and why.
 var mayBeUnsafe = map[string]bool{
-	"internal/boottime":      true, // a raw system call
-	"internal/disk":          true, // C
-	"internal/link":          true, // raw system calls
-	"internal/state/statepb": true, // generated
-	"transport/zmq":          true, // C
+	"internal/node/boottime":      true, // a raw system call
+	"internal/storage/disk":       true, // C
+	"internal/net/link":           true, // raw system calls
+	"internal/raft/state/statepb": true, // generated
+	"transport/zmq":               true, // C
 }
 
 type listed struct {
@@ -225,7 +225,7 @@ func TestLibraryImports(t *testing.T) {
 				t.Errorf("%s imports %s, which only programs may import", name, banned)
 			}
 		}
-		forTests := strings.HasPrefix(name, "kithtest") || strings.HasPrefix(name, "tests/") || name == "internal/leak" || name == "internal/bubble"
+		forTests := strings.HasPrefix(name, "kithtest") || strings.HasPrefix(name, "tests/") || name == "internal/testutil/leak" || name == "internal/testutil/bubble"
 		if slices.Contains(p.Imports, "testing") && !forTests {
 			t.Errorf("%s imports testing outside of a test", name)
 		}

@@ -116,12 +116,12 @@ func checkSpecs(t *testing.T, fset *token.FileSet, file *ast.File, d *ast.GenDec
 
 // environment lists the files that may read environment variables.
 var environment = map[string]bool{
-	"peers/path.go":                 true, // $PEERS_PATH
-	"peers/sync.go":                 true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY
-	"internal/endpoint/endpoint.go": true, // $KITH_KEY_FILE
+	"peers/path.go":                      true, // $PEERS_PATH
+	"peers/sync.go":                      true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY
+	"internal/node/endpoint/endpoint.go": true, // $KITH_KEY_FILE
 
-	"internal/statedir/parent.go":   true, // $STATE_DIRECTORY, $XDG_STATE_HOME
-	"internal/statedir/evidence.go": true, // whether $PEERS_PATH and $KITH_KEY_FILE are set
+	"internal/storage/statedir/parent.go":   true, // $STATE_DIRECTORY, $XDG_STATE_HOME
+	"internal/storage/statedir/evidence.go": true, // whether $PEERS_PATH and $KITH_KEY_FILE are set
 
 	"internal/mutation/on.go": true, // $KITH_MUTATION, in builds with deliberate bugs only
 }
@@ -130,7 +130,7 @@ var environment = map[string]bool{
 // and never ends the process.
 func TestNoEnvironmentOrExit(t *testing.T) {
 	libraryFiles(t, func(path string, fset *token.FileSet, file *ast.File) {
-		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || strings.HasPrefix(path, "tests/") || path == "internal/leak/leak.go" {
+		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || strings.HasPrefix(path, "tests/") || path == "internal/testutil/leak/leak.go" {
 			return
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
@@ -158,7 +158,7 @@ func TestNoEnvironmentOrExit(t *testing.T) {
 // TestOnlyBubbleUsesSynctest: tests in virtual time must avoid a crash of the race detector.
 func TestOnlyBubbleUsesSynctest(t *testing.T) {
 	allFiles(t, func(path string, fset *token.FileSet, file *ast.File) {
-		if strings.HasPrefix(path, "internal/bubble/") {
+		if strings.HasPrefix(path, "internal/testutil/bubble/") {
 			return
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
@@ -167,7 +167,7 @@ func TestOnlyBubbleUsesSynctest(t *testing.T) {
 				return true
 			}
 			if pkg, ok := call.X.(*ast.Ident); ok && pkg.Name == "synctest" && call.Sel.Name == "Test" {
-				t.Errorf("%s: use bubble.Test of internal/bubble instead of synctest.Test", fset.Position(call.Pos()))
+				t.Errorf("%s: use bubble.Test of internal/testutil/bubble instead of synctest.Test", fset.Position(call.Pos()))
 			}
 			return true
 		})

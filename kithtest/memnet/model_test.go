@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // TestStreamModel: under any conditions, cuts and pauses, both directions of a stream deliver a prefix

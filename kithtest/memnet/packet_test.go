@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // stringAddr is a foreign net.Addr.

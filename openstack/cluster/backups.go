@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/safefile"
+	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/transport"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/leak"
+	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/openstack/cluster"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 	"github.com/kith-go/kith/peers"

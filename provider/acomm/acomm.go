@@ -30,7 +30,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/net/acomm"
 )
 
 // Errors for nil arguments, with the texts of the original where it has one.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/url"
 
-	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/redact"
 )
 

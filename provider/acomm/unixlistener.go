@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/acomm"
+	"github.com/kith-go/kith/internal/net/acomm"
 )
 
 // UnixListener accepts connections at a unix socket. It must be created with NewUnixListener.

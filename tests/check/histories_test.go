@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kith-go/kith/internal/leak"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/disk"
+	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/kithtest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/disk/memdisk"
+	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/kithtest"
 )
 

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/link"
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
 )

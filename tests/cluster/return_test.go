@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/disk"
-	"github.com/kith-go/kith/internal/disk/memdisk"
-	"github.com/kith-go/kith/internal/state"
-	"github.com/kith-go/kith/internal/state/statepb"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 )

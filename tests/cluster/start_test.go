@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/link"
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/disk/memdisk"
-	"github.com/kith-go/kith/internal/safefile"
+	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/kithtest"
 )
 

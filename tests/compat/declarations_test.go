@@ -61,7 +61,7 @@ func declarations(t *testing.T, all []*packages.Package) string {
 
 // opaque lists the packages whose types appear in the API only so that packages of kith can pass
 // them to each other, such as the result of Node.Sys. Their contents can change.
-var opaque = []string{"internal/disk", "internal/queue", "internal/remote", "internal/secret"}
+var opaque = []string{"internal/storage/disk", "internal/raft/queue", "internal/raft/remote", "internal/net/secret"}
 
 // apiWriter collects declarations, and those of the types that they refer to.
 type apiWriter struct {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/state"
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // nextRaiseAfter replaces the ten minutes after which the next release raises the feature level.
@@ -92,8 +92,8 @@ func buildNext(t *testing.T) string {
 	t.Helper()
 	dir, replace := t.TempDir(), make(map[string]string)
 	for file, edit := range map[string][2]string{
-		"../../internal/state/feature.go":     {fmt.Sprint("Feature = ", state.Feature), fmt.Sprint("Feature = ", state.Feature+1)},
-		"../../internal/consensus/feature.go": {"raiseAfter = 10 * time.Minute", fmt.Sprintf("raiseAfter = time.Duration(%d)", nextRaiseAfter)},
+		"../../internal/raft/state/feature.go":     {fmt.Sprint("Feature = ", state.Feature), fmt.Sprint("Feature = ", state.Feature+1)},
+		"../../internal/raft/consensus/feature.go": {"raiseAfter = 10 * time.Minute", fmt.Sprintf("raiseAfter = time.Duration(%d)", nextRaiseAfter)},
 	} {
 		source, err := os.ReadFile(file)
 		if err != nil || !strings.Contains(string(source), edit[0]) {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/recovery"
+	"github.com/kith-go/kith/internal/storage/recovery"
 	"github.com/kith-go/kith/tests/check"
 )
 

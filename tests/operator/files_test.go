@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kith-go/kith/internal/disk"
+	"github.com/kith-go/kith/internal/storage/disk"
 )
 
 // listFiles returns the files at and below path, sorted.

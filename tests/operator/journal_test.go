@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/disk/memdisk"
+	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
 )

@@ -16,7 +16,7 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/secret"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/bubble"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/transport"
 )
 

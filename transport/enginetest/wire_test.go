@@ -10,7 +10,7 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
 	"github.com/kith-go/kith/transport/zmtp"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmq"
 	"github.com/kith-go/kith/transport/zmtp"

@@ -5,7 +5,7 @@ package zmq_test
 import (
 	"testing"
 
-	"github.com/kith-go/kith/internal/leak"
+	"github.com/kith-go/kith/internal/testutil/leak"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/connlimit"
+	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/nacl/box"
 
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 )
 
 // CURVE is specified in ZeroMQ RFC 26. Names there: C and S are the long-term keys of client and server,

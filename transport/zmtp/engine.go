@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/connlimit"
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/secret"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/leak"
+	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/transport"
 )
 

@@ -1,9 +1,0 @@
-package consensus
-
-import (
-	"testing"
-
-	"github.com/kith-go/kith/internal/leak"
-)
-
-func TestMain(m *testing.M) { leak.Main(m) }

@@ -1,0 +1,70 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+)
+
+// MissingPeer is a listed peer that is not alive.
+type MissingPeer struct {
+	Name string `json:"name"`
+	PID  uint32 `json:"pid"`
+	Addr string `json:"address"`
+	// Status is its last known status, 0 if gossip has never seen it.
+	Status membership.Status `json:"-"`
+	// Attempts counts the failed attempts to reach it, and LastError is the error of the last one.
+	Attempts  int       `json:"attempts"`
+	LastError string    `json:"last_error,omitempty"`
+	LastTry   time.Time `json:"last_try,omitzero"`
+	NextTry   time.Time `json:"next_try,omitzero"`
+
+	notRunning bool // LastError is what a peer causes that does not run
+}
+
+// Missing returns the listed peers that are not alive, sorted by PID.
+func Missing(list *peers.Peers, members []membership.Member, seeds []membership.SeedPeerState) (missing []MissingPeer) {
+	for _, p := range list.Sorted() {
+		m, known := membership.View{Members: members}.Find(p.Name)
+		if m.Status == membership.StatusAlive || m.Local {
+			continue
+		}
+		out := MissingPeer{Name: p.Name, PID: p.PID, Addr: p.ControlEndpoint(), notRunning: true}
+		if known {
+			out.Status = m.Status
+		}
+		i := slices.IndexFunc(seeds, func(c membership.SeedPeerState) bool { return c.Name == p.Name })
+		if i >= 0 && seeds[i].LastError != nil {
+			out.LastError, out.notRunning = link.DescribeDialError(seeds[i].LastError)
+		}
+		if i >= 0 {
+			out.Attempts, out.LastTry, out.NextTry = seeds[i].Attempts, seeds[i].LastTry, seeds[i].NextTry
+		}
+		missing = append(missing, out)
+	}
+	return missing
+}
+
+// AddMissing adds peers that are missing. s is this node's part in Raft.
+func (p *Problems) AddMissing(missing []MissingPeer, s *consensus.Status) {
+	remedy := "; start it, or remove it from the peers list"
+	if LacksQuorum(s) {
+		remedy = "; start it"
+	}
+
+	for _, m := range missing {
+		status, reason := "never seen", cmp.Or(m.LastError, "not contacted yet")
+		if m.Status != 0 {
+			status = m.Status.String()
+		}
+		if m.notRunning {
+			reason += remedy
+		}
+		p.Add("%s at %s is missing (%s): %s", m.Name, m.Addr, status, reason)
+	}
+}

@@ -1,0 +1,296 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+func (l *Link) accept() {
+	delay := time.Millisecond
+	for {
+		raw, err := l.tcp.Accept()
+		if err != nil {
+			if l.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
+				return
+			}
+			// Most likely out of file descriptors, which is temporary.
+			l.report(slog.LevelError, "", "cannot accept connections on the control port", err)
+			if !wakeup.Sleep(l.ctx, delay) {
+				return
+			}
+			delay = min(2*delay, time.Second)
+			continue
+		}
+		delay = time.Millisecond
+		host := connlimit.Host(raw.RemoteAddr().String())
+		if err := l.enter(host); err != nil {
+			raw.Close() // the caller tries again
+			l.report(slog.LevelWarn, "", "rejected connection on the control port", &PeerError{"", raw.RemoteAddr().String(), err})
+			continue
+		}
+		l.wg.Go(func() { l.serve(raw, host) })
+	}
+}
+
+// enter counts a connection and its handshake, or returns which limit it exceeds.
+func (l *Link) enter(host netip.Addr) error {
+	if err := l.open.Enter(host); err != nil {
+		return err
+	}
+	if err := l.handshakes.Enter(host); err != nil {
+		l.open.Leave(host)
+		return fmt.Errorf("%w in the handshake", err)
+	}
+	return nil
+}
+
+// serve does the handshake of one connection and passes it on.
+func (l *Link) serve(raw net.Conn, host netip.Addr) {
+	hello, conn, err := l.admit(raw, host)
+	l.handshakes.Leave(host)
+	if err != nil {
+		raw.Close()
+		if l.ctx.Err() == nil {
+			level := slog.LevelWarn
+			if r, ok := errors.AsType[*Refusal](err); ok && harmless(r.Code) {
+				level = slog.LevelDebug
+			}
+			l.report(level, hello.Name, "rejected connection on the control port", &PeerError{hello.Name, raw.RemoteAddr().String(), err})
+		}
+		return
+	}
+	if hello.Purpose == Probe {
+		conn.Close()
+		return
+	}
+	l.cfg.OnStream(conn, hello)
+}
+
+// harmless reports whether refusals with this code are expected while nodes start, leave, or return as other members.
+func harmless(c Code) bool {
+	return c == CodeLeaving || c == CodeNamePending || c == CodeNoCluster || c == CodeRaftID || c == CodeRemoved
+}
+
+func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
+	tracked, err := l.track(raw)
+	if err != nil {
+		l.open.Leave(host)
+		return Hello{}, nil, err
+	}
+	tracked.ended = func() { l.open.Leave(host) }
+	fail := func(h Hello, err error) (Hello, net.Conn, error) {
+		tracked.Close()
+		return h, nil, err
+	}
+	deadline := time.Now().Add(handshakeTimeout)
+	tracked.SetDeadline(time.Now().Add(firstByteTimeout))
+	if err := tracked.peek(); err != nil {
+		return fail(Hello{}, fmt.Errorf("handshake: no first byte: %w", err))
+	}
+	tracked.SetDeadline(deadline)
+	var secured net.Conn = tracked
+	if l.server != nil {
+		t := tls.Server(tracked, l.server)
+		if err := t.Handshake(); err != nil {
+			l.answerPlain(tracked, err)
+			return fail(Hello{}, handshakeError(err))
+		}
+		secured = t
+	}
+	f, err := readHandshake(secured)
+	if err != nil {
+		if errors.Is(err, ErrOnlyTheyEncrypt) {
+			l.refuse(secured, &Refusal{Code: CodeKey, Text: "this node uses no key"})
+		}
+		return fail(Hello{}, fmt.Errorf("handshake: %w", err))
+	}
+	hello := f.Hello
+	if err := hello.validate(); err != nil {
+		return fail(Hello{}, err)
+	}
+	self := l.identity()
+	if r := l.judge(self, f); r != nil {
+		l.refuse(secured, r)
+		return fail(hello, r)
+	}
+	if err := writeHandshake(secured, self.handshake()); err != nil {
+		return fail(hello, fmt.Errorf("handshake: %w", err))
+	}
+	return hello, secured, tracked.SetDeadline(time.Time{})
+}
+
+// answerPlain refuses a caller without a key in plain text, because it does not understand a TLS alert. The answer does not say who
+// this node is.
+func (l *Link) answerPlain(tracked net.Conn, err error) {
+	var record tls.RecordHeaderError
+	if errors.As(err, &record) && string(record.RecordHeader[:4]) == magic {
+		f := Identity{}.handshake()
+		f.Refused = &Refusal{Code: CodeKey, Text: ErrOnlyTheyEncrypt.Error()}
+		writeHandshake(tracked, f) // best effort
+	}
+}
+
+func (l *Link) refuse(conn net.Conn, r *Refusal) {
+	f := l.identity().handshake()
+	f.Refused = r
+	writeHandshake(conn, f) // best effort: the connection ends either way
+}
+
+// judge returns why a hello is refused, nil if it is not. Above all, it must come from
+// this cluster and be meant for this node (S2).
+func (l *Link) judge(self Identity, f handshake) *Refusal {
+	switch h := f.Hello; {
+	case f.Version < oldest || max(f.Oldest, 1) > Version:
+		return &Refusal{Code: CodeVersion, Text: fmt.Sprintf(
+			"%s speaks versions %d to %d of the handshake, you speak %d to %d: update the older one",
+			self.Name, oldest, Version, max(f.Oldest, 1), f.Version)}
+	case h.Cluster != self.Cluster && !(h.Purpose == Join && h.Cluster == ""):
+		return &Refusal{Code: CodeCluster, Text: fmt.Sprintf(
+			"%s belongs to cluster %q, you to %q: check info.cluster in the peers files and Config.Cluster (kith agent --cluster)", self.Name, self.Cluster, clip(h.Cluster))}
+	case h.To != "" && h.To != self.Name && h.Name == self.Name && h.Incarnation == self.Incarnation:
+		return &Refusal{Code: CodeWrongName, Name: self.Name, Text: fmt.Sprintf(
+			"that is this node itself, which runs as %s: %s has this host's address in the peers file; check both", self.Name, clip(h.To))}
+	case h.To != "" && h.To != self.Name:
+		return &Refusal{Code: CodeWrongName, Name: self.Name, Text: fmt.Sprintf(
+			"%s runs here, not %s: check the address of %[2]s in the peers file", self.Name, clip(h.To))}
+	case h.Name == "" || !h.Addr.IsValid():
+		return &Refusal{Code: CodeHello, Text: "the hello lacks a name or an address"}
+	case !h.Purpose.known():
+		return &Refusal{Code: CodePurpose, Text: fmt.Sprintf("%s does not serve %q", self.Name, clip(string(h.Purpose)))}
+	}
+	if l.cfg.Heard != nil {
+		l.cfg.Heard(f.Hello)
+	}
+	var refusal *Refusal
+	if f.Purpose.forConsensus() {
+		refusal = judgeMember(self, f.Hello)
+	}
+	// A member that has left the cluster learns that from every member, also from one that it takes for another.
+	if l.cfg.Admit == nil || refusal != nil && refusal.Code != CodeRaftID {
+		return refusal
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, handshakeTimeout)
+	defer cancel()
+	return cmp.Or(l.cfg.Admit(ctx, f.Hello), refusal)
+}
+
+// judgeMember returns why a hello for consensus is refused: frames and snapshots must reach only
+// the member that they are meant for (S2).
+func judgeMember(self Identity, h Hello) *Refusal {
+	switch {
+	case self.ClusterID == "":
+		return &Refusal{Code: CodeNoCluster, Name: self.Name, Text: self.Name + " does not belong to a cluster yet: it waits for bootstrap"}
+	case h.ClusterID == "":
+		return &Refusal{Code: CodeOtherCluster, Name: self.Name, Text: fmt.Sprintf("%s belongs to cluster %s, you to none", self.Name, self.ClusterID)}
+	case h.ClusterID != self.ClusterID:
+		return &Refusal{Code: CodeOtherCluster, Name: self.Name, Text: fmt.Sprintf(
+			"%s belongs to cluster %s, you to %s; correct the peers files, "+
+				"or stop the node whose state is not wanted and remove its state directory", self.Name, self.ClusterID, h.ClusterID)}
+	case h.ToID != self.RaftID:
+		return &Refusal{Code: CodeRaftID, Name: self.Name, Text: fmt.Sprintf(
+			"%s is member %d of the cluster, not %d", self.Name, self.RaftID, h.ToID)}
+	case h.RaftID == 0 || h.RaftID == self.RaftID:
+		return &Refusal{Code: CodeRaftID, Name: self.Name, Text: fmt.Sprintf(
+			"member %d dialled member %d: the two must have different IDs", h.RaftID, self.RaftID)}
+	}
+	return nil
+}
+
+// receive passes on datagrams until the socket is closed.
+func (l *Link) receive() {
+	buf := make([]byte, 64<<10)
+	for {
+		n, from, err := l.udp.ReadFrom(buf)
+		at := time.Now()
+		if err != nil {
+			if l.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
+				return
+			}
+			if !wakeup.Sleep(l.ctx, time.Millisecond) { // an ICMP error or a lack of memory, which are temporary
+				return
+			}
+			continue
+		}
+		source, err := addrPort(from)
+		if err != nil {
+			continue
+		}
+		b := make([]byte, n)
+		copy(b, buf)
+		l.cfg.OnPacket(b, source, at)
+	}
+}
+
+func addrPort(a net.Addr) (netip.AddrPort, error) {
+	if udp, ok := a.(*net.UDPAddr); ok {
+		ap := udp.AddrPort()
+		return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()), nil
+	}
+	return netip.ParseAddrPort(a.String())
+}
+
+// WritePacket sends one datagram. It does not block for long: a full socket buffer is an error, and the datagram lost.
+func (l *Link) WritePacket(b []byte, to netip.AddrPort) error {
+	_, err := l.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
+	return err
+}
+
+// growBuffer asks for a receive buffer that holds bursts, best effort.
+func growBuffer(udp net.PacketConn) {
+	if b, ok := udp.(interface{ SetReadBuffer(int) error }); ok {
+		b.SetReadBuffer(2 << 20)
+	}
+}
+
+// throttle limits the log messages that unauthenticated clients can cause: each at most once a minute,
+// and reportsPerMinute in total.
+type throttle struct {
+	mu     sync.Mutex // guards the fields below
+	since  time.Time
+	logged map[string]bool // in the minute since then
+}
+
+const reportsPerMinute = 20
+
+func (t *throttle) allow(key string, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.logged == nil || now.Sub(t.since) >= time.Minute {
+		t.since, t.logged = now, make(map[string]bool)
+	}
+	if t.logged[key] || len(t.logged) >= reportsPerMinute {
+		return false
+	}
+	t.logged[key] = true
+	return true
+}
+
+func (l *Link) report(level slog.Level, from, msg string, err error) {
+	key := msg + from
+	if p, ok := errors.AsType[*PeerError](err); ok {
+		host, _, _ := net.SplitHostPort(p.Addr)
+		key += host + kind(p.Err)
+	}
+	if !l.reports.allow(key, time.Now()) {
+		level = slog.LevelDebug
+	}
+	l.log.Log(context.Background(), level, msg, "error", err)
+}
+
+func kind(err error) string {
+	if r, ok := errors.AsType[*Refusal](err); ok {
+		return string(r.Code)
+	}
+	return fmt.Sprintf("%T", err)
+}

@@ -1,0 +1,163 @@
+package link
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/secret"
+)
+
+// Call describes a dial.
+type Call struct {
+	// Name is the name of the node to reach; any other node refuses. "" accepts any.
+	Name string
+	// Addr is its control address, "host:port".
+	Addr    string
+	Purpose Purpose
+	// RaftID is the member to reach with Raft and Snapshot connections; any other one refuses.
+	RaftID uint64
+}
+
+// Dial connects to a control port, and returns the connection and the identity of the
+// node there. A Probe returns no connection.
+//
+// It blocks until the handshake is over, at most five seconds and no longer than ctx. Every error is a *PeerError
+// around the network's error, a *Refusal, or one of the errors of this package.
+func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, errSlowHandshake)
+	defer cancel()
+	stop := context.AfterFunc(l.ctx, cancel)
+	defer stop()
+	conn, id, err := l.dial(ctx, call)
+	if err == nil {
+		return conn, id, nil
+	}
+	switch {
+	case l.ctx.Err() != nil:
+		err = ErrClosed
+	case ctx.Err() != nil:
+		err = fmt.Errorf("no answer: %w", context.Cause(ctx))
+	}
+	return nil, Identity{}, &PeerError{Name: call.Name, Addr: call.Addr, Err: err}
+}
+
+var errSlowHandshake = fmt.Errorf("the handshake took longer than %v", handshakeTimeout)
+
+func (l *Link) dial(ctx context.Context, call Call) (net.Conn, Identity, error) {
+	raw, err := l.cfg.Network.Dial(ctx, call.Addr)
+	if err != nil {
+		return nil, Identity{}, err
+	}
+	peer := connlimit.Host(raw.RemoteAddr().String())
+	l.handshakes.Reserve(peer)
+	l.open.Reserve(peer)
+	tracked, err := l.track(raw)
+	if err != nil {
+		raw.Close()
+		return nil, Identity{}, err
+	}
+	stop := context.AfterFunc(ctx, func() { tracked.SetDeadline(time.Unix(1, 0)) })
+	secured, id, err := l.greet(tracked, call)
+	if !stop() && err == nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil || call.Purpose == Probe {
+		tracked.Close()
+		return nil, id, err
+	}
+	return secured, id, nil
+}
+
+// greet performs the dialler's half of the handshake.
+func (l *Link) greet(raw net.Conn, call Call) (net.Conn, Identity, error) {
+	secured := raw
+	if l.client != nil {
+		t := tls.Client(raw, l.client)
+		if err := t.Handshake(); err != nil {
+			return nil, Identity{}, handshakeError(err)
+		}
+		secured = t
+	}
+	self := l.identity()
+	f := self.handshake()
+	f.To, f.ToID, f.Purpose = call.Name, call.RaftID, call.Purpose
+	if err := writeHandshake(secured, f); err != nil {
+		return nil, Identity{}, tlsError(err)
+	}
+	answer, err := readHandshake(secured)
+	if err != nil {
+		return nil, Identity{}, tlsError(err)
+	}
+	if r := answer.Refused; r != nil {
+		if r.Code == CodeKey {
+			return nil, Identity{}, ErrOnlyTheyEncrypt
+		}
+		return nil, Identity{}, r.printable()
+	}
+	id := answer.Identity
+	if err := id.validate(); err != nil {
+		return nil, Identity{}, err
+	}
+	// A correct listener has refused already; do not rely on it (S2).
+	if id.Cluster != self.Cluster && self.Cluster != "" || call.Name != "" && id.Name != call.Name || answer.Oldest > Version {
+		return nil, Identity{}, fmt.Errorf("%w: it answered as %q of cluster %q", ErrNotKith, clip(id.Name), clip(id.Cluster))
+	}
+	if call.Purpose.forConsensus() && (self.ClusterID == "" || id.ClusterID != self.ClusterID || id.RaftID != call.RaftID) {
+		return nil, Identity{}, fmt.Errorf("%w: it answered as member %d of cluster %q, asked for %d of %q",
+			ErrNotKith, id.RaftID, id.ClusterID, call.RaftID, self.ClusterID)
+	}
+	if id.Name == "" || !id.Addr.IsValid() {
+		return nil, Identity{}, fmt.Errorf("%w: its welcome lacks a name or an address", ErrNotKith)
+	}
+	return secured, id, nil
+}
+
+// certificateAlerts are the alerts about certificates in RFC 8446, section 6.2.
+var certificateAlerts = []tls.AlertError{42, 43, 44, 45, 46, 48, 116}
+
+// handshakeError is tlsError for a TLS handshake: an error that is neither the network's nor
+// known comes from another program's TLS.
+func handshakeError(err error) error {
+	err = tlsError(err)
+	if _, ok := errors.AsType[net.Error](err); ok || errors.Is(err, io.ErrUnexpectedEOF) {
+		return err
+	}
+	for _, known := range []error{ErrWrongKey, ErrForeignTLS, ErrOnlyWeEncrypt, ErrNotKith} {
+		if errors.Is(err, known) {
+			return err
+		}
+	}
+	return fmt.Errorf("%w (%s)", ErrForeignTLS, clipAt(err.Error(), 256))
+}
+
+// tlsError translates errors of crypto/tls into those that name a remedy.
+func tlsError(err error) error {
+	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		if string(record.RecordHeader[:len(magic)]) == magic {
+			return ErrOnlyWeEncrypt
+		}
+		return fmt.Errorf("%w: it begins with %q", ErrNotKith, clip(string(record.RecordHeader[:])))
+	}
+	if unknown, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && secret.Minted(unknown.Cert) {
+		return ErrWrongKey
+	}
+	// This is how crypto/tls reports an alert from the peer. Nodes of a cluster send only alerts about certificates.
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
+		if slices.ContainsFunc(certificateAlerts, func(a tls.AlertError) bool { return a.Error() == op.Err.Error() }) {
+			return fmt.Errorf("%w (%v)", ErrWrongKey, op.Err)
+		}
+		return fmt.Errorf("%w (%v)", ErrForeignTLS, op.Err)
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("the connection was closed during the handshake: %w", io.ErrUnexpectedEOF)
+	}
+	return err
+}

@@ -1,0 +1,286 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/secret"
+)
+
+// Network opens sockets; kith.Network documents it.
+type Network interface {
+	Listen(ctx context.Context, address string) (net.Listener, error)
+	ListenPacket(ctx context.Context, address string) (net.PacketConn, error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+	Resolve(ctx context.Context, host string) ([]netip.Addr, error)
+}
+
+const (
+	// handshakeTimeout limits TLS, hello and welcome together.
+	handshakeTimeout = 5 * time.Second
+	// firstByteTimeout is how long an accepted connection may stay silent. The dialler sends first, and at once.
+	firstByteTimeout = time.Second
+	// maxHandshaking limits the handshakes under way, maxPerHost those with one IP address;
+	// further connections are closed. Addresses that this node has dialled do not count in
+	// maxHandshaking. connlimit.Budget limits all connections in the same way.
+	maxHandshaking = 512
+	maxPerHost     = 16
+	// portAttempts is how many random ports are tried to find one that is free for both TCP and UDP.
+	portAttempts = 32
+)
+
+// Config configures a link. All fields but Feature, Key, Advertise, Heard and Log are required.
+type Config struct {
+	Network Network
+	// Bind is "ip:port" or ":port"; port 0 chooses one that is free for TCP and UDP.
+	Bind string
+	// Advertise is the IP that other nodes dial; the bound one if invalid.
+	Advertise netip.Addr
+
+	Cluster     string
+	Name        string
+	Incarnation uint64
+	Feature     uint64     // see Identity
+	Key         secret.Key // zero: no TLS
+
+	// Heard sees each valid hello that is meant for this node, whichever cluster ID it has. It must not block.
+	Heard func(h Hello)
+	// Admit may refuse a hello that is otherwise acceptable. It may block for as long
+	// as a handshake may take; ctx ends with the link.
+	Admit func(ctx context.Context, h Hello) *Refusal
+	// OnStream receives accepted connections of all purposes but Probe; it owns
+	// conn. The link's Close waits for it, having closed conn.
+	OnStream func(conn net.Conn, h Hello)
+	// OnPacket receives datagrams; it owns b.
+	OnPacket func(b []byte, from netip.AddrPort, at time.Time)
+
+	Log *slog.Logger
+}
+
+// Link is an open control port. Its methods are safe for concurrent use.
+type Link struct {
+	cfg     Config
+	self    Identity // without ClusterID and RaftID
+	bound   atomic.Pointer[binding]
+	server  *tls.Config // nil without a key
+	client  *tls.Config
+	tcp     net.Listener
+	udp     net.PacketConn
+	log     *slog.Logger
+	reports throttle
+
+	ctx        context.Context // ends with the link, cause ErrClosed
+	cancel     context.CancelCauseFunc
+	handshakes *connlimit.Limiter // of accepted handshakes under way
+	open       *connlimit.Limiter // of all accepted connections
+	wg         sync.WaitGroup
+
+	mu    sync.Mutex // guards the fields below
+	conns map[net.Conn]struct{}
+}
+
+// binding identifies a member of a cluster.
+type binding struct {
+	clusterID string
+	raftID    uint64
+}
+
+// Bind sets which member of which cluster this node is: a cluster ID of 32 hexadecimal digits and a Raft ID. Until
+// then, and again after Bind("", 0), Raft and Snapshot connections are refused with CodeNoCluster.
+func (l *Link) Bind(clusterID string, raftID uint64) {
+	l.bound.Store(&binding{clusterID, raftID})
+}
+
+// identity returns this node's identity for handshakes.
+func (l *Link) identity() Identity {
+	id := l.self
+	if b := l.bound.Load(); b != nil {
+		id.ClusterID, id.RaftID = b.clusterID, b.raftID
+	}
+	return id
+}
+
+// Listen opens the control port and starts to serve it. ctx limits the opening
+// only. The errors are those of the network, naming the address.
+func Listen(ctx context.Context, cfg Config) (*Link, error) {
+	l, err := newLink(cfg)
+	if err == nil {
+		err = l.bind(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.wg.Go(l.accept)
+	l.wg.Go(l.receive)
+	return l, nil
+}
+
+// newLink returns a link that can dial and has no port yet.
+func newLink(cfg Config) (*Link, error) {
+	l := &Link{
+		cfg:        cfg,
+		log:        cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
+		handshakes: connlimit.New(maxPerHost, maxHandshaking),
+		open:       connlimit.New(connlimit.Budget()/2, connlimit.Budget()),
+		conns:      make(map[net.Conn]struct{}),
+	}
+	if !cfg.Key.IsZero() {
+		var err error
+		if l.server, l.client, err = cfg.Key.TLS(); err != nil {
+			return nil, err
+		}
+	}
+	l.ctx, l.cancel = context.WithCancelCause(context.Background())
+	return l, nil
+}
+
+// bind binds TCP and UDP to the same port.
+func (l *Link) bind(ctx context.Context) error {
+	host, port, err := net.SplitHostPort(l.cfg.Bind)
+	if err != nil {
+		return fmt.Errorf("link: control address %q: %w", l.cfg.Bind, err)
+	}
+	attempts := 1
+	if port == "0" {
+		attempts = portAttempts
+	}
+	for range attempts {
+		if err = l.openOnce(ctx, host); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func (l *Link) openOnce(ctx context.Context, host string) error {
+	tcp, err := l.cfg.Network.Listen(ctx, l.cfg.Bind)
+	if err != nil {
+		return fmt.Errorf("link: control port: %w", err)
+	}
+	bound, err := netip.ParseAddrPort(tcp.Addr().String())
+	if err != nil {
+		tcp.Close()
+		return fmt.Errorf("link: control port: listening on %v: %w", tcp.Addr(), err)
+	}
+	udp, err := l.cfg.Network.ListenPacket(ctx, net.JoinHostPort(host, fmt.Sprint(bound.Port())))
+	if err != nil {
+		tcp.Close()
+		return fmt.Errorf("link: control port: %w", err)
+	}
+	growBuffer(udp)
+	l.tcp, l.udp = tcp, udp
+	ip := bound.Addr().Unmap()
+	if l.cfg.Advertise.IsValid() {
+		ip = l.cfg.Advertise.Unmap()
+	}
+	l.self = Identity{
+		Feature:     l.cfg.Feature,
+		Cluster:     l.cfg.Cluster,
+		Name:        l.cfg.Name,
+		Incarnation: l.cfg.Incarnation,
+		Addr:        netip.AddrPortFrom(ip, bound.Port()),
+	}
+	return nil
+}
+
+// Addr returns the advertised control address.
+func (l *Link) Addr() netip.AddrPort { return l.self.Addr }
+
+// Close closes the port and every connection made through it, and waits for the
+// link's goroutines. Handlers must return for it to do so.
+func (l *Link) Close() error {
+	l.cancel(ErrClosed)
+	err := errors.Join(l.tcp.Close(), l.udp.Close())
+	l.mu.Lock()
+	open := make([]net.Conn, 0, len(l.conns))
+	for conn := range l.conns {
+		open = append(open, conn)
+	}
+	l.mu.Unlock()
+	for _, conn := range open {
+		conn.Close()
+	}
+	l.wg.Wait()
+	if errors.Is(err, net.ErrClosed) { // a second Close
+		return nil
+	}
+	return err
+}
+
+// track registers a connection to be closed with the link. It fails if the link is already closed.
+func (l *Link) track(raw net.Conn) (*conn, error) {
+	c := &conn{Conn: raw, link: l, hungUp: make(chan struct{})}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ctx.Err() != nil {
+		return nil, ErrClosed
+	}
+	l.conns[c] = struct{}{}
+	return c, nil
+}
+
+// conn is a tracked connection.
+type conn struct {
+	net.Conn
+	link   *Link
+	peeked []byte // read by peek, returned by the next Read
+	once   sync.Once
+	hungUp chan struct{} // closed by Close
+	ended  func()        // called by Close, once; may be nil
+}
+
+// HungUp returns a channel that is closed when this side closes c, for handlers that do not
+// read from c at the moment; nil if c is not a connection of a link.
+func HungUp(c net.Conn) <-chan struct{} {
+	if secured, ok := c.(*tls.Conn); ok {
+		c = secured.NetConn()
+	}
+	if tracked, ok := c.(*conn); ok {
+		return tracked.hungUp
+	}
+	return nil
+}
+
+// peek waits for the first byte without consuming it.
+func (c *conn) peek() error {
+	first := make([]byte, 1)
+	_, err := io.ReadFull(c.Conn, first)
+	if err == nil {
+		c.peeked = first
+	}
+	return err
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	if len(c.peeked) > 0 {
+		n := copy(b, c.peeked)
+		c.peeked = c.peeked[n:]
+		return n, nil
+	}
+	return c.Conn.Read(b)
+}
+
+func (c *conn) Close() error {
+	c.link.mu.Lock()
+	delete(c.link.conns, c)
+	c.link.mu.Unlock()
+	err := c.Conn.Close()
+	c.once.Do(func() {
+		close(c.hungUp)
+		if c.ended != nil {
+			c.ended()
+		}
+	})
+	return err
+}

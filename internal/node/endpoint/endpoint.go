@@ -1,0 +1,219 @@
+// Package endpoint determines the identity of this node and where it listens: its entry in the peers list, the
+// cluster's name and key, its addresses and its state directory. All of that is fixed while the node runs.
+package endpoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+)
+
+// ErrNoKey means that the node would listen beyond loopback without a cluster key.
+var ErrNoKey = errors.New("kith: no cluster key")
+
+// Config holds what the user has set, of kith.Config's fields with the same names.
+type Config struct {
+	Name       string
+	PID        uint32
+	Cluster    string
+	Dir        string
+	Key        string
+	Insecure   bool
+	Standalone bool   // the list was made for this node alone
+	Durable    bool   // the node needs a state directory even if it is the only peer
+	Feature    uint64 // see link.Identity
+	Network    link.Network
+	Host       host.Host
+	Log        *slog.Logger
+}
+
+// Endpoint is this node's identity and where it listens.
+type Endpoint struct {
+	Self      *peers.Peer // the entry in the list that the node was started with
+	Cluster   string      // the label of gossip and handshakes
+	Key       secret.Key  // zero without one
+	PeersPath string      // "" without a peers file
+	Bind      string      // of the control port
+	Advertise netip.Addr  // what other nodes dial
+	ID        membership.Incarnation
+
+	cfg Config
+}
+
+// Find determines the endpoint from the list. It waits for DNS, three seconds at most.
+func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*Endpoint, error) {
+	e := &Endpoint{PeersPath: path, ID: membership.NewIncarnation(cfg.Host.Now(), rand.Uint64()), cfg: cfg}
+	var err error
+	if e.Cluster, err = ClusterName(cfg.Cluster, list); err != nil {
+		return nil, err
+	}
+	if cfg.Standalone {
+		e.Self = list.Peers[0].Clone()
+	} else if e.Self, err = self(list, cfg.Name, cfg.PID, cfg.Host.Addresses); err != nil {
+		return nil, err
+	}
+	if e.Key, err = findKey(cfg.Key, path); err != nil {
+		return nil, err
+	}
+	if e.Key.IsZero() && !cfg.Insecure && !e.Self.IsLoopback() {
+		where := "a file and set Config.Key or $KITH_KEY_FILE"
+		if path != "" {
+			where = keyBeside(path)
+		}
+		return nil, fmt.Errorf("%w: refusing to listen on %s, where anyone could join: run `kith keygen --output %s` and copy that file to every peer, or set Config.Insecure (kith agent --insecure)",
+			ErrNoKey, e.Self.ControlEndpoint(), where)
+	}
+	if e.Advertise, err = e.resolve(ctx); err != nil {
+		return nil, err
+	}
+	bind := "" // all addresses: the one that others dial may not be known to this machine (NAT)
+	if e.Self.IsLoopback() {
+		bind = e.Advertise.String()
+	}
+	e.Bind = net.JoinHostPort(bind, strconv.Itoa(int(e.Self.Control())))
+	e.warn(list)
+	return e, nil
+}
+
+// ClusterName returns the name of the cluster: the configured one, else the list's, else "kith".
+func ClusterName(configured string, list *peers.Peers) (string, error) {
+	name := cmp.Or(givenName(configured, list), "kith")
+	if err := membership.ValidateCluster(name); err != nil {
+		return "", fmt.Errorf("kith: info.cluster: %w", err)
+	}
+	return name, nil
+}
+
+func givenName(configured string, list *peers.Peers) string {
+	name, _ := list.Info["cluster"].(string)
+	return cmp.Or(configured, name)
+}
+
+func keyBeside(peersPath string) string { return filepath.Join(filepath.Dir(peersPath), "key") }
+
+// findKey returns the cluster key, zero if there is none.
+func findKey(configured, peersPath string) (secret.Key, error) {
+	if configured != "" {
+		return secret.Parse(configured)
+	}
+	if file := os.Getenv("KITH_KEY_FILE"); file != "" {
+		k, err := secret.Load(file)
+		if err != nil {
+			return k, fmt.Errorf("kith: $KITH_KEY_FILE: %w", err)
+		}
+		return k, nil
+	}
+	if peersPath == "" {
+		return secret.Key{}, nil
+	}
+	k, err := secret.Load(keyBeside(peersPath))
+	if errors.Is(err, os.ErrNotExist) {
+		return secret.Key{}, nil
+	}
+	if err != nil {
+		return k, fmt.Errorf("kith: the key beside %s: %w", peersPath, err)
+	}
+	return k, nil
+}
+
+// resolve returns the IP address that other nodes dial. In some networks a name resolves only once its
+// node runs: then one of this machine's addresses must do.
+func (e *Endpoint) resolve(ctx context.Context) (netip.Addr, error) {
+	resolving, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	ips, err := e.cfg.Network.Resolve(resolving, e.Self.Host())
+	if ctx.Err() != nil {
+		return netip.Addr{}, context.Cause(ctx)
+	}
+	if err != nil || len(ips) == 0 {
+		addr := likelyAddress(e.cfg.Host.Addresses)
+		e.cfg.Log.Warn("this node's own name does not resolve: advertising an address of this machine; set ip_address in the peers file if it is the wrong one",
+			"host", e.Self.Host(), "addr", addr, "error", err)
+		return addr, nil
+	}
+	// IPv4 first, so that all nodes choose the same address.
+	if i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }); i >= 0 {
+		return ips[i].Unmap(), nil
+	}
+	return ips[0], nil
+}
+
+// likelyAddress returns the address that other machines are most likely to reach.
+func likelyAddress(addresses []netip.Addr) netip.Addr {
+	for _, good := range []func(netip.Addr) bool{
+		func(ip netip.Addr) bool { return ip.Is4() && ip.IsGlobalUnicast() },
+		netip.Addr.IsGlobalUnicast,
+	} {
+		if i := slices.IndexFunc(addresses, good); i >= 0 {
+			return addresses[i]
+		}
+	}
+	return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+}
+
+// warn logs addresses that only work for this node, or only for the others.
+func (e *Endpoint) warn(list *peers.Peers) {
+	switch remote := slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() }); {
+	case e.Advertise.IsLoopback() && remote && len(list.Peers) > 1:
+		e.cfg.Log.Warn("this node's address is on loopback, where the peers on other hosts cannot reach it; give it an ip_address",
+			"name", e.Self.Name, "host", e.Self.Host(), "resolves_to", e.Advertise)
+	case !e.Advertise.IsLoopback() && !e.cfg.Host.Simulated && !slices.Contains(e.cfg.Host.Addresses, e.Advertise):
+		e.cfg.Log.Warn("this node's address is not one of this machine's: listening on all of them, as behind NAT; check the name",
+			"name", e.Self.Name, "addr", e.Advertise)
+	}
+}
+
+// MessageEndpoint is where messages arrive, in ZeroMQ's notation: like the control port, on the peer's own
+// address if that is on loopback, else on all.
+func (e *Endpoint) MessageEndpoint() string {
+	host, port := "*", "*"
+	if e.Self.IsLoopback() {
+		host = e.Advertise.String()
+	}
+	if e.Self.Port != 0 {
+		port = strconv.Itoa(int(e.Self.Port))
+	}
+	return "tcp://" + net.JoinHostPort(host, port)
+}
+
+// Pending describes what of a newer list takes effect only when this node restarts, "" if nothing does.
+func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
+	const remedy = ": restart to apply"
+	if cluster, _ := ClusterName(e.cfg.Cluster, list); cluster != e.Cluster {
+		return fmt.Sprintf("the peers list now names cluster %q, this node runs in %q", cluster, e.Cluster) + remedy
+	}
+	now, err := list.Get(e.Self.Name)
+	if err != nil {
+		i := slices.IndexFunc(list.Peers, func(p *peers.Peer) bool { return p.ControlEndpoint() == e.Self.ControlEndpoint() })
+		if i < 0 {
+			return fmt.Sprintf("%s is no longer in the peers list: stop it, or put it back", e.Self.Name)
+		}
+		return fmt.Sprintf("%s is now named %s in the peers list", e.Self.Name, list.Peers[i].Name) + remedy
+	}
+	describe := func(p *peers.Peer) string {
+		return fmt.Sprintf("(pid %d, %s, control port %d)", p.PID, p.Endpoint(false), p.Control())
+	}
+	if before, now := describe(e.Self), describe(now); now != before {
+		return fmt.Sprintf("the entry of %s in the peers list was %s at its start and is now %s", e.Self.Name, before, now) + remedy
+	}
+	if inMemory && len(list.Peers) > 1 {
+		return fmt.Sprintf("%s was started as a cluster of one, in memory, and the peers list now has %d peers", e.Self.Name, len(list.Peers)) + remedy
+	}
+	return ""
+}

@@ -1,0 +1,89 @@
+// Package messaging starts the messenger of a node, and keeps it informed where the peers are.
+package messaging
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/transport/zmtp"
+)
+
+// ErrNoMessages means that this node carries no messages.
+var ErrNoMessages = errors.New("kith: this node carries no messages")
+
+// Messenger is a node's messenger. On a node that carries no messages it refuses all calls.
+type Messenger struct {
+	*transport.Messenger
+	endpoint string // in ZeroMQ's notation
+}
+
+// Start opens the message port, unless off is set.
+func Start(cfg transport.Config, e *endpoint.Endpoint, engine func(zmtp.Config) (transport.Engine, error), clients []string, off bool) (*Messenger, error) {
+	m := &Messenger{endpoint: e.MessageEndpoint()}
+	cfg.Name, cfg.Incarnation = e.Self.Name, uint64(e.ID)
+	if off {
+		return m.disable(cfg, errors.New("Config.Messages.Off is set"))
+	}
+	var err error
+	cfg.Engine, err = engine(zmtp.Config{Endpoint: m.endpoint, Key: e.Key, Clients: clients})
+	if err != nil {
+		return m.disable(cfg, err)
+	}
+	m.Messenger, err = transport.New(cfg)
+	switch {
+	case err == nil:
+		if bound, ok := cfg.Engine.(interface{ Endpoint() string }); ok && e.Self.Port == 0 {
+			m.endpoint = bound.Endpoint()
+		}
+		cfg.Log.Info("listening for messages", "name", cfg.Name, "endpoint", m.endpoint)
+		return m, nil
+	case errors.Is(err, syscall.EADDRINUSE):
+		return nil, fmt.Errorf("kith: %s cannot listen for messages: %w; this node, or another program, runs there already (see: ss -lntp); "+
+			"a program that has its own sockets at the peer's port sets Config.Messages.Off", cfg.Name, err)
+	}
+	return nil, fmt.Errorf("kith: %s cannot carry messages: %w", cfg.Name, err)
+}
+
+// disable starts a messenger without an engine, whose handles and statistics work and whose calls fail.
+func (m *Messenger) disable(cfg transport.Config, reason error) (*Messenger, error) {
+	cfg.Log.Info("this node carries no messages", "reason", reason)
+	m.endpoint = ""
+	cfg.Disabled = fmt.Errorf("%w: %w", ErrNoMessages, reason)
+	var err error
+	m.Messenger, err = transport.New(cfg)
+	return m, err
+}
+
+// Port returns the port where messages arrive, 0 if they do not.
+func (m *Messenger) Port() uint16 {
+	port, _ := strconv.ParseUint(m.endpoint[strings.LastIndexByte(m.endpoint, ':')+1:], 10, 16)
+	return uint16(port)
+}
+
+// SetPeers takes the addresses from the list, or from gossip for a peer that has not restarted since its entry
+// changed.
+func (m *Messenger) SetPeers(list *peers.Peers, members []membership.Member) {
+	var addresses []transport.Address
+	for _, p := range list.Peers {
+		if p.Port == 0 {
+			continue
+		}
+		addr := p.Endpoint(false)
+		member, _ := membership.View{Members: members}.Find(p.Name)
+		if member.Status == membership.StatusAlive && !member.Unreachable && member.MessagePort != 0 &&
+			(member.MessagePort != p.Port || gossip.Moved(p, member.Addr)) {
+			addr = netip.AddrPortFrom(member.Addr.Addr(), member.MessagePort).String()
+		}
+		addresses = append(addresses, transport.Address{Name: p.Name, Endpoint: "tcp://" + addr})
+	}
+	m.Messenger.SetPeers(addresses)
+}

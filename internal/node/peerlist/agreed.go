@@ -1,0 +1,279 @@
+package peerlist
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/peers"
+)
+
+// ErrListChanged is returned by Cluster.ProposePeers if the agreed list has another revision by now.
+var ErrListChanged = errors.New("the agreed peers list has changed")
+
+// ErrNotMember is returned by Cluster.ProposePeers if this node is not a member of a cluster yet.
+var ErrNotMember = errors.New("kith: this node is not a member of a cluster yet")
+
+// Cluster holds the peers list that all nodes have agreed on.
+type Cluster interface {
+	// AgreedPeers returns the list and its revision, which is 0 if there is none yet, or if this node does not know it.
+	AgreedPeers() (list *peers.Peers, revision uint64)
+	// PeersHistory returns the agreed lists from a revision on, by revision, as far as this node remembers them.
+	PeersHistory(since uint64) map[uint64]*peers.Peers
+	// MemberPeers returns the entries of the members, nil if they are unknown.
+	MemberPeers() *peers.Peers
+	// Barrier blocks until this node has every change that was agreed before the call, or ctx ends.
+	Barrier(ctx context.Context) error
+	// ProposePeers replaces the list if it is still at that revision. It blocks until the result is known, or ctx ends.
+	ProposePeers(ctx context.Context, list *peers.Peers, revision uint64) error
+	// WatchPeers returns a channel that receives a value after each change of the list, and when this node becomes a member.
+	WatchPeers() (changed <-chan uint64, cancel func())
+}
+
+// Reconciler determines the list in force: the one that the cluster has agreed on, with this node's own edits. Each node can edit it. The
+// node keeps the content that it last read (the base); the difference to newer content is the edit, which the node proposes to the
+// cluster (S18). So an old file changes nothing.
+type Reconciler struct {
+	cluster Cluster
+	fs      disk.FS
+	dir     string // of the base; "" keeps it in memory
+	log     *slog.Logger
+	apply   func(*peers.Peers) error
+
+	changed chan struct{} // contains a token if there may be something to propose
+
+	file, self string // see WriteBack
+	name       string // see Describe
+	fromServer bool
+	wrote      bool // the file, since Run has last looked; belongs to Run
+
+	applying  sync.Mutex // serialises calls of apply, so that the last one has the newest list; locked before mu
+	mu        sync.Mutex // guards the fields below
+	base      *peers.Peers
+	writing   *peers.Peers // see Base; nil after the first Edit
+	proposed  *peers.Peers // see Base
+	revision  uint64       // see Base
+	saved     *peers.Peers // Base.Agreed
+	agreed    *peers.Peers // the latest that this process has seen
+	edited    *peers.Peers
+	conflicts []Conflict
+	undone    []Conflict // until the file or the agreed list has another entry
+}
+
+// NewReconciler returns a Reconciler. dir is the state directory, "" without one. apply puts a list into force, or returns an
+// error. Edit or Adopt must be called with the first list before anything else happens.
+func NewReconciler(cluster Cluster, fs disk.FS, dir string, log *slog.Logger, apply func(*peers.Peers) error) (*Reconciler, error) {
+	r := &Reconciler{cluster: cluster, fs: fs, dir: dir, log: log, apply: apply, changed: make(chan struct{}, 1)}
+	if dir == "" {
+		return r, nil
+	}
+	base, err := LoadBase(fs, dir)
+	if _, damaged := errors.AsType[*damagedBaseError](err); damaged { // without a base the file only provides contacts
+		log.Warn("the former peers list cannot be read: edits since the last run are not applied", "dir", dir, "error", err)
+	} else if err != nil {
+		return nil, err
+	}
+	r.base, r.writing, r.proposed, r.revision, r.saved = base.Read, base.Writing, base.Proposed, base.Revision, base.Agreed
+	return r, nil
+}
+
+// Describe names this node, and says whether its list comes from a server. It must be called before the first Edit.
+func (r *Reconciler) Describe(name string, fromServer bool) { r.name, r.fromServer = name, fromServer }
+
+// Edit takes the present content of this node's peers file. Its edits are in force on this node at once, and in the cluster when
+// Run has proposed them. The first call blocks for the disk.
+func (r *Reconciler) Edit(list *peers.Peers) error {
+	first, err := r.edit(list)
+	if err != nil {
+		return err
+	}
+	if first {
+		if err := r.save(Base{Read: list}); err != nil {
+			r.log.Warn("cannot save the peers list: edits before the next start may be ignored", "dir", r.dir, "error", err)
+		}
+	}
+	r.wake()
+	return nil
+}
+
+// edit returns whether list is no edit, because it is the first content that this node reads.
+func (r *Reconciler) edit(list *peers.Peers) (first bool, err error) {
+	r.applying.Lock()
+	defer r.applying.Unlock()
+	r.mu.Lock()
+	if r.file != "" && r.edited != nil { // list may be older than what this node has written since: Run reads the file
+		r.mu.Unlock()
+		return false, nil
+	}
+	if first = r.base == nil || r.writing != nil && Same(r.writing, list); first {
+		r.base, r.proposed = list, nil
+	}
+	r.writing = nil
+	before := r.edited
+	r.setEdited(list)
+	merged := r.merged()
+	r.mu.Unlock()
+	if err = r.apply(merged.list); err != nil {
+		r.mu.Lock()
+		r.edited = before
+		r.mu.Unlock()
+	}
+	return first, err
+}
+
+// setEdited takes new content of the file. If it changes an entry again whose former edit the cluster
+// has already, that one is its base, although Run has not recorded it yet. mu is held.
+func (r *Reconciler) setEdited(list *peers.Peers) {
+	base, former, mine, now := entries(r.base), entries(r.edited), entries(list), entries(r.agreed)
+	for name, value := range former {
+		if value != base[name] && value != mine[name] && value == now[name] {
+			base[name] = value
+			r.base = fromEntries(base)
+		}
+	}
+	r.edited = list
+}
+
+func (r *Reconciler) wake() {
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// merger is the result of applying this node's edits to the agreed list.
+type merger struct {
+	agreed   *peers.Peers
+	revision uint64       // of agreed, 0 if this node does not know the present one
+	list     *peers.Peers // that this node wants
+	differs  bool         // from agreed
+
+	base, edited *peers.Peers // between which the edits are
+	next         *peers.Peers // the base once the cluster has the edits
+	undone       []Conflict
+}
+
+// merged applies the edits, and updates the conflicts. mu is held.
+func (r *Reconciler) merged() merger {
+	m := merger{base: r.base, edited: r.edited, list: r.edited, next: r.edited, differs: true}
+	if agreed, revision := r.cluster.AgreedPeers(); revision > 0 {
+		r.agreed, m.revision = agreed, revision
+	}
+	if r.conflicts = nil; r.agreed == nil {
+		return m
+	}
+
+	m.agreed = r.agreed // also while this node returns as a new member: its file may be outdated
+	pending := !Same(r.base, r.edited)
+	if pending {
+		h := history{self: r.name, from: r.revision, to: m.revision, lists: r.cluster.PeersHistory(r.revision)}
+		m.base, m.undone = h.withoutUndone(r.base, r.proposed, r.edited, m.agreed)
+	}
+	if pending && r.fromServer {
+		m.base = withRemovalsDue(m.base, r.edited, m.agreed)
+	}
+	if mutation.Bug(mutation.DiffAgreed) {
+		m.base = m.agreed
+	}
+	m.list, r.conflicts = merge(m.base, r.edited, m.agreed)
+	if r.proposed != nil { // the cluster may have that edit already, and the content may have changed since
+		m.list, _ = merge(r.proposed, r.edited, m.list)
+	}
+
+	if why := r.refusal(m.list); why != "" {
+		r.conflicts = append(r.conflicts, Conflict{Entry: wholeList, Edited: why})
+		m.list = m.agreed
+	}
+	m.differs, m.next = !Same(m.list, m.agreed), nextBase(m.base, r.edited, r.conflicts)
+	return m
+}
+
+// refusal returns why the edits must not lead to this list, "" if they may. mu is held.
+func (r *Reconciler) refusal(list *peers.Peers) string {
+	// An outdated file may have few members. That does no harm while the edit keeps its names.
+	if diff := r.base.Diff(r.edited); len(diff.Added)+len(diff.Removed) > 0 {
+		if err := r.edited.CheckOverlap(r.cluster.MemberPeers()); err != nil {
+			return fmt.Sprintf("%v; if the list is right, add the new peers before you remove the others", err)
+		}
+	}
+	if err := list.Validate(); err != nil {
+		return "the list of the cluster would be invalid: " + err.Error()
+	}
+	return ""
+}
+
+// Lists returns the content of this node's file, nil without one; the list that the cluster has agreed on, nil if this node does not know it;
+// and the one that this node wants.
+func (r *Reconciler) Lists() (file, agreed, wanted *peers.Peers) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.merged()
+	if m.revision > 0 {
+		agreed = m.agreed.Clone()
+	}
+	if r.self == "" || r.file != "" {
+		file = r.edited
+	}
+	return file, agreed, m.list
+}
+
+// LastAgreed returns the latest agreed list that this node knows, also from an earlier run, nil if there is none. It must not be changed.
+func (r *Reconciler) LastAgreed() *peers.Peers {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return cmp.Or(r.agreed, r.saved)
+}
+
+// Conflicts returns the edits that were not applied.
+func (r *Reconciler) Conflicts() []Conflict {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireUndone()
+	return slices.Concat(r.conflicts, r.undone)
+}
+
+// expireUndone ends the reports of edits that the file no longer has, or that the cluster has now. mu is held.
+func (r *Reconciler) expireUndone() {
+	if len(r.undone) > 0 {
+		mine, now := entries(r.edited), entries(r.agreed)
+		r.undone = slices.DeleteFunc(r.undone, func(c Conflict) bool { return mine[c.Entry] != c.Edited || now[c.Entry] == c.Edited })
+	}
+}
+
+// nextBase returns the base once the cluster has the edits: the edited content, except for edits in conflict.
+func nextBase(base, edited *peers.Peers, conflicts []Conflict) *peers.Peers {
+	if len(conflicts) == 0 {
+		return edited
+	}
+	all, before := entries(edited), entries(base)
+	for _, c := range conflicts {
+		if c.Entry == wholeList {
+			return base
+		}
+		if delete(all, c.Entry); before[c.Entry] != "" {
+			all[c.Entry] = before[c.Entry]
+		}
+	}
+	return fromEntries(all)
+}
+
+// save writes other content of the file, at the present revision.
+func (r *Reconciler) save(base Base) error {
+	r.mu.Lock()
+	base.Agreed, base.Revision = r.saved, r.revision
+	r.mu.Unlock()
+	return r.write(base)
+}
+
+func (r *Reconciler) write(base Base) error {
+	if r.dir == "" {
+		return nil
+	}
+	return base.Save(r.fs, r.dir)
+}

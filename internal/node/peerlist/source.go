@@ -1,0 +1,205 @@
+package peerlist
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/peers"
+)
+
+// ErrNoPeers means that there is no peers list, although the node belongs to a cluster.
+var ErrNoPeers = errors.New("kith: no peers list")
+
+// Config says where to look for the list.
+type Config struct {
+	Peers *peers.Peers // the list itself; then nothing else matters
+	Path  string       // of the peers file, "" for the usual paths
+	Dir   string       // keeps a copy of a server's list if the peers file cannot be written
+	// Standalone permits a node without a list in spite of signs that it belongs to a cluster; ClusterSign names
+	// the configuration field that is such a sign, "" if there is none.
+	Standalone  bool
+	ClusterSign string
+	Name        string // of a standalone node, "" for the host's
+	FS          disk.FS
+	Log         *slog.Logger
+	// Members: see peers.Syncer.SetMembers. It may be nil.
+	Members func(current *peers.Peers) *peers.Peers
+}
+
+// Source is where the list comes from.
+type Source struct {
+	Path       string // of the peers file, "" without one
+	Syncer     *peers.Syncer
+	Standalone bool
+	changes    iter.Seq2[peers.Change, error] // nil if the source never changes by itself
+}
+
+// Open finds the source and reads the first list. ctx bounds that; running is the context of the later changes,
+// which Follow delivers.
+func Open(ctx, running context.Context, cfg Config) (Source, *peers.Peers, error) {
+	if cfg.Peers != nil {
+		return Source{}, cfg.Peers, nil
+	}
+	path := cfg.Path
+	var missing error
+	if path == "" {
+		path, missing = peers.Find()
+	} else if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		path, missing = "", fmt.Errorf("peers: Config.PeersPath: %w", redact.Input(err, path))
+	}
+	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
+		return Source{}, nil, fmt.Errorf("kith: %w", missing)
+	}
+	url, apikey, err := peers.SyncEnv()
+	switch {
+	case url != "" && err != nil:
+		return Source{}, nil, fmt.Errorf("kith: %w", err)
+	case url != "":
+		return cfg.openServer(ctx, running, url, apikey, cmp.Or(path, cfg.Path))
+	case path != "":
+		return cfg.openFile(running, path)
+	}
+	return cfg.openStandalone(missing)
+}
+
+// File returns the file at path as a source.
+func File(running context.Context, path string) Source {
+	return Source{Path: path, changes: peers.Watch(running, path)}
+}
+
+func (cfg Config) openFile(running context.Context, path string) (Source, *peers.Peers, error) {
+	if err := checkFile(path); err != nil {
+		return Source{}, nil, err
+	}
+	list, err := peers.LoadFrom(path)
+	if err == nil {
+		err = list.Validate()
+	}
+	if err != nil && cfg.Path == "" && len(list.Peers) == 0 {
+		return Source{}, nil, fmt.Errorf("kith: %w\nif that file belongs to another program, name the peers file with Config.PeersPath (kith agent --peers) or $PEERS_PATH", err)
+	}
+	if err != nil {
+		return Source{}, nil, fmt.Errorf("kith: %w", err)
+	}
+	for _, w := range list.Warnings() {
+		cfg.Log.Warn("questionable entry in the peers file", "path", path, "fault", w.String())
+	}
+	return File(running, path), list, nil
+}
+
+// checkFile rejects a peers file that another user may have created: it decides which cluster this node joins.
+func checkFile(path string) error {
+	info, err := safefile.Check(path)
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("%s is not a regular file (%v): give the path of one", path, info.Mode())
+	}
+	if err != nil {
+		return fmt.Errorf("kith: peers file: %w", err)
+	}
+	return nil
+}
+
+// openStandalone returns the list of a cluster of one on loopback. It fails if there is any sign that
+// the node belongs to a cluster: replicas that lack their peers file must not each become a leader.
+func (cfg Config) openStandalone(missing error) (Source, *peers.Peers, error) {
+	paths := peers.SearchPaths()
+	if cfg.Path != "" {
+		paths = []string{cfg.Path}
+	}
+	sign := cfg.ClusterSign
+	if sign == "" {
+		sign = statedir.Evidence(cfg.FS, "", paths)
+	}
+	if sign != "" && !cfg.Standalone {
+		return Source{}, nil, fmt.Errorf("%w: %w; this node belongs to a cluster, because %s: provide the file, "+
+			"or set Config.Standalone (kith agent --standalone) for a cluster of one", ErrNoPeers, missing, sign)
+	}
+	list, err := standaloneList(cfg.Name)
+	if err != nil {
+		return Source{}, nil, err
+	}
+	for i, path := range paths {
+		paths[i] = redact.Value(path)
+	}
+	cfg.Log.Warn("no peers file: starting standalone, a cluster of one on loopback", "looked_in", paths)
+	return Source{Standalone: true}, list, nil
+}
+
+func standaloneList(name string) (*peers.Peers, error) {
+	host, _ := os.Hostname()
+	host, _, _ = strings.Cut(host, ".")
+	name = cmp.Or(name, host, "local")
+	self := &peers.Peer{PID: 1, Name: name, IPAddr: "127.0.0.1", Port: 1}
+	list := &peers.Peers{Peers: []*peers.Peer{self}}
+	if err := list.Validate(); err != nil { // of the name; the rest is valid
+		return nil, fmt.Errorf("kith: Config.Name: %w", err)
+	}
+	self.Port = 0 // chosen by the system
+	return list, nil
+}
+
+// openServer reads the list from a server. The peers file is its last good copy, which serves while the server
+// is unavailable.
+func (cfg Config) openServer(ctx, running context.Context, url, apikey, path string) (Source, *peers.Peers, error) {
+	if path == "" {
+		path = peers.Path()
+	}
+	if err := checkFile(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Source{}, nil, err
+	}
+	fallback := cfg.Dir
+	if fallback == "" {
+		fallback, _ = statedir.Parent(os.Geteuid()) // without one there is no fallback
+	}
+	s, err := peers.NewSyncer(peers.SyncerConfig{URL: url, APIKey: apikey, Path: path, FallbackDir: fallback, Logger: cfg.Log})
+	if err != nil {
+		return Source{}, nil, fmt.Errorf("kith: %w", err)
+	}
+	s.SetMembers(cfg.Members)
+	err = s.Once(ctx)
+	list := s.Current()
+	if list == nil {
+		return Source{}, nil, fmt.Errorf("kith: no peers list: the server failed and there is no earlier copy: %w", err)
+	}
+	return Source{Path: path, Syncer: s, changes: s.Updates(running)}, list, nil
+}
+
+// Follow calls apply with each new list, and records in l why one is not in force. It returns when the context
+// given to Open ends, and at once if the source does not change.
+func (s Source) Follow(running context.Context, l *List, log *slog.Logger, apply func(*peers.Peers) error) {
+	if s.changes == nil {
+		return
+	}
+	if s.Syncer != nil {
+		var syncer sync.WaitGroup
+		syncer.Go(func() { _ = s.Syncer.Run(running) })
+		defer syncer.Wait()
+	}
+	for change, err := range s.changes {
+		if err == nil && s.Syncer == nil {
+			err = checkFile(s.Path)
+		}
+		if err == nil {
+			err = apply(change.Current)
+		}
+		if running.Err() != nil {
+			return
+		}
+		if err != nil {
+			log.Warn("the newest peers list is not usable, keeping the one in force", "error", err)
+		}
+		l.SetError(err)
+	}
+}

@@ -1,0 +1,67 @@
+package bootstrap
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/storage/disk"
+)
+
+// lostMark and the time at which state was set aside end the names of its files and directories.
+const lostMark = ".lost-"
+
+// keptStates is how many times state is kept that was set aside.
+const keptStates = 2
+
+// SetAside renames the identity and everything else that a member has written, so that the directory is as good as
+// empty. The identity is first: after a crash the others still show that state was lost. It returns the end of
+// the new names.
+func (s *Store) SetAside() (mark string, err error) {
+	names, err := s.fs.List(s.dir)
+	if err != nil {
+		return "", err
+	}
+	mark = lostMark + time.Now().UTC().Format("20060102T150405Z")
+	for _, group := range [][]string{{identityFile}, s.state} {
+		for _, name := range group {
+			if !slices.Contains(names, name) {
+				continue
+			}
+			path := filepath.Join(s.dir, name)
+			if err := s.fs.Rename(path, path+mark); err != nil {
+				return "", err
+			}
+		}
+		if err := s.fs.SyncDir(s.dir); err != nil {
+			return "", err
+		}
+	}
+	return mark, nil
+}
+
+// removeOldStates removes all state that was set aside, except the newest.
+func (s *Store) removeOldStates() error {
+	names, err := s.fs.List(s.dir)
+	if err != nil {
+		return err
+	}
+	var marks []string
+	for _, name := range names {
+		if _, mark, ok := strings.Cut(name, lostMark); ok {
+			marks = append(marks, mark)
+		}
+	}
+	slices.Sort(marks)
+	marks = slices.Compact(marks)
+	old := marks[:max(0, len(marks)-keptStates)]
+	for _, name := range names {
+		if _, mark, ok := strings.Cut(name, lostMark); ok && slices.Contains(old, mark) {
+			if err := disk.RemoveAll(s.fs, filepath.Join(s.dir, name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package consensus
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// controlTicks is the time between two looks at the configuration: 100 ms. A new node needs two of them to become a voter.
+const controlTicks = 2
+
+const awaitsMajority = "a majority must agree on a change of the voters or learners"
+
+// controlMembers makes the next change if one is due. It is called on each tick.
+func (r *Replica) controlMembers() {
+	if r.lead != r.id || r.wal == nil {
+		r.pending = nil
+		return
+	}
+	if !r.termCommitted {
+		return
+	}
+	joint := len(r.conf.GetVotersOutgoing()) > 0
+	if joint {
+		r.pending = []string{"the voters are changing; until this is complete, writes also need a majority of the former voters"}
+	}
+	if r.tick%controlTicks != 0 {
+		return
+	}
+	if joint { // raft ends a joint change when it applies an entry
+		if r.inFlight == 0 {
+			r.proposeEntry(nil)
+		}
+		return
+	}
+	if r.proposedConfChange() {
+		r.pending = []string{awaitsMajority}
+		return
+	}
+	cluster := r.machine.Cluster()
+	next := r.planner().plan()
+	r.pending = next.reasons
+	switch {
+	case next.handOver:
+		if !r.transferLeadership(next.successor) {
+			r.pending = append(r.pending, "this leader is to leave, and no other voter answers")
+		}
+	case next.change != nil:
+		r.pending = append(r.pending, awaitsMajority)
+		next.change.Expected = cluster.GetConfiguration().GetIndex()
+		if err := r.node.ProposeConfChange(encodeConfChange(next.change)); err != nil {
+			r.log.Debug("raft refused a configuration change", "error", err)
+		}
+	}
+}
+
+// planner returns a planner with what this leader knows.
+func (r *Replica) planner() *planner {
+	cluster := r.machine.Cluster()
+	return &planner{self: r.id, peers: cluster.GetPeers(), members: r.candidates(cluster), replaceAfter: r.cfg.ReplaceAfter}
+}
+
+// proposedConfChange reports whether the log has a configuration change that is not applied yet.
+func (r *Replica) proposedConfChange() bool {
+	if r.applied == r.lastIndex() {
+		return false
+	}
+	entries, err := r.storage.Entries(r.applied+1, r.lastIndex()+1, math.MaxUint64)
+	return err == nil && slices.ContainsFunc(entries, isConfChange)
+}
+
+func (r *Replica) candidates(c *statepb.Cluster) []candidate {
+	progress := make(map[uint64]tracker.Progress)
+	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { progress[id] = p })
+	var all []candidate
+	for _, mb := range c.GetMembers() {
+		m := candidate{id: mb.GetRaftId(), name: mb.GetName(), pid: mb.GetPid()}
+		p, takesPart := progress[m.id]
+		switch {
+		case takesPart && p.IsLearner:
+			m.role = learner
+		case takesPart:
+			m.role = voter
+		}
+		if m.id == r.id {
+			m.active, m.caughtUp, m.stopping = true, true, r.roles.stopping
+		} else if other := r.member(m.id); other != nil {
+			m.active = other.contact.connected && (!takesPart || r.isActive(other))
+			m.caughtUp = p.State == tracker.StateReplicate && p.Match+maxPromotionLag >= r.lastIndex()
+			m.silent = time.Duration(r.tick-max(other.heard, r.ledSince)) * tickInterval
+			m.stopping = r.isStopping(other)
+		}
+		all = append(all, m)
+	}
+	return all
+}

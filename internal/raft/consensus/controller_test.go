@@ -1,0 +1,83 @@
+package consensus
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// TestController runs the script in testdata/controller.txt. Its input is a peers list, the leader, and the members: for each its Raft
+// ID, name, PID, role, and whether it is behind, silent, gone or stopping. The output is the next configuration change, or what the leader waits for.
+func TestController(t *testing.T) {
+	datadriven.RunTest(t, "testdata/controller.txt", func(t *testing.T, d *datadriven.TestData) string {
+		p := planner{replaceAfter: 10 * time.Minute}
+		for line := range strings.Lines(d.Input) {
+			words := strings.Fields(line)
+			switch words[0] {
+			case "peers":
+				for _, w := range words[1:] {
+					var peer statepb.Peer
+					name, pid, _ := strings.Cut(w, "/")
+					if _, err := fmt.Sscan(pid, &peer.Pid); err != nil {
+						t.Fatal(err)
+					}
+					peer.Name = name
+					p.peers = append(p.peers, &peer)
+				}
+			case "leader":
+				if _, err := fmt.Sscan(words[1], &p.self); err != nil {
+					t.Fatal(err)
+				}
+			default:
+				p.members = append(p.members, parseCandidate(t, words))
+			}
+		}
+		return describePlan(p.plan())
+	})
+}
+
+func parseCandidate(t *testing.T, words []string) candidate {
+	m := candidate{active: true, caughtUp: true}
+	if _, err := fmt.Sscan(strings.Join(words[:3], " "), &m.id, &m.name, &m.pid); err != nil {
+		t.Fatal(err)
+	}
+	m.role = role(slices.Index([]string{"admitted", "learner", "voter"}, words[3]))
+	for _, w := range words[4:] {
+		switch w {
+		case "behind":
+			m.caughtUp = false
+		case "silent":
+			m.active, m.caughtUp, m.silent = false, false, time.Minute
+		case "stopping":
+			m.stopping = true
+		case "gone":
+			m.active, m.caughtUp, m.silent = false, false, time.Hour
+		default:
+			t.Fatalf("unknown word %q", w)
+		}
+	}
+	return m
+}
+
+func describePlan(p plannedChange) string {
+	var out strings.Builder
+	if c := p.change; c != nil {
+		fmt.Fprintf(&out, "voters %v learners %v removed %v\n", c.Voters, c.Learners, c.Removed)
+	}
+	if p.handOver {
+		out.WriteString("hand over leadership\n")
+	}
+	for _, reason := range p.reasons {
+		fmt.Fprintln(&out, reason)
+	}
+	if out.Len() == 0 {
+		return "nothing to do\n"
+	}
+	return out.String()
+}

@@ -1,0 +1,104 @@
+package consensus
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/kith-go/kith/internal/testutil/bubble"
+)
+
+// TestCrashDetection runs the scripts of testdata/crash_detection.txt (S12).
+func TestCrashDetection(t *testing.T) {
+	datadriven.RunTest(t, "testdata/crash_detection.txt", func(t *testing.T, d *datadriven.TestData) (result string) {
+		bubble.Test(t, func(t *testing.T) {
+			l := newTestLeader(t)
+			session := l.openSession(7)
+			for line := range strings.Lines(d.Input) {
+				if err := l.crashCommand(strings.TrimSpace(line)); err != nil {
+					d.Fatalf(t, "%s: %v", line, err)
+				}
+			}
+			synctest.Wait()
+			l.acknowledge()
+			result = "ended"
+			if l.hasSession(session) {
+				result = "open"
+			}
+		})
+		return result
+	})
+}
+
+// crashCommand runs a line of a script. Commands without an incarnation are about the connection to node 2.
+func (l *testLeader) crashCommand(line string) (err error) {
+	var voter, incarnation uint64
+	command, arg, _ := strings.Cut(line, " ")
+	switch command {
+	case "connect":
+		_, err = fmt.Sscan(arg, &incarnation)
+		l.connect(incarnation)
+	case "heard-of":
+		_, err = fmt.Sscan(arg, &incarnation)
+		inLoop(l.t, l.Replica, func() { l.heardOf(2, incarnation) })
+	case "report":
+		_, err = fmt.Sscanf(arg, "voter=%d incarnation=%d", &voter, &incarnation)
+		l.reportCrash(voter, incarnation)
+	case "crash": // its connections are closed, and new ones are refused
+		l.crash()
+	case "time-out": // its connection times out, and new ones are refused
+		l.disconnect(syscall.ETIMEDOUT)
+	case "no-answer": // its connection is closed, and new ones are not answered
+		l.setDialError(context.DeadlineExceeded)
+		inLoop(l.t, l.Replica, func() { l.disconnected(2, io.EOF) })
+	case "refuse": // new connections are refused, and the present one, if any, stays
+		l.setDialError(errConnRefused)
+		inLoop(l.t, l.Replica, func() { l.connectionLost(2, io.EOF) })
+	case "new-term":
+		l.depose()
+		l.elect()
+		synctest.Wait()
+	case "wait":
+		var d time.Duration
+		d, err = time.ParseDuration(arg)
+		l.stayLeader(d)
+	case "no-crash-detection":
+		inLoop(l.t, l.Replica, func() { l.cfg.NoCrashDetection = true })
+	default:
+		err = fmt.Errorf("unknown command")
+	}
+	return err
+}
+
+// A crashed node is probed once a second while it has a session, and not any more afterwards.
+func TestProbesEnd(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l := newTestLeader(t)
+		session := l.openSession(7)
+		l.connect(7)
+		l.crash()
+		before := l.probes.Load()
+		l.stayLeader(10 * time.Second)
+		if n := l.probes.Load() - before; n < 8 || n > 11 {
+			t.Errorf("%d probes in ten seconds", n)
+		}
+		l.reportCrash(3, 7)
+		l.acknowledge()
+		if l.hasSession(session) {
+			t.Fatal("the session is still open")
+		}
+		l.stayLeader(time.Second)
+		before = l.probes.Load()
+		l.stayLeader(time.Minute)
+		if n := l.probes.Load() - before; n != 0 {
+			t.Errorf("%d probes of a node without a session", n)
+		}
+	})
+}

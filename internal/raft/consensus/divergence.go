@@ -1,0 +1,148 @@
+package consensus
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"path/filepath"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/storage/disk"
+)
+
+// A voter whose disk returns to an earlier copy forgets votes and acknowledgements. With another
+// voter it can then elect a leader that lacks committed entries, even a second one for the same
+// term. Raft assumes that this never happens: it does not look at committed entries again, and
+// takes entries with the same index and term for the same. So followers compare (S3):
+//
+//   - the terms and the data of a leader's entries with their own;
+//   - the entry that precedes an append, and that of a read index, by a fingerprint in a field that
+//     raft and release 0.3.0 ignore;
+//   - a read index with what they had applied when they asked for it;
+//   - a snapshot with their own state, before they install it.
+//
+// A follower that finds a contradiction may have the only copy of acknowledged writes. It halts,
+// and keeps its state.
+
+// fingerprintBytes is how much of an entry is hashed. An entry begins with the agreed time, and the
+// proposer and number of its first command.
+const fingerprintBytes = 256
+
+// fingerprint identifies the data of an entry. It is never 0.
+func fingerprint(data []byte) uint64 {
+	return uint64(len(data)+1)<<32 | uint64(crc32.ChecksumIEEE(data[:min(len(data), fingerprintBytes)]))
+}
+
+// entryAt returns an entry of this node's log, nil if it is discarded or not written yet.
+func (r *Replica) entryAt(index uint64) *pb.Entry {
+	if index > r.lastIndex() {
+		return nil
+	}
+	entries, err := r.storage.Entries(index, index+1, math.MaxUint64)
+	if err != nil || len(entries) == 0 {
+		return nil
+	}
+	return entries[0]
+}
+
+// addFingerprint describes the entry at the index of an append or of a read index.
+func (r *Replica) addFingerprint(m *pb.Message) {
+	isAppend := m.GetType() == pb.MsgApp
+	if !isAppend && m.GetType() != pb.MsgReadIndexResp {
+		return
+	}
+	if e := r.entryAt(m.GetIndex()); e != nil && (!isAppend || e.GetTerm() == m.GetLogTerm()) {
+		m.LogTerm, m.Vote = e.Term, new(fingerprint(e.GetData()))
+	}
+}
+
+// contradicts returns the index at which a message of the leader contradicts this node's log, 0 if
+// it does not.
+func (r *Replica) contradicts(m *pb.Message) uint64 {
+	if m.GetType() != pb.MsgApp && m.GetType() != pb.MsgReadIndexResp || m.GetTerm() < r.term || m.GetLogTerm() == 0 {
+		return 0
+	}
+
+	sameFingerprint := func(own []byte) bool { return m.GetVote() == 0 || m.GetVote() == fingerprint(own) }
+	if !r.isConsistent(m.GetIndex(), m.GetLogTerm(), sameFingerprint) {
+		return m.GetIndex()
+	}
+	if m.GetType() != pb.MsgApp {
+		return 0
+	}
+
+	for _, e := range m.GetEntries() {
+		if !r.isConsistent(e.GetIndex(), e.GetTerm(), func(own []byte) bool { return bytes.Equal(own, e.GetData()) }) {
+			return e.GetIndex()
+		}
+	}
+	return 0
+}
+
+// isConsistent reports whether a correct leader can have an entry of this term at this index.
+// sameData compares that entry with this node's.
+func (r *Replica) isConsistent(index, term uint64, sameData func(own []byte) bool) bool {
+	if index > r.lastIndex() {
+		return true
+	}
+	if own := r.entryAt(index); own != nil {
+		if own.GetTerm() == term {
+			return sameData(own.GetData())
+		}
+		return index > r.hard.GetCommit()
+	}
+
+	// The entry is committed and discarded. Only the term of the last such entry is known.
+	first, _ := r.storage.FirstIndex()
+	last, _ := r.storage.Term(first - 1)
+	return term == last || term < last && index < first-1
+}
+
+// checkDiscarded begins a read if an append is about entries that this node has discarded. They cannot
+// be compared, but the read index shows whether the leader lacks committed entries.
+func (r *Replica) checkDiscarded(m *pb.Message) {
+	if m.GetType() != pb.MsgApp || len(r.reads.rounds) > 0 {
+		return
+	}
+	if first, _ := r.storage.FirstIndex(); m.GetIndex()+1 < first && !r.reads.waiting() {
+		_ = r.reads.add(&read{done: func(uint64, error) {}}) // fails only when the replica has ended
+	}
+}
+
+// errDiverged means that the leader contradicts what this node has.
+var errDiverged = errors.New("its state has diverged from that of the leader")
+
+// diverge halts the replica, and records that in the state directory: the leader may send a
+// snapshot next time, in which the contradiction cannot be seen any more.
+func (r *Replica) diverge(leader uint64, what string) {
+	what = fmt.Sprintf("%s: %s", r.name(leader), what)
+	if err := disk.WriteFile(r.cfg.FS, filepath.Join(r.cfg.Dir, divergedFile), []byte(what)); err != nil {
+		r.log.Error("cannot record the divergence in the state directory", "dir", r.cfg.Dir, "error", err)
+	}
+	r.fail(r.diverged(what))
+}
+
+func (r *Replica) diverged(what string) error {
+	return &HaltError{fmt.Errorf("%w (%s), most likely because the disk of a voter was rolled back to an earlier copy; "+
+		"this node may have acknowledged writes that the others lack: to continue with its state, stop all nodes and run "+
+		"`kith recover --dir %[3]s`; to continue with theirs, stop this node, move %[3]s away, and start it", errDiverged, what, r.cfg.Dir)}
+}
+
+// compare halts the replica, and returns an error, if the state in a snapshot from another member
+// contradicts this node's. It blocks while it reads all keys.
+func (r *Replica) compare(received *state.Machine, from uint64) error {
+	own, err := r.Snapshot(r.ctx)
+	if err != nil || own.Index() > received.Index() {
+		return err
+	}
+
+	contradiction := received.Contradiction(own)
+	if contradiction != nil {
+		r.diverge(from, "in its snapshot, "+contradiction.Error())
+	}
+	return contradiction
+}

@@ -1,0 +1,68 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"path/filepath"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/snapshot"
+	"github.com/kith-go/kith/internal/storage/wal"
+)
+
+// ReadState returns the state in the directory of a replica that does not run. Its whole log is applied, also the entries that the replica
+// does not know to be committed: a majority may have acknowledged them. Of cfg it uses Cluster, Self, FS, Dir and Log. Damaged or lost
+// state is outcome.ErrStateLost. The caller must lock the directory.
+//
+// It also reads the state of a member that must not take part any more, because an fsync has failed or the leader has contradicted it:
+// such a log may lack entries, but those that it has were verified.
+func ReadState(cfg Config) (m *state.Machine, err error) {
+	r := &Replica{cfg: cfg, id: cfg.Self, log: cfg.Log}
+	r.ctx, r.cancel = context.WithCancelCause(context.Background())
+	defer r.cancel(nil)
+	if err := r.open(); err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, r.closeLog()) }()
+	if err := r.startRaft(); err != nil { // it applies configuration changes
+		return nil, err
+	}
+	if r.applied == r.lastIndex() {
+		return r.machine, nil
+	}
+	entries, err := r.storage.Entries(r.applied+1, r.lastIndex()+1, math.MaxUint64)
+	for _, e := range entries {
+		if isConfChange(e) {
+			err = r.applyConfChange(e)
+		} else {
+			_, err = r.machine.Apply(e.GetIndex(), e.GetTerm(), e.GetData())
+		}
+		if err != nil {
+			break
+		}
+	}
+	return r.machine, err
+}
+
+// CreateState stores the state of a cluster with one member in an empty directory, from which that member can start.
+func CreateState(fs disk.FS, dir string, m *state.Machine, log *slog.Logger) error {
+	snaps, err := snapshot.OpenStore(fs, filepath.Join(dir, snapshotDir))
+	if err != nil {
+		return err
+	}
+	if err := writeSnapshot(snaps, m.Snapshot()); err != nil {
+		return err
+	}
+	l, _, err := wal.Open(fs, filepath.Join(dir, logDir), wal.Options{Log: log})
+	if err != nil {
+		return err
+	}
+	err = errors.Join(l.Reset(m.Index(), m.Term(), wal.State{Term: m.Term(), Commit: m.Index()}), l.Close())
+	if err != nil {
+		return err
+	}
+	return writeMember(fs, dir, m.Cluster().GetId(), m.Cluster().GetMembers()[0].GetRaftId())
+}

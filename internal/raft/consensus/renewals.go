@@ -1,0 +1,78 @@
+package consensus
+
+import (
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/kith-go/kith/internal/net/link"
+)
+
+const (
+	// A renewal is requested again after minRenewRetry, and each time after twice as long, up to maxRenewRetry.
+	minRenewRetry = 250 * time.Millisecond
+	maxRenewRetry = time.Second
+)
+
+// renewal is a request to renew a session, and its confirmation.
+type renewal struct {
+	Session uint64
+	// Nonce is different for each request of a node. The first one of a process is random, so that a confirmation for a
+	// former process is not mistaken for one of this process.
+	Nonce uint64
+}
+
+// pendingRenewals are this node's requests that the leader has not confirmed yet.
+type pendingRenewals struct {
+	mu        sync.Mutex // guards the fields below
+	nonce     uint64     // the latest one
+	confirmed map[renewal]chan struct{}
+}
+
+func newPendingRenewals() pendingRenewals {
+	return pendingRenewals{nonce: rand.Uint64(), confirmed: make(map[renewal]chan struct{})}
+}
+
+// add returns a new request, and a channel that is closed when it is confirmed.
+func (p *pendingRenewals) add(session uint64) (renewal, <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.nonce++
+	request, confirmed := renewal{session, p.nonce}, make(chan struct{})
+	p.confirmed[request] = confirmed
+	return request, confirmed
+}
+
+func (p *pendingRenewals) remove(request renewal) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.confirmed, request)
+}
+
+func (p *pendingRenewals) confirm(requests []renewal) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, request := range requests {
+		if confirmed := p.confirmed[request]; confirmed != nil {
+			close(confirmed)
+			delete(p.confirmed, request)
+		}
+	}
+}
+
+// requestRenewal asks the leader to renew a session. It returns false if there is none, or no connection to it. It does not wait for
+// the Raft loop, which a slow disk can block.
+func (r *Replica) requestRenewal(request renewal) bool {
+	switch lead := r.leader.Load(); lead {
+	case raft.None:
+		return false
+	case r.id:
+		received := r.clock()
+		r.inbox.do(func() { r.renew(r.id, received, []renewal{request}) })
+		return true
+	default:
+		return r.send(lead, link.KindRenew, encodeValues(request))
+	}
+}

@@ -1,0 +1,272 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+)
+
+// startSingleInBubble starts a cluster of one in virtual time.
+func startSingleInBubble(t *testing.T) *Replica {
+	origin := time.Now()
+	return startSingle(t, memdisk.New(), func() time.Duration { return time.Since(origin) }, 5*time.Second, slog.New(slog.DiscardHandler))
+}
+
+// A client's session lasts while it is renewed, and its TTL longer. Then the client gets another one.
+func TestClientSession(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const ttl = 2 * time.Second
+		r := startSingleInBubble(t)
+		s, err := r.ClientSession(t.Context(), "client", ttl)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if again, err := r.ClientSession(t.Context(), "client", time.Hour); err != nil || again != s || again.TTL != ttl {
+			t.Errorf("the second call returned %+v, %v; want the same session", again, err)
+		}
+		other, err := r.ClientSession(t.Context(), "other", ttl)
+		if err != nil || other.ID == s.ID {
+			t.Errorf("another client gets %+v, %v", other, err)
+		}
+		for range 10 {
+			time.Sleep(ttl * 3 / 4)
+			if err := s.Renew(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if other.Context().Err() == nil || r.hasSession(other.ID) {
+			t.Error("a session that was not renewed is still open")
+		}
+		if cause := context.Cause(other.Context()); !errors.Is(cause, outcome.ErrSessionEnded) {
+			t.Errorf("the cause of its context is %v", cause)
+		}
+		before := time.Now()
+		if err := s.Renew(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		<-s.Context().Done()
+		if took := time.Since(before); took < longest(ttl) || took > longest(ttl)+3*tickInterval {
+			t.Errorf("the session ended %v after its last renewal, its TTL is %v", took, ttl)
+		}
+		err = s.Renew(t.Context())
+		if !errors.Is(err, outcome.ErrSessionEnded) || outcome.Of(err) != outcome.NotDone {
+			t.Errorf("renewing it after its end: %v", err)
+		}
+		next, err := r.ClientSession(t.Context(), "client", ttl)
+		if err != nil || next.ID == s.ID || next.Context().Err() != nil {
+			t.Errorf("the next one is %+v, %v", next, err)
+		}
+	})
+}
+
+// End ends the context first, and may be called twice. If the cluster did not receive it, the client gets the same session again.
+func TestEndClientSession(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startSingleInBubble(t)
+		s, err := r.ClientSession(t.Context(), "client", time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		gone, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := s.End(gone); !errors.Is(err, context.Canceled) || s.Context().Err() == nil || !r.hasSession(s.ID) {
+			t.Errorf("%v", err)
+		}
+		again, err := r.ClientSession(t.Context(), "client", time.Minute)
+		if err != nil || again.ID != s.ID || again.Context().Err() != nil {
+			t.Fatalf("%+v, %v", again, err)
+		}
+		for range 2 {
+			if err := again.End(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		if r.hasSession(s.ID) || again.Context().Err() == nil {
+			t.Error("the session is still open")
+		}
+		r.sessions.mu.Lock()
+		defer r.sessions.mu.Unlock()
+		if len(r.sessions.clients) != 0 {
+			t.Errorf("%d handles are left", len(r.sessions.clients))
+		}
+	})
+}
+
+func TestClientSessionRefused(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startSingleInBubble(t)
+		for client, ttl := range map[string]time.Duration{"": time.Minute, "short": time.Millisecond, "negative": -time.Second, "odd\xff": time.Minute} {
+			if s, err := r.ClientSession(t.Context(), client, ttl); err == nil || outcome.Of(err) != outcome.NotDone {
+				t.Errorf("%q with %v: %v, %v", client, ttl, s, err)
+			}
+		}
+		_, err := r.Propose(t.Context(), &statepb.Command{Op: &statepb.Command_SetLimits{SetLimits: &statepb.SetLimits{Limits: &statepb.Limits{Sessions: 1}}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.ClientSession(t.Context(), "one", time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.ClientSession(t.Context(), "two", time.Minute); !errors.Is(err, outcome.ErrOverloaded) {
+			t.Errorf("one too many: %v", err)
+		}
+		r.Close()
+		if _, err := r.ClientSession(t.Context(), "one", time.Minute); !errors.Is(err, outcome.ErrClosed) {
+			t.Errorf("after Close: %v", err)
+		}
+	})
+}
+
+// A confirmation counts for one request only, and processes begin with different nonces.
+func TestRenewalsAreConfirmed(t *testing.T) {
+	q := newPendingRenewals()
+	done := func(c <-chan struct{}) bool {
+		select {
+		case <-c:
+			return true
+		default:
+			return false
+		}
+	}
+	a, aConfirmed := q.add(7)
+	b, bConfirmed := q.add(8)
+	q.confirm([]renewal{{8, a.Nonce}, {7, a.Nonce + 5}})
+	if done(aConfirmed) || done(bConfirmed) {
+		t.Error("the confirmation of another request was taken")
+	}
+	if q.confirm([]renewal{b, b}); !done(bConfirmed) {
+		t.Error("not confirmed")
+	}
+	q.remove(a)
+	if q.confirm([]renewal{a}); done(aConfirmed) {
+		t.Error("a removed request was confirmed")
+	}
+	if second := newPendingRenewals(); second.nonce-q.nonce < 1<<20 || q.nonce-second.nonce < 1<<20 {
+		t.Errorf("nonces begin at %d and at %d", q.nonce, second.nonce)
+	}
+}
+
+// After EndSession a node opens no other session: nothing would end it.
+func TestNoSessionAfterEndSession(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startSingleInBubble(t)
+		s, err := r.Session(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			if err := r.EndSession(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		if r.hasSession(s.ID) || s.Context().Err() == nil {
+			t.Error("the session is still open")
+		}
+		if of, err := r.ClientSession(t.Context(), "client", time.Minute); err != nil || of.End(t.Context()) != nil {
+			t.Errorf("a client's: %v", err)
+		}
+		next, err := r.Session(t.Context())
+		if !errors.Is(err, outcome.ErrClosed) || outcome.Of(err) != outcome.NotDone {
+			t.Errorf("the next one: %v, %v", next, err)
+		}
+		r.View(func(m *state.Machine) {
+			for s := range m.Sessions() {
+				t.Errorf("session %d is open", s.ID)
+			}
+		})
+	})
+}
+
+// Ending a session at the moment of its expiry is no error.
+func TestEndRacesExpiry(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := startSingleInBubble(t)
+		const ttl = time.Second
+		for early := -3 * tickInterval; early <= 3*tickInterval; early += tickInterval / 5 {
+			s, err := r.ClientSession(t.Context(), "client", ttl)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(longest(ttl) - early)
+			if err := s.End(t.Context()); err != nil {
+				t.Errorf("ended %v before its deadline: %v", early, err)
+			}
+			if r.hasSession(s.ID) || s.Context().Err() == nil {
+				t.Errorf("ended %v before its deadline, and still open", early)
+			}
+		}
+	})
+}
+
+// A session that took most of its TTL to open is renewed in time.
+func TestSessionOpensSlowly(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestLeader(t)
+		defer c.Close()
+		c.acknowledge() // its registration as a proposer
+		lasts := shortest(c.cfg.SessionTTL) - c.cfg.SessionGrace
+		alive := func(until time.Time) {
+			for time.Now().Before(until) {
+				c.receive(message(pb.MsgHeartbeatResp, 2, c.term)) // it still leads, and nothing is committed
+				time.Sleep(tickInterval)
+			}
+		}
+		opened := make(chan *Session, 1)
+		began := time.Now()
+		go func() {
+			s, err := c.Session(t.Context())
+			if err != nil {
+				t.Error(err)
+			}
+			opened <- s
+		}()
+		alive(began.Add(lasts - c.cfg.SessionTTL/10))
+		c.acknowledge()
+		s := <-opened
+		if s == nil {
+			return
+		}
+		for time.Since(began) < lasts+c.cfg.SessionTTL/10 {
+			c.confirmRounds()
+		}
+		if err := s.ctx.Err(); err != nil {
+			t.Errorf("it ended although renewals were confirmed at once: %v", context.Cause(s.ctx))
+		}
+	})
+}
+
+// A session ends for its holder by the boot-time clock, also if the machine was suspended and Go's timers did not run (S11).
+func TestSessionAfterSuspend(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var slept atomic.Int64
+		origin := time.Now()
+		clock := func() time.Duration { return time.Since(origin) + time.Duration(slept.Load()) }
+		r := startSingle(t, memdisk.New(), clock, time.Hour, slog.New(slog.DiscardHandler))
+		s, err := r.Session(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		slept.Store(int64(3 * time.Hour)) // suspended
+		synctest.Wait()
+		if again, err := r.Session(t.Context()); err == nil && again == s {
+			t.Error("Session still returns a session whose deadline passed hours ago")
+		}
+		time.Sleep(2 * time.Second)
+		if s.Context().Err() == nil {
+			t.Error("the session is still valid two seconds after the machine has resumed")
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/outcome"
+)
+
+// TransferLeader makes the voter with this name the leader, or any other voter than the present leader if name is "". It blocks until
+// [Replica.Status] shows that, or until ctx ends. ErrInvalid means that the name is not that of a voter, ErrUnreachable that the voter
+// does not answer.
+func (r *Replica) TransferLeader(ctx context.Context, name string) error {
+	former, asked := "", false
+	for {
+		s := r.status.Load()
+		if former == "" {
+			former = s.Leader
+		}
+		if s.Leader != "" && (s.Leader == name || name == "" && s.Leader != former) {
+			return nil
+		}
+		to, err := findVoter(s, name, former)
+		if err != nil {
+			return r.failed(err, unknownIf(asked))
+		}
+		if r.ctx.Err() != nil {
+			return r.failed(context.Cause(r.ctx), unknownIf(asked))
+		}
+
+		asked = true
+		r.inbox.do(func() {
+			switch {
+			case r.name(r.lead) != s.Leader: // since the last tick another one leads
+			case r.lead == r.id:
+				r.transferLeadership(to)
+			default:
+				r.send(r.lead, link.KindTransfer, binary.AppendUvarint(nil, to))
+			}
+		})
+		if !sleep(ctx, tickInterval) {
+			err := r.timedOut(ctx)
+			if !errors.Is(err, outcome.ErrNoQuorum) && name != "" {
+				err = fmt.Errorf("%w: %s has not taken over: it does not answer %s, or lacks a part of the log", outcome.ErrUnreachable, name, s.Leader)
+			}
+			return r.failed(err, outcome.Unknown)
+		}
+	}
+}
+
+// findVoter returns the Raft ID of the voter with this name. Without a name it returns raft.None if any voter other than the leader
+// answers.
+func findVoter(s *Status, name, leader string) (id uint64, err error) {
+	var voters []string
+	for _, m := range s.Members {
+		if m.Voter {
+			voters = append(voters, m.Name)
+		}
+	}
+	i := slices.IndexFunc(s.Members, func(m MemberStatus) bool {
+		return m.Voter && (m.Name == name || name == "" && m.Name != leader && m.Connected)
+	})
+	switch {
+	case i < 0 && name == "":
+		return raft.None, fmt.Errorf("%w: no other voter answers", outcome.ErrUnreachable)
+	case i < 0:
+		return raft.None, fmt.Errorf("%w: %s is not a voter; the voters are %s", outcome.ErrInvalid, name, strings.Join(voters, ", "))
+	case !s.Members[i].Connected:
+		return raft.None, fmt.Errorf("%w: %s does not answer", outcome.ErrUnreachable, name)
+	case name == "":
+		return raft.None, nil
+	}
+	return s.Members[i].RaftID, nil
+}
+
+// transferLeadership begins to transfer leadership from this node to a voter, or to the one that has most of the log if to is raft.None. It
+// returns false if that voter, or every one, is silent or stops: raft accepts no proposals during a transfer.
+func (r *Replica) transferLeadership(to uint64) bool {
+	var best, match uint64
+	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
+		other := r.member(id) // p.RecentActive is false for everyone once in each election timeout
+		if other == nil || kind != raft.ProgressTypePeer || !r.isActive(other) || r.isStopping(other) {
+			return
+		}
+		if p.Match > match && (to == raft.None || id == to) {
+			best, match = id, p.Match
+		}
+	})
+	if best == 0 {
+		return false
+	}
+	r.node.TransferLeader(best)
+	return true
+}

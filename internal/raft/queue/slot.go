@@ -1,0 +1,213 @@
+package queue
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// Slot is a position in a queue, from entering to leaving. Its methods are safe for concurrent use.
+type Slot struct {
+	manager *Manager
+	watch   *watch
+	session replica.Session
+	name    slotName
+
+	// ctx is a child of the session's context.
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	// entered is closed when the cluster has answered. The next fields are set before.
+	entered chan struct{}
+	token   uint64
+	result  *statepb.Result
+	err     error
+
+	// ended is closed when the slot is known not to be in the queue. leaveErr is set before: what Leave returns.
+	ended    chan struct{}
+	leaveErr error
+
+	// Guarded by watch.mu.
+	leaving  bool
+	gone     bool   // from the queue
+	look     uint64 // the last one that found the slot
+	position int    // at that time
+	holds    bool   // at that time
+	waits    []*wait
+}
+
+// wait is a call of Await.
+type wait struct {
+	n    int
+	done chan struct{} // closed when the slot holds and is among the first n
+}
+
+// valuesOf is a context with the values of another one.
+type valuesOf struct {
+	context.Context
+	values context.Context
+}
+
+// Value asks the embedded context first, so that package context recognizes it and ends children synchronously.
+func (c *valuesOf) Value(key any) any {
+	if v := c.Context.Value(key); v != nil {
+		return v
+	}
+	return c.values.Value(key)
+}
+
+// Token returns the fencing token.
+func (s *Slot) Token() uint64 { return s.token }
+
+// Member returns the member name. See Name.
+func (s *Slot) Member() string { return s.name.member }
+
+// Session returns the ID of the session that owns the slot.
+func (s *Slot) Session() uint64 { return s.session.ID }
+
+// Context ends when the owner can no longer rely on the slot. The cause is ErrLeft, ErrRevoked, ErrLost or that of the
+// session's context. It has the values of Enter's context.
+func (s *Slot) Context() context.Context { return s.ctx }
+
+func (s *Slot) queue() *statepb.QueueName {
+	return &statepb.QueueName{Kind: s.name.kind, Name: s.name.name}
+}
+
+// Position returns the slot's position in this node's state, where 0 is the head and -1 means that it is not in the
+// queue, and whether it holds and is not revoked.
+func (s *Slot) Position() (position int, holds bool) {
+	position = -1
+	err := s.manager.replica.View(func(m *state.Machine) {
+		q, _ := m.Queue(s.name.kind, s.name.name)
+		if i, ok := q.Find(s.token); ok {
+			position, holds = i, i < q.Holding() && !q.Slots[i].Revoked
+		}
+	})
+	if err != nil {
+		return -1, false
+	}
+	return position, holds
+}
+
+// Await blocks until the slot holds and is among the first n, or until ctx or the slot's context ends. It returns the
+// cause of that. The slot stays in the queue in any case.
+func (s *Slot) Await(ctx context.Context, n int) error {
+	w := &wait{n: n, done: make(chan struct{})}
+	s.watch.addWait(s, w)
+	defer s.watch.removeWait(s, w)
+	select {
+	case <-w.done: // even if ctx has ended
+		return context.Cause(s.ctx)
+	default:
+	}
+	select {
+	case <-w.done:
+	case <-s.ctx.Done():
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return context.Cause(s.ctx)
+}
+
+// Leave ends the slot's context and then removes the slot from the queue. It blocks until that is done, or until ctx or
+// the node ends. If ctx ends first, the outcome is Unknown and leaving continues in the background. If the slot was lost
+// before, the error is the cause, with the outcome NotDone. Further calls return the same.
+func (s *Slot) Leave(ctx context.Context) error {
+	s.Abandon()
+	select {
+	case <-s.ended:
+		return s.leaveErr
+	default:
+	}
+	select {
+	case <-s.ended:
+		return s.leaveErr
+	case <-ctx.Done():
+	}
+	e := outcome.With("", "", s.manager.explain(ctx), outcome.Unknown).(*outcome.Error)
+	e.Outcome = outcome.Unknown
+	e.Hint = strings.TrimSuffix("it continues in the background; "+e.Hint, "; ")
+	return e
+}
+
+// Abandon is Leave without waiting.
+func (s *Slot) Abandon() {
+	s.watch.mu.Lock()
+	first := !s.leaving
+	s.leaving = true
+	s.watch.mu.Unlock()
+	s.cancel(ErrLeft)
+	if first && !s.manager.start(s.leave) {
+		s.leave() // takes no time: the session has ended with the node
+	}
+}
+
+func (s *Slot) isLeaving() bool {
+	s.watch.mu.Lock()
+	defer s.watch.mu.Unlock()
+	return s.leaving
+}
+
+// enter proposes to add the slot. It repeats that until the session ends: a command that was given up could still be
+// committed, after the one that leaves.
+func (s *Slot) enter(cmd *statepb.Enter) {
+	s.result, s.err = s.manager.propose(s.session.Context, &statepb.Command{Op: &statepb.Command_Enter{Enter: cmd}})
+	switch {
+	case s.err == nil && s.result.Code == statepb.Result_OK:
+		s.token = s.result.Token
+		s.watch.add(s)
+	case outcome.Of(s.err) == outcome.Unknown:
+		defer s.Abandon()
+	default:
+		s.end(nil)
+	}
+	close(s.entered)
+}
+
+// leave removes the slot from the queue. It repeats that until the cluster has answered or the session has ended.
+func (s *Slot) leave() {
+	<-s.entered
+	select {
+	case <-s.ended: // it did not enter, or is gone
+		return
+	default:
+	}
+	ctx := s.session.Context
+	cmd := &statepb.Command{Op: &statepb.Command_Leave{Leave: &statepb.Leave{
+		Queue: s.queue(), Session: s.session.ID, Member: s.name.member, Token: s.token,
+	}}}
+	for attempt := 1; ; attempt++ {
+		result, err := s.manager.propose(ctx, cmd)
+		if err == nil {
+			if result.Code != statepb.Result_OK && attempt == 1 { // else an earlier attempt has succeeded
+				s.end(lost(s.watch.lossCause(s)))
+			}
+			s.end(nil)
+			return
+		}
+		select {
+		case <-time.After(min(time.Duration(attempt)*10*time.Millisecond, time.Second)):
+		case <-ctx.Done():
+			s.end(lost(context.Cause(ctx)))
+			return
+		}
+	}
+}
+
+// lost returns the error of Leave for a slot that was lost before.
+func lost(cause error) error { return NotDone("", "", cause, "it was lost before") }
+
+// end notes that the slot is not in the queue. Only the first call counts.
+func (s *Slot) end(err error) {
+	if s.watch.remove(s) {
+		s.leaveErr = err
+		s.cancel(ErrLost)
+		close(s.ended)
+		s.manager.remove(s)
+	}
+}

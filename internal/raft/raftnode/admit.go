@@ -1,0 +1,92 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/bootstrap"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// InitialState is the replicated state that the bootstrap record describes. It is the same on all
+// members, so it contains nothing of this node's own.
+func InitialState(r *bootstrap.Record) *statepb.Cluster {
+	c := &statepb.Cluster{
+		Id: r.ClusterID, Feature: 1, NextMember: uint64(len(r.Members)) + 1,
+		Configuration: &statepb.Configuration{Index: 1},
+	}
+	for _, m := range r.Members {
+		c.Members = append(c.Members, &statepb.Member{RaftId: m.RaftID, Name: m.Name, Pid: m.PID, Directory: m.Directory})
+		c.Configuration.Voters = append(c.Configuration.Voters, m.RaftID)
+	}
+	return c
+}
+
+// admit makes another node a member, in the log, and returns its Raft ID (S3).
+func (n *Node) admit(ctx context.Context, name string, pid uint32, directory string) (raftID uint64, err error) {
+	replica := n.current()
+	if replica == nil {
+		return 0, errors.New("kith: this node has no replica")
+	}
+	if n.cfg.Dir == "" { // the cluster would end with this process (S6)
+		return 0, errors.New("kith: this node keeps its state in memory and admits no others: restart it with the present peers list")
+	}
+	if _, revision := n.AgreedPeers(); revision == 0 {
+		return 0, errors.New("kith: the members have not agreed on the peers list yet")
+	}
+	result, err := replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_Admit{
+		Admit: &statepb.Admit{Name: name, Pid: pid, Directory: directory},
+	}})
+	switch {
+	case err != nil:
+		return 0, err
+	case result.GetCode() == statepb.Result_OK:
+		return result.GetMember(), nil
+	case result.GetCode() == statepb.Result_NOT_LISTED:
+		return 0, bootstrap.ErrNotMember
+	}
+	return 0, fmt.Errorf("the cluster does not admit %s: %v %s", name, result.GetCode(), result.GetDetail())
+}
+
+// Refuse returns why a handshake is refused: the caller's release is too old for the cluster (S9), or it
+// is a member that has left the cluster, and may not know that. Nil accepts it.
+func (n *Node) Refuse(hello link.Hello) *link.Refusal {
+	replica := n.current()
+	if replica == nil || hello.Purpose == link.Probe {
+		return nil
+	}
+
+	if err := checkFeature(replica, hello.Identity); err != nil {
+		return &link.Refusal{Code: link.CodeTooOld, Text: err.Error()}
+	}
+	if (hello.Purpose == link.Raft || hello.Purpose == link.Snapshot) && replica.IsRemoved(hello.RaftID) {
+		return &link.Refusal{Code: link.CodeRemoved, Text: fmt.Sprintf("member %d was removed from the cluster", hello.RaftID)}
+	}
+	return nil
+}
+
+// checkFeature returns an error if another node could not apply the log.
+func checkFeature(replica *consensus.Replica, other link.Identity) error {
+	supported, level := max(other.Feature, 1), replica.Feature()
+	if supported >= level {
+		return nil
+	}
+	return fmt.Errorf("%s is too old for this cluster: it supports feature level %d, and the cluster has level %d; "+
+		"install the release that the other nodes run", other.Name, supported, level)
+}
+
+// checkRefusal ends a membership if err is a refusal that every member would repeat.
+func (m membership) checkRefusal(err error) {
+	refusal, ok := errors.AsType[*link.Refusal](err)
+	switch {
+	case !ok:
+	case refusal.Code == link.CodeRemoved:
+		m.end(outcome.ErrRemoved)
+	case refusal.Code == link.CodeTooOld:
+		m.end(&consensus.HaltError{Err: refusal})
+	}
+}

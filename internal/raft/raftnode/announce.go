@@ -1,0 +1,65 @@
+package raftnode
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/peers"
+)
+
+const (
+	// announcePause is the time between two announcements, and the limit of each. It is half of listenTime.
+	announcePause = time.Second
+	// maxAnnouncements bounds the peers that are dialled at once.
+	maxAnnouncements = 64
+)
+
+// announce dials the listed peers that have no connection to this node, until it is closed. One that
+// starts with an empty disk and an outdated list learns from the handshake that its cluster exists
+// (S1). Raft does not suffice for that: it dials members only, and waits long for silent hosts.
+func (n *Node) announce() {
+	ticker := time.NewTicker(announcePause)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+		case <-n.running.Done():
+			return
+		}
+
+		replica := n.current()
+		if replica == nil || n.cfg.Dir == "" {
+			continue
+		}
+		if s := replica.Status(); s.State == "leader" || s.Leader == "" {
+			n.dialAll(unconnected(n.others(), s))
+		}
+	}
+}
+
+// unconnected returns the peers that are not connected members, a random choice if there are too many.
+func unconnected(list []*peers.Peer, s consensus.Status) []*peers.Peer {
+	list = slices.DeleteFunc(list, func(p *peers.Peer) bool {
+		return slices.ContainsFunc(s.Members, func(m consensus.MemberStatus) bool { return m.Name == p.Name && m.Connected })
+	})
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list[:min(len(list), maxAnnouncements)]
+}
+
+func (n *Node) dialAll(list []*peers.Peer) {
+	ctx, cancel := context.WithTimeout(n.running, announcePause)
+	defer cancel()
+
+	var wg sync.WaitGroup
+	for _, p := range list {
+		wg.Go(func() {
+			_, _, _ = n.link.Dial(ctx, link.Call{Name: p.Name, Addr: p.ControlEndpoint(), Purpose: link.Probe})
+		})
+	}
+	wg.Wait()
+}

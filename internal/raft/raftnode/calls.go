@@ -1,0 +1,241 @@
+package raftnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/bootstrap"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// Propose commits a command and returns its result. Like all calls, it waits for the bootstrap first, until ctx ends.
+func (n *Node) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
+	if err := n.calls.begin(); err != nil {
+		return nil, err
+	}
+	defer n.calls.end()
+	r, err := n.Replica(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.Propose(ctx, cmd)
+}
+
+// Barrier waits until this node has applied everything that was acknowledged before the call.
+func (n *Node) Barrier(ctx context.Context) error {
+	if err := n.calls.begin(); err != nil {
+		return err
+	}
+	defer n.calls.end()
+	r, err := n.Replica(ctx)
+	if err != nil {
+		return err
+	}
+	return r.Barrier(ctx)
+}
+
+// Ready is Barrier, and also waits until this node has the vote that it is due. From then on another node may stop.
+func (n *Node) Ready(ctx context.Context) error {
+	if n.Leaving() {
+		return errLeaving()
+	}
+	if err := n.calls.begin(); err != nil {
+		return err
+	}
+	defer n.calls.end()
+	r, err := n.Replica(ctx)
+	if err != nil {
+		return err
+	}
+	return r.Ready(ctx)
+}
+
+var errNoState = errors.New("kith: no state yet")
+
+// View runs fn with this node's copy of the state, which fn must not keep or change. It fails while there is none, or
+// only one that is catching up.
+func (n *Node) View(fn func(*state.Machine)) error {
+	if n.parent.Err() != nil {
+		return &outcome.Error{Op: "read state", Err: context.Cause(n.parent)}
+	}
+	if r := n.current(); r != nil && r.HasState() {
+		r.View(fn)
+		return nil
+	}
+	n.mu.Lock()
+	final := n.err
+	n.mu.Unlock()
+	err := cmp.Or(final, n.outsider(), errNoState)
+	return &outcome.Error{Op: "read state", Err: err, Hint: n.waitReason()}
+}
+
+// Subscribe returns the revisions of changes below a prefix; see consensus.Hub.
+func (n *Node) Subscribe(prefix string) (<-chan uint64, func()) { return n.hub.Subscribe(prefix) }
+
+// Listen calls fn after each change of the queue with this name; see consensus.Hub.
+func (n *Node) Listen(name string, fn func()) (cancel func()) { return n.hub.Listen(name, fn) }
+
+// Session returns this node's session, and opens one if there is none.
+func (n *Node) Session(ctx context.Context) (replica.Session, error) {
+	r, err := n.Replica(ctx)
+	if err != nil {
+		return replica.Session{}, err
+	}
+	s, err := r.Session(ctx)
+	if err != nil {
+		return replica.Session{}, err
+	}
+	return replica.Session{ID: s.ID, Context: s.Context()}, nil
+}
+
+// ClientSession returns the session of a client that is not a node, and opens one with this TTL if the
+// client has none.
+func (n *Node) ClientSession(ctx context.Context, client string, ttl time.Duration) (*consensus.Session, error) {
+	r, err := n.Replica(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.ClientSession(ctx, client, ttl)
+}
+
+// Context ends with the node, or when it has halted. Its cause is the reason. It does not end while the node returns
+// as a new member.
+func (n *Node) Context() context.Context { return n.usable }
+
+// Replica waits for the bootstrap and returns the replica. Its errors are *outcome.Error with the
+// outcome NotDone: ErrStateLost and ErrRemoved at once, ErrNotMember and ErrNoQuorum when ctx ends, ErrClosed.
+func (n *Node) Replica(ctx context.Context) (*consensus.Replica, error) {
+	for {
+		n.mu.Lock()
+		replica, err, changed := n.replica, n.err, n.changed
+		n.mu.Unlock()
+		if replica != nil {
+			return replica, nil
+		}
+		outsider := n.outsider()
+		if outsider != outcome.ErrNotMember { // this one can be added to the peers list at any moment
+			err = cmp.Or(err, outsider)
+		}
+		if err != nil {
+			return nil, n.waitError(err)
+		}
+		select {
+		case <-changed:
+		case <-time.After(250 * time.Millisecond): // bootstrap does not signal its phases
+			n.warnWaiting()
+		case <-n.parent.Done():
+			err = context.Cause(n.parent)
+		case <-ctx.Done():
+			err = fmt.Errorf("%w: %w", cmp.Or(outsider, outcome.ErrNoQuorum), context.Cause(ctx))
+		}
+		if err != nil {
+			return nil, n.waitError(err)
+		}
+	}
+}
+
+// outsider returns the error of calls on a node that the cluster has not admitted, nil if it may be admitted soon.
+func (n *Node) outsider() error {
+	switch s := n.bootstrap.State(); {
+	case s.Phase == bootstrap.NotMember:
+		return outcome.ErrNotMember
+	case s.Phase != bootstrap.Lost:
+		return nil
+	case errors.Is(s.Err, outcome.ErrRemoved):
+		return outcome.ErrRemoved
+	}
+	return outcome.ErrStateLost
+}
+
+func (n *Node) waitError(err error) error {
+	return &outcome.Error{Op: "wait for the cluster", Err: err, Hint: n.waitReason()}
+}
+
+// warnWaiting logs once a minute that calls wait for the bootstrap, and for which peers.
+func (n *Node) warnWaiting() {
+	if n.bootstrap.Listening() { // that is part of each first start
+		return
+	}
+
+	reason := n.waitReason()
+	n.mu.Lock()
+	due := reason != "" && n.replica == nil && (n.warned.IsZero() || time.Since(n.warned) >= time.Minute)
+	if due {
+		n.warned = time.Now()
+	}
+	n.mu.Unlock()
+	if due {
+		n.log.Warn("calls wait until the cluster is complete", "reason", reason)
+	}
+}
+
+// waitReason describes what the bootstrap waits for, "" if it does not wait.
+func (n *Node) waitReason() string {
+	n.mu.Lock()
+	problem := n.problem
+	n.mu.Unlock()
+	if problem != "" {
+		return problem
+	}
+	s := n.bootstrap.State()
+	var reasons []string
+	if s.Err != nil {
+		reasons = append(reasons, s.Err.Error())
+	}
+	reasons = append(reasons, waitingFor(s)...)
+	if len(reasons) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("this node is %s; %s", s.Phase, strings.Join(reasons, "; "))
+}
+
+func waitingFor(s bootstrap.State) (lines []string) {
+	for _, w := range s.Waiting {
+		lines = append(lines, w.Name+": "+w.Why)
+	}
+	return lines
+}
+
+// callGate counts calls under way, and refuses new ones once it is drained.
+type callGate struct {
+	open   atomic.Int64
+	closed atomic.Bool
+}
+
+// begin returns an error once the node is leaving. After nil the caller must call end.
+func (g *callGate) begin() error {
+	g.open.Add(1)
+	if g.closed.Load() {
+		g.open.Add(-1)
+		return errLeaving()
+	}
+	return nil
+}
+
+func errLeaving() error {
+	return &outcome.Error{Op: "call the cluster", Err: outcome.ErrClosed, Hint: "this node is leaving; ask another one"}
+}
+
+func (g *callGate) end() { g.open.Add(-1) }
+
+// drain refuses new calls, and waits until none is under way or ctx ends.
+func (g *callGate) drain(ctx context.Context) error {
+	g.closed.Store(true)
+	for g.open.Load() > 0 {
+		select {
+		case <-time.After(2 * time.Millisecond):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package raftnode
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/peers"
+)
+
+// ask sends a bootstrap request to another node.
+func (n *Node) ask(ctx context.Context, name string, question []byte) ([]byte, error) {
+	addr, err := n.locate(name)
+	if err != nil {
+		return nil, err
+	}
+	answer, _, err := n.link.Ask(ctx, link.Call{Name: name, Addr: addr}, question)
+	return answer, err
+}
+
+// dial connects to another member, at the given address or, if that is empty, at its present one.
+func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpose link.Purpose) (net.Conn, link.Identity, error) {
+	member := n.membership()
+	name := n.currentName(to)
+	if purpose == link.Probe {
+		name = cmp.Or(name, to.GetName()) // another node at that address says nothing about this member
+	}
+	if addr == "" {
+		var err error
+		if addr, err = n.locate(name); err != nil {
+			// The member was renamed and this node has not met it since. Any peer may be it: the
+			// others refuse, by the Raft ID, and callers retry.
+			if name, addr, err = n.anyPeer(err); err != nil {
+				return nil, link.Identity{}, err
+			}
+		}
+	}
+	conn, id, err := n.link.Dial(ctx, link.Call{Name: name, Addr: addr, Purpose: purpose, RaftID: to.GetRaftId()})
+	if err != nil {
+		member.checkRefusal(err)
+		return nil, id, err
+	}
+	n.Met(id)
+
+	if replica := n.current(); replica != nil && conn != nil {
+		if err := checkFeature(replica, id); err != nil { // the log would halt it
+			conn.Close()
+			return nil, id, err
+		}
+	}
+	return conn, id, nil
+}
+
+// others returns the listed peers without this node.
+func (n *Node) others() (others []*peers.Peer) {
+	for _, p := range n.cfg.Peers().Peers {
+		if p.Name != n.cfg.Name {
+			others = append(others, p)
+		}
+	}
+	return others
+}
+
+func (n *Node) anyPeer(missing error) (name, addr string, err error) {
+	others := n.others()
+	if len(others) == 0 {
+		return "", "", missing
+	}
+	p := others[rand.IntN(len(others))]
+	return p.Name, p.ControlEndpoint(), nil
+}
+
+// meetAll asks all listed peers once which members they are, for three seconds at most.
+func (n *Node) meetAll() {
+	ctx, cancel := context.WithTimeout(n.running, 3*time.Second)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, p := range n.others() {
+		wg.Go(func() {
+			conn, id, err := n.link.Dial(ctx, link.Call{Name: p.Name, Addr: p.ControlEndpoint(), Purpose: link.Bootstrap})
+			if err == nil {
+				conn.Close()
+				n.Met(id)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// currentName returns the present name of a member, "" if it is unknown.
+func (n *Node) currentName(m *statepb.Member) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if name, ok := n.names[m.GetRaftId()]; ok {
+		return name
+	}
+	for _, name := range n.names {
+		if name == m.GetName() { // another member has that name now
+			return ""
+		}
+	}
+	if m.GetName() == n.cfg.Name { // this one has
+		return ""
+	}
+	return m.GetName()
+}
+
+// raftID returns the member with the given name, 0 if there is none.
+func (n *Node) raftID(name string) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for id, known := range n.names {
+		if known == name {
+			return id
+		}
+	}
+	if record := n.bootstrap.Identity().Record; record != nil {
+		m, _ := record.Member(name)
+		return m.RaftID
+	}
+	return 0
+}
+
+// Met records which cluster another node belongs to, and as which member. A node that presents
+// this node's own Raft ID has a copy of its state directory: the one that started later must not use it (S3).
+func (n *Node) Met(id link.Identity) {
+	if id.ClusterID == "" {
+		return
+	}
+	member := n.membership()
+	n.bootstrap.Met(id.Name, id.ClusterID)
+	n.addCaller(id.Name, id.Addr.String())
+	own := n.bootstrap.Identity()
+	if own.Record == nil || own.Record.ClusterID != id.ClusterID || id.RaftID == 0 {
+		return
+	}
+	if id.RaftID == own.RaftID {
+		if id.Incarnation < n.cfg.Incarnation {
+			member.end(fmt.Errorf("%w: %s at %s runs as the same member: this node's state directory is a copy of its own",
+				outcome.ErrStateLost, id.Name, id.Addr))
+		}
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.names[id.RaftID] == id.Name {
+		return
+	}
+	maps.DeleteFunc(n.names, func(_ uint64, name string) bool { return name == id.Name })
+	n.names[id.RaftID] = id.Name
+}
+
+// Reconnect dials the peer with this name now, without waiting for the next retry.
+func (n *Node) Reconnect(name string) {
+	if replica := n.current(); replica != nil {
+		replica.Nudge(n.raftID(name))
+	}
+}
+
+// HandleConn serves a connection that another node opened for bootstrap, Raft or to join, until it ends.
+func (n *Node) HandleConn(conn net.Conn, hello link.Hello) {
+	replica := n.current()
+	switch {
+	case hello.Purpose == link.Bootstrap:
+		err := link.Answer(n.running, conn, func(ctx context.Context, question []byte) []byte {
+			return n.bootstrap.Answer(ctx, hello.Name, question)
+		})
+		if err != nil && n.running.Err() == nil {
+			n.log.Debug("bootstrap request failed", "from", hello.Name, "error", err)
+		}
+	case hello.Purpose == link.Join:
+		err := link.Answer(n.running, conn, func(ctx context.Context, question []byte) []byte {
+			return n.answerJoin(ctx, hello, conn.RemoteAddr(), question)
+		})
+		if err != nil && n.running.Err() == nil {
+			n.log.Warn("a node that wants to join has not received the answer", "from", hello.Name, "error", err)
+		}
+	case replica != nil:
+		replica.Serve(conn, hello)
+	default:
+		conn.Close()
+	}
+}

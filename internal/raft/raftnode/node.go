@@ -1,0 +1,348 @@
+// Package raftnode runs this process's part in Raft. A [Node] first bootstraps the cluster with the other voters,
+// joins it, or finds in its state directory that it is a member already (package bootstrap). Then it runs a
+// consensus.Replica. Packages kv, lock and group call it all the while: their calls wait until there is a replica.
+//
+// A node that cannot continue as the member that it is, because its disk failed or its state is
+// damaged, because another node has a copy of it, or because the cluster has removed the member,
+// stops its replica and asks the others to admit it as a new member. Until they do, its calls fail.
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/bootstrap"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/peers"
+)
+
+// Config describes a node. SessionTTL, SnapshotBytes, SegmentBytes and BootstrapVoters may be
+// zero, Dir is empty for a node that keeps its state in memory.
+type Config struct {
+	Name        string
+	PID         uint32
+	Incarnation uint64
+	// Peers returns the peers list in force.
+	Peers func() *peers.Peers
+	// Self is this node's entry, with which it runs.
+	Self *peers.Peer
+	// Locate returns the control address of the peer with this name.
+	Locate func(name string) (addr string, err error)
+	// Contacts returns the control addresses of nodes that may be members, by name, whether or not Peers has them.
+	Contacts func() map[string]string
+	// JoinAddrs are control addresses of possible members. A node that has them asks to be added if it is not listed.
+	JoinAddrs []string
+	// BootstrapVoters overrides which voters must be present for the bootstrap (S1).
+	BootstrapVoters []string
+	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.
+	Join, NoBootstrap, Unknown bool
+
+	FS    disk.FS
+	Dir   string
+	Clock func() time.Duration
+	Now   func() time.Time
+	Log   *slog.Logger
+	// Timeline: see consensus.Config.
+	Timeline *timeline.Log
+
+	SessionTTL, SessionGrace time.Duration
+	NoCrashDetection         bool
+	ReplaceAfter             time.Duration // see consensus.Config; negative: never
+
+	SegmentBytes, SnapshotBytes int64
+}
+
+// Node is this process's part in Raft. Its methods are safe for concurrent use.
+type Node struct {
+	cfg   Config
+	log   *slog.Logger
+	link  *link.Link // set by Attach
+	hub   consensus.Hub
+	calls callGate
+
+	leaving atomic.Bool // Leave or Retire was called
+
+	parent  context.Context // ends with the process's node
+	running context.Context // ends with Close
+	stop    context.CancelCauseFunc
+	done    sync.WaitGroup
+
+	usable context.Context // ends with parent, or when this node has halted
+	halt   context.CancelCauseFunc
+
+	strangers chan link.Hello // of members of clusters that this node does not belong to
+	served    bool            // a replica has known a leader; belongs to run
+
+	bootstrap *bootstrap.Bootstrapper
+
+	mu      sync.Mutex // guards the fields below
+	member  membership
+	replica *consensus.Replica
+	err     error             // why there is no replica and will be none
+	problem string            // what keeps the replica from starting for now
+	changed chan struct{}     // closed and replaced whenever one of the fields above changes
+	warned  time.Time         // when calls that wait for the bootstrap were last logged
+	names   map[uint64]string // of members that this node has met, by Raft ID
+	callers map[string]string // addresses of members of any cluster that this node has met, by name
+}
+
+// membership is the time during which this node is one member of the cluster, with the bootstrap before it.
+type membership struct {
+	ctx context.Context // ends with the node, or when it must not continue as this member
+	end context.CancelCauseFunc
+}
+
+// New loads the identity from the state directory. When ctx ends, with its cause, so do all calls and
+// contexts; Close must be called before that. A damaged directory is not an error: the node then
+// tries to return as a new member, which Status shows (S3).
+func New(ctx context.Context, cfg Config) (*Node, error) {
+	n := &Node{
+		cfg:       cfg,
+		log:       cfg.Log,
+		parent:    ctx,
+		strangers: make(chan link.Hello, maxCallers),
+		changed:   make(chan struct{}),
+		names:     make(map[uint64]string),
+		callers:   make(map[string]string),
+	}
+	n.running, n.stop = context.WithCancelCause(ctx)
+	n.usable, n.halt = context.WithCancelCause(ctx)
+	n.member.ctx, n.member.end = context.WithCancelCause(ctx)
+
+	b := bootstrap.Config{
+		Name:        cfg.Name,
+		Peers:       bootstrapPeers(cfg.Peers()),
+		Override:    cfg.BootstrapVoters,
+		Join:        cfg.Join,
+		NoBootstrap: cfg.NoBootstrap,
+		Contacts:    n.contacts,
+		Enlist:      n.enlist,
+		Now:         cfg.Now,
+		Ask:         n.ask,
+		Admit:       n.admit,
+		Log:         cfg.Log,
+	}
+	if cfg.listens() {
+		b.Listen = listenTime
+	}
+	if cfg.Dir != "" {
+		b.Store = bootstrap.InDirectory(cfg.FS, cfg.Dir, consensus.StateFiles()...)
+	}
+	var err error
+	if n.bootstrap, err = bootstrap.New(b); err != nil {
+		return nil, fmt.Errorf("kith: %w", err)
+	}
+	return n, nil
+}
+
+// Attach sets the link that n uses. A node that is a member already then names its member in handshakes.
+func (n *Node) Attach(l *link.Link) {
+	n.link = l
+	if id := n.bootstrap.Identity(); id.Record != nil {
+		l.Bind(id.Record.ClusterID, id.RaftID)
+	}
+}
+
+// Start begins the bootstrap, or the replica of a node that is a member already, after Attach. It does not block.
+func (n *Node) Start() {
+	n.done.Go(n.run)
+	n.done.Go(n.followStrangers)
+	n.done.Go(n.announce)
+}
+
+// Close stops the replica and waits for it. Calls that wait fail when the context given to New ends.
+func (n *Node) Close() {
+	n.stop(outcome.ErrClosed)
+	n.done.Wait()
+}
+
+// SetPeers passes a new peers list to a bootstrap that still waits for voters.
+func (n *Node) SetPeers(list *peers.Peers) {
+	if err := n.bootstrap.SetPeers(bootstrapPeers(list)); err != nil {
+		n.log.Debug("bootstrap continues with an earlier peers list", "error", err)
+	}
+}
+
+func bootstrapPeers(list *peers.Peers) []bootstrap.Peer {
+	var all []bootstrap.Peer
+	for _, p := range list.Sorted() {
+		all = append(all, bootstrap.Peer{PID: p.PID, Name: p.Name})
+	}
+	return all
+}
+
+// maxReturnPause limits the pause before a node returns as a new member. There is none the first time. It grows while the
+// node fails again soon: each return costs a transfer of the whole state, which a bad disk can lose at once.
+const maxReturnPause = 5 * time.Minute
+
+// run is this node's part in Raft, as one member after another, until the node is closed or an error makes it pointless
+// to go on.
+func (n *Node) run() {
+	pause := time.Duration(0)
+	for {
+		began := time.Now()
+		err := n.runMember()
+		if n.running.Err() != nil {
+			return
+		}
+		if n.leaving.Load() && errors.Is(err, outcome.ErrRemoved) { // by Retire
+			n.endMembership(outcome.ErrClosed, true)
+			return
+		}
+		last := !canReturn(err)
+		n.log.Error("membership of the cluster ended", "error", err, "rejoining", !last)
+		n.cfg.Timeline.Add(timeline.Event{Kind: timeline.Node, Text: "its membership of the cluster has ended", Cause: err.Error()})
+		if !last {
+			n.link.Bind("", 0)
+			n.bootstrap.Forget(n.running, err)
+		}
+		n.endMembership(err, last)
+		if last {
+			return
+		}
+		if time.Since(began) > maxReturnPause {
+			pause = 0
+		}
+		select {
+		case <-time.After(pause):
+		case <-n.running.Done():
+			return
+		}
+		pause = min(2*pause+time.Second, maxReturnPause)
+	}
+}
+
+// canReturn reports whether becoming a new member helps after err.
+func canReturn(err error) bool {
+	_, halted := errors.AsType[*consensus.HaltError](err)
+	_, inconsistent := errors.AsType[*state.UnknownCommandError](err)
+	return !halted && !inconsistent && (errors.Is(err, outcome.ErrStateLost) || errors.Is(err, outcome.ErrRemoved))
+}
+
+// runMember takes the node from the bootstrap to the end of its membership, and returns the reason for that.
+func (n *Node) runMember() error {
+	if n.bootstrap.Renamed() {
+		n.meetAll()
+	}
+	id, err := n.bootstrap.Run(n.running)
+	member := n.membership()
+	if err == nil {
+		err = context.Cause(member.ctx)
+	}
+	if err == nil && id.Superseded != "" {
+		err = n.superseded(id.Record.ClusterID, id.Superseded)
+	}
+	if err == nil && n.bootstrap.Renamed() {
+		err = n.bootstrap.Confirm(n.running)
+	}
+	if err != nil {
+		return err
+	}
+	n.link.Bind(id.Record.ClusterID, id.RaftID)
+	replica, err := n.startReplica(member.ctx, id)
+	if err != nil {
+		return err
+	}
+	n.log.Info("member of the cluster", "cluster_id", id.Record.ClusterID, "raft_id", id.RaftID)
+	if len(n.cfg.Peers().Peers) == 2 {
+		n.log.Warn("a cluster of two peers has one voter: while it is down, nothing can be written")
+	}
+	n.set(func() { n.replica = replica })
+	n.hub.WakeAll()
+	select {
+	case <-n.running.Done():
+		err = context.Cause(n.running)
+	case <-member.ctx.Done():
+		err = context.Cause(member.ctx)
+		n.set(func() { n.replica = nil })
+		replica.Stop(err)
+	case <-replica.Context().Done():
+		err = context.Cause(replica.Context())
+	}
+	n.served = n.served || replica.HadLeader()
+	if err := replica.Close(); err != nil {
+		n.log.Error("closing the log failed", "error", err)
+	}
+	return err
+}
+
+func (n *Node) membership() membership {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.member
+}
+
+// endMembership begins the next membership or, if this was the last one, ends the calls that follow the state.
+func (n *Node) endMembership(err error, last bool) {
+	n.set(func() {
+		n.replica = nil
+		n.member.end(err)
+		if last {
+			n.err = err
+			n.halt(err)
+		} else {
+			n.member.ctx, n.member.end = context.WithCancelCause(n.parent)
+			clear(n.names)
+		}
+	})
+	n.hub.WakeAll()
+}
+
+func (n *Node) set(edit func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	edit()
+	close(n.changed)
+	n.changed = make(chan struct{})
+}
+
+// startReplica retries while the disk is full or the process lacks file descriptors or memory.
+func (n *Node) startReplica(ctx context.Context, id bootstrap.Identity) (*consensus.Replica, error) {
+	for logged := false; ; logged = true {
+		replica, err := consensus.Start(n.replicaConfig(id))
+		if !disk.IsTemporary(err) || errors.Is(err, outcome.ErrStateLost) {
+			n.set(func() { n.problem = "" })
+			return replica, err
+		}
+		if !logged {
+			n.log.Error("cannot open the state, retrying every second", "dir", n.cfg.Dir, "error", err)
+			n.cfg.Timeline.Add(timeline.Event{Kind: timeline.Disk, Text: "it cannot open its state, and tries again", Cause: err.Error()})
+		}
+		n.set(func() { n.problem = "cannot open the state, retrying every second: " + err.Error() })
+		select {
+		case <-time.After(time.Second):
+		case <-n.running.Done():
+			return nil, err
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+func (n *Node) replicaConfig(id bootstrap.Identity) consensus.Config {
+	cfg := n.cfg
+	return consensus.Config{
+		Cluster: InitialState(id.Record), Self: id.RaftID, Name: cfg.Name, PID: cfg.PID, Incarnation: cfg.Incarnation,
+		FS: cfg.FS, Dir: cfg.Dir, Dial: n.dial, Hub: &n.hub, Clock: cfg.Clock, Log: cfg.Log, Timeline: cfg.Timeline,
+		SessionTTL: cfg.SessionTTL, SessionGrace: cfg.SessionGrace, NoCrashDetection: cfg.NoCrashDetection,
+		ReplaceAfter: cfg.ReplaceAfter,
+		SegmentBytes: cfg.SegmentBytes, SnapshotBytes: cfg.SnapshotBytes, TrailBytes: cfg.SnapshotBytes / 4,
+	}
+}
+
+// current returns the replica, nil if there is none.
+func (n *Node) current() *consensus.Replica {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.replica
+}

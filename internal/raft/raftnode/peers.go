@@ -1,0 +1,139 @@
+package raftnode
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/peers"
+)
+
+// AgreedPeers returns the peers list of the cluster and its revision, which is 0 if there is none, or if this node does not
+// know it yet.
+func (n *Node) AgreedPeers() (list *peers.Peers, revision uint64) {
+	replica := n.current()
+	if replica == nil || !replica.HasState() {
+		return nil, 0
+	}
+	var c *statepb.Cluster
+	replica.View(func(m *state.Machine) { c = m.Cluster() })
+	return PeersOf(c), c.GetPeersRevision()
+}
+
+// PeersOf returns the peers list in the replicated state.
+func PeersOf(c *statepb.Cluster) *peers.Peers {
+	list := new(peers.Peers)
+	if len(c.GetInfo()) > 0 {
+		_ = json.Unmarshal(c.GetInfo(), &list.Info) // written by ProposePeers
+	}
+	for _, entry := range c.GetPeers() {
+		p := new(peers.Peer)
+		if json.Unmarshal(entry.GetEntry(), p) == nil {
+			list.Peers = append(list.Peers, p)
+		}
+	}
+	return list
+}
+
+// ProposePeers replaces the agreed list if it is still at that revision, else it fails with peerlist.ErrListChanged. It blocks
+// until the result is known, or ctx ends. On a node that is not a member, or has no copy of the state yet, it fails at once,
+// with peerlist.ErrNotMember.
+func (n *Node) ProposePeers(ctx context.Context, list *peers.Peers, revision uint64) error {
+	replica := n.current()
+	if replica == nil || !replica.HasState() {
+		return peerlist.ErrNotMember
+	}
+	set := &statepb.SetPeers{PeersRevision: revision}
+	var err error
+	if set.Info, err = json.Marshal(list.Info); err != nil {
+		return fmt.Errorf("kith: info of the peers list: %w", err)
+	}
+	for _, p := range list.Sorted() {
+		entry, err := json.Marshal(p)
+		if err != nil {
+			return fmt.Errorf("kith: peer %s: %w", p.Name, err)
+		}
+		set.Peers = append(set.Peers, &statepb.Peer{Name: p.Name, Pid: p.PID, Entry: entry})
+	}
+	result, err := replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_SetPeers{SetPeers: set}})
+	switch {
+	case err != nil:
+		return err
+	case result.GetCode() == statepb.Result_CONDITION_FAILED:
+		return peerlist.ErrListChanged
+	case result.GetCode() != statepb.Result_OK:
+		return fmt.Errorf("kith: the cluster refuses the peers list: %v %s", result.GetCode(), result.GetDetail())
+	}
+	return nil
+}
+
+// PeersHistory returns the agreed lists from a revision on, by revision, as far as this node remembers them.
+func (n *Node) PeersHistory(since uint64) map[uint64]*peers.Peers {
+	lists := make(map[uint64]*peers.Peers)
+	if replica := n.current(); replica != nil {
+		for _, c := range replica.PeersLists() {
+			if c.GetPeersRevision() >= since {
+				lists[c.GetPeersRevision()] = PeersOf(c)
+			}
+		}
+	}
+	return lists
+}
+
+// MemberPeers returns the agreed entries of the members of the cluster, nil while they are unknown. If this node runs under
+// a new name, its entry is the one that it runs with: that is how all peers can be renamed and moved at once.
+func (n *Node) MemberPeers() *peers.Peers {
+	var c *statepb.Cluster
+	if n.View(func(m *state.Machine) { c = m.Cluster() }) != nil {
+		return nil
+	}
+
+	agreed := PeersOf(c)
+	self, _ := agreed.Get(n.cfg.Name)
+	members := &peers.Peers{Peers: []*peers.Peer{cmp.Or(self, n.cfg.Self)}}
+	for _, m := range c.GetMembers() {
+		entry, err := agreed.Get(m.GetName())
+		if _, missing := members.Get(m.GetName()); err == nil && missing != nil {
+			members.Peers = append(members.Peers, entry)
+		}
+	}
+	return members
+}
+
+// EditPeers replaces the agreed list by the one that edit returns for it, and returns that. edit is called again if the list changes
+// meanwhile; it may change nothing. EditPeers blocks until a majority has agreed, or ctx ends.
+func (n *Node) EditPeers(ctx context.Context, edit func(agreed *peers.Peers) (*peers.Peers, error)) (*peers.Peers, error) {
+	for {
+		list, err := n.tryEditPeers(ctx, edit)
+		if !errors.Is(err, peerlist.ErrListChanged) {
+			return list, outcome.With("edit peers", "", err, outcome.NotDone)
+		}
+	}
+}
+
+func (n *Node) tryEditPeers(ctx context.Context, edit func(agreed *peers.Peers) (*peers.Peers, error)) (*peers.Peers, error) {
+	if err := n.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	agreed, revision := n.AgreedPeers()
+	if revision == 0 {
+		return nil, fmt.Errorf("%w: the members have not agreed on the peers list yet", outcome.ErrNoQuorum)
+	}
+	list, err := edit(agreed)
+	if err != nil || peerlist.Same(list, agreed) {
+		return agreed, err
+	}
+	return list, n.ProposePeers(ctx, list, revision)
+}
+
+// WatchPeers returns a channel that receives a value after each change of the agreed list, and of the members.
+func (n *Node) WatchPeers() (changed <-chan uint64, cancel func()) {
+	return n.hub.Subscribe(consensus.ClusterKey)
+}

@@ -1,0 +1,40 @@
+package raftnode
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/kith-go/kith/internal/raft/bootstrap"
+	"github.com/kith-go/kith/internal/raft/consensus"
+)
+
+// Status does not block.
+func (n *Node) Status() consensus.Status {
+	n.mu.Lock()
+	replica, err, problem := n.replica, n.err, n.problem
+	n.mu.Unlock()
+	if replica != nil {
+		s := replica.Status()
+		if b := n.bootstrap.State(); b.Err != nil && s.Problem == "" { // listed peers belong to other clusters
+			s.Problem = strings.Join(waitingFor(b), "; ") + ": " + b.Err.Error()
+		}
+		return s
+	}
+	b := n.bootstrap.State()
+	s := consensus.Status{State: "bootstrapping", ClusterID: b.ClusterID, Waiting: waitingFor(b), Problem: problem}
+	switch b.Phase {
+	case bootstrap.Joining, bootstrap.NotMember, bootstrap.Lost:
+		s.State = string(b.Phase)
+	}
+	if b.Err != nil {
+		s.Problem = cmp.Or(problem, b.Err.Error())
+	}
+	if err != nil {
+		s.State, s.Problem = "lost", err.Error()
+		if _, halted := errors.AsType[*consensus.HaltError](err); halted {
+			s.State = "halted"
+		}
+	}
+	return s
+}

@@ -1,0 +1,167 @@
+// Package remote gives programs that are not nodes, such as clients of the HTTP API, sessions
+// and slots in locks and groups.
+//
+// What a program holds belongs to its session, which the cluster knows by the client's ID. Any node can renew it, so
+// a client may move from one node to another. The client itself counts how long it may rely on the session (S11).
+package remote
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// Replica is the replicated state as a node offers it.
+type Replica interface {
+	replica.Replica
+	// ClientSession returns the session of a client. If there is none it opens one with
+	// this TTL. It blocks as Propose does.
+	ClientSession(ctx context.Context, client string, ttl time.Duration) (*consensus.Session, error)
+	// Status does not block.
+	Status() consensus.Status
+}
+
+// FindSession returns the session of the client. It asks the cluster only if this node's own state does not have it.
+// The error is ErrSessionEnded if there is none, or if id is not 0 and the client has another one.
+func FindSession(ctx context.Context, r Replica, client string, id uint64) (state.Session, error) {
+	var found state.Session
+	var ok bool
+	find := func(m *state.Machine) { found, ok = m.ClientSession(client) }
+	if r.View(find) != nil || !ok || id != 0 && found.ID != id {
+		if err := r.Barrier(ctx); err != nil {
+			return found, err
+		}
+		if err := r.View(find); err != nil {
+			return found, err
+		}
+	}
+	switch {
+	case !ok:
+		return found, queue.NotDone("find session", client, outcome.ErrSessionEnded, "")
+	case id != 0 && found.ID != id:
+		return found, queue.NotDone("find session", client, fmt.Errorf("%w: the client has opened another", outcome.ErrSessionEnded), "")
+	}
+	return found, nil
+}
+
+// open returns the session of the client. With ttl 0 it opens none.
+func open(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
+	if ttl == 0 {
+		found, err := FindSession(ctx, r, client, 0)
+		if err != nil {
+			return nil, err
+		}
+		ttl = time.Duration(found.TTL) * time.Millisecond
+	}
+	return r.ClientSession(ctx, client, ttl)
+}
+
+// RenewSession has the cluster keep the client's session for its TTL from some moment during
+// the call. It opens a session with this TTL if there is none, unless ttl is 0. It blocks until
+// a majority has confirmed the renewal or ctx ends.
+func RenewSession(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
+	existed := ttl == 0
+	if !existed {
+		_ = r.View(func(m *state.Machine) { _, existed = m.ClientSession(client) })
+	}
+
+	s, err := open(ctx, r, client, ttl)
+	if err != nil {
+		return nil, err
+	}
+	if err = s.Renew(ctx); !existed { // this call may have opened it
+		err = outcome.AtLeast(err, outcome.Unknown)
+	}
+	return s, err
+}
+
+// EndSession ends the client's session and everything that belongs to it. The error is
+// ErrSessionEnded if there is none.
+func EndSession(ctx context.Context, r Replica, client string) error {
+	if err := r.Barrier(ctx); err != nil { // this node may not have applied an earlier end yet
+		return err
+	}
+	s, err := open(ctx, r, client, 0)
+	if err == nil {
+		err = s.End(ctx)
+	}
+	return err
+}
+
+// Client takes slots in queues for one client. Methods are safe for concurrent use.
+type Client struct {
+	slots *queue.Manager
+	close context.CancelCauseFunc
+}
+
+// NewClient returns a client with this ID. Its first slot opens a session with this TTL if the
+// client has none; with ttl 0 that is an error.
+func NewClient(r Replica, id string, ttl time.Duration) *Client {
+	ctx, cancel := context.WithCancelCause(context.Background()) // sessions end with the node by themselves
+	return &Client{slots: queue.New(&clientReplica{Replica: r, id: id, ttl: ttl, ctx: ctx}, id), close: cancel}
+}
+
+// Close waits until no call of c runs any more. The session and its slots stay.
+func (c *Client) Close() {
+	c.close(outcome.ErrClosed)
+	c.slots.Close()
+}
+
+// Enter takes a slot and waits until it is among the first r.Limit of its queue; 0 does not wait. A wait that fails
+// leaves no slot: it is given up, in the background if necessary, for as long as the session lasts.
+func (c *Client) Enter(ctx context.Context, r queue.Request) (*queue.Slot, error) {
+	const op = "enter"
+	slot, err := c.slots.Enter(ctx, op, r)
+	if err != nil {
+		return nil, err
+	}
+	if r.Limit > 0 {
+		err = slot.Await(ctx, int(r.Limit))
+	}
+	if err == nil {
+		err = context.Cause(ctx) // a caller that left at the moment of the grant holds nothing
+	}
+	if err != nil {
+		slot.Abandon()
+		return nil, queue.NotDone(op, r.Queue, err, "")
+	}
+	return slot, nil
+}
+
+// clientReplica is the replica for the slots of a client, with the client's session.
+type clientReplica struct {
+	Replica
+	id  string
+	ttl time.Duration
+	ctx context.Context // ends with the client
+
+	mu      sync.Mutex // guards the fields below
+	current *consensus.Session
+	session replica.Session // current, with a context that also ends with the client
+}
+
+func (r *clientReplica) Context() context.Context { return r.ctx }
+
+// Session implements replica.Replica.
+func (r *clientReplica) Session(ctx context.Context) (replica.Session, error) {
+	s, err := open(ctx, r.Replica, r.id, r.ttl)
+	if err != nil {
+		return replica.Session{}, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current != s {
+		ctx, cancel := context.WithCancelCause(s.Context())
+		stop := context.AfterFunc(r.ctx, func() { cancel(context.Cause(r.ctx)) })
+		context.AfterFunc(ctx, func() { stop() }) // a client may outlive many sessions
+		r.current, r.session = s, replica.Session{ID: s.ID, Context: ctx}
+	}
+	return r.session, nil
+}

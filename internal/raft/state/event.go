@@ -1,0 +1,84 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// SessionEnd is why a session has ended.
+type SessionEnd uint8
+
+const (
+	// SessionOpen: it has not ended.
+	SessionOpen SessionEnd = iota
+	// SessionClosed: its owner has ended it.
+	SessionClosed
+	// SessionLost: the leader has ended it, because it was not renewed or because the owner's process has died.
+	SessionLost
+	// SessionReplaced: the node that owned it has started again.
+	SessionReplaced
+)
+
+// Event is a loss that people ask about later. It is about a session if Queue.Name is empty. Otherwise a holder has lost a lock, a
+// member has left a group, or a holder was asked to release its slot.
+type Event struct {
+	Index   uint64 // of the entry
+	Session uint64
+	Node    string // that owned the session, or opened it for a client
+	Client  bool   // the session was that of a remote client
+	End     SessionEnd
+
+	Kind  statepb.QueueName_Kind
+	Queue string
+	// Member is who held the slot, and Next who holds the lock or leads the group instead, "" if nobody does.
+	Member, Next string
+	Revoked      bool // the holder was asked to release the slot
+
+	first bool // the slot was the first one
+	kept  int  // how many of the slots that held are left
+}
+
+// SlotName returns the name of a slot's member without the number that distinguishes several slots with the same name.
+func SlotName(member string) string {
+	i := strings.LastIndexByte(member, '#')
+	if i < 0 || i+1 == len(member) || strings.Trim(member[i+1:], "0123456789") != "" {
+		return member
+	}
+	return member[:i]
+}
+
+// sessionEvent returns the event of a session that ends.
+func (m *Machine) sessionEvent(s Session, end SessionEnd) Event {
+	return Event{Index: m.index, Session: s.ID, Node: m.member(s.Member).GetName(), Client: s.Client != "", End: end}
+}
+
+// loss completes e for a queue that is about to lose the slots that match. It returns false if none of them holds.
+func (e Event) loss(q Queue, gone func(*Slot) bool) (Event, bool) {
+	holding := q.Slots[:q.Holding()]
+	i := slices.IndexFunc(holding, gone)
+	if i < 0 {
+		return e, false
+	}
+	e.Kind, e.Queue, e.Member, e.first = q.Kind, q.Name, SlotName(holding[i].Member), i == 0
+	for _, s := range holding {
+		if !gone(s) {
+			e.kept++
+		}
+	}
+	return e, true
+}
+
+// recordLoss records e after the slots were removed.
+func (m *Machine) recordLoss(e Event) {
+	q, _ := m.Queue(e.Kind, e.Queue)
+	next := e.kept // the first that did not hold the lock before
+	if e.Kind == statepb.QueueName_GROUP {
+		next = 0
+	}
+	if next < q.Holding() && (e.first || e.Kind == statepb.QueueName_LOCK) {
+		e.Next = SlotName(q.Slots[next].Member)
+	}
+	m.out.Events = append(m.out.Events, e)
+}

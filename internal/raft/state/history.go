@@ -1,0 +1,97 @@
+package state
+
+import (
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// Change is a change of one name.
+type Change struct {
+	Revision uint64
+	Kind     statepb.Change_Kind
+	Queue    statepb.QueueName_Kind // of QUEUE: lock or group
+	Name     string                 // of the key, the queue or the event
+	Previous uint64                 // the name's revision before, 0 if it did not exist
+	Item     *Item                  // of SET: the key's new state; read-only
+}
+
+func (c *Change) size() int64 {
+	size := changeOverhead + len(c.Name)
+	if c.Item != nil {
+		size += len(c.Item.Value)
+	}
+	return int64(size)
+}
+
+// history holds the changes that watches read, of all revisions after compacted (S16).
+type history struct {
+	compacted uint64
+	changes   []Change // in order; snapshots share the array, which is only appended to
+	dropped   int      // elements of the array before changes
+	bytes     int64
+
+	// last has the newest revision of each name with a change other than SET and FIRE:
+	// what LastChange cannot find in the key or the event itself.
+	last map[string]uint64
+}
+
+// add adds a change whose revision is not below that of the last one.
+func (h *history) add(c Change) {
+	if mutation.Bug(mutation.DropChange) && c.Revision%64 == 0 {
+		return
+	}
+	h.changes = append(h.changes, c)
+	h.bytes += c.size()
+	if c.Kind != statepb.Change_SET && c.Kind != statepb.Change_FIRE {
+		h.last[c.Name] = c.Revision
+	}
+}
+
+// trim forgets the oldest revisions until the rest is within the limits.
+func (h *history) trim(l *statepb.Limits) {
+	n := 0
+	for ; n < len(h.changes); n++ {
+		c := &h.changes[n]
+		if c.Revision != h.compacted && uint64(len(h.changes)-n) <= l.HistoryEvents && uint64(h.bytes) <= l.HistoryBytes {
+			break
+		}
+		h.compacted = c.Revision
+		h.bytes -= c.size()
+		if h.last[c.Name] == c.Revision {
+			delete(h.last, c.Name)
+		}
+	}
+	h.changes, h.dropped = h.changes[n:], h.dropped+n
+	if h.dropped > len(h.changes) { // the array keeps what was dropped in memory
+		h.changes, h.dropped = slices.Clone(h.changes), 0
+	}
+}
+
+// Changes returns the changes after the given revision of keys whose names begin with prefix, in order, and the
+// revision up to which they are complete: pass it as after to continue. All changes of one revision are returned
+// together, so there may be more than limit, which is at least 1.
+//
+// Errors: *CompactedError if some are forgotten, ErrFuture if the machine has not reached the revision.
+func (m *Machine) Changes(prefix string, after uint64, limit int) (changes []Change, next uint64, err error) {
+	if after < m.history.compacted {
+		return nil, 0, &CompactedError{Compacted: m.history.compacted, Current: m.revision}
+	}
+	if after > m.revision {
+		return nil, 0, ErrFuture
+	}
+	all := m.history.changes
+	first := sort.Search(len(all), func(i int) bool { return all[i].Revision > after })
+	for i, c := range all[first:] {
+		if len(changes) >= limit && c.Revision != all[first+i-1].Revision {
+			return changes, changes[len(changes)-1].Revision, nil
+		}
+		if c.Kind != statepb.Change_QUEUE && c.Kind != statepb.Change_FIRE && strings.HasPrefix(c.Name, prefix) {
+			changes = append(changes, c)
+		}
+	}
+	return changes, m.revision, nil
+}

@@ -1,0 +1,145 @@
+package state
+
+import (
+	"iter"
+	"strings"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// Item is the state of one key. Items are never modified, only replaced: reading one needs no lock.
+type Item struct {
+	Key      string
+	Value    []byte // read-only
+	Revision uint64 // of the last change
+	Created  uint64 // revision at which the key was created
+	Expires  uint64 // agreed time, 0: never
+	Session  uint64 // whose end deletes the key, 0: none
+}
+
+func (i *Item) size() int64 { return int64(len(i.Key)+len(i.Value)) + itemOverhead }
+
+// deleted returns the change that records the key's deletion.
+func (i *Item) deleted(kind statepb.Change_Kind, revision uint64) Change {
+	return Change{Revision: revision, Kind: kind, Name: i.Key, Previous: i.Revision}
+}
+
+// Get returns the key's item, or false if there is none. It does not allocate.
+func (m *Machine) Get(key string) (Item, bool) {
+	if item, ok := m.items.Get(key); ok {
+		return *item, true
+	}
+	return Item{}, false
+}
+
+// Len returns the number of keys.
+func (m *Machine) Len() int { return m.items.Len() }
+
+// Range returns the keys that begin with prefix and are greater than after, in order. The
+// sequence does not change when the machine does, and may be read at any time.
+func (m *Machine) Range(prefix, after string) iter.Seq[Item] {
+	m.copying.Lock()
+	items := m.items.Copy() // takes no longer with more keys
+	m.copying.Unlock()
+	return func(yield func(Item) bool) {
+		items.Ascend(max(prefix, after), func(key string, item *Item) bool {
+			if key == after && after != "" {
+				return true
+			}
+			return strings.HasPrefix(key, prefix) && yield(*item)
+		})
+	}
+}
+
+// NextExpiry returns the agreed time at which the next key expires, or false if none does.
+func (m *Machine) NextExpiry() (agreed uint64, ok bool) {
+	if item, ok := m.expiring.Min(); ok {
+		return item.Expires, true
+	}
+	return 0, false
+}
+
+// replaceItem replaces old by new in the state and its indexes; nil means absent.
+func (m *Machine) replaceItem(old, new *Item) {
+	if old != nil {
+		m.keyBytes -= old.size()
+		if old.Expires != 0 {
+			m.expiring.Delete(old)
+		}
+		if s, ok := m.sessions.Get(old.Session); ok {
+			delete(s.keys, old.Key)
+		}
+	}
+	if new == nil {
+		m.items.Delete(old.Key)
+		return
+	}
+	m.items.Set(new.Key, new)
+	m.keyBytes += new.size()
+	if new.Expires != 0 {
+		m.expiring.Set(new)
+	}
+	if s, ok := m.sessions.Get(new.Session); ok {
+		s.addKey(new.Key)
+	}
+}
+
+// expireKeys deletes expired keys in one revision. If there are many, the next entry continues. A key that was
+// overwritten is no longer in expiring, so that an expiry never deletes a later version (S17).
+func (m *Machine) expireKeys() {
+	for i := range maxExpiredPerEntry {
+		item, ok := m.expiring.Min()
+		if !ok || item.Expires > m.time {
+			break
+		}
+		if i == 0 {
+			m.nextRevision()
+		}
+		m.replaceItem(item, nil)
+		m.record(item.deleted(statepb.Change_EXPIRE, m.revision))
+	}
+}
+
+// Event returns the revision at which the event was last fired; 0 if never, or if that is forgotten.
+func (m *Machine) Event(name string) uint64 {
+	revision, _ := m.events.Get(name)
+	return revision
+}
+
+// fire sets an event's revision. There is no command to delete events: when there are too
+// many, the one fired longest ago is forgotten.
+func (m *Machine) fire(f *statepb.Fire) *statepb.Result {
+	if refused := m.checkName("event", f.Name); refused != nil {
+		return refused
+	}
+	previous, exists := m.events.Get(f.Name)
+	if f.IfRevision != 0 && f.IfRevision != previous {
+		return &statepb.Result{Code: statepb.Result_CONDITION_FAILED, Revision: m.revision, Actual: previous}
+	}
+	if exists {
+		m.deleteEvent(f.Name)
+	} else if refused := m.checkOtherQuota(eventSize(f.Name)); refused != nil {
+		return refused
+	}
+	m.addEvent(f.Name, m.nextRevision())
+	for uint64(m.events.Len()) > m.limits.Events {
+		_, oldest, _ := m.eventsByRevision.Min()
+		m.deleteEvent(oldest)
+	}
+	m.record(Change{Revision: m.revision, Kind: statepb.Change_FIRE, Name: f.Name, Previous: previous})
+	return m.ok()
+}
+
+func (m *Machine) addEvent(name string, revision uint64) {
+	m.events.Set(name, revision)
+	m.eventsByRevision.Set(revision, name)
+	m.otherBytes += eventSize(name)
+}
+
+func (m *Machine) deleteEvent(name string) {
+	revision, _ := m.events.Delete(name)
+	m.eventsByRevision.Delete(revision)
+	m.otherBytes -= eventSize(name)
+}
+
+func eventSize(name string) int64 { return int64(len(name)) + eventOverhead }

@@ -1,0 +1,164 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// Session owns ephemeral keys and slots in queues, which are deleted when it ends.
+type Session struct {
+	ID     uint64 // the revision that opened it
+	Member uint64 // Raft ID of the node that owns it, or that opened it for the client
+	Client string // a remote client's ID, "" for the node's own; a client has one session at most
+	TTL    uint64 // milliseconds
+}
+
+func (s *Session) size() int64 { return int64(len(s.Client)) + sessionOverhead }
+
+// session is a session with the names of what it owns. Snapshots share it and read only
+// Session, which is never modified.
+type session struct {
+	Session
+	keys  map[string]struct{}
+	slots map[slotKey]uint64 // tokens
+}
+
+func (s *session) addKey(key string) {
+	if s.keys == nil {
+		s.keys = make(map[string]struct{})
+	}
+	s.keys[key] = struct{}{}
+}
+
+func (s *session) addSlot(key slotKey, token uint64) {
+	if s.slots == nil {
+		s.slots = make(map[slotKey]uint64)
+	}
+	s.slots[key] = token
+}
+
+// Session returns the session with the ID, or false if it has ended or never existed.
+func (m *Machine) Session(id uint64) (Session, bool) {
+	if s, ok := m.sessions.Get(id); ok {
+		return s.Session, true
+	}
+	return Session{}, false
+}
+
+// Sessions iterates over all sessions by ID.
+func (m *Machine) Sessions() iter.Seq[Session] { return m.SessionsAfter(0) }
+
+// SessionsAfter iterates over the sessions opened after the given revision, by ID.
+func (m *Machine) SessionsAfter(revision uint64) iter.Seq[Session] {
+	return func(yield func(Session) bool) {
+		m.sessions.Ascend(revision+1, func(_ uint64, s *session) bool { return yield(s.Session) })
+	}
+}
+
+// SessionsOf iterates over a node's own sessions, without those of its clients, by ID. All
+// of them were opened in the incarnation that is registered ([Machine.Incarnation]). There
+// are several when the node gave one up and opened another before the first one ended.
+func (m *Machine) SessionsOf(member uint64) iter.Seq[Session] {
+	return func(yield func(Session) bool) {
+		for _, id := range m.nodeSessions[member] {
+			if s, ok := m.Session(id); ok && !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// ClientSession returns the session of the remote client, or false if it has none.
+func (m *Machine) ClientSession(client string) (Session, bool) {
+	return m.Session(m.clientSessions[client])
+}
+
+func (m *Machine) noSession(id uint64) *statepb.Result {
+	return m.refuse(statepb.Result_NO_SESSION, "session %d has ended or never existed", id)
+}
+
+func (m *Machine) openSession(o *statepb.OpenSession) *statepb.Result {
+	l := m.limits
+	if m.member(o.Member) == nil {
+		return m.refuse(statepb.Result_NO_MEMBER, "member %d", o.Member)
+	}
+	if refused := m.checkText("client", o.Client); refused != nil {
+		return refused
+	}
+	if s, ok := m.ClientSession(o.Client); ok {
+		return &statepb.Result{Revision: s.ID} // opened through another node, or by an attempt whose result was lost
+	}
+	if o.TtlMs < l.MinTtlMs || o.TtlMs > l.MaxTtlMs {
+		return m.refuse(statepb.Result_INVALID, "ttl_ms: %d is not between %d and %d", o.TtlMs, l.MinTtlMs, l.MaxTtlMs)
+	}
+	if uint64(m.sessions.Len()) >= l.Sessions {
+		return m.refuse(statepb.Result_TOO_MANY_SESSIONS, "%d are open", m.sessions.Len())
+	}
+	s := Session{Member: o.Member, Client: o.Client, TTL: o.TtlMs}
+	if refused := m.checkOtherQuota(s.size()); refused != nil {
+		return refused
+	}
+	s.ID = m.nextRevision()
+	m.addSession(s)
+	return m.ok()
+}
+
+func (m *Machine) addSession(s Session) {
+	m.sessions.Set(s.ID, &session{Session: s})
+	m.otherBytes += s.size()
+	if s.Client == "" {
+		m.nodeSessions[s.Member] = append(m.nodeSessions[s.Member], s.ID) // the highest so far
+	} else {
+		m.clientSessions[s.Client] = s.ID
+	}
+}
+
+// endSession ends a session with everything it owns, in one revision. It returns false if there is no such session.
+func (m *Machine) endSession(id uint64, why SessionEnd) bool {
+	s, ok := m.sessions.Get(id)
+	if !ok {
+		return false
+	}
+	event := m.sessionEvent(s.Session, why)
+	routine := event.Client && why == SessionClosed // a client has finished
+	if !routine {
+		m.out.Events = append(m.out.Events, event)
+	}
+	revision := m.nextRevision()
+	for _, key := range slices.Sorted(maps.Keys(s.keys)) {
+		item, _ := m.items.Get(key)
+		m.replaceItem(item, nil)
+		m.record(item.deleted(statepb.Change_DELETE, revision))
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(s.slots), compareQueues) {
+		if q, ok := m.Queue(key.kind, key.name); !ok || q.Revision == revision {
+			continue // its other slots went with the first one
+		}
+		q := m.mutableQueue(key.kind, key.name)
+		owned := func(slot *Slot) bool { return slot.Session == id }
+		loss, lost := event.loss(q.Queue, owned)
+		m.removeSlots(q, 0, len(q.Slots), owned)
+		m.recordQueue(q)
+		if lost && !(routine && q.Kind == statepb.QueueName_LOCK) {
+			m.recordLoss(loss)
+		}
+	}
+	m.sessions.Delete(id)
+	m.otherBytes -= s.size()
+	if s.Client != "" {
+		delete(m.clientSessions, s.Client)
+	} else {
+		own := m.nodeSessions[s.Member]
+		m.nodeSessions[s.Member] = slices.DeleteFunc(own, func(other uint64) bool { return other == id })
+	}
+	m.out.Ended = append(m.out.Ended, id)
+	return true
+}
+
+func compareQueues(a, b slotKey) int {
+	return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
+}

@@ -1,0 +1,157 @@
+package state
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// format is the version of the snapshot stream.
+const format = 1
+
+// Snapshot is a machine's state at one index. It shares memory with the machine, which may
+// apply further entries while another goroutine reads the snapshot. Indexes, such as what a
+// session owns, are not part of it: Restore rebuilds them.
+type Snapshot struct {
+	header    statepb.Header
+	cluster   *statepb.Cluster
+	sessions  *btree.Map[uint64, *session]
+	items     *btree.Map[string, *Item]
+	queues    [queueKinds]*btree.Map[string, *queue]
+	events    *btree.Map[string, uint64]
+	proposers []proposer // by ID
+	changes   []Change
+}
+
+// Snapshot returns the current state. It takes microseconds, since it copies no keys. Nothing else
+// may use the machine meanwhile.
+func (m *Machine) Snapshot() *Snapshot {
+	m.epoch++ // the snapshot shares all queues of earlier epochs
+	s := &Snapshot{
+		cluster:  m.cluster,
+		sessions: m.sessions.Copy(),
+		items:    m.items.Copy(),
+		events:   m.events.Copy(),
+		changes:  m.history.changes,
+	}
+	s.header.Format = format
+	s.header.Index, s.header.Term = m.index, m.term
+	s.header.Revision, s.header.Time, s.header.Compacted = m.revision, m.time, m.history.compacted
+	for kind := range m.queues {
+		s.queues[kind] = m.queues[kind].Copy()
+	}
+	for _, p := range m.proposers {
+		shared := *p
+		shared.results = maps.Clone(p.results)
+		s.proposers = append(s.proposers, shared)
+	}
+	slices.SortFunc(s.proposers, func(a, b proposer) int { return cmp.Compare(a.id, b.id) })
+	return s
+}
+
+// Index returns the index of the last entry that the snapshot covers.
+func (s *Snapshot) Index() uint64 { return s.header.Index }
+
+// Cluster returns the cluster's members and settings.
+func (s *Snapshot) Cluster() *statepb.Cluster { return s.cluster }
+
+// Revision returns the revision of the last change.
+func (s *Snapshot) Revision() uint64 { return s.header.Revision }
+
+// Len returns the number of keys.
+func (s *Snapshot) Len() int { return s.items.Len() }
+
+// Term returns the term of that entry.
+func (s *Snapshot) Term() uint64 { return s.header.Term }
+
+// WriteTo writes the snapshot as a stream for Restore. Equal states produce equal bytes. It
+// returns the number of bytes written and the first error of w.
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+	p := &partWriter{w: bufio.NewWriterSize(w, 64<<10)}
+	p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Header{Header: &s.header}})
+	p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Cluster{Cluster: s.cluster}})
+	s.sessions.Scan(func(_ uint64, s *session) bool {
+		return p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Session{Session: &statepb.Session{
+			Id: s.ID, Member: s.Member, Client: s.Client, TtlMs: s.TTL,
+		}}})
+	})
+	s.items.Scan(func(_ string, i *Item) bool {
+		return p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Item{Item: &statepb.Item{
+			Key: i.Key, Value: i.Value, Revision: i.Revision, Created: i.Created, Expires: i.Expires, Session: i.Session,
+		}}})
+	})
+	for _, queues := range s.queues {
+		queues.Scan(func(_ string, q *queue) bool {
+			name := &statepb.QueueName{Kind: q.Kind, Name: q.Name}
+			ok := p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Queue{Queue: &statepb.Queue{Name: name, Revision: q.Revision}}})
+			for _, slot := range q.Slots {
+				ok = ok && p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Slot{Slot: slot.encode()}})
+			}
+			return ok
+		})
+	}
+	s.events.Scan(func(name string, revision uint64) bool {
+		return p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Event{Event: &statepb.Event{Name: name, Revision: revision}}})
+	})
+	for _, from := range s.proposers {
+		p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Proposer{Proposer: &statepb.Proposer{
+			Id: from.id, Member: from.member, Incarnation: from.incarnation, Low: from.low,
+		}}})
+		for _, seq := range slices.Sorted(maps.Keys(from.results)) {
+			p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Answer{Answer: &statepb.Answer{Seq: seq, Result: from.results[seq]}}})
+		}
+	}
+	for i := range s.changes {
+		p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Change{Change: s.changes[i].encode()}})
+	}
+	p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Trailer{Trailer: &statepb.Trailer{Parts: p.parts}}})
+	if p.err == nil {
+		p.err = p.w.Flush()
+	}
+	return p.n - int64(p.w.Buffered()), p.err
+}
+
+func (c *Change) encode() *statepb.Change {
+	change := &statepb.Change{Revision: c.Revision, Kind: c.Kind, Name: c.Name, Previous: c.Previous, Queue: c.Queue}
+	if c.Item != nil {
+		change.Value, change.Created = c.Item.Value, c.Item.Created
+		change.Expires, change.Session = c.Item.Expires, c.Item.Session
+	}
+	return change
+}
+
+// partWriter writes parts, each after its length, until an error occurs.
+type partWriter struct {
+	w     *bufio.Writer
+	buf   []byte
+	n     int64 // bytes given to w
+	parts uint64
+	err   error
+}
+
+// write reports whether there was no error so far.
+func (p *partWriter) write(part *statepb.Snapshot) bool {
+	if p.err != nil {
+		return false
+	}
+	size := part.SizeVT()
+	p.buf = slices.Grow(p.buf[:0], binary.MaxVarintLen64+size)
+	p.buf = binary.AppendUvarint(p.buf, uint64(size))
+	prefix := len(p.buf)
+	p.buf = p.buf[:prefix+size]
+	if _, p.err = part.MarshalToSizedBufferVT(p.buf[prefix:]); p.err != nil {
+		return false
+	}
+	var n int
+	n, p.err = p.w.Write(p.buf)
+	p.n += int64(n)
+	p.parts++
+	return p.err == nil
+}

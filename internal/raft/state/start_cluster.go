@@ -1,0 +1,40 @@
+package state
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// revisionGap is how far the revision advances at least when a new cluster continues with the state of another one.
+const revisionGap = 1 << 32
+
+// StartCluster makes this state the first one of a new cluster (S19). c describes that cluster as for [Bootstrap]. Keys, events, the
+// agreed peers list, the limits and the other settings stay. All sessions end, with their ephemeral keys and slots.
+//
+// The revision becomes the given one, or grows by revisionGap if that is not higher. It must be above all revisions that the former
+// cluster has reached since this state, because they are fencing tokens.
+func (m *Machine) StartCluster(c *statepb.Cluster, revision uint64) error {
+	var sessions []uint64
+	for s := range m.Sessions() {
+		sessions = append(sessions, s.ID)
+	}
+	for _, id := range sessions {
+		m.endSession(id, SessionLost)
+	}
+	if revision <= m.revision {
+		revision = m.revision + revisionGap
+	}
+	m.revision, m.out = revision, Outcome{}
+	m.history = history{compacted: revision, last: make(map[string]uint64)}
+	clear(m.proposers)
+	clear(m.memberProposers)
+	m.index++ // members that join begin with the entry of the bootstrap, and must receive this state instead
+	next, before := proto.CloneOf(c), m.cluster
+	next.Feature = cmp.Or(before.Feature, next.Feature)
+	next.Limits, next.RefusalsForged = before.Limits, before.RefusalsForged
+	next.Peers, next.Info, next.PeersRevision = before.Peers, before.Info, before.PeersRevision
+	return m.setCluster(next)
+}

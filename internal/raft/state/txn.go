@@ -1,0 +1,209 @@
+package state
+
+import (
+	"bytes"
+	"math"
+	"strings"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// txn applies a transaction as one change, or refuses it whole. Its gets may return up to maxRead bytes.
+func (m *Machine) txn(t *statepb.Txn, maxRead int) *statepb.Result {
+	if refused := m.checkTxn(t); refused != nil {
+		return refused
+	}
+	result, ops := m.ok(), t.Then
+	for i, c := range t.Conditions {
+		if !m.holds(c) {
+			result.Code, ops = statepb.Result_CONDITION_FAILED, t.Otherwise
+			result.Failed = uint32(i + 1)
+			if item, ok := m.Get(c.Name); ok && c.Test != statepb.Condition_SLOT_HOLDS {
+				result.Actual = item.Revision
+			}
+			break
+		}
+	}
+	for _, op := range ops {
+		if _, ok := m.sessions.Get(op.Session); !ok && op.Session != 0 {
+			return m.noSession(op.Session)
+		}
+	}
+	run, before := txnRun{Machine: m}, m.keyBytes
+	if len(ops) > 1 {
+		run.index = make(map[string]int)
+	}
+	for _, op := range ops {
+		result.Ops = append(result.Ops, run.apply(op))
+	}
+	if run.read > maxRead {
+		run.rollBack()
+		return m.refuse(statepb.Result_TOO_LARGE, "it would return values of %d bytes, and may return %d", run.read, maxRead)
+	}
+	if growth := m.keyBytes - before; growth > 0 && m.keyBytes > int64(m.limits.StateBytes) {
+		run.rollBack()
+		return m.checkKeyQuota(growth)
+	}
+	run.commit()
+	result.Revision = m.revision
+	return result
+}
+
+// checkTxn refuses a transaction that is invalid, whichever branch it takes.
+func (m *Machine) checkTxn(t *statepb.Txn) *statepb.Result {
+	if n := max(len(t.Conditions), len(t.Then), len(t.Otherwise)); uint64(n) > m.limits.TxnOps {
+		return m.refuse(statepb.Result_TOO_LARGE, "%d conditions or operations, the limit txn_ops is %d", n, m.limits.TxnOps)
+	}
+	for _, c := range t.Conditions {
+		if refused := m.checkName("name in a condition", c.Name); refused != nil {
+			return refused
+		}
+	}
+	for _, ops := range [2][]*statepb.Op{t.Then, t.Otherwise} {
+		for _, op := range ops {
+			if refused := m.checkOp(op); refused != nil {
+				return refused
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Machine) checkOp(op *statepb.Op) *statepb.Result {
+	if op.Kind == statepb.Op_DELETE_PREFIX {
+		return m.checkText("prefix", op.Key)
+	}
+	if refused := m.checkName("key", op.Key); refused != nil {
+		return refused
+	}
+	if op.TtlMs > math.MaxUint64-m.time {
+		return m.refuse(statepb.Result_INVALID, "ttl_ms: %d is out of range", op.TtlMs)
+	}
+	return m.checkData("value", op.Value)
+}
+
+func (m *Machine) holds(c *statepb.Condition) bool {
+	if c.Test == statepb.Condition_SLOT_HOLDS {
+		q, _ := m.Queue(c.Queue, c.Name)
+		i, ok := q.Find(c.Token)
+		return ok && i < q.Holding() && (c.First == 0 || uint64(i) < c.First)
+	}
+	item, exists := m.Get(c.Name)
+	switch c.Test {
+	case statepb.Condition_KEY_EXISTS:
+		return exists
+	case statepb.Condition_VALUE_IS:
+		return exists && bytes.Equal(item.Value, c.Value)
+	}
+	return item.Revision == c.Revision
+}
+
+// txnRun is a transaction that is being applied. Its operations take effect at once, so that
+// each sees the ones before it.
+type txnRun struct {
+	*Machine
+	changes []keyChange    // in order of the keys' first change
+	index   map[string]int // of changes by key; nil for one operation, which changes no key twice
+	read    int            // bytes of values that the gets return
+}
+
+// keyChange has a key's item before the transaction and now; nil means absent.
+type keyChange struct{ before, now *Item }
+
+func (t *txnRun) apply(op *statepb.Op) *statepb.OpResult {
+	if op.Kind == statepb.Op_DELETE_PREFIX {
+		return &statepb.OpResult{Deleted: t.deletePrefix(op.Key)}
+	}
+	item, exists := t.items.Get(op.Key)
+	if op.Kind == statepb.Op_GET {
+		if !exists {
+			return &statepb.OpResult{}
+		}
+		t.read += len(item.Value)
+		return &statepb.OpResult{Found: true, Value: item.Value, Revision: item.Revision, Created: item.Created}
+	}
+	result := &statepb.OpResult{}
+	if exists {
+		result.Previous = item.Revision
+	}
+	switch {
+	case op.Kind == statepb.Op_SET:
+		t.set(op, item)
+	case exists:
+		t.replace(item, nil)
+		result.Deleted = 1
+	}
+	return result
+}
+
+func (t *txnRun) set(op *statepb.Op, old *Item) {
+	revision := t.revision + 1
+	now := &Item{Key: op.Key, Value: op.Value, Revision: revision, Created: revision, Session: op.Session}
+	if old != nil {
+		now.Created = old.Created
+	}
+	if op.TtlMs != 0 {
+		now.Expires = t.time + op.TtlMs
+	}
+	t.replace(old, now)
+}
+
+func (t *txnRun) deletePrefix(prefix string) uint64 {
+	var deleted []*Item
+	t.items.Ascend(prefix, func(key string, item *Item) bool {
+		if !strings.HasPrefix(key, prefix) {
+			return false
+		}
+		deleted = append(deleted, item)
+		return true
+	})
+	for _, item := range deleted {
+		t.replace(item, nil)
+	}
+	return uint64(len(deleted))
+}
+
+func (t *txnRun) replace(old, now *Item) {
+	t.replaceItem(old, now)
+	if t.index != nil {
+		key := now
+		if key == nil {
+			key = old
+		}
+		if i, ok := t.index[key.Key]; ok {
+			t.changes[i].now = now
+			return
+		}
+		t.index[key.Key] = len(t.changes)
+	}
+	t.changes = append(t.changes, keyChange{old, now})
+}
+
+func (t *txnRun) rollBack() {
+	for _, c := range t.changes {
+		if c.before != nil || c.now != nil {
+			t.replaceItem(c.now, c.before)
+		}
+	}
+}
+
+// commit records the changes. A transaction that created a key and deleted it again takes a
+// revision too: its gets may have returned it.
+func (t *txnRun) commit() {
+	if len(t.changes) == 0 {
+		return
+	}
+	revision := t.nextRevision()
+	for _, c := range t.changes {
+		switch {
+		case c.now != nil:
+			change := Change{Revision: revision, Kind: statepb.Change_SET, Name: c.now.Key, Item: c.now}
+			if c.before != nil {
+				change.Previous = c.before.Revision
+			}
+			t.record(change)
+		case c.before != nil:
+			t.record(c.before.deleted(statepb.Change_DELETE, revision))
+		}
+	}
+}

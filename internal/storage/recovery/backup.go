@@ -1,0 +1,122 @@
+// Package recovery copies the replicated state to a file, and begins a new cluster with such a file or with the state directory of a node
+// that is left.
+//
+// A backup is the line "kith backup 1", a line of JSON with an [Info], the state as [state.Snapshot.WriteTo] writes it, and the SHA-256 of
+// all that.
+package recovery
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+const (
+	backupMagic = "kith backup "
+	format      = "1\n"
+)
+
+// ErrNotBackup means that a file is no backup.
+var ErrNotBackup = errors.New("it is not a backup of kith")
+
+// ErrDamaged means that a backup is truncated or damaged.
+var ErrDamaged = errors.New("the backup is truncated or damaged: its checksum is wrong")
+
+// Info describes a backup.
+type Info struct {
+	Cluster  string    `json:"cluster"` // ID
+	Revision uint64    `json:"revision"`
+	Keys     int       `json:"keys"`
+	Time     time.Time `json:"time"`
+	Version  string    `json:"version"` // of kith
+}
+
+// Write writes a backup. It returns the cause of ctx if that ends between two writes to w.
+func Write(ctx context.Context, w io.Writer, s *state.Snapshot, now time.Time, version string) error {
+	w = contextWriter{ctx, w}
+	info, err := json.Marshal(Info{s.Cluster().GetId(), s.Revision(), s.Len(), now.UTC().Truncate(time.Second), version})
+	if err != nil {
+		return err
+	}
+	sum := sha256.New()
+	all := io.MultiWriter(w, sum)
+	if _, err := io.WriteString(all, backupMagic+format+string(info)+"\n"); err != nil {
+		return err
+	}
+	if _, err := s.WriteTo(all); err != nil {
+		return err
+	}
+	_, err = w.Write(sum.Sum(nil))
+	return err
+}
+
+// contextWriter fails when its context has ended.
+type contextWriter struct {
+	ctx context.Context
+	w   io.Writer
+}
+
+func (w contextWriter) Write(p []byte) (int, error) {
+	if w.ctx.Err() != nil {
+		return 0, context.Cause(w.ctx)
+	}
+	return w.w.Write(p)
+}
+
+// Backup is a file that was verified.
+type Backup struct {
+	Info
+	state *io.SectionReader
+}
+
+// Open verifies a file of the given size, which it reads completely, and returns its description. The errors are ErrNotBackup, ErrDamaged,
+// and those of reading.
+func Open(file io.ReaderAt, size int64) (*Backup, error) {
+	content := io.NewSectionReader(file, 0, max(0, size-sha256.Size))
+	head, _ := bufio.NewReader(io.NewSectionReader(file, 0, 64)).ReadString('\n')
+	if !strings.HasPrefix(head, backupMagic) {
+		return nil, ErrNotBackup
+	}
+	if head != backupMagic+format {
+		return nil, fmt.Errorf("the backup has the format %q of another release", head)
+	}
+	sum, want := sha256.New(), make([]byte, sha256.Size)
+	if _, err := io.Copy(sum, content); err != nil {
+		return nil, err
+	}
+	if n, err := file.ReadAt(want, content.Size()); n < len(want) && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if !bytes.Equal(sum.Sum(nil), want) {
+		return nil, ErrDamaged
+	}
+	b := new(Backup)
+	start := int64(len(head))
+	line, err := bufio.NewReader(io.NewSectionReader(file, start, content.Size()-start)).ReadBytes('\n')
+	if err == nil {
+		err = json.Unmarshal(line, &b.Info)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the description of the backup: %w", err)
+	}
+	start += int64(len(line))
+	b.state = io.NewSectionReader(file, start, content.Size()-start)
+	return b, nil
+}
+
+// State reads the state. It fails if a newer release has made the backup.
+func (b *Backup) State() (*state.Machine, error) {
+	if _, err := b.state.Seek(0, io.SeekStart); err != nil {
+		return nil, err
+	}
+	return state.Restore(b.state)
+}

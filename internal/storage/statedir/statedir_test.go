@@ -1,0 +1,145 @@
+package statedir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+)
+
+// run starts the nodes of a list, written as "name@port name@port", one after the other on one
+// machine, and returns their directories.
+func run(fs disk.FS, cluster Node, list string) ([]string, error) {
+	var nodes []Node
+	for _, text := range strings.Fields(list) {
+		n := cluster
+		n.Name, n.Address, _ = strings.Cut(text, "@")
+		nodes = append(nodes, n)
+	}
+	var dirs []string
+	for i, n := range nodes {
+		dir, err := Find(fs, "/state", n, slices.Delete(slices.Clone(nodes), i, i+1))
+		if err == nil {
+			err = errors.Join(fs.MkdirAll(dir), Claim(fs, dir, n))
+		}
+		if err != nil {
+			return dirs, err
+		}
+		dirs = append(dirs, strings.TrimPrefix(dir, "/state/"))
+	}
+	return dirs, nil
+}
+
+// TestSameMachine: after any change between two runs each node finds a directory of its cluster that
+// no other node uses, and its own one if it can be identified.
+func TestSameMachine(t *testing.T) {
+	dir := t.TempDir()
+	file, other, gone := filepath.Join(dir, "peers.json"), filepath.Join(dir, "other.json"), filepath.Join(dir, "gone.json")
+	for _, path := range []string{file, other} {
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	project := Node{Peers: file}
+	for name, tc := range map[string]struct {
+		first, second Node
+		before, after string
+		want          string // the numbers of the first run's directories; - is a new one
+		err           error
+	}{
+		"nothing changed":           {first: project, second: project, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3", want: "0 1 2"},
+		"other order":               {first: project, second: project, before: "a@1 b@2 c@3", after: "c@3 a@1 b@2", want: "2 0 1"},
+		"all renamed":               {first: project, second: project, before: "a@1 b@2 c@3", after: "x@1 y@2 z@3", want: "0 1 2"},
+		"all moved":                 {first: project, second: project, before: "a@1 b@2 c@3", after: "a@7 b@8 c@9", want: "0 1 2"},
+		"names shifted":             {first: project, second: project, before: "n1@1 n2@2 n3@3", after: "n0@1 n1@2 n2@3", want: "0 1 2"},
+		"addresses shifted":         {first: project, second: project, before: "a@1 b@2 c@3", after: "a@2 b@3 c@4", want: "0 1 2"},
+		"addresses exchanged":       {first: project, second: project, before: "a@1 b@2 c@3", after: "a@2 b@1 c@3", want: "0 1 2"},
+		"names shifted, last first": {first: project, second: project, before: "n1@1 n2@2 n3@3", after: "n2@3 n1@2 n0@1", want: "2 1 0"},
+		"names exchanged":           {first: project, second: project, before: "a@1 b@2", after: "b@1 a@2", want: "1 0"},
+		"shifted and moved":         {first: project, second: project, before: "n1@1 n2@2 n3@3", after: "n0@7 n1@8 n2@9", want: "2 0 1"},
+		"one renamed and moved":     {first: project, second: project, before: "a@1", after: "x@9", want: "0"},
+		"all renamed and moved":     {first: project, second: project, before: "a@1 b@2 c@3", after: "x@7 y@8 z@9", err: ErrUnclear},
+		"one more":                  {first: project, second: project, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3 d@4", want: "0 1 2 -"},
+		"another project":           {first: project, second: Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3", want: "- - -"},
+		"another port, too":         {first: project, second: Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@7 b@8 c@9", want: "- - -"},
+		"the file moved":            {first: Node{Peers: gone}, second: project, before: "a@1 b@2", after: "a@1 b@2", err: ErrUnclear},
+		"a name for the cluster":    {first: project, second: Node{Peers: file, Cluster: "shop"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
+		"a key for it":              {first: project, second: Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
+		"file moved, with a key":    {first: Node{Peers: gone, Key: "k"}, second: Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@7 b@8", want: "0 1"},
+		"clusters with names":       {first: Node{Cluster: "shop", Peers: file}, second: Node{Cluster: "blog", Peers: file}, before: "a@1 b@2", after: "a@1 b@2", want: "- -"},
+		"a list in the program":     {before: "a@1 b@2", after: "x@1 y@2", want: "0 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := memdisk.New().Mount()
+			before, err := run(fs, tc.first, tc.before)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for range 2 { // the second run finds the same
+				after, err := run(fs, tc.second, tc.after)
+				if !errors.Is(err, tc.err) {
+					t.Fatalf("got %v, want %v", err, tc.err)
+				}
+				if tc.err != nil {
+					if !strings.Contains(err.Error(), "/state/kith/a") || !strings.Contains(err.Error(), "--dir") {
+						t.Errorf("the error lacks the remedy: %v", err)
+					}
+					return
+				}
+				var got []string
+				for _, dir := range after {
+					if i := slices.Index(before, dir); i >= 0 {
+						got = append(got, fmt.Sprint(i))
+					} else {
+						got = append(got, "-")
+					}
+				}
+				if strings.Join(got, " ") != tc.want {
+					t.Errorf("directories %q, before %q; want %s", after, before, tc.want)
+				}
+				if slices.Sort(after); len(slices.Compact(after)) != len(got) {
+					t.Errorf("two nodes have the same directory: %q", after)
+				}
+			}
+			if again, err := run(fs, tc.first, tc.before); err == nil && strings.Contains(tc.want, "- -") && !slices.Equal(again, before) {
+				t.Errorf("the first project finds %q, had %q", again, before)
+			}
+		})
+	}
+}
+
+func TestCheckAndUsedDir(t *testing.T) {
+	fs := memdisk.New().Mount()
+	if _, err := run(fs, Node{Cluster: "shop", Peers: "/etc/kith/peers.json"}, "a@1"); err != nil {
+		t.Fatal(err)
+	}
+	dir := "/state/shop/a"
+	if err := Check(fs, dir, Node{Cluster: "blog"}); !errors.Is(err, ErrOtherCluster) || !strings.Contains(err.Error(), "shop") {
+		t.Errorf("another cluster's: %v", err)
+	}
+	for _, n := range []Node{{Cluster: "shop", Name: "x"}, {Name: "a"}} {
+		if err := Check(fs, dir, n); err != nil {
+			t.Errorf("%+v: %v", n, err)
+		}
+	}
+	for want, got := range map[string]string{
+		dir + " ": usedDir(fs, "/state", "a", nil) + " ",
+		dir:       usedDir(fs, "/state", "", []string{"/x", "/etc/kith/peers.json"}),
+		"":        usedDir(fs, "/state", "b", []string{"/x"}) + usedDir(fs, "/nowhere", "a", nil),
+	} {
+		if got != want {
+			t.Errorf("found %q, want %q", got, want)
+		}
+	}
+	for _, name := range []string{".", "..", "a/b", strings.Repeat("é", 64)} {
+		if c := component(name); c != filepath.Base(c) || strings.Trim(c, ".") == "" || len(c) > 200 {
+			t.Errorf("%q becomes %q", name, c)
+		}
+	}
+}
