@@ -24,7 +24,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/raftnode"
 	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
@@ -134,7 +133,7 @@ func (n *Node) start(ctx context.Context) error {
 	if n.edits, err = peerlist.NewReconciler(n.raft, host.FS, n.dir, n.log, n.apply); err != nil {
 		return err
 	}
-	n.kv = replica.NewStore.(func(replica.Replica) *kv.Store)(n.raft)
+	n.kv = kv.NewStore(n.raft)
 	n.queues = queue.New(n.raft, n.Name())
 	if err := n.listen(ctx, host); err != nil {
 		return err
@@ -462,14 +461,13 @@ func (n *Node) Event(name string) *kv.Event { return n.kv.Event(name) }
 // Lock returns the lock with this name or, with [lock.Limit], a semaphore. It is shared by the whole cluster.
 // Each Acquire competes separately, also within this node. Its calls wait for the cluster as [Node.Ready] does.
 func (n *Node) Lock(name string, options ...lock.Option) *lock.Lock {
-	return replica.NewLock.(func(*queue.Manager, string, ...lock.Option) *lock.Lock)(n.queues, name, options...)
+	return lock.NewLock(n.queues, name, options...)
 }
 
 // Group returns the ordered group with this name, whose first member is the leader. It is shared by the whole
 // cluster. Its calls wait for the cluster as [Node.Ready] does.
 func (n *Node) Group(name string, options ...group.Option) *group.Group {
-	create := replica.NewGroup.(func(*queue.Manager, uint32, string, ...group.Option) *group.Group)
-	return create(n.queues, n.endpoint.Self.PID, name, options...)
+	return group.NewGroup(n.queues, n.endpoint.Self.PID, name, options...)
 }
 
 // Ready blocks until the cluster exists, has a leader, and this node has applied all writes that

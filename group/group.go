@@ -41,16 +41,15 @@ func ByPID(leaders int) Option {
 	}
 }
 
-// newGroup returns a group for the owner of queues, whose node has this PID, 0 if it has none.
-func newGroup(queues *queue.Manager, pid uint32, name string, options ...Option) *Group {
+// NewGroup returns a group among the queues of a node with this PID, 0 if it has none. Only kith
+// itself has them: applications call Node.Group.
+func NewGroup(queues *queue.Manager, pid uint32, name string, options ...Option) *Group {
 	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid}
 	for _, o := range options {
 		o(g)
 	}
 	return g
 }
-
-func init() { replica.NewGroup = newGroup }
 
 func (g *Group) queue() *statepb.QueueName {
 	return &statepb.QueueName{Kind: statepb.QueueName_GROUP, Name: g.name}

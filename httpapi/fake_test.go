@@ -17,7 +17,6 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
@@ -88,7 +87,7 @@ func newFake(t *testing.T) *fakeNode {
 	}
 	f.ctx, f.stop = context.WithCancelCause(context.Background())
 	f.replica = newFakeReplica(f.ctx)
-	f.store = replica.NewStore.(func(replica.Replica) *kv.Store)(f.replica)
+	f.store = kv.NewStore(f.replica)
 	t.Cleanup(func() { f.stop(errFakeClosed); f.replica.Close() })
 	return f
 }

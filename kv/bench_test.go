@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 )
@@ -50,7 +49,7 @@ func BenchmarkSet(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			n := &silent{node: newNode()}
 			defer n.Close()
-			s := replica.NewStore.(func(replica.Replica) *kv.Store)(n)
+			s := kv.NewStore(n)
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, err := s.Set(b.Context(), "some/key/00001", value, options...); err != nil {

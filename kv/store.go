@@ -36,9 +36,9 @@ type Store struct {
 	stale   bool // reads do not ask the cluster
 }
 
-func newStore(r replica.Replica) *Store { return &Store{replica: r} }
-
-func init() { replica.NewStore = newStore }
+// NewStore returns the keys of a node's replica. Only kith itself has one: applications call
+// Node.KV.
+func NewStore(r replica.Replica) *Store { return &Store{replica: r} }
 
 // Stale returns a store that reads this node's own copy of the keys, without asking the cluster. The copy is usually
 // up to date, but can be old on a node that is cut off. It never goes back while the node runs. Writes are the same.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
-	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -42,15 +41,15 @@ func Limit(n int) Option {
 // Data is shown to others beside the name of the holder, for example what the lock is held for. Do not modify it.
 func Data(data []byte) Option { return func(l *Lock) { l.data = data } }
 
-func newLock(queues *queue.Manager, name string, options ...Option) *Lock {
+// NewLock returns a lock among the queues of a node. Only kith itself has them: applications call
+// Node.Lock.
+func NewLock(queues *queue.Manager, name string, options ...Option) *Lock {
 	l := &Lock{queues: queues, name: name, limit: 1}
 	for _, o := range options {
 		o(l)
 	}
 	return l
 }
-
-func init() { replica.NewLock = newLock }
 
 // Acquire waits for the lock. Callers on all nodes get it in order of arrival. It blocks until
 // then, or until ctx or the node ends.

@@ -78,16 +78,16 @@ func (n *Node) Close() {
 func (n *Node) Cluster() *Cluster { return n.cluster }
 
 // KV returns the keys, as kith.Node.KV does.
-func (n *Node) KV() *kv.Store { return replica.NewStore.(func(replica.Replica) *kv.Store)(n) }
+func (n *Node) KV() *kv.Store { return kv.NewStore(n) }
 
 // Lock returns a lock, as kith.Node.Lock does.
 func (n *Node) Lock(name string, options ...lock.Option) *lock.Lock {
-	return replica.NewLock.(func(*queue.Manager, string, ...lock.Option) *lock.Lock)(n.queues, name, options...)
+	return lock.NewLock(n.queues, name, options...)
 }
 
 // Group returns a group, as kith.Node.Group does.
 func (n *Node) Group(name string, options ...group.Option) *group.Group {
-	return replica.NewGroup.(func(*queue.Manager, uint32, string, ...group.Option) *group.Group)(n.queues, n.PID, name, options...)
+	return group.NewGroup(n.queues, n.PID, name, options...)
 }
 
 // Delay stops the node from applying entries until Delay(false) or a Barrier.
