@@ -25,6 +25,11 @@ var layers = map[string][]string{
 	"internal/net/link":         {"internal/net/connlimit", "internal/net/secret", "internal/wakeup"},
 	"membership":                {"internal/wakeup"},
 
+	"internal/retry":         {"internal/wakeup"},
+	"internal/testutil/long": {},
+	"internal/testutil/need": {},
+	"internal/testutil/wait": {},
+
 	"internal/redact":                      {},
 	"internal/storage/textfile":            {},
 	"internal/storage/textfile/savedforms": {},
@@ -113,7 +118,7 @@ var layers = map[string][]string{
 }
 
 // leaves lists packages without further dependencies that every package may import.
-var leaves = []string{"internal/redact", "internal/storage/textfile"}
+var leaves = []string{"internal/redact", "internal/retry", "internal/storage/textfile"}
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{
@@ -225,7 +230,7 @@ func TestLibraryImports(t *testing.T) {
 				t.Errorf("%s imports %s, which only programs may import", name, banned)
 			}
 		}
-		forTests := strings.HasPrefix(name, "kithtest") || strings.HasPrefix(name, "tests/") || name == "internal/testutil/leak" || name == "internal/testutil/bubble"
+		forTests := strings.HasPrefix(name, "kithtest") || strings.HasPrefix(name, "tests/") || strings.HasPrefix(name, "internal/testutil/")
 		if slices.Contains(p.Imports, "testing") && !forTests {
 			t.Errorf("%s imports testing outside of a test", name)
 		}
