@@ -28,7 +28,8 @@ func releases(t *testing.T, test func(t *testing.T, dir string)) {
 }
 
 // checkBaselines reports the changes that breaks finds between the named file of each release and
-// the current text. With -record it writes the file instead.
+// the current text. With -record it writes the file instead. It leaves listedRelease to the tests
+// that call checkListed.
 func checkBaselines(t *testing.T, file, current string, breaks func(t *testing.T, old, current string) []string) {
 	t.Helper()
 	if *record != "" {
@@ -37,6 +38,10 @@ func checkBaselines(t *testing.T, file, current string, breaks func(t *testing.T
 	}
 
 	releases(t, func(t *testing.T, dir string) {
+		if filepath.Base(dir) == listedRelease {
+			t.Skip("compared with docs/upgrading.md")
+		}
+
 		old := readFile(t, filepath.Join(dir, file))
 		if old == "" {
 			t.Fatalf("%s is empty", file)

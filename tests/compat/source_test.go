@@ -7,6 +7,8 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -42,6 +44,10 @@ func sourcePackages(t *testing.T) []*packages.Package {
 var loadSource = sync.OnceValues(func() ([]*packages.Package, error) {
 	var all []*packages.Package
 	for _, dir := range publicModules {
+		if _, err := os.Stat(filepath.Join(*source, dir)); errors.Is(err, fs.ErrNotExist) && *record != "" {
+			continue // an early release
+		}
+
 		loaded, err := packages.Load(&packages.Config{Dir: filepath.Join(*source, dir), Mode: packages.LoadSyntax}, "./...")
 		if err != nil {
 			return nil, err
