@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
 )
 
 const (
@@ -24,7 +25,8 @@ func (s *Schedule) run(scheduling context.Context, j *job) {
 	defer s.problems.clear(j)
 
 	warned := false
-	for delay := minJoinDelay; ; delay = min(2*delay, maxJoinDelay) {
+	backoff := retry.Backoff{Min: minJoinDelay, Max: maxJoinDelay}
+	for {
 		begun := time.Now()
 		err := s.takePart(scheduling, j)
 		if scheduling.Err() != nil {
@@ -32,14 +34,14 @@ func (s *Schedule) run(scheduling context.Context, j *job) {
 		}
 
 		if err == nil && time.Since(begun) > maxJoinDelay {
-			delay = minJoinDelay
+			backoff.Reset()
 		}
 		if err != nil && !warned && !errors.Is(err, outcome.ErrClosed) {
 			j.log.Warn("cannot schedule calls; trying again", "job", j.name, "error", err)
 		}
 		warned = err != nil
 
-		if !sleep(scheduling, j.untilNext(delay)) {
+		if !sleep(scheduling, j.untilNext(backoff.Next())) {
 			return
 		}
 	}

@@ -3,11 +3,11 @@ package group
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
 )
 
 const (
@@ -40,7 +40,8 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 		return failure
 	}
 
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	backoff := retry.Backoff{Min: minPause, Max: maxPause}
+	for {
 		member, err := g.Join(ctx, options...)
 		if err != nil && (ctx.Err() != nil || !temporary(err)) {
 			return fail(err)
@@ -51,15 +52,16 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 				return err
 			}
 			if ran {
-				pause, result = minPause, outcome.Unknown
+				result = outcome.Unknown
+				backoff.Reset()
 			}
 		}
 		if ctx.Err() != nil {
 			return fail(context.Cause(ctx))
 		}
 
-		select { // with jitter, so that members do not all retry at the same time
-		case <-time.After(pause/2 + rand.N(pause)):
+		select {
+		case <-time.After(retry.Jitter(backoff.Next())):
 		case <-ctx.Done():
 			return fail(context.Cause(ctx))
 		case <-g.replica.Context().Done():

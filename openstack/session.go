@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	tokens2 "github.com/gophercloud/gophercloud/v2/openstack/identity/v2/tokens"
 	tokens3 "github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
+
+	"github.com/kith-go/kith/internal/retry"
 )
 
 const (
@@ -260,8 +261,7 @@ func earlier(a, b time.Time) time.Time {
 // backoff returns the delay after a number of earlier failures. It is random, so that the programs of a cluster do
 // not all return at the same moment.
 func backoff(failures int) time.Duration {
-	d := min(minBackoff<<min(failures, 10), maxBackoff)
-	return d/2 + rand.N(d/2)
+	return retry.Jitter(retry.Backoff{Min: minBackoff, Max: maxBackoff}.After(failures + 1))
 }
 
 // sleep waits for d, or until ctx ends, whose cause it returns then.

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/retry"
 )
 
 // peerConn is one connection to a peer or client. A connection that this node dialed carries its requests, streams
@@ -229,11 +231,11 @@ func (c *peerConn) sendWaiting(stop <-chan struct{}, p packet) error {
 }
 
 // retryDelay paces attempts to send: engines do not report when a full queue has room.
-type retryDelay struct{ last time.Duration }
+type retryDelay struct{ attempts int }
 
 func (d *retryDelay) next() <-chan time.Time {
-	d.last = min(max(2*d.last, time.Millisecond), 20*time.Millisecond)
-	return time.After(d.last)
+	d.attempts++
+	return time.After(retry.Backoff{Min: time.Millisecond, Max: 20 * time.Millisecond}.After(d.attempts))
 }
 
 // sendFromReceiver is sendWaiting for the engine's receiving goroutine, which must not

@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/kith-go/kith/internal/retry"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 
 // takeRequests takes requests from Redis and starts their calls, until taking ends. The calls end with calling.
 func (g *Gateway) takeRequests(taking, calling context.Context) {
-	var failures backoff
+	failures := reconnectBackoff()
 	var renewed time.Time
 	var wait time.Duration // for the next request
 	free, batch := 0, 1
@@ -47,10 +48,10 @@ func (g *Gateway) takeRequests(taking, calling context.Context) {
 		}
 		if err != nil {
 			wait = 0
-			failures.sleep(taking)
+			failures.Sleep(taking)
 			continue // with the same batch, because perhaps only the reply was lost
 		}
-		failures = 0
+		failures.Reset()
 		g.start(calling, batch, entries)
 		wait = g.untilNext(next)
 		free -= len(entries)
@@ -114,7 +115,7 @@ func (g *Gateway) take(ctx context.Context, batch, max int, wait time.Duration) 
 		_, _ = commands.Exec(running)
 		if ignoreNil(waited.Err()) != nil {
 			// The connection has ended, and others may, too. Or Redis is out of memory: it refuses to wait, but not to take.
-			new(backoff).sleep(ctx)
+			reconnectBackoff().Sleep(ctx)
 		}
 	}
 	if taken == nil || taken.Err() != nil {
@@ -156,7 +157,7 @@ func (g *Gateway) await(ctx context.Context, from, to string, limit time.Duratio
 
 // forwardRequests moves what clients push to the queue with the other name, until ctx ends.
 func (g *Gateway) forwardRequests(ctx context.Context) {
-	var wait backoff
+	failures := reconnectBackoff()
 	for ctx.Err() == nil {
 		err := g.client.LMove(context.Background(), readmeQueue, queue, "LEFT", "RIGHT").Err()
 		empty := errors.Is(err, goredis.Nil)
@@ -167,10 +168,10 @@ func (g *Gateway) forwardRequests(ctx context.Context) {
 			err = g.await(ctx, readmeQueue, queue, blockTime)
 		}
 		if err != nil {
-			wait.sleep(ctx)
+			failures.Sleep(ctx)
 			continue
 		}
-		wait = 0
+		failures.Reset()
 	}
 }
 
@@ -182,15 +183,7 @@ func ignoreNil(err error) error {
 	return err
 }
 
-// backoff counts failures in succession.
-type backoff int
-
-// sleep waits from 50 ms up to two seconds, or until ctx ends.
-func (b *backoff) sleep(ctx context.Context) {
-	*b++
-	d := min(50*time.Millisecond<<min(*b-1, 10), 2*time.Second)
-	select {
-	case <-time.After(d/2 + rand.N(d/2)):
-	case <-ctx.Done():
-	}
+// reconnectBackoff paces the attempts while Redis fails.
+func reconnectBackoff() *retry.Backoff {
+	return &retry.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 }

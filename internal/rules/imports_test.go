@@ -118,7 +118,7 @@ var layers = map[string][]string{
 }
 
 // leaves lists packages without further dependencies that every package may import.
-var leaves = []string{"internal/redact", "internal/retry", "internal/storage/textfile"}
+var leaves = []string{"internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup"}
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{

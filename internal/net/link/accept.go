@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
 func (l *Link) accept() {
-	delay := time.Millisecond
+	backoff := retry.Backoff{Min: time.Millisecond, Max: time.Second}
 	for {
 		raw, err := l.tcp.Accept()
 		if err != nil {
@@ -26,13 +27,12 @@ func (l *Link) accept() {
 			}
 			// Most likely out of file descriptors, which is temporary.
 			l.report(slog.LevelError, "", "cannot accept connections on the control port", err)
-			if !wakeup.Sleep(l.ctx, delay) {
+			if !backoff.Sleep(l.ctx) {
 				return
 			}
-			delay = min(2*delay, time.Second)
 			continue
 		}
-		delay = time.Millisecond
+		backoff.Reset()
 		host := connlimit.Host(raw.RemoteAddr().String())
 		if err := l.enter(host); err != nil {
 			raw.Close() // the caller tries again

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -144,7 +144,7 @@ var errReplaced = errors.New("link: the peer was restarted")
 
 func (p *Pipe) run() {
 	defer close(p.done)
-	backoff := minBackoff
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	var next net.Conn // replaces a dead connection
 	defer func() {
 		if next != nil {
@@ -175,17 +175,15 @@ func (p *Pipe) run() {
 			p.cfg.OnDown(err)
 		}
 		// After an established connection ended, dial at once: a refusal proves a crash (S12, S15).
-		if lasted || p.rest(backoff) {
-			backoff = minBackoff
-		} else {
-			backoff = min(2*backoff, maxBackoff)
+		if lasted || p.rest(retry.Jitter(backoff.Next())) {
+			backoff.Reset()
 		}
 	}
 }
 
 // rest waits before the next dial, and reports whether a nudge ended that.
-func (p *Pipe) rest(backoff time.Duration) (nudged bool) {
-	timer := time.NewTimer(backoff/2 + rand.N(backoff))
+func (p *Pipe) rest(delay time.Duration) (nudged bool) {
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // The kernel of a host closes the connections of a process that has died, and refuses new ones at its port. A node that shuts
@@ -160,7 +161,7 @@ func (r *Replica) probe(id uint64) {
 // dialIncarnation dials a member until it answers, refuses or stays silent. It returns the incarnation that answered.
 func (r *Replica) dialIncarnation(m *member, addr string) (incarnation uint64, refused bool) {
 	for _, pause := range probePauses {
-		if !sleep(r.ctx, pause) {
+		if !wakeup.Sleep(r.ctx, pause) {
 			return 0, false
 		}
 		ctx, cancel := context.WithTimeout(r.ctx, probeTimeout)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // diskProblem is a temporary reason why this node cannot write, such as a full disk. It is safe for concurrent use.
@@ -56,7 +57,7 @@ func (r *Replica) waitForDisk(err error) bool {
 			return false
 		}
 	}
-	return sleep(r.ctx, pause)
+	return wakeup.Sleep(r.ctx, pause)
 }
 
 // writeLog runs a function that writes to the log. It blocks while the disk is full, for example; the other nodes continue without this

@@ -11,6 +11,8 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Only the leader knows whether a member is about to get or lose a vote. A node that has started
@@ -96,7 +98,8 @@ func (r *Replica) Handover(ctx context.Context) error {
 // awaitRole blocks until the leader has called this node's role settled, at some time after the call.
 func (r *Replica) awaitRole(ctx context.Context) error {
 	var first uint64
-	for pause := time.Millisecond; ; pause = min(2*pause, tickInterval/2) {
+	backoff := retry.Backoff{Min: time.Millisecond, Max: tickInterval / 2}
+	for {
 		var settled bool
 		err := r.call(ctx, func() {
 			if first == 0 {
@@ -108,7 +111,7 @@ func (r *Replica) awaitRole(ctx context.Context) error {
 			return err
 		}
 
-		if !sleep(ctx, pause) {
+		if !wakeup.Sleep(ctx, backoff.Next()) {
 			return &outcome.Error{Op: "consensus", Err: r.timedOut(ctx), Hint: "this node waits for a change of the voters"}
 		}
 	}

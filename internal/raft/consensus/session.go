@@ -13,6 +13,8 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Session is a lease in the cluster: locks and ephemeral keys that belong to it stay until it ends. Its methods are safe for
@@ -71,17 +73,7 @@ func (s *Session) endAtDeadline() {
 			s.cancel(fmt.Errorf("%w: it was not renewed through this node within %v", outcome.ErrSessionEnded, s.TTL))
 			return
 		}
-		sleep(s.ctx, min(left, maxSleep))
-	}
-}
-
-// sleep blocks for the given time, or until ctx ends. Then it returns false.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
+		wakeup.Sleep(s.ctx, min(left, maxSleep))
 	}
 }
 
@@ -100,7 +92,8 @@ func (s *Session) Renew(ctx context.Context) error {
 	request, confirmed := r.renewals.add(s.ID)
 	defer r.renewals.remove(request)
 	sent := false
-	for pause := minRenewRetry; ; pause = min(2*pause, maxRenewRetry) {
+	backoff := retry.Backoff{Min: minRenewRetry, Max: maxRenewRetry}
+	for {
 		sent = r.requestRenewal(request) || sent
 		select {
 		case <-confirmed:
@@ -110,7 +103,7 @@ func (s *Session) Renew(ctx context.Context) error {
 			return r.failed(context.Cause(s.ctx), outcome.NotDone)
 		case <-ctx.Done():
 			return r.failed(r.timedOut(ctx), unknownIf(sent))
-		case <-time.After(pause):
+		case <-time.After(backoff.Next()):
 		}
 	}
 }
@@ -291,10 +284,10 @@ func (r *Replica) keepSession(s *Session) {
 		if pending.Load() > 1 { // a confirmation is overdue
 			interval /= 4
 		}
-		sleep(s.ctx, interval)
+		wakeup.Sleep(s.ctx, interval)
 	}
 	// Users of the session need the grace period to stop, as before a time-out (S11).
-	for r.hasSession(s.ID) && sleep(r.ctx, r.cfg.SessionGrace) {
+	for r.hasSession(s.ID) && wakeup.Sleep(r.ctx, r.cfg.SessionGrace) {
 		if r.hasSession(s.ID) {
 			_ = s.End(r.ctx) // repeated until it succeeds
 		}

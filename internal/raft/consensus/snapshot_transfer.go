@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/snapshot"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // A snapshot has a connection of its own. The leader sends a frame with the size of the file and raft's message, then the file in
@@ -58,7 +59,7 @@ func (r *Replica) sendSnapshot(msg *pb.Message) {
 		if err != nil {
 			r.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
 			r.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
-			sleep(r.ctx, time.Second<<min(failures, 5)) // raft asks for it again at once
+			wakeup.Sleep(r.ctx, time.Second<<min(failures, 5)) // raft asks for it again at once
 		}
 		r.inbox.do(func() {
 			to.transfer = nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // TransferLeader makes the voter with this name the leader, or any other voter than the present leader if name is "". It blocks until
@@ -46,7 +47,7 @@ func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 				r.send(r.lead, link.KindTransfer, binary.AppendUvarint(nil, to))
 			}
 		})
-		if !sleep(ctx, tickInterval) {
+		if !wakeup.Sleep(ctx, tickInterval) {
 			err := r.timedOut(ctx)
 			if !errors.Is(err, outcome.ErrNoQuorum) && name != "" {
 				err = fmt.Errorf("%w: %s has not taken over: it does not answer %s, or lacks a part of the log", outcome.ErrUnreachable, name, s.Leader)

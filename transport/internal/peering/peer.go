@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -43,7 +42,7 @@ type peer struct {
 }
 
 func (p *peer) keepConnected() {
-	var delay time.Duration
+	backoff := retry.Backoff{Min: redialMin, Max: redialMax}
 	for p.ctx.Err() == nil {
 		opened := false
 		addresses, err := resolve(p.ctx, p.endpoint)
@@ -51,12 +50,11 @@ func (p *peer) keepConnected() {
 			opened, err = p.connect(addresses)
 		}
 		if opened {
-			delay = 0
+			backoff.Reset()
 		} else if p.ctx.Err() == nil {
 			p.node.setup.OnDialError(p.name, unreachable(err))
 		}
-		delay = min(max(2*delay, redialMin), redialMax)
-		wakeup.Sleep(p.ctx, delay/2+rand.N(delay)/2)
+		backoff.Sleep(p.ctx)
 	}
 }
 
