@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -190,7 +190,7 @@ type Network interface {
 var _ Network = link.System{}
 
 // NewKey returns a new cluster key as Config.Key and key files contain it: one line of 54 characters.
-func NewKey() string { return secret.NewKey().Text() }
+func NewKey() string { return clusterkey.New().Text() }
 
 // validate returns all faults of c.
 func (c Config) validate() error {
@@ -239,7 +239,7 @@ func (c Config) validate() error {
 		}
 	}
 	if c.Key != "" {
-		_, err := secret.Parse(c.Key)
+		_, err := clusterkey.Parse(c.Key)
 		check("Key", err)
 	}
 	if len(errs) > 0 {

@@ -3,6 +3,7 @@ package kith
 import (
 	"errors"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/messaging"
@@ -21,7 +22,7 @@ var (
 	// ErrNoKey is returned if the node would listen beyond loopback without a cluster key.
 	ErrNoKey = endpoint.ErrNoKey
 	// ErrKeyMalformed is returned if the text of the cluster key is not one that [NewKey] makes.
-	ErrKeyMalformed = secret.ErrMalformed
+	ErrKeyMalformed = clusterkey.ErrMalformed
 	// ErrKeyExposed is returned if other users can read the key file.
 	ErrKeyExposed = secret.ErrExposed
 	// ErrNameTaken is returned if another live node had this node's name first. It wraps a

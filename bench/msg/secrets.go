@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/secret"
 )
 
@@ -49,7 +50,7 @@ func makeSecrets(dir string) error {
 	}
 	write := func(name string, text []byte) error { return os.WriteFile(filepath.Join(dir, name), text, 0o600) }
 	return errors.Join(
-		write(clusterKey, []byte(secret.NewKey().Text())),
+		write(clusterKey, []byte(clusterkey.New().Text())),
 		write(certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})),
 		write(private, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: privateKey})),
 	)
@@ -57,7 +58,7 @@ func makeSecrets(dir string) error {
 
 // secrets contains the secrets of a process. It is zero if the system does not encrypt.
 type secrets struct {
-	key secret.Key
+	key clusterkey.Key
 	tls *tls.Config // for clients and servers
 }
 

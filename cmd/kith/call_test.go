@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )
@@ -199,7 +199,7 @@ func TestMessagesDisabled(t *testing.T) {
 // TestCurveKeys: nodes accept the printed keys.
 func TestCurveKeys(t *testing.T) {
 	dir := t.TempDir()
-	key := secret.NewKey()
+	key := clusterkey.New()
 	file := filepath.Join(dir, "key")
 	if err := os.WriteFile(file, []byte(key.Text()+"\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/secret"
@@ -117,7 +118,7 @@ func (l *localFindings) peersFile(path string) *peers.Peers {
 
 // keyFile examines the file with the cluster key. It returns the key, which is zero if there is none, and whether a node could start with
 // that.
-func (l *localFindings) keyFile(files nodeFiles, needed bool) (key secret.Key, usable bool) {
+func (l *localFindings) keyFile(files nodeFiles, needed bool) (key clusterkey.Key, usable bool) {
 	path := cmp.Or(files.key, keyBeside(files.peers))
 	key, err := secret.Load(path)
 	switch {
@@ -166,7 +167,7 @@ func localPeers(list *peers.Peers) []*peers.Peer {
 }
 
 // tryControlPorts tries to reach the control port of each peer.
-func tryControlPorts(ctx context.Context, list *peers.Peers, key secret.Key) []kith.PortCheckup {
+func tryControlPorts(ctx context.Context, list *peers.Peers, key clusterkey.Key) []kith.PortCheckup {
 	cluster, _ := list.Cluster() // an ignored label is among the warnings of the list
 	cfg := link.Config{Network: link.System{}, Cluster: cmp.Or(cluster, "kith"), Name: "kith-doctor", Key: key}
 	ports := make([]kith.PortCheckup, len(list.Peers))

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
@@ -150,7 +151,7 @@ The output is shell assignments, with the variables that examples/python-client 
 }
 
 // loadClusterKey reads the key in file, or with "" the key beside the peers file that a node would use.
-func loadClusterKey(file string) (secret.Key, error) {
+func loadClusterKey(file string) (clusterkey.Key, error) {
 	if file != "" {
 		return secret.Load(file)
 	}
@@ -162,7 +163,7 @@ func loadClusterKey(file string) (secret.Key, error) {
 		peersFile, err = paths[max(i, 0)], nil
 	}
 	if err != nil {
-		return secret.Key{}, err
+		return clusterkey.Key{}, err
 	}
 	return secret.Load(keyBeside(peersFile))
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/redact"
 )
 
@@ -62,7 +62,7 @@ func TestParseURLQuotesNothing(t *testing.T) {
 }
 
 func TestError(t *testing.T) {
-	key := secret.NewKey().Text()
+	key := clusterkey.New().Text()
 	cause := fmt.Errorf("open %s, get http://a:b@host/x?y=z: %q: %w", key, "to\tken", fs.ErrNotExist)
 
 	err := redact.Error(cause, "to\tken")
@@ -101,7 +101,7 @@ func TestValueAndSecretPath(t *testing.T) {
 		{"q2/Lx+9aB/c0dEf1Gh2iJ3k=", false, false},
 		{"123e4567-e89b-12d3-a456-426614174000", false, false},
 		{"user:hunter2@host", false, false},
-		{secret.NewKey().Text(), false, false},
+		{clusterkey.New().Text(), false, false},
 	} {
 		if got := redact.Value(c.input); (got == c.input) != c.asValue {
 			t.Errorf("Value(%q) = %q", c.input, got)

@@ -30,25 +30,26 @@ var layers = map[string][]string{
 	"internal/testutil/need": {},
 	"internal/testutil/wait": {},
 
+	"clusterkey":                           {},
 	"internal/redact":                      {},
 	"internal/storage/textfile":            {},
 	"internal/storage/textfile/savedforms": {},
 
-	"internal/net/acomm":            {"internal/storage/safefile"},
-	"gateway/unixsocket":            {"internal/net/acomm", "internal/outcome", "internal/storage/safefile", "transport"},
-	"internal/net/connlimit":        {},
-	"internal/outcome":              {},
-	"internal/node/timeline":        {},
-	"internal/mutation":             {},
-	"tests/check":                   {"internal/outcome", "internal/wakeup", "kv"},
-	"internal/storage/disk":         {},
-	"internal/storage/disk/memdisk": {"internal/storage/disk"},
-	"internal/storage/wal":          {"internal/storage/disk", "internal/mutation"},
-	"internal/storage/snapshot":     {"internal/storage/disk"},
-	"internal/raft/bootstrap":       {"internal/storage/disk", "internal/wakeup"},
-	"internal/storage/statedir":     {"internal/storage/disk", "internal/net/secret"},
-	"internal/raft/state/statepb":   {},
-	"internal/raft/state":           {"internal/mutation", "internal/raft/state/statepb"},
+	"internal/net/acomm":          {"internal/storage/safefile"},
+	"gateway/unixsocket":          {"internal/net/acomm", "internal/outcome", "internal/storage/safefile", "transport"},
+	"internal/net/connlimit":      {},
+	"internal/outcome":            {},
+	"internal/node/timeline":      {},
+	"internal/mutation":           {},
+	"tests/check":                 {"internal/outcome", "internal/wakeup", "kv"},
+	"internal/storage/disk":       {},
+	"kithtest/memdisk":            {"internal/storage/disk"},
+	"internal/storage/wal":        {"internal/storage/disk", "internal/mutation"},
+	"internal/storage/snapshot":   {"internal/storage/disk"},
+	"internal/raft/bootstrap":     {"internal/storage/disk", "internal/wakeup"},
+	"internal/storage/statedir":   {"internal/storage/disk", "internal/net/secret"},
+	"internal/raft/state/statepb": {},
+	"internal/raft/state":         {"internal/mutation", "internal/raft/state/statepb"},
 	"internal/raft/consensus": {
 		"internal/storage/disk", "internal/net/link", "internal/outcome", "internal/mutation",
 		"internal/storage/snapshot", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/storage/wal",
@@ -96,7 +97,7 @@ var layers = map[string][]string{
 		".", "internal/node/boottime", "internal/doctor", "internal/net/connlimit", "internal/node/gossip", "internal/outcome", "internal/raft/queue", "internal/raft/remote", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
 	},
 	"cron":            {"group", "internal/outcome", "internal/storage/textfile", "kv", "transport"},
-	"kithtest":        {".", "internal/testutil/bubble", "internal/storage/disk", "internal/storage/disk/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
+	"kithtest":        {".", "internal/testutil/bubble", "internal/storage/disk", "kithtest/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
 	"gateway/redis":   {"transport"},
 	"metrics":         {".", "membership", "transport"},
 	"tests/docs":      {},
@@ -118,7 +119,7 @@ var layers = map[string][]string{
 }
 
 // leaves lists packages without further dependencies that every package may import.
-var leaves = []string{"internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup"}
+var leaves = []string{"clusterkey", "internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup"}
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{

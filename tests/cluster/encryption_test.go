@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -159,7 +159,7 @@ func TestWrongKey(t *testing.T) {
 func TestKeyRotation(t *testing.T) {
 	keys := make(map[string]string)
 	c := kithtest.Start(t, 3, kithtest.Options{Configure: func(name string, cfg *kith.Config) { cfg.Key = cmp.Or(keys[name], cfg.Key) }})
-	key, err := secret.Parse(c.Key())
+	key, err := clusterkey.Parse(c.Key())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // fillDisk makes the creation of files fail with ENOSPC until free is called. Existing files can still be written.

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
 )
@@ -211,7 +211,7 @@ func TestGarbageFrames(t *testing.T) {
 // fakePeer listens on a host of its own and dials as the member called name, with the cluster key.
 func fakePeer(t *testing.T, c *kithtest.Cluster, name string) *link.Link {
 	t.Helper()
-	key, err := secret.Parse(c.Key())
+	key, err := clusterkey.Parse(c.Key())
 	if err != nil {
 		t.Fatal(err)
 	}

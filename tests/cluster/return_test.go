@@ -16,8 +16,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/peers"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // A second node with the same state directory fails to start, names the process that has it, and does not

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 const (

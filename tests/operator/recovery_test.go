@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // This file has the procedures that begin a new cluster with the state of the former one. They make

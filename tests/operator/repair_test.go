@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/peers"
 )
 

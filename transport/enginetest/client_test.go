@@ -16,7 +16,7 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -25,19 +25,19 @@ import (
 type server struct {
 	*transport.Messenger
 	endpoint string
-	key      secret.Key
-	client   secret.CurvePair
+	key      clusterkey.Key
+	client   clusterkey.CurvePair
 }
 
 // eachServer runs a test with a server of each engine, without and with a key.
 func eachServer(t *testing.T, test func(t *testing.T, s *server)) {
 	for name, newEngine := range engines {
-		t.Run(name+"/null", func(t *testing.T) { test(t, newServer(t, newEngine, secret.Key{})) })
-		t.Run(name+"/curve", func(t *testing.T) { test(t, newServer(t, newEngine, secret.NewKey())) })
+		t.Run(name+"/null", func(t *testing.T) { test(t, newServer(t, newEngine, clusterkey.Key{})) })
+		t.Run(name+"/curve", func(t *testing.T) { test(t, newServer(t, newEngine, clusterkey.New())) })
 	}
 }
 
-func newServer(t *testing.T, newEngine constructor, key secret.Key) *server {
+func newServer(t *testing.T, newEngine constructor, key clusterkey.Key) *server {
 	t.Helper()
 	e := newEngine(zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: key, Clients: []string{"dashboard"}})
 	m, err := transport.New(transport.Config{Name: "alpha", Engine: e})
@@ -71,12 +71,12 @@ type socket struct {
 }
 
 // newSocket returns a DEALER that is not connected yet. It uses CURVE if there is a key pair.
-func newSocket(t *testing.T, server string, pair secret.CurvePair) *socket {
+func newSocket(t *testing.T, server string, pair clusterkey.CurvePair) *socket {
 	t.Helper()
 	return newSocketOfType(t, libzmq.DEALER, server, pair)
 }
 
-func newSocketOfType(t *testing.T, kind libzmq.Type, server string, pair secret.CurvePair) *socket {
+func newSocketOfType(t *testing.T, kind libzmq.Type, server string, pair clusterkey.CurvePair) *socket {
 	t.Helper()
 	ctx, err := libzmq.NewContext()
 	if err != nil {

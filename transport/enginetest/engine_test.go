@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -23,7 +23,7 @@ func runEngine(t *testing.T, newEngine constructor) {
 		{"Sizes", sizes}, {"FlowControl", flowControl}, {"FullQueue", fullQueue}, {"Restart", restart}, {"Moved", moved},
 		{"CloseInFlight", closeInFlight}, {"AbandonedDials", abandonedDials}, {"RandomBytes", randomBytes},
 	}
-	for mode, key := range map[string]secret.Key{"null": {}, "curve": secret.NewKey()} {
+	for mode, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		for _, test := range tests {
 			t.Run(mode+"/"+test.name, func(t *testing.T) { test.run(t, newEngine, withKey(key)) })
 		}
@@ -158,8 +158,8 @@ func endpoints(t *testing.T, newEngine constructor) {
 
 // differentKeys: nodes with different keys, or with a key on one side only, report the cause.
 func differentKeys(t *testing.T, newEngine constructor) {
-	for name, keys := range map[string][2]secret.Key{
-		"other": {secret.NewKey(), secret.NewKey()}, "none here": {{}, secret.NewKey()}, "none there": {secret.NewKey(), {}},
+	for name, keys := range map[string][2]clusterkey.Key{
+		"other": {clusterkey.New(), clusterkey.New()}, "none here": {{}, clusterkey.New()}, "none there": {clusterkey.New(), {}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // libzmq reports some of these only after a timeout

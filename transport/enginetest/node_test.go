@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -44,7 +44,9 @@ type engineConn struct {
 type option func(*zmtp.Config, *transport.Setup)
 
 // withKey gives a node a cluster key.
-func withKey(key secret.Key) option { return func(c *zmtp.Config, _ *transport.Setup) { c.Key = key } }
+func withKey(key clusterkey.Key) option {
+	return func(c *zmtp.Config, _ *transport.Setup) { c.Key = key }
+}
 
 // listenAt makes a node listen at an endpoint.
 func listenAt(endpoint string) option {

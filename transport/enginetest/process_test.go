@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -40,7 +40,7 @@ func TestPeerProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := secret.Parse(words[3])
+	key, err := clusterkey.Parse(words[3])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestPeerProcess(t *testing.T) {
 }
 
 // peerProcess starts bravo and waits until it listens.
-func peerProcess(t testing.TB, at string, incarnation uint64, alpha string, key secret.Key) *exec.Cmd {
+func peerProcess(t testing.TB, at string, incarnation uint64, alpha string, key clusterkey.Key) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestPeerProcess$", "-test.v")
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %s %s", childVar, at, incarnation, alpha, key.Text()))
@@ -114,7 +114,7 @@ func peerProcess(t testing.TB, at string, incarnation uint64, alpha string, key 
 // TestKilledAndStoppedProcesses kills the process of a peer during requests and streams, restarts it, and then
 // stops and continues it.
 func TestKilledAndStoppedProcesses(t *testing.T) {
-	key := secret.NewKey()
+	key := clusterkey.New()
 	e := zmtp.New(zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: key, Heartbeat: processHeartbeat})
 	alpha, err := transport.New(transport.Config{Name: "alpha", Incarnation: 1, Engine: e})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -109,7 +109,7 @@ func TestREQRelaxed(t *testing.T) {
 // TestREQRefusal: a REQ socket can read why its connection is refused.
 func TestREQRefusal(t *testing.T) {
 	eachEngine(t, func(t *testing.T, newEngine constructor) {
-		m := newServer(t, newEngine, secret.NewKey())
+		m := newServer(t, newEngine, clusterkey.New())
 		m.SetPeers([]transport.Address{{Name: "bravo", Endpoint: m.endpoint}})
 		s := newSocketOfType(t, libzmq.REQ, m.key.CurveServer().Public, m.key.CurveNode("bravo"))
 		s.must(s.Connect(m.endpoint))
@@ -129,7 +129,7 @@ func TestREQHeartbeats(t *testing.T) {
 	var requesters, dealers []*socket
 
 	for _, newEngine := range engines {
-		m := newServer(t, newEngine, secret.Key{})
+		m := newServer(t, newEngine, clusterkey.Key{})
 		started := make(chan struct{})
 		err := m.Handle("wait", func(ctx context.Context, r transport.Message) (transport.Message, error) {
 			started <- struct{}{}

@@ -10,7 +10,7 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -30,12 +30,12 @@ func listed(t *testing.T, names ...string) (list []transport.Address) {
 	return list
 }
 
-func randomPair(t *testing.T) secret.CurvePair {
+func randomPair(t *testing.T) clusterkey.CurvePair {
 	public, private, err := libzmq.NewCurveKeypair()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return secret.CurvePair{Public: public, Secret: private}
+	return clusterkey.CurvePair{Public: public, Secret: private}
 }
 
 const handshakeEvents = libzmq.EVENT_HANDSHAKE_SUCCEEDED | libzmq.EVENT_HANDSHAKE_FAILED_AUTH |
@@ -44,13 +44,13 @@ const handshakeEvents = libzmq.EVENT_HANDSHAKE_SUCCEEDED | libzmq.EVENT_HANDSHAK
 // TestUnknownKey: the handshake fails with an unknown key. The server's public key is not secret, since every
 // client has it.
 func TestUnknownKey(t *testing.T) {
-	key := secret.NewKey()
+	key := clusterkey.New()
 	server := key.CurveServer().Public
 	eachEngine(t, func(t *testing.T, newEngine constructor) {
 		clients := func(c *zmtp.Config, _ *transport.Setup) { c.Clients = []string{"dashboard"} }
 		n := newEngine.Start(t, "alpha", 1, withKey(key), clients)
 		n.SetPeers(listed(t, "bravo"))
-		check := func(name, server string, pair secret.CurvePair, want ...libzmq.Event) {
+		check := func(name, server string, pair clusterkey.CurvePair, want ...libzmq.Event) {
 			t.Run(name, func(t *testing.T) {
 				s := newSocket(t, server, pair)
 				events := s.monitor(handshakeEvents)
@@ -71,7 +71,7 @@ func TestUnknownKey(t *testing.T) {
 		check("a removed node", server, key.CurveNode("bravo"), libzmq.EVENT_HANDSHAKE_FAILED_AUTH)
 		failed := []libzmq.Event{libzmq.EVENT_HANDSHAKE_FAILED_PROTOCOL, libzmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL}
 		check("another server key", randomPair(t).Public, key.CurveClient("dashboard"), failed...)
-		check("no key", "", secret.CurvePair{}, failed...)
+		check("no key", "", clusterkey.CurvePair{}, failed...)
 	})
 }
 
@@ -93,15 +93,15 @@ func hello(name string, incarnation uint64, to string) []byte {
 
 func TestHello(t *testing.T) {
 	eachEngine(t, func(t *testing.T, newEngine constructor) {
-		t.Run("null", func(t *testing.T) { testHello(t, newEngine, secret.Key{}) })
-		t.Run("curve", func(t *testing.T) { testHello(t, newEngine, secret.NewKey()) })
+		t.Run("null", func(t *testing.T) { testHello(t, newEngine, clusterkey.Key{}) })
+		t.Run("curve", func(t *testing.T) { testHello(t, newEngine, clusterkey.New()) })
 	})
 }
 
-func testHello(t *testing.T, newEngine constructor, key secret.Key) {
+func testHello(t *testing.T, newEngine constructor, key clusterkey.Key) {
 	n := newEngine.Start(t, "alpha", 5, withKey(key))
 	n.SetPeers(listed(t, "bravo", "charlie"))
-	var pair secret.CurvePair
+	var pair clusterkey.CurvePair
 	unlisted := peering.RefusedUnlisted
 	if !key.IsZero() {
 		pair, unlisted = key.CurveNode("bravo"), peering.RefusedIdentity
@@ -170,7 +170,7 @@ func TestMalformedFrames(t *testing.T) {
 				small := func(_ *zmtp.Config, s *transport.Setup) { s.MaxPacket = 1 << 20 }
 				n := newEngine.Start(t, "alpha", 1, small)
 				n.SetPeers(listed(t, "bravo"))
-				s := newSocket(t, "", secret.CurvePair{})
+				s := newSocket(t, "", clusterkey.CurvePair{})
 				s.must(s.Connect(n.Endpoint()))
 				s.send(hello("bravo", 1, "alpha"))
 				c := n.Open("bravo's connection", func(r transport.Remote) bool { return r.Name == "bravo" })

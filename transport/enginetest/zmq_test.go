@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmq"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -24,14 +24,14 @@ func TestEngineZMQ(t *testing.T) {
 // TestContractZMQ runs the contract between nodes with this engine, and between nodes of which some use zmtp.
 func TestContractZMQ(t *testing.T) {
 	t.Parallel()
-	for mode, key := range map[string]secret.Key{"null": {}, "curve": secret.NewKey()} {
+	for mode, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		for _, zmtpNodes := range []string{"", "alpha carol", "bravo"} {
 			t.Run(fmt.Sprintf("%s/zmtp=%s", mode, zmtpNodes), func(t *testing.T) { contractZMQ(t, key, zmtpNodes) })
 		}
 	}
 }
 
-func contractZMQ(t *testing.T, key secret.Key, zmtpNodes string) {
+func contractZMQ(t *testing.T, key clusterkey.Key, zmtpNodes string) {
 	runContract(t, suite{
 		network: func(t *testing.T) network {
 			return newTCPNetwork(t, func(name, endpoint string) transport.Engine {

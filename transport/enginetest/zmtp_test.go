@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -27,7 +27,7 @@ func TestEngineZMTP(t *testing.T) {
 
 func TestContractZMTP(t *testing.T) {
 	t.Parallel()
-	for name, key := range map[string]secret.Key{"null": {}, "curve": secret.NewKey()} {
+	for name, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		t.Run(name, func(t *testing.T) {
 			runContract(t, suite{
 				network: func(t *testing.T) network {
@@ -50,7 +50,7 @@ func closedByNode(c net.Conn, within time.Duration) bool {
 
 // TestOversizedHandshakes: a client that sends too much before it has authenticated is disconnected at once.
 func TestOversizedHandshakes(t *testing.T) {
-	n := startZMTP(t, "alpha", 1, withKey(secret.NewKey()))
+	n := startZMTP(t, "alpha", 1, withKey(clusterkey.New()))
 	for name, text := range map[string]string{
 		"announces 64 MiB":      greeting("CURVE") + "\x06\x00\x00\x00\x00\x04\x00\x00\x00",
 		"announces 1 MiB":       greeting("CURVE") + "\x06\x00\x00\x00\x00\x00\x10\x00\x00" + strings.Repeat("x", 100_000),
@@ -106,7 +106,7 @@ func TestVersion30(t *testing.T) {
 
 // TestOneByteAtATime runs all connections between two nodes through proxies that forward single bytes.
 func TestOneByteAtATime(t *testing.T) {
-	for name, key := range map[string]secret.Key{"null": {}, "curve": secret.NewKey()} {
+	for name, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		t.Run(name, func(t *testing.T) {
 			alpha, bravo := startZMTP(t, "alpha", 1, withKey(key)), startZMTP(t, "bravo", 1, withKey(key))
 			bravo.SetPeers([]transport.Address{alpha.Address()})

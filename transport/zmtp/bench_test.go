@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
 
 // pair starts two messengers that are each other's peer.
-func pair(tb testing.TB, key secret.Key) (alpha, bravo *transport.Messenger) {
+func pair(tb testing.TB, key clusterkey.Key) (alpha, bravo *transport.Messenger) {
 	engines := map[string]*zmtp.Engine{}
 	messenger := func(name string) *transport.Messenger {
 		e := zmtp.New(zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: key})
@@ -43,9 +43,9 @@ func BenchmarkRequest(b *testing.B) {
 	for _, secured := range []bool{false, true} {
 		for _, load := range loads {
 			b.Run(fmt.Sprintf("curve=%v/size=%d/callers=%d", secured, load.size, load.callers), func(b *testing.B) {
-				var key secret.Key
+				var key clusterkey.Key
 				if secured {
-					key = secret.NewKey()
+					key = clusterkey.New()
 				}
 				alpha, bravo := pair(b, key)
 				if err := bravo.Handle("echo", echo, transport.Concurrency(load.callers)); err != nil {

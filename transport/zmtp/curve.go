@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/nacl/box"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 )
 
 // CURVE is specified in ZeroMQ RFC 26. Names there: C and S are the long-term keys of client and server,
@@ -39,7 +39,7 @@ func newKeyPair() keyPair {
 	return keyPair{public, private}
 }
 
-func decodePair(p secret.CurvePair) (keyPair, error) {
+func decodePair(p clusterkey.CurvePair) (keyPair, error) {
 	public, err := decodeKey(p.Public)
 	if err != nil {
 		return keyPair{}, err
@@ -49,7 +49,7 @@ func decodePair(p secret.CurvePair) (keyPair, error) {
 }
 
 func decodeKey(text string) (*[keySize]byte, error) {
-	b, err := secret.CurveBytes(text)
+	b, err := clusterkey.CurveBytes(text)
 	if err != nil {
 		return nil, err
 	}

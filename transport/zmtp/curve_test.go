@@ -10,7 +10,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
 )
@@ -164,7 +164,7 @@ func FuzzCurve(f *testing.F) {
 
 // TestNodesAgreeOnAES: two nodes use AES-GCM after the handshake. The tests with libzmq show that other programs need not.
 func TestNodesAgreeOnAES(t *testing.T) {
-	key := secret.NewKey()
+	key := clusterkey.New()
 	node, err := peering.NewNode(peering.Config{Key: key, Dial: func(context.Context, string) (peering.Connection, error) { return nil, io.EOF }},
 		transport.Setup{Self: transport.Identity{Name: "alpha"}, Log: slog.New(slog.DiscardHandler), OnDialError: func(string, error) {}})
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
 )
@@ -23,7 +23,7 @@ type Config struct {
 	Endpoint string
 	// Key is the cluster's key. With the zero Key nothing is encrypted, and anyone who can
 	// reach the endpoint can connect, so it should be on loopback.
-	Key secret.Key
+	Key clusterkey.Key
 	// Clients names the programs outside the cluster that may connect, each with the key pair
 	// that Key.CurveClient derives for its name. It has no effect without a Key.
 	Clients []string

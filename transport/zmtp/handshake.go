@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 )
 
 // keys are the CURVE keys of a node.
@@ -14,7 +14,7 @@ type keys struct {
 }
 
 // deriveKeys returns nil if the cluster has no key.
-func deriveKeys(key secret.Key, name string) (*keys, error) {
+func deriveKeys(key clusterkey.Key, name string) (*keys, error) {
 	if key.IsZero() {
 		return nil, nil
 	}

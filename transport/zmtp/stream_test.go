@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -47,7 +47,7 @@ func (n *numbered) check(b []byte) error {
 // TestLongStream: a stream keeps its order and takes little memory, however long it is and
 // however fast its sender. make soak sends 10 GiB.
 func TestLongStream(t *testing.T) {
-	alpha, bravo := pair(t, secret.Key{})
+	alpha, bravo := pair(t, clusterkey.Key{})
 	total := *streamMiB << 20
 	received := make(chan error, 1)
 	err := bravo.HandleStream("numbers", func(_ context.Context, s *transport.Stream) error {

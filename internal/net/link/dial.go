@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/net/secret"
 )
 
 // Call describes a dial.
@@ -146,7 +146,7 @@ func tlsError(err error) error {
 		}
 		return fmt.Errorf("%w: it begins with %q", ErrNotKith, clip(string(record.RecordHeader[:])))
 	}
-	if unknown, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && secret.Minted(unknown.Cert) {
+	if unknown, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && clusterkey.Minted(unknown.Cert) {
 		return ErrWrongKey
 	}
 	// This is how crypto/tls reports an alert from the peer. Nodes of a cluster send only alerts about certificates.

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 )
 
 // answering starts a listener that answers every hello with f.
@@ -134,7 +134,7 @@ func TestForeignTLS(t *testing.T) {
 			edit(web.TLS)
 			web.StartTLS()
 			defer web.Close()
-			a, _ := open(t, "alpha", withKey(secret.NewKey()))
+			a, _ := open(t, "alpha", withKey(clusterkey.New()))
 			_, _, err := a.Dial(t.Context(), Call{Name: "bravo", Addr: web.Listener.Addr().String(), Purpose: Probe})
 			if !errors.Is(err, ErrForeignTLS) || errors.Is(err, ErrWrongKey) {
 				t.Errorf("got %v, want ErrForeignTLS", err)
@@ -145,7 +145,7 @@ func TestForeignTLS(t *testing.T) {
 
 // TestProbesAreReleased: connections of finished probes are neither tracked nor counted.
 func TestProbesAreReleased(t *testing.T) {
-	key := secret.NewKey()
+	key := clusterkey.New()
 	a, _ := open(t, "alpha", withKey(key))
 	b, _ := open(t, "bravo", withKey(key))
 	for range 100 {

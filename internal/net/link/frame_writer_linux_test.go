@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 )
 
 // socketPipe returns a pipe over the system's network, and the other end of its connection.
@@ -86,7 +86,7 @@ func TestStoppedReader(t *testing.T) {
 
 // TestUnsentBytes: unsent finds the socket of a connection with and without TLS.
 func TestUnsentBytes(t *testing.T) {
-	for mode, key := range map[string]secret.Key{"plain": {}, "key": secret.NewKey()} {
+	for mode, key := range map[string]clusterkey.Key{"plain": {}, "key": clusterkey.New()} {
 		t.Run(mode, func(t *testing.T) {
 			accepted := make(chan struct{})
 			var links [2]*Link

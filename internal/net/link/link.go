@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/net/secret"
 )
 
 // Network opens sockets; kith.Network documents it.
@@ -51,8 +51,8 @@ type Config struct {
 	Cluster     string
 	Name        string
 	Incarnation uint64
-	Feature     uint64     // see Identity
-	Key         secret.Key // zero: no TLS
+	Feature     uint64         // see Identity
+	Key         clusterkey.Key // zero: no TLS
 
 	// Heard sees each valid hello that is meant for this node, whichever cluster ID it has. It must not block.
 	Heard func(h Hello)

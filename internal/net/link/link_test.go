@@ -17,7 +17,7 @@ import (
 
 	"github.com/kith-go/kith/internal/testutil/leak"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }
@@ -43,10 +43,10 @@ func open(t *testing.T, name string, edit func(*Config)) (*Link, <-chan []byte) 
 	return l, packets
 }
 
-func withKey(k secret.Key) func(*Config) { return func(c *Config) { c.Key = k } }
+func withKey(k clusterkey.Key) func(*Config) { return func(c *Config) { c.Key = k } }
 
 func TestHandshake(t *testing.T) {
-	key := secret.NewKey()
+	key := clusterkey.New()
 	for name, edit := range map[string]func(*Config){"plain": nil, "key": withKey(key)} {
 		t.Run(name, func(t *testing.T) {
 			a, _ := open(t, "alpha", edit)
@@ -80,7 +80,7 @@ func TestHandshake(t *testing.T) {
 }
 
 func TestDialRefusals(t *testing.T) {
-	ours, theirs := secret.NewKey(), secret.NewKey()
+	ours, theirs := clusterkey.New(), clusterkey.New()
 	taken := &Refusal{Code: CodeNameTaken, Text: "taken", Name: "alpha", Incarnation: 1 << 63, Addr: netip.MustParseAddrPort("10.0.0.9:1")}
 	for name, tc := range map[string]struct {
 		us, them func(*Config)
@@ -156,7 +156,7 @@ func dialRaw(t *testing.T, l *Link) net.Conn {
 // TestGarbage: connections that do not speak the protocol are closed and logged, and others still
 // work.
 func TestGarbage(t *testing.T) {
-	for mode, key := range map[string]secret.Key{"plain": {}, "key": secret.NewKey()} {
+	for mode, key := range map[string]clusterkey.Key{"plain": {}, "key": clusterkey.New()} {
 		t.Run(mode, func(t *testing.T) {
 			logged := &lockedBuffer{}
 			b, _ := open(t, "bravo", func(c *Config) {
@@ -194,7 +194,7 @@ func TestGarbage(t *testing.T) {
 
 // TestStrangers: a node with a key says to callers without it that it has one, and nothing else.
 func TestStrangers(t *testing.T) {
-	b, _ := open(t, "bravo", func(c *Config) { c.Key, c.Cluster = secret.NewKey(), "shop" })
+	b, _ := open(t, "bravo", func(c *Config) { c.Key, c.Cluster = clusterkey.New(), "shop" })
 	b.Bind(strings.Repeat("ab", 16), 77)
 	conn := dialRaw(t, b)
 	if err := writeHandshake(conn, handshake{Version: Version, Hello: Hello{Identity: Identity{Cluster: "shop", Name: "x"}, Purpose: Probe}}); err != nil {
@@ -238,7 +238,7 @@ func TestDialOtherPrograms(t *testing.T) {
 	for name, answer := range map[string]string{
 		"silent end": "", "http": "HTTP/1.1 400 Bad Request\r\n\r\n", "half a frame": "KITH\x00\x40{\"v\"", "huge frame": "KITH\xff\xff",
 	} {
-		for mode, key := range map[string]secret.Key{"plain": {}, "key": secret.NewKey()} {
+		for mode, key := range map[string]clusterkey.Key{"plain": {}, "key": clusterkey.New()} {
 			server, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)
@@ -272,7 +272,7 @@ func TestDialEndsWithContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	a, _ := open(t, "alpha", withKey(secret.NewKey()))
+	a, _ := open(t, "alpha", withKey(clusterkey.New()))
 	cause := errors.New("enough")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(10*time.Millisecond, func() { cancel(cause) })

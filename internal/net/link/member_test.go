@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 )
 
 const otherID = "ffeeddccbbaa99887766554433221100"
@@ -112,7 +112,7 @@ func TestDiallerChecksMember(t *testing.T) {
 
 // TestAsk: nodes exchange questions and answers before bootstrap.
 func TestAsk(t *testing.T) {
-	key := secret.NewKey()
+	key := clusterkey.New()
 	for mode, edit := range map[string]func(*Config){"plain": nil, "key": withKey(key)} {
 		t.Run(mode, func(t *testing.T) {
 			a, _ := open(t, "alpha", edit)

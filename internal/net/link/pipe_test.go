@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
@@ -93,7 +93,7 @@ func number(t *testing.T, body []byte) int {
 // TestPipe: frames of all sizes arrive in order over the system's network, with and without TLS, also
 // after the peer has restarted.
 func TestPipe(t *testing.T) {
-	for mode, key := range map[string]secret.Key{"plain": {}, "key": secret.NewKey()} {
+	for mode, key := range map[string]clusterkey.Key{"plain": {}, "key": clusterkey.New()} {
 		t.Run(mode, func(t *testing.T) {
 			type frame struct {
 				kind link.Kind

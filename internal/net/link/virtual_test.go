@@ -10,15 +10,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 var alphaAddr, bravoAddr, charlieAddr = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.6.6.6")
 
-func listen(t *testing.T, n *memnet.Network, addr netip.Addr, name string, key secret.Key) *link.Link {
+func listen(t *testing.T, n *memnet.Network, addr netip.Addr, name string, key clusterkey.Key) *link.Link {
 	t.Helper()
 	l, err := link.Listen(t.Context(), link.Config{
 		Network: n.Host(addr), Bind: ":8000", Advertise: addr, Cluster: "test", Name: name, Key: key,
@@ -36,7 +36,7 @@ func TestSilentConnections(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
-		key := secret.NewKey()
+		key := clusterkey.New()
 		alpha, bravo := listen(t, n, alphaAddr, "alpha", key), listen(t, n, bravoAddr, "bravo", key)
 		defer alpha.Close()
 		defer bravo.Close()
@@ -78,7 +78,7 @@ func TestConnectionLimitPerHost(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
-		alpha, bravo := listen(t, n, alphaAddr, "alpha", secret.Key{}), listen(t, n, bravoAddr, "bravo", secret.Key{})
+		alpha, bravo := listen(t, n, alphaAddr, "alpha", clusterkey.Key{}), listen(t, n, bravoAddr, "bravo", clusterkey.Key{})
 		defer alpha.Close()
 		defer bravo.Close()
 		start := time.Now()
@@ -129,7 +129,7 @@ func TestDialTimeout(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
-		alpha, bravo := listen(t, n, alphaAddr, "alpha", secret.Key{}), listen(t, n, bravoAddr, "bravo", secret.Key{})
+		alpha, bravo := listen(t, n, alphaAddr, "alpha", clusterkey.Key{}), listen(t, n, bravoAddr, "bravo", clusterkey.Key{})
 		defer alpha.Close()
 		defer bravo.Close()
 		for what, from := range map[string][2]netip.Addr{"there": {alphaAddr, bravoAddr}, "back": {bravoAddr, alphaAddr}} {
@@ -155,7 +155,7 @@ func TestAcceptedStreamsHaveNoDeadline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
-		key := secret.NewKey()
+		key := clusterkey.New()
 		alpha, bravo := listen(t, n, alphaAddr, "alpha", key), listen(t, n, bravoAddr, "bravo", key)
 		defer alpha.Close()
 		defer bravo.Close()
@@ -181,7 +181,7 @@ func TestReservedConnections(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
 		defer n.Close()
-		alpha, bravo := listen(t, n, alphaAddr, "alpha", secret.Key{}), listen(t, n, bravoAddr, "bravo", secret.Key{})
+		alpha, bravo := listen(t, n, alphaAddr, "alpha", clusterkey.Key{}), listen(t, n, bravoAddr, "bravo", clusterkey.Key{})
 		defer alpha.Close()
 		defer bravo.Close()
 		// Each node dials its peers, and so learns their addresses.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/storage/safefile"
 )
 
@@ -38,7 +39,7 @@ func TestMountedKeys(t *testing.T) {
 		"another user's, public": {mode: 0o444, uid: otherID, want: safefile.ErrOtherUser},
 	} {
 		path := filepath.Join(t.TempDir(), "key")
-		if err := errors.Join(os.WriteFile(path, []byte(NewKey().Text()), 0o600), os.Chown(path, tc.uid, tc.gid), os.Chmod(path, tc.mode)); err != nil {
+		if err := errors.Join(os.WriteFile(path, []byte(clusterkey.New().Text()), 0o600), os.Chown(path, tc.uid, tc.gid), os.Chmod(path, tc.mode)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := Load(path); !errors.Is(err, tc.want) {
@@ -53,7 +54,7 @@ func TestPipe(t *testing.T) {
 	if err := syscall.Mkfifo(path, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load(path); !errors.Is(err, ErrMalformed) {
+	if _, err := Load(path); !errors.Is(err, clusterkey.ErrMalformed) {
 		t.Errorf("a key from a pipe without a writer: %v", err)
 	}
 	if IsKeyFile(path) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/storage/textfile/savedforms"
 )
 
@@ -21,16 +22,16 @@ func savedFile(t *testing.T, data string) string {
 }
 
 func TestKeySavedForms(t *testing.T) {
-	one := NewKey()
+	one := clusterkey.New()
 	two, _ := one.Rotate()
 
-	for text, want := range map[string]Key{one.Text(): one, "# Zürich\n\n" + two.Text(): two} {
+	for text, want := range map[string]clusterkey.Key{one.Text(): one, "# Zürich\n\n" + two.Text(): two} {
 		for _, form := range savedforms.All(text + "\n") {
 			path := savedFile(t, string(form.Data))
 			if got, err := Load(path); err != nil || got != want || !IsKeyFile(path) {
 				t.Errorf("%s: Load or IsKeyFile misreads it: %v", form.Name, err)
 			}
-			if got, err := Parse(string(form.Data)); err != nil || got != want {
+			if got, err := clusterkey.Parse(string(form.Data)); err != nil || got != want {
 				t.Errorf("%s: Parse misreads it: %v", form.Name, err)
 			}
 		}
@@ -38,7 +39,7 @@ func TestKeySavedForms(t *testing.T) {
 }
 
 func TestKeyErrorsNameCause(t *testing.T) {
-	key := NewKey().Text()
+	key := clusterkey.New().Text()
 	for text, want := range map[string]string{
 		"“" + key + "”":                           "typographic quote",
 		"\n" + strings.Replace(key, "-", "–", 1):  "typographic dash (U+2013), in line 2",
@@ -50,7 +51,7 @@ func TestKeyErrorsNameCause(t *testing.T) {
 		key + strings.Repeat("\n", 4096):          "limit of 4 KiB",
 	} {
 		_, err := Load(savedFile(t, text))
-		if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), key[8:20]) {
+		if !errors.Is(err, clusterkey.ErrMalformed) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), key[8:20]) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -99,7 +100,7 @@ func TestTokenErrorsNameCause(t *testing.T) {
 }
 
 func TestSecretInPlaceOfPath(t *testing.T) {
-	for _, path := range []string{NewKey().Text(), "hunter2", "hunter2/Lx+9aB="} {
+	for _, path := range []string{clusterkey.New().Text(), "hunter2", "hunter2/Lx+9aB="} {
 		_, keyErr := Load(path)
 		_, tokenErr := LoadToken(path)
 		for _, err := range []error{keyErr, tokenErr} {

@@ -19,10 +19,10 @@ var ErrEmpty = errors.New("is empty")
 // LoadToken reads a file with a bearer token, as [LoadLine] does. The token must not contain space.
 func LoadToken(path string) (string, error) {
 	l, err := loadLine(path)
-	if err == nil && strings.ContainsAny(l.text, " \t") {
-		return "", fmt.Errorf("%s: line %d contains white space: write the token alone, and a comment on a line of its own", path, l.number)
+	if err == nil && strings.ContainsAny(l.Text, " \t") {
+		return "", fmt.Errorf("%s: line %d contains white space: write the token alone, and a comment on a line of its own", path, l.Number)
 	}
-	return l.text, err
+	return l.Text, err
 }
 
 // LoadLine reads a file with one secret for an HTTP header, in any form that package textfile
@@ -33,39 +33,39 @@ func LoadToken(path string) (string, error) {
 // [textfile.ErrTooLarge] above 64 KiB, or the file system's error.
 func LoadLine(path string) (string, error) {
 	l, err := loadLine(path)
-	return l.text, err
+	return l.Text, err
 }
 
-func loadLine(path string) (line, error) {
+func loadLine(path string) (textfile.Line, error) {
 	if err := CheckPath(path); err != nil {
-		return line{}, err
+		return textfile.Line{}, err
 	}
 
 	// Unlike textfile.Open, this waits for a password manager that writes to a named pipe.
 	file, err := os.Open(path)
 	if err != nil {
-		return line{}, err
+		return textfile.Line{}, err
 	}
 	defer file.Close()
 
 	data, err := textfile.ReadRaw(file, maxTokenFileSize)
 	if err != nil {
-		return line{}, textfile.WithPath(err, path)
+		return textfile.Line{}, textfile.WithPath(err, path)
 	}
-	lines, err := contentLines(data)
+	lines, err := textfile.SecretLines(data)
 	if err != nil {
-		return line{}, textfile.WithPath(err, path)
+		return textfile.Line{}, textfile.WithPath(err, path)
 	}
 
 	switch {
 	case len(lines) == 0:
-		return line{}, fmt.Errorf("%s %w", path, ErrEmpty)
+		return textfile.Line{}, fmt.Errorf("%s %w", path, ErrEmpty)
 	case len(lines) > 1:
-		return line{}, fmt.Errorf(`%s: line %d: the secret must be on one line, and a comment must begin with "#"`, path, lines[1].number)
-	case !utf8.ValidString(lines[0].text):
-		return line{}, fmt.Errorf("%s: line %d is not UTF-8", path, lines[0].number)
-	case textfile.Confusable(lines[0].text) != "":
-		return line{}, fmt.Errorf("%s: line %d contains %s", path, lines[0].number, textfile.Confusable(lines[0].text))
+		return textfile.Line{}, fmt.Errorf(`%s: line %d: the secret must be on one line, and a comment must begin with "#"`, path, lines[1].Number)
+	case !utf8.ValidString(lines[0].Text):
+		return textfile.Line{}, fmt.Errorf("%s: line %d is not UTF-8", path, lines[0].Number)
+	case textfile.Confusable(lines[0].Text) != "":
+		return textfile.Line{}, fmt.Errorf("%s: line %d contains %s", path, lines[0].Number, textfile.Confusable(lines[0].Text))
 	}
 	return lines[0], nil
 }

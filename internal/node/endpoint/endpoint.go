@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/host"
@@ -45,12 +46,12 @@ type Config struct {
 
 // Endpoint is this node's identity and where it listens.
 type Endpoint struct {
-	Self      *peers.Peer // the entry in the list that the node was started with
-	Cluster   string      // the label of gossip and handshakes
-	Key       secret.Key  // zero without one
-	PeersPath string      // "" without a peers file
-	Bind      string      // of the control port
-	Advertise netip.Addr  // what other nodes dial
+	Self      *peers.Peer    // the entry in the list that the node was started with
+	Cluster   string         // the label of gossip and handshakes
+	Key       clusterkey.Key // zero without one
+	PeersPath string         // "" without a peers file
+	Bind      string         // of the control port
+	Advertise netip.Addr     // what other nodes dial
 	ID        membership.Incarnation
 
 	cfg Config
@@ -108,9 +109,9 @@ func givenName(configured string, list *peers.Peers) string {
 func keyBeside(peersPath string) string { return filepath.Join(filepath.Dir(peersPath), "key") }
 
 // findKey returns the cluster key, zero if there is none.
-func findKey(configured, peersPath string) (secret.Key, error) {
+func findKey(configured, peersPath string) (clusterkey.Key, error) {
 	if configured != "" {
-		return secret.Parse(configured)
+		return clusterkey.Parse(configured)
 	}
 	if file := os.Getenv("KITH_KEY_FILE"); file != "" {
 		k, err := secret.Load(file)
@@ -120,11 +121,11 @@ func findKey(configured, peersPath string) (secret.Key, error) {
 		return k, nil
 	}
 	if peersPath == "" {
-		return secret.Key{}, nil
+		return clusterkey.Key{}, nil
 	}
 	k, err := secret.Load(keyBeside(peersPath))
 	if errors.Is(err, os.ErrNotExist) {
-		return secret.Key{}, nil
+		return clusterkey.Key{}, nil
 	}
 	if err != nil {
 		return k, fmt.Errorf("kith: the key beside %s: %w", peersPath, err)

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/peerlist"
@@ -92,7 +93,7 @@ func (c *Config) Resume(files []string) *peers.Peers {
 }
 
 // prepareJoin completes c, and returns the cluster key and the list of the last run, nil if there is none.
-func (c *Config) prepareJoin(files []string) (secret.Key, *peers.Peers, error) {
+func (c *Config) prepareJoin(files []string) (clusterkey.Key, *peers.Peers, error) {
 	c.Name = cmp.Or(c.Name, hostName())
 	key, err := joinKey(c.Key, files)
 	if err != nil {
@@ -106,7 +107,7 @@ func (c *Config) prepareJoin(files []string) (secret.Key, *peers.Peers, error) {
 }
 
 // joinKey returns the cluster key, which may be beside any of the files.
-func joinKey(configured string, files []string) (secret.Key, error) {
+func joinKey(configured string, files []string) (clusterkey.Key, error) {
 	for _, file := range files {
 		if secret.IsKeyFile(keyBeside(file)) {
 			return findKey(configured, file)
@@ -137,7 +138,7 @@ func hostName() string {
 }
 
 // formerBase returns the state directory of the node with this name, and the lists in it. Both are zero if there is none.
-func (c *Config) formerBase(name string, key secret.Key) (string, peerlist.Base) {
+func (c *Config) formerBase(name string, key clusterkey.Key) (string, peerlist.Base) {
 	dir := c.Dir
 	if parent, err := statedir.Parent(os.Geteuid()); dir == "" && err == nil {
 		for _, each := range key.All() { // the directory may have been used with the former key
@@ -157,7 +158,7 @@ func (c *Config) formerBase(name string, key secret.Key) (string, peerlist.Base)
 }
 
 // formerList returns the list of this node's last run, nil if there is none or if it does not have this node.
-func (c *Config) formerList(key secret.Key) *peers.Peers {
+func (c *Config) formerList(key clusterkey.Key) *peers.Peers {
 	dir, base := c.formerBase(c.Name, key)
 	if _, err := base.Read.Get(c.Name); err != nil {
 		return nil
@@ -172,7 +173,7 @@ func (c *Config) formerList(key secret.Key) *peers.Peers {
 // joiner asks members to add this node.
 type joiner struct {
 	*Config
-	key     secret.Key
+	key     clusterkey.Key
 	former  netip.AddrPort // this node's control address in its last run
 	request peerlist.JoinRequest
 }

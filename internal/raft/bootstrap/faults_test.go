@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // TestBootstrap: messages are lost and delayed, nodes are killed and lose power. One record is committed, and all

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // bootstrapperWith returns the bootstrapper of a node named bravo whose directory holds id, and its disk.

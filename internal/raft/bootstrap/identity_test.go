@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 func same(a, b Identity) bool { return string(encodeIdentity(a)) == string(encodeIdentity(b)) }

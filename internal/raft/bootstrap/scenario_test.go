@@ -18,8 +18,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // TestScenarios runs the scripts of testdata/scenarios in virtual time. Each begins with "nodes", which names the peers in

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // simulation is a number of nodes that bootstrap a cluster in virtual time, with faults of the network

@@ -16,7 +16,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // testLeader is member 1 of three, which leads them. The test plays the other two. It runs in virtual time.

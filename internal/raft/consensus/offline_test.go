@@ -10,7 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 func set(key string) *statepb.Command {

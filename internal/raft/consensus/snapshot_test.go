@@ -4,8 +4,8 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // entrySize is about what small entries take in memory, which decides when snapshots are due.

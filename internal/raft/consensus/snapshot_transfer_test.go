@@ -10,8 +10,8 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/storage/snapshot"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // A snapshot that was refused does not replace a valid one, and does not prevent the next start.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // Messages that would make raft panic, or that only raft itself may create, are refused.

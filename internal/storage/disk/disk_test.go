@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 func must(t testing.TB, err error) {

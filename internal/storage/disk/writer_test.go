@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // TestWriter: what a Writer has written is there, by whatever way it went, small or large.

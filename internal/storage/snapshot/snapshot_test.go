@@ -16,8 +16,8 @@ import (
 	"testing/iotest"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // run starts the nodes of a list, written as "name@port name@port", one after the other on one

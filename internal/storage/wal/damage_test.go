@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 var small = Options{SegmentBytes: minSegment, Foreground: true}

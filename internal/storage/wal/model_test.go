@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }

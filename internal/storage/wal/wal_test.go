@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
-	"github.com/kith-go/kith/internal/storage/disk/memdisk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
 // check opens the log of a disk and compares its content.

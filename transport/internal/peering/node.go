@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -23,7 +23,7 @@ var (
 // Config configures a Node.
 type Config struct {
 	// Key is the cluster's key; it may be zero.
-	Key secret.Key
+	Key clusterkey.Key
 	// Clients names the programs outside the cluster that may connect.
 	Clients []string
 	// Heartbeat is the interval of heartbeats; 0 means a second.
@@ -289,18 +289,18 @@ func (n *Node) updateKeysLocked() {
 	n.users = make(map[string]string, len(n.peers)+len(n.cfg.Clients))
 	for i, key := range n.cfg.Key.All() {
 		for name := range n.peers {
-			n.users[publicKey(n.keys[i], nodeUser+name, func() secret.CurvePair { return key.CurveNode(name) })] = nodeUser + name
+			n.users[publicKey(n.keys[i], nodeUser+name, func() clusterkey.CurvePair { return key.CurveNode(name) })] = nodeUser + name
 		}
 		for _, name := range n.cfg.Clients {
-			n.users[publicKey(n.keys[i], clientUser+name, func() secret.CurvePair { return key.CurveClient(name) })] = clientUser + name
+			n.users[publicKey(n.keys[i], clientUser+name, func() clusterkey.CurvePair { return key.CurveClient(name) })] = clientUser + name
 		}
 	}
 }
 
 // publicKey returns the public key of a user, from derived if it is there.
-func publicKey(derived map[string]string, user string, derive func() secret.CurvePair) string {
+func publicKey(derived map[string]string, user string, derive func() clusterkey.CurvePair) string {
 	if derived[user] == "" {
-		key, err := secret.CurveBytes(derive().Public)
+		key, err := clusterkey.CurveBytes(derive().Public)
 		if err != nil {
 			panic("peering: " + err.Error()) // secret derives only valid keys
 		}

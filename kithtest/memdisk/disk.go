@@ -18,20 +18,20 @@ var ErrGone = errors.New("memdisk: the process of this mount was killed")
 // Kind is the kind of an operation.
 type Kind int
 
-// The kinds of operations correspond to the methods of disk.FS and disk.File.
+// The kinds of operations.
 const (
-	Mkdir Kind = iota
-	Create
-	Open
-	Rename
-	Remove
-	List
-	SyncDir
-	Lock
-	Read
-	Write
-	Truncate
-	Sync
+	Mkdir    Kind = iota // create a directory
+	Create               // create a file
+	Open                 // open an existing file
+	Rename               // rename a file
+	Remove               // remove a file
+	List                 // list a directory
+	SyncDir              // fsync a directory
+	Lock                 // lock a file
+	Read                 // read from a file
+	Write                // write to a file
+	Truncate             // change the size of a file
+	Sync                 // fsync a file
 )
 
 // Changes reports whether an operation of this kind changes the disk. Tests need not crash before other operations.
@@ -41,8 +41,11 @@ func (k Kind) Changes() bool {
 
 // Op is an operation.
 type Op struct {
-	N    int // counts from 1 over the device's life
+	// N counts the operations of the device, from 1.
+	N int
+	// Kind is what the operation does.
 	Kind Kind
+	// Path is the file or directory.
 	Path string
 }
 
@@ -67,7 +70,8 @@ func New() *Disk {
 	return &Disk{faults: map[Kind]fault{}, dirs: map[string]*directory{}, locks: map[string]*lock{}}
 }
 
-// Mount returns the file system for a process that lives until the next Kill or Crash. All mounts share the locks.
+// Mount returns the file system for a process that lives until the next Kill or Crash. All mounts
+// share the locks. Package kithtest calls it for each node; applications do not need it.
 func (d *Disk) Mount() disk.FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,4 +1,4 @@
-package secret
+package clusterkey
 
 import (
 	"bytes"
@@ -35,7 +35,7 @@ func TestZ85(t *testing.T) {
 }
 
 func TestCurvePairsBelongTogether(t *testing.T) {
-	k := NewKey()
+	k := New()
 	for name, pair := range map[string]CurvePair{
 		"server": k.CurveServer(), "node": k.CurveNode("alpha"), "client": k.CurveClient("alpha"),
 	} {
@@ -55,7 +55,7 @@ func TestCurvePairsBelongTogether(t *testing.T) {
 }
 
 func TestCurvePairsDiffer(t *testing.T) {
-	a, b := NewKey(), NewKey()
+	a, b := New(), New()
 	seen := map[string]string{}
 	for name, pair := range map[string]CurvePair{
 		"a server": a.CurveServer(), "a node x": a.CurveNode("x"), "a node y": a.CurveNode("y"),
@@ -87,7 +87,7 @@ func TestCurveIsFrozen(t *testing.T) {
 }
 
 func TestCurvePairHidesItsSecret(t *testing.T) {
-	pair := NewKey().CurveClient("alpha")
+	pair := New().CurveClient("alpha")
 	text := fmt.Sprintf("%v %+v %#v %s %v", pair, pair, pair, pair, &pair)
 	if strings.Contains(text, pair.Secret) {
 		t.Errorf("the secret half shows: %s", text)

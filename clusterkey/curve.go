@@ -1,4 +1,4 @@
-package secret
+package clusterkey
 
 import (
 	"crypto/ecdh"
@@ -16,7 +16,7 @@ type CurvePair struct{ Public, Secret string }
 func (p CurvePair) String() string { return "curve(" + p.Public + ")" }
 
 // GoString returns the public half, for %#v.
-func (p CurvePair) GoString() string { return "secret.CurvePair(" + p.Public + ")" }
+func (p CurvePair) GoString() string { return "clusterkey.CurvePair(" + p.Public + ")" }
 
 // CurveServer returns the pair with which every node of the cluster accepts
 // connections. All nodes share it, so that clients need only one public key.
@@ -33,7 +33,7 @@ func (k Key) CurveClient(name string) CurvePair { return k.curve("curve-client/v
 func (k Key) curve(purpose string) CurvePair {
 	private, err := ecdh.X25519().NewPrivateKey(k.derive(purpose, 32))
 	if err != nil {
-		panic("secret: " + err.Error()) // only for another length than 32
+		panic("clusterkey: " + err.Error()) // only for another length than 32
 	}
 	return CurvePair{Public: z85(private.PublicKey().Bytes()), Secret: z85(private.Bytes())}
 }
@@ -56,7 +56,7 @@ func z85(data []byte) string {
 func CurveBytes(text string) ([]byte, error) {
 	const want = Size / 4 * 5
 	if len(text) != want {
-		return nil, fmt.Errorf("secret: a CURVE key has %d characters, not %d", want, len(text))
+		return nil, fmt.Errorf("clusterkey: a CURVE key has %d characters, not %d", want, len(text))
 	}
 	data := make([]byte, 0, Size)
 	for i := 0; i < want; i += 5 {
@@ -77,4 +77,4 @@ func CurveBytes(text string) ([]byte, error) {
 }
 
 // errNotZ85 does not show the text: it may be a secret.
-var errNotZ85 = errors.New("secret: a CURVE key is not Z85")
+var errNotZ85 = errors.New("clusterkey: a CURVE key is not Z85")

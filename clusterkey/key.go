@@ -1,7 +1,10 @@
-// Package secret holds the cluster key and everything that is derived from it.
+// Package clusterkey has the cluster key and everything that is derived from it. Most programs do
+// not need it: they pass the key's text in kith.Config.Key. It is for those that use a message
+// engine directly, or write one.
 //
-// A cluster has one key of 32 random bytes, and for some time two while the key is changed. Only programs that have it can connect to the nodes. Each use has its own
-// key, derived with HKDF-SHA256 (RFC 5869) and a purpose string, so that no use can weaken another:
+// A cluster has one key of 32 random bytes, and two while the key is changed. Only programs that
+// have it can connect to the nodes. Each use has its own key, derived with HKDF-SHA256 (RFC 5869)
+// and a purpose string, so that no use can weaken another:
 //
 //   - [Key.Gossip]: AES-256-GCM for gossip packets;
 //   - [Key.TLS]: a certificate authority for TLS 1.3 in both directions on the
@@ -9,7 +12,7 @@
 //     are minted in memory at start and never written down;
 //   - [Key.CurveServer], [Key.CurveNode], [Key.CurveClient]: key pairs for CURVE
 //     on the message port: of all nodes, of one node, of a program outside.
-package secret
+package clusterkey
 
 import (
 	"crypto/hkdf"
@@ -19,13 +22,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"runtime"
-	"slices"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
@@ -33,16 +32,12 @@ import (
 const Size = 32
 
 const (
-	prefix      = "kith1-"
-	sumSize     = 4
-	maxFileSize = 4 << 10
+	prefix  = "kith1-"
+	sumSize = 4
 )
 
 // ErrMalformed marks text that is not a key.
 var ErrMalformed = errors.New("secret: malformed key")
-
-// ErrExposed marks a key file that others may read; see [Load].
-var ErrExposed = errors.New("secret: key file is readable by others")
 
 // Key is a cluster key. The zero Key is "no key": see [Key.IsZero].
 //
@@ -50,15 +45,15 @@ var ErrExposed = errors.New("secret: key file is readable by others")
 // [Key.Rotate].
 //
 // It prints as a placeholder, also through fmt and slog, so that it does not appear in logs.
-// [Key.Text] returns its text.
+// [Key.Text] returns its text. A Key is immutable, and so safe for concurrent use.
 type Key struct {
 	b      [Size]byte
 	second [Size]byte // zero if there is none
 	former bool       // second was in use before b; otherwise it will be after it
 }
 
-// NewKey returns a fresh random key.
-func NewKey() Key {
+// New returns a fresh random key.
+func New() Key {
 	var k Key
 	rand.Read(k.b[:]) // never fails (crypto/rand)
 	return k
@@ -82,7 +77,7 @@ func (k Key) All() []Key {
 func (k Key) Rotate() (next Key, step int) {
 	switch {
 	case k.second == [Size]byte{}:
-		return Key{b: k.b, second: NewKey().b}, 1
+		return Key{b: k.b, second: New().b}, 1
 	case !k.former:
 		return Key{b: k.second, second: k.b, former: true}, 2
 	}
@@ -122,7 +117,7 @@ func (k Key) String() string {
 }
 
 // GoString returns a placeholder, for %#v.
-func (k Key) GoString() string { return "secret.Key(" + k.String() + ")" }
+func (k Key) GoString() string { return "clusterkey.Key(" + k.String() + ")" }
 
 // Format writes the placeholder for every verb, so that %x or %v of a struct around k cannot show it.
 func (k Key) Format(f fmt.State, _ rune) { io.WriteString(f, k.String()) }
@@ -130,11 +125,11 @@ func (k Key) Format(f fmt.State, _ rune) { io.WriteString(f, k.String()) }
 // LogValue returns the placeholder.
 func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 
-// Parse reads a key in the form of [Key.Text], saved in any form that package textfile accepts. It
+// Parse reads a key in the form of [Key.Text], in UTF-8 or UTF-16 and with any line ends. It
 // ignores blank lines, lines that begin with "#", and space around a line. Errors match
-// ErrMalformed and never show the text.
+// [ErrMalformed] and never show the text.
 func Parse(text string) (Key, error) {
-	lines, err := contentLines([]byte(text))
+	lines, err := textfile.SecretLines([]byte(text))
 	switch {
 	case err != nil:
 		return Key{}, fmt.Errorf("%w: %w", ErrMalformed, err)
@@ -142,7 +137,7 @@ func Parse(text string) (Key, error) {
 		return Key{}, fmt.Errorf("%w: it is empty; `kith keygen` prints one", ErrMalformed)
 	}
 
-	k, err := parseOne(lines[0].text)
+	k, err := parseOne(lines[0].Text)
 	if err != nil {
 		return Key{}, inLine(err, lines[0])
 	}
@@ -150,7 +145,7 @@ func Parse(text string) (Key, error) {
 		return k, nil
 	}
 
-	second, isNext := strings.CutPrefix(lines[1].text, nextWord)
+	second, isNext := strings.CutPrefix(lines[1].Text, nextWord)
 	if !isNext {
 		if second, k.former = strings.CutPrefix(second, formerWord); !k.former {
 			err := fmt.Errorf("%w: its second line begins neither with %q nor with %q", ErrMalformed, nextWord, formerWord)
@@ -170,11 +165,11 @@ func Parse(text string) (Key, error) {
 }
 
 // inLine adds the position to an error, unless that is the first line.
-func inLine(err error, l line) error {
-	if l.number == 1 {
+func inLine(err error, l textfile.Line) error {
+	if l.Number == 1 {
 		return err
 	}
-	return fmt.Errorf("%w, in line %d", err, l.number)
+	return fmt.Errorf("%w, in line %d", err, l.Number)
 }
 
 func parseOne(text string) (Key, error) {
@@ -204,85 +199,11 @@ func parseOne(text string) (Key, error) {
 	return k, nil
 }
 
-// Load reads a key file. It must belong to root or to this user, and other users must not be able to
-// read it, with two exceptions for orchestrators that mount it: a group of this process may read it,
-// and so may everyone if the file is read-only and root's, or on a read-only file system. Errors name
-// the path, unless it may be a key itself, and match ErrMalformed, ErrExposed, safefile.ErrOtherUser or the file system's own error.
-func Load(path string) (Key, error) {
-	if err := CheckPath(path); err != nil {
-		return Key{}, fmt.Errorf("secret: key file: %w", err)
-	}
-	if _, err := safefile.Check(path); err != nil {
-		return Key{}, fmt.Errorf("secret: key file %w", err)
-	}
-	text, err := read(path, exposed)
-	if err != nil {
-		return Key{}, err
-	}
-	k, err := Parse(text)
-	if err != nil {
-		return Key{}, fmt.Errorf("%w (file %s)", err, path)
-	}
-	return k, nil
-}
-
-func read(path string, exposed func(string, fs.FileInfo) bool) (string, error) {
-	f, err := textfile.Open(path)
-	if err != nil {
-		return "", fmt.Errorf("secret: %w", err)
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return "", fmt.Errorf("secret: %w", err)
-	}
-	if info.IsDir() {
-		return "", fmt.Errorf("secret: key file %s is a directory", path)
-	}
-	if exposed(path, info) {
-		return "", fmt.Errorf("%w: %s has mode %04o; fix it with: chmod 600 %s", ErrExposed, path, info.Mode().Perm(), path)
-	}
-
-	text, err := textfile.ReadRaw(f, maxFileSize)
-	if errors.Is(err, textfile.ErrTooLarge) {
-		return "", fmt.Errorf("%w: %w", ErrMalformed, textfile.WithPath(err, path))
-	}
-	if err != nil {
-		return "", fmt.Errorf("secret: %w", err)
-	}
-	return string(text), nil
-}
-
-// exposed reports whether others than root, this user and those it was mounted for can
-// read or replace the key in a file.
-func exposed(path string, info fs.FileInfo) bool {
-	mode := info.Mode().Perm()
-	switch {
-	case runtime.GOOS == "windows", mode&0o077 == 0:
-		return false
-	case mode&0o037 == 0 && safefile.OwnedByGroup(info), mode&0o222 == 0 && safefile.OwnedByRoot(info):
-		return false
-	}
-	return !safefile.ReadOnly(path)
-}
-
-// IsKeyFile reports whether there is a cluster key at path, whether or not Load accepts it. A
-// file that cannot be read for lack of permission counts as one.
-func IsKeyFile(path string) bool {
-	text, err := read(path, func(string, fs.FileInfo) bool { return false })
-	if err != nil {
-		return errors.Is(err, fs.ErrPermission)
-	}
-
-	lines, _ := contentLines([]byte(text))
-	return slices.ContainsFunc(lines, func(l line) bool { return strings.Contains(l.text, prefix) })
-}
-
 // derive returns n bytes for one purpose. Purposes contain a version.
 func (k Key) derive(purpose string, n int) []byte {
 	out, err := hkdf.Key(sha256.New, k.b[:], nil, "kith/"+purpose, n)
 	if err != nil {
-		panic("secret: " + err.Error()) // only for lengths beyond 8160 bytes
+		panic("clusterkey: " + err.Error()) // only for lengths beyond 8160 bytes
 	}
 	return out
 }

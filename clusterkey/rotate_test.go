@@ -1,4 +1,4 @@
-package secret
+package clusterkey
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 
 // TestRotate: nodes that are at most one step of a change of the key apart accept each other, and others do not.
 func TestRotate(t *testing.T) {
-	steps := []Key{NewKey()}
+	steps := []Key{New()}
 	for want := 1; want <= 3; want++ {
 		next, step := steps[len(steps)-1].Rotate()
 		if step != want {

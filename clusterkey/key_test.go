@@ -1,4 +1,4 @@
-package secret
+package clusterkey
 
 import (
 	"bytes"
@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
 
 func TestTextRoundTrip(t *testing.T) {
-	k := NewKey()
+	k := New()
 	for _, text := range []string{k.Text(), k.Text() + "\n", "  " + k.Text() + "\r\n"} {
 		got, err := Parse(text)
 		if err != nil || got != k {
@@ -28,7 +26,7 @@ func TestTextRoundTrip(t *testing.T) {
 }
 
 func TestParseRefuses(t *testing.T) {
-	good := NewKey().Text()
+	good := New().Text()
 	flipped := []byte(good)
 	flipped[10] = map[bool]byte{true: 'B', false: 'A'}[flipped[10] == 'A']
 	for name, text := range map[string]string{
@@ -69,7 +67,7 @@ func FuzzParse(f *testing.F) {
 }
 
 func TestKeyNeverPrints(t *testing.T) {
-	k := NewKey()
+	k := New()
 	var buf bytes.Buffer
 	fmt.Fprintf(&buf, "%v %+v %#v %s %x %d %q ", k, k, k, k, k, k, k)
 	fmt.Fprintf(&buf, "%v %+v", struct{ K Key }{k}, &struct{ K Key }{k})
@@ -83,43 +81,8 @@ func TestKeyNeverPrints(t *testing.T) {
 	}
 }
 
-func TestLoad(t *testing.T) {
-	dir := t.TempDir()
-	k := NewKey()
-	write := func(name, text string, mode os.FileMode) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), mode); err != nil {
-			t.Fatal(err)
-		}
-		os.Chmod(path, mode) // regardless of the umask
-		return path
-	}
-	if got, err := Load(write("key", k.Text()+"\n", 0o600)); err != nil || got != k {
-		t.Errorf("Load = %v, %v", got, err)
-	}
-	for name, tc := range map[string]struct {
-		path string
-		want error
-	}{
-		"missing":   {filepath.Join(dir, "none"), os.ErrNotExist},
-		"group":     {write("group", k.Text(), 0o660), ErrExposed},
-		"world":     {write("world", k.Text(), 0o604), ErrExposed},
-		"empty":     {write("empty", "", 0o600), ErrMalformed},
-		"huge":      {write("huge", strings.Repeat("k", 1<<20), 0o600), ErrMalformed},
-		"directory": {dir, nil},
-	} {
-		_, err := Load(tc.path)
-		if err == nil || tc.want != nil && !errors.Is(err, tc.want) {
-			t.Errorf("%s: %v, want %v", name, err, tc.want)
-		}
-		if err != nil && !strings.Contains(err.Error(), tc.path) {
-			t.Errorf("%s: the error does not name %s: %v", name, tc.path, err)
-		}
-	}
-}
-
 func TestDerivedKeysDiffer(t *testing.T) {
-	a, b := NewKey(), NewKey()
+	a, b := New(), New()
 	if bytes.Equal(a.Gossip(), b.Gossip()) || !bytes.Equal(a.Gossip(), a.Gossip()) {
 		t.Error("the gossip key must depend on the cluster key and nothing else")
 	}
@@ -178,7 +141,7 @@ func handshake(t *testing.T, server, client *tls.Config) (serverErr, clientErr e
 }
 
 func TestTLS(t *testing.T) {
-	ours, theirs := NewKey(), NewKey()
+	ours, theirs := New(), New()
 	server, _, err := ours.TLS()
 	if err != nil {
 		t.Fatal(err)
@@ -214,7 +177,7 @@ func TestTLS(t *testing.T) {
 // TestNoResumption: a resumed session would outlive a change of the key. Neither
 // side agrees to one, even when the other wants to.
 func TestNoResumption(t *testing.T) {
-	key := NewKey()
+	key := New()
 	for name, enable := range map[string]func(server, client *tls.Config){
 		"client": func(_, client *tls.Config) { client.SessionTicketsDisabled = false },
 		"server": func(server, _ *tls.Config) { server.SessionTicketsDisabled = false },

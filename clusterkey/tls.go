@@ -1,4 +1,4 @@
-package secret
+package clusterkey
 
 import (
 	"crypto/ed25519"
@@ -79,11 +79,11 @@ func (k Key) authority() (*x509.Certificate, ed25519.PrivateKey, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("secret: making the certificate authority: %w", err)
+		return nil, nil, fmt.Errorf("clusterkey: making the certificate authority: %w", err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, nil, fmt.Errorf("secret: making the certificate authority: %w", err)
+		return nil, nil, fmt.Errorf("clusterkey: making the certificate authority: %w", err)
 	}
 	return cert, key, nil
 }
@@ -91,11 +91,11 @@ func (k Key) authority() (*x509.Certificate, ed25519.PrivateKey, error) {
 func mintLeaf(ca *x509.Certificate, caKey ed25519.PrivateKey) (tls.Certificate, error) {
 	pub, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("secret: making a certificate: %w", err)
+		return tls.Certificate{}, fmt.Errorf("clusterkey: making a certificate: %w", err)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("secret: making a certificate: %w", err)
+		return tls.Certificate{}, fmt.Errorf("clusterkey: making a certificate: %w", err)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		SerialNumber: serial,
@@ -106,7 +106,7 @@ func mintLeaf(ca *x509.Certificate, caKey ed25519.PrivateKey) (tls.Certificate, 
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, ca, pub, caKey)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("secret: making a certificate: %w", err)
+		return tls.Certificate{}, fmt.Errorf("clusterkey: making a certificate: %w", err)
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }

@@ -1,0 +1,94 @@
+package secret
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/storage/textfile"
+)
+
+// maxFileSize limits a key file.
+const maxFileSize = 4 << 10
+
+// ErrExposed marks a key file that others may read; see [Load].
+var ErrExposed = errors.New("secret: key file is readable by others")
+
+// Load reads a key file. It must belong to root or to this user, and other users must not be able to
+// read it, with two exceptions for orchestrators that mount it: a group of this process may read it,
+// and so may everyone if the file is read-only and root's, or on a read-only file system. Errors name
+// the path, unless it may be a key itself, and match clusterkey.ErrMalformed, ErrExposed, safefile.ErrOtherUser or the file system's own error.
+func Load(path string) (clusterkey.Key, error) {
+	if err := CheckPath(path); err != nil {
+		return clusterkey.Key{}, fmt.Errorf("secret: key file: %w", err)
+	}
+	if _, err := safefile.Check(path); err != nil {
+		return clusterkey.Key{}, fmt.Errorf("secret: key file %w", err)
+	}
+	text, err := read(path, exposed)
+	if err != nil {
+		return clusterkey.Key{}, err
+	}
+	k, err := clusterkey.Parse(text)
+	if err != nil {
+		return clusterkey.Key{}, fmt.Errorf("%w (file %s)", err, path)
+	}
+	return k, nil
+}
+
+func read(path string, exposed func(string, fs.FileInfo) bool) (string, error) {
+	f, err := textfile.Open(path)
+	if err != nil {
+		return "", fmt.Errorf("secret: %w", err)
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return "", fmt.Errorf("secret: %w", err)
+	}
+	if info.IsDir() {
+		return "", fmt.Errorf("secret: key file %s is a directory", path)
+	}
+	if exposed(path, info) {
+		return "", fmt.Errorf("%w: %s has mode %04o; fix it with: chmod 600 %s", ErrExposed, path, info.Mode().Perm(), path)
+	}
+
+	text, err := textfile.ReadRaw(f, maxFileSize)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		return "", fmt.Errorf("%w: %w", clusterkey.ErrMalformed, textfile.WithPath(err, path))
+	}
+	if err != nil {
+		return "", fmt.Errorf("secret: %w", err)
+	}
+	return string(text), nil
+}
+
+// exposed reports whether others than root, this user and those it was mounted for can
+// read or replace the key in a file.
+func exposed(path string, info fs.FileInfo) bool {
+	mode := info.Mode().Perm()
+	switch {
+	case runtime.GOOS == "windows", mode&0o077 == 0:
+		return false
+	case mode&0o037 == 0 && safefile.OwnedByGroup(info), mode&0o222 == 0 && safefile.OwnedByRoot(info):
+		return false
+	}
+	return !safefile.ReadOnly(path)
+}
+
+// IsKeyFile reports whether there is a cluster key at path, whether or not Load accepts it. A
+// file that cannot be read for lack of permission counts as one.
+func IsKeyFile(path string) bool {
+	text, err := read(path, func(string, fs.FileInfo) bool { return false })
+	if err != nil {
+		return errors.Is(err, fs.ErrPermission)
+	}
+
+	lines, _ := textfile.SecretLines([]byte(text))
+	return slices.ContainsFunc(lines, func(l textfile.Line) bool { return strings.Contains(l.Text, "kith1-") })
+}
