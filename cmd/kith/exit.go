@@ -4,15 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"
 )
 
-// Exit codes, the same for every command; job.go has those of commands that cannot be run.
+// Exit codes, the same for every command.
 const (
 	exitOK          = 0
 	exitFailed      = 1
@@ -29,6 +31,8 @@ const (
 	exitLost        = 12
 	exitPeerDown    = 13
 	exitTimeout     = 124 // as for timeout(1)
+	exitCannotRun   = supervise.ExitCannotRun
+	exitNotFound    = supervise.ExitNotFound
 	exitInterrupted = 130
 )
 
@@ -112,4 +116,12 @@ func codeOf(err error) int {
 		return exitTimeout
 	}
 	return exitFailed
+}
+
+// checkProgram returns an error for a command that cannot be started, before anything waits for it.
+func checkProgram(name string) error {
+	if _, err := exec.LookPath(name); err != nil {
+		return &exitError{supervise.StartFailed(err), fmt.Errorf("the command cannot be run: %w", err)}
+	}
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -65,12 +66,12 @@ func (m *groupMember) once(ctx context.Context, serve func(context.Context, *ses
 }
 
 // follow delivers the latest position of the member until stop is called.
-func (m *groupMember) follow(s *session, member httpapi.Member) (moves <-chan position, stop func()) {
-	latest := make(chan position, 1)
+func (m *groupMember) follow(s *session, member httpapi.Member) (moves <-chan supervise.Position, stop func()) {
+	latest := make(chan supervise.Position, 1)
 	ctx, cancel := context.WithCancel(member.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		last := position{rank: -1}
+		last := supervise.Position{Rank: -1}
 		for r := (retry{most: firstRetry}); ctx.Err() == nil; r.wait(ctx) {
 			for view, err := range s.Client().WatchGroup(ctx, m.group, 1) {
 				if err != nil {
@@ -80,7 +81,7 @@ func (m *groupMember) follow(s *session, member httpapi.Member) (moves <-chan po
 				if !found {
 					continue // the member's context ends
 				}
-				now := position{rank: own.Position, leader: view.Slots[0].Name, leaderToken: view.Slots[0].Token}
+				now := supervise.Position{Rank: own.Position, Leader: view.Slots[0].Name, LeaderToken: view.Slots[0].Token}
 				if now == last {
 					continue
 				}
@@ -160,8 +161,8 @@ func (m *groupMember) printPositions(ctx context.Context, s *session, member htt
 		case <-member.Context().Done():
 			return false, lost("membership in", m.group, context.Cause(member.Context()))
 		case now := <-moves:
-			err := m.printLine(joined{m.group, member.Name(), now.rank, member.Token(), now.leader, now.leaderToken}, func() string {
-				return fmt.Sprintf("%d %s", now.rank, now.leader)
+			err := m.printLine(joined{m.group, member.Name(), now.Rank, member.Token(), now.Leader, now.LeaderToken}, func() string {
+				return fmt.Sprintf("%d %s", now.Rank, now.Leader)
 			})
 			if err != nil {
 				return true, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 )
 
 // lockCommand is kith lock.
@@ -92,19 +93,19 @@ func (l *lockCommand) run(ctx context.Context) error {
 	if len(l.argv) == 0 {
 		return l.wait(ctx, held)
 	}
-	s := supervisor{
-		app: l.app, session: session, held: held.Context(),
-		command: &job{ID: commandJob, Argv: l.argv, Stdin: true},
-		env: func(position) []string {
-			return session.env(l.app, "KITH_LOCK="+l.lock, "KITH_TOKEN="+strconv.FormatUint(held.Token(), 10))
-		},
+
+	s := l.supervisor(session, held.Context())
+	s.Command = &supervise.Job{ID: supervise.CommandJob, Argv: l.argv, Stdin: true}
+	s.Env = func(supervise.Position) []string {
+		return session.env(l.app, "KITH_LOCK="+l.lock, "KITH_TOKEN="+strconv.FormatUint(held.Token(), 10))
 	}
-	switch o := s.run(ctx); {
-	case o.lost != nil:
-		return &exitError{exitLost, lost("lock", l.lock, o.lost)}
-	case o.err != nil || o.code != 0:
-		return &exitError{o.code, o.err}
-	case o.signaled && !s.begun:
+
+	switch o := s.Run(ctx); {
+	case o.Lost != nil:
+		return &exitError{exitLost, lost("lock", l.lock, o.Lost)}
+	case o.Err != nil || o.Code != 0:
+		return &exitError{o.Code, o.Err}
+	case o.Signaled && !o.Begun:
 		return errInterrupted
 	}
 	return nil

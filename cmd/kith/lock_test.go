@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 )
 
 // startAgentForLocks starts an agent in this process. It returns a function that runs kith with it,
@@ -170,7 +171,7 @@ func (c *agentCluster) kith(t *testing.T, dir string, agents []string, args ...s
 		addresses[i] = c.api[name]
 	}
 	return launchWith(t, dir, func(cmd *exec.Cmd) {
-		ownGroup(cmd, true)
+		supervise.OwnGroup(cmd, true)
 		cmd.Env = append(cmd.Env, "KITH_API="+strings.Join(addresses, ","), "D="+dir, "PATH="+dir+":"+c.bin(t)+":"+os.Getenv("PATH"))
 	}, args...)
 }

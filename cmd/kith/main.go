@@ -15,9 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/supervise"
 )
 
-func main() { asProcess(runProcess) }
+func main() { supervise.Main(runProcess) }
 
 // runProcess runs the command line of this process and returns the exit code.
 func runProcess() int {
@@ -35,10 +36,10 @@ type app struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(string) string
-	terminal       bool          // standard output is one
-	running        bool          // the command line was accepted
-	watchdog       *watchdogLink // of this process, if it is a holder
-	inputs         []string      // flags and variables that may be secrets in the wrong place
+	terminal       bool              // standard output is one
+	running        bool              // the command line was accepted
+	holder         *supervise.Holder // of this process, if it is a holder
+	inputs         []string          // flags and variables that may be secrets in the wrong place
 
 	// Flags that several commands have.
 	asJSON         bool
@@ -49,8 +50,8 @@ type app struct {
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
 	out := &output{w: stdout}
 	a := &app{stdin: stdin, stdout: out, stderr: stderr, getenv: getenv, terminal: isTerminal(stdout)}
-	if len(args) > 0 && args[0] == holderWord {
-		a.watchdog, args = connectWatchdog(), args[1:]
+	if len(args) > 0 && args[0] == supervise.HolderArg {
+		a.holder, args = supervise.ConnectWatchdog(), args[1:]
 	}
 	root := a.rootCommand()
 	args = normalise(root, args)

@@ -232,3 +232,12 @@ func span(d time.Duration) string {
 	}
 	return fmt.Sprintf("%dd", d/(24*time.Hour))
 }
+
+// childOutput returns what children write to: a file is their own, so that a process that keeps it
+// open delays nothing.
+func (a *app) childOutput() io.Writer {
+	if out, ok := a.stdout.(*output); ok {
+		return out.w
+	}
+	return a.stdout
+}

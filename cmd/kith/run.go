@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 )
 
 // runCommand is kith run.
@@ -15,7 +16,7 @@ type runCommand struct {
 	groupMember
 	count       uint32
 	start, stop string
-	command     *job // nil: only the scripts
+	command     *supervise.Job // nil: only the scripts
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -56,12 +57,12 @@ $KITH_RANK, $KITH_LEADER and others.`,
 			case len(args) > 1 && line != "":
 				return usageError(errors.New("give either a COMMAND or --exec"))
 			case len(args) > 1:
-				r.command = &job{ID: commandJob, Argv: args[1:], Stdin: true}
+				r.command = &supervise.Job{ID: supervise.CommandJob, Argv: args[1:], Stdin: true}
 				if err := checkProgram(args[1]); err != nil {
 					return err
 				}
 			case line != "":
-				r.command = &job{ID: commandJob, Line: line, Stdin: true}
+				r.command = &supervise.Job{ID: supervise.CommandJob, Line: line, Stdin: true}
 			case r.start == "" && r.stop == "":
 				return usageError(errors.New("there is nothing to run: give a COMMAND, --exec or --start; or use kith join"))
 			}
@@ -89,7 +90,7 @@ $KITH_RANK, $KITH_LEADER and others.`,
 func (r *runCommand) serve(ctx context.Context, session *session, member httpapi.Member) (over bool, err error) {
 	moves, stop := r.follow(session, member)
 	defer stop()
-	var now position
+	var now supervise.Position
 	for {
 		for waiting := true; waiting; {
 			select {
@@ -101,28 +102,29 @@ func (r *runCommand) serve(ctx context.Context, session *session, member httpapi
 				waiting = !r.within(now)
 			}
 		}
-		s := supervisor{
-			app: r.app, session: session, held: member.Context(), start: r.start, stop: r.stop, command: r.command,
-			env:   func(p position) []string { return r.env(session, member, p) },
-			moves: moves, within: r.within, position: now,
-		}
-		switch o := s.run(ctx); {
-		case o.lost != nil && !o.signaled:
-			return false, lost("membership in", r.group, o.lost)
-		case o.lost != nil && s.begun:
-			return true, &exitError{exitLost, lost("membership in", r.group, o.lost)}
-		case o.err != nil || o.code != 0:
-			return true, &exitError{o.code, o.err}
-		case o.signaled || o.done:
+
+		s := r.supervisor(session, member.Context())
+		s.Start, s.Stop, s.Command = r.start, r.stop, r.command
+		s.Moves, s.Within, s.Position = moves, r.within, now
+		s.Env = func(p supervise.Position) []string { return r.env(session, member, p) }
+
+		switch o := s.Run(ctx); {
+		case o.Lost != nil && !o.Signaled:
+			return false, lost("membership in", r.group, o.Lost)
+		case o.Lost != nil && o.Begun:
+			return true, &exitError{exitLost, lost("membership in", r.group, o.Lost)}
+		case o.Err != nil || o.Code != 0:
+			return true, &exitError{o.Code, o.Err}
+		case o.Signaled || o.Done:
 			return true, nil
 		} // no longer among the first
 	}
 }
 
 // within reports whether the jobs run at a position.
-func (r *runCommand) within(p position) bool { return p.rank < int(r.count) }
+func (r *runCommand) within(p supervise.Position) bool { return p.Rank < int(r.count) }
 
-func (r *runCommand) env(s *session, member httpapi.Member, p position) []string {
+func (r *runCommand) env(s *session, member httpapi.Member, p supervise.Position) []string {
 	return s.env(r.app, "KITH_GROUP="+r.group, "KITH_TOKEN="+strconv.FormatUint(member.Token(), 10),
-		"KITH_RANK="+strconv.Itoa(p.rank), "KITH_LEADER="+p.leader, "KITH_LEADER_TOKEN="+strconv.FormatUint(p.leaderToken, 10))
+		"KITH_RANK="+strconv.Itoa(p.Rank), "KITH_LEADER="+p.Leader, "KITH_LEADER_TOKEN="+strconv.FormatUint(p.LeaderToken, 10))
 }

@@ -141,6 +141,6 @@ func (f *functionCommand) reportGroups() {
 		f.mu.Lock()
 		groups := slices.Collect(maps.Keys(f.groups))
 		f.mu.Unlock()
-		f.watchdog.report(report{Groups: groups})
+		f.holder.ReportGroups(groups)
 	}
 }

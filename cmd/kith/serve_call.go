@@ -17,6 +17,7 @@ import (
 
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -31,8 +32,8 @@ func (f *functionCommand) call(ctx context.Context, m transport.Message) (reply 
 	cmd := exec.Command(f.argv[0], f.argv[1:]...)
 	cmd.Env = slices.Concat(os.Environ(), f.env, []string{"KITH_CALLER=" + m.Peer, "KITH_FIRE_TIME=" + m.Header[cron.FireTime]})
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(m.Body), out, errs
-	cmd.WaitDelay = killTimeout // for processes that have left the group and keep the output open
-	ownGroup(cmd, true)
+	cmd.WaitDelay = supervise.KillTimeout // for processes that have left the group and keep the output open
+	supervise.OwnGroup(cmd, true)
 	runtime.LockOSThread() // on Linux the process dies with this thread
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
@@ -63,15 +64,15 @@ func (f *functionCommand) wait(ctx context.Context, cmd *exec.Cmd) (*os.ProcessS
 		case <-exited:
 			return
 		}
-		signalGroup(group, syscall.SIGTERM)
+		supervise.SignalGroup(group, syscall.SIGTERM)
 		select {
 		case <-time.After(endCallTimeout):
-			signalGroup(group, syscall.SIGKILL)
+			supervise.SignalGroup(group, syscall.SIGKILL)
 		case <-exited:
 		}
 	})
 	state, err := cmd.Process.Wait()
-	signalGroup(group, syscall.SIGKILL) // what it has left running
+	supervise.SignalGroup(group, syscall.SIGKILL) // what it has left running
 	close(exited)
 	ending.Wait()
 	cmd.Wait() // for the copying of its output; the process itself is gone

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -45,7 +46,7 @@ func gone(t *testing.T, dir string) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return !groupLives(group)
+	return !supervise.GroupAlive(group)
 }
 
 func TestServeCommand(t *testing.T) {

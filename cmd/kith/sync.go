@@ -18,6 +18,7 @@ import (
 
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -264,7 +265,7 @@ func (s *keySync) pendingFile() string {
 
 // runExec runs the command with the value on its standard input.
 func (s *keySync) runExec(ctx context.Context, value []byte, at kv.Revision) error {
-	cmd := shellCommand(ctx, s.exec)
+	cmd := supervise.ShellCommand(ctx, s.exec)
 	cmd.Env = append(os.Environ(), "KITH_SYNC_KEY="+s.key, "KITH_SYNC_REVISION="+strconv.FormatUint(uint64(at), 10))
 	cmd.Stdin = bytes.NewReader(value)
 	cmd.Stdout, cmd.Stderr = s.childOutput(), s.stderr

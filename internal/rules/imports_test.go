@@ -64,6 +64,8 @@ var layers = map[string][]string{
 	"internal/node/boottime":        {},
 	"internal/wakeup":               {},
 
+	"internal/supervise": {"internal/node/boottime"},
+
 	"transport":        {"internal/outcome"},
 	"transport/inproc": {"internal/wakeup", "transport"},
 	"transport/zmtp":   {"internal/net/connlimit", "internal/net/secret", "internal/wakeup", "transport", "transport/internal/peering"},
@@ -104,7 +106,7 @@ var layers = map[string][]string{
 	"tests/cluster":   {},
 	"tests/e2e":       {},
 	"tests/operator":  {},
-	"cmd/kith":        {".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/node/boottime", "internal/net/connlimit", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/storage/recovery", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
+	"cmd/kith":        {".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/supervise", "internal/net/connlimit", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/storage/recovery", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
 	"examples/config": {".", "kv"},
 
 	"examples/demo":              {".", "cron", "group", "httpapi", "kv", "membership", "peers", "transport"},
@@ -117,6 +119,10 @@ var layers = map[string][]string{
 
 	"examples/replica": {".", "membership", "peers"},
 }
+
+// supervise is part of the kith command, its only importer. Like a program it handles signals,
+// passes on the environment and ends the process.
+const supervise = "internal/supervise"
 
 // leaves lists packages without further dependencies that every package may import.
 var leaves = []string{"clusterkey", "internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup"}
@@ -223,7 +229,7 @@ func TestLayersHaveNoCycle(t *testing.T) {
 func TestLibraryImports(t *testing.T) {
 	for _, p := range packages(t) {
 		name, _ := directory(p.ImportPath)
-		if strings.HasPrefix(name, "cmd/") || strings.HasPrefix(name, "examples/") {
+		if strings.HasPrefix(name, "cmd/") || strings.HasPrefix(name, "examples/") || name == supervise {
 			continue
 		}
 		for _, banned := range []string{"os/signal", "flag", "expvar", "unsafe"} {

@@ -130,6 +130,9 @@ var environment = map[string]bool{
 // and never ends the process.
 func TestNoEnvironmentOrExit(t *testing.T) {
 	libraryFiles(t, func(path string, fset *token.FileSet, file *ast.File) {
+		if strings.HasPrefix(path, supervise+"/") {
+			return
+		}
 		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || strings.HasPrefix(path, "tests/") || path == "internal/testutil/leak/leak.go" {
 			return
 		}

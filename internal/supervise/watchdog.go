@@ -1,4 +1,4 @@
-package main
+package supervise
 
 import (
 	"encoding/json"
@@ -27,8 +27,8 @@ import (
 // there are no process groups (Windows) there is no watchdog. If all processes are frozen
 // together, by a suspend or a hypervisor, jobs continue late, and only fencing tokens help.
 
-// holderWord, as the first argument, makes the program a holder. It is not for users.
-const holderWord = "__holder"
+// HolderArg, as the first argument, makes the program a holder. It is not for users.
+const HolderArg = "__holder"
 
 // report is what a watchdog must know to act in place of its holder.
 type report struct {
@@ -54,16 +54,26 @@ const (
 	resumeJobs  order = 'c'
 )
 
-// watchdogLink connects a holder with its watchdog. A nil link has none.
-type watchdogLink struct {
+// Holder connects a holder with its watchdog. A nil link has none.
+type Holder struct {
 	conn   io.Writer
 	orders <-chan order
 	group  int // the watchdog's process group
 }
 
 // report sends a report. If the watchdog has ended, errors are ignored.
-func (l *watchdogLink) report(r report) {
+func (l *Holder) report(r report) {
 	if l != nil {
 		json.NewEncoder(l.conn).Encode(r)
 	}
+}
+
+// ReportGroups reports process groups that run without a session.
+func (l *Holder) ReportGroups(groups []int) { l.report(report{Groups: groups}) }
+
+// Watchdog is the configuration of a watchdog.
+type Watchdog struct {
+	Note         func(format string, args ...any)
+	CloseSession func(Session)
+	LostCode     int
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"context"
@@ -14,36 +14,36 @@ import (
 // shell returns a command line for the shell.
 func shell(line string) *exec.Cmd { return exec.Command("/bin/sh", "-c", line) }
 
-// shellCommand returns a command line as a process group of its own, which the end of ctx sends
+// ShellCommand returns a command line as a process group of its own, which the end of ctx sends
 // SIGTERM. It is also a session of its own: a Ctrl-C at the terminal reaches kith alone, and a
 // command that asks for a password there fails, instead of being stopped for ever.
-func shellCommand(ctx context.Context, line string) *exec.Cmd {
+func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	return cmd
 }
 
-// ownGroup puts cmd into a process group of its own. With bound it dies with the thread
+// OwnGroup puts cmd into a process group of its own. With bound it dies with the thread
 // that starts it, where the system supports that.
-func ownGroup(cmd *exec.Cmd, bound bool) {
+func OwnGroup(cmd *exec.Cmd, bound bool) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if bound {
 		dieWithParent(cmd.SysProcAttr)
 	}
 }
 
-// signalGroup sends a signal to all processes of a group. A process that is stopped is
+// SignalGroup sends a signal to all processes of a group. A process that is stopped is
 // continued, so that it can act on it.
-func signalGroup(group int, s syscall.Signal) {
+func SignalGroup(group int, s syscall.Signal) {
 	syscall.Kill(-group, s)
 	if s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGHUP {
 		syscall.Kill(-group, syscall.SIGCONT)
 	}
 }
 
-// groupLives reports whether the group has processes that have not ended.
-func groupLives(group int) bool {
+// GroupAlive reports whether the group has processes that have not ended.
+func GroupAlive(group int) bool {
 	switch err := syscall.Kill(-group, 0); {
 	case errors.Is(err, syscall.ESRCH):
 		return false

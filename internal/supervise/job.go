@@ -1,9 +1,8 @@
-package main
+package supervise
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -14,12 +13,12 @@ import (
 
 // IDs of the jobs of a supervisor.
 const (
-	startJob   = 1
-	commandJob = 2
+	StartJob   = 1
+	CommandJob = 2
 )
 
-// job is a program that runs under a lock: a command, or a line for the shell.
-type job struct {
+// Job is a program that runs under a lock: a command, or a line for the shell.
+type Job struct {
 	ID   int
 	Argv []string
 	Line string
@@ -29,7 +28,7 @@ type job struct {
 }
 
 // command returns the job as a process to be started.
-func (j job) command() *exec.Cmd {
+func (j Job) command() *exec.Cmd {
 	var cmd *exec.Cmd
 	if j.Line != "" {
 		cmd = shell(j.Line)
@@ -41,7 +40,7 @@ func (j job) command() *exec.Cmd {
 }
 
 // String names the job for messages.
-func (j job) String() string {
+func (j Job) String() string {
 	if j.Line != "" {
 		return j.Line
 	}
@@ -65,11 +64,11 @@ const stopTimeout = 30 * time.Second
 func runStopScript(line string, env []string, stdout, stderr io.Writer) int {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	cmd := shellCommand(ctx, line)
+	cmd := ShellCommand(ctx, line)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, endTimeout
 	if err := cmd.Run(); cmd.ProcessState == nil {
-		return startFailed(err)
+		return StartFailed(err)
 	}
 	return exitStatus(cmd.ProcessState)
 }
@@ -77,25 +76,20 @@ func runStopScript(line string, env []string, stdout, stderr io.Writer) int {
 // Exit codes of a command that was never run, as shells and env(1) have them, and what is added to
 // the number of a signal that has ended it.
 const (
-	exitCannotRun  = 126
-	exitNotFound   = 127
+	ExitCannotRun  = 126
+	ExitNotFound   = 127
 	exitSignalBase = 128
 )
 
-// startFailed returns the exit code of a command that could not be started.
-func startFailed(err error) int {
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
-		return exitNotFound
-	}
-	return exitCannotRun
-}
+// exitFailed is the exit code of a process whose own is unknown.
+const exitFailed = 1
 
-// checkProgram returns an error for a command that cannot be started, before anything waits for it.
-func checkProgram(name string) error {
-	if _, err := exec.LookPath(name); err != nil {
-		return &exitError{startFailed(err), fmt.Errorf("the command cannot be run: %w", err)}
+// StartFailed returns the exit code of a command that could not be started.
+func StartFailed(err error) int {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
+		return ExitNotFound
 	}
-	return nil
+	return ExitCannotRun
 }
 
 // exitStatus returns the exit code of a process that has ended, 128+n after signal n.
@@ -104,13 +98,4 @@ func exitStatus(state *os.ProcessState) int {
 		return exitSignalBase + int(w.Signal())
 	}
 	return state.ExitCode()
-}
-
-// childOutput returns what children write to: a file is their own, so that a process that keeps it
-// open delays nothing.
-func (a *app) childOutput() io.Writer {
-	if out, ok := a.stdout.(*output); ok {
-		return out.w
-	}
-	return a.stdout
 }

@@ -1,14 +1,14 @@
 //go:build !linux
 
-package main
+package supervise
 
 import (
 	"os"
 	"syscall"
 )
 
-// asProcess runs program and ends the process with its exit code.
-func asProcess(program func() int) { os.Exit(program()) }
+// Main runs program and ends the process with its exit code.
+func Main(program func() int) { os.Exit(program()) }
 
 // dieWithParent does nothing: only Linux supports it.
 func dieWithParent(*syscall.SysProcAttr) {}

@@ -1,8 +1,9 @@
-package main
+package supervise
 
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/signal"
@@ -17,8 +18,8 @@ import (
 const (
 	// endTimeout is how long jobs have between SIGTERM and SIGKILL while the session is in no danger.
 	endTimeout = 10 * time.Second
-	// killTimeout is how long the system may take to remove what was killed.
-	killTimeout = 2 * time.Second
+	// KillTimeout is how long the system may take to remove what was killed.
+	KillTimeout = 2 * time.Second
 	// endPoll is how often it is checked whether all jobs have ended.
 	endPoll = 10 * time.Millisecond
 	// sweepInterval is how often process groups whose first process has ended are checked: the
@@ -28,27 +29,38 @@ const (
 
 const someLeft = "kith: some processes cannot be killed and may still be running"
 
-// position is the position of a member in its group.
-type position struct {
-	rank        int
-	leader      string
-	leaderToken uint64
+// Position is the position of a member in its group.
+type Position struct {
+	Rank        int
+	Leader      string
+	LeaderToken uint64
 }
 
-// supervisor runs jobs while a lock or a position in a group is held, and ends them before anyone
+// Session is the session under which jobs run.
+type Session struct {
+	ID, API, Token string
+	Left           func() time.Duration
+	Grace          time.Duration
+}
+
+// Supervisor runs jobs while a lock or a position in a group is held, and ends them before anyone
 // else can hold it. It is used once, by one goroutine.
-type supervisor struct {
-	app     *app
-	session *session
-	held    context.Context // ends when the lock or the position can no longer be relied on
-	start   string          // start script: the first job, run again whenever the position changes
-	command *job            // started after the first start script; nil for none
-	stop    string          // stop script, run when all jobs have ended
-	env     func(position) []string
-	// moves delivers the positions of a member; jobs run while within returns true.
-	moves    <-chan position
-	within   func(position) bool
-	position position
+type Supervisor struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	Note           func(format string, args ...any)
+	Holder         *Holder
+
+	Session Session
+	Held    context.Context // ends when the lock or the position can no longer be relied on
+	Start   string          // start script: the first job, run again whenever the position changes
+	Command *Job            // started after the first start script; nil for none
+	Stop    string          // stop script, run when all jobs have ended
+	Env     func(Position) []string
+	// Moves delivers the positions of a member; jobs run while Within returns true.
+	Moves    <-chan Position
+	Within   func(Position) bool
+	Position Position
 
 	clock    func() time.Duration
 	terminal *terminal // nil for none
@@ -59,44 +71,44 @@ type supervisor struct {
 	done     chan struct{} // closed when events are no longer received
 	groups   map[int]bool  // process groups of the jobs; false once the first process has ended
 
-	next      *job // to be started when the jobs are not suspended
+	next      *Job // to be started when the jobs are not suspended
 	suspended bool
 	starting  bool // the start script runs
 	again     bool // and is to run once more
 	running   bool // the command runs
-	begun     bool // the command was started
 	leaving   bool // a signal has asked kith to end
 	ending    bool // no job is started any more
-	outcome   outcome
+	outcome   Outcome
 }
 
-// outcome is why a supervisor has ended its jobs. The zero value means a change of the position.
-type outcome struct {
-	done     bool // a job has ended or failed, with this code and error
-	code     int
-	err      error
-	lost     error // why the lock or the position was lost
-	signaled bool  // a signal has asked kith to end
+// Outcome is why a supervisor has ended its jobs. The zero value means a change of the position.
+type Outcome struct {
+	Done     bool // a job has ended or failed, with this code and error
+	Code     int
+	Err      error
+	Lost     error // why the lock or the position was lost
+	Signaled bool  // a signal has asked kith to end
+	Begun    bool  // the command was started
 }
 
-// run runs the jobs until the command ends, a script fails, the lock or position is lost or a signal
+// Run runs the jobs until the command ends, a script fails, the lock or position is lost or a signal
 // asks it to end. It returns when all jobs have ended and the stop script has run.
-func (s *supervisor) run(ctx context.Context) outcome {
+func (s *Supervisor) Run(ctx context.Context) Outcome {
 	s.signals = make(chan os.Signal, 16)
 	signal.Notify(s.signals, forwardedSignals()...)
 	defer signal.Stop(s.signals)
-	if ctx.Err() != nil || s.held.Err() != nil {
-		return outcome{signaled: ctx.Err() != nil, lost: context.Cause(s.held)}
+	if ctx.Err() != nil || s.Held.Err() != nil {
+		return Outcome{Signaled: ctx.Err() != nil, Lost: context.Cause(s.Held)}
 	}
 	defer context.AfterFunc(ctx, func() {
 		if context.Cause(ctx) == context.Canceled { // and not by a signal, which arrives itself
 			s.signals <- syscall.SIGTERM
 		}
 	})()
-	s.clock, s.lost, s.groups = boottime.Clock(), s.held.Done(), make(map[int]bool)
+	s.clock, s.lost, s.groups = boottime.Clock(), s.Held.Done(), make(map[int]bool)
 	s.events, s.done = make(chan jobEvent), make(chan struct{})
 	defer close(s.done)
-	if link := s.app.watchdog; link != nil {
+	if link := s.Holder; link != nil {
 		s.control, s.terminal = link.orders, openTerminal(link.group)
 		defer s.terminal.close()
 		for len(s.control) > 0 {
@@ -106,10 +118,10 @@ func (s *supervisor) run(ctx context.Context) outcome {
 	}
 	s.report()
 	switch {
-	case s.start != "":
+	case s.Start != "":
 		s.runStart()
-	case s.command != nil:
-		s.launch(*s.command)
+	case s.Command != nil:
+		s.launch(*s.Command)
 	}
 	for !s.ending {
 		s.wait(sweepInterval)
@@ -119,7 +131,7 @@ func (s *supervisor) run(ctx context.Context) outcome {
 }
 
 // wait handles one event, if one arrives within the interval.
-func (s *supervisor) wait(interval time.Duration) {
+func (s *Supervisor) wait(interval time.Duration) {
 	timer := time.NewTimer(interval)
 	defer timer.Stop()
 	select {
@@ -127,10 +139,10 @@ func (s *supervisor) wait(interval time.Duration) {
 		s.jobChanged(e)
 	case <-s.lost:
 		s.lost = nil
-		s.finish(outcome{lost: context.Cause(s.held)})
+		s.finish(Outcome{Lost: context.Cause(s.Held)})
 	case sig := <-s.signals:
 		s.forward(sig)
-	case s.position = <-s.moves:
+	case s.Position = <-s.Moves:
 		s.moved()
 	case o := <-s.control:
 		s.obey(o)
@@ -139,40 +151,40 @@ func (s *supervisor) wait(interval time.Duration) {
 }
 
 // finish begins the end. The first reason is the outcome.
-func (s *supervisor) finish(o outcome) {
-	if !s.outcome.done && s.outcome.lost == nil {
-		o.signaled = s.outcome.signaled
+func (s *Supervisor) finish(o Outcome) {
+	if !s.outcome.Done && s.outcome.Lost == nil {
+		o.Signaled, o.Begun = s.outcome.Signaled, s.outcome.Begun
 		s.outcome = o
 	}
 	s.ending = true
 }
 
-func (s *supervisor) runStart() {
+func (s *Supervisor) runStart() {
 	s.again = false
-	s.launch(job{ID: startJob, Line: s.start})
+	s.launch(Job{ID: StartJob, Line: s.Start})
 }
 
 // launch starts a job, as soon as the jobs are not suspended.
-func (s *supervisor) launch(j job) {
+func (s *Supervisor) launch(j Job) {
 	s.next = &j
 	s.startNext()
 }
 
-func (s *supervisor) startNext() {
+func (s *Supervisor) startNext() {
 	if s.next == nil || s.suspended || s.ending {
 		return
 	}
 	j := *s.next
 	s.next = nil
-	j.Env = s.env(s.position)
-	if j.ID == startJob {
+	j.Env = s.Env(s.Position)
+	if j.ID == StartJob {
 		s.starting = true
 	} else {
-		s.running, s.begun = true, true
+		s.running, s.outcome.Begun = true, true
 	}
 	group, err := s.spawn(j)
 	if err != nil {
-		s.jobEnded(jobEvent{job: j.ID, code: startFailed(err), err: err})
+		s.jobEnded(jobEvent{job: j.ID, code: StartFailed(err), err: err})
 		return
 	}
 	s.groups[group] = true
@@ -180,14 +192,14 @@ func (s *supervisor) startNext() {
 }
 
 // spawn starts the process of a job, whose events follow.
-func (s *supervisor) spawn(j job) (group int, err error) {
+func (s *Supervisor) spawn(j Job) (group int, err error) {
 	cmd := j.command()
-	if f, ok := s.app.stdin.(*os.File); ok && j.Stdin {
+	if f, ok := s.Stdin.(*os.File); ok && j.Stdin {
 		cmd.Stdin = f
 	}
-	cmd.Stdout, cmd.Stderr = s.app.childOutput(), s.app.stderr
-	cmd.WaitDelay = killTimeout // where these are no files and another process keeps them open
-	ownGroup(cmd, true)
+	cmd.Stdout, cmd.Stderr = s.Stdout, s.Stderr
+	cmd.WaitDelay = KillTimeout // where these are no files and another process keeps them open
+	OwnGroup(cmd, true)
 	s.terminal.attach(cmd)
 	started := make(chan error)
 	go func() { // until the process has ended
@@ -213,7 +225,7 @@ func (s *supervisor) spawn(j job) (group int, err error) {
 }
 
 // jobChanged deals with a process that has stopped or ended. What it has started may go on in its group.
-func (s *supervisor) jobChanged(e jobEvent) {
+func (s *Supervisor) jobChanged(e jobEvent) {
 	if e.stopped != 0 {
 		s.jobStopped(e)
 		return
@@ -224,98 +236,98 @@ func (s *supervisor) jobChanged(e jobEvent) {
 	s.jobEnded(e)
 }
 
-func (s *supervisor) jobEnded(e jobEvent) {
+func (s *Supervisor) jobEnded(e jobEvent) {
 	if s.ending {
 		return
 	}
-	if e.job == commandJob {
+	if e.job == CommandJob {
 		s.running = false
 		if e.err != nil {
-			e.err = fmt.Errorf("the command %q cannot be run: %w", s.command, e.err)
+			e.err = fmt.Errorf("the command %q cannot be run: %w", s.Command, e.err)
 		}
-		s.finish(outcome{done: true, code: e.code, err: e.err})
+		s.finish(Outcome{Done: true, Code: e.code, Err: e.err})
 		return
 	}
 	s.starting = false
 	switch {
 	case s.leaving: // the command decides
 	case e.err != nil:
-		s.finish(outcome{done: true, code: e.code, err: fmt.Errorf("the start script %q cannot be run: %w", s.start, e.err)})
+		s.finish(Outcome{Done: true, Code: e.code, Err: fmt.Errorf("the start script %q cannot be run: %w", s.Start, e.err)})
 	case e.code != 0:
-		s.finish(outcome{done: true, code: e.code, err: fmt.Errorf("the start script %q failed with code %d", s.start, e.code)})
+		s.finish(Outcome{Done: true, Code: e.code, Err: fmt.Errorf("the start script %q failed with code %d", s.Start, e.code)})
 	case s.again:
 		s.runStart()
-	case s.command != nil && !s.begun:
-		s.launch(*s.command)
+	case s.Command != nil && !s.outcome.Begun:
+		s.launch(*s.Command)
 	}
 }
 
 // moved deals with a change of the position.
-func (s *supervisor) moved() {
+func (s *Supervisor) moved() {
 	switch {
 	case s.ending || s.leaving:
-	case !s.within(s.position):
+	case !s.Within(s.Position):
 		s.ending = true
 	case s.starting:
 		s.again = true
-	case s.start != "":
+	case s.Start != "":
 		s.runStart()
 	}
 }
 
 // forward forwards a signal to the jobs. If it asks kith to end, the command decides how long that
 // takes; without one the jobs are ended.
-func (s *supervisor) forward(sig os.Signal) {
+func (s *Supervisor) forward(sig os.Signal) {
 	if sig, ok := sig.(syscall.Signal); ok {
 		for _, group := range s.alive() {
-			signalGroup(group, sig)
+			SignalGroup(group, sig)
 		}
 	}
 	if endsKith(sig) {
-		s.leaving, s.again, s.outcome.signaled = true, false, true
+		s.leaving, s.again, s.outcome.Signaled = true, false, true
 		s.ending = s.ending || !s.running
 	}
 }
 
 // alive returns the process groups that may have processes.
-func (s *supervisor) alive() []int {
-	maps.DeleteFunc(s.groups, func(group int, first bool) bool { return !first && !groupLives(group) })
+func (s *Supervisor) alive() []int {
+	maps.DeleteFunc(s.groups, func(group int, first bool) bool { return !first && !GroupAlive(group) })
 	return slices.Collect(maps.Keys(s.groups))
 }
 
 // report sends the running process groups to the watchdog.
-func (s *supervisor) report() {
-	if s.app.watchdog != nil {
-		s.app.watchdog.report(report{
-			Groups: s.alive(), Left: s.session.Left(), Grace: s.session.grace, Stop: s.stop, Env: s.env(s.position),
-			API: s.session.agent.dial, Token: s.session.agent.token, Client: s.session.ID(),
+func (s *Supervisor) report() {
+	if s.Holder != nil {
+		s.Holder.report(report{
+			Groups: s.alive(), Left: s.Session.Left(), Grace: s.Session.Grace, Stop: s.Stop, Env: s.Env(s.Position),
+			API: s.Session.API, Token: s.Session.Token, Client: s.Session.ID,
 		})
 	}
 }
 
 // end ends all jobs and runs the stop script.
-func (s *supervisor) end() {
+func (s *Supervisor) end() {
 	began, wait := s.clock(), func() { s.wait(endPoll) }
 	ended := endGroups(s.alive, s.clock, func() time.Duration {
-		return killTime(began, s.clock()+s.session.Left(), s.session.grace)
+		return killTime(began, s.clock()+s.Session.Left(), s.Session.Grace)
 	}, wait)
 	if !ended {
-		s.app.note(someLeft)
+		s.Note(someLeft)
 	}
-	if s.stop == "" {
+	if s.Stop == "" {
 		return
 	}
 	s.report()
 	exited := make(chan int, 1)
-	go func() { exited <- runStopScript(s.stop, s.env(s.position), s.app.childOutput(), s.app.stderr) }()
+	go func() { exited <- runStopScript(s.Stop, s.Env(s.Position), s.Stdout, s.Stderr) }()
 	for len(exited) == 0 {
 		wait()
 	}
 	if code := <-exited; code != 0 {
-		s.app.note("kith: the stop script %q failed with code %d", s.stop, code)
-		s.finish(outcome{done: true})
-		if s.outcome.code == 0 {
-			s.outcome.code = code
+		s.Note("kith: the stop script %q failed with code %d", s.Stop, code)
+		s.finish(Outcome{Done: true})
+		if s.outcome.Code == 0 {
+			s.outcome.Code = code
 		}
 	}
 }
@@ -331,7 +343,7 @@ func killTime(began, deadline, grace time.Duration) time.Duration {
 func endGroups(alive func() []int, clock, killAt func() time.Duration, wait func()) bool {
 	send := func(sig syscall.Signal) {
 		for _, group := range alive() {
-			signalGroup(group, sig)
+			SignalGroup(group, sig)
 		}
 	}
 	began, hungUp, killed := clock(), false, time.Duration(0)
@@ -339,7 +351,7 @@ func endGroups(alive func() []int, clock, killAt func() time.Duration, wait func
 	for len(alive()) > 0 {
 		switch now, end := clock(), killAt(); {
 		case killed != 0:
-			if now > killed+killTimeout {
+			if now > killed+KillTimeout {
 				return false
 			}
 		case now >= end:

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"os"
@@ -61,7 +61,7 @@ func (t *terminal) reclaim(reset bool) {
 	if t == nil {
 		return
 	}
-	if group := t.foreground(); group > 0 && !groupLives(group) {
+	if group := t.foreground(); group > 0 && !GroupAlive(group) {
 		t.give(t.kith)
 	}
 	if reset && t.settings != nil {
@@ -82,7 +82,7 @@ func (t *terminal) attach(cmd *exec.Cmd) {
 // lend gives the terminal to a job, unless the shell or another command has it.
 func (t *terminal) lend(group int, jobs []int) bool {
 	now := t.foreground()
-	if now <= 0 || now != t.kith && !slices.Contains(jobs, now) && groupLives(now) || t.give(group) != nil {
+	if now <= 0 || now != t.kith && !slices.Contains(jobs, now) && GroupAlive(now) || t.give(group) != nil {
 		return false
 	}
 	t.last = group
@@ -91,7 +91,7 @@ func (t *terminal) lend(group int, jobs []int) bool {
 
 // jobStopped deals with a job that a signal has stopped. If it needs the terminal, it gets that.
 // Otherwise the watchdog stops, too, with all that the shell has started beside it.
-func (s *supervisor) jobStopped(e jobEvent) {
+func (s *Supervisor) jobStopped(e jobEvent) {
 	switch {
 	case s.terminal == nil || e.stopped == syscall.SIGSTOP: // by someone who will continue it
 	case e.stopped != syscall.SIGTSTP && s.terminal.lend(e.group, s.alive()):
@@ -104,7 +104,7 @@ func (s *supervisor) jobStopped(e jobEvent) {
 
 // takeTerminal takes the terminal back from a job that has ended. If that was interrupted there, so
 // is what the shell has started beside kith.
-func (s *supervisor) takeTerminal(e jobEvent) {
+func (s *Supervisor) takeTerminal(e jobEvent) {
 	if s.terminal == nil || s.terminal.foreground() != e.group {
 		return
 	}
@@ -115,7 +115,7 @@ func (s *supervisor) takeTerminal(e jobEvent) {
 }
 
 // obey does what the watchdog has asked for.
-func (s *supervisor) obey(o order) {
+func (s *Supervisor) obey(o order) {
 	switch {
 	case o == suspendJobs:
 		s.suspended = true
@@ -135,4 +135,10 @@ func (s *supervisor) obey(o order) {
 		s.startNext()
 	}
 	s.report()
+}
+
+// isTerminal reports whether w is a terminal.
+func isTerminal(w any) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }

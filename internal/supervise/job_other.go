@@ -1,6 +1,6 @@
 //go:build !unix
 
-package main
+package supervise
 
 import (
 	"context"
@@ -15,23 +15,24 @@ import (
 
 func shell(line string) *exec.Cmd { return exec.Command("cmd", "/C", line) }
 
-// shellCommand returns a command line, whose process the end of ctx kills.
-func shellCommand(ctx context.Context, line string) *exec.Cmd {
+// ShellCommand returns a command line, whose process the end of ctx kills.
+func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	return exec.CommandContext(ctx, "cmd", "/C", line)
 }
 
-func ownGroup(*exec.Cmd, bool) {}
+// OwnGroup does nothing.
+func OwnGroup(*exec.Cmd, bool) {}
 
-// signalGroup kills the process.
-func signalGroup(process int, _ syscall.Signal) {
+// SignalGroup kills the process.
+func SignalGroup(process int, _ syscall.Signal) {
 	if p, err := os.FindProcess(process); err == nil {
 		p.Kill()
 		p.Release()
 	}
 }
 
-// groupLives reports false: the end of the process itself is an event.
-func groupLives(int) bool { return false }
+// GroupAlive reports false: the end of the process itself is an event.
+func GroupAlive(int) bool { return false }
 
 // awaitExit waits for the end of a process and reports it.
 func awaitExit(cmd *exec.Cmd, report func(jobEvent)) {
@@ -47,9 +48,14 @@ func forwardedSignals() []os.Signal { return []os.Signal{os.Interrupt} }
 
 func endsKith(os.Signal) bool { return true }
 
-func connectWatchdog() *watchdogLink { return nil }
+// ConnectWatchdog returns nil.
+func ConnectWatchdog() *Holder { return nil }
 
-func (a *app) runHolder() (done bool, err error) { return false, nil }
+// HasWatchdog reports whether this system supports a watchdog.
+const HasWatchdog = false
+
+// Run fails: there is no watchdog.
+func (Watchdog) Run() (int, error) { return exitFailed, errors.ErrUnsupported }
 
 type terminal struct{}
 
@@ -57,6 +63,6 @@ func openTerminal(int) *terminal     { return nil }
 func (t *terminal) close()           {}
 func (t *terminal) attach(*exec.Cmd) {}
 
-func (s *supervisor) jobStopped(jobEvent)   {}
-func (s *supervisor) takeTerminal(jobEvent) {}
-func (s *supervisor) obey(order)            {}
+func (s *Supervisor) jobStopped(jobEvent)   {}
+func (s *Supervisor) takeTerminal(jobEvent) {}
+func (s *Supervisor) obey(order)            {}

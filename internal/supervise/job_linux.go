@@ -1,4 +1,4 @@
-package main
+package supervise
 
 import (
 	"bytes"
@@ -21,8 +21,8 @@ func init() {
 	}
 }
 
-// asProcess runs program and ends the process with its exit code. As process 1 it waits for orphans meanwhile.
-func asProcess(program func() int) {
+// Main runs program and ends the process with its exit code. As process 1 it waits for orphans meanwhile.
+func Main(program func() int) {
 	if os.Getpid() != 1 {
 		os.Exit(program())
 	}

@@ -1,9 +1,8 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -16,7 +15,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/node/boottime"
 )
 
@@ -29,8 +27,8 @@ const (
 	maxSilence    = 4
 )
 
-// connectWatchdog makes this process a holder. It is called once, before anything else.
-func connectWatchdog() *watchdogLink {
+// ConnectWatchdog makes this process a holder. It is called once, before anything else.
+func ConnectWatchdog() *Holder {
 	syscall.CloseOnExec(holderFD)
 	signal.Ignore(syscall.SIGTTOU) // to write to the terminal, and to lend it, from the background
 	orders := make(chan order, 16)
@@ -48,12 +46,12 @@ func connectWatchdog() *watchdogLink {
 			}
 		}
 	}()
-	return &watchdogLink{conn: conn, orders: orders, group: group}
+	return &Holder{conn: conn, orders: orders, group: group}
 }
 
 // watchdog is the process that the user has started, see watchdog.go.
 type watchdog struct {
-	app         *app
+	Watchdog
 	holder      *exec.Cmd
 	conn        io.Writer     // to the holder
 	reports     <-chan report // closed when the holder has ended
@@ -67,37 +65,36 @@ type watchdog struct {
 	silence  int           // checks since the holder was asked for a report
 }
 
-// runHolder runs this command line in a holder and returns what to end with. done is false if this
-// process is the holder, or has no need for one.
-func (a *app) runHolder() (done bool, err error) {
-	if a.watchdog != nil || a.stdin != os.Stdin { // the latter in tests
-		return false, nil
-	}
+// HasWatchdog reports whether this system supports a watchdog.
+const HasWatchdog = true
+
+// Run runs this command line in a holder and returns what to end with.
+func (d Watchdog) Run() (int, error) {
 	program, err := ownProgram()
 	if err != nil {
-		return true, err
+		return exitFailed, err
 	}
 	cmd := &exec.Cmd{
-		Path: program, Args: append([]string{"kith", holderWord}, os.Args[1:]...),
+		Path: program, Args: append([]string{"kith", HolderArg}, os.Args[1:]...),
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: true}, // signals to the shell's job are for the watchdog
 	}
-	w, err := a.startHolder(cmd)
+	w, err := d.startHolder(cmd)
 	if err != nil {
-		return true, err
+		return exitFailed, err
 	}
 	tty := openTerminal(syscall.Getpgrp())
 	defer tty.close()
 	code, err := w.run()
-	tty.reclaim(code == exitLost)
-	if tty != nil && code == exitInterrupted && w.interrupted {
+	tty.reclaim(code == d.LostCode)
+	if tty != nil && code == exitSignalBase+int(syscall.SIGINT) && w.interrupted {
 		dieInterrupted()
 	}
-	return true, &exitError{code, err}
+	return code, err
 }
 
 // startHolder starts cmd as a holder.
-func (a *app) startHolder(cmd *exec.Cmd) (*watchdog, error) {
+func (d Watchdog) startHolder(cmd *exec.Cmd) (*watchdog, error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, err
@@ -108,7 +105,7 @@ func (a *app) startHolder(cmd *exec.Cmd) (*watchdog, error) {
 	cmd.ExtraFiles = []*os.File{holders}
 	reports := make(chan report)
 	w := &watchdog{
-		app: a, holder: cmd, conn: conn, reports: reports, clock: boottime.Clock(),
+		Watchdog: d, holder: cmd, conn: conn, reports: reports, clock: boottime.Clock(),
 		signals: make(chan os.Signal, 16), continued: make(chan os.Signal, 1),
 	}
 	signal.Notify(w.signals, append(forwardedSignals(), syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)...)
@@ -188,7 +185,7 @@ func (w *watchdog) ended() (int, error) {
 	ended := endGroups(func() []int { return r.Groups }, w.clock,
 		func() time.Duration { return killTime(began, w.deadline, r.Grace) }, func() { time.Sleep(endPoll) })
 	if !ended {
-		w.app.note(someLeft)
+		w.Note(someLeft)
 	}
 	if r.Client == "" { // kith serve
 		return exitStatus(w.holder.ProcessState), nil
@@ -197,23 +194,9 @@ func (w *watchdog) ended() (int, error) {
 		runStopScript(r.Stop, r.Env, os.Stdout, os.Stderr)
 	}
 	if ended {
-		closeSession(r)
+		w.CloseSession(Session{ID: r.Client, API: r.API, Token: r.Token})
 	}
-	return exitLost, errors.New("the kith process that held the session was killed; its commands were ended")
-}
-
-// closeSession ends the session of a holder that was killed, so that others need not wait until it expires.
-func closeSession(r report) {
-	c, err := httpapi.NewClient(r.API, r.Token)
-	if err != nil {
-		return
-	}
-	defer c.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-	defer cancel()
-	if s, err := c.Session(ctx, httpapi.SessionOptions{ID: r.Client}); err == nil {
-		s.Close(ctx)
-	}
+	return w.LostCode, errors.New("the kith process that held the session was killed; its commands were ended")
 }
 
 func (w *watchdog) forward(s os.Signal) {

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"os"
+
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
+)
+
+// runHolder runs this command line in a holder, with this process as its watchdog, and returns
+// what to end with. done is false if this process is the holder, or has no need for one.
+func (a *app) runHolder() (done bool, err error) {
+	inTest := a.stdin != os.Stdin
+	if a.holder != nil || inTest || !supervise.HasWatchdog {
+		return false, nil
+	}
+
+	watchdog := supervise.Watchdog{
+		Note:         a.note,
+		CloseSession: closeSession,
+		LostCode:     exitLost,
+	}
+	code, err := watchdog.Run()
+	return true, &exitError{code, err}
+}
+
+// closeSession ends the session of a holder that was killed, so that others need not wait until
+// it expires.
+func closeSession(session supervise.Session) {
+	c, err := httpapi.NewClient(session.API, session.Token)
+	if err != nil {
+		return
+	}
+	defer c.Close()
+
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	if s, err := c.Session(ctx, httpapi.SessionOptions{ID: session.ID}); err == nil {
+		s.Close(ctx)
+	}
+}
+
+// supervisor returns a supervisor, still without jobs, for what the session holds until held ends.
+func (a *app) supervisor(s *session, held context.Context) *supervise.Supervisor {
+	return &supervise.Supervisor{
+		Stdin:  a.stdin,
+		Stdout: a.childOutput(),
+		Stderr: a.stderr,
+		Note:   a.note,
+		Holder: a.holder,
+		Held:   held,
+		Session: supervise.Session{
+			ID:    s.ID(),
+			API:   s.agent.dial,
+			Token: s.agent.token,
+			Left:  s.Left,
+			Grace: s.grace,
+		},
+	}
+}

@@ -1,0 +1,2 @@
+// Package supervise runs the child processes of the kith command.
+package supervise
