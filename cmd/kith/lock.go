@@ -95,7 +95,7 @@ func (l *lockCommand) run(ctx context.Context) error {
 	}
 
 	s := l.supervisor(session, held.Context())
-	s.Command = &supervise.Job{ID: supervise.CommandJob, Argv: l.argv, Stdin: true}
+	s.Command = &supervise.Command{Argv: l.argv}
 	s.Env = func(supervise.Position) []string {
 		return session.env(l.app, "KITH_LOCK="+l.lock, "KITH_TOKEN="+strconv.FormatUint(held.Token(), 10))
 	}

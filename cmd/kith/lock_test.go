@@ -171,7 +171,7 @@ func (c *agentCluster) kith(t *testing.T, dir string, agents []string, args ...s
 		addresses[i] = c.api[name]
 	}
 	return launchWith(t, dir, func(cmd *exec.Cmd) {
-		supervise.OwnGroup(cmd, true)
+		supervise.OwnGroup(cmd)
 		cmd.Env = append(cmd.Env, "KITH_API="+strings.Join(addresses, ","), "D="+dir, "PATH="+dir+":"+c.bin(t)+":"+os.Getenv("PATH"))
 	}, args...)
 }

@@ -41,7 +41,7 @@ func launchWith(t *testing.T, dir string, prepare func(*exec.Cmd), args ...strin
 	p.cmd.Dir = dir
 	p.cmd.Env = []string{beKith + "=1", "HOME=" + dir, "TMPDIR=" + dir, "PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + t.TempDir()}
 	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.err
-	supervise.OwnGroup(p.cmd, true) // also if the test is killed
+	supervise.OwnGroup(p.cmd) // also if the test is killed
 	prepare(p.cmd)
 	detachTerminal(p.cmd)
 	if err := p.cmd.Start(); err != nil {

@@ -16,7 +16,7 @@ type runCommand struct {
 	groupMember
 	count       uint32
 	start, stop string
-	command     *supervise.Job // nil: only the scripts
+	command     *supervise.Command // nil: only the scripts
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -57,12 +57,12 @@ $KITH_RANK, $KITH_LEADER and others.`,
 			case len(args) > 1 && line != "":
 				return usageError(errors.New("give either a COMMAND or --exec"))
 			case len(args) > 1:
-				r.command = &supervise.Job{ID: supervise.CommandJob, Argv: args[1:], Stdin: true}
+				r.command = &supervise.Command{Argv: args[1:]}
 				if err := checkProgram(args[1]); err != nil {
 					return err
 				}
 			case line != "":
-				r.command = &supervise.Job{ID: supervise.CommandJob, Line: line, Stdin: true}
+				r.command = &supervise.Command{Line: line}
 			case r.start == "" && r.stop == "":
 				return usageError(errors.New("there is nothing to run: give a COMMAND, --exec or --start; or use kith join"))
 			}

@@ -3,16 +3,14 @@ package main
 import (
 	"context"
 	"errors"
-	"maps"
 	"runtime"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -26,14 +24,11 @@ type functionCommand struct {
 	argv    []string
 	env     []string // added to kith's own environment
 	options httpapi.FunctionOptions
-
-	mu      sync.Mutex    // guards groups
-	groups  map[int]bool  // process groups of the running commands
-	changed chan struct{} // groups has changed
+	runner  *supervise.Runner
 }
 
 func (a *app) serveCommand() *cobra.Command {
-	f := &functionCommand{app: a, groups: make(map[int]bool), changed: make(chan struct{}, 1)}
+	f := &functionCommand{app: a}
 	concurrency, priority := uint32(runtime.GOMAXPROCS(0)), uint32(0)
 	cmd := &cobra.Command{
 		Use:     "serve NAME COMMAND [ARGUMENT…]",
@@ -95,11 +90,10 @@ func (f *functionCommand) serve(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
+
 	f.env = append(agent.env(), "KITH_FUNCTION="+f.name)
-	var reporting sync.WaitGroup
-	reporting.Go(f.reportGroups)
-	defer reporting.Wait()
-	defer close(f.changed)
+	f.runner = supervise.NewRunner(f.holder)
+	defer f.runner.Close()
 
 	r := retry{most: maxRejoinDelay}
 	f.options.Ready = func() {
@@ -117,30 +111,5 @@ func (f *functionCommand) serve(ctx context.Context) error {
 			f.note("kith: %s; retrying", errorText(err))
 		}
 		r.wait(ctx)
-	}
-}
-
-// setRunning adds a process group to those of the running commands, or removes it.
-func (f *functionCommand) setRunning(group int, running bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if running {
-		f.groups[group] = true
-	} else {
-		delete(f.groups, group)
-	}
-	select {
-	case f.changed <- struct{}{}:
-	default:
-	}
-}
-
-// reportGroups keeps the watchdog informed of the process groups, which it ends if this process is killed.
-func (f *functionCommand) reportGroups() {
-	for range f.changed {
-		f.mu.Lock()
-		groups := slices.Collect(maps.Keys(f.groups))
-		f.mu.Unlock()
-		f.holder.ReportGroups(groups)
 	}
 }

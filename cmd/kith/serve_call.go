@@ -8,38 +8,28 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
-	"time"
 
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/transport"
 )
-
-// endCallTimeout is how long the command of a call has between SIGTERM and SIGKILL.
-const endCallTimeout = 500 * time.Millisecond
 
 // call runs the command for one call.
 func (f *functionCommand) call(ctx context.Context, m transport.Message) (reply transport.Message, err error) {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
+
 	out, errs := &functionOutput{end: end}, &errorOutput{to: f.stderr}
 	cmd := exec.Command(f.argv[0], f.argv[1:]...)
-	cmd.Env = slices.Concat(os.Environ(), f.env, []string{"KITH_CALLER=" + m.Peer, "KITH_FIRE_TIME=" + m.Header[cron.FireTime]})
+	cmd.Env = slices.Concat(os.Environ(), f.env, []string{
+		"KITH_CALLER=" + m.Peer,
+		"KITH_FIRE_TIME=" + m.Header[cron.FireTime],
+	})
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(m.Body), out, errs
-	cmd.WaitDelay = supervise.KillTimeout // for processes that have left the group and keep the output open
-	supervise.OwnGroup(cmd, true)
-	runtime.LockOSThread() // on Linux the process dies with this thread
-	defer runtime.UnlockOSThread()
-	if err := cmd.Start(); err != nil {
-		return reply, fmt.Errorf("the command cannot be run: %w", err)
-	}
-	state, err := f.wait(ctx, cmd)
+
+	state, err := f.runner.Run(ctx, cmd)
 	switch {
 	case ctx.Err() != nil:
 		return reply, context.Cause(ctx)
@@ -49,34 +39,6 @@ func (f *functionCommand) call(ctx context.Context, m transport.Message) (reply 
 		return reply, errors.New(errs.text(state))
 	}
 	return transport.Message{Body: out.text}, nil
-}
-
-// wait waits until a command has ended, and ends its process group: after the first process, or when ctx ends.
-func (f *functionCommand) wait(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, error) {
-	group := cmd.Process.Pid
-	f.setRunning(group, true)
-	defer f.setRunning(group, false)
-	exited := make(chan struct{})
-	var ending sync.WaitGroup
-	ending.Go(func() {
-		select {
-		case <-ctx.Done():
-		case <-exited:
-			return
-		}
-		supervise.SignalGroup(group, syscall.SIGTERM)
-		select {
-		case <-time.After(endCallTimeout):
-			supervise.SignalGroup(group, syscall.SIGKILL)
-		case <-exited:
-		}
-	})
-	state, err := cmd.Process.Wait()
-	supervise.SignalGroup(group, syscall.SIGKILL) // what it has left running
-	close(exited)
-	ending.Wait()
-	cmd.Wait() // for the copying of its output; the process itself is gone
-	return state, err
 }
 
 // functionOutput is the output of a command. If it is too long for a reply, it ends the call.

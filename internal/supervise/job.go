@@ -11,80 +11,87 @@ import (
 	"time"
 )
 
-// IDs of the jobs of a supervisor.
+// Exit codes of a command that could not be started, as shells and env(1) have them.
 const (
-	StartJob   = 1
-	CommandJob = 2
+	ExitCannotRun = 126
+	ExitNotFound  = 127
 )
 
-// Job is a program that runs under a lock: a command, or a line for the shell.
-type Job struct {
-	ID   int
-	Argv []string
-	Line string
-	Env  []string // added to kith's own environment
-	// Stdin lets it read kith's standard input; otherwise there is nothing to read.
-	Stdin bool
-}
-
-// command returns the job as a process to be started.
-func (j Job) command() *exec.Cmd {
-	var cmd *exec.Cmd
-	if j.Line != "" {
-		cmd = shell(j.Line)
-	} else {
-		cmd = exec.Command(j.Argv[0], j.Argv[1:]...)
-	}
-	cmd.Env = append(os.Environ(), j.Env...)
-	return cmd
-}
-
-// String names the job for messages.
-func (j Job) String() string {
-	if j.Line != "" {
-		return j.Line
-	}
-	return j.Argv[0]
-}
-
-// jobEvent is the end of a job's first process, or a signal that has stopped it.
-type jobEvent struct {
-	job, group  int
-	code        int
-	err         error          // why it was not started
-	interrupted bool           // SIGINT has ended it
-	stopped     syscall.Signal // if not 0
-}
+const (
+	// exitFailed is the exit code of a process whose own code is unknown.
+	exitFailed = 1
+	// exitSignalBase is added to the number of the signal that has ended a process.
+	exitSignalBase = 128
+)
 
 // stopTimeout is how long a stop script may run before it is asked to end.
 const stopTimeout = 30 * time.Second
 
-// runStopScript runs a stop script and returns its exit code. Once begun it goes on, whatever
-// becomes of this process.
+// Command is a program with its arguments, or a line for the shell. Set one of the fields.
+type Command struct {
+	Argv []string
+	Line string
+}
+
+// String returns the line, or the name of the program.
+func (c Command) String() string {
+	if c.Line != "" {
+		return c.Line
+	}
+	return c.Argv[0]
+}
+
+// process returns the command, ready to start, with env added to the environment of kith.
+func (c Command) process(env []string) *exec.Cmd {
+	var cmd *exec.Cmd
+	if c.Line != "" {
+		cmd = shell(c.Line)
+	} else {
+		cmd = exec.Command(c.Argv[0], c.Argv[1:]...)
+	}
+
+	cmd.Env = append(os.Environ(), env...)
+	return cmd
+}
+
+// job is one of the two things that a supervisor starts.
+type job int
+
+const (
+	noJob job = iota
+	startJob
+	commandJob
+)
+
+// jobEvent is the end of a job's first process, or a signal that has stopped it.
+type jobEvent struct {
+	job         job
+	group       int
+	code        int
+	err         error          // why the job was not started
+	interrupted bool           // SIGINT has ended the process
+	stopped     syscall.Signal // 0 if the process has ended
+}
+
+// runStopScript runs a stop script and returns its exit code. The script continues even if this
+// process is killed.
 func runStopScript(line string, env []string, stdout, stderr io.Writer) int {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
+
 	cmd := ShellCommand(ctx, line)
 	cmd.Env = append(os.Environ(), env...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, endTimeout
+	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.WaitDelay = endTimeout
+
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return StartFailed(err)
 	}
 	return exitStatus(cmd.ProcessState)
 }
 
-// Exit codes of a command that was never run, as shells and env(1) have them, and what is added to
-// the number of a signal that has ended it.
-const (
-	ExitCannotRun  = 126
-	ExitNotFound   = 127
-	exitSignalBase = 128
-)
-
-// exitFailed is the exit code of a process whose own is unknown.
-const exitFailed = 1
-
-// StartFailed returns the exit code of a command that could not be started.
+// StartFailed returns the exit code for an error of [exec.Cmd.Start] or [exec.LookPath]:
+// [ExitNotFound] or [ExitCannotRun].
 func StartFailed(err error) int {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
 		return ExitNotFound

@@ -10,10 +10,11 @@ import (
 	"syscall"
 )
 
-// In a container without an init, kith is process 1, and the kernel makes it the parent of every process whose own
-// parent has ended. Unless it waits for them, each stays a zombie. They become children of the main thread, while
-// what kith starts belongs to the thread that has started it. So the main thread does nothing but wait for its
-// children, and cannot take an exit code that os/exec waits for.
+// In a container without an init, kith is process 1, and the kernel makes it the parent of every
+// orphan. Unless it waits for them, each stays a zombie. Orphans become children of the main
+// thread, while a process that kith starts belongs to the thread that has started it. So the main
+// thread does nothing but wait for its children, and cannot take an exit code that os/exec waits
+// for.
 
 func init() {
 	if os.Getpid() == 1 {
@@ -21,20 +22,28 @@ func init() {
 	}
 }
 
-// Main runs program and ends the process with its exit code. As process 1 it waits for orphans meanwhile.
+// Main runs program and ends the process with its exit code. As process 1 it waits for orphans
+// meanwhile. Call it from the goroutine of main.
 func Main(program func() int) {
 	if os.Getpid() != 1 {
 		os.Exit(program())
 	}
+
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, syscall.SIGCHLD)
 	go func() { os.Exit(program()) }()
+
 	for range ended {
-		for {
-			pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG|syscall.WNOTHREAD, nil)
-			if err != syscall.EINTR && pid <= 0 {
-				break
-			}
+		reapOrphans()
+	}
+}
+
+// reapOrphans waits for all children of this thread that have ended. It does not block.
+func reapOrphans() {
+	for {
+		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG|syscall.WNOTHREAD, nil)
+		if err != syscall.EINTR && pid <= 0 {
+			return
 		}
 	}
 }
@@ -42,22 +51,27 @@ func Main(program func() int) {
 // dieWithParent makes a process die with the thread that starts it.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
 
-// allEnded reports whether all processes of a group have ended, though their parent has not waited
-// for them yet: in a container, process 1 may never do so.
+// allEnded reports whether all processes of a group have ended, although their parent has not
+// waited for them yet. In a container, process 1 may never do so.
 func allEnded(group int) bool {
 	stats, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil || len(stats) == 0 {
 		return false
 	}
+
 	number := []byte(strconv.Itoa(group))
 	for _, path := range stats {
 		text, err := os.ReadFile(path)
 		if err != nil {
-			continue // it is gone
+			continue // the process is gone
 		}
+
 		// PID (NAME) STATE PARENT GROUP …, where NAME may contain anything.
 		fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
-		if len(fields) > 2 && bytes.Equal(fields[2], number) && fields[0][0] != 'Z' && fields[0][0] != 'X' {
+		if len(fields) < 3 || !bytes.Equal(fields[2], number) {
+			continue
+		}
+		if state := fields[0][0]; state != 'Z' && state != 'X' {
 			return false
 		}
 	}

@@ -10,33 +10,43 @@ import (
 	"syscall"
 )
 
-// Without process groups only a job's first process can be ended, without job control there is no
-// terminal to lend, and there is no watchdog.
+// Without process groups, only the first process of a job can be ended and there is no watchdog.
+// Without job control there is no terminal to lend.
+
+// HasWatchdog reports whether this system supports a [Watchdog].
+const HasWatchdog = false
+
+// Run returns [errors.ErrUnsupported].
+func (Watchdog) Run() (int, error) { return exitFailed, errors.ErrUnsupported }
+
+// ConnectWatchdog returns nil.
+func ConnectWatchdog() *Holder { return nil }
 
 func shell(line string) *exec.Cmd { return exec.Command("cmd", "/C", line) }
 
-// ShellCommand returns a command line, whose process the end of ctx kills.
+// ShellCommand returns a command that runs a line in the shell, and is killed when ctx ends.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	return exec.CommandContext(ctx, "cmd", "/C", line)
 }
 
 // OwnGroup does nothing.
-func OwnGroup(*exec.Cmd, bool) {}
+func OwnGroup(*exec.Cmd) {}
 
-// SignalGroup kills the process.
-func SignalGroup(process int, _ syscall.Signal) {
+// signalGroup kills the process.
+func signalGroup(process int, _ syscall.Signal) {
 	if p, err := os.FindProcess(process); err == nil {
 		p.Kill()
 		p.Release()
 	}
 }
 
-// GroupAlive reports false: the end of the process itself is an event.
+// GroupAlive reports false: a job ends with its first process.
 func GroupAlive(int) bool { return false }
 
 // awaitExit waits for the end of a process and reports it.
 func awaitExit(cmd *exec.Cmd, report func(jobEvent)) {
 	err := cmd.Wait()
+
 	e := jobEvent{code: exitStatus(cmd.ProcessState)}
 	if e.code == 0 && err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		e.code = exitFailed
@@ -47,15 +57,6 @@ func awaitExit(cmd *exec.Cmd, report func(jobEvent)) {
 func forwardedSignals() []os.Signal { return []os.Signal{os.Interrupt} }
 
 func endsKith(os.Signal) bool { return true }
-
-// ConnectWatchdog returns nil.
-func ConnectWatchdog() *Holder { return nil }
-
-// HasWatchdog reports whether this system supports a watchdog.
-const HasWatchdog = false
-
-// Run fails: there is no watchdog.
-func (Watchdog) Run() (int, error) { return exitFailed, errors.ErrUnsupported }
 
 type terminal struct{}
 

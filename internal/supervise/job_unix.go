@@ -11,12 +11,12 @@ import (
 	"syscall"
 )
 
-// shell returns a command line for the shell.
+// shell returns a command that runs a line in the shell.
 func shell(line string) *exec.Cmd { return exec.Command("/bin/sh", "-c", line) }
 
-// ShellCommand returns a command line as a process group of its own, which the end of ctx sends
-// SIGTERM. It is also a session of its own: a Ctrl-C at the terminal reaches kith alone, and a
-// command that asks for a password there fails, instead of being stopped for ever.
+// ShellCommand returns a command that runs a line in the shell, in a process group of its own that
+// gets SIGTERM when ctx ends. It is also a session of its own: Ctrl-C at the terminal reaches kith
+// alone, and a command that asks for a password fails instead of being stopped for ever.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -24,36 +24,35 @@ func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
-// OwnGroup puts cmd into a process group of its own. With bound it dies with the thread
-// that starts it, where the system supports that.
-func OwnGroup(cmd *exec.Cmd, bound bool) {
+// OwnGroup makes cmd start in a process group of its own. On Linux the process also dies with the
+// thread that starts it. It replaces cmd.SysProcAttr.
+func OwnGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if bound {
-		dieWithParent(cmd.SysProcAttr)
-	}
+	dieWithParent(cmd.SysProcAttr)
 }
 
-// SignalGroup sends a signal to all processes of a group. A process that is stopped is
-// continued, so that it can act on it.
-func SignalGroup(group int, s syscall.Signal) {
+// signalGroup sends a signal to all processes of a group. If the signal asks them to end, stopped
+// processes are continued, so that they can act on it.
+func signalGroup(group int, s syscall.Signal) {
 	syscall.Kill(-group, s)
 	if s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGHUP {
 		syscall.Kill(-group, syscall.SIGCONT)
 	}
 }
 
-// GroupAlive reports whether the group has processes that have not ended.
+// GroupAlive reports whether a process group has processes that have not ended.
 func GroupAlive(group int) bool {
 	switch err := syscall.Kill(-group, 0); {
 	case errors.Is(err, syscall.ESRCH):
 		return false
-	case err != nil: // of another user
+	case err != nil: // the processes belong to another user
 		return true
 	}
 	return !allEnded(group)
 }
 
-// awaitExit waits for the end of a process and reports it, and each signal that stops it meanwhile.
+// awaitExit waits for the end of a process. It reports the end, and before that each signal that
+// stops the process.
 func awaitExit(cmd *exec.Cmd, report func(jobEvent)) {
 	for {
 		var status syscall.WaitStatus
@@ -65,12 +64,17 @@ func awaitExit(cmd *exec.Cmd, report func(jobEvent)) {
 			report(jobEvent{stopped: status.StopSignal()})
 			continue
 		}
+
 		cmd.Wait() // for the copying of its output; the process itself is gone
+
 		switch {
 		case err != nil:
 			report(jobEvent{code: exitFailed})
 		case status.Signaled():
-			report(jobEvent{code: exitSignalBase + int(status.Signal()), interrupted: status.Signal() == syscall.SIGINT})
+			report(jobEvent{
+				code:        exitSignalBase + int(status.Signal()),
+				interrupted: status.Signal() == syscall.SIGINT,
+			})
 		default:
 			report(jobEvent{code: status.ExitStatus()})
 		}
@@ -78,10 +82,12 @@ func awaitExit(cmd *exec.Cmd, report func(jobEvent)) {
 	}
 }
 
-// forwardedSignals are the signals that kith forwards to what it runs.
+// forwardedSignals returns the signals that kith forwards to its jobs.
 func forwardedSignals() []os.Signal {
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2}
-	if !signal.Ignored(syscall.SIGHUP) { // as nohup has it
+	signals := []os.Signal{
+		os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
+	}
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		signals = append(signals, syscall.SIGHUP)
 	}
 	return signals

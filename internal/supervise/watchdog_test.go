@@ -49,7 +49,7 @@ func startGroup(t *testing.T, script string) (group int, dir string) {
 	dir = t.TempDir()
 	cmd := shell(script)
 	cmd.Env = append(os.Environ(), "D="+dir)
-	OwnGroup(cmd, false)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,76 @@
+//go:build unix
+
+package supervise
+
+import (
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+// holderFD is the holder's end of a socket to its watchdog.
+const holderFD = 3
+
+// ConnectWatchdog makes this process a holder. Call it once, before starting other processes. When
+// the watchdog ends, the process gets SIGTERM.
+func ConnectWatchdog() *Holder {
+	syscall.CloseOnExec(holderFD)
+	signal.Ignore(syscall.SIGTTOU) // to write to the terminal, and to lend it, from the background
+
+	group, _ := syscall.Getpgid(os.Getppid())
+	conn := os.NewFile(holderFD, "watchdog")
+	orders := make(chan order, 16)
+	go receiveOrders(conn, orders) // for as long as the process lives
+
+	return &Holder{conn: conn, orders: orders, watchdogGroup: group}
+}
+
+// receiveOrders passes on the orders of the watchdog until it ends.
+func receiveOrders(conn *os.File, orders chan<- order) {
+	next := make([]byte, 1)
+	for {
+		if _, err := conn.Read(next); err != nil {
+			syscall.Kill(os.Getpid(), syscall.SIGTERM)
+			return
+		}
+
+		select {
+		case orders <- order(next[0]):
+		default: // no supervisor is running
+		}
+	}
+}
+
+// obey carries out an order of the watchdog.
+func (s *Supervisor) obey(o order) {
+	switch {
+	case o == suspendJobs:
+		s.suspend()
+		return
+	case o == resumeJobs && s.suspended:
+		s.resume()
+	}
+
+	s.report()
+}
+
+func (s *Supervisor) suspend() {
+	s.suspended = true
+	for _, group := range s.alive() {
+		syscall.Kill(-group, syscall.SIGTSTP)
+	}
+}
+
+// resume continues the jobs. The job that had the terminal gets it again, unless kith now runs in
+// the background.
+func (s *Supervisor) resume() {
+	s.suspended = false
+
+	groups := s.alive()
+	s.terminal.lendAgain(groups)
+	for _, group := range groups {
+		syscall.Kill(-group, syscall.SIGCONT)
+	}
+
+	s.startNext()
+}
