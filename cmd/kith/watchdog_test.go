@@ -77,6 +77,9 @@ func testHolderProcessKilled(t *testing.T, c *agentCluster) {
 	if code := one.wait(t); code != exitLost || !strings.Contains(one.err.String(), "was killed") {
 		t.Errorf("the code is %d: %s", code, &one.err)
 	}
+	if strings.Contains(one.err.String(), "cannot be killed") {
+		t.Errorf("the watchdog did not notice the end of the jobs: %s", &one.err)
+	}
 	awaitFile(t, filepath.Join(dir, "stopped"), "stopped\n")
 	if code := two.wait(t); code != exitOK {
 		t.Errorf("the next command ended with %d", code)

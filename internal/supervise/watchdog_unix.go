@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
@@ -192,7 +193,10 @@ func (w *watcher) ended() (int, error) {
 	}
 
 	began := w.clock()
-	groups := func() []int { return r.Groups }
+	groups := func() []int {
+		r.Groups = slices.DeleteFunc(r.Groups, func(group int) bool { return !GroupAlive(group) })
+		return r.Groups
+	}
 	killAt := func() time.Duration { return killTime(began, w.deadline, r.Grace) }
 	ended := endGroups(groups, w.clock, killAt, func() { time.Sleep(endPoll) })
 	if !ended {
