@@ -60,7 +60,7 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 		}
 	}
 	_ = n.raft.View(func(m *state.Machine) { c.StateLimit = m.Limits().GetStateBytes() }) // fails while there is no state
-	c.Time = host.Of(n.cfg.Network).Now()
+	c.Time = n.host.Now()
 	return c
 }
 

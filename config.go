@@ -100,8 +100,13 @@ type Config struct {
 	Problems func() []string
 	// Logger receives log messages. Nil means slog.Default(), from slog.LevelWarn on.
 	Logger *slog.Logger
-	// Network opens the node's sockets. Nil means the operating system's network; package kithtest has one for tests.
+	// Network opens the node's sockets, those for messages too. Nil means the operating system's
+	// network; package kithtest has one for tests. The engine of transport/zmq does not use it,
+	// because libzmq opens its own sockets.
 	Network Network
+	// Simulation replaces the node's disk, clocks and message engine. Package kithtest sets it;
+	// applications leave it nil.
+	Simulation *Simulation
 	// Timing configures failure detection by gossip.
 	Timing Timing
 
@@ -175,6 +180,9 @@ const (
 
 // Network opens sockets. It must be safe for concurrent use, and what it returns must keep the
 // contracts of package net, including deadlines.
+//
+// A node assumes that it has the IP addresses of the operating system. A virtual network can state
+// the node's address with one more method, Addr() netip.Addr, as a memnet.Host does.
 type Network interface {
 	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free one.
 	Listen(ctx context.Context, address string) (net.Listener, error)

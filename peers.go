@@ -8,17 +8,16 @@ import (
 
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
-	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
 // openList reads the peers list, or gets it from a member of the cluster, which adds this node to it.
-func (n *Node) openList(ctx context.Context, host host.Host, self *endpoint.Config) (list *peers.Peers, err error) {
+func (n *Node) openList(ctx context.Context, self *endpoint.Config) (list *peers.Peers, err error) {
 	n.source, list, err = peerlist.Open(ctx, n.running, peerlist.Config{
 		Peers: n.cfg.Peers, Path: n.cfg.PeersPath, Dir: n.cfg.Dir, Name: n.cfg.Name,
-		Standalone: n.cfg.Standalone, ClusterSign: n.cfg.clusterSign(), FS: host.FS, Log: n.log,
+		Standalone: n.cfg.Standalone, ClusterSign: n.cfg.clusterSign(), FS: n.host.FS, Log: n.log,
 		Members: func(current *peers.Peers) *peers.Peers { return n.memberPeers(self, current) },
 	})
 	if !errors.Is(err, ErrNoPeers) {

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -197,51 +196,14 @@ func (c *Cluster) config(name string) kith.Config {
 		Logger: c.opts.Logger.With("node", name),
 	}
 	if c.network != nil {
-		cfg.Network = machine{
-			c.network.Host(c.Addr(name)), c.messages, c.Disk(name).Mount(), c.opts.Drift[name], c.opts.SnapshotBytes,
-			func() time.Time { return c.wall(name) }, !c.started.Load(),
-		}
+		cfg.Network = c.network.Host(c.Addr(name))
+		cfg.Simulation = c.simulate(name)
 	}
 	if c.opts.Configure != nil {
 		c.opts.Configure(name, &cfg)
 	}
 	return cfg
 }
-
-// machine is the Config.Network of a virtual node. Package kith also looks for its other methods.
-type machine struct {
-	*memnet.Host
-	messages *inproc.Network
-	files    disk.FS
-	drift    float64
-
-	snapshotBytes int64
-
-	wall func() time.Time
-
-	pristine bool
-}
-
-// Files returns the disk.
-func (m machine) Files() disk.FS { return m.files }
-
-// Clock returns the machine's monotonic clock.
-func (m machine) Clock() func() time.Duration {
-	origin := time.Now()
-	return func() time.Duration {
-		passed := time.Since(origin)
-		return passed + time.Duration(float64(passed)*m.drift)
-	}
-}
-
-// SnapshotBytes returns Options.SnapshotBytes.
-func (m machine) SnapshotBytes() int64 { return m.snapshotBytes }
-
-// Pristine reports whether the node is one of the first on its network.
-func (m machine) Pristine() bool { return m.pristine }
-
-// Now returns the time of its wall clock.
-func (m machine) Now() time.Time { return m.wall() }
 
 // Disk returns the disk of a virtual node, for its faults.
 func (c *Cluster) Disk(name string) *memdisk.Disk {

@@ -99,7 +99,7 @@ var layers = map[string][]string{
 		".", "internal/node/boottime", "internal/doctor", "internal/net/connlimit", "internal/node/gossip", "internal/outcome", "internal/raft/queue", "internal/raft/remote", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
 	},
 	"cron":            {"group", "internal/outcome", "internal/storage/textfile", "kv", "transport"},
-	"kithtest":        {".", "internal/testutil/bubble", "internal/storage/disk", "kithtest/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
+	"kithtest":        {".", "internal/node/host", "transport/zmtp", "internal/testutil/bubble", "internal/storage/disk", "kithtest/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
 	"gateway/redis":   {"transport"},
 	"metrics":         {".", "membership", "transport"},
 	"tests/docs":      {},

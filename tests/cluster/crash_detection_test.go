@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/kithtest"
 )
 
@@ -194,14 +193,11 @@ func TestForgedRefusalsAreRecorded(t *testing.T) {
 // refusingNetwork is a network that can pretend that an address refuses connections, as a firewall does.
 type refusingNetwork struct {
 	kith.Network
-	files disk.FS
 
 	mu          sync.Mutex       // guards the fields below
 	refusals    map[string]error // by address
 	connections map[string][]net.Conn
 }
-
-func (f *refusingNetwork) Files() disk.FS { return f.files }
 
 func (f *refusingNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
 	f.mu.Lock()
@@ -246,7 +242,7 @@ func refusingNetworks(configure func(cfg *kith.Config)) (kithtest.Options, func(
 		mu.Lock()
 		defer mu.Unlock()
 		networks[name] = &refusingNetwork{
-			Network: cfg.Network, files: cfg.Network.(interface{ Files() disk.FS }).Files(),
+			Network:  cfg.Network,
 			refusals: make(map[string]error), connections: make(map[string][]net.Conn),
 		}
 		cfg.Network = networks[name]

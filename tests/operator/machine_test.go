@@ -11,10 +11,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
-	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -67,15 +66,12 @@ type process struct {
 	err     error // valid when done is closed
 }
 
-// hardware is the Config.Network of a machine.
-type hardware struct {
-	*memnet.Host
-	files         disk.FS
-	snapshotBytes int64
+// simulate returns the hardware of a machine, for one process.
+func (o *operator) simulate(m *machine) *kith.Simulation {
+	h := host.Simulate(m.disk.Mount(), m.addr)
+	h.SnapshotBytes = o.snapshotBytes
+	return kith.NewSimulation(h)
 }
-
-func (h hardware) Files() disk.FS       { return h.files }
-func (h hardware) SnapshotBytes() int64 { return h.snapshotBytes }
 
 // newIdentity returns a name and an address that were never used.
 func (o *operator) newIdentity() (string, netip.Addr) {
@@ -148,7 +144,8 @@ func (o *operator) spawn(m *machine) {
 		ReplaceAfter: o.replaceAfter,
 		ForgetAfter:  o.forgetAfter,
 		Messages:     kith.Messages{Off: true},
-		Network:      hardware{host, m.disk.Mount(), o.snapshotBytes},
+		Network:      host,
+		Simulation:   o.simulate(m),
 		Logger:       o.journal.logger(m.name),
 	}
 	if o.noBootstrap && o.formed {

@@ -1,7 +1,7 @@
 package zmtp
 
 import (
-	"net"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -9,7 +9,7 @@ import (
 )
 
 // setAckTimeout applies peering.AckTimeout to a connection. After an error the kernel's default remains.
-func setAckTimeout(c *net.TCPConn) {
+func setAckTimeout(c syscall.Conn) {
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(peering.AckTimeout.Milliseconds()))

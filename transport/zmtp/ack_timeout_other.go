@@ -2,7 +2,9 @@
 
 package zmtp
 
-import "net"
+import (
+	"syscall"
+)
 
 // setAckTimeout keeps the system's default.
-func setAckTimeout(*net.TCPConn) {}
+func setAckTimeout(syscall.Conn) {}

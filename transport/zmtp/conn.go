@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/wakeup"
@@ -26,7 +27,7 @@ var errEnded = errors.New("the other end closed the connection")
 // conn is a TCP connection. The goroutine that calls Run reads, another one writes.
 type conn struct {
 	engine *Engine
-	tcp    *net.TCPConn
+	tcp    net.Conn
 	dialed bool
 
 	session *peering.Session
@@ -38,10 +39,12 @@ type conn struct {
 	closed atomic.Bool
 }
 
-func (e *Engine) newConn(tcp *net.TCPConn, dialed bool) *conn {
+func (e *Engine) newConn(tcp net.Conn, dialed bool) *conn {
 	c := &conn{engine: e, tcp: tcp, dialed: dialed, wake: make(chan struct{}, 1)}
 	c.in = reader{src: c, limit: maxBuffer}
-	setAckTimeout(tcp)
+	if socket, ok := tcp.(syscall.Conn); ok {
+		setAckTimeout(socket)
+	}
 	return c
 }
 
@@ -127,9 +130,14 @@ func (c *conn) refuse(refusal []byte) {
 	} else {
 		refusal = append(appendHeader(envelope, 0, len(refusal)), refusal...)
 	}
-	if _, err := c.tcp.Write(refusal); err == nil && c.tcp.CloseWrite() == nil {
-		io.Copy(io.Discard, c.tcp)
+	if _, err := c.tcp.Write(refusal); err != nil {
+		return
 	}
+
+	if half, ok := c.tcp.(interface{ CloseWrite() error }); ok && half.CloseWrite() != nil {
+		return
+	}
+	io.Copy(io.Discard, c.tcp)
 }
 
 // receive passes messages to the session until the connection ends.

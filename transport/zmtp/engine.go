@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
@@ -30,6 +31,8 @@ type Config struct {
 	// Heartbeat is the interval of heartbeats; 0 means a second. A connection is closed when
 	// nothing has arrived for 2.5 intervals, of this node or of the peer, whichever is longer.
 	Heartbeat time.Duration
+	// Network opens the sockets; nil means the operating system's network.
+	Network Network
 }
 
 var errUnknownKey = errors.New("zmtp: unknown key")
@@ -44,6 +47,7 @@ type Engine struct {
 	listener net.Listener
 	limit    *connlimit.Limiter // of accepted connections
 	work     sync.WaitGroup
+	closed   atomic.Bool
 
 	mu         sync.Mutex
 	quietUntil time.Time // no log messages about unknown keys until then; guarded by mu
@@ -51,11 +55,11 @@ type Engine struct {
 
 // New returns an engine. It does nothing before Start.
 func New(cfg Config) *Engine {
+	if cfg.Network == nil {
+		cfg.Network = system{}
+	}
 	return &Engine{cfg: cfg, limit: connlimit.New(connlimit.Budget()/2, connlimit.Budget())}
 }
-
-// keepAlive detects clients whose host is gone.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 
 // Start listens on Config.Endpoint and begins to receive. It fails if the endpoint is in use or invalid, or if
 // the node's name is longer than 255 bytes.
@@ -68,14 +72,17 @@ func (e *Engine) Start(setup transport.Setup) error {
 	if e.keys, err = deriveKeys(e.cfg.Key, setup.Self.Name); err != nil {
 		return fmt.Errorf("zmtp: %w", err)
 	}
-	listen := net.ListenConfig{KeepAliveConfig: keepAlive}
 	address = net.JoinHostPort(strings.TrimPrefix(host, "*"), strings.Replace(port, "*", "0", 1))
-	listener, err := listen.Listen(context.Background(), "tcp", address)
+	listener, err := e.cfg.Network.Listen(context.Background(), address)
 	if err != nil {
 		return fmt.Errorf("zmtp: listening at %s: %w", e.cfg.Endpoint, err)
 	}
 	node, err := peering.NewNode(peering.Config{
-		Key: e.cfg.Key, Clients: e.cfg.Clients, Heartbeat: e.cfg.Heartbeat, Dial: e.dial,
+		Key:       e.cfg.Key,
+		Clients:   e.cfg.Clients,
+		Heartbeat: e.cfg.Heartbeat,
+		Resolve:   e.cfg.Network.Resolve,
+		Dial:      e.dial,
 	}, setup)
 	if err != nil {
 		listener.Close()
@@ -97,6 +104,7 @@ func (e *Engine) Close() error {
 	if e.node == nil {
 		return nil
 	}
+	e.closed.Store(true)
 	e.listener.Close()
 	e.node.Close()
 	e.work.Wait()
@@ -107,7 +115,7 @@ func (e *Engine) Close() error {
 func (e *Engine) accept() {
 	for {
 		c, err := e.listener.Accept()
-		if errors.Is(err, net.ErrClosed) {
+		if err != nil && (e.closed.Load() || errors.Is(err, net.ErrClosed)) {
 			return
 		}
 		if err != nil { // such as too many open files
@@ -123,7 +131,7 @@ func (e *Engine) accept() {
 		}
 		e.work.Go(func() {
 			defer e.limit.Leave(host)
-			link := e.newConn(c.(*net.TCPConn), false)
+			link := e.newConn(c, false)
 			s := e.node.Accept(link, remote)
 			s.Closed(link.Run(s))
 		})
@@ -136,12 +144,14 @@ const acceptDelay = 100 * time.Millisecond
 // dial connects to a peer.
 func (e *Engine) dial(ctx context.Context, address string) (peering.Connection, error) {
 	e.limit.Reserve(connlimit.Host(address))
-	dialer := net.Dialer{Timeout: peering.ConnectTimeout, KeepAliveConfig: keepAlive}
-	c, err := dialer.DialContext(ctx, "tcp", address)
+	ctx, cancel := context.WithTimeout(ctx, peering.ConnectTimeout)
+	defer cancel()
+
+	c, err := e.cfg.Network.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	return e.newConn(c.(*net.TCPConn), true), nil
+	return e.newConn(c, true), nil
 }
 
 // rejected logs that a client with an unknown key was rejected, once a minute at most.

@@ -11,7 +11,7 @@ const maxIdleMemory = 256 << 10
 
 // writer writes the messages of a session.
 type writer struct {
-	tcp     *net.TCPConn
+	tcp     net.Conn
 	session *peering.Session
 	cipher  *cipher // nil without a cluster key
 	err     error   // of a write that may have been incomplete

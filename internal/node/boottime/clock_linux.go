@@ -10,9 +10,10 @@ import (
 
 // Clock returns a monotonic clock that counts while the machine is suspended. It reads CLOCK_BOOTTIME, which all
 // processes of the machine share. If a sandbox forbids that, the clock starts now and may stop during a suspend.
+// In a bubble of testing/synctest it counts virtual time.
 func Clock() func() time.Duration {
 	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
+	if virtualTime() || unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {
 		return elapsed()
 	}
 	return func() time.Duration {
@@ -21,4 +22,11 @@ func Clock() func() time.Duration {
 		syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0)
 		return time.Duration(ts.Nano())
 	}
+}
+
+// virtualTime reports whether the caller runs in a bubble of testing/synctest, where time.Now has
+// no monotonic reading for Round to strip.
+func virtualTime() bool {
+	now := time.Now()
+	return now == now.Round(0)
 }

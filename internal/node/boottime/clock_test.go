@@ -3,6 +3,8 @@ package boottime
 import (
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // TestClock: the clock never goes back, and runs as fast as Go's own.
@@ -17,4 +19,16 @@ func TestClock(t *testing.T) {
 	if counted := clock() - before; counted < 9*time.Millisecond {
 		t.Errorf("the clock counted %v in 10 ms", counted)
 	}
+}
+
+func TestClockCountsVirtualTime(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		clock := Clock()
+		before := clock()
+		time.Sleep(time.Hour)
+
+		if counted := clock() - before; counted != time.Hour {
+			t.Errorf("the clock counted %v in an hour", counted)
+		}
+	})
 }

@@ -1,9 +1,8 @@
-// Package host gives a node access to the machine that it runs on: files, clocks, IP addresses and the
-// message engine. The machine is the operating system or, in tests, a simulation behind Config.Network.
+// Package host gives a node access to the machine that it runs on: files, clocks, IP addresses and
+// the message engine. The machine is the operating system or, in tests, Config.Simulation.
 package host
 
 import (
-	"errors"
 	"net"
 	"net/netip"
 	"time"
@@ -25,7 +24,7 @@ type Host struct {
 	// Addresses are this machine's IP addresses, empty if the system does not report them.
 	Addresses []netip.Addr
 	// Engine creates the engine that carries messages between nodes.
-	Engine func(zmtp.Config) (transport.Engine, error)
+	Engine func(zmtp.Config) transport.Engine
 	// Simulated means that FS is a small disk in memory.
 	Simulated bool
 	// Pristine means that no cluster has ever existed on the network, so that a node need not listen for one.
@@ -34,49 +33,34 @@ type Host struct {
 	SnapshotBytes int64
 }
 
-// ErrNoEngine is returned by [Host.Engine] if a simulated network has no message engine.
-var ErrNoEngine = errors.New("Config.Network has no message engine")
+// Real returns the operating system, for a node that opens its sockets with network.
+func Real(network link.Network) Host {
+	h := Host{FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now, Engine: newEngine}
 
-// Of returns the machine that belongs to network: the operating system for [link.System]. Other networks
-// may implement methods that replace parts of it, as those of package kithtest do.
-func Of(network link.Network) Host {
-	if network == link.Network(link.System{}) {
-		return Host{FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now, Addresses: systemAddresses(), Engine: newEngine}
-	}
-	start := time.Now()
-	h := Host{
-		FS: disk.System{}, Clock: func() time.Duration { return time.Since(start) }, Now: time.Now,
-		Engine: func(zmtp.Config) (transport.Engine, error) { return nil, ErrNoEngine },
-	}
-	if n, ok := network.(interface{ Files() disk.FS }); ok {
-		h.FS, h.Simulated = n.Files(), true
-	}
-	if n, ok := network.(interface{ SnapshotBytes() int64 }); ok {
-		h.SnapshotBytes = n.SnapshotBytes()
-	}
-	if n, ok := network.(interface{ Pristine() bool }); ok {
-		h.Pristine = n.Pristine()
-	}
-	if n, ok := network.(interface{ Clock() func() time.Duration }); ok {
-		h.Clock = n.Clock()
-	}
-	if n, ok := network.(interface{ Now() time.Time }); ok {
-		h.Now = n.Now
-	}
-	if n, ok := network.(interface{ Addr() netip.Addr }); ok {
-		h.Addresses = []netip.Addr{n.Addr()}
+	// The documentation of kith.Network describes this optional method.
+	if virtual, ok := network.(interface{ Addr() netip.Addr }); ok {
+		h.Addresses = []netip.Addr{virtual.Addr()}
 	} else {
 		h.Addresses = systemAddresses()
-	}
-	if n, ok := network.(interface {
-		Engine(endpoint string) transport.Engine
-	}); ok {
-		h.Engine = func(cfg zmtp.Config) (transport.Engine, error) { return n.Engine(cfg.Endpoint), nil }
 	}
 	return h
 }
 
-func newEngine(cfg zmtp.Config) (transport.Engine, error) { return zmtp.New(cfg), nil }
+// Simulate returns a machine with a disk in memory, one IP address and Go's clocks. The caller may
+// replace further parts.
+func Simulate(files disk.FS, addr netip.Addr) Host {
+	start := time.Now()
+	return Host{
+		FS:        files,
+		Clock:     func() time.Duration { return time.Since(start) },
+		Now:       time.Now,
+		Addresses: []netip.Addr{addr},
+		Engine:    newEngine,
+		Simulated: true,
+	}
+}
+
+func newEngine(cfg zmtp.Config) transport.Engine { return zmtp.New(cfg) }
 
 func systemAddresses() (addresses []netip.Addr) {
 	interfaces, _ := net.InterfaceAddrs()

@@ -26,18 +26,32 @@ type Messenger struct {
 	endpoint string // in ZeroMQ's notation
 }
 
-// Start opens the message port, unless off is set.
-func Start(cfg transport.Config, e *endpoint.Endpoint, engine func(zmtp.Config) (transport.Engine, error), clients []string, off bool) (*Messenger, error) {
+// Port configures the message port.
+type Port struct {
+	// Off leaves the port closed.
+	Off bool
+	// Engine creates the engine.
+	Engine func(zmtp.Config) transport.Engine
+	// Network and Clients are passed to the engine.
+	Network zmtp.Network
+	Clients []string
+}
+
+// Start opens the message port, unless port.Off is set.
+func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, error) {
 	m := &Messenger{endpoint: e.MessageEndpoint()}
 	cfg.Name, cfg.Incarnation = e.Self.Name, uint64(e.ID)
-	if off {
+	if port.Off {
 		return m.disable(cfg, errors.New("Config.Messages.Off is set"))
 	}
+
+	cfg.Engine = port.Engine(zmtp.Config{
+		Endpoint: m.endpoint,
+		Key:      e.Key,
+		Clients:  port.Clients,
+		Network:  port.Network,
+	})
 	var err error
-	cfg.Engine, err = engine(zmtp.Config{Endpoint: m.endpoint, Key: e.Key, Clients: clients})
-	if err != nil {
-		return m.disable(cfg, err)
-	}
 	m.Messenger, err = transport.New(cfg)
 	switch {
 	case err == nil:

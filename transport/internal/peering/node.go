@@ -3,6 +3,7 @@ package peering
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -31,6 +32,8 @@ type Config struct {
 	// ProbeREQ is for engines that detect the end of an accepted connection only by sending: it makes
 	// the node send heartbeats to REQ sockets, too.
 	ProbeREQ bool
+	// Resolve returns the addresses of a host name; nil means the system's resolver.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	// Dial connects to an address, such as "10.0.0.7:7000". It blocks until ctx ends at the latest.
 	Dial func(ctx context.Context, address string) (Connection, error)
 }

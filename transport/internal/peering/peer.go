@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -45,7 +46,7 @@ func (p *peer) keepConnected() {
 	backoff := retry.Backoff{Min: redialMin, Max: redialMax}
 	for p.ctx.Err() == nil {
 		opened := false
-		addresses, err := resolve(p.ctx, p.endpoint)
+		addresses, err := p.node.resolve(p.ctx, p.endpoint)
 		if err == nil {
 			opened, err = p.connect(addresses)
 		}
@@ -84,7 +85,7 @@ func (p *peer) run(c Connection) (opened bool, err error) {
 }
 
 // resolve returns the addresses of an endpoint "tcp://host:port".
-func resolve(ctx context.Context, endpoint string) ([]string, error) {
+func (n *Node) resolve(ctx context.Context, endpoint string) ([]string, error) {
 	hostPort, ok := strings.CutPrefix(endpoint, "tcp://")
 	if !ok {
 		return nil, fmt.Errorf("the endpoint %q does not begin with tcp://", endpoint)
@@ -95,7 +96,7 @@ func resolve(ctx context.Context, endpoint string) ([]string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	found, err := n.lookUp(ctx, host)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +105,22 @@ func resolve(ctx context.Context, endpoint string) ([]string, error) {
 		addresses = append(addresses, net.JoinHostPort(ip.Unmap().String(), port))
 	}
 	return addresses, nil
+}
+
+// lookUp returns the addresses of a host, at least one.
+func (n *Node) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{ip}, nil
+	}
+	if n.cfg.Resolve == nil {
+		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	}
+
+	found, err := n.cfg.Resolve(ctx, host)
+	if err == nil && len(found) == 0 {
+		err = fmt.Errorf("the host %s has no address", host)
+	}
+	return found, err
 }
 
 // unreachable wraps err in transport.ErrUnreachable, unless it already says why the peer is gone.

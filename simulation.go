@@ -1,0 +1,21 @@
+package kith
+
+import (
+	"github.com/kith-go/kith/internal/node/host"
+)
+
+// Simulation is the machine of a node in a test: a disk in memory, clocks that drift, and the
+// engine for messages. Package kithtest sets one in the Config of each virtual node.
+type Simulation struct{ host host.Host }
+
+// NewSimulation returns a simulated machine. Only kith itself can describe one: applications call
+// kithtest.Virtual.
+func NewSimulation(h host.Host) *Simulation { return &Simulation{host: h} }
+
+// host returns the machine that the node runs on.
+func (c Config) host() host.Host {
+	if c.Simulation != nil {
+		return c.Simulation.host
+	}
+	return host.Real(c.Network)
+}

@@ -1,0 +1,328 @@
+package kith
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/node/messaging"
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/raftnode"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/transport"
+)
+
+// Start starts a node: it reads the peers list, opens the control port and the message port, and
+// contacts the other peers. Without a peers file, and with nothing in cfg that asks for a cluster,
+// the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
+// member has added it to the cluster's list, ten seconds at most.
+//
+// Start returns when it has reached one other peer or knows that none answers, after three seconds
+// at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
+// and groups work once all voters have started for the first time, and a majority of them later on;
+// calls wait for that, as [Node.Ready] does. A cluster of one is ready when Start returns. At its first
+// start with a peers list and a state directory that takes two seconds, in which it listens for a
+// cluster that it may have belonged to.
+//
+// ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
+// turns out to have its name first; see [Node.Context].
+//
+// Errors: [ErrNoPeers], [ErrNoMatchingPeer], [ErrNoKey], [ErrNameTaken], [ErrKeyMalformed],
+// [ErrKeyExposed], a *peers.InvalidError with all faults of the list, errors of files and sockets,
+// or the cause of ctx. After an error nothing keeps running.
+func Start(ctx context.Context, cfg Config) (*Node, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	cfg = cfg.withDefaults()
+
+	n := &Node{
+		cfg:     cfg,
+		host:    cfg.host(),
+		log:     cfg.Logger,
+		list:    peerlist.New(),
+		started: make(chan struct{}),
+	}
+	n.ctx, n.cancel = context.WithCancelCause(context.Background())
+	n.running, n.stop = context.WithCancel(n.ctx)
+
+	if err := n.start(ctx); err != nil {
+		n.end(err)
+		return nil, err
+	}
+	return n, nil
+}
+
+func (n *Node) start(ctx context.Context) error {
+	self := n.endpointConfig()
+	own, err := n.openList(ctx, &self)
+	if err != nil {
+		return err
+	}
+	list := n.startList(own, &self)
+
+	self.Standalone = n.source.Standalone
+	if n.endpoint, err = endpoint.Find(ctx, self, list, n.source.Path); err != nil {
+		return err
+	}
+	if n.dir, n.dirLock, err = n.endpoint.OpenStateDir(list); err != nil {
+		return err
+	}
+	n.list.Set(list, "")
+
+	if err := n.assemble(); err != nil {
+		return err
+	}
+	if err := n.listen(ctx); err != nil {
+		return err
+	}
+	if n.source.Standalone {
+		list.Peers[0] = n.Self() // with the ports that the system has chosen
+		n.list.Set(list, "")
+	}
+
+	if err := n.startGossip(ctx, list); err != nil {
+		return err
+	}
+	if err := n.firstEdit(own); err != nil {
+		return err
+	}
+
+	n.run()
+	if len(list.Peers) == 1 {
+		n.awaitSingle(ctx)
+	}
+	return nil
+}
+
+func (n *Node) endpointConfig() endpoint.Config {
+	return endpoint.Config{
+		Name:     n.cfg.Name,
+		PID:      n.cfg.PID,
+		Cluster:  n.cfg.Cluster,
+		Dir:      n.cfg.Dir,
+		Key:      n.cfg.Key,
+		Insecure: n.cfg.Insecure,
+		Durable:  n.cfg.Join != "" || n.cfg.NoBootstrap,
+		Feature:  state.Feature,
+		Network:  n.cfg.Network,
+		Host:     n.host,
+		Log:      n.log,
+	}
+}
+
+// assemble creates the parts of the node that need no socket.
+func (n *Node) assemble() error {
+	n.timeline = timeline.New(n.Name(), n.host.Now)
+	n.timeline.Add(TimelineEvent{Kind: timeline.Node, Text: "it has started, version " + Version})
+
+	var err error
+	if n.gossip, err = membership.New(membership.Config{Timing: n.cfg.Timing, Log: n.log}); err != nil {
+		return fmt.Errorf("kith: %w", err)
+	}
+	if n.raft, err = raftnode.New(n.ctx, n.raftConfig()); err != nil {
+		return err
+	}
+	if n.edits, err = peerlist.NewReconciler(n.raft, n.host.FS, n.dir, n.log, n.apply); err != nil {
+		return err
+	}
+
+	n.kv = kv.NewStore(n.raft)
+	n.queues = queue.New(n.raft, n.Name())
+	return nil
+}
+
+func (n *Node) raftConfig() raftnode.Config {
+	list, members := n.list, n.gossip
+	cfg := raftnode.Config{
+		Name:             n.Name(),
+		PID:              n.endpoint.Self.PID,
+		Incarnation:      uint64(n.endpoint.ID),
+		Self:             n.Self(),
+		Peers:            list.Get,
+		Locate:           func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
+		Contacts:         n.contacts,
+		JoinAddrs:        n.cfg.joinAddrs(),
+		BootstrapVoters:  n.cfg.BootstrapVoters,
+		Join:             n.joined,
+		NoBootstrap:      n.cfg.NoBootstrap,
+		Unknown:          n.source.Standalone || n.host.Pristine,
+		FS:               n.host.FS,
+		Dir:              n.dir,
+		Clock:            n.host.Clock,
+		Now:              n.host.Now,
+		Log:              n.log,
+		Timeline:         n.timeline,
+		SessionTTL:       n.cfg.SessionTTL,
+		SessionGrace:     sessionGrace,
+		NoCrashDetection: n.cfg.NoCrashDetection,
+		ReplaceAfter:     n.cfg.ReplaceAfter,
+		SnapshotBytes:    n.host.SnapshotBytes,
+	}
+
+	if n.host.Simulated {
+		cfg.SegmentBytes = 256 << 10
+	}
+	return cfg
+}
+
+// listen opens the control port and the message port.
+func (n *Node) listen(ctx context.Context) error {
+	if err := n.listenForControl(ctx); err != nil {
+		return err
+	}
+	if err := n.listenForMessages(); err != nil {
+		return err
+	}
+
+	// The system has chosen the ports of a standalone node.
+	e := n.endpoint
+	if e.Self.Control() == 0 {
+		e.Self.ControlPort = n.link.Addr().Port()
+	}
+	if e.Self.Port == 0 {
+		e.Self.Port = n.messages.Port()
+	}
+
+	n.log.Info("listening", "name", e.Self.Name, "addr", n.link.Addr(), "cluster", e.Cluster,
+		"encrypted", !e.Key.IsZero(), "incarnation", e.ID)
+	return nil
+}
+
+func (n *Node) listenForControl(ctx context.Context) error {
+	e := n.endpoint
+
+	var err error
+	n.link, err = link.Listen(ctx, link.Config{
+		Network:     n.cfg.Network,
+		Bind:        e.Bind,
+		Advertise:   e.Advertise,
+		Cluster:     e.Cluster,
+		Name:        e.Self.Name,
+		Incarnation: uint64(e.ID),
+		Feature:     state.Feature,
+		Key:         e.Key,
+		Heard:       n.raft.Heard,
+		Admit:       n.admit,
+		OnPacket:    n.gossip.HandlePacket,
+		OnStream:    n.handleStream,
+		Log:         n.log,
+	})
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("kith: %s cannot listen: %w; this node, or another program, already listens there (see: ss -lntup)", e.Self.Name, err)
+	}
+	if err != nil {
+		return fmt.Errorf("kith: %s cannot listen: %w", e.Self.Name, err)
+	}
+
+	n.raft.Attach(n.link)
+	return nil
+}
+
+// admit decides whether a caller may use the control port. Nil means that it may.
+func (n *Node) admit(ctx context.Context, h link.Hello) *link.Refusal {
+	if refusal := n.raft.Refuse(h); refusal != nil {
+		return refusal
+	}
+	return gossip.Admit(ctx, n.gossip, h)
+}
+
+// handleStream passes a connection of the control port to the part that it is for.
+func (n *Node) handleStream(conn net.Conn, h link.Hello) {
+	n.raft.Met(h.Identity)
+
+	if h.Purpose == link.Gossip {
+		n.gossip.HandleStream(conn)
+	} else {
+		n.raft.HandleConn(conn, h)
+	}
+}
+
+func (n *Node) listenForMessages() error {
+	m := n.cfg.Messages
+	port := messaging.Port{Off: m.Off, Engine: m.Engine, Clients: m.Clients}
+	if port.Engine == nil {
+		port.Engine = n.host.Engine
+	}
+	// The sockets of link.System are tuned for the control port; the engine opens its own.
+	if _, system := n.cfg.Network.(link.System); !system {
+		port.Network = n.cfg.Network
+	}
+
+	var err error
+	n.messages, err = messaging.Start(transport.Config{
+		Limits:   m.Limits,
+		Handlers: m.Handlers,
+		Callers:  m.Callers,
+		Leader:   n.leaderOf,
+		Version:  Version,
+		Log:      n.log,
+		Builtin: map[string]transport.Handler{
+			transport.SubjectTimeline: n.handleTimeline,
+			transport.SubjectCheckup:  n.handleCheckup,
+		},
+	}, n.endpoint, port)
+	return err
+}
+
+// startGossip contacts the other peers.
+func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
+	e := n.endpoint
+	self := membership.Self{
+		Cluster:     e.Cluster,
+		Name:        e.Self.Name,
+		PID:         e.Self.PID,
+		Incarnation: e.ID,
+		Version:     Version,
+		Tags:        n.cfg.Tags,
+		MessagePort: n.messages.Port(),
+	}
+	if !e.Key.IsZero() {
+		keys := e.Key.All()
+		self.Key = keys[0].Gossip()
+		for _, other := range keys[1:] {
+			self.OtherKeys = append(self.OtherKeys, other.Gossip())
+		}
+	}
+
+	n.gossip.SetSeedPeers(gossip.SeedPeers(list, n.Name()))
+	if err := n.gossip.Start(ctx, gossip.Transport{Link: n.link, Met: n.raft.Met}, self); err != nil {
+		return fmt.Errorf("kith: %w", err)
+	}
+	return nil
+}
+
+// run starts the goroutines of the node. Node.end waits for them.
+func (n *Node) run() {
+	close(n.started)
+	n.raft.Start()
+
+	n.wg.Go(func() { n.edits.Run(n.running) })
+	n.wg.Go(func() { n.source.Follow(n.running, n.list, n.log, n.edits.Edit) })
+	n.wg.Go(n.watchGossip)
+	n.wg.Go(n.awaitConflict)
+	if n.cfg.ForgetAfter > 0 {
+		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter, n.alive) })
+	}
+}
+
+// awaitSingle waits until a cluster of one is ready. If its disk prevents that, Status has the reason.
+func (n *Node) awaitSingle(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+
+	if err := n.Ready(ctx); err != nil {
+		n.log.Warn("started, but not ready", "error", err)
+	}
+}
