@@ -46,7 +46,6 @@ type Node struct {
 	heartbeat time.Duration
 	started   time.Time
 	bundles   sync.Pool // see queue
-	ballast   gcBallast
 
 	closing context.Context // ends with Close
 	stop    context.CancelFunc
@@ -264,7 +263,6 @@ func (n *Node) pulse() {
 		for _, s := range n.allSessions() {
 			s.pulse(paused, probe)
 		}
-		n.ballast.pulse()
 	}
 }
 

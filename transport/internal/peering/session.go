@@ -259,7 +259,6 @@ func (s *Session) Second() {
 // count counts a message that has arrived, and acknowledges it now and then.
 func (s *Session) count(second int) {
 	s.received += uint64(s.weight + second)
-	s.node.ballast.add(s.weight + second)
 	if s.received-s.acked >= window/4 {
 		s.acked = s.received
 		// Never dropped: the peer would stop sending.
