@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 )
 
@@ -61,8 +62,9 @@ var (
 	ErrSessionEnded = outcome.ErrSessionEnded
 )
 
-// Outcome is what became of a call that returned an error.
-type Outcome = outcome.Outcome
+// Outcome is what became of a call that returned an error. Its String method returns "not done",
+// "unknown" or "done".
+type Outcome = kithtype.Outcome
 
 const (
 	// NotDone means that the call changed nothing, and will not.

@@ -13,37 +13,45 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// Backup writes a copy of the whole replicated state to w: everything that was acknowledged before the call, as of one revision. The
-// cluster continues meanwhile, and this node needs memory for what changes until Backup returns. The copy ends with a checksum;
-// `kith restore` begins a new cluster with it.
+// Backup writes a copy of the whole replicated state to w: everything that was acknowledged before
+// the call, as of one revision. The cluster continues meanwhile, and this node needs memory for the
+// changes until Backup returns. The copy ends with a checksum; `kith restore` begins a new cluster
+// with it.
 //
-// Backup blocks until w has accepted everything; the end of ctx stops it between two writes to w. After an error w has an incomplete copy, or
-// nothing. Errors: those of [Node.Ready], of w, and the cause of ctx.
+// Backup blocks until w has accepted everything; the end of ctx stops it between two writes to w.
+// After an error w has an incomplete copy, or nothing. Errors: those of [Node.Ready], of w, and the
+// cause of ctx.
 func (n *Node) Backup(ctx context.Context, w io.Writer) error {
-	err := n.raft.Barrier(ctx)
-	if err != nil {
-		return outcome.With("back up", "", err, NotDone)
-	}
-	r, err := n.raft.Replica(ctx)
-	if err != nil {
-		return outcome.With("back up", "", err, NotDone)
-	}
-	s, err := r.Snapshot(ctx)
-	if err == nil {
-		err = recovery.Write(ctx, w, s, time.Now(), Version)
-	}
-	return outcome.With("back up", "", err, NotDone)
+	return outcome.With("back up", "", n.backup(ctx, w), NotDone)
 }
 
-// TransferLeader makes the voter with this name the leader of the cluster, or any other voter than the present leader if name is "". It
-// blocks until that voter leads or ctx ends. Writes in progress wait a moment; none fails.
+func (n *Node) backup(ctx context.Context, w io.Writer) error {
+	if err := n.raft.Barrier(ctx); err != nil {
+		return err
+	}
+
+	replica, err := n.raft.Replica(ctx)
+	if err != nil {
+		return err
+	}
+
+	snapshot, err := replica.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	return recovery.Write(ctx, w, snapshot, time.Now(), Version)
+}
+
+// TransferLeader makes the voter with this name the leader of the cluster, or any voter other than
+// the current leader if name is "". It blocks until that voter leads or ctx ends. Writes in
+// progress wait a moment; none fails.
 //
-// Errors: kv.ErrInvalid if there is no such voter, [transport.ErrUnreachable] if it does not answer, those of [Node.Ready], and the
-// cause of ctx.
+// Errors: [kv.ErrInvalid] if there is no such voter, transport.ErrUnreachable if it does not
+// answer, those of [Node.Ready], and the cause of ctx.
 func (n *Node) TransferLeader(ctx context.Context, name string) error {
-	r, err := n.raft.Replica(ctx)
+	replica, err := n.raft.Replica(ctx)
 	if err == nil {
-		err = r.TransferLeader(ctx, name)
+		err = replica.TransferLeader(ctx, name)
 	}
 	return outcome.With("transfer leadership", name, err, NotDone)
 }
@@ -51,59 +59,92 @@ func (n *Node) TransferLeader(ctx context.Context, name string) error {
 // Limits bound what the cluster stores. They are part of the replicated state, so they are the same
 // on all nodes and survive restarts. In [Node.SetLimits] a zero field means the default.
 type Limits struct {
-	// StateBytes is the quota of all keys and values, with 160 bytes on top for each key. Locks,
-	// groups, sessions and events may use an eighth of it in addition, so they work when the keys are
-	// at their quota. All of it is in the memory of every node.
-	StateBytes uint64 `json:"state_bytes"` // default: 1 GiB
-	// KeyBytes and ValueBytes bound the name and the value of one key.
-	KeyBytes   uint64 `json:"key_bytes"`   // default: 1 KiB; at most 16 KiB
-	ValueBytes uint64 `json:"value_bytes"` // default: 1 MiB; at most 16 MiB
-	// TxnOps bounds the conditions, and the operations, of one transaction.
-	TxnOps uint64 `json:"txn_ops"` // default: 128
-	// HistoryEvents and HistoryBytes bound the changes that are kept for watchers.
-	HistoryEvents uint64 `json:"history_events"` // default: 16384
-	HistoryBytes  uint64 `json:"history_bytes"`  // default: 8 MiB
-	// QueueSlots bounds the holders and waiters of one lock, and the members of one group.
-	QueueSlots uint64 `json:"queue_slots"` // default: 65536
-	// Sessions bounds the open sessions, and Events the events that are remembered.
-	Sessions uint64 `json:"sessions"` // default: 65536
-	Events   uint64 `json:"events"`   // default: 65536
+	// StateBytes is the quota of all keys and values, with 160 bytes on top for each key; the
+	// default is 1 GiB. Locks, groups, sessions and events may use an eighth of it in addition, so
+	// they work when the keys are at their quota. All of it is in the memory of every node.
+	StateBytes uint64 `json:"state_bytes"`
+	// KeyBytes bounds the name of a key. The default is 1 KiB, the maximum 16 KiB.
+	KeyBytes uint64 `json:"key_bytes"`
+	// ValueBytes bounds the value of a key. The default is 1 MiB, the maximum 16 MiB.
+	ValueBytes uint64 `json:"value_bytes"`
+	// TxnOps bounds the conditions, and the operations, of one transaction. The default is 128.
+	TxnOps uint64 `json:"txn_ops"`
+
+	// HistoryEvents bounds the number of changes that are kept for watchers. The default is 16384.
+	HistoryEvents uint64 `json:"history_events"`
+	// HistoryBytes bounds the size of those changes. The default is 8 MiB.
+	HistoryBytes uint64 `json:"history_bytes"`
+
+	// QueueSlots bounds the holders and waiters of one lock, and the members of one group. The
+	// default is 65536.
+	QueueSlots uint64 `json:"queue_slots"`
+	// Sessions bounds the open sessions. The default is 65536.
+	Sessions uint64 `json:"sessions"`
+	// Events bounds the events that are remembered. The default is 65536.
+	Events uint64 `json:"events"`
 }
 
-// Limits returns the limits in force. It is a linearizable read: it blocks until a majority of the voters
-// has answered or ctx ends.
+// Limits returns the current limits. It is a linearizable read: it blocks until a majority of the
+// voters has answered or ctx ends.
 func (n *Node) Limits(ctx context.Context) (Limits, error) {
 	l, err := n.clusterLimits(ctx)
+	if err != nil {
+		return Limits{}, outcome.With("get limits", "", err, NotDone)
+	}
+
 	return Limits{
-		StateBytes: l.GetStateBytes(), KeyBytes: l.GetKeyBytes(), ValueBytes: l.GetValueBytes(), TxnOps: l.GetTxnOps(),
-		HistoryEvents: l.GetHistoryEvents(), HistoryBytes: l.GetHistoryBytes(),
-		QueueSlots: l.GetQueueSlots(), Sessions: l.GetSessions(), Events: l.GetEvents(),
-	}, outcome.With("get limits", "", err, NotDone)
+		StateBytes:    l.GetStateBytes(),
+		KeyBytes:      l.GetKeyBytes(),
+		ValueBytes:    l.GetValueBytes(),
+		TxnOps:        l.GetTxnOps(),
+		HistoryEvents: l.GetHistoryEvents(),
+		HistoryBytes:  l.GetHistoryBytes(),
+		QueueSlots:    l.GetQueueSlots(),
+		Sessions:      l.GetSessions(),
+		Events:        l.GetEvents(),
+	}, nil
 }
 
 func (n *Node) clusterLimits(ctx context.Context) (l *statepb.Limits, err error) {
 	if err := n.raft.Barrier(ctx); err != nil {
 		return nil, err
 	}
+
 	err = n.raft.View(func(m *state.Machine) { l = m.Limits() })
 	return l, err
 }
 
-// SetLimits replaces the limits of the cluster. It blocks until the change is committed or ctx ends. Existing data
-// stays, even beyond a lower limit. A value outside the permitted range is [kv.ErrInvalid], and changes nothing.
+// SetLimits replaces the limits of the cluster. It blocks until the change is committed or ctx
+// ends. Existing data stays, even beyond a lower limit. A value outside the permitted range is
+// [kv.ErrInvalid], and changes nothing.
 func (n *Node) SetLimits(ctx context.Context, l Limits) error {
 	const op = "set limits"
-	now, err := n.clusterLimits(ctx)
+	current, err := n.clusterLimits(ctx)
 	if err != nil {
 		return outcome.With(op, "", err, NotDone)
 	}
-	set := &statepb.Limits{
-		Window: now.Window, MinTtlMs: now.MinTtlMs, MaxTtlMs: now.MaxTtlMs, // not part of Limits
-		StateBytes: l.StateBytes, KeyBytes: l.KeyBytes, ValueBytes: l.ValueBytes, TxnOps: l.TxnOps,
-		HistoryEvents: l.HistoryEvents, HistoryBytes: l.HistoryBytes,
-		QueueSlots: l.QueueSlots, Sessions: l.Sessions, Events: l.Events,
+
+	limits := &statepb.Limits{
+		StateBytes:    l.StateBytes,
+		KeyBytes:      l.KeyBytes,
+		ValueBytes:    l.ValueBytes,
+		TxnOps:        l.TxnOps,
+		HistoryEvents: l.HistoryEvents,
+		HistoryBytes:  l.HistoryBytes,
+		QueueSlots:    l.QueueSlots,
+		Sessions:      l.Sessions,
+		Events:        l.Events,
+
+		// These are not part of Limits, and keep their values.
+		Window:   current.Window,
+		MinTtlMs: current.MinTtlMs,
+		MaxTtlMs: current.MaxTtlMs,
 	}
-	result, err := n.raft.Propose(ctx, &statepb.Command{Op: &statepb.Command_SetLimits{SetLimits: &statepb.SetLimits{Limits: set}}})
+	command := &statepb.Command{
+		Op: &statepb.Command_SetLimits{SetLimits: &statepb.SetLimits{Limits: limits}},
+	}
+
+	result, err := n.raft.Propose(ctx, command)
 	if err != nil {
 		return outcome.With(op, "", err, Unknown)
 	}
@@ -113,11 +154,13 @@ func (n *Node) SetLimits(ctx context.Context, l Limits) error {
 	return nil
 }
 
-// TrustRefusals resumes crash detection by refused connections after a wrong crash report has stopped it
-// ([ConsensusStatus].RefusalsForged). Call it on any node once nothing refuses connections in place of live
-// nodes any more; otherwise the next wrong report can give a lock to a second holder for up to the SessionTTL.
+// TrustRefusals resumes crash detection by refused connections after a wrong crash report has
+// stopped it ([ConsensusStatus].RefusalsForged). Call it on any node once nothing refuses
+// connections on behalf of live nodes any more; otherwise the next wrong report can give a lock to
+// a second holder for up to the SessionTTL.
 //
-// It blocks until the change is committed or ctx ends. Its errors are those of a write to [Node.KV].
+// It blocks until the change is committed or ctx ends. Its errors are those of a write to
+// [Node.KV].
 func (n *Node) TrustRefusals(ctx context.Context) error {
 	replica, err := n.raft.Replica(ctx)
 	if err != nil {

@@ -125,7 +125,7 @@ func (n *Node) endpointConfig() endpoint.Config {
 // assemble creates the parts of the node that need no socket.
 func (n *Node) assemble() error {
 	n.timeline = timeline.New(n.Name(), n.host.Now)
-	n.timeline.Add(TimelineEvent{Kind: timeline.Node, Text: "it has started, version " + Version})
+	n.timeline.Add(timeline.Event{Kind: timeline.Node, Text: "it has started, version " + Version})
 
 	var err error
 	if n.gossip, err = membership.New(membership.Config{Timing: n.cfg.Timing, Log: n.log}); err != nil {

@@ -8,19 +8,25 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/doctor"
-	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
 // Status describes a node at one moment.
 type Status struct {
-	Name        string                 `json:"name"`
-	PID         uint32                 `json:"pid"`
-	Cluster     string                 `json:"cluster"`
-	Version     string                 `json:"version"`
+	// Name is the node's name.
+	Name string `json:"name"`
+	// PID is the node's precedence ID, not a process ID.
+	PID uint32 `json:"pid"`
+	// Cluster is the name of the cluster.
+	Cluster string `json:"cluster"`
+	// Version is the release of kith that the node runs.
+	Version string `json:"version"`
+	// Incarnation changes with every start of the node.
 	Incarnation membership.Incarnation `json:"incarnation"`
-	Started     time.Time              `json:"started"`
+	// Started is when the node started, by its own clock.
+	Started time.Time `json:"started"`
 	// ControlAddr is the address of the control port, as other nodes dial it.
 	ControlAddr netip.AddrPort `json:"control_address"`
 	// Dir is the state directory, "" for a node that keeps its state in memory.
@@ -34,22 +40,27 @@ type Status struct {
 	PeersLoaded time.Time `json:"peers_loaded,omitzero"`
 	// PeersPending describes changes in the list that take effect when this node restarts.
 	PeersPending string `json:"peers_pending,omitempty"`
-	// PeersError is why newer content of the file or server is not in force.
+	// PeersError says why newer content of the file or server was not applied.
 	PeersError string `json:"peers_error,omitempty"`
-	// PeersConflicts describes edits of this node's peers file that were not applied, because the same entry was changed
-	// elsewhere.
+	// PeersConflicts describes edits of this node's peers file that were not applied, because the
+	// same entry was changed elsewhere.
 	PeersConflicts []string `json:"peers_conflicts,omitempty"`
 	// Sync describes the server that the list comes from, nil without one.
 	Sync *peers.SyncState `json:"-"`
 
-	// The number of members in each state, including this node. Unreachable ones are also counted as alive.
-	Alive       int `json:"alive"`
-	Leaving     int `json:"leaving"`
-	Left        int `json:"left"`
-	Failed      int `json:"failed"`
+	// Alive is the number of members that are alive, including this node and unreachable ones.
+	Alive int `json:"alive"`
+	// Leaving is the number of members that have announced that they leave.
+	Leaving int `json:"leaving"`
+	// Left is the number of members that have left on purpose.
+	Left int `json:"left"`
+	// Failed is the number of members that have stopped answering.
+	Failed int `json:"failed"`
+	// Unreachable is the number of members that this node failed to reach at its last attempt.
 	Unreachable int `json:"unreachable"`
 	// Missing are the listed peers that are not alive, sorted by PID.
 	Missing []MissingPeer `json:"missing"`
+
 	// Consensus is this node's part in Raft.
 	Consensus *ConsensusStatus `json:"-"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
@@ -59,74 +70,131 @@ type Status struct {
 // Healthy reports whether there are no problems.
 func (s Status) Healthy() bool { return len(s.Problems) == 0 }
 
-// MissingPeer is a listed peer that is not alive, with its Name and address (Addr), its last known Status, and the LastError of the Attempts to reach it.
-type MissingPeer = doctor.MissingPeer
+// MissingPeer is a listed peer that is not alive.
+type MissingPeer struct {
+	// Name is the peer's name.
+	Name string `json:"name"`
+	// PID is the peer's precedence ID.
+	PID uint32 `json:"pid"`
+	// Addr is the address of its control port, host:port.
+	Addr string `json:"address"`
+	// Status is its last known status, 0 if gossip has never seen it.
+	Status membership.Status `json:"-"`
 
-// ConsensusStatus describes a node's part in Raft: State, such as "leader" or "follower", the names of the Leader and the Members, Term, the log
-// indexes Committed and Applied, what the leader waits for (Pending), and a Problem, "" if there is none. The schema Consensus in
-// httpapi/openapi.yaml describes all fields.
-type ConsensusStatus = consensus.Status
+	// Attempts counts the failed attempts to reach it.
+	Attempts int `json:"attempts"`
+	// LastError is the error of the last attempt.
+	LastError string `json:"last_error,omitempty"`
+	// LastTry is the time of the last attempt, zero before the first.
+	LastTry time.Time `json:"last_try,omitzero"`
+	// NextTry is the time of the next attempt, zero if none is planned.
+	NextTry time.Time `json:"next_try,omitzero"`
+}
 
-// ConsensusMember is one member of the Raft group, as the answering node sees it: its Name, whether it is a Voter or a Learner, and whether it is
-// Connected; the leader also knows its Lag in log entries.
-type ConsensusMember = consensus.MemberStatus
-
-// Status describes this node, with what it knows at the moment. It does not block.
+// Status describes this node from its local knowledge. It does not block. The caller owns the
+// result.
 func (n *Node) Status() Status {
-	e, list, raft := n.endpoint, n.list.State(), n.raft.Status()
-	raft.Members, raft.Pending = slices.Clone(raft.Members), slices.Clone(raft.Pending) // the caller may change them
-	s := Status{
-		Name: e.Self.Name, PID: e.Self.PID, Cluster: e.Cluster, Version: Version,
-		Incarnation: e.ID, Started: e.ID.Started(), ControlAddr: n.link.Addr(), Dir: n.dir, Encrypted: !e.Key.IsZero(),
-		PeersPath: e.PeersPath, PeersLoaded: list.Loaded, PeersPending: list.Pending,
-		Missing: doctor.Missing(n.Peers(), n.Members(), n.gossip.SeedPeers()), Consensus: &raft,
+	raft := n.raft.Status()
+	s, _ := n.status(&raft)
+	return s
+}
+
+// status returns the node's status, and those of its problems that concern the node itself.
+func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string) {
+	s = Status{
+		Name:        n.endpoint.Self.Name,
+		PID:         n.endpoint.Self.PID,
+		Cluster:     n.endpoint.Cluster,
+		Version:     Version,
+		Incarnation: n.endpoint.ID,
+		Started:     n.endpoint.ID.Started(),
+		ControlAddr: n.link.Addr(),
+		Dir:         n.dir,
+		Encrypted:   !n.endpoint.Key.IsZero(),
+		Consensus:   newConsensusStatus(raft),
+	}
+	n.describePeersList(&s)
+
+	list, members := n.Peers(), n.Members()
+	s.countMembers(members)
+
+	missing := doctor.Missing(list, members, n.gossip.SeedPeers())
+	for _, m := range missing {
+		s.Missing = append(s.Missing, MissingPeer(m.MissingPeer))
+	}
+
+	problems := n.faults(s, raft)
+	faults = slices.Clone(problems)
+	problems.AddMissing(missing, raft)
+	problems.AddMembers(list, members)
+	problems.AddQuorum(raft, members)
+	s.Problems = problems
+
+	return s, faults
+}
+
+// describePeersList sets the fields of s that describe the peers list and its source.
+func (n *Node) describePeersList(s *Status) {
+	list := n.list.State()
+	s.PeersPath = n.endpoint.PeersPath
+	s.PeersPending = list.Pending
+	if !n.source.Standalone {
+		s.PeersLoaded = list.Loaded
 	}
 	if list.Err != nil {
 		s.PeersError = list.Err.Error()
 	}
+
 	for _, c := range n.edits.Conflicts() {
 		s.PeersConflicts = append(s.PeersConflicts, c.String())
 	}
-	if n.source.Standalone {
-		s.PeersLoaded = time.Time{}
-	}
+
 	if n.source.Syncer != nil {
 		s.Sync = new(n.source.Syncer.State())
 	}
-	members := n.Members()
-	count := make(map[membership.Status]int)
+}
+
+// countMembers sets the number of members in each state.
+func (s *Status) countMembers(members []membership.Member) {
 	for _, m := range members {
-		count[m.Status]++
+		switch m.Status {
+		case membership.StatusAlive:
+			s.Alive++
+		case membership.StatusLeaving:
+			s.Leaving++
+		case membership.StatusLeft:
+			s.Left++
+		case membership.StatusFailed:
+			s.Failed++
+		}
+
 		if m.Unreachable {
 			s.Unreachable++
 		}
 	}
-	s.Alive, s.Leaving = count[membership.StatusAlive], count[membership.StatusLeaving]
-	s.Left, s.Failed = count[membership.StatusLeft], count[membership.StatusFailed]
-	found := n.faults(s)
-	found.AddMissing(s.Missing, s.Consensus)
-	found.AddMembers(n.Peers(), members)
-	found.AddQuorum(s.Consensus, members)
-	s.Problems = found
-	return s
 }
 
 // faults returns the problems of this node itself.
-func (n *Node) faults(s Status) doctor.Problems {
+func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus) doctor.Problems {
 	var found doctor.Problems
 	if n.running.Err() != nil {
 		found.Add("this node has ended: %v", cmp.Or(context.Cause(n.ctx), ErrClosed))
 	}
+
 	if s.PeersError != "" {
 		found.Add("the newest peers list is not in force: %s", s.PeersError)
 	}
 	if s.Sync != nil && s.Sync.LastError != "" {
-		found.Add("%s does not deliver the peers list (the one in force is %s old): %s", s.Sync.URL, s.Sync.Age.Round(time.Second), s.Sync.LastError)
+		found.Add("%s does not deliver the peers list (the one in force is %s old): %s",
+			s.Sync.URL, s.Sync.Age.Round(time.Second), s.Sync.LastError)
 	}
+
 	remote := func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }
 	if s.ControlAddr.Addr().IsLoopback() && slices.ContainsFunc(n.Peers().Peers, remote) {
-		found.Add("this node advertises %s, which other hosts cannot reach: give it an ip_address in the peers file", s.ControlAddr)
+		found.Add("this node advertises %s, which other hosts cannot reach: "+
+			"give it an ip_address in the peers file", s.ControlAddr)
 	}
+
 	if _, err := n.Peers().Cluster(); err != nil && n.cfg.Cluster == "" {
 		found.Add("the peers list: %v", err)
 	}
@@ -136,7 +204,8 @@ func (n *Node) faults(s Status) doctor.Problems {
 	for _, c := range s.PeersConflicts {
 		found.Add("an edit of the peers list was not applied: %s", c)
 	}
-	found.AddConsensus(s.Consensus)
+
+	found.AddConsensus(raft)
 	if n.cfg.Problems != nil {
 		found = append(found, n.cfg.Problems()...)
 	}

@@ -7,29 +7,77 @@ import (
 	"iter"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )
 
-// TimelineEvent is something that has happened: another leader, a lost session with its locks, a full disk.
-type TimelineEvent = timeline.Event
+// TimelineEvent is something that has happened in the cluster, such as an election, a lost session
+// or a full disk.
+type TimelineEvent struct {
+	// Time is when the node noticed the event, by its own clock.
+	Time time.Time `json:"time"`
+	// Kind says what the event is about.
+	Kind TimelineKind `json:"kind"`
+	// Nodes are the nodes that noticed the event. It is empty for events that all nodes learn from
+	// the log or from an election.
+	Nodes []string `json:"nodes,omitempty"`
+	// Text describes the event for people. Its wording can change between releases.
+	Text string `json:"text"`
+	// Cause says why the event happened, "" if the node does not know.
+	Cause string `json:"cause,omitempty"`
+	// ID is the same on all nodes for an event that all of them learn. It is "" for events that a
+	// node noticed by itself.
+	ID string `json:"id,omitempty"`
+}
 
-// Timeline returns what has happened after a time, the oldest event first, as this node has seen it since it started. It keeps the latest
-// 256 events of each kind. The caller must not change the Nodes of an event.
-func (n *Node) Timeline(after time.Time) []TimelineEvent { return n.timeline.Since(after) }
+// TimelineKind says what a [TimelineEvent] is about. Later releases may add kinds.
+type TimelineKind = kithtype.TimelineKind
 
-// WatchTimeline streams the events of [Node.Timeline], and then each new one. It ends when ctx ends, or with [ErrClosed] when the node has
-// ended. A reader that is too slow misses events that are no longer kept.
+const (
+	// TimelineElection means that there is a new leader, or none.
+	TimelineElection TimelineKind = kithtype.TimelineElection
+	// TimelineMembers means that the voters, the learners or the peers list have changed.
+	TimelineMembers TimelineKind = kithtype.TimelineMembers
+	// TimelineSession means that a session has ended, with everything that belonged to it.
+	TimelineSession TimelineKind = kithtype.TimelineSession
+	// TimelineLock means that a holder has lost a lock, or was asked to release it.
+	TimelineLock TimelineKind = kithtype.TimelineLock
+	// TimelineGroup means that a member of a group is gone, perhaps its leader.
+	TimelineGroup TimelineKind = kithtype.TimelineGroup
+	// TimelineDisk means that a node cannot write its log or a snapshot, or can do so again.
+	TimelineDisk TimelineKind = kithtype.TimelineDisk
+	// TimelinePeer means that gossip reports that a node is gone, is unreachable, or is back.
+	TimelinePeer TimelineKind = kithtype.TimelinePeer
+	// TimelineNode means that a node has started, or has lost its state.
+	TimelineNode TimelineKind = kithtype.TimelineNode
+)
+
+// Timeline returns the events after a time that this node has seen since it started, the oldest
+// first. The node keeps the latest 256 events of each kind. Timeline does not block. The caller
+// must not change the Nodes of an event.
+func (n *Node) Timeline(after time.Time) []TimelineEvent {
+	var events []TimelineEvent
+	for _, e := range n.timeline.Since(after) {
+		events = append(events, TimelineEvent(e))
+	}
+	return events
+}
+
+// WatchTimeline streams the events of [Node.Timeline], and then each new one. It ends when ctx
+// ends, or with [ErrClosed] when the node has ended. A reader that is too slow misses events that
+// are no longer kept.
 func (n *Node) WatchTimeline(ctx context.Context, after time.Time) iter.Seq2[TimelineEvent, error] {
 	return func(yield func(TimelineEvent, error) bool) {
 		watching, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(n.ctx, cancel)()
+
 		for e := range n.timeline.Watch(watching, after) {
-			if !yield(e, nil) {
+			if !yield(TimelineEvent(e), nil) {
 				return
 			}
 		}
+
 		if ctx.Err() == nil {
 			yield(TimelineEvent{}, ErrClosed)
 		}
@@ -44,6 +92,13 @@ func (n *Node) handleTimeline(_ context.Context, r transport.Message) (transport
 			return transport.Message{}, fmt.Errorf("kith: timeline: %w", err)
 		}
 	}
-	body, err := json.Marshal(n.Timeline(after))
-	return transport.Message{Header: transport.Header{transport.ContentType: "application/json"}, Body: body}, err
+
+	return jsonMessage(n.Timeline(after))
+}
+
+// jsonMessage returns a message whose body is v in JSON.
+func jsonMessage(v any) (transport.Message, error) {
+	body, err := json.Marshal(v)
+	header := transport.Header{transport.ContentType: "application/json"}
+	return transport.Message{Header: header, Body: body}, err
 }

@@ -166,7 +166,7 @@ func (d *diagnosis) port(all []view, format string, port func(view) kith.PortChe
 func (d *diagnosis) lacksQuorum() bool {
 	return !slices.ContainsFunc(d.nodes, func(n examined) bool {
 		if n.Consensus != nil {
-			return !doctor.LacksQuorum(n.Consensus)
+			return !doctor.LacksQuorum(leadership(n.Consensus))
 		}
 		answering := slices.DeleteFunc(slices.Clone(n.Peers), func(p kith.PeerCheckup) bool { return p.Control.Failure != "" })
 		return 2*len(answering) > len(n.Peers)

@@ -8,6 +8,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -81,7 +82,7 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 	if e.agreed != nil {
 		p.compareLists(file, agreed, wanted, e.file != nil)
 	}
-	p.compareGossip(wanted, member, seen, doctor.LacksQuorum(e.consensus))
+	p.compareGossip(wanted, member, seen, doctor.LacksQuorum(leadership(e.consensus)))
 	p.compareConsensus(wanted != nil, e.consensus)
 	return p
 }
@@ -156,4 +157,12 @@ func (p *PeerExplanation) compareConsensus(listed bool, c *kith.ConsensusStatus)
 	case !listed && p.Consensus != "":
 		p.differs("it is still a member of the Raft group: the leader removes it as soon as the others have a majority without it")
 	}
+}
+
+// leadership returns the parts of s that [doctor.LacksQuorum] needs.
+func leadership(s *kith.ConsensusStatus) *kithtype.ConsensusStatus {
+	if s == nil {
+		return nil
+	}
+	return &kithtype.ConsensusStatus{State: s.State, Leader: s.Leader}
 }

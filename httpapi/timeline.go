@@ -48,9 +48,12 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid("since: %w", err)
 	}
-	own, nodes, silent := h.node.Status().Name, [][]kith.TimelineEvent{h.node.Timeline(since)}, []string{}
+	own, nodes, silent := h.node.Status().Name, [][]timeline.Event{nil}, []string{}
+	for _, e := range h.node.Timeline(since) {
+		nodes[0] = append(nodes[0], timeline.Event(e))
+	}
 	for m, err := range h.node.RequestAll(ctx, transport.SubjectTimeline, after) {
-		var events []kith.TimelineEvent
+		var events []timeline.Event
 		switch {
 		case m.Peer == own:
 		case err != nil || json.Unmarshal(m.Body, &events) != nil:
@@ -60,7 +63,11 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	slices.Sort(silent)
-	return reply(w, Timeline{Events: timeline.Merge(nodes...), Silent: silent})
+	all := Timeline{Events: []kith.TimelineEvent{}, Silent: silent}
+	for _, e := range timeline.Merge(nodes...) {
+		all.Events = append(all.Events, kith.TimelineEvent(e))
+	}
+	return reply(w, all)
 }
 
 // ParseSince reads a time as the API does: in the form of RFC 3339, or as a duration before now.

@@ -9,79 +9,34 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kith-go/kith/kithtype"
 )
 
-// Status is a member's state according to gossip. The zero Status is invalid; it
-// stands for "never seen" where a Member is absent.
-type Status uint8
+// Status is a member's state according to gossip. The zero Status is invalid; it stands for "never
+// seen" where a Member is absent. Its text form is a lower-case word, such as "alive".
+type Status = kithtype.MemberStatus
 
 const (
 	// StatusAlive: the member answers probes, from this node or from another one.
-	StatusAlive Status = iota + 1
+	StatusAlive = kithtype.StatusAlive
 	// StatusLeaving: the member announced that it leaves, and still answers.
-	StatusLeaving
+	StatusLeaving = kithtype.StatusLeaving
 	// StatusLeft: the member left on purpose.
-	StatusLeft
+	StatusLeft = kithtype.StatusLeft
 	// StatusFailed: the member stopped answering and did not refute the
 	// suspicion in time. It may be dead, paused or cut off.
-	StatusFailed
+	StatusFailed = kithtype.StatusFailed
 )
 
-var statusNames = [...]string{"none", "alive", "leaving", "left", "failed"}
-
-// String returns the lower-case word for s, such as "alive".
-func (s Status) String() string {
-	if int(s) < len(statusNames) {
-		return statusNames[s]
-	}
-	return "status(" + strconv.Itoa(int(s)) + ")"
-}
-
-// MarshalText encodes s as its word.
-func (s Status) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
-
-// UnmarshalText decodes a word that [Status.MarshalText] wrote.
-func (s *Status) UnmarshalText(text []byte) error {
-	i := slices.Index(statusNames[:], string(text))
-	if i < 0 {
-		return fmt.Errorf("membership: unknown status %q", text)
-	}
-	*s = Status(i)
-	return nil
-}
-
-// Incarnation identifies one start of a node. It consists of the wall clock at the start (microseconds since 1970)
-// and twelve random bits. Later starts have larger values unless the node's clock is set back, so safety must depend
-// on equality alone. Zero means unknown.
-type Incarnation uint64
+// Incarnation identifies one start of a node; zero means unknown. Later starts have larger values
+// unless the node's clock is set back, so safety must depend on equality alone. See
+// [kithtype.Incarnation] for its methods.
+type Incarnation = kithtype.Incarnation
 
 // NewIncarnation returns the incarnation of a start at time now; random supplies the low twelve bits.
 func NewIncarnation(now time.Time, random uint64) Incarnation {
 	return Incarnation(uint64(now.UnixMicro())<<12 | random&0xfff)
-}
-
-// Started returns when the node started, by its own clock, or the zero time for the zero Incarnation.
-func (i Incarnation) Started() time.Time {
-	if i == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(int64(i >> 12))
-}
-
-// String returns sixteen hexadecimal digits.
-func (i Incarnation) String() string { return fmt.Sprintf("%016x", uint64(i)) }
-
-// MarshalText encodes i as [Incarnation.String] does.
-func (i Incarnation) MarshalText() ([]byte, error) { return []byte(i.String()), nil }
-
-// UnmarshalText decodes up to sixteen hexadecimal digits.
-func (i *Incarnation) UnmarshalText(text []byte) error {
-	v, err := strconv.ParseUint(string(text), 16, 64)
-	if err != nil {
-		return fmt.Errorf("membership: incarnation %q is not a hexadecimal number", text)
-	}
-	*i = Incarnation(v)
-	return nil
 }
 
 // Member is what this node knows about one node by gossip, itself included. The receiver owns Tags.

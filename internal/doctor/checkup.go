@@ -10,31 +10,16 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
 // Peer is how a node reaches a peer.
-type Peer struct {
-	Name string `json:"name"`
-	// Gossip is the status that gossip reports, "" for a peer that it has never seen.
-	Gossip string `json:"gossip"`
-	// Control is the control port over TCP, Packets the same port over UDP, and Messages the message port. The last two are tried only if
-	// the first one answers.
-	Control  Port `json:"control"`
-	Packets  Port `json:"packets"`
-	Messages Port `json:"messages"`
-}
+type Peer = kithtype.PeerCheckup
 
 // Port is the result of an attempt to reach a port.
-type Port struct {
-	// Address is "" if the port was not tried.
-	Address string `json:"address,omitempty"`
-	// Failure is "" if the node there has answered. Otherwise it is "refused" (no program listens there), "silent", "key" (another cluster
-	// key), "program" (another program listens there) or "other".
-	Failure string `json:"failure,omitempty"`
-	Error   string `json:"error,omitempty"`
-}
+type Port = kithtype.PortCheckup
 
 const (
 	// timeout limits the attempts to reach one port.

@@ -3,26 +3,17 @@ package doctor
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
 // MissingPeer is a listed peer that is not alive.
 type MissingPeer struct {
-	Name string `json:"name"`
-	PID  uint32 `json:"pid"`
-	Addr string `json:"address"`
-	// Status is its last known status, 0 if gossip has never seen it.
-	Status membership.Status `json:"-"`
-	// Attempts counts the failed attempts to reach it, and LastError is the error of the last one.
-	Attempts  int       `json:"attempts"`
-	LastError string    `json:"last_error,omitempty"`
-	LastTry   time.Time `json:"last_try,omitzero"`
-	NextTry   time.Time `json:"next_try,omitzero"`
+	kithtype.MissingPeer
 
 	notRunning bool // LastError is what a peer causes that does not run
 }
@@ -34,7 +25,8 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 		if m.Status == membership.StatusAlive || m.Local {
 			continue
 		}
-		out := MissingPeer{Name: p.Name, PID: p.PID, Addr: p.ControlEndpoint(), notRunning: true}
+		out := MissingPeer{notRunning: true}
+		out.Name, out.PID, out.Addr = p.Name, p.PID, p.ControlEndpoint()
 		if known {
 			out.Status = m.Status
 		}

@@ -6,32 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/kith-go/kith/kithtype"
 )
 
 // Outcome says whether a call that returned an error took effect.
-type Outcome uint8
+type Outcome = kithtype.Outcome
 
+// The outcomes, in ascending order.
 const (
-	// NotDone means that the call changed nothing, and will not. It is safe to repeat it.
-	NotDone Outcome = iota
-	// Unknown means that the call may have taken effect, or may still do so.
-	Unknown
-	// Done means that the call has taken effect.
-	Done
+	NotDone = kithtype.NotDone
+	Unknown = kithtype.Unknown
+	Done    = kithtype.Done
 )
-
-// String returns "not done", "unknown" or "done".
-func (o Outcome) String() string {
-	switch o {
-	case NotDone:
-		return "not done"
-	case Unknown:
-		return "unknown"
-	case Done:
-		return "done"
-	}
-	return fmt.Sprintf("Outcome(%d)", uint8(o))
-}
 
 var (
 	// ErrUnknown matches, with errors.Is, every error whose outcome is Unknown.
@@ -59,6 +46,8 @@ var (
 	ErrUnreachable = errors.New("kith: peer unreachable")
 	// ErrSessionEnded means that the session that the request belongs to has ended.
 	ErrSessionEnded = errors.New("kith: session ended")
+	// ErrNoMessages means that this node carries no messages.
+	ErrNoMessages = errors.New("kith: this node carries no messages")
 )
 
 // Error is the error of a call to the cluster.

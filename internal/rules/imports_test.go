@@ -16,6 +16,7 @@ const module = "github.com/kith-go/kith"
 // be listed.
 var layers = map[string][]string{
 	"peers":                     {"internal/storage/safefile"},
+	"kithtype":                  {},
 	"kithtest/memnet":           {},
 	"internal/testutil/leak":    {},
 	"internal/testutil/bubble":  {},
@@ -125,7 +126,7 @@ var layers = map[string][]string{
 const supervise = "internal/supervise"
 
 // leaves lists packages without further dependencies that every package may import.
-var leaves = []string{"clusterkey", "internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup"}
+var leaves = []string{"clusterkey", "internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup", "kithtype"}
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{

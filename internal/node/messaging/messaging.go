@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"
@@ -18,7 +19,7 @@ import (
 )
 
 // ErrNoMessages means that this node carries no messages.
-var ErrNoMessages = errors.New("kith: this node carries no messages")
+var ErrNoMessages = outcome.ErrNoMessages
 
 // Messenger is a node's messenger. On a node that carries no messages it refuses all calls.
 type Messenger struct {

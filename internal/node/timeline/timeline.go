@@ -9,43 +9,27 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/kithtype"
 )
 
 // Kind is what an event is about.
-type Kind string
+type Kind = kithtype.TimelineKind
 
+// The kinds of events.
 const (
-	// Election: there is another leader, or none.
-	Election Kind = "election"
-	// Members: the voters, the learners or the peers list have changed.
-	Members Kind = "members"
-	// Session: a session has ended, and with it what belonged to it.
-	Session Kind = "session"
-	// Lock: a holder has lost a lock, or was asked to release it.
-	Lock Kind = "lock"
-	// Group: a member is gone, perhaps the leader.
-	Group Kind = "group"
-	// Disk: a node cannot write its log or a snapshot, or can do so again.
-	Disk Kind = "disk"
-	// Peer: gossip has noticed that a node is gone, cannot be reached, or is back.
-	Peer Kind = "peer"
-	// Node: a node has started, or has lost its state.
-	Node Kind = "node"
+	Election = kithtype.TimelineElection
+	Members  = kithtype.TimelineMembers
+	Session  = kithtype.TimelineSession
+	Lock     = kithtype.TimelineLock
+	Group    = kithtype.TimelineGroup
+	Disk     = kithtype.TimelineDisk
+	Peer     = kithtype.TimelinePeer
+	Node     = kithtype.TimelineNode
 )
 
 // Event is something that has happened.
-type Event struct {
-	// Time is when the node noticed it, by its own clock.
-	Time time.Time `json:"time"`
-	Kind Kind      `json:"kind"`
-	// Nodes are those that noticed it. It is empty for what all nodes learn from the log or from an election.
-	Nodes []string `json:"nodes,omitempty"`
-	Text  string   `json:"text"`
-	// Cause is why it happened, "" if the node does not know.
-	Cause string `json:"cause,omitempty"`
-	// ID identifies what all nodes learn: it is the same on each. It is "" for events that a node noticed by itself.
-	ID string `json:"id,omitempty"`
-}
+type Event = kithtype.TimelineEvent
 
 // kept is how many events of each kind a Log keeps, so that a frequent kind does not displace the others.
 const kept = 256

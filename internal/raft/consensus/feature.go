@@ -16,7 +16,7 @@ const raiseAfter = 10 * time.Minute
 
 // supportedFeature returns the highest level that all members are known to support. One without a
 // connection may have been downgraded meanwhile.
-func (s *Status) supportedFeature() uint64 {
+func supportedFeature(s *Status) uint64 {
 	level := uint64(state.Feature)
 	for _, m := range s.Members {
 		level = min(level, max(m.FeatureLevel, s.FeatureLevel))
@@ -27,7 +27,7 @@ func (s *Status) supportedFeature() uint64 {
 // raiseFeature raises the feature level when that is due. It is called on each tick.
 func (r *Replica) raiseFeature() {
 	s := r.status.Load()
-	level := s.supportedFeature()
+	level := supportedFeature(s)
 	if r.lead != r.id || level <= s.FeatureLevel {
 		r.featureSince = r.tick
 		return
@@ -51,7 +51,7 @@ func (r *Replica) checkFeature(cmd *statepb.Command) error {
 	if level == 0 {
 		return nil
 	}
-	if supported := r.status.Load().supportedFeature(); level > supported {
+	if supported := supportedFeature(r.status.Load()); level > supported {
 		return fmt.Errorf("%w: feature level %d: not all members are known to support more than level %d", outcome.ErrInvalid, level, supported)
 	}
 	return nil

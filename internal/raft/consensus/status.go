@@ -10,81 +10,14 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kithtype"
 )
 
 // Status describes a node's part in Raft. That of a replica is of its last tick.
-type Status struct {
-	// ClusterID is "" before the bootstrap.
-	ClusterID string `json:"cluster_id"`
-	// State is "bootstrapping" or "joining" before the node has a replica; "leader", "follower", "candidate"
-	// or "learner" with one; and "not a member", "lost" or "halted" if it takes no part.
-	State string `json:"state"`
-	// Waiting names the peers that the bootstrap waits for, each with the reason.
-	Waiting []string `json:"waiting,omitempty"`
-	Term    uint64   `json:"term"`
-	// Leader is the leader's name, "" if there is none.
-	Leader string `json:"leader"`
-	RaftID uint64 `json:"raft_id"`
-	// Members are the members of the Raft group, sorted by Raft ID.
-	Members []MemberStatus `json:"members"`
-	// Applied and Committed are log indexes. Revision is that of the last change applied here.
-	Applied   uint64 `json:"applied"`
-	Committed uint64 `json:"committed"`
-	Revision  uint64 `json:"revision"`
-	Keys      int    `json:"keys"`
-	// StateBytes is what counts towards the quota; LogBytes and SnapshotBytes are on disk.
-	StateBytes    int64  `json:"state_bytes"`
-	LogBytes      int64  `json:"log_bytes"`
-	SnapshotBytes int64  `json:"snapshot_bytes"`
-	SnapshotIndex uint64 `json:"snapshot_index"`
-	// SyncP50 and SyncP99 are the median and the 99th percentile of recent fsync times.
-	SyncP50 time.Duration `json:"-"`
-	SyncP99 time.Duration `json:"-"`
-	// Syncs is the number of fsyncs since the log was opened, and SyncTime the time that they took together.
-	Syncs    uint64        `json:"syncs"`
-	SyncTime time.Duration `json:"-"`
-	// StateQuota is the limit of StateBytes; see kith.Limits.
-	StateQuota int64 `json:"state_quota"`
-	state.Counts
-	// Ticked is when this node's Raft loop last ran, zero before there is a replica. It runs 20 times per second, unless it
-	// waits for the disk.
-	Ticked time.Time `json:"-"`
-	// AgreedTime is this node's estimate of agreed time, in milliseconds. That of the state machine stands still between entries.
-	AgreedTime uint64 `json:"-"`
-	// Pending says what the leader waits for before it changes the members; only the leader knows that.
-	Pending []string `json:"pending,omitempty"`
-	// RefusalsForged is set after a node was reported as crashed, because connections to it were refused, and
-	// turned out to be alive. From then on, sessions of crashed nodes end by time-out; see [Replica.TrustRefusals].
-	RefusalsForged bool `json:"refusals_forged,omitempty"`
-	// FeatureLevel is that of the cluster, 0 before there is a replica. Releases that do not support it cannot be members.
-	FeatureLevel uint64 `json:"feature_level,omitzero"`
-	// Problem is what keeps the node from working, "" if nothing does.
-	Problem string `json:"problem,omitempty"`
-}
+type Status = kithtype.ConsensusStatus
 
 // MemberStatus is one member of the Raft group, as the answering node sees it.
-type MemberStatus struct {
-	Name   string `json:"name"`
-	RaftID uint64 `json:"raft_id"`
-	PID    uint32 `json:"pid"`
-	// Voter members vote. Learner members have a full copy and no vote. Those that are neither were admitted and do not take part yet.
-	Voter   bool `json:"voter"`
-	Learner bool `json:"learner"`
-	// Connected reports whether this node has a connection to the member and, while there is no leader, whether
-	// it has heard from it since the last leader was lost.
-	Connected bool `json:"connected"`
-	// FeatureLevel is the highest one that the member supports, 0 without a connection to it.
-	FeatureLevel uint64 `json:"feature_level,omitzero"`
-	// Match is the last log index that the member is known to have, Lag the number of entries it lacks, and
-	// Active whether it has answered recently. Only the leader knows them.
-	Match  uint64 `json:"match,omitzero"`
-	Lag    uint64 `json:"lag,omitzero"`
-	Active bool   `json:"active,omitzero"`
-	// SnapshotSent is how much of a snapshot of SnapshotTotal bytes the member has received; both are 0 if it
-	// receives none.
-	SnapshotSent  int64 `json:"snapshot_sent,omitzero"`
-	SnapshotTotal int64 `json:"snapshot_total,omitzero"`
-}
+type MemberStatus = kithtype.ConsensusMember
 
 // Status does not block.
 func (r *Replica) Status() Status {
@@ -118,7 +51,7 @@ func (r *Replica) publish() {
 		Keys:           r.machine.Len(),
 		StateBytes:     r.machine.Size(),
 		StateQuota:     int64(r.machine.Limits().GetStateBytes()),
-		Counts:         r.machine.Counts(),
+		Counts:         kithtype.Counts(r.machine.Counts()),
 		Ticked:         time.Now(),
 		AgreedTime:     r.agreedTime.now(r.clock()),
 		SnapshotIndex:  r.snapshots.index,

@@ -1,0 +1,62 @@
+package kithtype
+
+import (
+	"time"
+)
+
+// Checkup is the result of a node's examination of itself and its connections. The command
+// kith doctor compares the checkups of all nodes.
+type Checkup struct {
+	// Status is the node's status at the start of the checkup.
+	Status Status `json:"status"`
+	// Consensus is the node's part in Raft.
+	Consensus *ConsensusStatus `json:"consensus"`
+	// SyncP99 duplicates Consensus.SyncP99, which JSON omits.
+	SyncP99 time.Duration `json:"sync_p99_ns"`
+
+	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum.
+	Faults []string `json:"faults"`
+	// Warnings describe parts of this node's configuration that work now and may fail later.
+	Warnings []string `json:"warnings,omitempty"`
+
+	// StateLimit is the quota for Consensus.StateBytes, 0 if the node does not know it.
+	StateLimit uint64 `json:"state_limit"`
+	// DiskFree is how many bytes the node can still write to the file system of its state
+	// directory, -1 if that is unknown.
+	DiskFree int64 `json:"disk_free"`
+	// OpenFiles is how many file descriptors the process uses, 0 if that is unknown.
+	OpenFiles int `json:"open_files"`
+	// MaxFiles is how many file descriptors the process may use, 0 if that is unknown.
+	MaxFiles int `json:"max_files"`
+
+	// Peers are the other nodes of the peers list, sorted by PID.
+	Peers []PeerCheckup `json:"peers"`
+	// Time is the node's clock at the end of the checkup.
+	Time time.Time `json:"time"`
+}
+
+// PeerCheckup describes how a node reaches a peer.
+type PeerCheckup struct {
+	// Name is the peer's name.
+	Name string `json:"name"`
+	// Gossip is the status that gossip reports, "" for a peer that it has never seen.
+	Gossip string `json:"gossip"`
+	// Control is the control port over TCP.
+	Control PortCheckup `json:"control"`
+	// Packets is the control port over UDP. It is tried only if Control answers.
+	Packets PortCheckup `json:"packets"`
+	// Messages is the message port. It is tried only if Control answers.
+	Messages PortCheckup `json:"messages"`
+}
+
+// PortCheckup is the result of an attempt to reach a port.
+type PortCheckup struct {
+	// Address is host:port, or "" if the port was not tried.
+	Address string `json:"address,omitempty"`
+	// Failure is "" if the peer has answered. Otherwise it is "refused" (no program listens there),
+	// "silent", "key" (the peer has another cluster key), "program" (another program listens there)
+	// or "other".
+	Failure string `json:"failure,omitempty"`
+	// Error is the text of the error, "" if the peer has answered.
+	Error string `json:"error,omitempty"`
+}

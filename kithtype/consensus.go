@@ -1,0 +1,116 @@
+package kithtype
+
+import (
+	"time"
+)
+
+// ConsensusStatus describes a node's part in Raft. It is updated 20 times per second.
+type ConsensusStatus struct {
+	// ClusterID identifies the Raft group. It is "" before the bootstrap.
+	ClusterID string `json:"cluster_id"`
+	// State is "bootstrapping" or "joining" before the node has a replica; "leader", "follower",
+	// "candidate" or "learner" with one; and "not a member", "lost" or "halted" if it takes no part.
+	State string `json:"state"`
+	// Waiting names the peers that the bootstrap waits for, each with the reason.
+	Waiting []string `json:"waiting,omitempty"`
+	// Term is the node's current Raft term.
+	Term uint64 `json:"term"`
+	// Leader is the leader's name, "" if there is none.
+	Leader string `json:"leader"`
+	// RaftID identifies this node in the Raft group. A node that loses its state gets a new one.
+	RaftID uint64 `json:"raft_id"`
+	// Members are the members of the Raft group, sorted by Raft ID.
+	Members []ConsensusMember `json:"members"`
+
+	// Applied is the index of the last log entry that this node has applied.
+	Applied uint64 `json:"applied"`
+	// Committed is the highest log index that this node knows to be committed.
+	Committed uint64 `json:"committed"`
+	// Revision is the revision of the last change that this node has applied.
+	Revision uint64 `json:"revision"`
+	// Keys is the number of keys.
+	Keys int `json:"keys"`
+	// StateBytes is the size of the state that counts towards StateQuota.
+	StateBytes int64 `json:"state_bytes"`
+	// LogBytes is the size of the log on disk.
+	LogBytes int64 `json:"log_bytes"`
+	// SnapshotBytes is the size of the latest snapshot on disk.
+	SnapshotBytes int64 `json:"snapshot_bytes"`
+	// SnapshotIndex is the index of the last log entry in that snapshot.
+	SnapshotIndex uint64 `json:"snapshot_index"`
+
+	// SyncP50 is the median of recent fsync times.
+	SyncP50 time.Duration `json:"-"`
+	// SyncP99 is the 99th percentile of recent fsync times.
+	SyncP99 time.Duration `json:"-"`
+	// Syncs is the number of fsyncs since the log was opened.
+	Syncs uint64 `json:"syncs"`
+	// SyncTime is the total duration of those fsyncs.
+	SyncTime time.Duration `json:"-"`
+
+	// StateQuota is the limit of StateBytes; see [Limits].
+	StateQuota int64 `json:"state_quota"`
+	// Counts has the numbers of sessions, locks and groups.
+	Counts
+
+	// Ticked is when this node's Raft loop last ran, zero before there is a replica. The loop runs
+	// 20 times per second, unless it waits for the disk.
+	Ticked time.Time `json:"-"`
+	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs count in
+	// that time.
+	AgreedTime uint64 `json:"-"`
+	// Pending says what the leader waits for before it changes the members. Only the leader sets it.
+	Pending []string `json:"pending,omitempty"`
+	// RefusalsForged is set after a node was reported as crashed, because connections to it were
+	// refused, and turned out to be alive. From then on, sessions of crashed nodes end by timeout,
+	// until you call Node.TrustRefusals.
+	RefusalsForged bool `json:"refusals_forged,omitempty"`
+	// FeatureLevel is the cluster's feature level, 0 before there is a replica. Releases that do
+	// not support it cannot be members.
+	FeatureLevel uint64 `json:"feature_level,omitzero"`
+	// Problem says what keeps the node from working, "" if nothing does.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Counts has the numbers of sessions, locks and groups in the replicated state.
+type Counts struct {
+	// Sessions is the number of open sessions, of nodes and of clients.
+	Sessions int `json:"sessions"`
+	// Locks is the number of locks that are held.
+	Locks int `json:"locks"`
+	// LockWaiters is the number of callers that wait for a lock.
+	LockWaiters int `json:"lock_waiters"`
+	// Groups is the number of groups that have members.
+	Groups int `json:"groups"`
+}
+
+// ConsensusMember is one member of the Raft group, as the reporting node sees it. A member that is
+// neither a voter nor a learner was admitted and does not take part yet.
+type ConsensusMember struct {
+	// Name is the member's name in the peers list.
+	Name string `json:"name"`
+	// RaftID identifies the member in the Raft group.
+	RaftID uint64 `json:"raft_id"`
+	// PID is the member's precedence ID.
+	PID uint32 `json:"pid"`
+	// Voter reports whether the member votes.
+	Voter bool `json:"voter"`
+	// Learner reports whether the member has a full copy of the state and no vote.
+	Learner bool `json:"learner"`
+	// Connected reports whether this node has a connection to the member and, while there is no
+	// leader, whether it has heard from the member since the last leader was lost.
+	Connected bool `json:"connected"`
+	// FeatureLevel is the highest level that the member supports, 0 without a connection to it.
+	FeatureLevel uint64 `json:"feature_level,omitzero"`
+
+	// Match is the last log index that the member is known to have. Only the leader sets it.
+	Match uint64 `json:"match,omitzero"`
+	// Lag is the number of log entries that the member lacks. Only the leader sets it.
+	Lag uint64 `json:"lag,omitzero"`
+	// Active reports whether the member has answered recently. Only the leader sets it.
+	Active bool `json:"active,omitzero"`
+	// SnapshotSent is how many bytes of a snapshot the member has received so far.
+	SnapshotSent int64 `json:"snapshot_sent,omitzero"`
+	// SnapshotTotal is the size of that snapshot, 0 if the member is not receiving one.
+	SnapshotTotal int64 `json:"snapshot_total,omitzero"`
+}
