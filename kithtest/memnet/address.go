@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -110,8 +111,11 @@ func splitHostPort(address string) (host string, port uint16, err error) {
 	return host, uint16(number), nil
 }
 
-// Resolve returns the address of a host: an IP address itself, the address that [Network.AddName] gave a name, or the
-// loopback address for localhost. An unknown name is a *net.DNSError with IsNotFound. Faults do not affect it.
+func canonicalName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+
+// Resolve returns the addresses of a host: an IP address itself, those that [Network.SetName] gave
+// a name, or the loopback address for localhost. An unknown name is a *net.DNSError with
+// IsNotFound. Faults do not affect it.
 func (h *Host) Resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -121,10 +125,10 @@ func (h *Host) Resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	}
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	if addr, ok := h.net.names[host]; ok {
-		return []netip.Addr{addr}, nil
+	if addrs := h.net.names[canonicalName(host)]; len(addrs) > 0 {
+		return slices.Clone(addrs), nil
 	}
-	if host == "localhost" {
+	if canonicalName(host) == "localhost" {
 		return []netip.Addr{loopback(h.addr)}, nil
 	}
 	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}

@@ -21,6 +21,7 @@ type conn struct {
 	reads, writes waiter
 	writing       bool // a Write is in progress; others wait for it, so that their bytes do not mix
 	established   bool
+	shutDown      bool // CloseWrite has sent the fin
 	eof           bool // the peer's fin arrived
 	reset         bool // the peer's rst arrived
 	closed        bool // by the program, or never accepted
@@ -104,7 +105,7 @@ func (c *conn) writeError() error {
 		return net.ErrClosed
 	case c.writes.expired():
 		return os.ErrDeadlineExceeded
-	case c.reset && c.eof:
+	case c.shutDown, c.reset && c.eof:
 		return os.NewSyscallError("write", syscall.EPIPE)
 	case c.reset:
 		return os.NewSyscallError("write", syscall.ECONNRESET)
@@ -125,9 +126,25 @@ func (c *conn) Close() error {
 	case c.reset:
 	case unread:
 		c.out.reset()
-	case !c.out.dead:
+	case !c.out.dead && !c.shutDown:
 		c.out.signal(fin)
 	}
+	return nil
+}
+
+// CloseWrite ends this direction of the stream, as that of *net.TCPConn does.
+func (c *conn) CloseWrite() error {
+	c.net.mu.Lock()
+	defer c.net.mu.Unlock()
+	if c.closed {
+		return c.opError("close", net.ErrClosed)
+	}
+
+	if !c.shutDown && !c.reset && !c.out.dead {
+		c.out.signal(fin)
+	}
+	c.shutDown = true
+	c.writes.cond.Broadcast()
 	return nil
 }
 

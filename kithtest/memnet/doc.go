@@ -12,8 +12,9 @@
 //	conn, err := alpha.Dial(ctx, "10.0.0.2:7000")
 //
 // A program uses a [Host] in place of the operating system's network. A test sets the [Conditions]
-// of the [Network], cuts paths ([Network.Cut], [Network.Partition], [Network.Isolate],
-// [Network.Heal]) and breaks hosts ([Host.Kill], [Host.PowerOff], [Host.Pause]).
+// of the [Network] or of one path ([Network.SetPath]), cuts paths ([Network.Cut],
+// [Network.Partition], [Network.Isolate], [Network.Heal], [Network.HealPath]), breaks hosts
+// ([Host.Kill], [Host.PowerOff], [Host.Pause]) and counts the traffic ([Network.Stats]).
 //
 // # Time
 //
@@ -33,7 +34,8 @@
 // the acknowledgements. There are no keep-alives.
 //
 // A stream that is closed with unread bytes, or that receives bytes after it was closed, is reset:
-// the other end reads what had arrived, then gets ECONNRESET.
+// the other end reads what had arrived, then gets ECONNRESET. Connections have the method
+// CloseWrite, like those of package net.
 //
 // A packet is delivered, delayed, duplicated or dropped. A socket queues up to 1024 packets and drops
 // the rest. A host reaches itself over a perfect path that cannot be cut.

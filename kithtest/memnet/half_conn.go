@@ -56,6 +56,7 @@ func (h *halfConn) room() int { return window - h.buf.Len() - h.unacked }
 func (h *halfConn) write(b []byte) int {
 	b = b[:min(len(b), h.room())]
 	h.buf.Write(b)
+	h.path.net.stats.StreamBytesSent += uint64(len(b))
 	rest := len(b)
 	if last := len(h.segs) - 1; last >= h.sent && h.segs[last].kind == data { // fill the last segment, as Nagle's algorithm does
 		more := min(rest, maxSegment-h.segs[last].n)
@@ -126,6 +127,7 @@ func (h *halfConn) arrival(n int) time.Duration {
 	delay := h.path.transmit(n) + c.Delay + scale(c.Jitter, h.random.next())
 	again := max(minRetransmission, 2*(c.Delay+c.Jitter))
 	for i := 0; i < maxRepetitions && h.random.next() < c.Loss; i++ {
+		h.path.net.stats.Retransmissions++
 		delay += again
 		again = min(2*again, maxRetransmission)
 	}
@@ -178,6 +180,7 @@ func (h *halfConn) deliver(s segment) {
 			return
 		}
 		h.ready += s.n
+		h.path.net.stats.StreamBytesDelivered += uint64(s.n)
 	case fin:
 		dst.eof = true
 		if dst.gone {

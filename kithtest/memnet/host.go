@@ -65,20 +65,34 @@ func (h *Host) ListenPacket(ctx context.Context, address string) (net.PacketConn
 	return c, nil
 }
 
-// resolveAddress returns the address that "host:port" means; without a host it is addr.
+// resolveAddress returns the first result of resolveAll.
 func (h *Host) resolveAddress(ctx context.Context, address string, addr netip.Addr) (netip.AddrPort, error) {
-	host, port, err := splitHostPort(address)
+	all, err := h.resolveAll(ctx, address, addr)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	if host != "" {
-		addrs, err := h.Resolve(ctx, host)
-		if err != nil {
-			return netip.AddrPort{}, err
-		}
-		addr = addrs[0]
+	return all[0], nil
+}
+
+// resolveAll returns the addresses that "host:port" means, at least one; without a host it is addr.
+func (h *Host) resolveAll(ctx context.Context, address string, addr netip.Addr) ([]netip.AddrPort, error) {
+	host, port, err := splitHostPort(address)
+	if err != nil {
+		return nil, err
 	}
-	return netip.AddrPortFrom(addr, port), ctx.Err()
+
+	addrs := []netip.Addr{addr}
+	if host != "" {
+		if addrs, err = h.Resolve(ctx, host); err != nil {
+			return nil, err
+		}
+	}
+
+	all := make([]netip.AddrPort, len(addrs))
+	for i, addr := range addrs {
+		all[i] = netip.AddrPortFrom(addr, port)
+	}
+	return all, ctx.Err()
 }
 
 // bindLocked returns the address of a new socket.

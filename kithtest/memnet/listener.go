@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+	"time"
 )
 
 // listener is a TCP listener. The network's mutex guards the second group of fields.
@@ -64,19 +65,40 @@ func (l *listener) closeLocked(closeConn func(*conn)) {
 // Dial opens a TCP connection to "host:port"; host is an address, a name, or empty for this host. It blocks until the
 // other host answers or ctx ends, through cuts and while the other host is off. It fails with ECONNREFUSED where
 // nothing listens, and with EHOSTUNREACH for an address without a [Host].
+//
+// The addresses of a name are tried in order, each with an equal share of the time that ctx has
+// left. If all fail, the error is that of the first.
 func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
-	to, err := h.resolveAddress(ctx, address, loopback(h.addr))
+	all, err := h.resolveAll(ctx, address, loopback(h.addr))
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 	}
-	if to.Addr().IsUnspecified() {
-		to = netip.AddrPortFrom(loopback(to.Addr()), to.Port())
+
+	var first error
+	for i, to := range all {
+		if to.Addr().IsUnspecified() {
+			to = netip.AddrPortFrom(loopback(to.Addr()), to.Port())
+		}
+
+		c, err := h.dialShare(ctx, to, len(all)-i)
+		if err == nil {
+			return c, nil
+		}
+		if first == nil {
+			first = &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: err}
+		}
 	}
-	c, err := h.dial(ctx, to)
-	if err != nil {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: err}
+	return nil, first
+}
+
+// dialShare dials one of the remaining addresses, with its share of the time.
+func (h *Host) dialShare(ctx context.Context, to netip.AddrPort, remaining int) (*conn, error) {
+	if deadline, ok := ctx.Deadline(); ok && remaining > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(remaining))
+		defer cancel()
 	}
-	return c, nil
+	return h.dial(ctx, to)
 }
 
 func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
@@ -98,8 +120,10 @@ func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
 			return nil, ctx.Err()
 		case c.host.paused:
 		case c.established:
+			h.net.stats.DialsEstablished++
 			return c, nil
 		case c.reset:
+			h.net.stats.DialsRefused++
 			c.detach()
 			return nil, os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		}
@@ -116,6 +140,7 @@ func (h *Host) newConnLocked(to netip.AddrPort) (*conn, error) {
 	if h.stopped {
 		return nil, net.ErrClosed
 	}
+	n.stats.Dials++
 	there := h.pathLocked(to.Addr())
 	far := n.hosts[there.to]
 	if far == nil {

@@ -2,6 +2,7 @@ package memnet
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -18,14 +19,16 @@ type Network struct {
 	// is never held while anything waits.
 	mu         sync.Mutex
 	hosts      map[netip.Addr]*Host
-	names      map[string]netip.Addr
+	names      map[string][]netip.Addr
 	paths      map[pair]*path
-	conditions Conditions
-	cuts       map[pair]bool
+	conditions Conditions          // of paths without their own
+	own        map[pair]Conditions // see SetPath
+	cuts       map[pair]bool       // false: HealPath has opened it
 	isolated   map[netip.Addr]bool
-	groups     map[netip.Addr]int // of the partition
-	conns      []*conn            // those in use by programs, oldest first
+	groups     map[netip.Addr][]int // of the partition
+	conns      []*conn              // those in use by programs, oldest first
 	events     eventQueue
+	stats      Stats
 	closed     bool
 }
 
@@ -36,7 +39,8 @@ func New(seed uint64) *Network {
 		seed:  seed,
 		start: time.Now(),
 		hosts: make(map[netip.Addr]*Host),
-		names: make(map[string]netip.Addr),
+		names: make(map[string][]netip.Addr),
+		own:   make(map[pair]Conditions),
 		paths: make(map[pair]*path),
 	}
 	n.healLocked()
@@ -60,16 +64,35 @@ func (n *Network) Host(addr netip.Addr) *Host {
 	return h
 }
 
-// AddName makes a name resolve to an address on every host. It replaces an earlier address.
-func (n *Network) AddName(name string, addr netip.Addr) {
+// AddName makes a name resolve to an address on every host. It replaces earlier addresses.
+func (n *Network) AddName(name string, addr netip.Addr) { n.SetName(name, addr) }
+
+// SetName makes a name resolve to the addresses on every host, in this order. It replaces earlier
+// addresses; without any, the name is unknown. Case and a final dot do not matter.
+func (n *Network) SetName(name string, addrs ...netip.Addr) {
+	addrs = slices.Clone(addrs)
+	for i, addr := range addrs {
+		addrs[i] = canonical(addr)
+	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.names[name] = canonical(addr)
+	n.names[canonicalName(name)] = addrs
 }
 
-// SetDefault sets the conditions between all hosts. They apply to what is sent from now on.
+// RemoveName makes a name unknown.
+func (n *Network) RemoveName(name string) { n.SetName(name) }
+
+// SetDefault sets the conditions of all paths that have none from [Network.SetPath]. They apply to
+// what is sent from now on.
 func (n *Network) SetDefault(c Conditions) {
 	n.change(func() { n.conditions = c.clamped() })
+}
+
+// SetPath sets the conditions from one host to another, in this direction only. They apply to what
+// is sent from now on.
+func (n *Network) SetPath(from, to netip.Addr, c Conditions) {
+	n.change(func() { n.own[pair{canonical(from), canonical(to)}] = c.clamped() })
 }
 
 // Cut cuts the path from one host to another, in this direction only: packets vanish, stream bytes
@@ -78,36 +101,56 @@ func (n *Network) Cut(from, to netip.Addr) {
 	n.change(func() { n.cuts[pair{canonical(from), canonical(to)}] = true })
 }
 
+// HealPath opens the path from one host to another, in this direction only, whether Cut, Partition
+// or Isolate has cut it. A later call of these cuts it again.
+func (n *Network) HealPath(from, to netip.Addr) {
+	n.change(func() { n.cuts[pair{canonical(from), canonical(to)}] = false })
+}
+
 // Partition cuts all paths between hosts of different groups. It replaces an earlier partition and
-// keeps other cuts. Hosts in no group keep all their paths.
+// keeps other cuts. Hosts in no group keep all their paths; a host in several groups reaches all of
+// them.
 func (n *Network) Partition(groups ...[]netip.Addr) {
 	n.change(func() {
 		clear(n.groups)
 		for i, group := range groups {
 			for _, addr := range group {
-				n.groups[canonical(addr)] = i
+				n.groups[canonical(addr)] = append(n.groups[canonical(addr)], i)
 			}
 		}
+		maps.DeleteFunc(n.cuts, func(p pair, cut bool) bool { return !cut && n.partitionedLocked(p) })
 	})
 }
 
 // Isolate cuts all paths from and to a host.
 func (n *Network) Isolate(addr netip.Addr) {
-	n.change(func() { n.isolated[canonical(addr)] = true })
+	addr = canonical(addr)
+	n.change(func() {
+		n.isolated[addr] = true
+		maps.DeleteFunc(n.cuts, func(p pair, cut bool) bool { return !cut && (p.from == addr || p.to == addr) })
+	})
 }
 
 // Heal undoes every Cut, Partition and Isolate. Held stream bytes flow again; conditions stay.
 func (n *Network) Heal() { n.change(n.healLocked) }
 
 func (n *Network) healLocked() {
-	n.cuts, n.isolated, n.groups = make(map[pair]bool), make(map[netip.Addr]bool), make(map[netip.Addr]int)
+	n.cuts, n.isolated, n.groups = make(map[pair]bool), make(map[netip.Addr]bool), make(map[netip.Addr][]int)
 }
 
 // cutLocked reports whether a cut, an isolation or the partition separates two hosts.
 func (n *Network) cutLocked(p pair) bool {
-	from, ok := n.groups[p.from]
-	to, ok2 := n.groups[p.to]
-	return n.cuts[p] || n.isolated[p.from] || n.isolated[p.to] || ok && ok2 && from != to
+	if cut, ok := n.cuts[p]; ok {
+		return cut
+	}
+	return n.isolated[p.from] || n.isolated[p.to] || n.partitionedLocked(p)
+}
+
+// partitionedLocked reports whether both hosts are in groups, and share none.
+func (n *Network) partitionedLocked(p pair) bool {
+	from, to := n.groups[p.from], n.groups[p.to]
+	shared := slices.ContainsFunc(from, func(group int) bool { return slices.Contains(to, group) })
+	return len(from) > 0 && len(to) > 0 && !shared
 }
 
 // change applies f to the settings and sends what is no longer held.

@@ -110,13 +110,26 @@ func (c *packetConn) write(b []byte, to netip.AddrPort) error {
 func (n *Network) sendLocked(p packet) {
 	c, r := p.path.conditions(), &p.path.random
 	loss, jitter, duplicate, jitter2 := r.next(), r.next(), r.next(), r.next()
-	if n.hosts[p.path.from].paused || p.path.cut() || loss < c.Loss {
+
+	n.stats.PacketsSent++
+	n.stats.PacketBytesSent += uint64(len(p.body))
+	switch {
+	case n.hosts[p.path.from].paused:
+		n.stats.DroppedByPause++
+		return
+	case p.path.cut():
+		n.stats.DroppedByCut++
+		return
+	case loss < c.Loss:
+		n.stats.DroppedByLoss++
 		return
 	}
+
 	p.body = bytes.Clone(p.body)
 	delay := p.path.transmit(len(p.body)) + c.Delay
 	n.sendAfterLocked(delay+scale(c.Jitter, jitter), &p)
 	if duplicate < c.Duplicate {
+		n.stats.PacketsDuplicated++
 		n.sendAfterLocked(delay+scale(c.Jitter, jitter2), &p)
 	}
 }
@@ -131,11 +144,21 @@ func (n *Network) sendAfterLocked(delay time.Duration, p *packet) {
 
 // deliverLocked queues an arriving packet at its socket, if there is one and the path is not cut.
 func (n *Network) deliverLocked(p *packet) {
-	to := n.hosts[p.path.to]
-	if p.path.cut() || to == nil || to.off {
-		return
+	var c *packetConn
+	if to := n.hosts[p.path.to]; to != nil && !to.off {
+		c = to.udp.find(p.to)
 	}
-	if c := to.udp.find(p.to); c != nil && len(c.queue) < packetQueue {
+
+	switch {
+	case p.path.cut():
+		n.stats.DroppedByCut++
+	case c == nil:
+		n.stats.DroppedUnheard++
+	case len(c.queue) >= packetQueue:
+		n.stats.DroppedByFullQueue++
+	default:
+		n.stats.PacketsDelivered++
+		n.stats.PacketBytesDelivered += uint64(len(p.body))
 		c.queue = append(c.queue, p)
 		c.reads.cond.Broadcast()
 	}

@@ -62,6 +62,9 @@ func (p *path) conditions() Conditions {
 	if p.from == p.to {
 		return Conditions{}
 	}
+	if c, ok := p.net.own[p.pair]; ok {
+		return c
+	}
 	return p.net.conditions
 }
 

@@ -1,0 +1,33 @@
+package memnet
+
+// Stats counts the traffic of a network since it was created. When nothing is in flight,
+// PacketsSent + PacketsDuplicated equals PacketsDelivered plus all dropped packets.
+type Stats struct {
+	PacketsSent          uint64
+	PacketBytesSent      uint64
+	PacketsDelivered     uint64 // to the queue of a socket
+	PacketBytesDelivered uint64
+	PacketsDuplicated    uint64
+
+	DroppedByLoss      uint64 // see Conditions.Loss
+	DroppedByCut       uint64
+	DroppedByPause     uint64 // the sender was paused
+	DroppedByFullQueue uint64
+	DroppedUnheard     uint64 // the host or the socket does not exist, or the host is off
+
+	StreamBytesSent      uint64
+	StreamBytesDelivered uint64
+	Retransmissions      uint64 // of stream segments
+
+	// Dials that are neither established nor refused have failed otherwise, or still wait.
+	Dials            uint64
+	DialsEstablished uint64
+	DialsRefused     uint64
+}
+
+// Stats returns the current counts.
+func (n *Network) Stats() Stats {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.stats
+}
