@@ -321,7 +321,7 @@ func TestRandomFaults(t *testing.T) {
 		}
 		grants += w.grants
 	})
-	if grants < 100 {
+	if grants < 100 && !testing.Short() { // with -short, rapid draws a fifth of the scenarios
 		t.Errorf("only %d grants", grants)
 	}
 }
