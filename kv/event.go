@@ -19,6 +19,9 @@ type Event struct {
 // Event returns the event with this name. It need not have been fired before.
 func (s *Store) Event(name string) *Event { return &Event{s, name} }
 
+// Name returns the name of the event.
+func (e *Event) Name() string { return e.name }
+
 // Fire fires the event and returns its new revision, which is higher than any before. The only condition that it
 // takes is IfRevision, with the revision at which the event was last fired. It blocks and fails as [Store.Set] does.
 func (e *Event) Fire(ctx context.Context, conditions ...Condition) (Revision, error) {

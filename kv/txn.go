@@ -9,8 +9,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// maxTxn limits the size of a transaction in bytes: while it is replicated, nothing else is.
-const maxTxn = 8 << 20
+// MaxTxn limits the size of a transaction in bytes: its keys, values and conditions, and a few bytes
+// for each of them. While a transaction is replicated, nothing else is.
+const MaxTxn = 8 << 20
 
 // Transaction is a set of operations that take effect together, as one change with one revision.
 // [Store.Commit] sends it, several times if you want. Do not modify values and conditions before

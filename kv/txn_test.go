@@ -104,3 +104,14 @@ func TestInvalidTxn(t *testing.T) {
 		wantError(t, err, kv.ErrInvalid, outcome.NotDone, "commit")
 	}
 }
+
+func TestMaxTxn(t *testing.T) {
+	s, _ := newStore(t)
+	txn := kv.Txn()
+	for range 32 {
+		txn.Then(kv.OpSet("key", make([]byte, kv.MaxTxn/32)))
+	}
+
+	_, err := s.Commit(t.Context(), txn)
+	wantError(t, err, kv.ErrTooLarge, outcome.NotDone, "commit")
+}

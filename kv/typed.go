@@ -15,6 +15,9 @@ type Codec[T any] interface {
 	Decode(data []byte) (T, error)
 }
 
+// JSON returns the codec that uses encoding/json. It is the default of [Typed].
+func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
+
 type jsonCodec[T any] struct{}
 
 func (jsonCodec[T]) Encode(value T) ([]byte, error) { return json.Marshal(value) }
@@ -43,13 +46,18 @@ type Item[T any] struct {
 type ItemChange[T any] struct {
 	Change // the key is without the view's prefix
 	Value  T
+
+	// Item repeats Entry and Value.
+	//
+	// Deprecated: Use Entry and Value.
+	Item Item[T] `json:"-"`
 }
 
 // Typed returns a view of the keys that begin with prefix, which may be empty, as values of type T. A nil
 // codec means JSON.
 func Typed[T any](s *Store, prefix string, codec Codec[T]) *View[T] {
 	if codec == nil {
-		codec = jsonCodec[T]{}
+		codec = JSON[T]()
 	}
 	return &View[T]{store: s, prefix: prefix, codec: codec}
 }
@@ -104,7 +112,7 @@ func (v *View[T]) Watch(ctx context.Context, after Revision) iter.Seq2[ItemChang
 				value, err = v.decode("watch", &c.Entry)
 			}
 			c.Key = strings.TrimPrefix(c.Key, v.prefix)
-			if !yield(ItemChange[T]{c, value}, err) {
+			if !yield(ItemChange[T]{Change: c, Value: value, Item: Item[T]{c.Entry, value}}, err) {
 				return
 			}
 		}

@@ -118,8 +118,8 @@ func (s *Store) commit(ctx context.Context, what, name string, t *Transaction) (
 	if err != nil {
 		return nil, outcome.With(what, name, err, outcome.NotDone)
 	}
-	if size := txn.SizeVT(); size > maxTxn {
-		return nil, notDone(what, name, fmt.Errorf("%w: a transaction of %d bytes, the limit is %d", ErrTooLarge, size, maxTxn))
+	if size := txn.SizeVT(); size > MaxTxn {
+		return nil, notDone(what, name, fmt.Errorf("%w: a transaction of %d bytes, the limit is %d", ErrTooLarge, size, MaxTxn))
 	}
 	r, err := s.replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_Txn{Txn: txn}})
 	if err != nil {
