@@ -77,6 +77,17 @@ func newFetcher(url, apikey string) *fetcher {
 	return &fetcher{url: textfile.Trim(url), apikey: textfile.Trim(apikey), client: client, timeout: syncTimeout}
 }
 
+// setClient replaces the client. Its own CheckRedirect sees the redirects that sameHostOnly permits.
+func (f *fetcher) setClient(client http.Client) {
+	f.client = client
+	f.client.CheckRedirect = func(req *http.Request, via []*http.Request) error {
+		if err := sameHostOnly(req, via); err != nil || client.CheckRedirect == nil {
+			return err
+		}
+		return client.CheckRedirect(req, via)
+	}
+}
+
 // sameHostOnly refuses redirects that would send the API key to another server or unencrypted:
 // net/http sends X-Api-Key along.
 func sameHostOnly(req *http.Request, via []*http.Request) error {

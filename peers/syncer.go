@@ -10,6 +10,7 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -37,6 +38,15 @@ type SyncerConfig struct {
 	Path        string
 	FallbackDir string
 
+	// AllowShrink accepts a list with less than half the peers of the one before. It must still
+	// overlap with that one; see [Peers.CheckOverlap].
+	AllowShrink bool
+
+	// Client sends the requests, for example with a private CA or a client certificate. Nil means a
+	// client without idle connections. Redirects to another scheme or host are refused in any case,
+	// and requests take 5 s at most. The Syncer does not modify the client.
+	Client *http.Client
+
 	Logger *slog.Logger // nil means no log
 }
 
@@ -61,10 +71,11 @@ type SyncState struct {
 //
 // The methods are safe for concurrent use.
 type Syncer struct {
-	interval time.Duration
-	copies   []string // where the copy on disk may be, the preferred path first
-	log      *slog.Logger
-	turn     chan struct{} // holds one token, taken for each attempt
+	interval    time.Duration
+	allowShrink bool
+	copies      []string // where the copy on disk may be, the preferred path first
+	log         *slog.Logger
+	turn        chan struct{} // holds one token, taken for each attempt
 
 	// Owned by the holder of the token.
 	fetcher *fetcher
@@ -90,12 +101,16 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 		return nil, fmt.Errorf("peers: cannot set up the synchronization: %w", err)
 	}
 	s := &Syncer{
-		interval: cmp.Or(cfg.Interval, defaultInterval),
-		log:      cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
-		turn:     make(chan struct{}, 1),
-		fetcher:  newFetcher(cfg.URL, cfg.APIKey),
-		state:    SyncState{URL: redact.URL(u.String())},
-		changed:  make(chan struct{}),
+		interval:    cmp.Or(cfg.Interval, defaultInterval),
+		allowShrink: cfg.AllowShrink,
+		log:         cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		turn:        make(chan struct{}, 1),
+		fetcher:     newFetcher(cfg.URL, cfg.APIKey),
+		state:       SyncState{URL: redact.URL(u.String())},
+		changed:     make(chan struct{}),
+	}
+	if cfg.Client != nil {
+		s.fetcher.setClient(*cfg.Client)
 	}
 	if cfg.Path != "" {
 		s.copies = append(s.copies, cfg.Path)
@@ -221,14 +236,14 @@ func (s *Syncer) acceptable(list, last *Peers) error {
 	if s.members != nil {
 		members = s.members(last)
 	}
-	refusal := checkSuccessor(list, last, members)
+	refusal := s.checkSuccessor(list, last, members)
 	if refusal == nil {
 		return nil
 	}
 
 	// The copy has another content than this Syncer wrote if an operator replaced it.
 	path := s.copyPath()
-	if edited := readCopy(path); !edited.same(s.saved) && edited.Validate() == nil && checkSuccessor(list, edited, edited) == nil {
+	if edited := readCopy(path); !edited.same(s.saved) && edited.Validate() == nil && s.checkSuccessor(list, edited, edited) == nil {
 		s.log.Info("the copy on disk allows the new peers list", "path", path, "before", len(last.entries()), "peers", len(list.Peers))
 		return nil
 	}
@@ -237,9 +252,9 @@ func (s *Syncer) acceptable(list, last *Peers) error {
 
 // checkSuccessor returns an error if list has lost more than half of the last one and of the members,
 // or does not overlap with them.
-func checkSuccessor(list, last, members *Peers) error {
+func (s *Syncer) checkSuccessor(list, last, members *Peers) error {
 	now, before := len(list.Peers), len(last.entries())
-	if kept, _ := list.overlap(members); 2*now < before && 2*kept < len(members.entries()) {
+	if kept, _ := list.overlap(members); !s.allowShrink && 2*now < before && 2*kept < len(members.entries()) {
 		return fmt.Errorf("%w: from %d peers to %d", ErrShrink, before, now)
 	}
 	return list.CheckOverlap(members)
