@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -22,6 +21,7 @@ type Group struct {
 	name    string
 	pid     uint32
 	leaders int   // see ByPID; 0 without it
+	stale   bool  // reads do not ask the cluster
 	invalid error // calls return it
 }
 
@@ -46,9 +46,33 @@ func ByPID(leaders int) Option {
 func NewGroup(queues *queue.Manager, pid uint32, name string, options ...Option) *Group {
 	g := &Group{queues: queues, replica: queues.Replica(), name: name, pid: pid}
 	for _, o := range options {
+		if o == nil {
+			g.invalid = fmt.Errorf("%w: an option is nil", ErrInvalid)
+			continue
+		}
 		o(g)
 	}
 	return g
+}
+
+// Name returns the name of the group.
+func (g *Group) Name() string { return g.name }
+
+// Stale returns the same group, whose Members, Leader, Explain and Watch read this node's own copy
+// without asking the cluster. The copy is usually up to date, but can be old on a node that is cut
+// off. Changes are the same.
+func (g *Group) Stale() *Group {
+	stale := *g
+	stale.stale = true
+	return &stale
+}
+
+// barrier waits until this node's copy is current enough for a read.
+func (g *Group) barrier(ctx context.Context) error {
+	if g.stale {
+		return context.Cause(ctx)
+	}
+	return g.replica.Barrier(ctx)
 }
 
 func (g *Group) queue() *statepb.QueueName {
@@ -63,27 +87,21 @@ func (g *Group) checkFirst(n int) error {
 	return g.invalid
 }
 
-// MemberInfo describes a member of a group as it was when it was read.
-type MemberInfo struct {
-	Name string // see the option [Name]
-	// Node is the node's name, "" if its session has ended. Client is the ID of the remote client that the node acts for,
-	// "" for the node itself.
-	Node, Client string
-	Token        uint64        // fencing token
-	Data         []byte        // see the option [Data]; owned by the caller
-	Age          time.Duration // since it joined, as of the last change in the cluster
-	Revoked      bool          // it was asked to leave, and has not done so yet
+// Members returns the members in order; the first one is the leader. It blocks until a majority has
+// confirmed them, or until ctx or the node ends; on a stale group it does not block.
+func (g *Group) Members(ctx context.Context) ([]MemberInfo, error) {
+	e, err := g.explain(ctx, "list members")
+	return e.Members, err
 }
 
-// Members returns the members in order; the first one is the leader. It blocks until a majority has confirmed them, or until ctx
-// or the node ends.
-func (g *Group) Members(ctx context.Context) ([]MemberInfo, error) {
-	const op = "list members"
-	if err := g.replica.Barrier(ctx); err != nil {
-		return nil, outcome.With(op, g.name, err, outcome.NotDone)
+// Explain returns the members and how they are ordered. It blocks as Members does.
+func (g *Group) Explain(ctx context.Context) (Explanation, error) { return g.explain(ctx, "explain") }
+
+func (g *Group) explain(ctx context.Context, op string) (e Explanation, err error) {
+	if err = g.barrier(ctx); err == nil {
+		e, _, err = g.read()
 	}
-	view, _, err := g.read()
-	return view.Members, outcome.With(op, g.name, err, outcome.NotDone)
+	return e, outcome.With(op, g.name, err, outcome.NotDone)
 }
 
 // Leader returns the first member, or ErrNoMember if there is none. It blocks as Members does.
@@ -98,22 +116,18 @@ func (g *Group) Leader(ctx context.Context) (MemberInfo, error) {
 	return members[0], nil
 }
 
-// View is a group at one moment.
-type View struct {
-	Members  []MemberInfo // in order; the first one is the leader
-	Revision uint64       // the cluster's
-}
-
 // read returns the group as this node has it, and the revision of its last change.
-func (g *Group) read() (view View, changed uint64, err error) {
+func (g *Group) read() (e Explanation, changed uint64, err error) {
 	err = g.replica.View(func(m *state.Machine) {
 		q, _ := m.Queue(statepb.QueueName_GROUP, g.name)
-		view.Revision, changed = m.Revision(), q.Revision
-		for _, s := range q.Slots {
-			view.Members = append(view.Members, MemberInfo(queue.Describe(m, s)))
+		e.Name, e.Leaders, e.Revision = g.name, int(q.Limit()), m.Revision()
+		changed = q.Revision
+
+		for i, s := range q.Slots {
+			e.Members = append(e.Members, newMemberInfo(g.queues.Describe(m, s, i)))
 		}
 	})
-	return view, changed, err
+	return e, changed, err
 }
 
 // Watch returns the group, and again after each change. Slow readers may miss intermediate states, but not the last one. It blocks
@@ -123,18 +137,18 @@ func (g *Group) Watch(ctx context.Context) iter.Seq2[View, error] {
 	return func(yield func(View, error) bool) {
 		changed, cancel := g.replica.Subscribe(g.name)
 		defer cancel()
-		err := g.replica.Barrier(ctx)
+		err := g.barrier(ctx)
 		for last, first := uint64(0), true; err == nil; first = false {
-			var view View
+			var e Explanation
 			var revision uint64
 			err = replica.Follow(ctx, g.replica, changed, func() (err error) {
-				view, revision, err = g.read()
+				e, revision, err = g.read()
 				return err
 			})
 			if err != nil {
 				break
 			}
-			if (first || revision != last) && !yield(view, nil) {
+			if (first || revision != last) && !yield(e.View, nil) {
 				return
 			}
 			last = revision

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -33,6 +34,10 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 	if err := g.checkFirst(n); err != nil {
 		return notDone(op, g.name, err)
 	}
+	if fn == nil {
+		return notDone(op, g.name, fmt.Errorf("%w: the function is nil", ErrInvalid))
+	}
+
 	result := outcome.NotDone // until fn has run
 	fail := func(err error) error {
 		failure := outcome.With(op, g.name, err, result).(*outcome.Error)

@@ -44,6 +44,9 @@ func (g *Group) Join(ctx context.Context, options ...JoinOption) (*Member, error
 		}
 	}
 	for _, o := range options {
+		if o == nil {
+			return nil, notDone(op, g.name, fmt.Errorf("%w: an option is nil", ErrInvalid))
+		}
 		o(&r)
 	}
 	if r.Member == "" {

@@ -24,6 +24,8 @@ var (
 	ErrQuota = outcome.ErrQuota
 	// ErrFull is returned if too many callers wait for the lock.
 	ErrFull = queue.ErrFull
+	// ErrTaken is returned if the name of [As] already holds the lock or waits for it.
+	ErrTaken = queue.ErrTaken
 )
 
 // Causes with which the context of a [Held] ends. Others are kith.ErrSessionEnded, kith.ErrClosed, and the reason
@@ -40,14 +42,32 @@ var (
 // HeldError contains the holder of a lock that TryAcquire could not get.
 type HeldError struct {
 	Holder Contender // the first one, without its data
+	Limit  int       // the caller's; see [Limit]
+
+	// Owner repeats Holder.
+	//
+	// Deprecated: Use Holder.
+	Owner Contender
 }
 
 // Error implements error.
 func (e *HeldError) Error() string {
-	return fmt.Sprintf("lock: held by %s, token %d, for %v", e.Holder.owner(), e.Holder.Token, e.Holder.Age.Round(time.Millisecond))
+	holder := e.Holder
+	if holder.Token == 0 {
+		holder = e.Owner // in errors that programs create
+	}
+	return fmt.Sprintf("lock: held by %s, token %d, for %v", holder.owner(), holder.Token, holder.Age.Round(time.Millisecond))
 }
 
 // Is reports whether target is ErrHeld.
 func (e *HeldError) Is(target error) bool { return target == ErrHeld }
+
+// LimitError is returned if the name of [As] is in the queue of the lock with another limit.
+type LimitError struct {
+	Wanted, Actual uint64
+}
+
+// Error implements error.
+func (e *LimitError) Error() string { return "lock: " + (*queue.LimitError)(e).Error() }
 
 func notDone(op, name string, err error) error { return queue.NotDone(op, name, err, "") }

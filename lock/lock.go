@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -19,8 +17,9 @@ type Lock struct {
 	queues  *queue.Manager
 	name    string
 	limit   uint64
-	data    []byte
-	invalid error // calls return it
+	data    string
+	member  string // see As
+	invalid error  // calls return it
 }
 
 // Option is an option of kith's Node.Lock.
@@ -38,18 +37,38 @@ func Limit(n int) Option {
 	}
 }
 
-// Data is shown to others beside the name of the holder, for example what the lock is held for. Do not modify it.
-func Data(data []byte) Option { return func(l *Lock) { l.data = data } }
+// Data is shown to others beside the name of the holder, for example what the lock is held for.
+func Data(data []byte) Option { return func(l *Lock) { l.data = string(data) } }
+
+// As acquires the lock under this name instead of the node's. A session has at most one holder or
+// waiter with the name: while it exists, Acquire fails with ErrTaken. A kith.Client that has moved
+// to another node continues with the position that it had. The name must not be empty, or end in
+// "#" and a number.
+func As(name string) Option {
+	return func(l *Lock) {
+		l.member = name
+		if name == "" || queue.Name(name) != name {
+			l.invalid = fmt.Errorf("%w: the name %q is empty, or ends in # and a number", ErrInvalid, name)
+		}
+	}
+}
 
 // NewLock returns a lock among the queues of a node. Only kith itself has them: applications call
 // Node.Lock.
 func NewLock(queues *queue.Manager, name string, options ...Option) *Lock {
 	l := &Lock{queues: queues, name: name, limit: 1}
 	for _, o := range options {
+		if o == nil {
+			l.invalid = fmt.Errorf("%w: an option is nil", ErrInvalid)
+			continue
+		}
 		o(l)
 	}
 	return l
 }
+
+// Name returns the name of the lock.
+func (l *Lock) Name() string { return l.name }
 
 // Acquire waits for the lock. Callers on all nodes get it in order of arrival. It blocks until
 // then, or until ctx or the node ends.
@@ -57,6 +76,7 @@ func NewLock(queues *queue.Manager, name string, options ...Option) *Lock {
 // After an error the caller neither holds the lock nor waits for it, so the outcome is always NotDone. Errors are the cause of
 // ctx, with a hint that names the holder; ErrRevoked if this caller was asked to release it; kith.ErrSessionEnded if the node's
 // session ended; ErrInvalid, ErrTooLarge, ErrQuota, ErrFull, and those of all calls to the cluster.
+// With [As] they can also be ErrTaken or a *LimitError.
 func (l *Lock) Acquire(ctx context.Context) (*Held, error) { return l.acquire(ctx, "acquire", false) }
 
 // TryAcquire is Acquire without waiting for others: if the lock is held, the error is ErrHeld and contains a *HeldError.
@@ -68,23 +88,37 @@ func (l *Lock) acquire(ctx context.Context, op string, try bool) (*Held, error) 
 	if l.invalid != nil {
 		return nil, notDone(op, l.name, l.invalid)
 	}
+
 	slot, err := l.queues.Enter(ctx, op, queue.Request{
-		Kind: statepb.QueueName_LOCK, Queue: l.name, Data: l.data, Limit: l.limit, OnlyIfHeld: try,
+		Kind:       statepb.QueueName_LOCK,
+		Queue:      l.name,
+		Member:     l.member,
+		Data:       []byte(l.data),
+		Limit:      l.limit,
+		OnlyIfHeld: try,
 	})
-	if held, ok := errors.AsType[*queue.HeldError](err); ok {
-		e := &HeldError{}
-		l.queues.Replica().View(func(m *state.Machine) { e.Holder = Contender(queue.Describe(m, held.Holder)) })
-		return nil, notDone(op, l.name, e)
-	}
 	if err != nil {
-		return nil, err
+		return nil, l.enterError(op, err)
 	}
+
 	if err := slot.Await(ctx, int(l.limit)); err != nil {
 		hint := l.waitingFor(slot.Token())
 		slot.Abandon()
 		return nil, queue.NotDone(op, l.name, err, hint)
 	}
 	return &Held{name: l.name, slot: slot}, nil
+}
+
+// enterError replaces the errors of package queue with those of this one.
+func (l *Lock) enterError(op string, err error) error {
+	if held, ok := errors.AsType[*queue.HeldError](err); ok {
+		holder := Contender(l.queues.DescribeHolder(held))
+		return notDone(op, l.name, &HeldError{Holder: holder, Owner: holder, Limit: int(l.limit)})
+	}
+	if limit, ok := errors.AsType[*queue.LimitError](err); ok {
+		return queue.NotDone(op, l.name, (*LimitError)(limit), "release the lock before you use another limit")
+	}
+	return err
 }
 
 // waitingFor describes what a waiter with this token waits for, "" if it does not wait.
@@ -97,62 +131,6 @@ func (l *Lock) waitingFor(token uint64) (hint string) {
 		}
 	})
 	return hint
-}
-
-// Contender is a holder of a lock or a waiter.
-type Contender struct {
-	Name string // of the node or client
-	// Node is the node's name, "" if its session has ended. Client is the ID of the remote client that the node acts for,
-	// "" for the node itself.
-	Node, Client string
-	Token        uint64 // fencing token
-	Data         []byte // see [Data]; owned by the caller
-	Age          time.Duration
-	Revoked      bool // it was asked to release the lock, and has not done so yet
-}
-
-func (c *Contender) owner() string {
-	if c.Client != "" {
-		return fmt.Sprintf("client %q of %s", c.Client, c.Node)
-	}
-	return c.Name
-}
-
-// Explanation lists the holders of a lock and those that wait for it, in order.
-type Explanation struct {
-	Holders, Waiters []Contender
-	Revision         uint64 // the cluster's at that moment
-}
-
-// Explain returns the holders of the lock and the waiters. It blocks until a majority has confirmed that, or until ctx or the
-// node ends.
-func (l *Lock) Explain(ctx context.Context) (Explanation, error) {
-	const op = "explain"
-	var e Explanation
-	// No slot has the token 0: this changes nothing, but brings the agreed time, and with it the ages, up to date.
-	_, err := l.queues.Replica().Propose(ctx, &statepb.Command{Op: &statepb.Command_UpdateSlot{
-		UpdateSlot: &statepb.UpdateSlot{Queue: l.queue()},
-	}})
-	if err == nil {
-		err = l.queues.Replica().View(func(m *state.Machine) {
-			e.Revision = m.Revision()
-			q, _ := m.Queue(statepb.QueueName_LOCK, l.name)
-			for i, s := range q.Slots {
-				c := Contender(queue.Describe(m, s))
-				if i < q.Holding() {
-					e.Holders = append(e.Holders, c)
-				} else {
-					e.Waiters = append(e.Waiters, c)
-				}
-			}
-		})
-	}
-	if err != nil {
-		err := outcome.With(op, l.name, err, outcome.NotDone).(*outcome.Error)
-		err.Outcome = outcome.NotDone
-		return e, err
-	}
-	return e, nil
 }
 
 func (l *Lock) queue() *statepb.QueueName {

@@ -1,11 +1,10 @@
 package queue
 
 import (
-	"bytes"
 	"context"
 	"strconv"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -20,6 +19,7 @@ type Manager struct {
 	name    string
 	pending chan struct{}  // has an element for each command in progress
 	wg      sync.WaitGroup // of background goroutines
+	session atomic.Uint64  // of the last slot
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
@@ -123,6 +123,8 @@ func (m *Manager) enter(ctx context.Context, r *Request) (*Slot, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.session.Store(session.ID)
+
 	slot, err := m.newSlot(ctx, session, r)
 	if err != nil {
 		return nil, err
@@ -237,26 +239,4 @@ func (m *Manager) Revoke(ctx context.Context, name *statepb.QueueName, token uin
 		return Refused(op, name.Name, r, 0)
 	}
 	return nil
-}
-
-// Info describes a slot. Packages lock and group convert it to public types with the same fields.
-type Info struct {
-	Name, Node, Client string
-	Token              uint64
-	Data               []byte
-	Age                time.Duration
-	Revoked            bool
-}
-
-// Describe returns what users see of a slot in m. The caller owns the result.
-func Describe(m *state.Machine, s *state.Slot) Info {
-	i := Info{
-		Name: Name(s.Member), Token: s.Token, Revoked: s.Revoked,
-		Age: time.Duration(m.Time()-min(s.Since, m.Time())) * time.Millisecond,
-	}
-	i.Node, i.Client = m.SessionOwner(s.Session)
-	if len(s.Data) > 0 {
-		i.Data = bytes.Clone(s.Data)
-	}
-	return i
 }

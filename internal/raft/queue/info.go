@@ -1,0 +1,82 @@
+package queue
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// Info describes a slot. Packages lock and group convert it to public types.
+type Info struct {
+	Name, Node, Client string
+	Token              uint64
+	Data               []byte
+	Age                time.Duration
+	Revoked            bool
+	Position           int
+	Session            uint64
+	Self               bool
+}
+
+// Describe returns what users see of a slot in m, without Position and Self. The caller owns the
+// result.
+func Describe(m *state.Machine, s *state.Slot) Info {
+	i := Info{
+		Name:    Name(s.Member),
+		Token:   s.Token,
+		Age:     time.Duration(m.Time()-min(s.Since, m.Time())) * time.Millisecond,
+		Revoked: s.Revoked,
+		Session: s.Session,
+	}
+	i.Node, i.Client = m.SessionOwner(s.Session)
+	if len(s.Data) > 0 {
+		i.Data = bytes.Clone(s.Data)
+	}
+	return i
+}
+
+// Describe returns what the owner sees of the slot at a position.
+func (m *Manager) Describe(machine *state.Machine, s *state.Slot, position int) Info {
+	i := Describe(machine, s)
+	i.Position, i.Self = position, s.Session == m.session.Load()
+	return i
+}
+
+// DescribeHolder describes the slot that made Enter fail.
+func (m *Manager) DescribeHolder(e *HeldError) Info {
+	i := Info{Name: Name(e.Holder.Member), Token: e.Holder.Token} // if the node has no state
+	m.replica.View(func(machine *state.Machine) { i = m.Describe(machine, e.Holder, 0) })
+	return i
+}
+
+// maxShown is the number of bytes of data that String shows.
+const maxShown = 64
+
+// String describes the slot in one line.
+func (i Info) String() string {
+	text := fmt.Sprintf("%q", i.Name)
+	if i.Node != "" && i.Node != i.Name {
+		text += " on " + i.Node
+	}
+	if i.Client != "" {
+		text += fmt.Sprintf(" for client %q", i.Client)
+	}
+	if i.Self {
+		text += " (self)"
+	}
+
+	text += fmt.Sprintf(", token %d, for %v", i.Token, i.Age)
+	if i.Revoked {
+		text += ", revoked"
+	}
+
+	switch size := len(i.Data); {
+	case size > maxShown:
+		text += fmt.Sprintf(", data %q… (%d bytes)", i.Data[:maxShown], size)
+	case size > 0:
+		text += fmt.Sprintf(", data %q", i.Data)
+	}
+	return text
+}

@@ -1,0 +1,126 @@
+package lock
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// Contender is a holder of a lock or a waiter.
+type Contender struct {
+	Name string // of the node or client, or that of [As]
+	// Node is the node's name, "" if its session has ended. Client is the ID of the remote client
+	// that the node acts for, "" for the node itself.
+	Node, Client string
+	Token        uint64 // fencing token
+	Data         []byte // see [Data]; owned by the caller
+	Age          time.Duration
+	Revoked      bool   // it was asked to release the lock, and has not done so yet
+	Position     int    // among holders and waiters; 0 is the first holder
+	Session      uint64 // the ID of the session that it belongs to
+	Self         bool   // it belongs to the session of the node or client that reads
+}
+
+// String describes the contender in one line, with the beginning of its data.
+func (c Contender) String() string { return queue.Info(c).String() }
+
+func (c *Contender) owner() string {
+	if c.Client != "" {
+		return fmt.Sprintf("client %q of %s", c.Client, c.Node)
+	}
+	return c.Name
+}
+
+// Explanation lists the holders of a lock and those that wait for it, in order.
+type Explanation struct {
+	Holders, Waiters []Contender
+	Revision         uint64 // the cluster's at that moment
+	Name             string // of the lock
+	// Limit is how many may hold the lock at that moment. For a free lock it is the caller's limit.
+	Limit int
+}
+
+// String returns a line about the lock, and one about each holder and waiter.
+func (e Explanation) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "lock %q: %d of %d hold it, %d wait (revision %d)\n",
+		e.Name, len(e.Holders), e.Limit, len(e.Waiters), e.Revision)
+
+	for _, c := range e.Holders {
+		fmt.Fprintf(&b, "%3d. holds: %s\n", c.Position+1, c)
+	}
+	for _, c := range e.Waiters {
+		fmt.Fprintf(&b, "%3d. waits: %s\n", c.Position+1, c)
+	}
+	return b.String()
+}
+
+// Owners returns the holders of the lock in order, none if it is free. It blocks until a majority
+// has confirmed them, or until ctx or the node ends. Unlike Explain it writes nothing to the log, so
+// the ages are as of the last change in the cluster.
+func (l *Lock) Owners(ctx context.Context) ([]Contender, error) {
+	e, err := l.read(ctx, "list owners", l.queues.Replica().Barrier)
+	return e.Holders, err
+}
+
+// Waiters returns those that wait for the lock, in order. It blocks as Owners does.
+func (l *Lock) Waiters(ctx context.Context) ([]Contender, error) {
+	e, err := l.read(ctx, "list waiters", l.queues.Replica().Barrier)
+	return e.Waiters, err
+}
+
+// Explain returns the holders of the lock and the waiters. It blocks until a majority has confirmed
+// that, or until ctx or the node ends.
+func (l *Lock) Explain(ctx context.Context) (Explanation, error) {
+	return l.read(ctx, "explain", l.updateTime)
+}
+
+// updateTime brings the agreed time, and with it the ages, up to date. No slot has the token 0, so
+// the command changes nothing.
+func (l *Lock) updateTime(ctx context.Context) error {
+	_, err := l.queues.Replica().Propose(ctx, &statepb.Command{Op: &statepb.Command_UpdateSlot{
+		UpdateSlot: &statepb.UpdateSlot{Queue: l.queue()},
+	}})
+	return err
+}
+
+// read returns the lock as this node has it after catchUp.
+func (l *Lock) read(ctx context.Context, op string, catchUp func(context.Context) error) (Explanation, error) {
+	var e Explanation
+	err := catchUp(ctx)
+	if err == nil {
+		err = l.queues.Replica().View(func(m *state.Machine) { e = l.explanation(m) })
+	}
+
+	if err != nil {
+		failure := outcome.With(op, l.name, err, outcome.NotDone).(*outcome.Error)
+		failure.Outcome = outcome.NotDone // also if the command of updateTime may be committed
+		return e, failure
+	}
+	return e, nil
+}
+
+func (l *Lock) explanation(m *state.Machine) Explanation {
+	e := Explanation{Name: l.name, Limit: int(l.limit), Revision: m.Revision()}
+	q, _ := m.Queue(statepb.QueueName_LOCK, l.name)
+	if len(q.Slots) > 0 {
+		e.Limit = int(q.Limit())
+	}
+
+	holding := q.Holding()
+	for i, s := range q.Slots {
+		c := Contender(l.queues.Describe(m, s, i))
+		if i < holding {
+			e.Holders = append(e.Holders, c)
+		} else {
+			e.Waiters = append(e.Waiters, c)
+		}
+	}
+	return e
+}
