@@ -23,6 +23,10 @@ var testHooks = []string{
 	"internal/raft/replica/construct.go: NewStore", "internal/raft/replica/construct.go: NewLock", "internal/raft/replica/construct.go: NewGroup",
 }
 
+// sharedOnPurpose lists variables that hold a resource of the system which is too scarce for each node
+// to have its own.
+var sharedOnPurpose = []string{"internal/filewatch/notifier.go: shared"}
+
 // mutableGlobals returns the package-level variables of file that can hold state: all but error
 // sentinels, non-empty tables, regular expressions and the like.
 func mutableGlobals(file *ast.File) (found []string) {
@@ -149,7 +153,7 @@ func TestNoGlobalState(t *testing.T) {
 			return
 		}
 		for _, name := range mutableGlobals(file) {
-			if !slices.Contains(testHooks, path+": "+name) {
+			if id := path + ": " + name; !slices.Contains(testHooks, id) && !slices.Contains(sharedOnPurpose, id) {
 				t.Errorf("%s: the package-level variable %s can hold state", path, name)
 			}
 		}

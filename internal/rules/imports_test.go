@@ -15,7 +15,7 @@ const module = "github.com/kith-go/kith"
 // layers lists the packages of this module that each package may import. Every package must
 // be listed.
 var layers = map[string][]string{
-	"peers":                     {"internal/storage/safefile"},
+	"peers":                     {"internal/filewatch", "internal/storage/safefile"},
 	"kithtype":                  {},
 	"kithtest/memnet":           {},
 	"internal/testutil/leak":    {},
@@ -37,7 +37,7 @@ var layers = map[string][]string{
 	"internal/storage/textfile/savedforms": {},
 
 	"internal/net/acomm":          {"internal/storage/safefile"},
-	"gateway/unixsocket":          {"internal/net/acomm", "internal/outcome", "internal/storage/safefile", "transport"},
+	"gateway/unixsocket":          {"internal/filewatch", "internal/net/acomm", "internal/outcome", "internal/storage/safefile", "transport"},
 	"internal/net/connlimit":      {},
 	"internal/outcome":            {},
 	"internal/node/timeline":      {},
@@ -64,6 +64,7 @@ var layers = map[string][]string{
 	"internal/raft/remote":          {"internal/raft/consensus", "internal/outcome", "internal/raft/queue", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb"},
 	"internal/node/boottime":        {},
 	"internal/wakeup":               {},
+	"internal/filewatch":            {"internal/wakeup"},
 
 	"internal/supervise": {"internal/node/boottime"},
 
@@ -99,7 +100,7 @@ var layers = map[string][]string{
 	"httpapi": {
 		".", "internal/node/boottime", "internal/doctor", "internal/net/connlimit", "internal/node/gossip", "internal/outcome", "internal/raft/queue", "internal/raft/remote", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
 	},
-	"cron":            {"group", "internal/outcome", "internal/storage/textfile", "kv", "transport"},
+	"cron":            {"internal/filewatch", "group", "internal/outcome", "internal/storage/textfile", "kv", "transport"},
 	"kithtest":        {".", "internal/node/host", "transport/zmtp", "internal/testutil/bubble", "internal/storage/disk", "kithtest/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
 	"gateway/redis":   {"transport"},
 	"metrics":         {".", "membership", "transport"},
@@ -107,7 +108,7 @@ var layers = map[string][]string{
 	"tests/cluster":   {},
 	"tests/e2e":       {},
 	"tests/operator":  {},
-	"cmd/kith":        {".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/supervise", "internal/net/connlimit", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/storage/recovery", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
+	"cmd/kith":        {"internal/filewatch", ".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/supervise", "internal/net/connlimit", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/storage/recovery", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
 	"examples/config": {".", "kv"},
 
 	"examples/demo":              {".", "cron", "group", "httpapi", "kv", "membership", "peers", "transport"},
@@ -136,6 +137,7 @@ var onlyIn = map[string]string{
 	"github.com/tidwall/btree": "internal/raft/state",
 	"github.com/anishathalye/": "tests/check",
 	"github.com/pebbe/zmq4":    "transport/zmq",
+	"github.com/fsnotify/":     "internal/filewatch",
 	"github.com/redis/":        "gateway/redis",
 	"github.com/prometheus/":   "metrics",
 	"golang.org/x/crypto":      "transport/zmtp",
