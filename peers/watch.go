@@ -1,34 +1,57 @@
 package peers
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"iter"
 	"os"
+	"slices"
 	"time"
+
+	"github.com/kith-go/kith/internal/filewatch"
 )
 
 // Change is a step of a list of peers that is followed. Its lists belong to the caller.
 type Change struct {
-	Path     string // the file
+	Path     string // the file, "" while none of several exists
 	Previous *Peers // the list before, nil at the first
 	Current  *Peers // the list now; with an error the last good one, nil if there was none
 	Diff     Diff   // from Previous to Current; empty if only Info or the order changed
 }
 
+// WatchOptions tunes [WatchWith]. Fields that are zero or negative select the default.
+type WatchOptions struct {
+	// Poll is how often the file is read even if the system reports no change, which NFS, SMB and
+	// FUSE never do. The default is 2 s.
+	Poll time.Duration
+
+	// Debounce is how long a file that is written in place must stay the same before it counts. A
+	// file that a rename has replaced counts at once. The default is 50 ms.
+	Debounce time.Duration
+
+	// NoEvents disables the notifications of the system, so that only Poll finds changes.
+	NoEvents bool
+}
+
 const (
-	// pollInterval is the time between two looks at the file. Polling also works on network file
-	// systems and through symbolic links, where notifications do not.
+	// pollInterval is the time between two looks at the file while the system refuses notifications.
 	pollInterval = 200 * time.Millisecond
 
-	// rereadInterval is how often a file is read whose size and time stay the same.
-	rereadInterval = 2 * time.Second
+	defaultDebounce = 50 * time.Millisecond
+
+	// watchDebounce is the Debounce of Watch, with which nodes follow their file.
+	watchDebounce = 200 * time.Millisecond
 )
 
-// Watch follows a peers file, which need not exist yet. The first element comes at once: the list as it is, or an
-// error if there is none. Then one comes for each change of the list, usually within 0.3 s and always within 3 s,
-// whether the file is written in place, replaced by a rename, or behind symbolic links that are, as in Kubernetes.
+// Watch follows a peers file, which need not exist yet. The first element comes at once: the list
+// as it is, or an error if there is none. Then one comes for each change of the list: at once if a
+// rename replaces the file or a symbolic link on the way to it, as in Kubernetes; after 0.2 s
+// without further change if the file is written in place; and within 3 s on file systems that send
+// no notifications.
 //
 //	for change, err := range peers.Watch(ctx, path) {
 //		if err != nil {
@@ -38,93 +61,119 @@ const (
 //		use(change.Current, change.Diff)
 //	}
 //
-// An error does not end the stream: a file that is missing, unreadable, half written or not valid (see
-// [Peers.Validate]) is reported once for each distinct state that lasts, and the last good list stays. The next good
-// list comes even if it is the same as before, so that an alarm can be cleared; other than that, a file written again
-// with the same list is no change. The errors are [*InvalidError] for invalid content, and those of [LoadFrom]
-// otherwise; a missing file matches [fs.ErrNotExist].
+// An error does not end the stream: a file that is missing, unreadable, half written or not valid
+// (see [Peers.Validate]) is reported once for each distinct state that lasts, and the last good
+// list stays. The next good list comes even if it is the same as before, so that an alarm can be
+// cleared; other than that, a file written again with the same list is no change. The errors are
+// [*InvalidError] for invalid content, and those of [LoadFrom] otherwise; a missing file matches
+// [fs.ErrNotExist].
 //
-// The stream ends when ctx does or the caller breaks out of the loop. It runs in the caller's goroutine: changes
-// during the loop body are then seen as one. Each range over the result is a watch of its own.
+// The stream ends when ctx does or the caller breaks out of the loop. It runs in the caller's
+// goroutine: changes during the loop body are then seen as one. Each range over the result is a
+// watch of its own.
 func Watch(ctx context.Context, path string) iter.Seq2[Change, error] {
+	return WatchWith(ctx, WatchOptions{Debounce: watchDebounce}, path)
+}
+
+// WatchWith is [Watch] with options and any number of paths, such as those of [SearchPaths]. It
+// reads the first of them that exists. Once that has held a good list, it follows this file alone:
+// if the file is removed, no other takes its place. Without a path the stream is one error.
+func WatchWith(ctx context.Context, opts WatchOptions, paths ...string) iter.Seq2[Change, error] {
+	paths = slices.Clone(paths)
+
 	return func(yield func(Change, error) bool) {
-		w := watcher{path: path}
-		ticker := time.NewTicker(pollInterval)
-		defer ticker.Stop()
-		for ctx.Err() == nil {
-			if change, report, err := w.next(); report && !yield(change, err) {
+		if len(paths) == 0 {
+			yield(Change{}, errors.New("peers: no path to watch"))
+			return
+		}
+
+		w := watcher{paths: paths}
+		for content := range filewatch.Follow(ctx, opts.file(paths, w.read)) {
+			if change, report := w.accept(content); report && !yield(change, content.Err) {
 				return
-			}
-			select {
-			case <-ctx.Done():
-			case <-ticker.C:
 			}
 		}
 	}
 }
 
+func (o WatchOptions) file(paths []string, read func() filewatch.Content) filewatch.File {
+	cfg := filewatch.Config{
+		Paths:    paths,
+		Poll:     max(o.Poll, 0),
+		NoEvents: o.NoEvents,
+	}
+	if !o.NoEvents {
+		cfg.FastPoll = pollInterval
+	}
+
+	return filewatch.File{
+		Config:       cfg,
+		Read:         read,
+		Settle:       cmp.Or(max(o.Debounce, 0), defaultDebounce),
+		SelfChecking: true,
+	}
+}
+
+// watcher turns the contents of a file into changes.
 type watcher struct {
-	path     string
-	info     fs.FileInfo // of the file when it was read last, nil if it could not be
-	readAt   time.Time
-	last     content // what the last look found
-	reported string  // the key of the content that was reported last
-	failed   bool    // which was an error
-	good     *Peers  // the last good list
+	paths []string // all candidates, or the one that was chosen
+
+	decoded filewatch.Content // last
+	list    *Peers            // the result
+
+	good   *Peers // the last good list
+	failed bool   // the last element was an error
 }
 
-// content is what a file holds.
-type content struct {
-	key  string // identifies the content, or the error in its place
-	list *Peers
-	err  error
-}
-
-// next looks at the file and returns what is to be reported, if anything.
-func (w *watcher) next() (change Change, report bool, err error) {
-	before := w.last.key
-	w.last = w.look()
-	now := w.last
-	if now.key == w.reported || now.err != nil && before != "" && now.key != before {
-		return Change{}, false, nil // a new error is reported if it lasts: the file may be half written
-	}
-	w.reported = now.key
-	previous := w.good
-	if now.err != nil {
-		w.failed = true
-		return Change{Path: w.path, Previous: previous.Clone(), Current: previous.Clone()}, true, now.err
-	}
-	report = w.failed || !now.list.same(previous)
-	w.failed, w.good = false, now.list
-	return Change{Path: w.path, Previous: previous, Current: now.list.Clone(), Diff: previous.Diff(now.list)}, report, nil
-}
-
-// look reads the file unless it is the same as at the last look.
-func (w *watcher) look() content {
-	info, err := os.Stat(w.path)
-	if err == nil && !info.Mode().IsRegular() { // reading a pipe could block
-		err = fmt.Errorf("peers: cannot watch %s: not a regular file (%v)", w.path, info.Mode().Type())
-	}
-	if err == nil && w.info != nil && os.SameFile(info, w.info) && info.Size() == w.info.Size() &&
-		info.ModTime().Equal(w.info.ModTime()) && time.Since(w.readAt) < rereadInterval {
-		return w.last
-	}
-	w.info, w.readAt = info, time.Now()
-	var data []byte
-	if err == nil {
-		data, err = readFile(w.path)
-	}
+// read reads the file, and decodes it if it has changed.
+func (w *watcher) read() filewatch.Content {
+	path, data, err := w.readFirst()
 	if err != nil {
-		w.info = nil
-		return content{key: "error: " + err.Error(), err: err}
+		return filewatch.Content{Path: path, Err: err}
 	}
-	now := content{key: "file: " + string(data)}
-	if now.key == w.last.key {
-		return w.last
+
+	if path != w.decoded.Path || !bytes.Equal(data, w.decoded.Data) {
+		if w.list, err = decodePeers(data, path); err == nil {
+			err = w.list.Validate()
+		}
+		w.decoded = filewatch.Content{Path: path, Data: data, Err: err}
 	}
-	now.list, now.err = decodePeers(data, w.path)
-	if now.err == nil {
-		now.err = now.list.Validate()
+	return w.decoded
+}
+
+// readFirst reads the first of the files that exists.
+func (w *watcher) readFirst() (path string, data []byte, err error) {
+	path = w.paths[0]
+	if len(w.paths) > 1 {
+		if path, err = firstExisting(w.paths, os.Stat); err != nil {
+			return "", nil, err
+		}
 	}
-	return now
+
+	err = filewatch.CheckRegular(path)
+	if _, fromSystem := errors.AsType[*fs.PathError](err); err != nil && !fromSystem {
+		return path, nil, fmt.Errorf("peers: %w", err)
+	}
+
+	data, err = readFile(path)
+	return path, data, err
+}
+
+// accept takes the content that read has returned last, and reports whether it is a change.
+func (w *watcher) accept(content filewatch.Content) (change Change, report bool) {
+	previous := w.good
+	if content.Err != nil {
+		w.failed = true
+		return Change{Path: content.Path, Previous: previous.Clone(), Current: previous.Clone()}, true
+	}
+
+	report = w.failed || !w.list.same(previous)
+	w.paths, w.good, w.failed = []string{content.Path}, w.list, false
+
+	return Change{
+		Path:     content.Path,
+		Previous: previous.Clone(),
+		Current:  w.list.Clone(),
+		Diff:     previous.Diff(w.list),
+	}, report
 }
