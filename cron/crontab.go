@@ -8,11 +8,18 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kith-go/kith/internal/filewatch"
 )
 
-// pollInterval is the time between two looks at a crontab. A change takes effect when two looks
-// have found the same.
-const pollInterval = time.Second
+const (
+	// pollInterval is the time between two looks at a crontab while there are no notifications.
+	pollInterval = time.Second
+
+	// settleTime is how long a crontab that is written in place must stay the same. It is long,
+	// because the first lines of a crontab are a valid crontab.
+	settleTime = 2 * time.Second
+)
 
 // AddFile adds the jobs of a crontab, and follows its changes until ctx or the node ends, or until
 // [Schedule.Stop]. It blocks only while it reads the file, and fails if that fails. The options
@@ -34,7 +41,8 @@ const pollInterval = time.Second
 // [Schedule.Problems] and the [Logger] report each invalid line; the other lines apply. A line that
 // an edit makes invalid keeps its previous job. While the file is missing, empty or ends within a
 // line, all former jobs stay scheduled. To remove all jobs, leave a comment in the file. Changes do
-// not affect calls in progress.
+// not affect calls in progress. They apply at once if a rename replaces the file, and otherwise
+// when it has stayed the same for two seconds.
 func AddFile(ctx context.Context, node Node, path string, options ...Option) (*Schedule, error) {
 	text, err := readText(path)
 	if err != nil {
@@ -85,28 +93,36 @@ func (c *crontab) logger() *slog.Logger {
 
 // follow applies changes of the file.
 func (c *crontab) follow(applied []byte) {
-	seen, failure := applied, ""
-	for sleep(c.ctx, pollInterval) {
-		text, err := readText(c.path)
-		if err != nil {
-			if err.Error() != failure {
-				failure = err.Error()
-				c.log.Warn("the crontab cannot be read; its jobs stay scheduled", "error", err)
-				c.problems.setFile([]string{"the crontab cannot be read; its jobs stay scheduled: " + failure})
-			}
+	file := filewatch.File{
+		Config: filewatch.Config{Paths: []string{c.path}, FastPoll: pollInterval},
+		Read:   c.read,
+		Known:  &filewatch.Content{Data: applied},
+		Settle: settleTime,
+	}
+
+	for content := range filewatch.Follow(c.ctx, file) {
+		if content.Err != nil {
+			const problem = "the crontab cannot be read; its jobs stay scheduled"
+			c.log.Warn(problem, "error", content.Err)
+			c.problems.setFile([]string{problem + ": " + content.Err.Error()})
 			continue
 		}
 
-		switch {
-		case !bytes.Equal(text, seen): // perhaps it is being written
-			seen = text
-		case !bytes.Equal(text, applied):
-			c.apply(text)
-			applied = text
+		if !bytes.Equal(content.Data, applied) {
+			applied = content.Data
+			c.apply(applied)
 		}
-		failure = ""
 		c.problems.setFile(c.faults)
 	}
+}
+
+func (c *crontab) read() filewatch.Content {
+	if err := filewatch.CheckRegular(c.path); err != nil {
+		return filewatch.Content{Err: err}
+	}
+
+	text, err := readText(c.path)
+	return filewatch.Content{Data: text, Err: err}
 }
 
 // apply schedules the jobs of text instead of the former ones.

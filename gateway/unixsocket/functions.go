@@ -22,10 +22,8 @@ import (
 // streamType is the content type of bodies that are streams for programs at unix sockets.
 const streamType = "application/octet-stream"
 
-// update makes sockets for the functions that the node handles now, and functions of the tasks that providers offer
-// now.
-func (g *gateway) update() {
-	g.updateTasks()
+// updateSockets makes sockets for the functions that the node handles now.
+func (g *gateway) updateSockets() {
 	wanted := make(map[string]bool)
 	for _, s := range g.node.MessageStats().Subjects {
 		if s.Stream || !isTask(s.Subject) || g.isProviderTask(s.Subject) {

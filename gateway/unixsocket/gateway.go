@@ -10,9 +10,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/filewatch"
 	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/transport"
@@ -22,7 +24,7 @@ const (
 	// DefaultTimeLimit is the default of Options.TimeLimit.
 	DefaultTimeLimit = 5 * time.Second
 
-	interval     = 250 * time.Millisecond // between updates of the sockets
+	interval     = 250 * time.Millisecond // between checks of functions and providers
 	shutdownTime = 5 * time.Second        // for calls in progress
 
 	// Directories in Options.Dir that are not tasks.
@@ -65,8 +67,11 @@ type gateway struct {
 	responses *acomm.Tracker
 	streams   *url.URL // under which HTTP clients read streams; nil without HTTP
 
-	running sync.WaitGroup           // calls, and sockets that close
-	sockets map[string]*acomm.Server // of functions, by path; used by Serve's goroutine only
+	running sync.WaitGroup // calls, and sockets that close
+
+	// Only Serve's goroutine uses these.
+	sockets   map[string]*acomm.Server // of functions, by path
+	providers []string                 // the first socket of each task
 
 	mu     sync.Mutex
 	tasks  map[string]int    // tasks of providers that the node handles, with their priorities
@@ -108,14 +113,8 @@ func Serve(ctx context.Context, node Node, o Options) error {
 	}
 	stopHTTP := g.serveHTTP()
 
-	for tick := time.NewTicker(interval); ctx.Err() == nil && node.Context().Err() == nil; {
-		g.update()
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		case <-node.Context().Done():
-		}
-	}
+	g.follow(ctx)
+
 	stopping, cancel := context.WithTimeout(calls, shutdownTime)
 	defer cancel()
 	defer context.AfterFunc(stopping, end)()
@@ -125,6 +124,30 @@ func Serve(ctx context.Context, node Node, o Options) error {
 	g.running.Wait()
 	g.responses.Stop(stopping)
 	return nil
+}
+
+// follow keeps tasks and sockets up to date until ctx or the node ends.
+func (g *gateway) follow(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(g.node.Context(), cancel)()
+
+	watcher := filewatch.New(filewatch.Config{
+		Paths:    []string{g.Dir},
+		Subdirs:  func(name string) bool { return isTask(name) || name == coordinatorDir },
+		FastPoll: interval,
+	})
+	defer watcher.Close()
+
+	// Each change is read twice, because the file of a socket appears before the socket is bound.
+	// A provider that is killed, and a new function of the node, change no file.
+	for changed, before := true, false; ctx.Err() == nil; {
+		if changed || before || slices.ContainsFunc(g.providers, acomm.Stale) {
+			g.updateTasks()
+		}
+		g.updateSockets()
+		changed, before = watcher.Wait(ctx, interval), changed
+	}
 }
 
 // prepare returns the absolute path of the socket directory, which exists then and is safe to use.

@@ -95,8 +95,10 @@ func (g *gateway) updateTasks() {
 	if err != nil {
 		g.logOnce(g.Dir, err)
 	}
+	g.providers = nil
 	for _, e := range entries {
 		if providers := g.providersOf(e.Name()); len(providers) > 0 {
+			g.providers = append(g.providers, providers[0].path)
 			offered[e.Name()] = providers[0].priority
 		}
 	}
