@@ -8,7 +8,7 @@
 //
 // A [Messenger] does this for one node. The [Engine] below it moves packets: transport/zmtp over
 // TCP with ZeroMQ's protocol, transport/zmq with libzmq, transport/inproc in memory, for tests. All pass the
-// tests in transport/enginetest.
+// tests in transport/transporttest.
 //
 // # Outcomes
 //

@@ -24,7 +24,7 @@ type Address struct {
 // Two nodes share two connections, one dialed by each. A node sends its requests along the connection that it dialed
 // and receives the replies on the same one, so a program that only makes calls need not listen.
 //
-// The tests in transport/enginetest check what every engine must do.
+// The tests in transport/transporttest check what every engine must do.
 type Engine interface {
 	// Start listens and begins to receive. It is called once, before SetPeers.
 	Start(Setup) error

@@ -73,6 +73,7 @@ var layers = map[string][]string{
 	"transport/zmtp":   {"internal/net/connlimit", "internal/net/secret", "internal/wakeup", "transport", "transport/internal/peering"},
 	"transport/zmq":    {"internal/net/connlimit", "internal/net/secret", "transport", "transport/internal/peering", "transport/zmtp"},
 
+	"transport/transporttest":    {"internal/outcome", "internal/testutil/bubble", "transport"},
 	"transport/enginetest":       {},
 	"transport/internal/peering": {"internal/net/secret", "internal/wakeup", "transport"},
 

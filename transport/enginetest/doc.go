@@ -1,3 +1,4 @@
-// Package enginetest tests whether the engines fulfil the contract of package transport, and what the ZeroMQ
-// engines have in common beyond it: real addresses, keys, limits, clients, and connections that come and go.
+// Package enginetest runs the suite of package transporttest for the ZeroMQ engines, and tests what
+// they have in common beyond it: real addresses, keys, limits, clients, and connections that come
+// and go.
 package enginetest

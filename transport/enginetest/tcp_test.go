@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/transport/transporttest"
 )
 
 // newTCPNetwork returns a network for engines whose endpoints have the form "tcp://127.0.0.1:7000". Their connections
 // go through proxies, so nodes can be killed, paused and moved, and connections broken. newEngine creates the
 // engine of a node.
-func newTCPNetwork(t *testing.T, newEngine func(name, endpoint string) transport.Engine) network {
+func newTCPNetwork(t *testing.T, newEngine func(name, endpoint string) transport.Engine) transporttest.World {
 	n := &tcpNetwork{
 		t: t, newEngine: newEngine, addresses: map[string]transport.Address{}, engines: map[string]*proxied{},
 		proxies: map[[2]string]*proxy{}, paused: map[string]bool{},
@@ -35,6 +36,14 @@ type tcpNetwork struct {
 	proxies   map[[2]string]*proxy // by the names of the dialing and the accepting node
 	paused    map[string]bool
 }
+
+// The suite skips tests silently if a method is missing.
+var _ interface {
+	transporttest.Killer
+	transporttest.Stopper
+	transporttest.Mover
+	transporttest.Breaker
+} = (*tcpNetwork)(nil)
 
 func (n *tcpNetwork) close() {
 	n.mu.Lock()
@@ -74,7 +83,7 @@ func (r mortalReceiver) Closed(cause error) {
 	}
 }
 
-// Engine implements network.
+// Engine implements transporttest.World.
 func (n *tcpNetwork) Engine(name string) transport.Engine {
 	address := n.Address(name)
 	e := &proxied{Engine: n.newEngine(name, address.Endpoint), network: n, name: name}
@@ -84,7 +93,7 @@ func (n *tcpNetwork) Engine(name string) transport.Engine {
 	return e
 }
 
-// Address implements network.
+// Address implements transporttest.World.
 func (n *tcpNetwork) Address(name string) transport.Address {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -109,7 +118,7 @@ func freeEndpoint(tb testing.TB) string {
 	return ""
 }
 
-// Move implements canMove.
+// Move implements transporttest.Mover.
 func (n *tcpNetwork) Move(name string) {
 	to := freeEndpoint(n.t)
 	n.mu.Lock()
@@ -117,7 +126,7 @@ func (n *tcpNetwork) Move(name string) {
 	n.addresses[name] = transport.Address{Name: name, Endpoint: to}
 }
 
-// Kill implements canKill.
+// Kill implements transporttest.Killer.
 func (n *tcpNetwork) Kill(name string) {
 	n.mu.Lock()
 	e := n.engines[name]
@@ -127,11 +136,11 @@ func (n *tcpNetwork) Kill(name string) {
 	_ = e.Close()
 }
 
-// Pause implements canPause.
-func (n *tcpNetwork) Pause(name string) { n.pause(name, true) }
+// Stop implements transporttest.Stopper.
+func (n *tcpNetwork) Stop(name string) { n.pause(name, true) }
 
-// Resume implements canPause.
-func (n *tcpNetwork) Resume(name string) { n.pause(name, false) }
+// Continue implements transporttest.Stopper.
+func (n *tcpNetwork) Continue(name string) { n.pause(name, false) }
 
 func (n *tcpNetwork) pause(name string, paused bool) {
 	n.mu.Lock()
@@ -140,7 +149,7 @@ func (n *tcpNetwork) pause(name string, paused bool) {
 	n.each(name, func(p *proxy) { p.pause(paused) })
 }
 
-// Break implements canBreak.
+// Break implements transporttest.Breaker.
 func (n *tcpNetwork) Break(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/transport/transporttest"
 	"github.com/kith-go/kith/transport/zmq"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -32,8 +33,8 @@ func TestContractZMQ(t *testing.T) {
 }
 
 func contractZMQ(t *testing.T, key clusterkey.Key, zmtpNodes string) {
-	runContract(t, suite{
-		network: func(t *testing.T) network {
+	transporttest.Run(t, transporttest.Suite{
+		World: func(t *testing.T) transporttest.World {
 			return newTCPNetwork(t, func(name, endpoint string) transport.Engine {
 				kind := "zmq"
 				if zmtpNodes != "" && strings.Contains(zmtpNodes, name) {
@@ -42,6 +43,6 @@ func contractZMQ(t *testing.T, key clusterkey.Key, zmtpNodes string) {
 				return engines[kind](zmtp.Config{Endpoint: endpoint, Key: key})
 			})
 		},
-		seeds: 1,
+		Seeds: 1,
 	})
 }

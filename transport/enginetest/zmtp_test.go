@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/transport/transporttest"
 	"github.com/kith-go/kith/transport/zmtp"
 )
 
@@ -29,8 +30,8 @@ func TestContractZMTP(t *testing.T) {
 	t.Parallel()
 	for name, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		t.Run(name, func(t *testing.T) {
-			runContract(t, suite{
-				network: func(t *testing.T) network {
+			transporttest.Run(t, transporttest.Suite{
+				World: func(t *testing.T) transporttest.World {
 					return newTCPNetwork(t, func(_, endpoint string) transport.Engine {
 						return zmtp.New(zmtp.Config{Endpoint: endpoint, Key: key, Heartbeat: time.Second})
 					})

@@ -1,4 +1,4 @@
-package enginetest
+package transporttest
 
 import (
 	"fmt"
@@ -20,6 +20,14 @@ type inprocNetwork struct {
 	moves map[string]int
 }
 
+// The suite skips tests silently if a method is missing.
+var _ interface {
+	Killer
+	Stopper
+	Mover
+	Breaker
+} = (*inprocNetwork)(nil)
+
 func (n *inprocNetwork) Address(name string) transport.Address {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -36,12 +44,12 @@ func (n *inprocNetwork) Move(name string) {
 	n.moves[name]++
 }
 
-func inprocSuite(o inproc.Options, virtual bool) suite {
-	return suite{
-		network: func(*testing.T) network {
+func inprocSuite(o inproc.Options, virtual bool) Suite {
+	return Suite{
+		World: func(*testing.T) World {
 			return &inprocNetwork{Network: inproc.New(o), moves: map[string]int{}}
 		},
-		virtual: virtual,
+		Virtual: virtual,
 	}
 }
 
@@ -49,13 +57,13 @@ func inprocSuite(o inproc.Options, virtual bool) suite {
 func TestContractInproc(t *testing.T) {
 	t.Run("Slow", func(t *testing.T) {
 		s := inprocSuite(inproc.Options{Seed: 1, MinDelay: time.Millisecond, MaxDelay: 8 * time.Millisecond}, true)
-		s.seeds = 12
-		runContract(t, s)
+		s.Seeds = 12
+		Run(t, s)
 	})
-	t.Run("Instant", func(t *testing.T) { runContract(t, inprocSuite(inproc.Options{}, true)) })
+	t.Run("Instant", func(t *testing.T) { Run(t, inprocSuite(inproc.Options{}, true)) })
 	t.Run("RealTime", func(t *testing.T) {
 		s := inprocSuite(inproc.Options{}, false)
-		s.seeds = 1
-		runContract(t, s)
+		s.Seeds = 1
+		Run(t, s)
 	})
 }

@@ -1,4 +1,4 @@
-package enginetest
+package transporttest
 
 import (
 	"context"
@@ -111,11 +111,11 @@ func (c *cluster) injectFaults(seed uint64, names []string, w *runningNodes, ans
 		a, b := names[r.IntN(len(names))], names[r.IntN(len(names))]
 		switch r.IntN(3) {
 		case 0:
-			if breaker, ok := c.network.(canBreak); ok && a != b {
+			if breaker, ok := c.world.(Breaker); ok && a != b {
 				breaker.Break(a, b)
 			}
 		case 1:
-			if killer, ok := c.network.(canKill); ok {
+			if killer, ok := c.world.(Killer); ok {
 				killer.Kill(a)
 			}
 			_ = w.get(a).Close()
@@ -123,10 +123,10 @@ func (c *cluster) injectFaults(seed uint64, names []string, w *runningNodes, ans
 			c.handle(n, "work", answer, transport.Concurrency(3))
 			w.set(n)
 		case 2:
-			if pauser, ok := c.network.(canPause); ok {
-				pauser.Pause(a)
+			if stopper, ok := c.world.(Stopper); ok {
+				stopper.Stop(a)
 				time.Sleep(time.Duration(r.IntN(800)) * time.Millisecond)
-				pauser.Resume(a)
+				stopper.Continue(a)
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-package enginetest
+package transporttest
 
 import (
 	"context"
@@ -18,7 +18,7 @@ var lifecycleTests = []test{
 		alpha := c.run("alpha", transport.Config{})
 		handle := alpha.Peer("bravo")
 		c.eventually("bravo is down", func() bool { return handle.Status().State == transport.Down })
-		if s := handle.Status(); s.Err == nil || s.Endpoint != c.network.Address("bravo").Endpoint {
+		if s := handle.Status(); s.Err == nil || s.Endpoint != c.world.Address("bravo").Endpoint {
 			c.Errorf("the peer's status is %+v", s)
 		}
 		_, err := handle.Request(c.ctx(), "echo", nil, transport.FailFast())

@@ -1,4 +1,4 @@
-package enginetest
+package transporttest
 
 import (
 	"cmp"
@@ -14,9 +14,10 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// network creates engines that can reach one another. It may also implement canKill, canPause,
-// canMove and canBreak; tests that need more than it can do are skipped.
-type network interface {
+// World creates engines that can reach one another. It may also implement [Killer], [Stopper],
+// [Mover] and [Breaker]; tests that need more than it can do are skipped. Its methods must be safe
+// for concurrent use.
+type World interface {
 	// Engine returns a new engine for the named node, not started, that will listen at the
 	// node's address. The previous one, if any, is closed or killed.
 	Engine(name string) transport.Engine
@@ -24,33 +25,37 @@ type network interface {
 	Address(name string) transport.Address
 }
 
-// canKill can kill a node's process: its kernel closes its connections.
-type canKill interface{ Kill(name string) }
+// Killer can kill a node's process: its kernel closes its connections.
+type Killer interface{ Kill(name string) }
 
-// canPause can pause a node's process, and resume it.
-type canPause interface {
-	Pause(name string)
-	Resume(name string)
+// Stopper can pause a node's process and resume it, as SIGSTOP and SIGCONT do.
+type Stopper interface {
+	Stop(name string)
+	Continue(name string)
 }
 
-// canMove can give a node another address, for its next engine.
-type canMove interface{ Move(name string) }
+// Mover can give a node another address, for its next engine.
+type Mover interface{ Move(name string) }
 
-// canBreak can break the connections between two nodes that continue to run.
-type canBreak interface{ Break(a, b string) }
+// Breaker can break the connections between two nodes that continue to run.
+type Breaker interface{ Break(a, b string) }
 
-// suite says what to test.
-type suite struct {
-	// network creates a network for one test. It may use t.Cleanup.
-	network func(t *testing.T) network
-	// virtual runs each test in virtual time (testing/synctest).
-	virtual bool
-	// seeds is how many seeds to run with random faults. 0: 4.
-	seeds int
+// Suite says what to test. Only World is required.
+type Suite struct {
+	// World creates a world for one test. It may use t.Cleanup.
+	World func(t *testing.T) World
+	// Virtual runs each test in virtual time (testing/synctest), for engines without real sockets.
+	Virtual bool
+	// Seeds is the number of runs with random faults. 0 means 4.
+	Seeds int
 }
 
-// runContract runs the whole suite.
-func runContract(t *testing.T, s suite) {
+// Run runs all tests as subtests of t, one after the other.
+func Run(t *testing.T, s Suite) {
+	if s.World == nil {
+		t.Fatal("transporttest: Suite.World is nil")
+	}
+
 	groups := []struct {
 		name  string
 		tests []test
@@ -65,18 +70,18 @@ func runContract(t *testing.T, s suite) {
 			}
 		})
 	}
-	for seed := range cmp.Or(s.seeds, 4) {
+	for seed := range cmp.Or(s.Seeds, 4) {
 		t.Run(fmt.Sprintf("RandomFaults/%d", seed), func(t *testing.T) {
 			s.run(t, func(c *cluster) { randomFaults(c, uint64(seed)) })
 		})
 	}
 }
 
-func (s suite) run(t *testing.T, f func(*cluster)) {
+func (s Suite) run(t *testing.T, f func(*cluster)) {
 	body := func(t *testing.T) {
-		f(&cluster{T: t, network: s.network(t), nodes: map[string]*node{}})
+		f(&cluster{T: t, world: s.World(t), nodes: map[string]*node{}})
 	}
-	if s.virtual {
+	if s.Virtual {
 		bubble.Test(t, body)
 	} else {
 		body(t)
@@ -94,10 +99,10 @@ const patience = 30 * time.Second
 // cluster is the nodes of one test.
 type cluster struct {
 	*testing.T
-	network network
-	nodes   map[string]*node
-	names   []string // the list of peers
-	runs    atomic.Uint64
+	world World
+	nodes map[string]*node
+	names []string // the list of peers
+	runs  atomic.Uint64
 }
 
 // node is one run of a node.
@@ -128,7 +133,7 @@ func (c *cluster) start(names ...string) []*node {
 // run starts one node, with the cluster's list of peers.
 func (c *cluster) run(name string, config transport.Config) *node {
 	c.Helper()
-	config.Name, config.Engine = name, c.network.Engine(name)
+	config.Name, config.Engine = name, c.world.Engine(name)
 	config.Incarnation = c.runs.Add(1)
 	config.Log = slog.New(slog.NewTextHandler(c.Output(), nil))
 	m, err := transport.New(config)
@@ -147,7 +152,7 @@ func (c *cluster) run(name string, config transport.Config) *node {
 
 func (c *cluster) list() (list []transport.Address) {
 	for _, name := range c.names {
-		list = append(list, c.network.Address(name))
+		list = append(list, c.world.Address(name))
 	}
 	return list
 }
@@ -182,11 +187,11 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	}
 }
 
-// require returns the network as a T, or skips the test.
+// require returns the world as a T, or skips the test.
 func require[T any](c *cluster) T {
-	w, ok := c.network.(T)
+	w, ok := c.world.(T)
 	if !ok {
-		c.Skipf("the network does not implement %T", (*T)(nil))
+		c.Skipf("the world does not implement %T", (*T)(nil))
 	}
 	return w
 }

@@ -1,4 +1,4 @@
-package enginetest
+package transporttest
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func connectionLost(err error) bool {
 
 var faults = []test{
 	{"Killed", func(c *cluster) {
-		killer := require[canKill](c)
+		killer := require[Killer](c)
 		n := c.start("alpha", "bravo")
 		h := newBlocker()
 		c.handle(n[1], "hold", h.handle)
@@ -73,7 +73,7 @@ var faults = []test{
 		}
 	}},
 	{"Paused", func(c *cluster) {
-		pauser := require[canPause](c)
+		stopper := require[Stopper](c)
 		n := c.start("alpha", "bravo")
 		h := newBlocker()
 		c.handle(n[1], "hold", h.handle)
@@ -83,11 +83,11 @@ var faults = []test{
 			result <- err
 		}()
 		<-h.started
-		pauser.Pause("bravo")
+		stopper.Stop("bravo")
 		if err := <-result; !connectionLost(err) { // although the request has no deadline
 			c.Errorf("got %v", err)
 		}
-		pauser.Resume("bravo")
+		stopper.Continue("bravo")
 		if err := <-h.ended; !errors.Is(err, context.Canceled) {
 			c.Errorf("the handler's context ended with %v", err)
 		}
@@ -96,7 +96,7 @@ var faults = []test{
 		}
 	}},
 	{"ConnectionBroken", func(c *cluster) {
-		breaker := require[canBreak](c)
+		breaker := require[Breaker](c)
 		n := c.start("alpha", "bravo")
 		h := newBlocker()
 		c.handle(n[1], "hold", h.handle)
@@ -121,7 +121,7 @@ var faults = []test{
 		}
 	}},
 	{"Moved", func(c *cluster) {
-		mover := require[canMove](c)
+		mover := require[Mover](c)
 		n := c.start("alpha", "bravo")
 		handle := n[0].Peer("bravo")
 		if err := n[1].Close(); err != nil {
@@ -134,7 +134,7 @@ var faults = []test{
 			_, err := handle.Request(c.ctx(), "echo", nil)
 			return err == nil
 		})
-		if got := handle.Status(); got.Endpoint != c.network.Address("bravo").Endpoint {
+		if got := handle.Status(); got.Endpoint != c.world.Address("bravo").Endpoint {
 			c.Errorf("the peer's status is %+v", got)
 		}
 	}},

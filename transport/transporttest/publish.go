@@ -1,4 +1,4 @@
-package enginetest
+package transporttest
 
 import (
 	"context"
@@ -144,20 +144,20 @@ var publications = []test{
 		c.expect(s, "alpha", "t", "on")
 	}},
 	{"SlowConnectionReceivesLag", func(c *cluster) {
-		pauser := require[canPause](c)
+		stopper := require[Stopper](c)
 		c.names = []string{"alpha", "bravo"}
 		alpha := c.run("alpha", transport.Config{Limits: transport.Limits{PublishBacklog: 64 << 10}})
 		bravo := c.run("bravo", transport.Config{})
 		c.awaitConnected()
 		s := c.subscribe(bravo, "t", transport.Buffer(1<<20))
 		const sent = 5000
-		pauser.Pause("bravo")
+		stopper.Stop("bravo")
 		for range sent {
 			if _, err := alpha.Publish(c.ctx(), "t", make([]byte, 1000)); err != nil {
 				c.Fatal(err)
 			}
 		}
-		pauser.Resume("bravo")
+		stopper.Continue("bravo")
 		got, lost := 0, uint64(0)
 		for got+int(lost) < sent {
 			_, err := s.Next(c.ctx())
