@@ -270,16 +270,16 @@ func TestLongQueues(t *testing.T) {
 	}
 	one := q
 	filter{token: 2500}.apply(&one)
-	one.shorten(maxSlotData)
+	shorten(&one, maxSlotData)
 	if len(one.Slots) != 1 || one.Slots[0].Data == nil {
 		t.Errorf("one slot: %d slots", len(one.Slots))
 	}
 	bare := q
-	bare.shorten(0)
+	shorten(&bare, 0)
 	if slices.ContainsFunc(bare.Slots, func(s Slot) bool { return s.Data != nil || !s.DataOmitted }) {
 		t.Error("slots have data that the request did not ask for")
 	}
-	q.shorten(maxSlotData)
+	shorten(&q, maxSlotData)
 	size := 0
 	for _, s := range q.Slots {
 		if size += len(s.Data); s.DataOmitted != (s.Data == nil) {

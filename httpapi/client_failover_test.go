@@ -86,7 +86,7 @@ func TestFailoverFromUnresponsiveAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*leastShare)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	if _, err := c.Get(ctx, "k"); err != nil {
 		t.Error(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
@@ -254,17 +255,13 @@ func (f lossyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestClientLostReplies(t *testing.T) {
 	addr, _, _ := oneNode(t)
 	ctx := t.Context()
-	c, err := NewClient(addr, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
 	var lost atomic.Int32
 	var never atomic.Bool // drops all replies to Lock
-	c.http.Transport = lossyTransport{c.http.Transport, func(r *http.Request) bool {
+	lossy := lossyTransport{plainClient(t).Transport, func(r *http.Request) bool {
 		return (r.Method == http.MethodPost || r.Method == http.MethodDelete) && strings.HasPrefix(r.URL.Path, "/locks/") &&
 			(lost.Add(1)%3 != 0 || never.Load() && r.Method == http.MethodPost)
 	}}
+	c := newClient(t, addr, "", client.WithTransport(lossy))
 	s, err := c.Session(ctx, SessionOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -312,7 +309,7 @@ func TestSessionOptions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Session(t.Context(), SessionOptions{TTL: time.Second, Grace: 600 * time.Millisecond}); outcome.Of(err) != outcome.NotDone || !errors.Is(err, errInvalidSession) {
+	if _, err := c.Session(t.Context(), SessionOptions{TTL: time.Second, Grace: 600 * time.Millisecond}); outcome.Of(err) != outcome.NotDone || !strings.Contains(err.Error(), "more than twice the grace") {
 		t.Errorf("a grace longer than half the TTL: %v", err)
 	}
 	if _, err := c.Session(t.Context(), SessionOptions{}); outcome.Of(err) != outcome.NotDone {

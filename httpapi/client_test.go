@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/net/httpwire"
 )
 
 func TestNewClient(t *testing.T) {
@@ -154,7 +157,7 @@ func TestClientStreamBreaks(t *testing.T) {
 		w.Header().Set("Content-Type", "text/event-stream")
 		fmt.Fprint(w, "event: view\ndata: {]\n\n")
 	}), "")
-	if _, err := pull(t, c.WatchNodes(t.Context()))(); !errors.Is(err, errInvalidReply) {
+	if _, err := pull(t, c.WatchNodes(t.Context()))(); !errors.Is(err, httpwire.ErrInvalidReply) {
 		t.Errorf("an event that is not JSON: %v", err)
 	}
 }
@@ -162,13 +165,12 @@ func TestClientStreamBreaks(t *testing.T) {
 // TestClientDeadStream: a stream without heartbeats ends.
 func TestClientDeadStream(t *testing.T) {
 	f := newFake(t)
-	_, c := serve(t, New(f, Options{}), "") // its heartbeats are 15 s apart
+	_, c := serve(t, New(f, Options{}), "", client.WithStreamTimeout(time.Second)) // heartbeats are 15 s apart
 	var last error
 	events := 0
 	for _, err := range c.WatchNodes(t.Context()) {
 		if err == nil {
 			events++
-			c.silence = 10 * time.Millisecond
 		}
 		last = err
 	}
@@ -192,8 +194,8 @@ func TestClientSlowReader(t *testing.T) {
 	f := newFake(t)
 	h := New(f, Options{})
 	h.heartbeat = 10 * time.Millisecond
-	_, c := serve(t, h, "")
-	c.silence = 2 * time.Second
+	const silence = 2 * time.Second
+	_, c := serve(t, h, "", client.WithStreamTimeout(silence))
 	events := 0
 	for _, err := range c.WatchNodes(t.Context()) {
 		if err != nil {
@@ -201,7 +203,7 @@ func TestClientSlowReader(t *testing.T) {
 		}
 		events++
 		if events == 2 {
-			time.Sleep(c.silence + c.silence/4)
+			time.Sleep(silence + silence/4)
 		}
 		if events == 5 {
 			return

@@ -56,7 +56,7 @@ func DiagnosePeers(c kith.Checkup) []Finding {
 }
 
 func (d *diagnosis) add(level, about, format string, args ...any) {
-	d.findings = append(d.findings, Finding{level, about, fmt.Sprintf(format, args...)})
+	d.findings = append(d.findings, Finding{Level: level, About: about, Text: fmt.Sprintf(format, args...)})
 }
 
 // fine adds a finding that all is well, unless there is another one about the same.

@@ -1,15 +1,11 @@
-// Package httpapi serves the HTTP API of a node, and has a Go client for it.
+// Package httpapi serves the HTTP API of a node. Package [client] is the Go client for it; this
+// package has aliases for its names.
 //
 // A server is a handler on a listener:
 //
 //	ln, err := httpapi.Listen(ctx, httpapi.DefaultAddr, "")
 //	if err != nil { … }
 //	err = httpapi.Serve(ctx, ln, httpapi.New(node, httpapi.Options{}))
-//
-// and this is a request to it:
-//
-//	client, err := httpapi.NewClient(httpapi.DefaultAddr, "")
-//	nodes, err := client.Nodes(ctx)
 //
 // # Routes
 //

@@ -22,22 +22,6 @@ type Diagnosis struct {
 	Checkups []kith.Checkup `json:"checkups"`
 }
 
-// Levels of a [Finding].
-const (
-	LevelOK      = "ok"
-	LevelWarning = "warning" // something is about to go wrong, or works worse than it could
-	LevelProblem = "problem"
-)
-
-// Finding is one result of a diagnosis.
-type Finding struct {
-	Level string `json:"level"`
-	// About is what was examined, such as "clocks".
-	About string `json:"about"`
-	// Text is a sentence. If something is wrong, it has the remedy.
-	Text string `json:"text"`
-}
-
 // Healthy reports whether all findings are [LevelOK].
 func Healthy(findings []Finding) bool {
 	return !slices.ContainsFunc(findings, func(f Finding) bool { return f.Level != LevelOK })
@@ -91,11 +75,4 @@ func (h *Handler) checkups(ctx context.Context) (nodes []examined, silent []stri
 	})
 	slices.Sort(silent)
 	return nodes, silent
-}
-
-// Diagnose examines the cluster: the agent asks all nodes to examine themselves and their connections, and returns what is wrong or soon
-// will be. That takes some seconds if ports do not answer.
-func (c *Client) Diagnose(ctx context.Context) (d Diagnosis, err error) {
-	_, err = c.decode(ctx, clientRequest{op: "examine the cluster", path: "/doctor"}, &d)
-	return d, err
 }

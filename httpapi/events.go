@@ -10,19 +10,9 @@ import (
 	"strings"
 	"sync"
 	"time"
-)
 
-// Names of events that several streams have.
-const (
-	eventView   = "view"
-	eventChange = "change"
-	eventEnd    = "end"
+	"github.com/kith-go/kith/internal/net/httpwire"
 )
-
-// ending is the data of the last event of a stream.
-type ending struct {
-	Reason string `json:"reason"`
-}
 
 // wantsEvents reports whether the client accepts server-sent events.
 func wantsEvents(r *http.Request) bool {
@@ -107,7 +97,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 		h.log.Debug("http stream failed", "remote", r.RemoteAddr, "error", s.err)
 	} else if r.Context().Err() == nil || errors.Is(err, errShutdown) {
 		s.more = false
-		s.send("", eventEnd, ending{err.Error()})
+		s.send("", httpwire.EventEnd, httpwire.Ending{Reason: err.Error()})
 	}
 	return nil
 }

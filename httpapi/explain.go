@@ -13,25 +13,10 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// PeerExplanation compares what the peers lists, gossip and consensus know about one peer.
-type PeerExplanation struct {
-	Name string `json:"name"`
-	PID  uint32 `json:"pid"`
-	// Address is that of the control port: in the list or, for a node that is not listed, as gossip sees it.
-	Address string `json:"address"`
-	// Agreed reports whether the list of the whole cluster has the peer, InFile whether this node's own list does: its peers file, or
-	// Config.Peers.
-	Agreed bool `json:"agreed"`
-	InFile bool `json:"in_file"`
-	// Gossip is the status that gossip reports, "" for a peer that it has never seen.
-	Gossip string `json:"gossip"`
-	// Consensus is "voter", "learner" or "joining", and "" for a node that is no member.
-	Consensus string `json:"consensus"`
-	// Differences describes in words what does not agree, each with the remedy.
-	Differences []string `json:"differences,omitempty"`
-}
+// comparison collects the differences of one peer.
+type comparison struct{ PeerExplanation }
 
-func (p *PeerExplanation) differs(format string, args ...any) {
+func (p *comparison) differs(format string, args ...any) {
 	p.Differences = append(p.Differences, fmt.Sprintf(format, args...))
 }
 
@@ -74,7 +59,13 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 	agreed, _ := e.agreed.Get(name)
 	wanted, _ := e.wanted.Get(name)
 	member, seen := membership.View{Members: e.members}.Find(name)
-	p := PeerExplanation{Name: name, PID: pid, Address: wanted.ControlEndpoint(), Agreed: agreed != nil, InFile: file != nil}
+	p := comparison{PeerExplanation{
+		Name:    name,
+		PID:     pid,
+		Address: wanted.ControlEndpoint(),
+		Agreed:  agreed != nil,
+		InFile:  file != nil,
+	}}
 	if seen {
 		p.Gossip = member.Status.String()
 		p.Address = cmp.Or(p.Address, member.Addr.String())
@@ -84,11 +75,11 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 	}
 	p.compareGossip(wanted, member, seen, doctor.LacksQuorum(leadership(e.consensus)))
 	p.compareConsensus(wanted != nil, e.consensus)
-	return p
+	return p.PeerExplanation
 }
 
 // compareLists describes how this node's file differs from the agreed list. wanted has the edits that are on their way.
-func (p *PeerExplanation) compareLists(file, agreed, wanted *peers.Peer, hasFile bool) {
+func (p *comparison) compareLists(file, agreed, wanted *peers.Peer, hasFile bool) {
 	same := func(a, b *peers.Peer) bool {
 		return (&peers.Peers{Peers: []*peers.Peer{a}}).Diff(&peers.Peers{Peers: []*peers.Peer{b}}).Empty()
 	}
@@ -105,7 +96,7 @@ func (p *PeerExplanation) compareLists(file, agreed, wanted *peers.Peer, hasFile
 	}
 }
 
-func (p *PeerExplanation) compareGossip(wanted *peers.Peer, m membership.Member, seen, noQuorum bool) {
+func (p *comparison) compareGossip(wanted *peers.Peer, m membership.Member, seen, noQuorum bool) {
 	alive := seen && m.Status == membership.StatusAlive
 	remedy := fmt.Sprintf("start it, or run `kith peers remove %s`", p.Name)
 	if noQuorum {
@@ -128,7 +119,7 @@ func (p *PeerExplanation) compareGossip(wanted *peers.Peer, m membership.Member,
 	}
 }
 
-func (p *PeerExplanation) compareConsensus(listed bool, c *kith.ConsensusStatus) {
+func (p *comparison) compareConsensus(listed bool, c *kith.ConsensusStatus) {
 	former := 0
 	for _, m := range c.Members {
 		if m.Name != p.Name {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/remote"
@@ -225,17 +226,31 @@ func (f *fakeNode) WatchPeers(ctx context.Context) iter.Seq2[peers.Change, error
 
 // serve runs h behind a real server and returns a client for it. Everything ends
 // with the test.
-func serve(t *testing.T, h http.Handler, token string) (*httptest.Server, *Client) {
+func serve(t *testing.T, h http.Handler, token string, options ...client.Option) (*httptest.Server, *Client) {
 	t.Helper()
 	srv := httptest.NewServer(h)
 	t.Cleanup(srv.Close)
-	c, err := NewClient(srv.URL, token)
+	c := newClient(t, srv.URL, token, options...)
+	t.Cleanup(srv.CloseClientConnections)
+	return srv, c
+}
+
+// newClient returns a client that is closed at the end of the test.
+func newClient(t *testing.T, addresses, token string, options ...client.Option) *Client {
+	t.Helper()
+	c, err := client.New(addresses, token, options...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	t.Cleanup(srv.CloseClientConnections)
-	return srv, c
+	return &Client{c}
+}
+
+// plainClient returns a client of package http whose connections end with the test.
+func plainClient(t *testing.T) *http.Client {
+	c := &http.Client{Transport: new(http.Transport)}
+	t.Cleanup(c.CloseIdleConnections)
+	return c
 }
 
 // eventually waits until ok returns true, and fails the test after 30 s.

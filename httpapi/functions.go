@@ -15,37 +15,6 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// Functions is the reply to GET /functions.
-type Functions struct {
-	// Functions are the subjects that nodes handle, sorted by name, without those of kith itself.
-	Functions []Function `json:"functions"`
-	// Silent are the listed peers that did not answer.
-	Silent []string `json:"silent"`
-}
-
-// Function is a subject that at least one node handles.
-type Function struct {
-	Name string `json:"name"`
-	// Nodes are sorted by priority, then by name. Calls prefer those with the lowest priority.
-	Nodes []FunctionNode `json:"nodes"`
-}
-
-// FunctionNode describes the calls of a function on one node, since its handler was registered.
-type FunctionNode struct {
-	Node     string `json:"node"`
-	Priority int    `json:"priority"`
-	// Calls counts those that have ended, Errors those of them that returned an error.
-	Calls  uint64 `json:"calls"`
-	Errors uint64 `json:"errors"`
-	// Running is the number of calls in progress, Waiting that of calls that wait for others to end.
-	Running int `json:"running"`
-	Waiting int `json:"waiting"`
-	// P50, P99 and Max are quantiles of the time that calls ran.
-	P50 Millis `json:"p50_ms"`
-	P99 Millis `json:"p99_ms"`
-	Max Millis `json:"max_ms"`
-}
-
 // infoTimeout is how long peers may take to report what they handle.
 const infoTimeout = 2 * time.Second
 

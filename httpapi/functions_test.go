@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
@@ -106,7 +107,7 @@ func TestCallFailover(t *testing.T) {
 	if _, err := both.Call(t.Context(), transport.SubjectPing, nil, CallOptions{}); outcome.Of(err) != outcome.Unknown {
 		t.Errorf("a call whose agent has died: %v", err)
 	}
-	both.current.Store(0)
+	both = newClient(t, broken.URL+","+url, "") // starts with the broken agent again
 	reply, err := both.Call(t.Context(), transport.SubjectPing, []byte("x"), CallOptions{Idempotent: true})
 	if err != nil || string(reply.Body) != "x" || asked.Load() != 2 {
 		t.Errorf("an idempotent call: %q, %v, after %d requests to the broken agent", reply.Body, err, asked.Load())
@@ -326,10 +327,10 @@ func TestServeFunctionReplaced(t *testing.T) {
 
 // events returns a function that reads the next event of a stream, which must have this name.
 func events(t *testing.T, stream io.Reader) (next func(name string) map[string]any) {
-	r := &eventReader{r: bufio.NewReader(stream), received: func() {}, limit: maxReply}
+	r := httpwire.NewEventReader(bufio.NewReader(stream), httpwire.MaxReply, func() {})
 	return func(name string) (event map[string]any) {
 		t.Helper()
-		got, data, err := r.next()
+		got, data, err := r.Next()
 		if err == nil {
 			err = json.Unmarshal([]byte(data), &event)
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
@@ -95,7 +96,7 @@ type Handler struct {
 	results sync.Map
 	served  atomic.Int64
 
-	proxies    map[string]*proxy // by the first segment of the path
+	proxies    map[string]*proxyRoute // by the first segment of the path
 	proxyToken bool
 	proxied    *places // requests in progress
 	backends   *http.Transport
@@ -118,10 +119,9 @@ type route struct {
 }
 
 const (
-	heartbeatInterval = 15 * time.Second
-	maxStreams        = 1024
-	maxPolls          = 1024
-	maxWaits          = 4096
+	maxStreams = 1024
+	maxPolls   = 1024
+	maxWaits   = 4096
 )
 
 // New returns a handler for node.
@@ -139,7 +139,7 @@ func New(node Node, opts Options) *Handler {
 		waits:    newPlaces(node, maxWaits),
 
 		sessionPlaces: newPlaces(node, maxSessions),
-		heartbeat:     heartbeatInterval,
+		heartbeat:     httpwire.HeartbeatInterval,
 		writeTimeout:  10 * time.Second,
 		timeout:       requestTimeout,
 		idle:          idleTimeout,
@@ -278,12 +278,8 @@ func (h *Handler) checkOpen(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// leaderHeader is for clients that know several agents: the number of milliseconds without a
-// leader after which the agent refuses the request, so that another agent can do it.
-const leaderHeader = "X-Leader-Within"
-
 func (h *Handler) awaitLeader(r *http.Request) error {
-	within, err := strconv.ParseUint(r.Header.Get(leaderHeader), 10, 31)
+	within, err := strconv.ParseUint(r.Header.Get(httpwire.LeaderHeader), 10, 31)
 	if err != nil {
 		return nil
 	}
@@ -326,7 +322,7 @@ func (h *Handler) limits(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		if err := decodeStrict(body, &limits); err != nil {
+		if err := httpwire.DecodeStrict(body, &limits); err != nil {
 			return invalid("%w", err)
 		}
 		if err := h.node.SetLimits(ctx, limits); err != nil {
@@ -371,10 +367,6 @@ func replyRevision(w http.ResponseWriter, revision kv.Revision, err error) error
 	return nil
 }
 
-// revisionHeader carries the revision of the key that was read, of the change that was made,
-// or, after a conflict, the one that the key is at.
-const revisionHeader = "X-Revision"
-
 func setRevision(w http.ResponseWriter, r kv.Revision) {
-	w.Header().Set(revisionHeader, strconv.FormatUint(uint64(r), 10))
+	w.Header().Set(httpwire.RevisionHeader, strconv.FormatUint(uint64(r), 10))
 }

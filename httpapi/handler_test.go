@@ -101,15 +101,15 @@ func TestRoutes(t *testing.T) {
 }
 
 func TestHead(t *testing.T) {
-	srv, c := serve(t, New(newFake(t), Options{}), "")
+	srv, _ := serve(t, New(newFake(t), Options{}), "")
 	for _, path := range []string{"/", "/nodes", "/peers"} {
-		get, err := c.http.Get(srv.URL + path)
+		get, err := srv.Client().Get(srv.URL + path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		body, _ := io.ReadAll(get.Body)
 		get.Body.Close()
-		head, err := c.http.Head(srv.URL + path)
+		head, err := srv.Client().Head(srv.URL + path)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,77 +8,13 @@ import (
 	"math"
 	"net/http"
 	"strconv"
-	"unicode/utf8"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/kv"
-)
-
-const (
-	createdHeader   = "X-Created-Revision"
-	ttlHeader       = "X-TTL" // milliseconds that are left
-	ephemeralHeader = "X-Ephemeral"
-	deletedHeader   = "X-Deleted" // number of keys
 )
 
 // maxNames bounds the names in one reply, in bytes.
 const maxNames = 32 << 20
-
-// Value is bytes in JSON: a string if they are UTF-8, else {"base64": "…"}. It decodes both.
-type Value []byte
-
-type base64Value struct {
-	Base64 *[]byte `json:"base64"`
-}
-
-// MarshalJSON encodes v.
-func (v Value) MarshalJSON() ([]byte, error) {
-	if utf8.Valid(v) {
-		text, err := json.Marshal(string(v))
-		if len(text) <= maxReply/2 { // otherwise most of it is escaped
-			return text, err
-		}
-	}
-	return json.Marshal(base64Value{(*[]byte)(&v)})
-}
-
-// UnmarshalJSON decodes v.
-func (v *Value) UnmarshalJSON(data []byte) error {
-	if len(data) > 0 && data[0] == '"' {
-		var text string
-		err := json.Unmarshal(data, &text)
-		*v = Value(text)
-		return err
-	}
-	var b base64Value
-	if err := decodeStrict(data, &b); err != nil || b.Base64 == nil {
-		return errors.New(`a value is a string, or {"base64": "…"}`)
-	}
-	*v = *b.Base64
-	return nil
-}
-
-// Entry is one key in a [Listing]. Its fields mean the same as those of [kv.Entry].
-type Entry struct {
-	Key       string      `json:"key"`
-	Value     Value       `json:"value"`
-	Revision  kv.Revision `json:"revision"`
-	Created   kv.Revision `json:"created"`
-	TTL       Millis      `json:"ttl_ms,omitzero"`
-	Ephemeral bool        `json:"ephemeral,omitempty"`
-}
-
-// NewEntry returns e as the API encodes it.
-func NewEntry(e kv.Entry) Entry {
-	return Entry{e.Key, e.Value, e.Revision, e.Created, Millis(e.TTL), e.Ephemeral}
-}
-
-// Listing is the reply to GET /data?values=true: a [kv.Page].
-type Listing struct {
-	Revision kv.Revision `json:"revision"`
-	Entries  []Entry     `json:"entries"`
-	// Next is the parameter "after" for the next page, "" if this is the last one.
-	Next string `json:"next,omitempty"`
-}
 
 // keys serves /data.
 func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
@@ -165,7 +101,7 @@ func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	w.Header().Set(deletedHeader, strconv.Itoa(deleted))
+	w.Header().Set(httpwire.DeletedHeader, strconv.Itoa(deleted))
 	return replyRevision(w, revision, nil)
 }
 
@@ -194,13 +130,13 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request) error {
 	setRevision(w, entry.Revision) // 0 of a key that does not exist
 	header := w.Header()
 	if entry.Revision != 0 {
-		header.Set(createdHeader, strconv.FormatUint(uint64(entry.Created), 10))
+		header.Set(httpwire.CreatedHeader, strconv.FormatUint(uint64(entry.Created), 10))
 	}
 	if entry.TTL != 0 {
-		header.Set(ttlHeader, strconv.FormatInt(entry.TTL.Milliseconds(), 10))
+		header.Set(httpwire.TTLHeader, strconv.FormatInt(entry.TTL.Milliseconds(), 10))
 	}
 	if entry.Ephemeral {
-		header.Set(ephemeralHeader, "true")
+		header.Set(httpwire.EphemeralHeader, "true")
 	}
 	writeBytes(w, entry.Value)
 	return nil

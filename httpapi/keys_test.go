@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 )
@@ -258,7 +260,7 @@ func TestErrorReplies(t *testing.T) {
 				t.Errorf("%v has the text %q", tt.err, p.Error)
 			}
 		}
-		known := decodeError(problem{Reason: tt.reason}) // what a program can match
+		known := httpwire.DecodeError(tt.reason) // what a program can match
 		_, setErr := c.Set(t.Context(), "k", nil, WriteOptions{})
 		_, getErr := c.Get(t.Context(), "k")
 		for _, err := range []error{setErr, getErr} {
@@ -415,7 +417,7 @@ func FuzzKey(f *testing.F) {
 			return
 		}
 		for _, route := range []string{"/data", "/watches"} {
-			line := "POST " + namePath(route+"/", key) + "?rev=1 HTTP/1.1\r\nHost: localhost\r\n\r\n"
+			line := "POST " + route + "/" + url.PathEscape(key) + "?rev=1 HTTP/1.1\r\nHost: localhost\r\n\r\n"
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(line)))
 			if err != nil {
 				t.Fatalf("%q: %v", line, err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
@@ -19,11 +20,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
-)
-
-const (
-	tokenHeader    = "X-Token"
-	positionHeader = "X-Position"
 )
 
 // enter takes a slot and waits until it holds.
@@ -41,7 +37,7 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	if request.Kind == statepb.QueueName_LOCK {
 		request.Limit = max(request.Limit, 1)
 	} else if timeout == 0 {
-		timeout = clusterTimeout // joining does not wait for others
+		timeout = httpwire.ClusterTimeout // joining does not wait for others
 	}
 	var err error
 	if request.Data, err = q.readInto(&q.waitingBodies, w, r, p, MaxValue); err != nil {
@@ -69,9 +65,9 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 		q.abandon(slot)
 		return nil
 	}
-	w.Header().Set(tokenHeader, strconv.FormatUint(slot.Token, 10))
-	w.Header().Set(positionHeader, strconv.Itoa(slot.Position))
-	w.Header().Set(sessionHeader, strconv.FormatUint(slot.Session, 10))
+	w.Header().Set(httpwire.TokenHeader, strconv.FormatUint(slot.Token, 10))
+	w.Header().Set(httpwire.PositionHeader, strconv.Itoa(slot.Position))
+	w.Header().Set(httpwire.SessionHeader, strconv.FormatUint(slot.Session, 10))
 	replyRevision(w, revision, nil)
 	// Once the reply is sent the client may rely on it, and close the connection.
 	if err := rc.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
@@ -89,16 +85,16 @@ func (q *queueRequest) take(ctx context.Context, request queue.Request) (Slot, k
 	defer done()
 	taken, err := s.slots.Enter(ctx, request)
 	if errors.Is(err, queue.ErrTaken) {
-		all, readErr := q.read(ctx)
+		own, revision, readErr := q.readOwn(ctx)
 		if readErr != nil {
 			return Slot{}, 0, readErr
 		}
-		i := slices.IndexFunc(all.Slots, func(s Slot) bool { return s.Self && s.member == request.Member })
-		if i >= 0 && all.Slots[i].limit != request.Limit {
-			return Slot{}, 0, notDone(&queue.LimitError{Wanted: request.Limit, Actual: all.Slots[i].limit})
+		i := slices.IndexFunc(own, func(s ownSlot) bool { return s.member == request.Member })
+		if i >= 0 && own[i].limit != request.Limit {
+			return Slot{}, 0, notDone(&queue.LimitError{Wanted: request.Limit, Actual: own[i].limit})
 		}
-		if i >= 0 && all.Slots[i].Holds && !all.Slots[i].Revoked {
-			return all.Slots[i], all.Revision, nil
+		if i >= 0 && own[i].Holds && !own[i].Revoked {
+			return own[i].Slot, revision, nil
 		}
 		if i >= 0 {
 			return Slot{}, 0, err
@@ -136,7 +132,7 @@ func (q *queueRequest) heldError(holder *state.Slot) error {
 
 // abandon gives up a slot that the client does not know of.
 func (q *queueRequest) abandon(s Slot) {
-	ctx, cancel := context.WithTimeout(q.Context(), clusterTimeout)
+	ctx, cancel := context.WithTimeout(q.Context(), httpwire.ClusterTimeout)
 	defer cancel()
 	if _, err := remote.Leave(ctx, q.Replica, q.name, s.Session, s.Token); err != nil {
 		q.log.Debug("giving up a slot failed; it lasts for its session's TTL", "queue", q.name.Name, "token", s.Token, "error", err)
@@ -144,14 +140,14 @@ func (q *queueRequest) abandon(s Slot) {
 }
 
 // leaveOwn gives up the requester's slots that match. The error is lock.ErrLost if there is none.
-func (q *queueRequest) leaveOwn(ctx context.Context, match func(Slot) bool) (kv.Revision, error) {
-	all, err := q.read(ctx)
+func (q *queueRequest) leaveOwn(ctx context.Context, match func(ownSlot) bool) (kv.Revision, error) {
+	own, _, err := q.readOwn(ctx)
 	if err != nil {
 		return 0, err
 	}
 	var revision uint64
-	for _, s := range all.Slots {
-		if !s.Self || !match(s) {
+	for _, s := range own {
+		if !match(s) {
 			continue
 		}
 
@@ -186,7 +182,7 @@ func (q *queueRequest) leaveAttempts(ctx context.Context, name, instead string) 
 		}
 		members[queue.MemberName(name, n)] = true
 	}
-	_, err := q.leaveOwn(ctx, func(s Slot) bool { return members[s.member] })
+	_, err := q.leaveOwn(ctx, func(s ownSlot) bool { return members[s.member] })
 	if errors.Is(err, lock.ErrLost) {
 		return nil
 	}
@@ -215,7 +211,7 @@ func (q *queueRequest) leave(w http.ResponseWriter, r *http.Request) error {
 		revision, err = remote.Leave(ctx, q.Replica, q.name, q.by.session, token)
 	default:
 		var left kv.Revision
-		left, err = q.leaveOwn(ctx, func(s Slot) bool {
+		left, err = q.leaveOwn(ctx, func(s ownSlot) bool {
 			return (token == 0 || s.Token == token) && (name == "" || s.Name == name) && (attempt == 0 || s.member == queue.MemberName(name, attempt))
 		})
 		revision = uint64(left)

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -263,10 +264,10 @@ func FuzzOwner(f *testing.F) {
 // TestClientInvalidReplies: the client reports replies that do not come from a kith agent.
 func TestClientInvalidReplies(t *testing.T) {
 	_, c := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Write([]byte("{}")) }), "")
-	if _, err := c.Session(t.Context(), SessionOptions{}); !errors.Is(err, errInvalidReply) {
+	if _, err := c.Session(t.Context(), SessionOptions{}); !errors.Is(err, httpwire.ErrInvalidReply) {
 		t.Errorf("session: %v", err)
 	}
-	if _, _, err := c.Owners(t.Context(), "k"); !errors.Is(err, errInvalidReply) {
+	if _, _, err := c.Owners(t.Context(), "k"); !errors.Is(err, httpwire.ErrInvalidReply) {
 		t.Errorf("owners: %v", err)
 	}
 }
@@ -291,7 +292,7 @@ func TestLockOutlivesConnectionAfterReply(t *testing.T) {
 	ctx = context.WithValue(ctx, connKey{}, newConn(nil, keeper))
 	r := httptest.NewRequestWithContext(ctx, "POST", "/locks/k", nil)
 	r.Host, r.RemoteAddr = "localhost", "127.0.0.1:50000"
-	r.Header.Set(clientHeader, "a")
+	r.Header.Set(httpwire.ClientHeader, "a")
 	w := hangUp{httptest.NewRecorder(), cancel}
 	h.ServeHTTP(w, r)
 	for _, s := range keeper.sessions {

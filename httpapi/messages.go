@@ -6,32 +6,20 @@ import (
 	"errors"
 	"iter"
 	"net/http"
-	"net/textproto"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 )
 
 const (
-	// MaxMessage bounds the body of a message, in bytes.
-	MaxMessage = 16 << 20
 	// maxCall bounds the timeout of a call.
 	maxCall = time.Hour
-	// messagePrefix begins the names of HTTP headers that are headers of a message, except for sharedHeaders.
-	messagePrefix = "X-Message-"
-	// roundTripHeader has the number of milliseconds between the request to the peer and its reply, and peerHeader the
-	// name of the peer.
-	roundTripHeader = "X-Round-Trip"
-	peerHeader      = "X-Peer"
 )
-
-// sharedHeaders have the same name and meaning in HTTP and in a message.
-var sharedHeaders = []string{transport.ContentType, transport.Traceparent, transport.Tracestate}
 
 // call serves /call/{peer}/{subject}.
 func (h *Handler) call(w http.ResponseWriter, r *http.Request) error {
@@ -62,26 +50,26 @@ func (h *Handler) exchange(w http.ResponseWriter, r *http.Request, p *parameters
 		return err
 	}
 	defer release()
-	ctx, cancel := context.WithTimeout(r.Context(), min(cmp.Or(timeout, clusterTimeout), maxCall))
+	ctx, cancel := context.WithTimeout(r.Context(), min(cmp.Or(timeout, httpwire.ClusterTimeout), maxCall))
 	defer cancel()
-	options := []transport.CallOption{transport.WithHeader(messageHeaders(r.Header))}
+	options := []transport.CallOption{transport.WithHeader(httpwire.MessageHeaders(r.Header))}
 	if failFast {
 		options = append(options, transport.FailFast())
 	}
 	began := time.Now()
 	reply, err := send(ctx, body, options...)
-	w.Header().Set(roundTripHeader, strconv.FormatFloat(float64(time.Since(began).Microseconds())/1000, 'f', 3, 64))
+	w.Header().Set(httpwire.RoundTripHeader, strconv.FormatFloat(float64(time.Since(began).Microseconds())/1000, 'f', 3, 64))
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(max(h.writeTimeout, h.timeout)))
 	if err != nil {
 		return err
 	}
 	for name, value := range reply.Header {
 		if isHTTPHeader(name, value) {
-			w.Header().Set(httpHeader(name), value)
+			w.Header().Set(httpwire.HTTPHeader(name), value)
 		}
 	}
 	if reply.Peer != "" {
-		w.Header().Set(peerHeader, reply.Peer)
+		w.Header().Set(httpwire.PeerHeader, reply.Peer)
 	}
 	writeBytes(w, reply.Body)
 	return nil
@@ -91,39 +79,6 @@ func (h *Handler) exchange(w http.ResponseWriter, r *http.Request, p *parameters
 func isHTTPHeader(name, value string) bool {
 	return name != "" && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, c) }) &&
 		!strings.ContainsFunc(value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f })
-}
-
-// httpHeader returns the name in HTTP of a header of a message.
-func httpHeader(name string) string {
-	if slices.ContainsFunc(sharedHeaders, func(shared string) bool { return strings.EqualFold(name, shared) }) {
-		return name
-	}
-	return messagePrefix + name
-}
-
-// messageHeaders returns the headers of a message from those in HTTP, nil if there are none.
-func messageHeaders(from http.Header) transport.Header {
-	header := transport.Header{}
-	for _, name := range sharedHeaders {
-		if value := from.Get(name); value != "" {
-			header[name] = value
-		}
-	}
-	prefix := textproto.CanonicalMIMEHeaderKey(messagePrefix)
-	for name, values := range from {
-		if rest, ok := strings.CutPrefix(name, prefix); ok && rest != "" && len(values) > 0 {
-			header[strings.ToLower(rest)] = values[0]
-		}
-	}
-	if len(header) == 0 {
-		return nil
-	}
-	return header
-}
-
-// published is the reply to POST /publish/{topic}.
-type published struct {
-	Reached int `json:"reached"`
 }
 
 // publish serves /publish/{topic}.
@@ -137,32 +92,11 @@ func (h *Handler) publish(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	reached, err := h.node.Publish(ctx, keyOf(r), body, transport.WithHeader(messageHeaders(r.Header)))
+	reached, err := h.node.Publish(ctx, keyOf(r), body, transport.WithHeader(httpwire.MessageHeaders(r.Header)))
 	if err != nil {
 		return err
 	}
-	return reply(w, published{reached})
-}
-
-// Kinds of [Publication].
-const (
-	PublicationMessage = "message"
-	// PublicationLag: messages are missing at this position.
-	PublicationLag = "lag"
-	// PublicationReady: all reachable peers know of the subscription, so that every later message arrives.
-	PublicationReady = "ready"
-)
-
-// Publication is one event of the stream of /subscribe, which is named after its Kind.
-type Publication struct {
-	Kind string `json:"kind"`
-	// Peer is the publisher. Of a lag it is "" if this stream was read too slowly.
-	Peer   string           `json:"peer,omitempty"`
-	Topic  string           `json:"topic,omitempty"`
-	Header transport.Header `json:"header,omitempty"`
-	Body   *Value           `json:"body,omitempty"` // of a message
-	// Lost is the number of missing messages, 0 if it is unknown.
-	Lost uint64 `json:"lost,omitempty"`
+	return reply(w, httpwire.Published{Reached: reached})
 }
 
 // readyTimeout bounds how long a subscriber waits for peers that do not answer.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
@@ -219,11 +220,11 @@ func TestMessageRefusals(t *testing.T) {
 			if !ok || reply.Code != tt.code || outcome.Of(err) != want {
 				t.Errorf("%s: %v reaches the client as %v (%v), want %d", what, tt.err, err, outcome.Of(err), tt.code)
 			}
-			for _, known := range replyErrors {
-				if !errors.Is(tt.err, known.err) {
+			for _, known := range httpwire.ReplyErrors {
+				if !errors.Is(tt.err, known.Err) {
 					continue
 				}
-				if !errors.Is(err, known.err) {
+				if !errors.Is(err, known.Err) {
 					t.Errorf("%s: %v reaches the client as %v", what, tt.err, err)
 				}
 				break // the first match counts

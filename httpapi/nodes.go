@@ -11,90 +11,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
-
-// StatusAbsent is the [NodeInfo.Status] of a listed peer that this node has never seen. The
-// other statuses are the words of [membership.Status].
-const StatusAbsent = "absent"
-
-// Kinds of [NodeChange] for the list of peers. The others are the words of [membership.ChangeKind].
-const (
-	ListAdded   = "added"
-	ListRemoved = "removed"
-	ListChanged = "changed"
-)
-
-// Nodes is the reply to GET /nodes: the listed peers merged with the members that gossip knows.
-type Nodes struct {
-	Cluster string `json:"cluster"`
-	Self    string `json:"self"` // the name of the node that answers
-	// PeersError is why the newest content of the peers file is not in force, "" if it is.
-	PeersError string `json:"peers_error,omitempty"`
-	// Nodes are sorted by PID, those without one last, then by name.
-	Nodes []NodeInfo `json:"nodes"`
-}
-
-// NodeInfo is a member of the cluster, a listed peer, or both.
-type NodeInfo struct {
-	// PID is what the node claims; before it was seen, what the list says.
-	PID     uint32 `json:"pid"`
-	Name    string `json:"name"`
-	Address string `json:"address"` // the control address, host:port
-	// Status is alive, leaving, left, failed or absent.
-	Status string `json:"status"`
-	Self   bool   `json:"self"`
-	// InPeersFile is whether the list of peers has the node. FilePID and FileAddress are
-	// those of the list where the node has others.
-	InPeersFile bool   `json:"in_peers_file"`
-	FilePID     uint32 `json:"file_pid,omitempty"`
-	FileAddress string `json:"file_address,omitempty"`
-	// Incarnation differs between one start of the node and the next.
-	Incarnation membership.Incarnation `json:"incarnation,omitzero"`
-	Version     string                 `json:"version,omitempty"`
-	// RTT is an estimate of the round trip from the answering node, 0 without one.
-	RTT Millis `json:"rtt_ms,omitzero"`
-	// Unreachable: the last attempt of the answering node to reach it failed, for Reason.
-	Unreachable bool   `json:"unreachable"`
-	Reason      string `json:"reason,omitempty"`
-	// Since is when the answering node learned Status.
-	Since time.Time         `json:"since,omitzero"`
-	Tags  map[string]string `json:"tags,omitempty"`
-}
-
-// Missing reports whether n is a listed peer that is not alive.
-func (n NodeInfo) Missing() bool {
-	return n.InPeersFile && n.Status != membership.StatusAlive.String()
-}
-
-// NodesEvent is one event of the stream of /nodes.
-type NodesEvent struct {
-	// Nodes is the state after the changes.
-	Nodes
-	// Changes since the last event, oldest first: none in the first event, and in one for
-	// another PeersError. Skipped counts those that a slow reader missed.
-	Changes []NodeChange `json:"changes"`
-	Skipped int          `json:"skipped,omitempty"`
-}
-
-// NodeChange is one change of a node, or of its entry in the list of peers.
-type NodeChange struct {
-	// Kind is a word of [membership.ChangeKind], such as "joined" or "failed", or one of
-	// [ListAdded], [ListRemoved] and [ListChanged].
-	Kind string    `json:"kind"`
-	Name string    `json:"name"`
-	Time time.Time `json:"time"` // by the clock of the answering node
-	// PID, Address, Status, Since and Reason are those after the change, Previous is the status before it.
-	PID      uint32    `json:"pid,omitempty"`
-	Address  string    `json:"address,omitempty"`
-	Status   string    `json:"status,omitempty"`
-	Previous string    `json:"previous,omitempty"`
-	Since    time.Time `json:"since,omitzero"`
-	Reason   string    `json:"reason,omitempty"`
-	// Fields are the changed fields of an entry in the list.
-	Fields []string `json:"fields,omitempty"`
-}
 
 // nodes serves /nodes.
 func (h *Handler) nodes(w http.ResponseWriter, r *http.Request) error {
@@ -204,10 +124,10 @@ type nodesState struct {
 // apply applies u and returns the event for it, without a name if nothing has changed.
 func (s *nodesState) apply(u nodesUpdate, node Node, now time.Time) (name string, event NodesEvent) {
 	status := node.Status()
-	name, event.Changes = eventChange, []NodeChange{}
+	name, event.Changes = httpwire.EventChange, []NodeChange{}
 	if u.view != nil {
 		if !s.begun {
-			name, s.begun, s.list = eventView, true, node.Peers()
+			name, s.begun, s.list = httpwire.EventView, true, node.Peers()
 		}
 		s.members, event.Skipped = u.view.Members, u.view.Skipped
 		for _, c := range u.view.Changes {

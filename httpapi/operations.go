@@ -1,21 +1,12 @@
 package httpapi
 
 import (
-	"context"
-	"fmt"
-	"io"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/raft/state"
 )
-
-// Leader is the reply to POST /leader.
-type Leader struct {
-	Leader string `json:"leader"` // name, "" if there is none
-}
 
 // backup serves /backup.
 func (h *Handler) backup(w http.ResponseWriter, r *http.Request) error {
@@ -91,31 +82,4 @@ func (h *Handler) appliedLimits(set kith.Limits) kith.Limits {
 		set.Sessions, set.Events = l.GetSessions(), l.GetEvents()
 	})
 	return set
-}
-
-// Backup writes a copy of the replicated state to w, as [kith.Node.Backup] does. It blocks until the copy is complete or ctx ends.
-func (c *Client) Backup(ctx context.Context, w io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	resp, err := c.open(ctx, clientRequest{op: "back up", path: "/backup"})
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("httpapi: the backup from %s is incomplete: %w", c.URL(), causeOr(ctx, err))
-	}
-	return nil
-}
-
-// TransferLeader makes the voter with this name the leader, or any other one if name is "", and returns the name of the leader. See
-// [kith.Node.TransferLeader].
-func (c *Client) TransferLeader(ctx context.Context, name string) (leader string, err error) {
-	var now Leader
-	r := clientRequest{op: "transfer leadership", name: name, method: http.MethodPost, path: "/leader", repeatable: name != ""}
-	if name != "" {
-		r.query = url.Values{"name": {name}}
-	}
-	_, err = c.decode(ctx, r, &now)
-	return now.Leader, err
 }

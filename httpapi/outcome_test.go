@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/remote"
@@ -70,7 +72,7 @@ func TestPartialRelease(t *testing.T) {
 	}
 
 	server, _ := serve(t, New(&losesMajority{Node: node}, Options{}), "")
-	r := send(t, server.URL, http.MethodDelete, "/locks/k", "", clientHeader, "twice")
+	r := send(t, server.URL, http.MethodDelete, "/locks/k", "", httpwire.ClientHeader, "twice")
 	r.wantError(t, "release", http.StatusGatewayTimeout, "no quorum", outcome.Unknown)
 	if n := slotsOf(t, node, "k"); n != 1 {
 		t.Errorf("%d slots are left", n)
@@ -97,14 +99,9 @@ func (f refusesRelease) RoundTrip(r *http.Request) (*http.Response, error) {
 // A release that continues in the background must not report that nothing will change.
 func TestReleaseInBackgroundIsUnknown(t *testing.T) {
 	addr, node, _ := oneNode(t)
-	c, err := NewClient(addr, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
 
 	var refuse atomic.Bool
-	c.http.Transport = refusesRelease{c.http.Transport, &refuse}
+	c := newClient(t, addr, "", client.WithTransport(refusesRelease{plainClient(t).Transport, &refuse}))
 	s, err := c.Session(t.Context(), SessionOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -18,23 +18,15 @@ import (
 	"unicode"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/kv"
-)
-
-// MaxValue and MaxTxnBody bound the body of a request with a value and with a transaction, in
-// bytes. The limits of the cluster may be lower.
-const (
-	MaxValue   = 1 << 20
-	MaxTxnBody = 12 << 20
 )
 
 const (
 	// maxBodies bounds the bodies of all requests in progress, in bytes.
 	maxBodies = 64 << 20
-	// clusterTimeout is how long a request waits for the cluster unless the client sets another time, which is at
-	// most maxTimeout. Clients wait a little longer for a reply, so that they learn the reason from the agent.
-	clusterTimeout = 8 * time.Second
-	maxTimeout     = 25 * time.Second
+	// maxTimeout bounds how long a client can make a request wait for the cluster.
+	maxTimeout = 25 * time.Second
 )
 
 // parameters are those in the query of a request. err is the first fault. Unknown parameters
@@ -141,7 +133,7 @@ func (p *parameters) conditions() (all []kv.Condition) {
 // context returns the context of a request that the cluster answers, with the parameter timeout. It ends with the
 // request at the latest. It is called after all parameters were read, and fails if one has a fault.
 func (p *parameters) context(r *http.Request) (context.Context, error) {
-	timeout := cmp.Or(p.duration("timeout"), clusterTimeout)
+	timeout := cmp.Or(p.duration("timeout"), httpwire.ClusterTimeout)
 	if p.err != nil {
 		return nil, p.err
 	}
@@ -219,7 +211,7 @@ func (h *Handler) readInto(memory *atomic.Int64, w http.ResponseWriter, r *http.
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		err = fmt.Errorf("%w: the body has more than %d bytes", kv.ErrTooLarge, limit)
 	} else if errors.Is(err, os.ErrDeadlineExceeded) {
-		err = fmt.Errorf("%w: the body is incomplete", errTimeout)
+		err = fmt.Errorf("%w: the body is incomplete", httpwire.ErrTimeout)
 	} else {
 		err = fmt.Errorf("%w: the body is incomplete: %w", kv.ErrInvalid, err)
 	}

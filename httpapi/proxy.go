@@ -5,11 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/http/httputil"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/proxy"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/redact"
@@ -34,10 +31,11 @@ type Proxy struct {
 // The target is a URL, or "group:NAME": then it is the address that the leader of the group has published as its data, a
 // URL or host:port. The rest of the path is appended to the target's.
 func NewProxy(path, target string) (Proxy, error) {
-	segment, ok := strings.CutPrefix(path, "/")
-	if !ok || segment == "" || strings.ContainsFunc(segment, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`/\%?#`, r) }) || strings.Trim(segment, ".") == "" {
+	if !proxy.ValidPath(path) {
 		return Proxy{}, fmt.Errorf("httpapi: a proxy needs a path with one segment, such as /admin, not %q", redact.Value(path))
 	}
+
+	segment := path[1:]
 	if slices.ContainsFunc(routes(), func(rt route) bool { first, _ := cutPath(rt.Path); return first == segment }) {
 		return Proxy{}, fmt.Errorf("httpapi: a proxy cannot replace %s, a path of the API", path)
 	}
@@ -47,32 +45,22 @@ func NewProxy(path, target string) (Proxy, error) {
 		}
 		return Proxy{segment: segment, leaderOf: group}, nil
 	}
-	address, err := parseTarget(target)
+	address, err := proxy.ParseTarget(target)
 	if err != nil {
 		return Proxy{}, fmt.Errorf("httpapi: invalid target of a proxy (want a URL, host:port or group:NAME): %w", err)
 	}
 	return Proxy{segment: segment, target: address}, nil
 }
 
-func parseTarget(text string) (*url.URL, error) {
-	if _, _, err := net.SplitHostPort(text); err != nil && !strings.Contains(text, "://") {
-		return nil, fmt.Errorf("%.100q is neither a URL nor host:port", redact.Value(text))
-	}
-	base, err := parseBase(text)
-	if err != nil {
-		return nil, err
-	}
-	return url.Parse(base)
-}
-
 // errNoTarget: a proxy follows a group that has no leader, or whose leader has published no address.
 var errNoTarget = errors.New("there is no server behind this path")
 
-// proxy is a Proxy of one handler.
-type proxy struct {
+// proxyRoute is a Proxy of one handler.
+type proxyRoute struct {
 	Proxy
 	*Handler
-	current atomic.Pointer[proxyTarget]
+	forwarder proxy.Forwarder
+	current   atomic.Pointer[proxyTarget]
 }
 
 // proxyTarget is where a proxy forwards requests, or why it does not.
@@ -88,20 +76,28 @@ func (h *Handler) addProxies(all []Proxy) {
 	if len(all) == 0 {
 		return
 	}
-	h.proxies, h.proxied, h.auth.pages = map[string]*proxy{}, newPlaces(h.node, maxProxied), true
-	h.backends = &http.Transport{
-		DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext, TLSHandshakeTimeout: 10 * time.Second,
-		IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 64, DisableCompression: true,
+	h.proxies, h.proxied, h.auth.pages = map[string]*proxyRoute{}, newPlaces(h.node, maxProxied), true
+	h.backends = proxy.NewTransport()
+	hasClusterToken := func(r *http.Request) bool {
+		_, ok := h.auth.tokenOf(r)
+		return ok
 	}
+
 	for _, each := range all {
-		p := &proxy{Proxy: each, Handler: h}
+		p := &proxyRoute{Proxy: each, Handler: h}
+		p.forwarder = proxy.Forwarder{
+			Prefix:          "/" + each.segment,
+			Transport:       h.backends,
+			HasClusterToken: hasClusterToken,
+			ErrorLog:        h.errorLog,
+		}
 		p.current.Store(&proxyTarget{each.target, fmt.Errorf("%w yet: it follows the group %q", errNoTarget, each.leaderOf)})
 		h.proxies[each.segment] = p
 	}
 }
 
 // serve forwards a request.
-func (p *proxy) serve(w http.ResponseWriter, r *http.Request) error {
+func (p *proxyRoute) serve(w http.ResponseWriter, r *http.Request) error {
 	if !isOwner(r) {
 		err := p.auth.checkPlace(r, false)
 		if err == nil && p.proxyToken {
@@ -114,7 +110,7 @@ func (p *proxy) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := p.checkOpen(w, r); err != nil {
 		return err
 	}
-	if slices.Contains(strings.FieldsFunc(r.URL.Path, func(c rune) bool { return c == '/' || c == '\\' }), "..") {
+	if proxy.Escapes(r.URL.Path) {
 		return refuse(http.StatusBadRequest, `the path contains ".."`)
 	}
 	target := p.current.Load()
@@ -126,71 +122,16 @@ func (p *proxy) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
+
 	liftTimeouts(w)
-	var sent atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }}
-	forward := httputil.ReverseProxy{
-		Transport:      p.backends,
-		Rewrite:        func(pr *httputil.ProxyRequest) { p.rewrite(pr, target.url) },
-		ModifyResponse: func(resp *http.Response) error { p.redirect(resp, target.url); return nil },
-		FlushInterval:  -1, // streams pass, also those of a known length
-		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			err = fmt.Errorf("the server behind /%s has not replied: %v", p.segment, causeOr(r.Context(), err))
-			if sent.Load() {
-				p.fail(w, r, &outcome.Error{Outcome: outcome.Unknown, Err: err})
-			} else {
-				p.fail(w, r, refuse(http.StatusBadGateway, "%w", err))
-			}
-		},
-		ErrorLog: p.errorLog,
+	sent, err := p.forwarder.Forward(w, r, target.url)
+	switch {
+	case err == nil:
+		return nil
+	case sent:
+		return &outcome.Error{Outcome: outcome.Unknown, Err: err}
 	}
-	forward.ServeHTTP(w, r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
-	return nil
-}
-
-// rewrite makes a request one to the target. The headers about the client are those of this server, not the client's own.
-func (p *proxy) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
-	prefix, out := "/"+p.segment, pr.Out.URL
-	out.Path, out.RawPath = strings.TrimPrefix(out.Path, prefix), strings.TrimPrefix(out.RawPath, prefix)
-	exact := out.Path == ""
-	pr.SetURL(target)
-	if exact && target.Path != "" {
-		out.Path, out.RawPath = target.Path, target.RawPath // without a slash at the end
-	}
-	out.RawQuery = pr.In.URL.RawQuery // also what Go cannot parse
-	maps.DeleteFunc(pr.Out.Header, func(name string, _ []string) bool {
-		return strings.HasPrefix(strings.ToLower(strings.ReplaceAll(name, "_", "-")), "x-forwarded-") // many servers take "_" for "-"
-	})
-	pr.SetXForwarded()
-	pr.Out.Header.Set("X-Forwarded-Prefix", prefix)
-	if _, ours := p.auth.tokenOf(pr.In); ours || len(pr.In.Header["Authorization"]) > 1 { // the cluster's token is not for other servers
-		pr.Out.Header.Del("Authorization")
-	}
-	if !strings.EqualFold(pr.In.Header.Get("Upgrade"), "websocket") { // with HTTP/2, the client could use all paths of the target
-		pr.Out.Header.Del("Connection")
-		pr.Out.Header.Del("Upgrade")
-	}
-}
-
-// redirect makes a redirect to the target one to the proxy's path, unless the target has used X-Forwarded-Prefix for that.
-func (p *proxy) redirect(resp *http.Response, target *url.URL) {
-	under := func(path, prefix string) bool {
-		rest, ok := strings.CutPrefix(path, prefix)
-		return ok && (rest == "" || strings.ContainsRune("/?#", rune(rest[0])))
-	}
-	prefix, base := "/"+p.segment, target.EscapedPath()
-	to := strings.TrimPrefix(resp.Header.Get("Location"), target.Scheme+"://"+target.Host)
-	to = strings.TrimPrefix(to, resp.Request.Header.Get("X-Forwarded-Proto")+"://"+resp.Request.Header.Get("X-Forwarded-Host"))
-	if !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") {
-		return // relative, or to another server
-	}
-	if !under(to, prefix) {
-		if !under(to, base) {
-			return // outside of what the proxy offers
-		}
-		to = prefix + strings.TrimPrefix(to, base)
-	}
-	resp.Header.Set("Location", to)
+	return refuse(http.StatusBadGateway, "%w", err)
 }
 
 // runProxies keeps the targets of proxies that follow groups up to date until ctx ends.
@@ -210,7 +151,7 @@ func (h *Handler) runProxies(ctx context.Context) {
 }
 
 // follow keeps the target at the address of the group's leader until ctx ends.
-func (p *proxy) follow(ctx context.Context) {
+func (p *proxyRoute) follow(ctx context.Context) {
 	q := queueRequest{Handler: p.Handler, Replica: p.node.Sys(), name: &statepb.QueueName{Kind: statepb.QueueName_GROUP, Name: p.leaderOf}}
 	for ctx.Err() == nil {
 		for group, err := range q.watch(ctx) {
@@ -228,7 +169,7 @@ func leaderTarget(group Queue) *proxyTarget {
 		return &proxyTarget{err: fmt.Errorf("%w: the group %q has no members", errNoTarget, group.Name)}
 	}
 	leader := group.Slots[0]
-	target, err := parseTarget(strings.TrimSpace(string(leader.Data)))
+	target, err := proxy.ParseTarget(strings.TrimSpace(string(leader.Data)))
 	if err != nil {
 		err = fmt.Errorf("%w: the data of %s, which leads the group %q, is no address: %w", errNoTarget, cmp.Or(leader.Node, leader.Name), group.Name, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -18,60 +19,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 )
-
-// Queue is a lock or a group with its holders, waiters or members: the reply to GET
-// /locks/{key} and /groups/{group} with explain=true, and the event of their streams.
-type Queue struct {
-	Name string `json:"name"`
-	// Limit is how many slots hold at a time; 0 if all do, and in an empty queue.
-	Limit int `json:"limit"`
-	// Revision is that of the last change of anything with this name.
-	Revision kv.Revision `json:"revision"`
-	// Slots are in the order of the queue. The first one of a group leads.
-	Slots []Slot `json:"slots"`
-	// Omitted is the number of slots that the request did not ask for.
-	Omitted int `json:"omitted,omitempty"`
-}
-
-// Slot is one position in a [Queue].
-type Slot struct {
-	Position int    `json:"position"` // 0 is the head
-	Name     string `json:"name"`
-	// Node is the node that holds the slot, or that opened the session of Client. Client is
-	// "" for slots of the node itself.
-	Node   string `json:"node,omitempty"`
-	Client string `json:"client,omitempty"`
-	// Token is the fencing token, which identifies the slot.
-	Token uint64 `json:"token"`
-	// Session is the session that the slot ends with.
-	Session uint64 `json:"session"`
-	Data    Value  `json:"data,omitempty"`
-	// DataOmitted: the slot has data, which was left out because the request did not ask for it, or the slots before it have too much. A
-	// request with its token returns it.
-	DataOmitted bool `json:"data_omitted,omitempty"`
-	// Age is the time since the slot was taken.
-	Age Millis `json:"age_ms"`
-	// TTL is how long the slot lasts at most after its holder has died.
-	TTL Millis `json:"ttl_ms,omitzero"`
-	// Holds is false for those that wait for a lock.
-	Holds bool `json:"holds,omitempty"`
-	// Revoked: the holder was asked to release the slot and has not done so yet.
-	Revoked bool `json:"revoked,omitempty"`
-	// Self: the slot belongs to the client that asks.
-	Self bool `json:"self,omitempty"`
-
-	member string // its name in the replicated state
-	limit  uint64 // with which it was taken
-}
-
-// Find returns the slot with the token, false if there is none.
-func (q Queue) Find(token uint64) (Slot, bool) {
-	i := slices.IndexFunc(q.Slots, func(s Slot) bool { return s.Token == token })
-	if i < 0 {
-		return Slot{}, false
-	}
-	return q.Slots[i], true
-}
 
 const (
 	// maxSlots bounds the slots in one description of a queue. The client's own slots come on top, up to the same number.
@@ -110,7 +57,7 @@ func (f filter) apply(q *Queue) {
 }
 
 // shorten leaves out what makes q too long for one reply, and all data if maxData is 0.
-func (q *Queue) shorten(maxData int) {
+func shorten(q *Queue, maxData int) {
 	all, data := q.Slots, 0
 	q.Slots = make([]Slot, 0, min(len(all), 2*maxSlots))
 	for _, s := range all {
@@ -131,7 +78,7 @@ func newSlot(m *state.Machine, s *state.Slot) (slot Slot, client string) {
 	session, _ := m.Session(s.Session)
 	return Slot{
 		Name: i.Name, Node: i.Node, Client: decodeOwner(i.Client).name, Token: i.Token, Session: s.Session,
-		Data: i.Data, Age: Millis(i.Age), TTL: Millis(time.Duration(session.TTL) * time.Millisecond), Revoked: i.Revoked, member: s.Member, limit: s.Limit,
+		Data: i.Data, Age: Millis(i.Age), TTL: Millis(time.Duration(session.TTL) * time.Millisecond), Revoked: i.Revoked,
 	}, i.Client
 }
 
@@ -185,6 +132,32 @@ func (q *queueRequest) read(ctx context.Context) (Queue, error) {
 		return Queue{}, err
 	}
 	return q.local()
+}
+
+// ownSlot is a slot of the requester, with the details that clients do not see.
+type ownSlot struct {
+	Slot
+	member string // its name in the replicated state
+	limit  uint64 // with which it was taken
+}
+
+// readOwn is like read, but returns only the requester's slots, and the revision of the queue.
+func (q *queueRequest) readOwn(ctx context.Context) (own []ownSlot, revision kv.Revision, err error) {
+	if err := q.Barrier(ctx); err != nil {
+		return nil, 0, err
+	}
+
+	err = q.View(func(m *state.Machine) {
+		found, _ := m.Queue(q.name.Kind, q.name.Name)
+		all := newQueue(m, found, found.Slots, q.by, m.Time())
+		revision = all.Revision
+		for i, s := range all.Slots {
+			if s.Self {
+				own = append(own, ownSlot{s, found.Slots[i].Member, found.Slots[i].Limit})
+			}
+		}
+	})
+	return own, revision, err
 }
 
 // local returns the queue as this node has it.
@@ -243,7 +216,7 @@ func (q *queueRequest) show(w http.ResponseWriter, r *http.Request) error {
 		if data || f.token != 0 {
 			maxData = maxSlotData
 		}
-		all.shorten(maxData)
+		shorten(&all, maxData)
 		return reply(w, all)
 	}
 	names := []string{}
@@ -271,7 +244,7 @@ func (q *queueRequest) stream(w http.ResponseWriter, r *http.Request) error {
 	var last *Queue
 	return serveStream(q.Handler, w, r, func(s *eventStream, now Queue) error {
 		f.apply(&now)
-		now.shorten(maxSlotData)
+		shorten(&now, maxSlotData)
 		compare := Queue{Limit: now.Limit, Slots: slices.Clone(now.Slots)}
 		for i := range compare.Slots {
 			compare.Slots[i].Age = 0
@@ -280,7 +253,7 @@ func (q *queueRequest) stream(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 		last = &compare
-		return s.send("", eventView, now)
+		return s.send("", httpwire.EventView, now)
 	}, q.watch)
 }
 

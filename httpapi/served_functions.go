@@ -11,35 +11,13 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 )
 
 // servePath is the route of functions that clients serve.
 const servePath = "/serve/{name}"
-
-// Kinds of [FunctionEvent].
-const (
-	// FunctionReady: the node offers the function. A reply to this event withdraws it.
-	FunctionReady = "ready"
-	// FunctionCall: a call that needs a reply.
-	FunctionCall = "call"
-	// FunctionCancel: the caller of a call has gone, or its time is over. No reply is needed.
-	FunctionCancel = "cancel"
-)
-
-// FunctionEvent is one event of the stream of GET /serve/{name}, which is named after its Kind.
-type FunctionEvent struct {
-	Kind string `json:"kind"`
-	// ID identifies the call in the reply.
-	ID string `json:"id"`
-	// Peer is the calling node, Header and Body are those of its request.
-	Peer   string           `json:"peer,omitempty"`
-	Header transport.Header `json:"header,omitempty"`
-	Body   *Value           `json:"body,omitempty"`
-	// Timeout is the time until the call is canceled, 0 if it has no limit.
-	Timeout Millis `json:"timeout_ms,omitzero"`
-}
 
 // functionResult is the reply to a call, or an error.
 type functionResult struct {
@@ -171,9 +149,9 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 	return reply, err
 }
 
-// awaitServed waits until clients have replied to the calls in progress, or for drainTimeout.
+// awaitServed waits until clients have replied to the calls in progress, or for httpwire.DrainTimeout.
 func (h *Handler) awaitServed() {
-	for begun := time.Now(); h.served.Load() > 0 && time.Since(begun) < drainTimeout; {
+	for begun := time.Now(); h.served.Load() > 0 && time.Since(begun) < httpwire.DrainTimeout; {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -185,7 +163,7 @@ func (h *Handler) finishCall(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	result := functionResult{reply: transport.Message{Header: messageHeaders(r.Header), Body: body}}
+	result := functionResult{reply: transport.Message{Header: httpwire.MessageHeaders(r.Header), Body: body}}
 	if p.values.Has("error") {
 		result.err = transport.Coded(p.text("error"), errors.New(string(body)))
 	}

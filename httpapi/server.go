@@ -11,11 +11,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/redact"
 )
-
-// DefaultAddr is where an agent serves the API by default.
-const DefaultAddr = "127.0.0.1:2033"
 
 const (
 	headerTimeout   = 5 * time.Second
@@ -186,7 +184,7 @@ func waitContext(w http.ResponseWriter, r *http.Request, timeout time.Duration) 
 	if timeout == 0 {
 		return ctx, end
 	}
-	ctx, cancelTimeout := context.WithTimeoutCause(ctx, timeout, errTimeout)
+	ctx, cancelTimeout := context.WithTimeoutCause(ctx, timeout, httpwire.ErrTimeout)
 	return ctx, func() {
 		cancelTimeout()
 		end()
@@ -201,8 +199,8 @@ func waitError(ctx context.Context, err error) error {
 		return nil
 	case errors.Is(cause, errShutdown):
 		return notDone(fmt.Errorf("%w: %w", kith.ErrClosed, cause))
-	case errors.Is(cause, errTimeout) && (errors.Is(err, cause) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)):
-		return notDone(errTimeout)
+	case errors.Is(cause, httpwire.ErrTimeout) && (errors.Is(err, cause) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)):
+		return notDone(httpwire.ErrTimeout)
 	}
 	return err
 }

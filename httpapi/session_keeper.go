@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -225,7 +226,7 @@ func (k *sessionKeeper) use(o owner, c *conn) (s *session, done func(), err erro
 // keepSession lets the session that this agent keeps for the client of r last while r does, and
 // while its connection is open. The caller calls done after the request.
 func keepSession(r *http.Request) (done func()) {
-	id := r.Header.Get(clientHeader)
+	id := r.Header.Get(httpwire.ClientHeader)
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	if id == "" || !ok {
 		return func() {}

@@ -11,30 +11,18 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 )
 
 const (
-	clientHeader  = "X-Client-Id"
-	sessionHeader = "X-Session"
 	// maxClientID bounds the ID of a client, in bytes.
 	maxClientID = 256
 	// maxSessionTTL bounds the TTL of a client's session. What the client held stays for as long when it is gone.
 	maxSessionTTL = time.Hour
 )
-
-// SessionInfo is a session of a client: the reply to POST /sessions/{client}, and an element of GET /sessions.
-type SessionInfo struct {
-	// Session is its ID, the revision at which it was opened.
-	Session uint64 `json:"session"`
-	Client  string `json:"client"`
-	// TTL is how long it lasts without a renewal.
-	TTL Millis `json:"ttl_ms"`
-	// Node is the agent that renews it while the client's connections are open, "" if the client renews it.
-	Node string `json:"node,omitempty"`
-}
 
 // owner identifies a session. The cluster knows it as the session's client.
 type owner struct {
@@ -75,13 +63,13 @@ type requester struct {
 }
 
 func newRequester(r *http.Request) (req requester, err error) {
-	req = requester{id: r.Header.Get(clientHeader), addr: r.RemoteAddr}
+	req = requester{id: r.Header.Get(httpwire.ClientHeader), addr: r.RemoteAddr}
 	if req.conn, _ = r.Context().Value(connKey{}).(*conn); req.conn != nil && req.conn.owner {
 		req.addr = "local-" + req.conn.id[:8] // connections to a unix socket have no address
 	}
-	if text := r.Header.Get(sessionHeader); text != "" {
+	if text := r.Header.Get(httpwire.SessionHeader); text != "" {
 		if req.session, err = strconv.ParseUint(text, 10, 64); err != nil || req.session == 0 || req.id == "" {
-			return req, invalid("the header %s is %q: want the number of a session, and the header %s", sessionHeader, text, clientHeader)
+			return req, invalid("the header %s is %q: want the number of a session, and the header %s", httpwire.SessionHeader, text, httpwire.ClientHeader)
 		}
 	}
 	return req, checkClientID(req.id)
@@ -115,7 +103,7 @@ func (req requester) name() string { return cmp.Or(req.id, req.addr) }
 // itself, if there is one, else one that this agent keeps. The caller calls done after the request.
 func (h *Handler) useSession(ctx context.Context, req requester) (s *session, done func(), err error) {
 	if req.conn == nil {
-		return nil, nil, notDone(errNoSessions)
+		return nil, nil, notDone(httpwire.ErrNoSessions)
 	}
 	keeper := req.conn.keeper
 	kept := owner{name: req.id, node: h.node.Status().Name}
@@ -146,7 +134,12 @@ func (h *Handler) sessions(w http.ResponseWriter, r *http.Request) error {
 	err = h.node.Sys().View(func(m *state.Machine) {
 		for s := range m.Sessions() {
 			if o := decodeOwner(s.Client); s.Client != "" {
-				list = append(list, SessionInfo{s.ID, o.name, Millis(time.Duration(s.TTL) * time.Millisecond), o.node})
+				list = append(list, SessionInfo{
+					Session: s.ID,
+					Client:  o.name,
+					TTL:     Millis(time.Duration(s.TTL) * time.Millisecond),
+					Node:    o.node,
+				})
 			}
 		}
 	})
@@ -174,7 +167,7 @@ func (h *Handler) session(w http.ResponseWriter, r *http.Request) error {
 		err = checkClientID(id)
 	}
 	if err == nil && req.id != "" && req.id != id {
-		err = invalid("the header %s names another client, %q", clientHeader, req.id)
+		err = invalid("the header %s names another client, %q", httpwire.ClientHeader, req.id)
 	}
 	if err == nil && req.session == 0 && ttl > maxSessionTTL {
 		err = invalid("ttl is %v: the session of a client lasts %v at most without a renewal", ttl, maxSessionTTL)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kithtest"
 )
@@ -122,17 +125,22 @@ func (b *bubble) client(nodes ...string) *Client {
 	for _, n := range nodes {
 		bases = append(bases, "http://"+n+".localhost")
 	}
-	c, err := NewClient(strings.Join(bases, ","), "")
+	began := time.Now()
+	clock := func() time.Duration { return time.Since(began) }
+
+	c, err := client.New(strings.Join(bases, ","), "", client.WithClock(clock), client.WithTransport(b.transport()))
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	began := time.Now()
-	c.clock = func() time.Duration { return time.Since(began) }
-	c.http.Transport = hostRewriter{&http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+	return &Client{c}
+}
+
+// transport returns a transport that reaches the API of each node at NAME.localhost.
+func (b *bubble) transport() hostRewriter {
+	return hostRewriter{&http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		name, _, _ := strings.Cut(addr, ".")
 		return b.apis[name].dial(ctx)
 	}}}
-	return c
 }
 
 // hostRewriter sets the Host header to localhost, since servers without a token refuse other names.
@@ -364,13 +372,20 @@ func TestContinuedSession(t *testing.T) {
 		const ttl = 2 * time.Second
 		c := b.client("alpha")
 		defer c.Close()
-		former, err := c.Session(t.Context(), SessionOptions{ID: "a", TTL: ttl})
+
+		// The former process opens the session, and crashes before its first renewal.
+		transport := b.transport()
+		defer transport.RoundTripper.(*http.Transport).CloseIdleConnections()
+		crashed := http.Client{Transport: transport}
+		resp, err := crashed.Post("http://alpha.localhost/sessions/a?ttl=2s", "", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		former.cancel(errors.New("its process has crashed"))
+		resp.Body.Close()
+		former := resp.Header.Get(httpwire.RevisionHeader)
+
 		s, err := c.Session(t.Context(), SessionOptions{ID: "a", TTL: time.Hour})
-		if err != nil || s.Number() != former.Number() {
+		if err != nil || fmt.Sprint(s.Number()) != former {
 			t.Fatal(s, err)
 		}
 		defer s.Close(context.Background())

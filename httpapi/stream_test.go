@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -105,11 +105,11 @@ func TestStreamFormat(t *testing.T) {
 	f := newFake(t)
 	h := New(f, Options{})
 	h.heartbeat = time.Millisecond
-	srv, c := serve(t, h, "")
+	srv, _ := serve(t, h, "")
 	req, _ := http.NewRequestWithContext(t.Context(), "GET", srv.URL+"/nodes", nil)
 	req.Header.Add("Accept", "text/html")
 	req.Header.Add("Accept", "application/json;q=0.5, Text/Event-Stream;q=0.9")
-	resp, err := c.http.Do(req)
+	resp, err := srv.Client().Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -263,90 +263,11 @@ func TestStreamSkipped(t *testing.T) {
 	_, c := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s := &eventStream{w: w, rc: http.NewResponseController(w), timeout: time.Second}
 		s.open()
-		if err := s.send("", eventChange, NodesEvent{Skipped: 3}); err != nil {
+		if err := s.send("", httpwire.EventChange, NodesEvent{Skipped: 3}); err != nil {
 			t.Error(err)
 		}
 	}), "")
 	if event, err := pull(t, c.WatchNodes(t.Context()))(); err != nil || event.Skipped != 3 {
 		t.Errorf("%d changes were missed, want 3; %v", event.Skipped, err)
 	}
-}
-
-// TestEventReaderLimit: the reader refuses events over its limit, in one line or in many.
-func TestEventReaderLimit(t *testing.T) {
-	for name, tt := range map[string]struct {
-		in string
-		ok bool
-	}{
-		"fits":       {"data: " + strings.Repeat("x", 100) + "\n\n", true},
-		"long line":  {"data: " + strings.Repeat("x", 1000) + "\n\n", false},
-		"endless":    {strings.Repeat("x", 1000), false},
-		"many lines": {strings.Repeat("data: xxxxxxxx\n", 20) + "\n", false},
-	} {
-		r := &eventReader{r: bufio.NewReaderSize(strings.NewReader(tt.in), 16), received: func() {}, limit: 128}
-		_, _, err := r.next()
-		if tt.ok != (err == nil) || err != nil && (!errors.Is(err, errInvalidReply) || !strings.Contains(err.Error(), "128 bytes")) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func TestEventReader(t *testing.T) {
-	for name, tt := range map[string]struct{ in, want string }{
-		"plain":         {"event: a\ndata: 1\n\n", "a=1;"},
-		"crlf":          {"event: a\r\ndata: 1\r\n\r\n", "a=1;"},
-		"no space":      {"event:a\ndata:1\n\n", "a=1;"},
-		"two lines":     {"event: a\ndata: 1\ndata: 2\n\n", "a=1\n2;"},
-		"comment":       {": hello\n\n: again\nevent: a\ndata: 1\n\n", "a=1;"},
-		"unknown field": {"id: 7\nretry: 1\nevent: a\nfoo\ndata: 1\n\n", "a=1;"},
-		"no name":       {"data: 1\n\n", "=1;"},
-		"cut off":       {"event: a\ndata: 1\n", ""},
-		"two events":    {"event: a\ndata: 1\n\nevent: b\ndata: 2\n\n", "a=1;b=2;"},
-		"long line":     {"event: a\ndata: " + strings.Repeat("x", 70_000) + "\n\n", "a=" + strings.Repeat("x", 70_000) + ";"},
-	} {
-		r := &eventReader{r: bufio.NewReader(strings.NewReader(tt.in)), received: func() {}, limit: maxReply}
-		got := ""
-		for {
-			event, data, err := r.next()
-			if err != nil {
-				if !errors.Is(err, io.ErrUnexpectedEOF) {
-					t.Errorf("%s: %v", name, err)
-				}
-				break
-			}
-			got += event + "=" + data + ";"
-		}
-		if got != tt.want {
-			t.Errorf("%s: got %.80q, want %.80q", name, got, tt.want)
-		}
-	}
-}
-
-// FuzzEventReader: the reader ends and does not panic on any input.
-func FuzzEventReader(f *testing.F) {
-	f.Add([]byte("event: view\ndata: {\"nodes\":[]}\n\n"))
-	f.Add([]byte(": heartbeat\n\nevent: end\ndata: {\"reason\":\"x\"}\n\n"))
-	f.Add([]byte("event: change\ndata: {\"nodes\":\ndata: []}\r\n\r\n"))
-	f.Add([]byte("data\n\n\n:\n"))
-	f.Add([]byte("id: 7\nevent: written\ndata: {\"kind\":\"written\",\"key\":\"a\",\"value\":{\"base64\":\"/w==\"}}\n\n"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		lines := 0
-		read := func() *eventReader {
-			lines = 0
-			return &eventReader{r: bufio.NewReaderSize(strings.NewReader(string(data)), 16), received: func() { lines++ }, limit: maxReply}
-		}
-		for r := read(); ; {
-			if _, err := nextKnown(r, decodeChange); err != nil {
-				break
-			}
-		}
-		for r := read(); ; {
-			if _, err := nextKnown(r, decodeNodes); err != nil {
-				break
-			}
-		}
-		if lines > strings.Count(string(data), "\n") {
-			t.Errorf("%d lines were read from %q", lines, data)
-		}
-	})
 }

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"iter"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/transport"
 )
@@ -22,9 +22,6 @@ type Timeline struct {
 	Silent []string `json:"silent"`
 }
 
-// eventHappened is the name of events in the stream of /events.
-const eventHappened = "event"
-
 // timeline serves /events.
 func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "since", "timeout")
@@ -33,7 +30,7 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 		if p.err != nil {
 			return p.err
 		}
-		return serveStream(h, w, r, func(s *eventStream, e kith.TimelineEvent) error { return s.send("", eventHappened, e) },
+		return serveStream(h, w, r, func(s *eventStream, e kith.TimelineEvent) error { return s.send("", httpwire.EventHappened, e) },
 			func(ctx context.Context) iter.Seq2[kith.TimelineEvent, error] {
 				return h.node.WatchTimeline(ctx, since)
 			})
@@ -76,29 +73,4 @@ func ParseSince(text string) (time.Time, error) {
 		return time.Now().Add(-ago), nil
 	}
 	return time.Parse(time.RFC3339, text)
-}
-
-// Timeline returns what has happened in the cluster after a time, the zero time for all that the nodes remember.
-func (c *Client) Timeline(ctx context.Context, since time.Time) (t Timeline, err error) {
-	_, err = c.decode(ctx, timelineRequest(since), &t)
-	return t, err
-}
-
-// WatchTimeline returns what has happened after a time, as the agent's node has seen it, and then each new event. It ends like
-// [Client.WatchNodes].
-func (c *Client) WatchTimeline(ctx context.Context, since time.Time) iter.Seq2[kith.TimelineEvent, error] {
-	return readStream(ctx, c, timelineRequest(since), func(name, data string) (e kith.TimelineEvent, known bool, err error) {
-		if name != eventHappened {
-			return e, false, nil
-		}
-		return e, true, json.Unmarshal([]byte(data), &e)
-	})
-}
-
-func timelineRequest(since time.Time) clientRequest {
-	r := clientRequest{op: "get events", path: "/events"}
-	if !since.IsZero() {
-		r.query = url.Values{"since": {since.Format(time.RFC3339Nano)}}
-	}
-	return r
 }

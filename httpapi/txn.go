@@ -9,62 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/storage/textfile"
 	"github.com/kith-go/kith/kv"
 )
-
-// Txn is the body of POST /txn: if all conditions hold, the operations in Then are done, else
-// those in Else, as one change with one revision.
-//
-//	{"if": [{"key": "a", "revision": 5}, {"key": "b", "exists": false}, {"key": "c", "value": "x"}],
-//	 "then": [{"put": "a", "value": "1", "ttl_ms": 60000}, {"delete": "c"}],
-//	 "else": [{"get": "a"}, {"delete_prefix": "tmp/"}]}
-type Txn struct {
-	If   []TxnCondition `json:"if,omitempty"`
-	Then []TxnOp        `json:"then,omitempty"`
-	Else []TxnOp        `json:"else,omitempty"`
-}
-
-// TxnCondition is a condition on a key; exactly one of the fields beside Key is set.
-type TxnCondition struct {
-	Key string `json:"key"`
-	// Revision is the one that the key must be at; 0: it must not exist.
-	Revision *kv.Revision `json:"revision,omitempty"`
-	// Exists is whether the key must exist.
-	Exists *bool `json:"exists,omitempty"`
-	// Value is the value that the key must have.
-	Value *Value `json:"value,omitempty"`
-}
-
-// TxnOp is an operation: exactly one of Put, Delete, DeletePrefix and Get is set.
-type TxnOp struct {
-	// Put is a key to write, with Value and, if it is not 0, TTL.
-	Put   *string `json:"put,omitempty"`
-	Value *Value  `json:"value,omitempty"`
-	TTL   Millis  `json:"ttl_ms,omitzero"`
-	// Delete is a key to delete, DeletePrefix a prefix of keys to delete, which must not be empty.
-	Delete       *string `json:"delete,omitempty"`
-	DeletePrefix *string `json:"delete_prefix,omitempty"`
-	// Get is a key to read.
-	Get *string `json:"get,omitempty"`
-}
-
-// TxnResult is the reply to POST /txn. Its fields mean the same as those of [kv.TxnResult].
-type TxnResult struct {
-	Succeeded bool          `json:"succeeded"`
-	Revision  kv.Revision   `json:"revision"`
-	Results   []TxnOpResult `json:"results"`
-}
-
-// TxnOpResult is the result of one operation, a [kv.OpResult].
-type TxnOpResult struct {
-	Previous kv.Revision `json:"previous,omitzero"`
-	Deleted  int         `json:"deleted,omitzero"`
-	Found    bool        `json:"found,omitzero"`
-	Value    *Value      `json:"value,omitempty"`
-	Revision kv.Revision `json:"revision,omitzero"`
-	Created  kv.Revision `json:"created,omitzero"`
-}
 
 // maxTxnOps bounds the conditions, and the operations of each branch. It is the highest value of the cluster's limit txn_ops.
 const maxTxnOps = 4096
@@ -110,7 +58,7 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid("%w", err)
 	}
-	built, err := t.build()
+	built, err := buildTxn(t)
 	if err != nil {
 		return invalid("%w", err)
 	}
@@ -151,7 +99,7 @@ func ParseTxn(text []byte) (Txn, error) {
 		err = textfile.CheckJSONSyntax(text)
 	}
 	if err == nil {
-		err = decodeStrict(text, &t)
+		err = httpwire.DecodeStrict(text, &t)
 	}
 	if err == nil {
 		err = textfile.CheckJSON(text) // last, when the number of objects is known to be small
@@ -162,27 +110,11 @@ func ParseTxn(text []byte) (Txn, error) {
 	return Txn{If: t.If, Then: t.Then, Else: t.Else}, nil
 }
 
-// decodeStrict decodes a JSON object without unknown fields.
-func decodeStrict(text []byte, v any) error {
-	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.DisallowUnknownFields()
-
-	err := dec.Decode(v)
-	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	switch {
-	case !ok:
-		return err
-	case wrong.Field == "":
-		return fmt.Errorf(`expected an object with "if", "then" and "else", not a JSON %s`, wrong.Value)
-	}
-	return fmt.Errorf("%q cannot be a JSON %s", wrong.Field, wrong.Value)
-}
-
-// build returns t as package kv has it.
-func (t Txn) build() (*kv.Transaction, error) {
+// buildTxn returns t as package kv has it.
+func buildTxn(t Txn) (*kv.Transaction, error) {
 	built := kv.Txn()
 	for i, c := range t.If {
-		condition, err := c.build()
+		condition, err := buildCondition(c)
 		if err != nil {
 			return nil, fmt.Errorf("condition %d: %w", i+1, err)
 		}
@@ -193,7 +125,7 @@ func (t Txn) build() (*kv.Transaction, error) {
 		if i >= len(t.Then) {
 			branch, add, i = "else", built.Else, i-len(t.Then)
 		}
-		o, err := op.build()
+		o, err := buildOp(op)
 		if err != nil {
 			return nil, fmt.Errorf("operation %d of %s: %w", i+1, branch, err)
 		}
@@ -202,7 +134,7 @@ func (t Txn) build() (*kv.Transaction, error) {
 	return built, nil
 }
 
-func (c TxnCondition) build() (kv.Condition, error) {
+func buildCondition(c TxnCondition) (kv.Condition, error) {
 	var built []kv.Condition
 	if c.Revision != nil {
 		built = append(built, kv.IfRevision(*c.Revision))
@@ -225,7 +157,7 @@ func (c TxnCondition) build() (kv.Condition, error) {
 	return built[0].Of(c.Key), nil
 }
 
-func (o TxnOp) build() (kv.Op, error) {
+func buildOp(o TxnOp) (kv.Op, error) {
 	var built []kv.Op
 	if o.Put != nil {
 		if o.Value == nil {

@@ -10,49 +10,6 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// KeyChange is one event of the stream of /watches, which is named after its Kind. Its fields
-// mean the same as those of [kv.Change].
-type KeyChange struct {
-	// Kind is a word of [kv.Kind]: written, deleted, expired, resync or synced.
-	Kind      string      `json:"kind"`
-	Key       string      `json:"key,omitempty"`
-	Value     *Value      `json:"value,omitempty"` // of written
-	Revision  kv.Revision `json:"revision"`
-	Created   kv.Revision `json:"created,omitzero"`
-	Previous  kv.Revision `json:"previous,omitzero"`
-	TTL       Millis      `json:"ttl_ms,omitzero"`
-	Ephemeral bool        `json:"ephemeral,omitempty"`
-	Existing  bool        `json:"existing,omitempty"`
-	Last      bool        `json:"last,omitempty"`
-}
-
-// NewKeyChange returns c as the API encodes it.
-func NewKeyChange(c kv.Change) KeyChange {
-	k := KeyChange{
-		Kind: c.Kind.String(), Key: c.Key, Revision: c.Revision, Created: c.Created, Previous: c.Previous,
-		TTL: Millis(c.TTL), Ephemeral: c.Ephemeral, Existing: c.Existing, Last: c.Last,
-	}
-	if c.Kind == kv.Written {
-		k.Value = (*Value)(&c.Value)
-	}
-	return k
-}
-
-// change returns k as package kv has it, false for a kind that this release does not know.
-func (k KeyChange) change() (kv.Change, bool) {
-	c := kv.Change{Previous: k.Previous, Existing: k.Existing, Last: k.Last}
-	c.Key, c.Revision, c.Created, c.TTL, c.Ephemeral = k.Key, k.Revision, k.Created, time.Duration(k.TTL), k.Ephemeral
-	if k.Value != nil {
-		c.Value = *k.Value
-	}
-	for c.Kind = kv.Written; c.Kind <= kv.Synced; c.Kind++ {
-		if c.Kind.String() == k.Kind {
-			return c, true
-		}
-	}
-	return kv.Change{}, false
-}
-
 // watchKeys serves /watches.
 func (h *Handler) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	if err := requireEvents(r); err != nil {

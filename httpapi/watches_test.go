@@ -3,7 +3,6 @@ package httpapi
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -309,15 +308,5 @@ func TestClientWatchResync(t *testing.T) {
 	}
 	if !slices.Equal(kinds, []kv.Kind{kv.Resync, kv.Written, kv.Synced}) {
 		t.Errorf("got %v", kinds)
-	}
-}
-
-func TestKeyChangeUnknownKind(t *testing.T) {
-	if _, known, err := decodeChange("", `{"kind":"moved","key":"k","revision":3}`); known || err != nil {
-		t.Errorf("a newer agent's kind: %v, %v", known, err)
-	}
-	text, err := json.Marshal(NewKeyChange(kv.Change{Kind: kv.Deleted, Entry: kv.Entry{Key: "k", Revision: 3}, Previous: 2, Last: true}))
-	if want := `{"kind":"deleted","key":"k","revision":3,"previous":2,"last":true}`; err != nil || string(text) != want {
-		t.Errorf("got %s, %v", text, err)
 	}
 }

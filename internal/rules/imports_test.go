@@ -98,8 +98,11 @@ var layers = map[string][]string{
 		"internal/outcome", "internal/node/peerlist", "internal/raft/queue", "internal/raft/raftnode", "internal/storage/recovery", "internal/raft/remote", "internal/raft/replica", "internal/net/secret", "internal/raft/state",
 		"internal/raft/state/statepb", "internal/node/timeline", "kv", "lock", "membership", "peers", "transport", "transport/zmtp",
 	},
+	"internal/net/httpwire": {"internal/outcome", "internal/raft/queue", "kv", "lock", "transport"},
+	"internal/net/proxy":    {"internal/net/httpwire"},
+	"client":                {"internal/net/httpwire", "internal/node/boottime", "internal/outcome", "kv", "lock", "peers", "transport"},
 	"httpapi": {
-		".", "internal/node/boottime", "internal/doctor", "internal/net/connlimit", "internal/node/gossip", "internal/outcome", "internal/raft/queue", "internal/raft/remote", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
+		".", "client", "internal/net/httpwire", "internal/net/proxy", "internal/node/boottime", "internal/doctor", "internal/net/connlimit", "internal/node/gossip", "internal/outcome", "internal/raft/queue", "internal/raft/remote", "internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "internal/wakeup", "kv", "lock", "membership", "metrics", "peers", "transport",
 	},
 	"cron":            {"internal/filewatch", "group", "internal/outcome", "internal/storage/textfile", "kv", "transport"},
 	"kithtest":        {".", "internal/node/host", "transport/zmtp", "internal/testutil/bubble", "internal/storage/disk", "kithtest/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},

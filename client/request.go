@@ -1,4 +1,4 @@
-package httpapi
+package client
 
 import (
 	"bytes"
@@ -18,61 +18,25 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
 )
 
+// problem is the body of every error reply.
+type problem struct {
+	httpwire.Problem
+	Holder *Slot `json:"holder,omitempty"` // of a lock that others hold
+}
+
 const (
 	// leastShare is the least time that one of several agents has for its reply.
 	leastShare = 500 * time.Millisecond
-	// maxReply limits what a client reads of one reply or event, in bytes.
-	maxReply = 64 << 20
 )
 
-// UnreachableError means that no agent replied at an address.
-type UnreachableError struct {
-	// URL is the address of the API.
-	URL string
-	// Err is the cause.
-	Err error
-}
-
-// Error returns the address and the cause.
-func (e *UnreachableError) Error() string {
-	return fmt.Sprintf("httpapi: no agent answers at %s: %v", e.URL, e.Err)
-}
-
-// Unwrap returns e.Err.
-func (e *UnreachableError) Unwrap() error { return e.Err }
-
-// ReplyError is a reply with a status other than 200.
-type ReplyError struct {
-	// URL is the address of the request.
-	URL string
-	// Code is the HTTP status of the reply, and Message its text.
-	Code    int
-	Message string
-	// Err is the error of package kith, kv, lock or transport that the reply stands for, nil if there is none.
-	Err error
-
-	reason string // "" if the reply is not of this API
-}
-
-// Error returns the address, the status and the text of the reply.
-func (e *ReplyError) Error() string {
-	return fmt.Sprintf("httpapi: %s replied %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), e.Message)
-}
-
-// Unwrap returns e.Err.
-func (e *ReplyError) Unwrap() error { return e.Err }
-
-// errInvalidReply means that a reply is not of this API.
-var errInvalidReply = errors.New("did not answer as a kith agent does")
-
-// clientRequest is a request of a client.
-type clientRequest struct {
+// request is a request of a client.
+type request struct {
 	op, name string      // for errors
 	method   string      // "" is GET
 	path     string      // of [namePath], or without a name
@@ -82,7 +46,7 @@ type clientRequest struct {
 	maxBody  int          // 0 is MaxValue
 	wanted   kv.Condition // of a write, for errors
 
-	timeout    time.Duration // how long the agent may take; 0: as long as the context allows, or clusterTimeout
+	timeout    time.Duration // how long the agent may take; 0: as long as the context allows, or httpwire.ClusterTimeout
 	wait       bool          // the reply may take as long as the context allows
 	stream     bool          // the reply is a stream of events
 	repeatable bool          // a change that may be made twice
@@ -92,17 +56,17 @@ type clientRequest struct {
 // namePath returns the path for a name below route, which ends with a slash.
 func namePath(route, name string) string { return route + url.PathEscape(name) }
 
-func (r *clientRequest) fail(err error, o outcome.Outcome) error {
+func (r *request) fail(err error, o outcome.Outcome) error {
 	return outcome.With(r.op, r.name, err, o)
 }
 
 // invalidReply returns the error for a reply that is not of this API.
-func (r *clientRequest) invalidReply(c *Client, why any) error {
-	return r.fail(fmt.Errorf("httpapi: %s%s %w: %v", c.URL(), r.path, errInvalidReply, why), outcome.Unknown)
+func (r *request) invalidReply(c *Client, why any) error {
+	return r.fail(fmt.Errorf("httpapi: %s%s %w: %v", c.URL(), r.path, httpwire.ErrInvalidReply, why), outcome.Unknown)
 }
 
 // do sends a request and returns the header and the body of the reply. Errors are *outcome.Error.
-func (c *Client) do(ctx context.Context, r clientRequest) (http.Header, []byte, error) {
+func (c *Client) do(ctx context.Context, r request) (http.Header, []byte, error) {
 	replyCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	resp, err := c.open(replyCtx, r)
@@ -110,7 +74,7 @@ func (c *Client) do(ctx context.Context, r clientRequest) (http.Header, []byte, 
 		return nil, nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, httpwire.MaxReply))
 	if err != nil {
 		err = fmt.Errorf("httpapi: reading the reply of %s%s: %w", c.URL(), r.path, causeOr(ctx, err))
 		return nil, nil, r.fail(err, r.lost())
@@ -119,7 +83,7 @@ func (c *Client) do(ctx context.Context, r clientRequest) (http.Header, []byte, 
 }
 
 // decode is do for a reply in JSON, which it stores in v.
-func (c *Client) decode(ctx context.Context, r clientRequest, v any) (http.Header, error) {
+func (c *Client) decode(ctx context.Context, r request, v any) (http.Header, error) {
 	header, body, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err
@@ -131,7 +95,7 @@ func (c *Client) decode(ctx context.Context, r clientRequest, v any) (http.Heade
 }
 
 // revision is do for a reply whose header has a revision.
-func (c *Client) revision(ctx context.Context, r clientRequest) (kv.Revision, error) {
+func (c *Client) revision(ctx context.Context, r request) (kv.Revision, error) {
 	header, _, err := c.do(ctx, r)
 	if err != nil {
 		return 0, err
@@ -139,16 +103,16 @@ func (c *Client) revision(ctx context.Context, r clientRequest) (kv.Revision, er
 	return r.revision(c, header)
 }
 
-func (r *clientRequest) revision(c *Client, header http.Header) (kv.Revision, error) {
-	n, err := strconv.ParseUint(header.Get(revisionHeader), 10, 64)
+func (r *request) revision(c *Client, header http.Header) (kv.Revision, error) {
+	n, err := strconv.ParseUint(header.Get(httpwire.RevisionHeader), 10, 64)
 	if err != nil {
-		return 0, r.invalidReply(c, "it has no header "+revisionHeader)
+		return 0, r.invalidReply(c, "it has no header "+httpwire.RevisionHeader)
 	}
 	return kv.Revision(n), nil
 }
 
 // open sends a request to one agent after the other, until one replies. ctx must end after the response was read.
-func (c *Client) open(ctx context.Context, r clientRequest) (*http.Response, error) {
+func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
 	if strings.HasSuffix(r.path, "/") { // without a name, a request is about all keys
 		return nil, r.fail(fmt.Errorf("%w: the name is empty", kv.ErrInvalid), outcome.NotDone)
 	}
@@ -182,20 +146,20 @@ func otherAgentMayHelp(err error) bool {
 		return true
 	}
 	e, ok := errors.AsType[*ReplyError](err)
-	if !ok || errors.Is(err, kith.ErrSessionEnded) {
+	if !ok || errors.Is(err, ErrSessionEnded) {
 		return false
 	}
 	switch e.Code {
 	case http.StatusServiceUnavailable:
 		return true
 	case http.StatusBadGateway, http.StatusGatewayTimeout: // of a proxy, or an unknown outcome
-		return e.reason == "" || errors.Is(err, kith.ErrNoQuorum) || errors.Is(err, kith.ErrClosed)
+		return e.reason == "" || errors.Is(err, ErrNoQuorum) || errors.Is(err, ErrClosed)
 	}
 	return false
 }
 
 // send sends a request to one agent. The agents that are left, this one included, share the time.
-func (c *Client) send(ctx context.Context, base string, r clientRequest, left int) (*http.Response, *outcome.Error) {
+func (c *Client) send(ctx context.Context, base string, r request, left int) (*http.Response, *outcome.Error) {
 	timeout, limited := r.timeout, !r.wait
 	if timeout == 0 {
 		_, ends := ctx.Deadline()
@@ -206,7 +170,7 @@ func (c *Client) send(ctx context.Context, base string, r clientRequest, left in
 	maps.Copy(query, r.query)
 	if left > 1 {
 		share := min(timeout, max(timeout/time.Duration(left), leastShare))
-		header.Set(leaderHeader, strconv.FormatInt(share.Milliseconds(), 10))
+		header.Set(httpwire.LeaderHeader, strconv.FormatInt(share.Milliseconds(), 10))
 		if !r.wait && r.timeout == 0 && r.canRepeat() {
 			timeout = share
 		}
@@ -220,10 +184,10 @@ func (c *Client) send(ctx context.Context, base string, r clientRequest, left in
 		header.Set("Authorization", "Bearer "+c.token)
 	}
 	if c.id != "" {
-		header.Set(clientHeader, c.id)
+		header.Set(httpwire.ClientHeader, c.id)
 	}
 	if c.session != 0 {
-		header.Set(sessionHeader, strconv.FormatUint(c.session, 10))
+		header.Set(httpwire.SessionHeader, strconv.FormatUint(c.session, 10))
 	}
 
 	var sent atomic.Bool
@@ -232,7 +196,7 @@ func (c *Client) send(ctx context.Context, base string, r clientRequest, left in
 	}))
 	most := timeout + timeout/4
 	if r.timeout > 0 { // it may be short, and is not for the way to the agent
-		most = timeout + max(timeout, clusterTimeout)/4
+		most = timeout + max(timeout, httpwire.ClusterTimeout)/4
 	}
 	if deadline, ok := ctx.Deadline(); r.wait || ok && time.Until(deadline) <= most {
 		most = math.MaxInt64 // ctx ends the request
@@ -277,16 +241,16 @@ func (c *Client) send(ctx context.Context, base string, r clientRequest, left in
 func patience(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		return clusterTimeout
+		return httpwire.ClusterTimeout
 	}
 	left := time.Until(deadline)
 	return max(left-min(left/10, 100*time.Millisecond), time.Millisecond)
 }
 
-func (r *clientRequest) canRepeat() bool { return r.method == "" || r.repeatable }
+func (r *request) canRepeat() bool { return r.method == "" || r.repeatable }
 
 // lost is the outcome of a request that was sent and whose reply was lost.
-func (r *clientRequest) lost() outcome.Outcome {
+func (r *request) lost() outcome.Outcome {
 	if r.method == "" {
 		return outcome.NotDone
 	}
@@ -294,7 +258,7 @@ func (r *clientRequest) lost() outcome.Outcome {
 }
 
 // refused returns the error for a reply with a status other than 200.
-func (r *clientRequest) refused(address string, resp *http.Response) *outcome.Error {
+func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 	failed := &outcome.Error{Op: r.op, Name: r.name}
 	if resp.StatusCode >= http.StatusInternalServerError {
 		failed.Outcome = r.lost()
@@ -312,13 +276,13 @@ func (r *clientRequest) refused(address string, resp *http.Response) *outcome.Er
 	switch {
 	case p.Holder != nil:
 		failed.Err = &HeldError{Lock: r.name, Holder: *p.Holder}
-	case p.Reason == reasonHandler:
+	case p.Reason == httpwire.ReasonHandler:
 		failed.Err = &transport.RemoteError{Code: p.Code, Text: p.Error}
-	case p.Reason == reasonConflict && r.method != "":
-		actual, _ := strconv.ParseUint(resp.Header.Get(revisionHeader), 10, 64)
+	case p.Reason == httpwire.ReasonConflict && r.method != "":
+		actual, _ := strconv.ParseUint(resp.Header.Get(httpwire.RevisionHeader), 10, 64)
 		failed.Err = &kv.ConflictError{Key: r.name, Wanted: r.wanted, Actual: kv.Revision(actual)}
 	default:
-		failed.Err = &ReplyError{URL: address, Code: resp.StatusCode, Message: p.Error, Err: decodeError(p), reason: p.Reason}
+		failed.Err = &ReplyError{URL: address, Code: resp.StatusCode, Message: p.Error, Err: httpwire.DecodeError(p.Reason), reason: p.Reason}
 	}
 	return failed
 }

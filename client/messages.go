@@ -1,4 +1,4 @@
-package httpapi
+package client
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 )
@@ -46,7 +47,7 @@ type Reply struct {
 	RoundTrip time.Duration
 }
 
-// Request sends a request to the peer through the agent, like [kith.Node.Request], and returns the reply. The request is
+// Request sends a request to the peer through the agent, like kith.Node.Request, and returns the reply. The request is
 // never sent twice. Errors match those of the node's method, such as transport.ErrUnreachable and *transport.RemoteError.
 func (c *Client) Request(ctx context.Context, peer, subject string, body []byte, o CallOptions) (Reply, error) {
 	r := message("request to "+peer, subject, "/call/"+url.PathEscape(peer)+"/", body, o.Header)
@@ -59,7 +60,7 @@ func (c *Client) Request(ctx context.Context, peer, subject string, body []byte,
 	return c.exchange(ctx, r, o)
 }
 
-// Call calls a function: it sends a request to a node that handles the subject, like [kith.Node.Call], and returns the reply.
+// Call calls a function: it sends a request to a node that handles the subject, like kith.Node.Call, and returns the reply.
 // Unless the call is idempotent, the function runs at most once. Errors match those of the node's method, such as
 // transport.ErrNoHandler and *transport.RemoteError.
 func (c *Client) Call(ctx context.Context, subject string, body []byte, o CallOptions) (Reply, error) {
@@ -72,7 +73,7 @@ func (c *Client) Call(ctx context.Context, subject string, body []byte, o CallOp
 }
 
 // exchange sends a message that has a reply.
-func (c *Client) exchange(ctx context.Context, r clientRequest, o CallOptions) (Reply, error) {
+func (c *Client) exchange(ctx context.Context, r request, o CallOptions) (Reply, error) {
 	r.timeout = o.Timeout
 	for name, set := range map[string]bool{"fail-fast": o.FailFast, "one-way": o.OneWay, "idempotent": o.Idempotent} {
 		if set {
@@ -86,11 +87,11 @@ func (c *Client) exchange(ctx context.Context, r clientRequest, o CallOptions) (
 	if err != nil {
 		return Reply{}, err
 	}
-	ms, _ := strconv.ParseFloat(header.Get(roundTripHeader), 64)
-	return Reply{Header: messageHeaders(header), Body: reply, Peer: header.Get(peerHeader), RoundTrip: time.Duration(ms * float64(time.Millisecond))}, nil
+	ms, _ := strconv.ParseFloat(header.Get(httpwire.RoundTripHeader), 64)
+	return Reply{Header: httpwire.MessageHeaders(header), Body: reply, Peer: header.Get(httpwire.PeerHeader), RoundTrip: time.Duration(ms * float64(time.Millisecond))}, nil
 }
 
-// Publish publishes a message through the agent, like [kith.Node.Publish]. It returns the number of
+// Publish publishes a message through the agent, like kith.Node.Publish. It returns the number of
 // connections that accepted the message.
 func (c *Client) Publish(ctx context.Context, topic string, body []byte, header transport.Header) (reached int, err error) {
 	r := message("publish", topic, "/publish/", body, header)
@@ -98,7 +99,7 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, header 
 	if err != nil {
 		return 0, err
 	}
-	var p published
+	var p httpwire.Published
 	if err := json.Unmarshal(reply, &p); err != nil {
 		return 0, r.invalidReply(c, err)
 	}
@@ -106,18 +107,18 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, header 
 }
 
 // message returns the request that sends a message.
-func message(op, subject, route string, body []byte, header transport.Header) clientRequest {
-	r := clientRequest{
+func message(op, subject, route string, body []byte, header transport.Header) request {
+	r := request{
 		op: op, name: subject, method: http.MethodPost, path: namePath(route, subject), body: body, maxBody: MaxMessage,
 		header: http.Header{}, query: url.Values{},
 	}
 	for name, value := range header {
-		r.header.Set(httpHeader(name), value)
+		r.header.Set(httpwire.HTTPHeader(name), value)
 	}
 	return r
 }
 
-func (c *Client) sendMessage(ctx context.Context, r clientRequest) (http.Header, []byte, error) {
+func (c *Client) sendMessage(ctx context.Context, r request) (http.Header, []byte, error) {
 	if r.name == "" {
 		return nil, nil, r.fail(fmt.Errorf("%w: it is empty", transport.ErrSubject), outcome.NotDone)
 	}
@@ -131,10 +132,31 @@ func (c *Client) sendMessage(ctx context.Context, r clientRequest) (http.Header,
 	return header, reply, err
 }
 
+// Kinds of [Publication].
+const (
+	PublicationMessage = "message"
+	// PublicationLag: messages are missing at this position.
+	PublicationLag = "lag"
+	// PublicationReady: all reachable peers know of the subscription, so that every later message arrives.
+	PublicationReady = "ready"
+)
+
+// Publication is one event of the stream of /subscribe, which is named after its Kind.
+type Publication struct {
+	Kind string `json:"kind"`
+	// Peer is the publisher. Of a lag it is "" if this stream was read too slowly.
+	Peer   string           `json:"peer,omitempty"`
+	Topic  string           `json:"topic,omitempty"`
+	Header transport.Header `json:"header,omitempty"`
+	Body   *Value           `json:"body,omitempty"` // of a message
+	// Lost is the number of missing messages, 0 if it is unknown.
+	Lost uint64 `json:"lost,omitempty"`
+}
+
 // Subscribe returns the messages that any node publishes under topics with the prefix. The first event is a
 // PublicationReady; no later message is missed without a PublicationLag. It ends like [Client.WatchNodes].
 func (c *Client) Subscribe(ctx context.Context, prefix string) iter.Seq2[Publication, error] {
-	r := clientRequest{op: "subscribe", name: prefix, path: "/subscribe"}
+	r := request{op: "subscribe", name: prefix, path: "/subscribe"}
 	if prefix != "" {
 		r.path = namePath("/subscribe/", prefix)
 	}

@@ -1,17 +1,39 @@
-package httpapi
+package client
 
 import (
 	"context"
-	"encoding/json"
-	"iter"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 )
+
+// Entry is one key in a [Listing]. Its fields mean the same as those of [kv.Entry].
+type Entry struct {
+	Key       string      `json:"key"`
+	Value     Value       `json:"value"`
+	Revision  kv.Revision `json:"revision"`
+	Created   kv.Revision `json:"created"`
+	TTL       Millis      `json:"ttl_ms,omitzero"`
+	Ephemeral bool        `json:"ephemeral,omitempty"`
+}
+
+// NewEntry returns e as the API encodes it.
+func NewEntry(e kv.Entry) Entry {
+	return Entry{e.Key, e.Value, e.Revision, e.Created, Millis(e.TTL), e.Ephemeral}
+}
+
+// Listing is the reply to GET /data?values=true: a [kv.Page].
+type Listing struct {
+	Revision kv.Revision `json:"revision"`
+	Entries  []Entry     `json:"entries"`
+	// Next is the parameter "after" for the next page, "" if this is the last one.
+	Next string `json:"next,omitempty"`
+}
 
 // WriteOptions are the conditions and the lifetime of a write. With the zero value it is
 // unconditional, and the key stays.
@@ -25,7 +47,7 @@ type WriteOptions struct {
 }
 
 // write returns the request for a write with these options.
-func (o WriteOptions) write(op, method, route, name string, value []byte) clientRequest {
+func (o WriteOptions) write(op, method, route, name string, value []byte) request {
 	query := url.Values{}
 	wanted := kv.IfRevision(o.IfRevision)
 	if o.IfRevision != 0 {
@@ -35,17 +57,17 @@ func (o WriteOptions) write(op, method, route, name string, value []byte) client
 		query.Set("absent", "true")
 		wanted = kv.IfAbsent()
 	}
-	return clientRequest{op: op, name: name, method: method, path: namePath(route, name), query: query, body: value, wanted: wanted}
+	return request{op: op, name: name, method: method, path: namePath(route, name), query: query, body: value, wanted: wanted}
 }
 
 // Get returns the entry of the key. If the key does not exist, the error is [kv.ErrNotFound].
 func (c *Client) Get(ctx context.Context, key string) (kv.Entry, error) {
-	r := clientRequest{op: "get", name: key, path: namePath("/data/", key), query: c.reading()}
+	r := request{op: "get", name: key, path: namePath("/data/", key), query: c.reading()}
 	header, value, err := c.do(ctx, r)
 	if err != nil {
 		return kv.Entry{}, err
 	}
-	entry := kv.Entry{Key: key, Ephemeral: header.Get(ephemeralHeader) != ""}
+	entry := kv.Entry{Key: key, Ephemeral: header.Get(httpwire.EphemeralHeader) != ""}
 	if len(value) > 0 {
 		entry.Value = value
 	}
@@ -55,8 +77,8 @@ func (c *Client) Get(ctx context.Context, key string) (kv.Entry, error) {
 	if entry.Revision == 0 {
 		return kv.Entry{}, r.fail(kv.ErrNotFound, outcome.NotDone)
 	}
-	created, _ := strconv.ParseUint(header.Get(createdHeader), 10, 64)
-	left, _ := strconv.ParseInt(header.Get(ttlHeader), 10, 64)
+	created, _ := strconv.ParseUint(header.Get(httpwire.CreatedHeader), 10, 64)
+	left, _ := strconv.ParseInt(header.Get(httpwire.TTLHeader), 10, 64)
 	entry.Created, entry.TTL = kv.Revision(created), time.Duration(left)*time.Millisecond
 	return entry, nil
 }
@@ -85,12 +107,12 @@ func (c *Client) Names(ctx context.Context, prefix, after string, limit int) (na
 	return names, err
 }
 
-func (c *Client) list(prefix, after string, limit int) clientRequest {
+func (c *Client) list(prefix, after string, limit int) request {
 	query := c.reading()
 	query.Set("prefix", prefix)
 	query.Set("after", after)
 	query.Set("limit", strconv.Itoa(max(limit, 0)))
-	return clientRequest{op: "list", name: prefix, path: "/data", query: query}
+	return request{op: "list", name: prefix, path: "/data", query: query}
 }
 
 // Set writes the key and returns its new revision.
@@ -109,7 +131,7 @@ func (c *Client) Delete(ctx context.Context, key string, o WriteOptions) (kv.Rev
 
 // DeletePrefix deletes all keys with the prefix; "" is a prefix of all keys. It returns their number and the revision of the change.
 func (c *Client) DeletePrefix(ctx context.Context, prefix string) (int, kv.Revision, error) {
-	r := clientRequest{op: "delete prefix", name: prefix, method: http.MethodDelete, path: "/data", query: url.Values{"prefix": {prefix}}}
+	r := request{op: "delete prefix", name: prefix, method: http.MethodDelete, path: "/data", query: url.Values{"prefix": {prefix}}}
 	if prefix == "" {
 		r.query = url.Values{"all": {"true"}}
 	}
@@ -117,62 +139,12 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string) (int, kv.Revis
 	if err != nil {
 		return 0, 0, err
 	}
-	deleted, err := strconv.Atoi(header.Get(deletedHeader))
+	deleted, err := strconv.Atoi(header.Get(httpwire.DeletedHeader))
 	if err != nil {
-		return 0, 0, r.invalidReply(c, "it has no header "+deletedHeader)
+		return 0, 0, r.invalidReply(c, "it has no header "+httpwire.DeletedHeader)
 	}
 	revision, err := r.revision(c, header)
 	return deleted, revision, err
-}
-
-// Commit applies a transaction. It is not an error if a condition does not hold: see TxnResult.Succeeded.
-func (c *Client) Commit(ctx context.Context, t Txn) (result TxnResult, err error) {
-	r := clientRequest{op: "txn", method: http.MethodPost, path: "/txn", maxBody: MaxTxnBody}
-	if r.body, err = json.Marshal(t); err != nil {
-		return result, r.fail(err, outcome.NotDone)
-	}
-	_, err = c.decode(ctx, r, &result)
-	return result, err
-}
-
-// Fire fires the event and returns its new revision. If ifRevision is not 0, the event must be at that revision.
-func (c *Client) Fire(ctx context.Context, name string, ifRevision kv.Revision) (kv.Revision, error) {
-	return c.revision(ctx, WriteOptions{IfRevision: ifRevision}.write("fire", http.MethodPost, "/watches/", name, nil))
-}
-
-// WaitChange waits until the key, lock, group or event of that name is no longer at the revision, like
-// [kv.Store.WaitChange]. It blocks until ctx ends.
-func (c *Client) WaitChange(ctx context.Context, name string, at kv.Revision) (kv.Revision, error) {
-	return c.revision(ctx, clientRequest{op: "wait", name: name, path: namePath("/watches/", name), query: url.Values{"rev": {format(at)}}, wait: true})
-}
-
-// Watch returns the changes of all keys with the prefix, like [kv.Store.Watch]: first the present keys, or, if after
-// is not 0, the changes after that revision. It does not connect again after an error; to continue, pass the revision
-// of the last change whose field Last was set. It ends like [Client.WatchNodes].
-func (c *Client) Watch(ctx context.Context, prefix string, after kv.Revision) iter.Seq2[kv.Change, error] {
-	r := clientRequest{op: "watch", name: prefix, path: "/watches", query: c.reading()}
-	r.query.Set("prefix", prefix)
-	return c.watchChanges(ctx, r, after)
-}
-
-// WatchKey is Watch for one key.
-func (c *Client) WatchKey(ctx context.Context, key string, after kv.Revision) iter.Seq2[kv.Change, error] {
-	return c.watchChanges(ctx, clientRequest{op: "watch", name: key, path: namePath("/watches/", key), query: c.reading()}, after)
-}
-
-func (c *Client) watchChanges(ctx context.Context, r clientRequest, after kv.Revision) iter.Seq2[kv.Change, error] {
-	r.query.Set("after", format(after))
-	return readStream(ctx, c, r, decodeChange)
-}
-
-// decodeChange decodes an event of a stream of keys.
-func decodeChange(_, data string) (change kv.Change, known bool, err error) {
-	var k KeyChange
-	if err := json.Unmarshal([]byte(data), &k); err != nil {
-		return kv.Change{}, false, err
-	}
-	change, known = k.change()
-	return change, known, nil
 }
 
 // reading returns the parameters of every read.

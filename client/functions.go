@@ -1,4 +1,4 @@
-package httpapi
+package client
 
 import (
 	"context"
@@ -10,12 +10,67 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/transport"
 )
 
+// Functions is the reply to GET /functions.
+type Functions struct {
+	// Functions are the subjects that nodes handle, sorted by name, without those of kith itself.
+	Functions []Function `json:"functions"`
+	// Silent are the listed peers that did not answer.
+	Silent []string `json:"silent"`
+}
+
+// Function is a subject that at least one node handles.
+type Function struct {
+	Name string `json:"name"`
+	// Nodes are sorted by priority, then by name. Calls prefer those with the lowest priority.
+	Nodes []FunctionNode `json:"nodes"`
+}
+
+// FunctionNode describes the calls of a function on one node, since its handler was registered.
+type FunctionNode struct {
+	Node     string `json:"node"`
+	Priority int    `json:"priority"`
+	// Calls counts those that have ended, Errors those of them that returned an error.
+	Calls  uint64 `json:"calls"`
+	Errors uint64 `json:"errors"`
+	// Running is the number of calls in progress, Waiting that of calls that wait for others to end.
+	Running int `json:"running"`
+	Waiting int `json:"waiting"`
+	// P50, P99 and Max are quantiles of the time that calls ran.
+	P50 Millis `json:"p50_ms"`
+	P99 Millis `json:"p99_ms"`
+	Max Millis `json:"max_ms"`
+}
+
+// Kinds of [FunctionEvent].
+const (
+	// FunctionReady: the node offers the function. A reply to this event withdraws it.
+	FunctionReady = "ready"
+	// FunctionCall: a call that needs a reply.
+	FunctionCall = "call"
+	// FunctionCancel: the caller of a call has gone, or its time is over. No reply is needed.
+	FunctionCancel = "cancel"
+)
+
+// FunctionEvent is one event of the stream of GET /serve/{name}, which is named after its Kind.
+type FunctionEvent struct {
+	Kind string `json:"kind"`
+	// ID identifies the call in the reply.
+	ID string `json:"id"`
+	// Peer is the calling node, Header and Body are those of its request.
+	Peer   string           `json:"peer,omitempty"`
+	Header transport.Header `json:"header,omitempty"`
+	Body   *Value           `json:"body,omitempty"`
+	// Timeout is the time until the call is canceled, 0 if it has no limit.
+	Timeout Millis `json:"timeout_ms,omitzero"`
+}
+
 // Functions returns the functions that the nodes of the cluster offer.
 func (c *Client) Functions(ctx context.Context) (all Functions, err error) {
-	_, err = c.decode(ctx, clientRequest{op: "list functions", path: "/functions"}, &all)
+	_, err = c.decode(ctx, request{op: "list functions", path: "/functions"}, &all)
 	return all, err
 }
 
@@ -40,10 +95,7 @@ func (o FunctionOptions) query() url.Values {
 	}
 }
 
-// drainTimeout is how long calls may continue after the function was withdrawn.
-const drainTimeout = 2 * time.Second
-
-// ServeFunction makes the agent's node handle a subject with fn, like [kith.Node.Handle], until ctx ends. Then calls go to other
+// ServeFunction makes the agent's node handle a subject with fn, like kith.Node.Handle, until ctx ends. Then calls go to other
 // nodes, and those in progress have two seconds to finish. The result is the cause of ctx, or why the stream of calls has
 // ended earlier, as for [Client.WatchNodes]; then the contexts of all calls end. It returns when no call of fn is running.
 //
@@ -72,7 +124,7 @@ func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Ha
 		}
 		end(context.Cause(ctx))
 	})
-	r := clientRequest{op: "serve", name: name, path: namePath("/serve/", name), query: o.query()}
+	r := request{op: "serve", name: name, path: namePath("/serve/", name), query: o.query()}
 	for event, err := range readStream(serving, &own, r, decodeFunctionEvent) {
 		switch {
 		case ctx.Err() != nil && err != nil:
@@ -133,11 +185,11 @@ func (s *functionServer) start(ctx context.Context, call FunctionEvent) {
 				return
 			}
 		}
-		request := transport.Message{Peer: call.Peer, Subject: s.name, Header: call.Header}
+		m := transport.Message{Peer: call.Peer, Subject: s.name, Header: call.Header}
 		if call.Body != nil {
-			request.Body = *call.Body
+			m.Body = *call.Body
 		}
-		reply, err := s.handler(ctx, request)
+		reply, err := s.handler(ctx, m)
 		if err == nil {
 			err = s.finish(ctx, call.ID, reply, url.Values{})
 		}
@@ -160,9 +212,9 @@ func (s *functionServer) finish(ctx context.Context, id string, m transport.Mess
 	return err
 }
 
-// withdraw makes the agent send calls to other nodes, and waits until those in progress have ended, or for drainTimeout.
+// withdraw makes the agent send calls to other nodes, and waits until those in progress have ended, or for httpwire.DrainTimeout.
 func (s *functionServer) withdraw(ctx context.Context, id string) {
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	ctx, cancel := context.WithTimeout(ctx, httpwire.DrainTimeout)
 	defer cancel()
 	if s.finish(ctx, id, transport.Message{}, url.Values{}) == nil {
 		<-ctx.Done()

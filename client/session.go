@@ -1,4 +1,4 @@
-package httpapi
+package client
 
 import (
 	"cmp"
@@ -14,14 +14,30 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
+// SessionInfo is a session of a client: the reply to POST /sessions/{client}, and an element of GET /sessions.
+type SessionInfo struct {
+	// Session is its ID, the revision at which it was opened.
+	Session uint64 `json:"session"`
+	Client  string `json:"client"`
+	// TTL is how long it lasts without a renewal.
+	TTL Millis `json:"ttl_ms"`
+	// Node is the agent that renews it while the client's connections are open, "" if the client renews it.
+	Node string `json:"node,omitempty"`
+}
+
+// Sessions returns the sessions of clients.
+func (c *Client) Sessions(ctx context.Context) (list []SessionInfo, err error) {
+	_, err = c.decode(ctx, request{op: "list sessions", path: "/sessions"}, &list)
+	return list, err
+}
+
 const (
 	// DefaultSessionTTL is SessionOptions.TTL when that is 0.
-	DefaultSessionTTL = kith.DefaultSessionTTL
+	DefaultSessionTTL = 5 * time.Second
 	// DefaultSessionGrace is SessionOptions.Grace when that is 0.
 	DefaultSessionGrace = 500 * time.Millisecond
 )
@@ -77,8 +93,8 @@ func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error
 		return nil, err
 	}
 	if s.Left() <= 0 {
-		s.cancel(kith.ErrSessionEnded)
-		return nil, &outcome.Error{Op: op, Name: o.ID, Outcome: outcome.Done, Err: fmt.Errorf("%w: opening it took longer than its TTL, %v", kith.ErrSessionEnded, o.TTL)}
+		s.cancel(ErrSessionEnded)
+		return nil, &outcome.Error{Op: op, Name: o.ID, Outcome: outcome.Done, Err: fmt.Errorf("%w: opening it took longer than its TTL, %v", ErrSessionEnded, o.TTL)}
 	}
 	s.wg.Go(s.renewAll)
 	s.wg.Go(s.watchDeadline)
@@ -94,8 +110,8 @@ func (s *Session) Number() uint64 { return s.c.session }
 // Client returns a client whose requests belong to the session, so that lists mark its slots.
 func (s *Session) Client() *Client { return s.c }
 
-// Context ends when the session can no longer be relied on: with kith.ErrSessionEnded if it was lost, and
-// with kith.ErrClosed after Close.
+// Context ends when the session can no longer be relied on: with ErrSessionEnded if it was lost, and
+// with ErrClosed after Close.
 func (s *Session) Context() context.Context { return s.ctx }
 
 // Left returns the time until Context ends if the session is not renewed.
@@ -103,7 +119,7 @@ func (s *Session) Left() time.Duration { return time.Duration(s.deadline.Load())
 
 // renew opens the session, or renews it, and moves the deadline.
 func (s *Session) renew(ctx context.Context, op string) error {
-	r := clientRequest{
+	r := request{
 		op: op, name: s.c.id, method: http.MethodPost, path: namePath("/sessions/", s.c.id), repeatable: true,
 		query: url.Values{"ttl": {strconv.FormatInt(s.ttl.Milliseconds(), 10)}},
 	}
@@ -119,7 +135,7 @@ func (s *Session) renew(ctx context.Context, op string) error {
 		s.c.session, s.ttl = info.Session, time.Duration(info.TTL)
 	}
 	if info.Session != s.c.session {
-		return r.fail(fmt.Errorf("%w: the client has opened another", kith.ErrSessionEnded), outcome.NotDone)
+		return r.fail(fmt.Errorf("%w: the client has opened another", ErrSessionEnded), outcome.NotDone)
 	}
 	// The cluster counts from when it received the renewal, by a clock that may be 1 % faster (S11).
 	s.deadline.Store(int64(sent + s.ttl - s.ttl/100 - s.grace))
@@ -133,7 +149,7 @@ func (s *Session) renewAll() {
 		ctx, cancel := context.WithTimeout(s.ctx, 2*interval)
 		err := s.renew(ctx, "renew session")
 		cancel()
-		if errors.Is(err, kith.ErrSessionEnded) {
+		if errors.Is(err, ErrSessionEnded) {
 			s.cancel(err)
 		}
 		delay = interval
@@ -151,7 +167,7 @@ func (s *Session) watchDeadline() {
 			return
 		}
 	}
-	s.cancel(fmt.Errorf("%w: it could not be renewed within %v", kith.ErrSessionEnded, s.ttl))
+	s.cancel(fmt.Errorf("%w: it could not be renewed within %v", ErrSessionEnded, s.ttl))
 }
 
 // spawn runs f in a goroutine that Close waits for. It returns false if the session has ended.
@@ -170,7 +186,7 @@ func (s *Session) spawn(f func()) bool {
 func (s *Session) Close(ctx context.Context) error {
 	s.closeOnce.Do(func() {
 		lost := s.ctx.Err() != nil
-		s.cancel(kith.ErrClosed)
+		s.cancel(ErrClosed)
 		s.mu.Lock()
 		s.closed = true
 		s.mu.Unlock()
@@ -178,8 +194,8 @@ func (s *Session) Close(ctx context.Context) error {
 		if lost {
 			return // it has ended, or will, as nothing renews it
 		}
-		_, _, err := s.c.do(ctx, clientRequest{op: "end session", name: s.c.id, method: http.MethodDelete, path: namePath("/sessions/", s.c.id), repeatable: true})
-		if !errors.Is(err, kith.ErrSessionEnded) {
+		_, _, err := s.c.do(ctx, request{op: "end session", name: s.c.id, method: http.MethodDelete, path: namePath("/sessions/", s.c.id), repeatable: true})
+		if !errors.Is(err, ErrSessionEnded) {
 			s.closeErr = err
 		}
 	})

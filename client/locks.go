@@ -1,4 +1,4 @@
-package httpapi
+package client
 
 import (
 	"context"
@@ -11,29 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
-	"github.com/kith-go/kith/lock"
-)
-
-// Causes with which the context of a [Held] or [Member] ends, beside those of its session.
-var (
-	// ErrReleased is the cause after Release or Leave.
-	ErrReleased = lock.ErrReleased
-	// ErrRevoked is the cause after the holder was asked to release the lock. Others do not get the
-	// lock before it was released or the session has ended (docs/safety.md, S13).
-	ErrRevoked = lock.ErrRevoked
-	// ErrLost is the cause if the slot no longer exists in the cluster.
-	ErrLost = lock.ErrLost
-)
-
-var (
-	// ErrHeld matches every [HeldError].
-	ErrHeld = lock.ErrHeld
-	// ErrLimit is returned by Lock and TryLock if the session waits for the lock, or holds it, under the
-	// same name with another limit.
-	ErrLimit = errors.New("httpapi: the session waits for the lock, or holds it, with another limit")
 )
 
 // LockOptions are the options of [Session.Lock].
@@ -109,19 +89,19 @@ func (s *Session) lock(ctx context.Context, name string, o LockOptions, try bool
 	if try {
 		query.Set("try", "true")
 	}
-	h, err := s.enter(ctx, clientRequest{op: "lock", name: name, path: namePath("/locks/", name), query: query, body: o.Data}, o.Name)
+	h, err := s.enter(ctx, request{op: "lock", name: name, path: namePath("/locks/", name), query: query, body: o.Data}, o.Name)
 	return Held{h}, err
 }
 
 // Join joins the group as its last member. It blocks and fails like Lock, but does not wait for others.
 func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member, error) {
-	h, err := s.enter(ctx, clientRequest{op: "join", name: group, path: namePath("/groups/", group), query: url.Values{}, body: o.Data}, o.Name)
+	h, err := s.enter(ctx, request{op: "join", name: group, path: namePath("/groups/", group), query: url.Values{}, body: o.Data}, o.Name)
 	return Member{h}, err
 }
 
 // enter takes a slot. Each attempt has a number, with which a later one or takeBack can give up the slot
 // that it may have taken although no reply came.
-func (s *Session) enter(ctx context.Context, r clientRequest, name string) (*heldSlot, error) {
+func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot, error) {
 	waitCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { cancel(context.Cause(s.ctx)) })()
@@ -146,7 +126,7 @@ func (s *Session) enter(ctx context.Context, r clientRequest, name string) (*hel
 		if replied && retry || outcome.Of(err) == outcome.Unknown {
 			lost = append(lost, attempt)
 		}
-		if refusals++; !replied || errors.Is(err, kith.ErrClosed) {
+		if refusals++; !replied || errors.Is(err, ErrClosed) {
 			refusals = 0
 		}
 		if retry && refusals < len(s.c.bases) && wakeup.Sleep(waitCtx, delay) {
@@ -161,12 +141,12 @@ func (s *Session) enter(ctx context.Context, r clientRequest, name string) (*hel
 }
 
 // newSlot returns the slot that a reply describes.
-func (s *Session) newSlot(ctx context.Context, r clientRequest, header http.Header) (*heldSlot, error) {
-	token, err := strconv.ParseUint(header.Get(tokenHeader), 10, 64)
+func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*heldSlot, error) {
+	token, err := strconv.ParseUint(header.Get(httpwire.TokenHeader), 10, 64)
 	if err != nil || token == 0 {
-		return nil, r.invalidReply(s.c, "it has no header "+tokenHeader)
+		return nil, r.invalidReply(s.c, "it has no header "+httpwire.TokenHeader)
 	}
-	position, _ := strconv.ParseInt(header.Get(positionHeader), 10, 64)
+	position, _ := strconv.ParseInt(header.Get(httpwire.PositionHeader), 10, 64)
 	h := &heldSlot{session: s, queue: r.name, path: r.path, name: r.query.Get("name"), token: token}
 	if h.name == "" {
 		h.name = s.c.id
@@ -181,26 +161,26 @@ func (s *Session) newSlot(ctx context.Context, r clientRequest, header http.Head
 }
 
 // takeBack gives up the slots that attempts may have taken, in the background.
-func (s *Session) takeBack(r clientRequest, attempts []string) {
+func (s *Session) takeBack(r request, attempts []string) {
 	for _, attempt := range attempts {
 		s.spawn(func() {
-			s.leaveInBackground(clientRequest{op: "leave", name: r.name, path: r.path, query: url.Values{"attempt": {attempt}}})
+			s.leaveInBackground(request{op: "leave", name: r.name, path: r.path, query: url.Values{"attempt": {attempt}}})
 		})
 	}
 }
 
 // leaveInBackground gives up a slot. It tries until an agent confirms that, or the session ends.
-func (s *Session) leaveInBackground(r clientRequest) {
+func (s *Session) leaveInBackground(r request) {
 	for !isGone(s.leave(s.ctx, r)) && wakeup.Sleep(s.ctx, 200*time.Millisecond) {
 	}
 }
 
 // isGone reports whether a slot no longer exists after leave has returned err.
 func isGone(err error) bool {
-	return err == nil || errors.Is(err, ErrLost) || errors.Is(err, kith.ErrSessionEnded)
+	return err == nil || errors.Is(err, ErrLost) || errors.Is(err, ErrSessionEnded)
 }
 
-func (s *Session) leave(ctx context.Context, r clientRequest) error {
+func (s *Session) leave(ctx context.Context, r request) error {
 	r.method = http.MethodDelete
 	_, _, err := s.c.do(ctx, r)
 	return err
@@ -243,10 +223,10 @@ func (m Member) Leave(ctx context.Context) error { return m.leave(ctx, "leave") 
 
 func (h *heldSlot) leave(ctx context.Context, op string) error {
 	h.leaveOnce.Do(func() {
-		r := clientRequest{op: op, name: h.queue, path: h.path, query: h.byToken()}
+		r := request{op: op, name: h.queue, path: h.path, query: h.byToken()}
 		h.cancel(ErrReleased)
 		cause := context.Cause(h.ctx)
-		if errors.Is(cause, kith.ErrClosed) { // the end of the session has released it
+		if errors.Is(cause, ErrClosed) { // the end of the session has released it
 			return
 		}
 		if !errors.Is(cause, ErrReleased) && !errors.Is(cause, ErrRevoked) {
@@ -277,7 +257,7 @@ func (h *heldSlot) leave(ctx context.Context, op string) error {
 
 // Update replaces the member's data. It blocks until the change is committed or ctx ends.
 func (m Member) Update(ctx context.Context, data []byte) error {
-	_, _, err := m.session.c.do(ctx, clientRequest{
+	_, _, err := m.session.c.do(ctx, request{
 		op: "update", name: m.queue, method: http.MethodPut, path: m.path, query: m.byToken(), body: data, repeatable: true,
 	})
 	return err

@@ -1,0 +1,163 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/node/boottime"
+)
+
+// DefaultAddr is where an agent serves the API by default.
+const DefaultAddr = httpwire.DefaultAddr
+
+// Limits of the body of a request, in bytes. The limits of the cluster may be lower.
+const (
+	// MaxValue bounds a value, and the data of a slot.
+	MaxValue = httpwire.MaxValue
+	// MaxTxnBody bounds a transaction in JSON.
+	MaxTxnBody = httpwire.MaxTxnBody
+	// MaxMessage bounds the body of a message.
+	MaxMessage = httpwire.MaxMessage
+)
+
+// Client sends requests to the HTTP API of an agent. It is safe for concurrent use.
+//
+// The methods for keys and messages mean the same as those of [kv.Store] and kith.Node. Errors contain the outcome,
+// see [OutcomeOf], and match the errors that the agent's node returned: ErrNoQuorum, kv.ErrTooLarge, a
+// *kv.ConflictError and so on. An [*UnreachableError] means that no agent replied, and a [*ReplyError] that it
+// refused the request. Without a deadline in the context, the agent waits eight seconds for the cluster.
+//
+// A client with several addresses uses the agent that replied last. If that cannot be reached, is
+// closing or has no majority, it sends the request to the next one. A change that may have been
+// made is never sent again; its outcome is unknown.
+type Client struct {
+	bases   []string      // scheme://host:port[/path], without a slash at the end, or unix:PATH
+	current *atomic.Int32 // index of the address in use
+	token   string
+	id      string // X-Client-Id, "" for none
+	session uint64 // X-Session, 0 for none
+	stale   bool   // reads are answered from the agent's own copy
+	http    *http.Client
+	clock   func() time.Duration // measures the deadlines of sessions
+	silence time.Duration        // after which a stream without events or heartbeats is considered dead
+}
+
+// Option configures a [Client].
+type Option func(*Client)
+
+// WithTransport makes the client send its requests with t, for example to trust a private
+// certificate authority. Addresses of unix sockets need the default transport.
+func WithTransport(t http.RoundTripper) Option {
+	return func(c *Client) { c.http.Transport = t }
+}
+
+// WithStreamTimeout sets the time without an event or heartbeat after which a stream counts as
+// lost. Agents send a heartbeat every 15 seconds. The default is 45 seconds, also if d is 0 or less.
+func WithStreamTimeout(d time.Duration) Option {
+	return func(c *Client) {
+		if d > 0 {
+			c.silence = d
+		}
+	}
+}
+
+// WithClock replaces the clock that measures the deadlines of sessions, for tests in virtual time.
+// It must never go backwards or stand still. The default keeps running while the machine is
+// suspended, where the operating system has such a clock.
+func WithClock(now func() time.Duration) Option {
+	return func(c *Client) { c.clock = now }
+}
+
+// New returns a client for the API at an address, or at several that are separated by commas. An
+// address is one of:
+//
+//   - "host:port", or "host" with the port of [DefaultAddr]
+//   - a URL, whose path is put before every route
+//   - "unix:" and the path of a socket
+//
+// The token is sent with every request; "" sends none. New opens no connection.
+func New(addresses, token string, options ...Option) (*Client, error) {
+	bases, err := parseAddresses(addresses)
+	if err != nil {
+		return nil, fmt.Errorf("httpapi: invalid address of an API (want host:port or a URL, such as %s): %w",
+			DefaultAddr, err)
+	}
+	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return nil, errors.New("httpapi: the token contains white space or characters that are not ASCII")
+	}
+
+	c := &Client{
+		bases:   bases,
+		current: new(atomic.Int32),
+		token:   token,
+		clock:   boottime.Clock(),
+		silence: 3 * httpwire.HeartbeatInterval,
+		http: &http.Client{
+			Transport: newTransport(),
+			// The API never redirects, and the token must not go to another server.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
+	for _, option := range options {
+		option(c)
+	}
+	return c, nil
+}
+
+// parseAddresses returns the base of each address in a list.
+func parseAddresses(list string) (bases []string, err error) {
+	for address := range strings.SplitSeq(list, ",") {
+		base := strings.TrimSpace(address)
+		if !strings.HasPrefix(base, socketScheme) {
+			if base, err = httpwire.ParseBase(base); err != nil {
+				return nil, err
+			}
+		}
+		bases = append(bases, base)
+	}
+	return bases, nil
+}
+
+// newTransport returns the default transport, which reaches URLs and unix sockets.
+func newTransport() *http.Transport {
+	dialer := &net.Dialer{Timeout: 5 * time.Second}
+	return &http.Transport{
+		Proxy: proxyFor,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return dialSocket(ctx, dialer, network, addr)
+		},
+		ForceAttemptHTTP2:   true,
+		TLSHandshakeTimeout: 10 * time.Second,
+		IdleConnTimeout:     90 * time.Second,
+		MaxIdleConnsPerHost: 64,
+	}
+}
+
+// URL returns the address of the API in use, such as "http://127.0.0.1:2033".
+func (c *Client) URL() string { return c.bases[c.current.Load()] }
+
+// As returns a client with this ID, for which lists mark the slots of the client with the same ID.
+// It shares c's connections. "" means no ID.
+func (c *Client) As(id string) *Client {
+	as := *c
+	as.id, as.session = id, 0
+	return &as
+}
+
+// Stale returns a client whose reads are answered from the agent's own copy, like those of
+// [kv.Store.Stale]. It shares c's connections.
+func (c *Client) Stale() *Client {
+	stale := *c
+	stale.stale = true
+	return &stale
+}
+
+// Close closes idle connections. The client stays usable.
+func (c *Client) Close() { c.http.CloseIdleConnections() }

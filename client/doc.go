@@ -1,0 +1,25 @@
+// Package client is the Go client for the HTTP API of a kith agent. It links neither Raft, gossip
+// nor Prometheus, so it suits programs that use a cluster without being one of its nodes.
+//
+//	c, err := client.New("10.0.0.1,10.0.0.2,10.0.0.3", token)
+//	if err != nil { … }
+//	defer c.Close()
+//
+//	_, err = c.Set(ctx, "config/mode", []byte("fast"), client.WriteOptions{})
+//
+// A [Client] reads, writes and watches keys, calls and serves functions, publishes messages, and
+// operates the cluster. Locks and groups belong to a [Session]:
+//
+//	session, err := c.Session(ctx, client.SessionOptions{})
+//	if err != nil { … }
+//	defer session.Close(ctx)
+//
+//	held, err := session.Lock(ctx, "migration", client.LockOptions{})
+//	if err != nil { … }
+//	defer held.Release(ctx)
+//
+//	migrate(held.Context(), held.Token())
+//
+// After an error, [OutcomeOf] says whether a change was made. Package httpapi is the server, and
+// documents the routes.
+package client

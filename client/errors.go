@@ -1,0 +1,114 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/lock"
+)
+
+// Errors that the agent's node returns. They are the values of the same names in package kith,
+// which documents when each occurs.
+var (
+	// ErrUnknown matches every error whose outcome is [kithtype.Unknown].
+	ErrUnknown = outcome.ErrUnknown
+	// ErrNoQuorum means that no leader, or no majority of the voters, answered in time.
+	ErrNoQuorum = outcome.ErrNoQuorum
+	// ErrNotMember means that the cluster's peers list does not have the agent's node.
+	ErrNotMember = outcome.ErrNotMember
+	// ErrStateLost means that the agent's node cannot use its state directory.
+	ErrStateLost = outcome.ErrStateLost
+	// ErrRemoved means that the agent's node was removed from the cluster.
+	ErrRemoved = outcome.ErrRemoved
+	// ErrOverloaded means that the agent has too many calls in progress. Nothing was changed.
+	ErrOverloaded = outcome.ErrOverloaded
+	// ErrSessionEnded means that the session that the call belongs to has ended.
+	ErrSessionEnded = outcome.ErrSessionEnded
+	// ErrClosed means that the agent is shutting down, or that the [Session] was closed.
+	ErrClosed = outcome.ErrClosed
+	// ErrNoMessages means that the agent's node carries no messages. Nothing was sent.
+	ErrNoMessages = outcome.ErrNoMessages
+)
+
+// Causes with which the context of a [Held] or [Member] ends, beside those of its session.
+var (
+	// ErrReleased is the cause after Release or Leave.
+	ErrReleased = lock.ErrReleased
+	// ErrRevoked is the cause after the holder was asked to release the lock. Others do not get the
+	// lock before it was released or the session has ended (docs/safety.md, S13).
+	ErrRevoked = lock.ErrRevoked
+	// ErrLost is the cause if the slot no longer exists in the cluster.
+	ErrLost = lock.ErrLost
+)
+
+var (
+	// ErrHeld matches every [HeldError].
+	ErrHeld = lock.ErrHeld
+	// ErrLimit is returned by Lock and TryLock if the session waits for the lock, or holds it, under the
+	// same name with another limit.
+	ErrLimit = httpwire.ErrLimit
+)
+
+// ErrStreamEnded matches the last error of a stream that the server has ended. The text has the reason.
+var ErrStreamEnded = errors.New("ended the stream")
+
+// OutcomeOf returns the outcome of a call from the error that it returned: [kithtype.Done] for nil,
+// [kithtype.Unknown] for errors that contain none.
+func OutcomeOf(err error) kithtype.Outcome { return outcome.Of(err) }
+
+// UnreachableError means that no agent replied at an address.
+type UnreachableError struct {
+	// URL is the address of the API.
+	URL string
+	// Err is the cause.
+	Err error
+}
+
+// Error returns the address and the cause.
+func (e *UnreachableError) Error() string {
+	return fmt.Sprintf("httpapi: no agent answers at %s: %v", e.URL, e.Err)
+}
+
+// Unwrap returns e.Err.
+func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// ReplyError is a reply with a status other than 200.
+type ReplyError struct {
+	// URL is the address of the request.
+	URL string
+	// Code is the HTTP status of the reply, and Message its text.
+	Code    int
+	Message string
+	// Err is the error of package kith, kv, lock or transport that the reply stands for, nil if there is none.
+	Err error
+
+	reason string // "" if the reply is not of this API
+}
+
+// Error returns the address, the status and the text of the reply.
+func (e *ReplyError) Error() string {
+	return fmt.Sprintf("httpapi: %s replied %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), e.Message)
+}
+
+// Unwrap returns e.Err.
+func (e *ReplyError) Unwrap() error { return e.Err }
+
+// HeldError means that others hold a lock. It matches [ErrHeld].
+type HeldError struct {
+	// Lock is the name of the lock.
+	Lock string
+	// Holder is the first holder.
+	Holder Slot
+}
+
+// Error returns the names of the lock and the holder.
+func (e *HeldError) Error() string {
+	return fmt.Sprintf("httpapi: %s is held by %s with token %d", e.Lock, e.Holder.Name, e.Holder.Token)
+}
+
+// Unwrap returns [ErrHeld].
+func (e *HeldError) Unwrap() error { return ErrHeld }

@@ -1,0 +1,60 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/kith-go/kith/kithtype"
+)
+
+// Limits returns the limits of the cluster.
+func (c *Client) Limits(ctx context.Context) (limits kithtype.Limits, err error) {
+	_, err = c.decode(ctx, request{op: "get limits", path: "/limits"}, &limits)
+	return limits, err
+}
+
+// SetLimits changes the limits that are named in changes, as in the JSON form of [kithtype.Limits], and returns all
+// limits. 0 restores a default. For an unknown name or a value out of range the error is [kv.ErrInvalid].
+func (c *Client) SetLimits(ctx context.Context, changes map[string]uint64) (limits kithtype.Limits, err error) {
+	body, err := json.Marshal(changes)
+	if err == nil {
+		_, err = c.decode(ctx, request{op: "set limits", method: http.MethodPut, path: "/limits", body: body}, &limits)
+	}
+	return limits, err
+}
+
+// Backup writes a copy of the replicated state to w, as kith.Node.Backup does. It blocks until the copy is complete or ctx ends.
+func (c *Client) Backup(ctx context.Context, w io.Writer) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	resp, err := c.open(ctx, request{op: "back up", path: "/backup"})
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if _, err := io.Copy(w, resp.Body); err != nil {
+		return fmt.Errorf("httpapi: the backup from %s is incomplete: %w", c.URL(), causeOr(ctx, err))
+	}
+	return nil
+}
+
+// Leader is the reply to POST /leader.
+type Leader struct {
+	Leader string `json:"leader"` // name, "" if there is none
+}
+
+// TransferLeader makes the voter with this name the leader, or any other one if name is "", and returns the name of the leader. See
+// kith.Node.TransferLeader.
+func (c *Client) TransferLeader(ctx context.Context, name string) (leader string, err error) {
+	var now Leader
+	r := request{op: "transfer leadership", name: name, method: http.MethodPost, path: "/leader", repeatable: name != ""}
+	if name != "" {
+		r.query = url.Values{"name": {name}}
+	}
+	_, err = c.decode(ctx, r, &now)
+	return now.Leader, err
+}

@@ -1,0 +1,151 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/peers"
+)
+
+// Peers is the reply to GET /peers: the list of peers in force and its source. In JSON it is one
+// object with the fields of both: {"path": …, "info": {…}, "replicas": […]}.
+type Peers struct {
+	PeersSource
+	List *peers.Peers
+}
+
+// PeersSource says where a list of peers comes from.
+type PeersSource struct {
+	// Path is the file that the list was read from, "" if there is none.
+	Path   string    `json:"path"`
+	Loaded time.Time `json:"loaded,omitzero"`
+	// Error is why newer content of the file is not in force.
+	Error string `json:"error,omitempty"`
+	// Sync is nil if the list does not come from a server.
+	Sync *Sync `json:"sync,omitempty"`
+}
+
+// Sync is the state of the server that the list of peers comes from. Its fields mean the same as
+// those of [peers.SyncState].
+type Sync struct {
+	URL         string    `json:"url"`
+	Path        string    `json:"path,omitempty"`
+	Peers       int       `json:"peers"`
+	AgeS        float64   `json:"age_s"` // of the list
+	LastAttempt time.Time `json:"last_attempt,omitzero"`
+	LastSuccess time.Time `json:"last_success,omitzero"`
+	Failures    int       `json:"failures"` // since the last success
+	LastError   string    `json:"last_error,omitempty"`
+	SaveError   string    `json:"save_error,omitempty"`
+}
+
+// sourceNames are the names of PeersSource in JSON. They take precedence over those of the list.
+var sourceNames = []string{"path", "loaded", "error", "sync"}
+
+// MarshalJSON encodes p as one object.
+func (p Peers) MarshalJSON() ([]byte, error) {
+	all := make(map[string]json.RawMessage)
+	if p.List != nil {
+		if err := httpwire.Convert(p.List, &all); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range sourceNames {
+		delete(all, name)
+	}
+	for name, empty := range map[string]string{"info": "{}", "replicas": "[]"} {
+		if value := string(all[name]); value == "" || value == "null" {
+			all[name] = json.RawMessage(empty)
+		}
+	}
+	maps.DeleteFunc(all, func(_ string, v json.RawMessage) bool { return string(v) == "null" })
+	if err := httpwire.Convert(p.PeersSource, &all); err != nil {
+		return nil, err
+	}
+	return json.Marshal(all)
+}
+
+// UnmarshalJSON decodes what [Peers.MarshalJSON] encodes.
+func (p *Peers) UnmarshalJSON(data []byte) error {
+	var all map[string]json.RawMessage
+	*p = Peers{List: new(peers.Peers)}
+	if err := json.Unmarshal(data, &p.PeersSource); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, &all); err != nil {
+		return err
+	}
+	for _, name := range sourceNames {
+		delete(all, name)
+	}
+	return httpwire.Convert(all, p.List)
+}
+
+// Peers returns the list of peers in force at the agent.
+func (c *Client) Peers(ctx context.Context) (list Peers, err error) {
+	_, err = c.decode(ctx, request{op: "get peers", path: "/peers"}, &list)
+	return list, err
+}
+
+// AgreedPeers returns the list that the cluster has agreed on, with all edits that were made before. It needs a majority of the voters.
+func (c *Client) AgreedPeers(ctx context.Context) (list Peers, err error) {
+	_, err = c.decode(ctx, request{op: "get agreed peers", path: "/peers", query: url.Values{"agreed": {"true"}}}, &list)
+	return list, err
+}
+
+// SetPeer replaces the peer called name with p in the list of the whole cluster, or adds p if that is its name, and returns the list; see
+// kith.Node.EditPeers. A node with another name gets the vote of the former one when it has caught up.
+func (c *Client) SetPeer(ctx context.Context, name string, p *peers.Peer) (list Peers, err error) {
+	body, err := json.Marshal(p)
+	if err != nil {
+		return list, fmt.Errorf("httpapi: %w", err)
+	}
+	_, err = c.decode(ctx, request{op: "set peer", name: p.Name, method: http.MethodPut, path: namePath("/peers/", name), body: body, repeatable: true}, &list)
+	return list, err
+}
+
+// RemovePeer removes a peer from the list of the whole cluster, if it is there, and returns the list; see kith.Node.EditPeers.
+func (c *Client) RemovePeer(ctx context.Context, name string) (list Peers, err error) {
+	_, err = c.decode(ctx, request{op: "remove peer", name: name, method: http.MethodDelete, path: namePath("/peers/", name), repeatable: true}, &list)
+	return list, err
+}
+
+// Explanation is the reply to GET /explain.
+type Explanation struct {
+	Peers []PeerExplanation `json:"peers"`
+	// Conflicts are edits of this node's peers file that were not applied.
+	Conflicts []string `json:"conflicts"`
+	// Leader is the name of the leader, "" if there is none. Pending says what the leader waits for; other nodes do not know that.
+	Leader  string   `json:"leader"`
+	Pending []string `json:"pending"`
+}
+
+// PeerExplanation compares what the peers lists, gossip and consensus know about one peer.
+type PeerExplanation struct {
+	Name string `json:"name"`
+	PID  uint32 `json:"pid"`
+	// Address is that of the control port: in the list or, for a node that is not listed, as gossip sees it.
+	Address string `json:"address"`
+	// Agreed reports whether the list of the whole cluster has the peer, InFile whether this node's own list does: its peers file, or
+	// Config.Peers.
+	Agreed bool `json:"agreed"`
+	InFile bool `json:"in_file"`
+	// Gossip is the status that gossip reports, "" for a peer that it has never seen.
+	Gossip string `json:"gossip"`
+	// Consensus is "voter", "learner" or "joining", and "" for a node that is no member.
+	Consensus string `json:"consensus"`
+	// Differences describes in words what does not agree, each with the remedy.
+	Differences []string `json:"differences,omitempty"`
+}
+
+// ExplainPeers returns what the agent knows about each peer: the listed ones, and others that gossip or consensus know.
+func (c *Client) ExplainPeers(ctx context.Context) (e Explanation, err error) {
+	_, err = c.decode(ctx, request{op: "explain peers", path: "/explain"}, &e)
+	return e, err
+}

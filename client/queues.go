@@ -1,0 +1,139 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/kv"
+)
+
+// Queue is a lock or a group with its holders, waiters or members: the reply to GET
+// /locks/{key} and /groups/{group} with explain=true, and the event of their streams.
+type Queue struct {
+	Name string `json:"name"`
+	// Limit is how many slots hold at a time; 0 if all do, and in an empty queue.
+	Limit int `json:"limit"`
+	// Revision is that of the last change of anything with this name.
+	Revision kv.Revision `json:"revision"`
+	// Slots are in the order of the queue. The first one of a group leads.
+	Slots []Slot `json:"slots"`
+	// Omitted is the number of slots that the request did not ask for.
+	Omitted int `json:"omitted,omitempty"`
+}
+
+// Slot is one position in a [Queue].
+type Slot struct {
+	Position int    `json:"position"` // 0 is the head
+	Name     string `json:"name"`
+	// Node is the node that holds the slot, or that opened the session of Client. Client is
+	// "" for slots of the node itself.
+	Node   string `json:"node,omitempty"`
+	Client string `json:"client,omitempty"`
+	// Token is the fencing token, which identifies the slot.
+	Token uint64 `json:"token"`
+	// Session is the session that the slot ends with.
+	Session uint64 `json:"session"`
+	Data    Value  `json:"data,omitempty"`
+	// DataOmitted: the slot has data, which was left out because the request did not ask for it, or the slots before it have too much. A
+	// request with its token returns it.
+	DataOmitted bool `json:"data_omitted,omitempty"`
+	// Age is the time since the slot was taken.
+	Age Millis `json:"age_ms"`
+	// TTL is how long the slot lasts at most after its holder has died.
+	TTL Millis `json:"ttl_ms,omitzero"`
+	// Holds is false for those that wait for a lock.
+	Holds bool `json:"holds,omitempty"`
+	// Revoked: the holder was asked to release the slot and has not done so yet.
+	Revoked bool `json:"revoked,omitempty"`
+	// Self: the slot belongs to the client that asks.
+	Self bool `json:"self,omitempty"`
+}
+
+// Find returns the slot with the token, false if there is none.
+func (q Queue) Find(token uint64) (Slot, bool) {
+	i := slices.IndexFunc(q.Slots, func(s Slot) bool { return s.Token == token })
+	if i < 0 {
+		return Slot{}, false
+	}
+	return q.Slots[i], true
+}
+
+// Owners returns the names of the holders of the lock, in order, with "*" for the client's own, and
+// the revision for [Client.WaitChange].
+func (c *Client) Owners(ctx context.Context, lock string) ([]string, kv.Revision, error) {
+	return c.slotNames(ctx, request{op: "owners", name: lock, path: namePath("/locks/", lock)})
+}
+
+// Members returns the names of the first members of the group, up to limit, with "*" for the client's
+// own, and the revision for [Client.WaitChange]. The first member leads. Limit 0 returns all.
+func (c *Client) Members(ctx context.Context, group string, limit int) ([]string, kv.Revision, error) {
+	return c.slotNames(ctx, request{op: "members", name: group, path: namePath("/groups/", group), query: limitQuery(limit)})
+}
+
+func limitQuery(limit int) url.Values { return url.Values{"limit": {strconv.Itoa(max(limit, 0))}} }
+
+func (c *Client) slotNames(ctx context.Context, r request) (names []string, revision kv.Revision, err error) {
+	header, err := c.decode(ctx, r, &names)
+	if err == nil {
+		revision, err = r.revision(c, header)
+	}
+	return names, revision, err
+}
+
+// ExplainLock returns the holders and waiters of the lock.
+func (c *Client) ExplainLock(ctx context.Context, lock string) (Queue, error) {
+	return c.explain(ctx, namePath("/locks/", lock), lock)
+}
+
+// ExplainGroup returns the members of the group.
+func (c *Client) ExplainGroup(ctx context.Context, group string) (Queue, error) {
+	return c.explain(ctx, namePath("/groups/", group), group)
+}
+
+func (c *Client) explain(ctx context.Context, path, name string) (queue Queue, err error) {
+	_, err = c.decode(ctx, request{op: "explain", name: name, path: path, query: url.Values{"explain": {"true"}, "data": {"true"}}}, &queue)
+	return queue, err
+}
+
+// WatchLock returns the holders and waiters of the lock, and again after every change. A slow reader
+// misses states, but not the last one. It ends like [Client.WatchNodes].
+func (c *Client) WatchLock(ctx context.Context, lock string) iter.Seq2[Queue, error] {
+	return c.watchQueue(ctx, namePath("/locks/", lock), url.Values{})
+}
+
+// WatchGroup is WatchLock for a group. It returns the first members, up to limit, and the client's
+// own. Limit 0 returns all.
+func (c *Client) WatchGroup(ctx context.Context, group string, limit int) iter.Seq2[Queue, error] {
+	return c.watchQueue(ctx, namePath("/groups/", group), limitQuery(limit))
+}
+
+func (c *Client) watchQueue(ctx context.Context, path string, query url.Values) iter.Seq2[Queue, error] {
+	return readStream(ctx, c, request{op: "watch", path: path, query: query}, func(event, data string) (queue Queue, known bool, err error) {
+		if event != httpwire.EventView {
+			return queue, false, nil
+		}
+		return queue, true, json.Unmarshal([]byte(data), &queue)
+	})
+}
+
+// RevokeLock asks the holder with this token to release the lock, and does not wait for that. A waiter
+// is removed at once. If no holder or waiter has the token, the error is [ErrLost].
+func (c *Client) RevokeLock(ctx context.Context, lock string, token uint64) error {
+	return c.revoke(ctx, namePath("/locks/", lock), lock, token)
+}
+
+// RevokeGroup asks the member with this token to leave the group, like RevokeLock.
+func (c *Client) RevokeGroup(ctx context.Context, group string, token uint64) error {
+	return c.revoke(ctx, namePath("/groups/", group), group, token)
+}
+
+func (c *Client) revoke(ctx context.Context, path, name string, token uint64) error {
+	_, _, err := c.do(ctx, request{op: "revoke", name: name, method: http.MethodDelete, path: path, query: url.Values{"break": {"true"}, "token": {format(token)}}})
+	return err
+}

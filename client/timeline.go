@@ -1,0 +1,45 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"net/url"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/kithtype"
+)
+
+// Timeline is the reply to GET /events.
+type Timeline struct {
+	// Events are what has happened in the cluster, the oldest first.
+	Events []kithtype.TimelineEvent `json:"events"`
+	// Silent are the listed peers that did not answer. What only they have noticed is missing.
+	Silent []string `json:"silent"`
+}
+
+// Timeline returns what has happened in the cluster after a time, the zero time for all that the nodes remember.
+func (c *Client) Timeline(ctx context.Context, since time.Time) (t Timeline, err error) {
+	_, err = c.decode(ctx, timelineRequest(since), &t)
+	return t, err
+}
+
+// WatchTimeline returns what has happened after a time, as the agent's node has seen it, and then each new event. It ends like
+// [Client.WatchNodes].
+func (c *Client) WatchTimeline(ctx context.Context, since time.Time) iter.Seq2[kithtype.TimelineEvent, error] {
+	return readStream(ctx, c, timelineRequest(since), func(name, data string) (e kithtype.TimelineEvent, known bool, err error) {
+		if name != httpwire.EventHappened {
+			return e, false, nil
+		}
+		return e, true, json.Unmarshal([]byte(data), &e)
+	})
+}
+
+func timelineRequest(since time.Time) request {
+	r := request{op: "get events", path: "/events"}
+	if !since.IsZero() {
+		r.query = url.Values{"since": {since.Format(time.RFC3339Nano)}}
+	}
+	return r
+}

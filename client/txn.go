@@ -1,0 +1,73 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kv"
+)
+
+// Txn is the body of POST /txn: if all conditions hold, the operations in Then are done, else
+// those in Else, as one change with one revision.
+//
+//	{"if": [{"key": "a", "revision": 5}, {"key": "b", "exists": false}, {"key": "c", "value": "x"}],
+//	 "then": [{"put": "a", "value": "1", "ttl_ms": 60000}, {"delete": "c"}],
+//	 "else": [{"get": "a"}, {"delete_prefix": "tmp/"}]}
+type Txn struct {
+	If   []TxnCondition `json:"if,omitempty"`
+	Then []TxnOp        `json:"then,omitempty"`
+	Else []TxnOp        `json:"else,omitempty"`
+}
+
+// TxnCondition is a condition on a key; exactly one of the fields beside Key is set.
+type TxnCondition struct {
+	Key string `json:"key"`
+	// Revision is the one that the key must be at; 0: it must not exist.
+	Revision *kv.Revision `json:"revision,omitempty"`
+	// Exists is whether the key must exist.
+	Exists *bool `json:"exists,omitempty"`
+	// Value is the value that the key must have.
+	Value *Value `json:"value,omitempty"`
+}
+
+// TxnOp is an operation: exactly one of Put, Delete, DeletePrefix and Get is set.
+type TxnOp struct {
+	// Put is a key to write, with Value and, if it is not 0, TTL.
+	Put   *string `json:"put,omitempty"`
+	Value *Value  `json:"value,omitempty"`
+	TTL   Millis  `json:"ttl_ms,omitzero"`
+	// Delete is a key to delete, DeletePrefix a prefix of keys to delete, which must not be empty.
+	Delete       *string `json:"delete,omitempty"`
+	DeletePrefix *string `json:"delete_prefix,omitempty"`
+	// Get is a key to read.
+	Get *string `json:"get,omitempty"`
+}
+
+// TxnResult is the reply to POST /txn. Its fields mean the same as those of [kv.TxnResult].
+type TxnResult struct {
+	Succeeded bool          `json:"succeeded"`
+	Revision  kv.Revision   `json:"revision"`
+	Results   []TxnOpResult `json:"results"`
+}
+
+// TxnOpResult is the result of one operation, a [kv.OpResult].
+type TxnOpResult struct {
+	Previous kv.Revision `json:"previous,omitzero"`
+	Deleted  int         `json:"deleted,omitzero"`
+	Found    bool        `json:"found,omitzero"`
+	Value    *Value      `json:"value,omitempty"`
+	Revision kv.Revision `json:"revision,omitzero"`
+	Created  kv.Revision `json:"created,omitzero"`
+}
+
+// Commit applies a transaction. It is not an error if a condition does not hold: see TxnResult.Succeeded.
+func (c *Client) Commit(ctx context.Context, t Txn) (result TxnResult, err error) {
+	r := request{op: "txn", method: http.MethodPost, path: "/txn", maxBody: MaxTxnBody}
+	if r.body, err = json.Marshal(t); err != nil {
+		return result, r.fail(err, outcome.NotDone)
+	}
+	_, err = c.decode(ctx, r, &result)
+	return result, err
+}

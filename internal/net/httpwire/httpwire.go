@@ -1,0 +1,55 @@
+// Package httpwire has the parts of the HTTP API that the server (httpapi) and the client (client)
+// must agree on: headers, limits, the encoding of errors, and server-sent events.
+package httpwire
+
+import "time"
+
+// Headers of requests.
+const (
+	// ClientHeader has the client's ID.
+	ClientHeader = "X-Client-Id"
+	// SessionHeader has the number of the client's session, also in replies.
+	SessionHeader = "X-Session"
+	// LeaderHeader is for clients that know several agents: the number of milliseconds without a
+	// leader after which the agent refuses the request, so that another agent can take it.
+	LeaderHeader = "X-Leader-Within"
+)
+
+// Headers of replies.
+const (
+	// RevisionHeader has the revision of the key that was read, of the change that was made, or,
+	// after a conflict, the key's current revision.
+	RevisionHeader = "X-Revision"
+
+	CreatedHeader   = "X-Created-Revision" // the revision at which the key was created
+	TTLHeader       = "X-TTL"              // the milliseconds that the key has left
+	EphemeralHeader = "X-Ephemeral"        // present if the key ends with a session
+	DeletedHeader   = "X-Deleted"          // the number of deleted keys
+	TokenHeader     = "X-Token"            // the fencing token
+	PositionHeader  = "X-Position"         // the position in a lock or group
+	RoundTripHeader = "X-Round-Trip"       // the milliseconds between a request to a peer and its reply
+	PeerHeader      = "X-Peer"             // the name of the peer that replied
+)
+
+// Limits of bodies, in bytes.
+const (
+	MaxValue   = 1 << 20
+	MaxTxnBody = 12 << 20
+	MaxMessage = 16 << 20
+	MaxReply   = 64 << 20 // of one reply or event
+)
+
+const (
+	// ClusterTimeout is how long a request waits for the cluster unless the client sets another
+	// time. Clients wait a little longer for a reply, so that they learn the reason from the agent.
+	ClusterTimeout = 8 * time.Second
+	// DrainTimeout is how long calls may continue after their function was withdrawn.
+	DrainTimeout = 2 * time.Second
+	// HeartbeatInterval is the time between two comments on a stream.
+	HeartbeatInterval = 15 * time.Second
+)
+
+// Published is the reply to POST /publish/{topic}.
+type Published struct {
+	Reached int `json:"reached"`
+}
