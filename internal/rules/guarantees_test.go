@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,7 +15,7 @@ func TestGuaranteesNameTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := regexp.MustCompile("`([a-z/]+)\\s+((?:Test|Fuzz)\\w+)`").FindAllStringSubmatch(string(text), -1)
+	named := regexp.MustCompile("`([a-z0-9/]+)\\s+((?:Test|Fuzz)\\w+)`").FindAllStringSubmatch(string(text), -1)
 	if len(named) < 50 {
 		t.Fatalf("docs/guarantees.md names only %d tests", len(named))
 	}
@@ -30,6 +31,31 @@ func TestGuaranteesNameTests(t *testing.T) {
 			t.Errorf("docs/guarantees.md names %s, which does not exist in %s", m[2], m[1])
 		}
 	}
+}
+
+// TestGuaranteesListMutations: docs/guarantees.md lists each deliberate bug, and no others.
+func TestGuaranteesListMutations(t *testing.T) {
+	declared := submatches(t, "../mutation/doc.go", `Kind = "(.+)"`)
+	listed := submatches(t, "../../docs/guarantees.md", "(?m)^\\| `([a-z-]+)`: ")
+
+	if len(declared) == 0 || !slices.Equal(listed, declared) {
+		t.Errorf("docs/guarantees.md lists\n%v\ninternal/mutation has\n%v", listed, declared)
+	}
+}
+
+// submatches returns the first group of each match of pattern in a file, sorted.
+func submatches(t *testing.T, path, pattern string) (found []string) {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
+		found = append(found, string(m[1]))
+	}
+	slices.Sort(found)
+	return found
 }
 
 func declares(t *testing.T, dir, declaration string) bool {
