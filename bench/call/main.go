@@ -72,6 +72,13 @@ func run(ctx context.Context, args []string) error {
 			}
 		}
 		software := []string{"nats-server " + harness.ModuleVersion("github.com/nats-io/nats-server/v2")}
+		if b.python != "" {
+			version, err := exec.Command(b.python, "-c", "import celery; print(celery.__version__, end='')").Output()
+			if err != nil {
+				return fmt.Errorf("version of Celery: %w", err)
+			}
+			software = append(software, "Celery "+string(version))
+		}
 		if err := harness.Describe(os.Stdout, dir, software, "see the documentation of bench/call"); err != nil {
 			return err
 		}

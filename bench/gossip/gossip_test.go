@@ -17,7 +17,10 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-var large = flag.Bool("big", false, "measure 200 nodes as well")
+var (
+	large     = flag.Bool("big", false, "measure 200 nodes as well")
+	quietTime = flag.Duration("quiet", time.Hour, "virtual `time` in which false positives are counted")
+)
 
 const (
 	kills = 5 // each of a different node
@@ -40,9 +43,9 @@ func TestGossip(t *testing.T) {
 		sizes = append(sizes, 200)
 	}
 	for _, n := range sizes {
-		quiet := time.Hour
+		quiet := *quietTime
 		if n > 100 {
-			quiet = 10 * time.Minute // an hour would take half an hour of real time
+			quiet = min(quiet, 10*time.Minute) // an hour would take half an hour of real time
 		}
 		var kithResults, memberlistResults results
 		t.Run(fmt.Sprintf("kith-%d", n), func(t *testing.T) { kithResults = measureKith(t, n, quiet) })
@@ -55,8 +58,8 @@ func TestGossip(t *testing.T) {
 		}
 		print("all know all (median of 5)", median(kithResults.meet), median(memberlistResults.meet))
 		print("all know of one killed (median of 5)", median(kithResults.known), median(memberlistResults.known))
-		fmt.Printf("false positives in %v at 5 %% loss, %d nodes: kith %d memberlist %d ratio %.2f\n",
-			quiet, n, kithResults.falsePositives, memberlistResults.falsePositives, float64(memberlistResults.falsePositives+1)/float64(kithResults.falsePositives+1))
+		fmt.Printf("false positives at 5 %% loss, %d nodes: kith %d memberlist %d ratio %.2f\n",
+			n, kithResults.falsePositives, memberlistResults.falsePositives, float64(memberlistResults.falsePositives+1)/float64(kithResults.falsePositives+1))
 	}
 }
 

@@ -54,6 +54,11 @@ func (s *Supervisor) Start(name string, spec Spec) (*Child, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.StartProgram(exe, name, spec)
+}
+
+// StartProgram is like [Supervisor.Start] for another build of the benchmark.
+func (s *Supervisor) StartProgram(exe, name string, spec Spec) (*Child, error) {
 	replies, childEnd, err := os.Pipe()
 	if err != nil {
 		return nil, err

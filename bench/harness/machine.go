@@ -14,21 +14,38 @@ import (
 // Describe prints the machine, the file system of dir, the versions of the software, and further
 // lines with the conditions of the benchmark.
 func Describe(w io.Writer, dir string, software []string, notes string) error {
-	kind, err := fileSystem(dir)
+	machine, err := Machine(dir)
 	if err != nil {
 		return err
 	}
-	kernel, err := os.ReadFile("/proc/sys/kernel/osrelease")
-	if err != nil {
-		return fmt.Errorf("this benchmark needs Linux: %w", err)
-	}
-	fmt.Fprintf(w, "machine: %d CPUs (%s), Linux %s, state on %s in %s\n", runtime.NumCPU(), cpuModel(),
-		strings.TrimSpace(string(kernel)), kind, dir)
-	if kind == "tmpfs" || kind == "ramfs" {
-		fmt.Fprintln(w, "WARNING: this file system is in memory, where fsync costs nothing. Use -dir to select a disk.")
+
+	fmt.Fprintf(w, "machine: %s\n", machine)
+	if strings.HasSuffix(machine, inMemory) {
+		fmt.Fprintln(w, "WARNING: this file system is in memory. Use -dir to select a disk.")
 	}
 	_, err = fmt.Fprintf(w, "software: %s, %s\n%s\n\n", runtime.Version(), strings.Join(software, ", "), notes)
 	return err
+}
+
+// inMemory ends the description of a machine whose state is not on a disk.
+const inMemory = ", where fsync costs nothing"
+
+// Machine describes the CPUs, the kernel and the file system of dir in one line.
+func Machine(dir string) (string, error) {
+	kind, err := fileSystem(dir)
+	if err != nil {
+		return "", err
+	}
+	if kind == "tmpfs" || kind == "ramfs" {
+		kind += inMemory
+	}
+
+	release, err := os.ReadFile("/proc/sys/kernel/osrelease")
+	if err != nil {
+		return "", fmt.Errorf("this benchmark needs Linux: %w", err)
+	}
+	kernel, _, _ := strings.Cut(strings.TrimSpace(string(release)), "-")
+	return fmt.Sprintf("%d CPUs (%s), Linux %s, state on %s", runtime.NumCPU(), cpuModel(), kernel, kind), nil
 }
 
 // fileSystem returns the type of the file system that contains dir: that of the longest mount point

@@ -83,7 +83,27 @@ func (r *Report) Print(w io.Writer) error {
 		}
 	}
 	r.printLines(w)
+	r.printSpread(w)
 	return nil
+}
+
+// printSpread prints how much the rounds of a rate differ: the highest minus the lowest, in percent
+// of the median. It prints the median and the maximum over all cases with several rounds.
+func (r *Report) printSpread(w io.Writer) {
+	var spreads []float64
+	for _, m := range r.cases {
+		var rates []float64
+		for _, s := range r.samples[m] {
+			rates = append(rates, s.Rate())
+		}
+		if len(rates) > 1 && Median(rates) > 0 {
+			spreads = append(spreads, 100*(slices.Max(rates)-slices.Min(rates))/Median(rates))
+		}
+	}
+
+	if len(spreads) > 0 {
+		fmt.Fprintf(w, "spread: median %.0f %%, worst %.0f %%\n", Median(spreads), slices.Max(spreads))
+	}
 }
 
 // caseTable prints a row for each case.
@@ -189,12 +209,12 @@ func (e *metric) printLines(w io.Writer) {
 	}
 }
 
-func printLowerIsBetter(w io.Writer, name, unit string, ours float64, rival *System, childEnd float64) {
+func printLowerIsBetter(w io.Writer, name, unit string, ours float64, rival *System, theirs float64) {
 	ratio := 1.0
-	if ours != childEnd { // both can be 0
-		ratio = childEnd / ours
+	if ours != theirs { // both can be 0
+		ratio = theirs / ours
 	}
-	fmt.Fprintf(w, "%s: kith %s %s %s ratio %.1f\n", name, formatValue(ours, unit), rival.Name, formatValue(childEnd, unit), ratio)
+	fmt.Fprintf(w, "%s: kith %s %s %s ratio %.1f\n", name, formatValue(ours, unit), rival.Name, formatValue(theirs, unit), ratio)
 }
 
 // formatValue formats v with three significant digits and the unit, if any.

@@ -86,6 +86,9 @@ func (b *bench) startAll() error {
 	return nil
 }
 
+// jvmWarmUp is the least time for which each of ZooKeeper's servers is warmed up.
+const jvmWarmUp = 5 * time.Second
+
 // warmUp runs a short load on each system, so that the JVM has compiled ZooKeeper's code.
 func (b *bench) warmUp() error {
 	for _, sys := range b.systems {
@@ -94,8 +97,12 @@ func (b *bench) warmUp() error {
 			return err
 		}
 		m := harness.Case{System: sys, Op: ownLock, Variant: harness.Leader, Callers: 16}
+		window := b.Window
+		if sys.Name == zookeeper && !b.Quick {
+			window = max(window, jvmWarmUp)
+		}
 		for node := range harness.ClusterSize {
-			if _, err := b.runLoad(m, targets(m, node)); err != nil {
+			if _, err := b.runLoad(m, targets(m, node), window); err != nil {
 				return err
 			}
 		}
@@ -137,7 +144,7 @@ func (b *bench) window(op string) time.Duration {
 // sample measures one case.
 func (b *bench) sample(m harness.Case) (s *harness.Sample, err error) {
 	err = m.System.WithStableLeader(m.Variant, func(node int) (err error) {
-		s, err = b.runLoad(m, targets(m, node))
+		s, err = b.runLoad(m, targets(m, node), b.window(m.Op))
 		return err
 	})
 	if err == nil && m.Op == oneLock {
@@ -163,13 +170,12 @@ func targets(m harness.Case, node int) (all []target) {
 const startDelay = 200 * time.Millisecond
 
 // runLoad runs a load in all processes that take part, at the same time.
-func (b *bench) runLoad(m harness.Case, all []target) (*harness.Sample, error) {
+func (b *bench) runLoad(m harness.Case, all []target, window time.Duration) (*harness.Sample, error) {
 	jobs := make(map[*harness.Child]*lockJob)
 	for _, t := range all {
 		worker := m.System.Worker(t.Node)
 		q := jobs[worker]
 		if q == nil {
-			window := b.window(m.Op)
 			q = &lockJob{Loop: harness.Loop{Window: window, StartAt: time.Now().Add(b.Warmup + startDelay)},
 				Name: strings.ReplaceAll(fmt.Sprintf("%s %s %d", m.Op, m.Variant, m.Callers), " ", "-")}
 			if len(jobs) == 0 {

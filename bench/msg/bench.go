@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/kith-go/kith/bench/harness"
@@ -25,6 +27,11 @@ var (
 	publishKinds = map[string][]string{"kith": {"kith-subscribers"}, "zmq": {"zmq-subscribers"}, "nats": {"nats", "nats-subscribers"}}
 )
 
+// needsLibzmq reports whether a system, or a kind of its processes, needs libzmq.
+func needsLibzmq(name string) bool {
+	return strings.HasPrefix(name, "zmq") || strings.HasPrefix(name, "libzmq")
+}
+
 // bench is one run of the benchmark.
 type bench struct {
 	*options
@@ -36,8 +43,21 @@ type bench struct {
 }
 
 func (b *bench) run(w io.Writer) error {
-	software := []string{"libzmq " + libzmqVersion(), "nats-server " + harness.ModuleVersion("github.com/nats-io/nats-server/v2"),
-		"grpc " + harness.ModuleVersion("google.golang.org/grpc")}
+	software := []string{
+		"nats-server " + harness.ModuleVersion("github.com/nats-io/nats-server/v2"),
+		"grpc " + harness.ModuleVersion("google.golang.org/grpc"),
+	}
+	if slices.ContainsFunc(b.Systems, needsLibzmq) {
+		if !haveLibzmq && b.cgo == "" {
+			return errors.New("zmq and libzmq need cgo: set -cgo, or leave them out of -systems")
+		}
+		version, err := exec.Command("pkg-config", "--modversion", "libzmq").Output()
+		if err != nil {
+			return fmt.Errorf("version of libzmq: %w", err)
+		}
+		software = append(software, "libzmq "+strings.TrimSpace(string(version)))
+	}
+
 	what := fmt.Sprintf(`each system: a client and a server process on loopback, and for NATS a third process between them;
 bodies of 128 bytes unless stated otherwise; %d connection(s) for all callers of NATS and gRPC, one for each caller of tcp;
 %v measured after %v of warm-up, median of %d rounds; other systems are paused meanwhile`,
@@ -154,9 +174,15 @@ func (b *bench) start(system string, kinds []string, secrets string) (*harness.C
 // child starts a process and returns the addresses on which it listens.
 func (b *bench) child(kind string, s harness.Spec) (child *harness.Child, found []address, err error) {
 	s.Kind = kind
-	if child, err = b.supervisor.Start(kind, s); err != nil {
+	if needsLibzmq(kind) && b.cgo != "" {
+		child, err = b.supervisor.StartProgram(b.cgo, kind, s)
+	} else {
+		child, err = b.supervisor.Start(kind, s)
+	}
+	if err != nil {
 		return nil, nil, err
 	}
+
 	if err = child.Ready(harness.StartTimeout); err == nil {
 		err = child.Call(harness.CallTimeout, "addresses", addressesJob{}, &found)
 	}

@@ -5,6 +5,9 @@
 //	go run ./msg -quick    (a minute; a smoke test without meaningful results)
 //	go run ./msg -only '^requests c=64 vs nats$' -rounds 1
 //
+// To measure kith without cgo, build the program twice, and pass the build with cgo to the other one
+// as -cgo. "make performance" does that.
+//
 // # Systems
 //
 // Each system has a client process and a server process. The reply to a request is the request's body.

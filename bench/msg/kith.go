@@ -11,7 +11,6 @@ import (
 
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/transport"
-	"github.com/kith-go/kith/transport/zmq"
 	"github.com/kith-go/kith/transport/zmtp"
 )
 
@@ -49,7 +48,7 @@ func newKithNode(name string, s harness.Spec) (*kithNode, error) {
 	cfg := zmtp.Config{Endpoint: "tcp://127.0.0.1:*", Key: creds.key, Heartbeat: heartbeat}
 	e := transport.Engine(zmtp.New(cfg))
 	if strings.HasPrefix(s.Kind, "zmq") {
-		e = zmq.New(cfg)
+		e = newZMQEngine(cfg)
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	m, err := transport.New(transport.Config{Name: name, Engine: e, Log: log})

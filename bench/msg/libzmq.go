@@ -1,3 +1,5 @@
+//go:build cgo
+
 package main
 
 /*
@@ -18,9 +20,16 @@ import (
 	"unsafe"
 
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/transport/zmq"
 )
 
-var libzmqKinds = kinds{"libzmq": libzmqServer, "libzmq-load": libzmqLoad}
+// haveLibzmq reports whether this build can run the systems that need libzmq.
+const haveLibzmq = true
+
+var (
+	libzmqKinds  = kinds{"libzmq": libzmqServer, "libzmq-load": libzmqLoad}
+	newZMQEngine = zmq.New
+)
 
 const libzmqName = "libzmq"
 
@@ -127,10 +136,4 @@ func (a *libzmqRequester) loop(_ context.Context, l *loadJob) (*harness.Sample, 
 		}
 	}
 	return s, nil
-}
-
-func libzmqVersion() string {
-	var major, minor, patch C.int
-	C.zmq_version(&major, &minor, &patch)
-	return fmt.Sprintf("%d.%d.%d", major, minor, patch)
 }

@@ -1,3 +1,5 @@
+//go:build cgo
+
 #include "libzmq_echo.h"
 
 #include <errno.h>

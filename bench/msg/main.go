@@ -13,12 +13,14 @@ func main() { harness.Main("msg", registry.Main, run) }
 type options struct {
 	*harness.Options
 	peers int
+	cgo   string // path of a build with cgo; "" for this program
 }
 
 func parse(args []string) (*options, error) {
 	var o options
 	flags := flag.NewFlagSet("msg", flag.ContinueOnError)
 	flags.IntVar(&o.peers, "peers", 100, "number of peers of the node whose costs per peer are measured")
+	flags.StringVar(&o.cgo, "cgo", "", "`path` of a build of this program with cgo, which runs the systems zmq and libzmq")
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    allSystems,

@@ -19,6 +19,9 @@ func TestMain(m *testing.M) { smoke.Main(m, main) }
 
 // TestSmoke runs all measurements briefly.
 func TestSmoke(t *testing.T) {
+	if !haveLibzmq {
+		t.Skip("libzmq needs cgo")
+	}
 	ratio := func(name, rival string) string {
 		return name + ` vs ` + rival + `: kith \d+/s ` + rival + ` \d+/s ratio \d+\.\d`
 	}
@@ -45,6 +48,9 @@ func TestSmoke(t *testing.T) {
 
 // TestInterrupt: an interrupt ends all children, including those in C code.
 func TestInterrupt(t *testing.T) {
+	if !haveLibzmq {
+		t.Skip("libzmq needs cgo")
+	}
 	smoke.Interrupt(t, []string{"-systems", "libzmq", "-time", "1h", "-only", "^requests c=1$"}, "requests plain", 2)
 }
 

@@ -1,6 +1,6 @@
 // Command start measures a node without peers: the time and the allocations of kith.Start, the
-// resident memory of a program with such a node, and the size of that program. Run it in the bench
-// directory:
+// resident memory of a program with such a node, the size of that program, and the time to load a
+// large peers file. Run it in the bench directory:
 //
 //	go run ./start
 package main
@@ -14,10 +14,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/peers"
 )
 
 func main() {
@@ -44,17 +46,20 @@ func measure() error {
 	if err := startTimes(dir); err != nil {
 		return err
 	}
+	if err := loadTime(dir); err != nil {
+		return err
+	}
 	rss, err := resident(program, dir)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("resident memory of examples/replica, a node of one, after 3 s: %.1f MiB\n", float64(rss)/1024)
+	fmt.Printf("resident memory of examples/replica, a node of one: kith %.1f MiB\n", float64(rss)/1024)
 	for _, p := range []string{program, stripped} {
 		info, err := os.Stat(p)
 		if err != nil {
 			return err
 		}
-		fmt.Printf("size of %s: %.1f MiB\n", filepath.Base(p), float64(info.Size())/(1<<20))
+		fmt.Printf("size of %s: kith %.1f MiB\n", filepath.Base(p), float64(info.Size())/(1<<20))
 	}
 	return nil
 }
@@ -81,12 +86,38 @@ func startTimes(dir string) error {
 		}
 	}
 	slices.Sort(took)
-	fmt.Printf("kith.Start of a node of one, %d rounds: p50 %v p99 %v, %d allocations each\n",
-		rounds, took[rounds/2], took[rounds*99/100], allocs/rounds)
+	fmt.Printf("start of a node of one, p50: kith %.2f ms\n", harness.Milliseconds(took[rounds/2]))
+	fmt.Printf("start of a node of one, p99: kith %.2f ms\n", harness.Milliseconds(took[rounds*99/100]))
+	fmt.Printf("start of a node of one, allocations: kith %d\n", allocs/rounds)
 	return nil
 }
 
-// resident runs program in an empty directory and returns its resident memory in KiB.
+// loadTime loads a large peers file several times.
+func loadTime(dir string) error {
+	const count = 10_000
+	entries := make([]string, count)
+	for i := range entries {
+		entries[i] = fmt.Sprintf(`{"pid": %d, "name": "node-%d", "ip_address": "10.0.%d.%d", "port": 6001}`,
+			i+1, i, i/250, i%250+1)
+	}
+	path := filepath.Join(dir, "large.json")
+	if err := os.WriteFile(path, []byte(`{"replicas": [`+strings.Join(entries, ",\n")+"]}"), 0o600); err != nil {
+		return err
+	}
+
+	var took []time.Duration
+	for range 9 {
+		start := time.Now()
+		if _, err := peers.LoadFrom(path); err != nil {
+			return err
+		}
+		took = append(took, time.Since(start))
+	}
+	fmt.Printf("load of a peers file with %d peers: kith %.1f ms\n", count, harness.Milliseconds(harness.Median(took)))
+	return nil
+}
+
+// resident runs program in an empty directory and returns its resident memory after 3 s, in KiB.
 func resident(program, dir string) (kib int64, err error) {
 	cmd := exec.Command(program)
 	cmd.Dir = dir
