@@ -1,0 +1,152 @@
+package main
+
+// table selects figures of one suite.
+type table struct {
+	name   string // of its markers
+	suite  string
+	rivals []string
+	rows   []row
+}
+
+// row is one line of a table, or one line for each number of callers.
+type row struct {
+	label string
+	// figure is the name in the output of the suite, without " c=N".
+	figure  string
+	callers []int
+	// without is a rival that has no such figure.
+	without string
+}
+
+// rivalNames maps the names in the output of the suites to those in the documents.
+var rivalNames = map[string]string{
+	"celery":     "Celery",
+	"etcd":       "etcd",
+	"grpc":       "gRPC",
+	"libzmq":     "libzmq",
+	"memberlist": "memberlist",
+	"nats":       "NATS",
+	"tcp":        "TCP",
+	"zookeeper":  "ZooKeeper",
+}
+
+var (
+	keyCallers   = []int{1, 16, 64, 256}
+	lockCallers  = []int{1, 16, 64}
+	callCallers  = []int{1, 16, 64}
+	smallCallers = []int{1, 64, 512} // of small messages
+	largeCallers = []int{1, 8}
+)
+
+// tables lists the tables of docs/performance.md.
+var tables = []table{
+	{"keys", "kv", []string{"etcd", "nats"}, []row{
+		{label: "puts at the leader", figure: "puts leader", callers: keyCallers},
+		{label: "puts at a follower", figure: "puts follower", callers: keyCallers},
+		{label: "puts over HTTP", figure: "puts leader over HTTP", callers: keyCallers},
+		{label: "linearizable reads at the leader", figure: "linearizable reads leader", callers: keyCallers, without: "nats"},
+		{label: "linearizable reads at a follower", figure: "linearizable reads follower", callers: keyCallers, without: "nats"},
+		{label: "linearizable reads over HTTP", figure: "linearizable reads leader over HTTP", callers: keyCallers, without: "nats"},
+		{label: "local reads", figure: "local reads follower", callers: keyCallers},
+	}},
+	{"key costs", "kv", []string{"etcd", "nats"}, []row{
+		{label: "CPU time of 10,000 puts at the leader", figure: "CPU per 10k puts leader c=64"},
+		{label: "CPU time of 10,000 puts at a follower", figure: "CPU per 10k puts follower c=64"},
+		{label: "CPU time of 10,000 linearizable reads at the leader", figure: "CPU per 10k linearizable reads leader c=64", without: "nats"},
+		{label: "CPU time of 10,000 linearizable reads at a follower", figure: "CPU per 10k linearizable reads follower c=64", without: "nats"},
+		{label: "leader killed to first write", figure: "leader killed to first write"},
+		{label: "leader killed to first write over HTTP", figure: "leader killed to first write over HTTP"},
+		{label: "change to 99 % of 1,000 watchers over HTTP", figure: "change to 99 % of 1000 watchers of its key over HTTP", without: "nats"},
+	}},
+	{"locks", "lock", []string{"etcd", "zookeeper"}, []row{
+		{label: "acquire and release, a lock for each caller", figure: "acquire+release own lock", callers: lockCallers},
+		{label: "handovers of one lock", figure: "handovers of one lock", callers: []int{2, 16}},
+	}},
+	{"lock costs", "lock", []string{"etcd", "zookeeper"}, []row{
+		{label: "grants, most to least, of 2 callers", figure: "grants per contender, most/least, c=2"},
+		{label: "grants, most to least, of 16 callers", figure: "grants per contender, most/least, c=16"},
+		{label: "holder killed to next grant", figure: "holder killed to next grant"},
+		{label: "leader and holder killed to next grant", figure: "leader and holder killed to next grant"},
+		{label: "idle CPU of three servers with 1,000 groups of 10", figure: "idle CPU of the three servers with 1000 groups of 10"},
+		{label: "memory of these groups in one server", figure: "memory of 1000 groups of 10 in one server", without: "zookeeper"},
+		{label: "one member leaves one of these groups", figure: "one leave with 1000 groups of 10"},
+	}},
+	{"messages", "msg", []string{"libzmq", "nats", "grpc", "tcp"}, []row{
+		{label: "requests", figure: "requests", callers: smallCallers},
+		{label: "encrypted requests", figure: "encrypted requests", callers: smallCallers},
+		{label: "requests of 64 KiB", figure: "requests of 64 KiB", callers: largeCallers},
+		{label: "encrypted requests of 64 KiB", figure: "encrypted requests of 64 KiB", callers: largeCallers},
+		{label: "requests of 1 MiB", figure: "requests of 1 MiB", callers: largeCallers},
+		{label: "encrypted requests of 1 MiB", figure: "encrypted requests of 1 MiB", callers: largeCallers},
+	}},
+	{"publications", "msg", []string{"nats"}, []row{
+		{label: "publications to 8 subscribers", figure: "publications 1 to 8"},
+		{label: "encrypted publications to 8 subscribers", figure: "encrypted publications 1 to 8"},
+	}},
+	{"message costs", "msg", nil, []row{
+		{label: "peer killed until pending requests have failed", figure: "peer killed to requests under way failed"},
+		{label: "peer stopped until pending requests have failed", figure: "peer stopped to requests under way failed"},
+		{label: "idle CPU of a node with 100 peers", figure: "idle CPU of a node with 100 peers"},
+		{label: "its memory per peer", figure: "memory per peer of a node with 100"},
+		{label: "its threads", figure: "threads of a node with 100 peers"},
+	}},
+	{"calls through Redis", "call", []string{"celery"}, []row{
+		{label: "calls through Redis", figure: "calls through Redis", callers: callCallers},
+		{label: "the same with Cerbas's client", figure: "calls through Redis with Cerbas's client", callers: callCallers},
+	}},
+	{"direct calls", "call", []string{"nats"}, []row{
+		{label: "direct calls", figure: "direct calls", callers: callCallers},
+	}},
+	{"gossip", "gossip", []string{"memberlist"}, []row{
+		{label: "5 nodes know each other", figure: "all know all (median of 5), 5 nodes"},
+		{label: "50 nodes know each other", figure: "all know all (median of 5), 50 nodes"},
+		{label: "5 nodes know that one was killed", figure: "all know of one killed (median of 5), 5 nodes"},
+		{label: "50 nodes know that one was killed", figure: "all know of one killed (median of 5), 50 nodes"},
+		{label: "false alarms among 5 nodes", figure: "false positives at 5 % loss, 5 nodes"},
+		{label: "false alarms among 50 nodes", figure: "false positives at 5 % loss, 50 nodes"},
+	}},
+	{"changes", "change", []string{"etcd"}, []row{
+		{label: "failed writes in a rolling restart", figure: "failed writes in a rolling restart"},
+		{label: "slowest write in a rolling restart", figure: "worst write in a rolling restart"},
+		{label: "a new, empty server votes after", figure: "empty node to voter"},
+		{label: "p99 of writes meanwhile", figure: "p99 of writes meanwhile"},
+		{label: "an edit of the peers list reaches all nodes, p50", figure: editP50},
+		{label: "the same, p99", figure: editP99},
+	}},
+	{"start", "start", nil, []row{
+		{label: "start of a standalone node, p50", figure: "start of a node of one, p50"},
+		{label: "resident memory of examples/replica", figure: "resident memory of examples/replica, a node of one"},
+		{label: "size of its stripped binary", figure: "size of replica-stripped"},
+		{label: "load of a peers file with 10,000 peers", figure: "load of a peers file with 10000 peers"},
+	}},
+}
+
+const (
+	editP50 = "edit of the list of peers in force on all nodes, p50"
+	editP99 = "edit of the list of peers in force on all nodes, p99"
+)
+
+// target is a ratio that releases keep.
+type target struct {
+	rival string
+	// figure is that of a row of the tables.
+	figure  string
+	callers []int
+	// ratios has an element for each number of callers, or one if there are no callers.
+	ratios []float64
+}
+
+var targets = []target{
+	{"etcd", "puts leader", keyCallers, []float64{2, 3, 4.5, 7}},
+	{"etcd", "puts follower", keyCallers, []float64{1.6, 3, 3.5, 4.5}},
+	{"etcd", "puts leader over HTTP", []int{64}, []float64{2}},
+	{"etcd", "linearizable reads leader", []int{64, 256}, []float64{8, 8}},
+	{"etcd", "linearizable reads follower", []int{64, 256}, []float64{8, 8}},
+	{"etcd", "linearizable reads leader over HTTP", []int{64}, []float64{1.6}},
+	{"etcd", "acquire+release own lock", lockCallers, []float64{2, 4, 5}},
+	{"etcd", editP50, nil, []float64{0.2}},
+	{"zookeeper", "handovers of one lock", []int{2, 16}, []float64{3, 3}},
+	{"nats", "requests", smallCallers, []float64{1.3, 3, 3}},
+	{"grpc", "requests", smallCallers, []float64{0.8, 2.5, 4}},
+	{"celery", "calls through Redis", callCallers, []float64{5, 5, 5}},
+}

@@ -1,0 +1,236 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// results maps the names of suites to their results. A suite that has not run is missing.
+type results map[string]result
+
+// notMeasured stands for a figure that the results lack.
+const notMeasured = "–"
+
+// sections returns the generated texts of the documents, by the names of their markers.
+func (all results) sections() map[string]string {
+	sections := map[string]string{
+		"build":    all.build(),
+		"settings": all.settings(),
+		"targets":  all.targets(targets),
+		"headline": all.headline(),
+	}
+	for _, t := range tables {
+		sections[t.name] = t.render(all[t.suite])
+	}
+	return sections
+}
+
+// names returns the name of the figure for each number of callers.
+func names(figure string, callers []int) []string {
+	if len(callers) == 0 {
+		return []string{figure}
+	}
+
+	var all []string
+	for _, n := range callers {
+		all = append(all, fmt.Sprintf("%s c=%d", figure, n))
+	}
+	return all
+}
+
+func (r result) cell(name, system string) string {
+	if f, ok := r.figures[figureKey{name, system}]; ok {
+		return f.String()
+	}
+	return notMeasured
+}
+
+// render returns the table in Markdown. Its first heading says whether more or less is better.
+func (t table) render(r result) string {
+	hasCallers := len(t.rows[0].callers) > 0
+	head := []string{"less is better"}
+	if hasCallers || r.figures[figureKey{t.rows[0].figure, kith}].unit == "/s" {
+		head[0] = "operations per second"
+	}
+	if hasCallers {
+		head = append(head, "callers")
+	}
+	head = append(head, kith)
+	for _, rival := range t.rivals {
+		head = append(head, rivalNames[rival], "ratio")
+	}
+
+	var lines [][]string
+	for _, row := range t.rows {
+		for i, name := range names(row.figure, row.callers) {
+			cells := []string{""}
+			if i == 0 {
+				cells[0] = row.label
+			}
+			if hasCallers {
+				cells = append(cells, strconv.Itoa(row.callers[i]))
+			}
+
+			cells = append(cells, r.cell(name, kith))
+			for _, rival := range t.rivals {
+				theirs, ratio := "", ""
+				if rival != row.without {
+					theirs = r.cell(name, rival)
+				}
+				if value, ok := r.ratio(name, rival); ok && theirs != "" {
+					ratio = formatRatio(value)
+				}
+				cells = append(cells, theirs, ratio)
+			}
+			lines = append(lines, cells)
+		}
+	}
+	return markdown(head, lines, "--:")
+}
+
+// missing returns the figures that the tables of a suite need and r lacks.
+func (r result) missing(suite string) (missing []string) {
+	for _, t := range tables {
+		if t.suite != suite {
+			continue
+		}
+		for _, row := range t.rows {
+			for _, name := range names(row.figure, row.callers) {
+				for _, system := range append([]string{kith}, t.rivals...) {
+					if system != row.without && r.cell(name, system) == notMeasured {
+						missing = append(missing, name+" of "+system)
+					}
+				}
+			}
+		}
+	}
+	return missing
+}
+
+// markdown returns a table. All columns but the first have this alignment.
+func markdown(head []string, lines [][]string, align string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "| %s |\n", strings.Join(head, " | "))
+	fmt.Fprintf(&b, "|---|%s\n", strings.Repeat(align+"|", len(head)-1))
+	for _, cells := range lines {
+		fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | "))
+	}
+	return b.String()
+}
+
+// build describes what was measured where. If the suites differ, it names those with each value.
+func (all results) build() string {
+	var lines [][]string
+	for _, key := range []string{"commit", "build", "machine", "date"} {
+		var values []string
+		suitesOf := make(map[string][]string)
+		for _, s := range suites {
+			if value := all[s.name].header[key]; value != "" {
+				if suitesOf[value] == nil {
+					values = append(values, value)
+				}
+				suitesOf[value] = append(suitesOf[value], s.name)
+			}
+		}
+
+		if len(values) > 1 {
+			for i, value := range values {
+				values[i] = fmt.Sprintf("%s (%s)", value, strings.Join(suitesOf[value], ", "))
+			}
+		}
+		lines = append(lines, []string{key, cmp.Or(strings.Join(values, "; "), notMeasured)})
+	}
+
+	var rivals []string
+	for _, s := range suites {
+		for name := range strings.SplitSeq(all[s.name].header["software"], ", ") {
+			if strings.Contains(name, " ") && !slices.Contains(rivals, name) { // Go's version has no space
+				rivals = append(rivals, name)
+			}
+		}
+	}
+	lines = append(lines, []string{"compared with", cmp.Or(strings.Join(rivals, ", "), notMeasured)})
+	return markdown([]string{"measured", ""}, lines, "---")
+}
+
+// settings lists the flags of each suite, and how much its rounds differed.
+func (all results) settings() string {
+	var lines [][]string
+	for _, s := range suites {
+		header := all[s.name].header
+		name, settings := s.name, ""
+		if header["settings"] != "" {
+			settings = "`" + header["settings"] + "`"
+		}
+
+		switch header["status"] {
+		case complete:
+		case "":
+			name += " (**not measured**)"
+		default:
+			name += " (**incomplete**)"
+		}
+		lines = append(lines, []string{name, settings, header["spread"]})
+	}
+	return markdown([]string{"suite", "settings", "spread of the rates"}, lines, "---")
+}
+
+// targets lists the ratios that releases keep, and marks those that the results miss.
+func (all results) targets(targets []target) string {
+	var lines [][]string
+	for _, goal := range targets {
+		suite, label := findRow(goal.figure)
+		var callers, ratios []string
+		for _, n := range goal.callers {
+			callers = append(callers, strconv.Itoa(n))
+		}
+
+		for i, name := range names(goal.figure, goal.callers) {
+			text := strconv.FormatFloat(goal.ratios[i], 'f', -1, 64)
+			if ratio, ok := all[suite].ratio(name, goal.rival); !ok {
+				text += " (not measured)"
+			} else if ratio < goal.ratios[i] {
+				text = "**" + text + " (missed)**"
+			}
+			ratios = append(ratios, text)
+		}
+		lines = append(lines, []string{
+			rivalNames[goal.rival], label, strings.Join(callers, " / "), strings.Join(ratios, " / "),
+		})
+	}
+	return markdown([]string{"to", "figure", "callers", "at least"}, lines, "---")
+}
+
+// findRow returns the suite and the label of the row with this figure, or "" if there is none.
+func findRow(figure string) (suite, label string) {
+	for _, t := range tables {
+		for _, row := range t.rows {
+			if row.figure == figure {
+				return t.suite, row.label
+			}
+		}
+	}
+	return "", ""
+}
+
+// headline returns the figures of the README, which are rows of the tables of keys.
+func (all results) headline() string {
+	r := all["kv"]
+	var lines [][]string
+	for _, row := range []row{
+		{label: "writes per second, 1 caller", figure: "puts leader c=1"},
+		{label: "writes per second, 64 callers", figure: "puts leader c=64"},
+		{label: "leader killed to first write", figure: "leader killed to first write"},
+	} {
+		lines = append(lines, []string{row.label, r.cell(row.figure, kith), r.cell(row.figure, "etcd")})
+	}
+
+	where := "three nodes on one machine"
+	if cpus, _, ok := strings.Cut(r.header["machine"], " ("); ok {
+		where += " with " + cpus
+	}
+	return markdown([]string{where, kith, "etcd"}, lines, "--:")
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRenderTable(t *testing.T) {
+	r := mustParse(t, `
+puts c=1: kith 1874/s etcd 893/s ratio 2.1
+puts c=1: kith 1874/s nats 817/s ratio 1.9
+puts c=16: kith 16661/s etcd 3427/s ratio 4.9
+killed: kith 18.6 ms etcd 1351 ms ratio 72.6`)
+
+	for _, test := range []struct {
+		row  row
+		want string
+	}{
+		{row{label: "Puts", figure: "puts", callers: []int{1, 16}}, `
+| operations per second | callers | kith | etcd | ratio | NATS | ratio |
+|---|--:|--:|--:|--:|--:|--:|
+| Puts | 1 | 1,874 | 893 | 2.1 | 817 | 2.3 |
+|  | 16 | 16,661 | 3,427 | 4.9 | – |  |
+`},
+		{row{label: "Killed", figure: "killed", without: "nats"}, `
+| less is better | kith | etcd | ratio | NATS | ratio |
+|---|--:|--:|--:|--:|--:|
+| Killed | 18.6 ms | 1,351 ms | 72.6 |  |  |
+`},
+	} {
+		got := table{rivals: []string{"etcd", "nats"}, rows: []row{test.row}}.render(r)
+		if "\n"+got != test.want {
+			t.Errorf("got\n%s\nwant%s", got, test.want)
+		}
+	}
+}
+
+func TestTargetsMarkMisses(t *testing.T) {
+	all := results{"kv": mustParse(t, `
+puts leader c=1: kith 200/s etcd 100/s ratio 2.0
+puts leader c=16: kith 299/s etcd 100/s ratio 3.0`)}
+
+	got := all.targets([]target{{"etcd", "puts leader", []int{1, 16, 64}, []float64{2, 3, 4.5}}})
+	want := "| etcd | puts at the leader | 1 / 16 / 64 | 2 / **3 (missed)** / 4.5 (not measured) |"
+	if !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestTargetsHaveRows(t *testing.T) {
+	for _, goal := range targets {
+		if suite, _ := findRow(goal.figure); suite == "" || len(goal.ratios) != max(len(goal.callers), 1) {
+			t.Errorf("%+v has no row, or not one ratio for each number of callers", goal)
+		}
+	}
+}
+
+func TestRunsAreDescribed(t *testing.T) {
+	all := results{
+		"kv":   mustParse(t, "commit: aaa\nbuild: go1\nstatus: complete\nsettings: -time 1s\nspread: 5 %\nsoftware: go1, etcd v3"),
+		"lock": mustParse(t, "commit: bbb\nbuild: go1\nstatus: incomplete\nsoftware: go1, etcd v3, ZooKeeper 3"),
+		"msg":  mustParse(t, "commit: aaa\nbuild: go1\nstatus: complete"),
+	}
+
+	got := all.build() + all.settings()
+	for _, want := range []string{
+		"| commit | aaa (kv, msg); bbb (lock) |",
+		"| build | go1 |",
+		"| compared with | etcd v3, ZooKeeper 3 |",
+		"| kv | `-time 1s` | 5 % |",
+		"| lock (**incomplete**) |",
+		"| call (**not measured**) |",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+}

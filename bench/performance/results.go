@@ -1,0 +1,127 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// kith is the name of the system that the others are compared with.
+const kith = "kith"
+
+// result is the parsed output of one suite. The zero value has no figures.
+type result struct {
+	// header contains the lines "key: value" with one of headerKeys.
+	header  map[string]string
+	figures map[figureKey]figure
+}
+
+// headerKeys are the keys of the lines that describe a run. The first line with a key counts.
+var headerKeys = regexp.MustCompile(`^(commit|build|machine|date|settings|status|software|spread): (.*)$`)
+
+// complete is the status of a suite that has ended without an error.
+const complete = "complete"
+
+type figureKey struct{ name, system string }
+
+// figure is a measured value.
+type figure struct {
+	value float64
+	unit  string // "/s" for rates, of which more is better; for all others, less is better
+}
+
+// figureLine matches "<name>: kith <x>" and "<name>: kith <x> <rival> <y> ratio <r>". The printed
+// ratio is ignored: the documents compute it from the numbers that they show.
+var figureLine = regexp.MustCompile(`^(.+?)(?: vs \S+)?: kith ` + valuePattern +
+	`(?: (\S+) ` + valuePattern + ` ratio \S+)?$`)
+
+const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| KiB| MiB|)`
+
+// parseResult parses the output of a suite and ignores its tables and notes. It fails if a figure
+// has two values, as when the output of two runs is combined.
+func parseResult(text string) (result, error) {
+	r := result{header: make(map[string]string), figures: make(map[figureKey]figure)}
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if m := headerKeys.FindStringSubmatch(line); m != nil {
+			if r.header[m[1]] == "" {
+				r.header[m[1]] = m[2]
+			}
+			continue
+		}
+
+		m := figureLine.FindStringSubmatch(line)
+		if m == nil {
+			if strings.Contains(line, ": kith ") {
+				return result{}, fmt.Errorf("malformed line %q", line)
+			}
+			continue
+		}
+		if err := r.add(figureKey{m[1], kith}, m[2], m[3]); err != nil {
+			return result{}, err
+		}
+		if rival := m[4]; rival != "" {
+			if err := r.add(figureKey{m[1], rival}, m[5], m[6]); err != nil {
+				return result{}, err
+			}
+		}
+	}
+	return r, nil
+}
+
+func (r result) add(key figureKey, number, unit string) error {
+	value, err := strconv.ParseFloat(number, 64)
+	if err != nil {
+		return fmt.Errorf("%s of %s: %w", key.name, key.system, err)
+	}
+	if math.IsNaN(value) || math.IsInf(value, 0) {
+		return nil // a quotient of a window without operations: not measured
+	}
+
+	f := figure{value, strings.TrimSpace(unit)}
+	if old, ok := r.figures[key]; ok && old != f {
+		return fmt.Errorf("%s of %s has two values: %v and %v", key.name, key.system, old, f)
+	}
+	r.figures[key] = f
+	return nil
+}
+
+// ratio returns how many times better kith is than rival. It returns false unless both figures are
+// positive and have the same unit.
+func (r result) ratio(name, rival string) (float64, bool) {
+	ours, theirs := r.figures[figureKey{name, kith}], r.figures[figureKey{name, rival}]
+	switch {
+	case ours.value <= 0 || theirs.value <= 0 || ours.unit != theirs.unit:
+		return 0, false
+	case ours.unit == "/s":
+		return ours.value / theirs.value, true
+	}
+	return theirs.value / ours.value, true
+}
+
+// String returns the value with separators of thousands, and the unit unless it is a rate.
+func (f figure) String() string {
+	whole, fraction, _ := strings.Cut(strconv.FormatFloat(math.Abs(f.value), 'f', -1, 64), ".")
+	for i := len(whole) - 3; i > 0; i -= 3 {
+		whole = whole[:i] + "," + whole[i:]
+	}
+
+	text := strings.TrimSuffix(whole+"."+fraction, ".")
+	if f.value < 0 {
+		text = "-" + text
+	}
+	if f.unit == "" || f.unit == "/s" {
+		return text
+	}
+	return text + " " + f.unit
+}
+
+// formatRatio keeps two significant digits of small ratios.
+func formatRatio(ratio float64) string {
+	if ratio < 1 {
+		return fmt.Sprintf("%.2f", ratio)
+	}
+	return fmt.Sprintf("%.1f", ratio)
+}

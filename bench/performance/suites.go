@@ -1,0 +1,76 @@
+package main
+
+import "time"
+
+// suite is a benchmark in a directory of this module.
+type suite struct {
+	name string
+	// test means that the suite is a Go test and not a command.
+	test bool
+	// needsCgo means that a second build with cgo runs a rival, and is passed as -cgo.
+	needsCgo bool
+	// selection contains flags that leave out measurements that no table shows.
+	selection []string
+	// The flags for the default run, for -long and for -smoke. The page shows them.
+	short, long, smoke string
+	// limit ends a default run that hangs. It is about twice the usual duration.
+	limit time.Duration
+}
+
+// longLimit is the time limit of each suite with -long and -smoke.
+const longLimit = time.Hour
+
+// suites lists the suites in the order in which they run.
+var suites = []suite{
+	{
+		name:      "kv",
+		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=|killed|watchers`},
+		short:     "-time 600ms -rounds 3 -kills 3",
+		long:      "-time 5s -rounds 3 -kills 10",
+		smoke:     "-time 50ms -rounds 1 -kills 1",
+		limit:     8 * time.Minute,
+	},
+	{
+		name:      "lock",
+		selection: []string{"-only", `own lock c=|one lock|grants|killed|groups`},
+		short:     "-time 700ms -rounds 3 -kills 3",
+		long:      "-time 5s -rounds 3 -kills 20",
+		smoke:     "-time 200ms -rounds 1 -kills 1",
+		limit:     8 * time.Minute,
+	},
+	{
+		name:      "msg",
+		needsCgo:  true,
+		selection: []string{"-systems", "kith,libzmq,nats,grpc,tcp"},
+		short:     "-time 500ms -rounds 3 -kills 3",
+		long:      "-time 5s -rounds 3 -kills 20",
+		smoke:     "-time 50ms -rounds 1 -kills 1",
+		limit:     5 * time.Minute,
+	},
+	{
+		name:  "call",
+		short: "-time 700ms -rounds 3",
+		long:  "-time 5s -rounds 3",
+		smoke: "-time 200ms -rounds 1",
+		limit: 3 * time.Minute,
+	},
+	{
+		name:  "change",
+		short: "-size 64 -rate 2000 -edits 50 -rounds 1",
+		long:  "-size 1024 -rate 2000 -edits 50 -rounds 3",
+		smoke: "-size 1 -rate 100 -edits 4 -rounds 1",
+		limit: 3 * time.Minute,
+	},
+	{
+		name:  "gossip",
+		test:  true,
+		short: "-quiet 5m",
+		long:  "-quiet 1h",
+		smoke: "-quiet 1s",
+		limit: 3 * time.Minute,
+	},
+	{
+		name:  "start",
+		limit: 2 * time.Minute,
+	},
+}
