@@ -121,6 +121,15 @@ bench: tools
 	cd bench && $(GO) test -v -timeout 60m ./gossip -args -big
 	cd bench && $(GO) run ./start
 
+# Runs all benchmarks, in a quarter of an hour, and rewrites the figures of docs/performance.md and
+# README.md. ARGS=kv repeats one suite; see bench/performance.
+.PHONY: performance
+performance: tools
+	@{ [ -e /usr/share/java/zookeeper.jar ] && /usr/bin/python3 -c 'import celery, redis'; } 2>/dev/null || \
+		./.ci/install zookeeper python3-celery python3-redis || \
+		echo "ZooKeeper and Celery could not be installed: the suites lock and call will be incomplete"
+	cd bench && $(GO) run ./performance $(ARGS)
+
 # Compares keys with etcd and NATS JetStream, on this machine's disk, in half an hour.
 # ARGS=-quick takes a minute; ARGS=-extra also measures a million keys.
 bench-kv: tools
