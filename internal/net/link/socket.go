@@ -13,8 +13,9 @@ import (
 
 // socket is a TCP connection that reads and writes with raw system calls. They never block, because the descriptor is
 // non-blocking, but for other system calls the Go runtime wakes its monitor thread, which then polls every 20 µs.
-// Measured gain: a tenth more writes per second, and up to a third more linearizable reads. The race detector does
-// not understand raw system calls, so it gets other connections.
+// Measured gain: 12 to 15 % more writes per second, up to a quarter more lock operations, and up to a
+// third more linearizable reads. The race detector does not understand raw system calls, so it gets
+// other connections.
 type socket struct {
 	*net.TCPConn
 	raw syscall.RawConn
