@@ -1,7 +1,7 @@
 // Package docs runs the programs and commands of README.md and docs/*.md. It has tests only.
 //
 // A fenced block marked "go" is a complete program or a fragment; fragments run with the variables ctx and node,
-// a cluster of one. A block marked "sh" runs in a shell beside an agent. One marked "console" has commands on several machines, with their
+// a cluster of one, and must print what their comments "prints:" say. A block marked "sh" runs in a shell beside an agent. One marked "console" has commands on several machines, with their
 // output. Blocks without a mark are not run.
 package docs
 
@@ -76,7 +76,7 @@ func build(t *testing.T, source string) string {
 }
 
 var imports = map[string]string{
-	"bytes": "bytes", "context": "context", "errors": "errors", "fmt": "fmt", "log": "log", "strconv": "strconv", "time": "time",
+	"bytes": "bytes", "context": "context", "errors": "errors", "fmt": "fmt", "io": "io", "log": "log", "strconv": "strconv", "time": "time",
 	"kith": "github.com/kith-go/kith", "kv": "github.com/kith-go/kith/kv", "lock": "github.com/kith-go/kith/lock",
 	"group": "github.com/kith-go/kith/group", "transport": "github.com/kith-go/kith/transport", "httpapi": "github.com/kith-go/kith/httpapi",
 	"cron": "github.com/kith-go/kith/cron",
@@ -86,7 +86,8 @@ var imports = map[string]string{
 func TestFragments(t *testing.T) {
 	var main, functions strings.Builder
 	for i, b := range blocks(t, "go") {
-		if strings.HasPrefix(b.text, "package ") || strings.HasPrefix(b.name, "openstack.md:") { // a program, or of another module
+		if strings.HasPrefix(b.text, "package ") || strings.HasPrefix(b.name, "openstack.md:") || // a program, or of another module
+			strings.HasPrefix(b.name, "testing.md:") { // see TestTestingPage
 			continue
 		}
 		fmt.Fprintf(&functions, "\nfunc fragment%d(ctx context.Context, node *kith.Node) error {\n%s}\n", i, b.text)
@@ -118,8 +119,14 @@ func main() {
 	}
 	slices.Sort(needed)
 	program := build(t, "package main\n\n"+strings.Join(needed, "")+body)
-	if out := run(t, t.TempDir(), []string{"PEERS_PATH="}, program); strings.Contains(out, "returned") {
+	out := run(t, t.TempDir(), []string{"PEERS_PATH="}, program)
+	if strings.Contains(out, "returned") {
 		t.Errorf("fragments failed:\n%s", out)
+	}
+	for _, m := range regexp.MustCompile(`// prints: (.*)`).FindAllStringSubmatch(body, -1) {
+		if !strings.Contains(out, m[1]) {
+			t.Errorf("no fragment has printed %q:\n%s", m[1], out)
+		}
 	}
 }
 
