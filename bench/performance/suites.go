@@ -25,7 +25,7 @@ var suites = []suite{
 	{
 		name:      "kv",
 		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=|killed|watchers`},
-		short:     "-time 600ms -rounds 3 -kills 3",
+		short:     "-time 800ms -rounds 3 -kills 3",
 		long:      "-time 5s -rounds 3 -kills 10",
 		smoke:     "-time 50ms -rounds 1 -kills 1",
 		limit:     8 * time.Minute,
@@ -33,9 +33,9 @@ var suites = []suite{
 	{
 		name:      "lock",
 		selection: []string{"-only", `own lock c=|one lock|grants|killed|groups`},
-		short:     "-time 700ms -rounds 3 -kills 3",
+		short:     "-time 800ms -rounds 3 -kills 3",
 		long:      "-time 5s -rounds 3 -kills 20",
-		smoke:     "-time 200ms -rounds 1 -kills 1",
+		smoke:     "-time 500ms -rounds 1 -kills 1",
 		limit:     8 * time.Minute,
 	},
 	{
@@ -44,7 +44,7 @@ var suites = []suite{
 		selection: []string{"-systems", "kith,libzmq,nats,grpc,tcp"},
 		short:     "-time 500ms -rounds 3 -kills 3",
 		long:      "-time 5s -rounds 3 -kills 20",
-		smoke:     "-time 50ms -rounds 1 -kills 1",
+		smoke:     "-time 200ms -rounds 1 -kills 1",
 		limit:     5 * time.Minute,
 	},
 	{
