@@ -62,6 +62,9 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	m := decodeMember(n)
 	m.Local = m.Name == d.self.Name
+	if previous, _ := d.members.get(m.Name); previous.Incarnation != m.Incarnation {
+		d.coordinates.forget(m.Name) // it may run elsewhere now
+	}
 	d.members.update(m, time.Now())
 }
 
@@ -74,6 +77,7 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 		m.Status = StatusFailed
 	}
 	d.members.update(m, time.Now())
+	d.coordinates.forget(m.Name)
 }
 
 // NotifyAlive is called for every node that is said to be alive. It reports other nodes with this
@@ -85,15 +89,22 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
+func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	d.members.setRTT(n.Name, rtt)
+	d.coordinates.observe(n.Name, rtt, payload)
+
+	// Probes run without memberlist's lock, so NotifyLeave may have come first.
+	if m, _ := d.members.get(n.Name); !m.isRunning() {
+		d.coordinates.forget(n.Name)
+	}
 }
+
+func (d delegate) AckPayload() []byte { return d.coordinates.payload() }
 
 func (d delegate) NodeMeta(int) []byte { return d.encodeMeta() }
 
 // The other methods of memberlist's interfaces are for additional data, which kith does not send.
 
-func (delegate) AckPayload() []byte              { return nil }
 func (delegate) NotifyMsg([]byte)                {}
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }

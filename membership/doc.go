@@ -19,6 +19,8 @@
 //   - One node per name: a second live node with a name in use is refused; see [NameTakenError].
 //   - Reachability: a member that others see alive and this node cannot dial is reported as alive
 //     and unreachable, with the reason.
+//   - Network coordinates (hashicorp/serf), which travel in the answers to probes and estimate the
+//     round trip between any two members; see [Gossip.EstimateRTT].
 //   - Streams of complete views, which slow readers cannot hold up.
 //
 // memberlist calls back while holding its own locks. Callbacks therefore never block: they

@@ -16,6 +16,10 @@ var (
 	ErrNamePending = errors.New("membership: the name's former holder is not yet declared failed")
 	// ErrLeaving: the node is leaving and accepts no new members.
 	ErrLeaving = errors.New("membership: the node is leaving")
+	// ErrUnknownMember: gossip knows no node of that name.
+	ErrUnknownMember = errors.New("membership: unknown member")
+	// ErrNoCoordinate: this node knows no network coordinate of a member; see [Gossip.EstimateRTT].
+	ErrNoCoordinate = errors.New("membership: no network coordinate")
 	// ErrTooLarge: the tags exceed MaxTags.
 	ErrTooLarge = errors.New("membership: too large")
 )

@@ -136,14 +136,15 @@ const (
 // Gossip observes which nodes are alive. It is made by [New] and runs from [Gossip.Start] to [Gossip.Close]. Methods
 // are safe for concurrent use, except that Start, Leave and Close must not overlap.
 type Gossip struct {
-	timing  Timing
-	log     *slog.Logger
-	members *memberTable
-	seeds   *seedPeers
-	fatal   chan error    // capacity 1
-	rivals  chan Greeting // other claims to this node's name, capacity 1
-	packets chan *memberlist.Packet
-	streams chan net.Conn
+	timing      Timing
+	log         *slog.Logger
+	members     *memberTable
+	seeds       *seedPeers
+	coordinates *coordinates
+	fatal       chan error    // capacity 1
+	rivals      chan Greeting // other claims to this node's name, capacity 1
+	packets     chan *memberlist.Packet
+	streams     chan net.Conn
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -167,17 +168,18 @@ func New(cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("membership: timing: %w", err)
 	}
 	g := &Gossip{
-		timing:  cfg.Timing.WithDefaults(),
-		log:     cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
-		members: newMemberTable(),
-		seeds:   newSeedPeers(),
-		fatal:   make(chan error, 1),
-		rivals:  make(chan Greeting, 1),
-		packets: make(chan *memberlist.Packet, packetQueue),
-		streams: make(chan net.Conn),
-		joining: make(chan struct{}, 1),
-		ending:  make(chan struct{}, 1),
-		joined:  make(chan struct{}),
+		timing:      cfg.Timing.WithDefaults(),
+		log:         cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
+		members:     newMemberTable(),
+		seeds:       newSeedPeers(),
+		coordinates: newCoordinates(cfg.Timing.WithDefaults()),
+		fatal:       make(chan error, 1),
+		rivals:      make(chan Greeting, 1),
+		packets:     make(chan *memberlist.Packet, packetQueue),
+		streams:     make(chan net.Conn),
+		joining:     make(chan struct{}, 1),
+		ending:      make(chan struct{}, 1),
+		joined:      make(chan struct{}),
 	}
 	g.joinedOnce = sync.OnceFunc(func() { close(g.joined) })
 	g.ctx, g.cancel = context.WithCancel(context.Background())

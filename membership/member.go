@@ -73,6 +73,9 @@ func (m Member) clone() Member {
 	return m
 }
 
+// isRunning reports whether m is alive or leaving.
+func (m Member) isRunning() bool { return m.Status == StatusAlive || m.Status == StatusLeaving }
+
 // Compare orders members by PID, then by name; members without a PID come last. It suits slices.SortFunc.
 func Compare(a, b Member) int {
 	// PID-1 wraps 0 to the largest value, which puts "no PID" last.
