@@ -266,6 +266,7 @@ func (n *Node) listenForMessages() error {
 		Handlers: m.Handlers,
 		Callers:  m.Callers,
 		Leader:   n.leaderOf,
+		RTT:      n.gossip.RTT,
 		Version:  Version,
 		Log:      n.log,
 		Builtin: map[string]transport.Handler{

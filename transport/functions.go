@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -29,7 +28,7 @@ const unknownHandlers = time.Second
 // fewest requests of this node in progress. It asks the next one only if the first certainly did not run the request:
 // the peer cannot be reached, is overloaded or has removed the handler. With [Idempotent] it also repeats requests whose
 // outcome is unknown; if no later attempt runs, the error is that of the last attempt that may have run. With [LeaderOf],
-// only the leader of a group is asked.
+// only the leader of a group is asked. With [Nearest], distance counts before load.
 //
 // It blocks until the reply arrives or ctx ends. If no node handles the subject, it fails with ErrNoHandler; it waits up
 // to a second for peers that are not connected. Peers learn of a new handler within about a round trip. The other errors are those of Request.
@@ -50,7 +49,7 @@ func (m *Messenger) Call(ctx context.Context, subject string, body []byte, opts 
 
 // callAny sends a request to one handler after the other until one has run it.
 func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions) (Message, error) {
-	peer, err := m.chooseHandler(ctx, request.Subject, o.failFast)
+	peer, err := m.chooseHandler(ctx, request.Subject, o)
 	if err != nil {
 		return Message{}, err
 	}
@@ -62,7 +61,7 @@ func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions)
 		if !o.mayRepeat(err) || ctx.Err() != nil {
 			return result.reply, result.err
 		}
-		if peer, _ = m.findHandler(request.Subject, asked); peer == "" {
+		if peer, _ = m.findHandler(request.Subject, asked, o.nearest); peer == "" {
 			return result.reply, result.err
 		}
 	}
@@ -125,15 +124,15 @@ func (o callOptions) mayRepeat(err error) bool {
 }
 
 // chooseHandler returns the best node that has a handler. It waits while peers are unknown.
-func (m *Messenger) chooseHandler(ctx context.Context, subject string, failFast bool) (string, error) {
+func (m *Messenger) chooseHandler(ctx context.Context, subject string, o callOptions) (string, error) {
 	m.followHandlers()
 	var wait retryDelay
 	for begun := time.Now(); ; {
-		peer, complete := m.findHandler(subject, nil)
+		peer, complete := m.findHandler(subject, nil, o.nearest)
 		switch {
 		case peer != "":
 			return peer, nil
-		case complete || failFast || time.Since(begun) > unknownHandlers:
+		case complete || o.failFast || time.Since(begun) > unknownHandlers:
 			return "", notDone(ErrNoHandler, "no node handles it")
 		case m.isShut():
 			return "", ErrClosed
@@ -148,19 +147,17 @@ func (m *Messenger) chooseHandler(ctx context.Context, subject string, failFast 
 
 // findHandler returns the best node that has a handler and was not asked yet, or "". complete is false while the handlers of
 // a listed peer are unknown.
-func (m *Messenger) findHandler(subject string, asked []string) (best string, complete bool) {
-	const own = -1 // instead of the number of requests in progress
-	var priority, load int
-	consider := func(name string, p, l int) {
-		if slices.Contains(asked, name) {
-			return
-		}
-		if best == "" || p < priority || p == priority && (l < load || l == load && rand.N(2) == 0) {
-			best, priority, load = name, p, l
+func (m *Messenger) findHandler(subject string, asked []string, nearest bool) (best string, complete bool) {
+	var space [8]candidate // avoids an allocation in small clusters
+	all := space[:0]
+	consider := func(name string, priority, load int) {
+		if !slices.Contains(asked, name) {
+			all = append(all, candidate{name: name, priority: priority, load: load})
 		}
 	}
+
 	if s := m.services.find([]byte(subject)); s != nil && s.handler != nil {
-		consider(m.self.Name, s.priority, own)
+		consider(m.self.Name, s.priority, ownLoad)
 	}
 	complete = true
 	m.peers.Range(func(_, value any) bool {
@@ -181,7 +178,15 @@ func (m *Messenger) findHandler(subject string, asked []string) (best string, co
 		}
 		return true
 	})
-	return best, complete
+
+	if len(all) == 0 {
+		return "", complete
+	}
+	all = withLowestPriority(all)
+	if nearest && m.config.RTT != nil {
+		all = nearestOf(all, m.config.RTT)
+	}
+	return leastLoaded(all).name, complete
 }
 
 // followHandlers makes this messenger follow which subjects its peers handle. Until the first Call it does not.

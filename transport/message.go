@@ -49,6 +49,7 @@ type callOptions struct {
 	to       []string
 
 	idempotent bool
+	nearest    bool
 	leaderOf   string
 }
 
@@ -67,6 +68,12 @@ func To(peers ...string) CallOption { return func(o *callOptions) { o.to = peers
 
 // Idempotent makes Call ask the next node, too, if the first one may have run the request without replying.
 func Idempotent() CallOption { return func(o *callOptions) { o.idempotent = true } }
+
+// Nearest makes Call prefer the node with the shortest round trip among the handlers of equal
+// [Priority]. Nodes within a millisecond and a tenth of that share the calls by load. Nodes without
+// an estimate (see Config.RTT) come last. If the nearest node certainly did not run the request,
+// the next nearest is asked. With [LeaderOf] it has no effect.
+func Nearest() CallOption { return func(o *callOptions) { o.nearest = true } }
 
 // LeaderOf makes Call ask the node that leads a group, see package group. While there is no leader, or it cannot be
 // reached or does not handle the subject, the call tries again until its context ends. With FailFast it fails at once.

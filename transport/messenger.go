@@ -31,6 +31,9 @@ type Config struct {
 	Callers  []CallerMiddleware
 	// Leader returns the name of the peer that leads a group, for LeaderOf. Nil means that there are no groups.
 	Leader func(ctx context.Context, group string) (peer string, err error)
+	// RTT estimates the round trip to a peer, for Nearest; ok is false without an estimate. It must
+	// not block, and is called concurrently. Nil means that there are no estimates.
+	RTT func(peer string) (rtt time.Duration, ok bool)
 	// Version is part of the reply to kith.info.
 	Version string
 	// Builtin are further handlers of subjects that begin with "kith.". Handlers does not apply to them.
