@@ -23,7 +23,7 @@ type dealer struct {
 	ended   chan error     // gets the reason when the sockets are closed
 }
 
-func (e *engine) dial(_ context.Context, address string) (peering.Connection, error) {
+func (e *Engine) dial(_ context.Context, address string) (peering.Connection, error) {
 	return &dealer{link: link{engine: e}, address: address, ended: make(chan error, 1)}, nil
 }
 

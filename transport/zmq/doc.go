@@ -1,7 +1,6 @@
-//go:build cgo
-
 // Package zmq is an engine over libzmq, for programs that want it instead of the default, transport/zmtp. Set
-// kith.Config.Messages.Engine to [New]. It needs cgo and libzmq (github.com/pebbe/zmq4).
+// kith.Config.Messages.Engine to [New]. It needs cgo and libzmq (github.com/pebbe/zmq4); without
+// cgo the package compiles, but the engine does not start.
 //
 // A node has one ROUTER socket, bound at its endpoint, and one DEALER for each peer. A DEALER has exactly one
 // connection, because reconnecting in libzmq is disabled; a socket monitor reports its end, and the node dials

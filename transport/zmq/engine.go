@@ -19,8 +19,8 @@ import (
 // maxSockets is the maximum number of sockets of a node; each peer needs two.
 const maxSockets = 1 << 14
 
-// engine implements transport.Engine.
-type engine struct {
+// Engine implements transport.Engine with libzmq. Create one with [New].
+type Engine struct {
 	cfg  zmtp.Config
 	self transport.Identity
 	log  *slog.Logger
@@ -37,10 +37,10 @@ type engine struct {
 }
 
 // New returns an engine over libzmq, whose Start fails if libzmq was built without CURVE and there is a key.
-func New(cfg zmtp.Config) transport.Engine { return &engine{cfg: cfg, routes: map[string]*route{}} }
+func New(cfg zmtp.Config) transport.Engine { return &Engine{cfg: cfg, routes: map[string]*route{}} }
 
 // Start implements transport.Engine.
-func (e *engine) Start(setup transport.Setup) (err error) {
+func (e *Engine) Start(setup transport.Setup) (err error) {
 	if !e.cfg.Key.IsZero() && !libzmq.HasCurve() {
 		return errors.New("zmq: the cluster has a key, but this libzmq was built without CURVE")
 	}
@@ -74,7 +74,7 @@ func (e *engine) Start(setup transport.Setup) (err error) {
 }
 
 // listen creates the ZAP handler and the ROUTER. Without a handler, libzmq accepts every key.
-func (e *engine) listen() error {
+func (e *Engine) listen() error {
 	if !e.cfg.Key.IsZero() {
 		handler, err := e.loop.open(libzmq.REP, func(z *libzmq.Socket) error { return z.Bind(zapEndpoint) })
 		if err != nil {
@@ -105,13 +105,13 @@ func systemError(err error) error {
 }
 
 // Endpoint returns the address on which the engine listens, with the actual port.
-func (e *engine) Endpoint() string { return e.endpoint }
+func (e *Engine) Endpoint() string { return e.endpoint }
 
 // SetPeers implements transport.Engine.
-func (e *engine) SetPeers(peers []transport.Address) { e.node.SetPeers(peers) }
+func (e *Engine) SetPeers(peers []transport.Address) { e.node.SetPeers(peers) }
 
 // Close implements transport.Engine.
-func (e *engine) Close() error {
+func (e *Engine) Close() error {
 	if e.node == nil {
 		return nil
 	}
@@ -147,7 +147,7 @@ func configure(z *libzmq.Socket) error {
 	)
 }
 
-func (e *engine) configureRouter(z *libzmq.Socket) error {
+func (e *Engine) configureRouter(z *libzmq.Socket) error {
 	err := z.SetRouterMandatory(1)
 	if e.cfg.Key.IsZero() {
 		return err
@@ -155,7 +155,7 @@ func (e *engine) configureRouter(z *libzmq.Socket) error {
 	return errors.Join(err, z.SetCurveServer(1), z.SetCurveSecretkey(e.cfg.Key.CurveServer().Secret), z.SetZapDomain(zapDomain))
 }
 
-func (e *engine) configureDealer(z *libzmq.Socket) error {
+func (e *Engine) configureDealer(z *libzmq.Socket) error {
 	err := errors.Join(
 		z.SetReconnectIvl(-time.Millisecond), // never: a socket has one connection
 		z.SetConnectTimeout(peering.ConnectTimeout),

@@ -15,7 +15,7 @@ import (
 
 // link moves the messages of one session. The loop's goroutine owns it.
 type link struct {
-	engine  *engine
+	engine  *Engine
 	socket  *libzmq.Socket
 	session *peering.Session
 	id      []byte            // the routing ID of an accepted connection
@@ -110,7 +110,7 @@ func (r *route) end(cause error) {
 }
 
 // receive takes messages from the ROUTER.
-func (e *engine) receive() {
+func (e *Engine) receive() {
 	for range turn {
 		id, err := e.router.RecvBytes(libzmq.DONTWAIT)
 		if err != nil {
@@ -134,7 +134,7 @@ func (e *engine) receive() {
 }
 
 // accept creates the session for the first message of a connection.
-func (e *engine) accept(id []byte, metadata map[string]string) *route {
+func (e *Engine) accept(id []byte, metadata map[string]string) *route {
 	r := &route{link{engine: e, socket: e.router, id: id}}
 	r.session = e.node.Accept(r, metadata["Peer-Address"])
 	r.session.SetSocketType(metadata["Socket-Type"])

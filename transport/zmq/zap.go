@@ -17,7 +17,7 @@ const (
 )
 
 // authenticate answers requests of libzmq.
-func (e *engine) authenticate(handler *libzmq.Socket) {
+func (e *Engine) authenticate(handler *libzmq.Socket) {
 	for {
 		request, err := handler.RecvMessageBytes(libzmq.DONTWAIT)
 		if err != nil {
@@ -29,7 +29,7 @@ func (e *engine) authenticate(handler *libzmq.Socket) {
 
 // answer decides about a request: version, request ID, domain, address, identity, mechanism and credentials,
 // which for CURVE are the public key. The user ID in the answer is that key, in hexadecimal.
-func (e *engine) answer(request [][]byte) []any {
+func (e *Engine) answer(request [][]byte) []any {
 	var id []byte
 	if len(request) > 1 {
 		id = request[1]

@@ -1,0 +1,26 @@
+//go:build !cgo
+
+package zmq
+
+import (
+	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/transport/zmtp"
+)
+
+// Engine is an engine that cannot start, because the program was built without cgo.
+type Engine struct{}
+
+// New returns an engine whose Start fails.
+func New(zmtp.Config) transport.Engine { return new(Engine) }
+
+// Start returns ErrUnavailable.
+func (*Engine) Start(transport.Setup) error { return ErrUnavailable }
+
+// Endpoint returns "".
+func (*Engine) Endpoint() string { return "" }
+
+// SetPeers does nothing.
+func (*Engine) SetPeers([]transport.Address) {}
+
+// Close does nothing.
+func (*Engine) Close() error { return nil }
