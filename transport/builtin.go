@@ -46,7 +46,7 @@ func (m *Messenger) handleBuiltin() {
 		return Message{Header: Header{ContentType: "application/json"}, Body: body}, err
 	}, nil, []HandleOption{Concurrency(4), Queue(1 << 10)})
 	for subject, h := range m.config.Builtin {
-		m.services.bySubject[subject] = newService(m, subject, h, nil, []HandleOption{Concurrency(4), Queue(1 << 10)})
+		m.services.bySubject[subject] = newService(m, subject, h, nil, []HandleOption{Concurrency(16), Queue(1 << 10)})
 	}
 	m.services.bySubject[subjectHandlers] = newService(m, subjectHandlers, m.listHandlers, nil, []HandleOption{Concurrency(1 << 16)})
 }

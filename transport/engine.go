@@ -54,6 +54,12 @@ type Setup struct {
 	OnOpen func(Conn, Remote) Receiver
 	// OnDialError is called when an attempt to connect to a peer fails. The engine keeps trying.
 	OnDialError func(peer string, err error)
+
+	// Events reports to the same receiver as the two callbacks. If a program replaces it, kith's
+	// engines use it instead of them.
+	//
+	// Deprecated: Use OnOpen and OnDialError.
+	Events Events
 }
 
 // Remote describes the other end of a connection.
@@ -64,6 +70,11 @@ type Remote struct {
 	Endpoint string
 	// Dialed reports whether this node dialed the connection.
 	Dialed bool
+
+	// Ours is Dialed in calls of Events.Opened.
+	//
+	// Deprecated: Use Dialed.
+	Ours bool
 }
 
 // Receiver gets the packets of one connection. The engine calls it from one goroutine at

@@ -69,13 +69,15 @@ var layers = map[string][]string{
 	"internal/supervise": {"internal/node/boottime"},
 
 	"transport":        {"internal/outcome"},
-	"transport/inproc": {"internal/wakeup", "transport"},
+	"transport/inproc": {"internal/wakeup", "transport", "transport/internal/events"},
 	"transport/zmtp":   {"internal/net/connlimit", "internal/net/secret", "internal/wakeup", "transport", "transport/internal/peering"},
 	"transport/zmq":    {"internal/net/connlimit", "internal/net/secret", "transport", "transport/internal/peering", "transport/zmtp"},
 
 	"transport/transporttest":    {"internal/outcome", "internal/testutil/bubble", "transport"},
+	"transport/internal/events":  {"transport"},
+	"internal/node/broadcast":    {"internal/node/messaging", "membership", "transport"},
 	"transport/enginetest":       {},
-	"transport/internal/peering": {"internal/net/secret", "internal/wakeup", "transport"},
+	"transport/internal/peering": {"internal/net/secret", "internal/wakeup", "transport", "transport/internal/events"},
 
 	"internal/node/host":     {"internal/node/boottime", "internal/storage/disk", "internal/net/link", "transport", "transport/zmtp"},
 	"internal/node/peerlist": {"internal/storage/disk", "internal/mutation", "internal/storage/safefile", "internal/storage/statedir", "peers"},
@@ -94,7 +96,7 @@ var layers = map[string][]string{
 	},
 
 	".": {
-		"group", "internal/doctor", "internal/raft/consensus", "internal/node/endpoint", "internal/node/gossip", "internal/node/host", "internal/net/link", "internal/node/messaging",
+		"group", "internal/node/broadcast", "internal/doctor", "internal/raft/consensus", "internal/node/endpoint", "internal/node/gossip", "internal/node/host", "internal/net/link", "internal/node/messaging",
 		"internal/outcome", "internal/node/peerlist", "internal/raft/queue", "internal/raft/raftnode", "internal/storage/recovery", "internal/raft/remote", "internal/raft/replica", "internal/net/secret", "internal/raft/state",
 		"internal/raft/state/statepb", "internal/node/timeline", "kv", "lock", "membership", "peers", "transport", "transport/zmtp",
 	},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/transport/internal/events"
 )
 
 // Engine is the engine of one node in a Network.
@@ -35,7 +36,7 @@ func (n *Network) Engine(endpoint string) *Engine {
 
 // Start implements transport.Engine.
 func (e *Engine) Start(s transport.Setup) error {
-	e.setup = s
+	e.setup = events.Resolve(s)
 	return e.net.listen(e)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/transport"
+	"github.com/kith-go/kith/transport/internal/events"
 )
 
 // probeClients is the interval of heartbeats to clients. They show a ZeroMQ ROUTER that a client is gone.
@@ -64,7 +65,7 @@ func NewNode(cfg Config, setup transport.Setup) (*Node, error) {
 		return nil, fmt.Errorf("kith: the name of a node must have 1 to %d bytes, not %d", MaxName, n)
 	}
 	n := &Node{
-		cfg: cfg, setup: setup, heartbeat: cfg.Heartbeat, started: time.Now(),
+		cfg: cfg, setup: events.Resolve(setup), heartbeat: cfg.Heartbeat, started: time.Now(),
 		peers: map[string]*peer{}, sessions: map[*Session]struct{}{},
 	}
 	for range cfg.Key.All() {
