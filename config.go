@@ -138,6 +138,15 @@ type Config struct {
 	// once the cluster exists. Without it, a node that has an empty disk and an outdated list, and is cut off from the
 	// members, can form a second cluster.
 	NoBootstrap bool
+
+	// Founders is the former name of BootstrapVoters. If both are set, they must have the same names.
+	//
+	// Deprecated: Use BootstrapVoters.
+	Founders []string
+	// IgnoreRefusals is the former name of NoCrashDetection. Either one turns crash detection off.
+	//
+	// Deprecated: Use NoCrashDetection.
+	IgnoreRefusals bool
 }
 
 // Timing configures failure detection; see [membership.Timing] for the formula. The zero value suits one data centre.
@@ -230,6 +239,7 @@ func (c Config) validate() error {
 	if c.Join != "" && c.Standalone {
 		check("Standalone", errors.New("must not be set if Join is"))
 	}
+	check("Founders", c.checkFounders())
 	if c.NoBootstrap && (c.Standalone || len(c.BootstrapVoters) > 0) {
 		check("NoBootstrap", errors.New("must not be set if Standalone or BootstrapVoters is"))
 	}
@@ -267,6 +277,7 @@ func (c Config) withDefaults() Config {
 	if c.Network == nil {
 		c.Network = link.System{}
 	}
+	c.resolveDeprecated()
 	c.SessionTTL = cmp.Or(c.SessionTTL, DefaultSessionTTL)
 	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
 	return c

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/node/messaging"
@@ -45,6 +46,7 @@ type Node struct {
 	raft     *raftnode.Node
 	link     *link.Link
 	messages *messaging.Messenger
+	hub      *broadcast.Hub // of Broadcast and Query
 	kv       *kv.Store
 	queues   *queue.Manager // of locks and groups
 	timeline *timeline.Log

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/messaging"
@@ -138,6 +139,7 @@ func (n *Node) assemble() error {
 		return err
 	}
 
+	n.hub = broadcast.New(n.Members, n.log)
 	n.kv = kv.NewStore(n.raft)
 	n.queues = queue.New(n.raft, n.Name())
 	return nil
@@ -270,8 +272,10 @@ func (n *Node) listenForMessages() error {
 		Version:  Version,
 		Log:      n.log,
 		Builtin: map[string]transport.Handler{
-			transport.SubjectTimeline: n.handleTimeline,
-			transport.SubjectCheckup:  n.handleCheckup,
+			transport.SubjectTimeline:  n.handleTimeline,
+			transport.SubjectCheckup:   n.handleCheckup,
+			broadcast.SubjectBroadcast: n.hub.ServeBroadcast,
+			broadcast.SubjectQuery:     n.hub.ServeQuery,
 		},
 	}, n.endpoint, port)
 	return err

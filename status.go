@@ -65,6 +65,11 @@ type Status struct {
 	Consensus *ConsensusStatus `json:"-"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
 	Problems []string `json:"problems"`
+
+	// Agreement repeats Consensus, but has the State "founding" in place of "bootstrapping".
+	//
+	// Deprecated: Use Consensus.
+	Agreement *AgreementStatus `json:"-"`
 }
 
 // Healthy reports whether there are no problems.
@@ -112,6 +117,7 @@ func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string
 		Dir:         n.dir,
 		Encrypted:   !n.endpoint.Key.IsZero(),
 		Consensus:   newConsensusStatus(raft),
+		Agreement:   newAgreementStatus(raft),
 	}
 	n.describePeersList(&s)
 

@@ -104,9 +104,12 @@ type Client struct {
 // NewClient returns a client with this ID. Its first slot opens a session with this TTL if the
 // client has none; with ttl 0 that is an error.
 func NewClient(r Replica, id string, ttl time.Duration) *Client {
-	ctx, cancel := context.WithCancelCause(context.Background()) // sessions end with the node by themselves
+	ctx, cancel := context.WithCancelCause(r.Context())
 	return &Client{slots: queue.New(&clientReplica{Replica: r, id: id, ttl: ttl, ctx: ctx}, id), close: cancel}
 }
+
+// Queues returns the manager of the client's slots. Its replica uses the client's session.
+func (c *Client) Queues() *queue.Manager { return c.slots }
 
 // Close waits until no call of c runs any more. The session and its slots stay.
 func (c *Client) Close() {

@@ -1,0 +1,124 @@
+package kith
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/lock"
+)
+
+// Client acts in the cluster for a program that is not a node, as the HTTP API does for its callers.
+// Use it to offer keys, locks and groups over a protocol of your own. [Node.Client] returns one. It
+// is safe for concurrent use.
+//
+// What the program holds belongs to its session, which the cluster knows by the client's ID. Any
+// node can use and renew that session, so the program may move between nodes. No node renews it by
+// itself. The program must stop relying on its locks in time (S11): the TTL after it has sent the
+// last renewal that succeeded, less one per cent, less the time that it needs to stop.
+type Client struct {
+	id      string
+	ttl     time.Duration
+	replica remote.Replica
+	remote  *remote.Client
+}
+
+// Client returns the client with this ID. It does not block; call [Client.Close] when you no longer
+// need it. The first call that needs a session opens one that lasts ttl after each renewal. With a
+// ttl of 0 the client uses only a session that is open already, and with an empty ID none.
+func (n *Node) Client(id string, ttl time.Duration) *Client {
+	ttl = max(ttl, 0)
+	return &Client{id: id, ttl: ttl, replica: n.raft, remote: remote.NewClient(n.raft, id, ttl)}
+}
+
+// ID returns the client's ID.
+func (c *Client) ID() string { return c.id }
+
+// String describes the client for logs.
+func (c *Client) String() string { return fmt.Sprintf("client %q", c.id) }
+
+// KV returns the cluster's keys. Ephemeral keys belong to the client's session.
+func (c *Client) KV() *kv.Store { return kv.NewStore(c.remote.Queues().Replica()) }
+
+// Lock is [Node.Lock] for the client: holders belong to its session. With [lock.As] the client can
+// acquire a lock again through another node.
+func (c *Client) Lock(name string, options ...lock.Option) *lock.Lock {
+	return lock.NewLock(c.remote.Queues(), name, options...)
+}
+
+// Group is [Node.Group] for the client: members belong to its session, and have no PID.
+func (c *Client) Group(name string, options ...group.Option) *group.Group {
+	return group.NewGroup(c.remote.Queues(), 0, name, options...)
+}
+
+// Context ends with Close, or with the node.
+func (c *Client) Context() context.Context { return c.remote.Queues().Replica().Context() }
+
+// Close ends the contexts of the client's locks and members on this node, and waits for its work in
+// the background. The session and all that it holds stay in the cluster; see [Client.End].
+func (c *Client) Close() { c.remote.Close() }
+
+// Session returns the ID and the TTL of the client's session, or [ErrSessionEnded] if it has none.
+// It opens none. If this node does not know of one, it blocks as [kv.Store.Get] does.
+func (c *Client) Session(ctx context.Context) (id uint64, ttl time.Duration, err error) {
+	const op = "find session"
+	if c.id == "" {
+		return 0, 0, outcome.With(op, c.id, ErrSessionEnded, NotDone)
+	}
+
+	s, err := remote.FindSession(ctx, c.replica, c.id, 0)
+	if err != nil {
+		return 0, 0, outcome.With(op, c.id, err, NotDone)
+	}
+	return s.ID, time.Duration(s.TTL) * time.Millisecond, nil
+}
+
+// Renew keeps the session for its TTL from some moment during the call, and opens one if necessary.
+// It returns its ID and TTL: a new ID means that all that the client held is lost. It blocks until a
+// majority has confirmed the renewal, or until ctx or the node ends.
+func (c *Client) Renew(ctx context.Context) (id uint64, ttl time.Duration, err error) {
+	s, err := remote.RenewSession(ctx, c.replica, c.id, c.ttl)
+	if err != nil {
+		return 0, 0, outcome.With("renew session", c.id, err, Unknown)
+	}
+	return s.ID, s.TTL, nil
+}
+
+// End ends the session and releases all that belongs to it. It blocks until that is committed, or
+// until ctx or the node ends. The error is [ErrSessionEnded] if there is no session.
+func (c *Client) End(ctx context.Context) error {
+	const op = "end session"
+	if c.id == "" {
+		return outcome.With(op, c.id, ErrSessionEnded, NotDone)
+	}
+	return outcome.With(op, c.id, remote.EndSession(ctx, c.replica, c.id), Unknown)
+}
+
+// ClientSession is the session of a [Client], or of a caller of the HTTP API.
+type ClientSession struct {
+	ID     uint64
+	Client string
+	TTL    time.Duration
+}
+
+// ClientSessions returns the sessions of all clients in the cluster, oldest first. It blocks as
+// [kv.Store.Get] does.
+func (c *Client) ClientSessions(ctx context.Context) ([]ClientSession, error) {
+	var all []ClientSession
+	err := c.replica.Barrier(ctx)
+	if err == nil {
+		err = c.replica.View(func(m *state.Machine) {
+			for s := range m.Sessions() {
+				if s.Client != "" {
+					all = append(all, ClientSession{ID: s.ID, Client: s.Client, TTL: time.Duration(s.TTL) * time.Millisecond})
+				}
+			}
+		})
+	}
+	return all, outcome.With("list sessions", "", err, NotDone)
+}
