@@ -54,6 +54,8 @@ func isConstant(value ast.Expr) bool {
 	switch v := value.(type) {
 	case *ast.CompositeLit:
 		return len(v.Elts) > 0 // an empty one is filled later
+	case *ast.Ident: // a second name of an error sentinel
+		return strings.HasPrefix(v.Name, "Err")
 	case *ast.SelectorExpr: // an error sentinel of another package
 		return strings.HasPrefix(v.Sel.Name, "Err")
 	case *ast.CallExpr:

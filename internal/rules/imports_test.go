@@ -246,7 +246,7 @@ func TestLibraryImports(t *testing.T) {
 				t.Errorf("%s imports %s, which only programs may import", name, banned)
 			}
 		}
-		forTests := strings.HasPrefix(name, "kithtest") || strings.HasPrefix(name, "tests/") || strings.HasPrefix(name, "internal/testutil/")
+		forTests := name == "transport/transporttest" || strings.HasPrefix(name, "kithtest") || strings.HasPrefix(name, "tests/") || strings.HasPrefix(name, "internal/testutil/")
 		if slices.Contains(p.Imports, "testing") && !forTests {
 			t.Errorf("%s imports testing outside of a test", name)
 		}
