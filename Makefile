@@ -15,7 +15,7 @@ FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
 
-.PHONY: build demo test test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call fuzz generate tools clean
+.PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call fuzz generate tools clean
 
 # bin/kith is linked statically, so that it runs in an empty container.
 build:
@@ -28,12 +28,22 @@ demo:
 	CGO_ENABLED=0 $(GO) build -o bin/demo ./examples/demo
 	bin/demo
 
+# All tests but the long ones, with the race detector. Ends by naming what it has skipped.
 test: tools hosts-tools
-	$(GO) test $$(command -v gcc >/dev/null 2>&1 && echo -race) -timeout 40m $(PACKAGES)
-	@# -count=1: the test cache does not know the files outside its module that tests/compat reads.
-	@for m in $(MODULES); do (cd $$m && $(GO) test -count=1 $$(command -v gcc >/dev/null 2>&1 && echo -race) -timeout 10m ./...) || exit 1; done
-	@# Without cgo, the tests of the other engines do not need libzmq.
-	@pkg-config --exists libzmq 2>/dev/null || CGO_ENABLED=0 $(GO) test -timeout 20m ./transport/enginetest
+	@mkdir -p bin
+	$(GO) run ./tests/run -modules "$(MODULES)" $(PACKAGES)
+
+# "make test", and then the long tests that it has left out.
+test-all: test
+	$(GO) run ./tests/run -long
+
+# Checks that the benchmarks compile, and the modules for other systems.
+build-all: tools
+	cd bench && $(GO) vet ./...
+	@for os in darwin windows; do for m in . provider openstack; do \
+		echo "GOOS=$$os go build $$m/..."; \
+		CGO_ENABLED=0 GOOS=$$os $(GO) -C $$m build ./... || exit 1; \
+	done; done
 
 # A cluster on several hosts, which are network namespaces of this machine, with random faults.
 # Needs root. Tests SEEDS seeds, starting with SEED, for MINUTES each.
@@ -51,7 +61,7 @@ hosts: tools hosts-tools
 		-hosts.for $(MINUTES)m -hosts.seed $(SEED) -hosts.seeds $(SEEDS)
 
 # Checks the API, commands, routes, JSON fields and stored data against the baselines of each
-# release in testdata. "make test" includes it.
+# release in testdata. "make test-all" includes it.
 compat: tools
 	cd tests/compat && $(GO) test -count=1 -timeout 20m .
 
@@ -86,7 +96,7 @@ test-redis:
 check: lint test
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: more
-# seeds than "make test", without the race detector.
+# seeds than "make test-all", without the race detector.
 faults: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 40m -run 'TestRandomFaults$$' -faults.seeds 150
@@ -170,20 +180,9 @@ generate:
 		{ echo "protoc is missing and could not be installed; see internal/raft/state/statepb/doc.go"; exit 1; }
 	$(GO) generate ./internal/raft/state/statepb
 
-# Installs a C compiler, which the race detector needs, libzmq for the tests of transport/zmq, Redis for those of
-# gateway/redis, promtool for those of docs/monitoring, and chromium for that of the status page.
+# Installs the programs that tests need; see .ci/tools.
 tools:
-	@{ command -v gcc && pkg-config --exists libzmq; } >/dev/null 2>&1 || \
-		./.ci/install gcc libc6-dev pkg-config libzmq3-dev || \
-		echo "libzmq could not be installed: leaving out transport/zmq." \
-			"To install it, run as root: apt-get install gcc libc6-dev pkg-config libzmq3-dev"
-	@command -v redis-server >/dev/null 2>&1 || ./.ci/install redis-server || \
-		echo "redis-server could not be installed: skipping the tests of functions through Redis"
-	@command -v promtool >/dev/null 2>&1 || [ -x bin/promtool ] || ./.ci/promtool || \
-		echo "promtool could not be installed: skipping the check of the alert rules"
-	@command -v chromium >/dev/null 2>&1 || ./.ci/install chromium || \
-		echo "chromium could not be installed: skipping the test of the status page"
-	@command -v gcc >/dev/null 2>&1 || echo "no C compiler: testing without the race detector"
+	@.ci/tools
 
 # For TestHosts, which is skipped without them.
 hosts-tools:

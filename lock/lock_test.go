@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
 )
@@ -119,18 +120,7 @@ func TestLockTakesTwoEntries(t *testing.T) {
 		t.Errorf("%d entries", got)
 	}
 	if n[0].Subscriptions() != 0 {
-		eventually(t, func() bool { return n[0].Subscriptions() == 0 })
-	}
-}
-
-// eventually waits for something that happens in the background, outside of virtual time.
-func eventually(t *testing.T, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); {
-		if time.Now().After(deadline) {
-			t.Fatal("timeout")
-		}
-		time.Sleep(time.Millisecond)
+		wait.Until(t, "the background work is done", func() bool { return n[0].Subscriptions() == 0 })
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 const documents = "../docs/monitoring"
@@ -85,7 +87,7 @@ func TestMonitoringFiles(t *testing.T) {
 		}
 	}
 	if err != nil {
-		t.Skip("promtool is not installed: ", err)
+		need.Missing(t, "promtool", "prometheus")
 	}
 	for _, args := range []string{"check rules " + rules, "check rules alerts.yaml", "test rules alerts_test.yaml", "check config --syntax-only prometheus.yaml"} {
 		cmd := exec.CommandContext(t.Context(), promtool, strings.Fields(args)...)

@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 func TestMain(m *testing.M) {
@@ -25,9 +26,7 @@ func TestMain(m *testing.M) {
 // startRedis starts a server and returns a client of it.
 func startRedis(t *testing.T) *goredis.Client {
 	t.Helper()
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("redis-server is missing; to run this test, install it: apt-get install redis-server")
-	}
+	need.Program(t, "redis-server", "redis-server")
 
 	port := strconv.Itoa(int(replicas.FreePort(t)))
 	server := exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())

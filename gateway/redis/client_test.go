@@ -17,6 +17,8 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // startSentinel starts a Sentinel with this configuration, which watches the primary "jobs".
@@ -43,7 +45,7 @@ func TestSentinelFailover(t *testing.T) {
 	user := strings.Fields("--repl-diskless-sync-delay 0 --user kith on >data ~* &* +@all")
 	primary := startRedis(t, user...)
 	replica := startRedis(t, append(user, "--replicaof", "127.0.0.1", strconv.Itoa(primary.port))...)
-	await(t, "the replica is in sync", func() bool { return strings.Contains(primary.Info(t.Context()).Val(), "state=online") })
+	wait.Until(t, "the replica is in sync", func() bool { return strings.Contains(primary.Info(t.Context()).Val(), "state=online") })
 
 	sentinel := startSentinel(t, primary.port,
 		"sentinel down-after-milliseconds jobs 3000", "sentinel failover-timeout jobs 5000", "user watcher on >watch &* +@all")
@@ -54,14 +56,14 @@ func TestSentinelFailover(t *testing.T) {
 	}
 
 	channel := primary.push(clientNames, `{"func":"text","delay":3600000}`)
-	await(t, "the replica has the request", func() bool { return replica.ZCard(t.Context(), delayedKey).Val() == 1 })
-	await(t, "the Sentinel knows the replica", func() bool {
+	wait.Until(t, "the replica has the request", func() bool { return replica.ZCard(t.Context(), delayedKey).Val() == 1 })
+	wait.Until(t, "the Sentinel knows the replica", func() bool {
 		return strings.Contains(fmt.Sprint(sentinel.Do(t.Context(), "SENTINEL", "REPLICAS", "jobs").Val()), "master-link-status ok")
 	})
 	if err := primary.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the replica is promoted", func() bool { return strings.Contains(replica.Info(t.Context()).Val(), "role:master") })
+	wait.Until(t, "the replica is promoted", func() bool { return strings.Contains(replica.Info(t.Context()).Val(), "role:master") })
 
 	entry := replica.ZRange(t.Context(), delayedKey, 0, 0).Val()[0]
 	replica.ZAdd(t.Context(), delayedKey, goredis.Z{Member: entry}) // ends its delay

@@ -21,6 +21,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -28,7 +29,7 @@ func TestRedisFaults(t *testing.T) {
 	s := startRedis(t)
 	var log logged
 	g, _ := startGateway(t, startNode(t), Options{URL: s.url(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	await(t, "the gateway is connected", func() bool { return g.Status().Problem == "" && log.len() == 1 })
+	wait.Until(t, "the gateway is connected", func() bool { return g.Status().Problem == "" && log.len() == 1 })
 	admin := s.Conn()
 	defer admin.Close()
 	do := func(args ...any) func() {
@@ -56,14 +57,14 @@ func TestRedisFaults(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			before := log.len()
 			tc.fail()
-			await(t, "the status shows the problem", func() bool { return strings.Contains(g.Status().Problem, tc.problem) })
+			wait.Until(t, "the status shows the problem", func() bool { return strings.Contains(g.Status().Problem, tc.problem) })
 			time.Sleep(300 * time.Millisecond) // several attempts, which must not add lines to the log
 			tc.heal()
 			if got := s.call(clientNames, `{"func":"text"}`); got != `{"status":"ok","data":"hello <world>!"}` {
 				t.Error(got)
 			}
-			await(t, "the status shows no problem", func() bool { return g.Status().Problem == "" })
-			await(t, "two lines are logged", func() bool { return log.len() >= before+2 })
+			wait.Until(t, "the status shows no problem", func() bool { return g.Status().Problem == "" })
+			wait.Until(t, "two lines are logged", func() bool { return log.len() >= before+2 })
 			if n := log.len() - before; n != 2 {
 				t.Errorf("%d lines:\n%s", n, log.all())
 			}
@@ -82,7 +83,7 @@ func TestWrongPassword(t *testing.T) {
 	}
 	allow("right")
 	g, _ := startGateway(t, startNode(t), Options{URL: "redis://kith:wrong@" + s.addr()})
-	await(t, "the status shows the problem", func() bool { return strings.Contains(g.Status().Problem, "WRONGPASS") })
+	wait.Until(t, "the status shows the problem", func() bool { return strings.Contains(g.Status().Problem, "WRONGPASS") })
 	channel := s.push(clientNames, `{"func":"text"}`)
 	allow("wrong")
 	if got := s.receive(channel); got != `{"status":"ok","data":"hello <world>!"}` {
@@ -129,7 +130,7 @@ func TestBadKeys(t *testing.T) {
 	if got := s.call(clientNames, `{"func":"text"}`); !strings.HasPrefix(got, `{"status":"ok"`) {
 		t.Error(got)
 	}
-	await(t, "the keys of requests are removed", s.onlyState)
+	wait.Until(t, "the keys of requests are removed", s.onlyState)
 }
 
 // TestLostData: if Redis loses its data, numbers are used again. A client does not get the reply to an earlier request of its number.
@@ -137,7 +138,7 @@ func TestLostData(t *testing.T) {
 	s := startRedis(t)
 	g, _ := startGateway(t, startNode(t), Options{URL: s.url()})
 	s.push(clientNames, `{"func":"text"}`)
-	await(t, "the reply waits", func() bool { return g.Status().Waiting == 1 })
+	wait.Until(t, "the reply waits", func() bool { return g.Status().Waiting == 1 })
 	if err := s.FlushAll(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +220,7 @@ func TestBrokenConnections(t *testing.T) {
 		}
 		before := batch()
 		p.cut(false)
-		await(t, "the gateway has another connection", func() bool { return batch() != before })
+		wait.Until(t, "the gateway has another connection", func() bool { return batch() != before })
 	}
 }
 
@@ -228,7 +229,7 @@ func TestPowerLoss(t *testing.T) {
 	s := startRedis(t)
 	p, node := startProxy(t, s), startNode(t)
 	g, _ := startGateway(t, node, Options{URL: "redis://" + p.Addr().String() + "/1"})
-	await(t, "the gateway is connected", func() bool { return g.Status().Problem == "" })
+	wait.Until(t, "the gateway is connected", func() bool { return g.Status().Problem == "" })
 	s.call(clientNames, `{"func":"text"}`)
 	p.cut(true)
 	var lost atomic.Int64

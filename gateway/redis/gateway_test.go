@@ -21,6 +21,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -66,7 +68,7 @@ func TestRequests(t *testing.T) {
 		})
 	}
 	t.Run("keys are removed", func(t *testing.T) {
-		await(t, "the keys of requests are removed", s.onlyState)
+		wait.Until(t, "the keys of requests are removed", s.onlyState)
 	})
 }
 
@@ -114,7 +116,7 @@ func TestPythonClients(t *testing.T) {
 		}
 	}
 	if python == "" {
-		t.Skip("redis-py is missing; to run this test, install it: apt-get install python3-redis")
+		need.Missing(t, "redis-py", "python3-redis")
 	}
 	s := startRedis(t)
 	startGateway(t, startNode(t), Options{URL: s.url()})
@@ -142,9 +144,9 @@ func TestLateSubscriber(t *testing.T) {
 	if _, err := all.Receive(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the gateway keeps the two counters apart", func() bool { return g.Status().Problem == "" })
+	wait.Until(t, "the gateway keeps the two counters apart", func() bool { return g.Status().Problem == "" })
 	first, second := s.push(clientNames, `{"func":"text"}`), s.push(readmeNames, `{"func":"text"}`)
-	await(t, "both replies wait", func() bool { return g.Status().Waiting == 2 })
+	wait.Until(t, "both replies wait", func() bool { return g.Status().Waiting == 2 })
 	if m, err := all.ReceiveMessage(t.Context()); err != nil || !strings.HasPrefix(m.Payload, `{"status":"ok"`) {
 		t.Errorf("the subscriber to all channels got %v, %v", m, err)
 	}
@@ -154,7 +156,7 @@ func TestLateSubscriber(t *testing.T) {
 	if got := s.receive("MSGPACK:" + second); got != "\x82\xa6status\xa2ok\xa4data\xaehello <world>!" {
 		t.Errorf("%q", got)
 	}
-	await(t, "no reply waits", func() bool { return g.Status().Waiting == 0 })
+	wait.Until(t, "no reply waits", func() bool { return g.Status().Waiting == 0 })
 }
 
 func TestAllowed(t *testing.T) {
@@ -197,10 +199,10 @@ func TestSeveralGateways(t *testing.T) {
 	handle(t, c.Node("charlie"))
 	var gateways []*Gateway
 	for _, name := range []string{"alpha", "bravo"} {
-		await(t, name+" can call the function", func() bool { _, err := c.Node(name).Call(t.Context(), "echo", nil); return err == nil })
+		wait.Until(t, name+" can call the function", func() bool { _, err := c.Node(name).Call(t.Context(), "echo", nil); return err == nil })
 		g, _ := startGateway(t, c.Node(name), Options{URL: s.url()})
 		gateways = append(gateways, g)
-		await(t, "the gateway is connected", func() bool { return g.Status().Problem == "" })
+		wait.Until(t, "the gateway is connected", func() bool { return g.Status().Problem == "" })
 	}
 	const requests = 400
 	var clients sync.WaitGroup
@@ -238,7 +240,7 @@ func TestDrain(t *testing.T) {
 	<-begun
 	stopped := make(chan struct{})
 	go func() { defer close(stopped); stop() }()
-	await(t, "the gateway takes no more", func() bool { return g.blocking.Ping(t.Context()).Err() != nil })
+	wait.Until(t, "the gateway takes no more", func() bool { return g.blocking.Ping(t.Context()).Err() != nil })
 	later := s.push(clientNames, `{"func":"text"}`)
 	close(finish)
 	if got := s.receive(channel); got != `{"status":"ok","data":""}` {

@@ -21,6 +21,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )
@@ -34,16 +36,6 @@ func TestMain(m *testing.M) {
 	}
 	SetClientLogger(nil)
 	leak.Main(m)
-}
-
-// await waits until a condition holds.
-func await(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timeout waiting until ", what)
-		}
-	}
 }
 
 // server is a real Redis server on a free port, which keeps its data when it restarts.
@@ -74,9 +66,7 @@ func startRedisAt(t testing.TB, port, database int, args ...string) *server {
 // newServer returns a server that has no arguments yet.
 func newServer(t testing.TB, port, database int) *server {
 	t.Helper()
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("redis-server is missing; to run this test, install it: apt-get install redis-server")
-	}
+	need.Program(t, "redis-server", "redis-server")
 	s := &server{t: t, port: port, dir: t.TempDir()}
 	s.Client = goredis.NewClient(&goredis.Options{Addr: s.addr(), DB: database, Protocol: 2, PoolSize: 100, ReadTimeout: 3 * time.Minute})
 	t.Cleanup(func() { s.Client.Close() })
@@ -114,7 +104,7 @@ func (s *server) start() {
 	if err := s.cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
-	await(s.t, "redis-server answers", func() bool { return s.Ping(context.Background()).Err() == nil })
+	wait.Until(s.t, "redis-server answers", func() bool { return s.Ping(context.Background()).Err() == nil })
 }
 
 func (s *server) stop() {

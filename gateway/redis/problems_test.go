@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -60,7 +61,7 @@ func TestRefusedReplies(t *testing.T) {
 			channel := s.push(clientNames, `{"func":"text"}`)
 			awaitProblem(t, g, "replies to clients of Redis fail: ")
 			awaitProblem(t, g, "access list")
-			await(t, "the problem is logged", func() bool { return strings.Contains(log.all(), "replies to clients of Redis fail") })
+			wait.Until(t, "the problem is logged", func() bool { return strings.Contains(log.all(), "replies to clients of Redis fail") })
 			t.Log(g.Problems())
 
 			s.do("ACL SETUSER kith allchannels +@all")
@@ -106,7 +107,7 @@ func TestUnreceivedReplies(t *testing.T) {
 
 			s.do("SET CERBAS-RESPONSE-1-0000000001 occupied")
 			s.push(clientNames, tc.request)
-			await(t, "the request is served", func() bool { return g.Status().Calls == 1 })
+			wait.Until(t, "the request is served", func() bool { return g.Status().Calls == 1 })
 			stop() // gives up the reply after a second instead of 30
 			awaitProblem(t, g, tc.want)
 		})
@@ -165,7 +166,7 @@ func TestNoPermissionForInfo(t *testing.T) {
 	var log logged
 	g, _ := startGateway(t, startNode(t), Options{URL: "redis://kith:pw@" + s.addr(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 
-	await(t, "a warning is logged", func() bool { return strings.Contains(log.all(), "cannot check the eviction policy") })
+	wait.Until(t, "a warning is logged", func() bool { return strings.Contains(log.all(), "cannot check the eviction policy") })
 	awaitProblem(t, g, "")
 }
 
@@ -197,7 +198,7 @@ func TestDelayForms(t *testing.T) {
 	for _, form := range forms {
 		s.push(clientNames, `{"func":"text",`+form+`}`)
 	}
-	await(t, "all are taken", func() bool {
+	wait.Until(t, "all are taken", func() bool {
 		return s.ZCard(t.Context(), delayedKey).Val()+int64(g.Status().Calls) == int64(len(forms))
 	})
 	if calls := g.Status().Calls; calls != 0 {
@@ -225,7 +226,7 @@ func TestPasswordIsNotRepeated(t *testing.T) {
 	g, _ := startGateway(t, startNode(t), Options{URL: "redis://:hunter2@" + s.addr(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 
 	awaitProblem(t, g, "unknown command")
-	await(t, "the problem is logged", func() bool { return strings.Contains(log.all(), "unknown command") })
+	wait.Until(t, "the problem is logged", func() bool { return strings.Contains(log.all(), "unknown command") })
 	if text := g.Status().Problem + log.all(); strings.Contains(text, "hunter2") {
 		t.Error(text)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )
@@ -29,7 +30,7 @@ func TestProviderTasks(t *testing.T) {
 	// From a node without a provider.
 	var reply transport.Message
 	var err error
-	await(t, "the task in the cluster", func() bool {
+	wait.Until(t, "the task in the cluster", func() bool {
 		reply, err = alpha.Call(t.Context(), "CPUInfo", []byte(`{"guest_id":"a"}`))
 		return !errors.Is(err, transport.ErrNoHandler)
 	})
@@ -67,17 +68,17 @@ func TestProviderTasks(t *testing.T) {
 
 	// A provider on alpha is preferred there, and bravo's serves again after it.
 	local := a.offer(t, "CPUInfo/9-local.sock", `"local"`, "")
-	await(t, "the provider with the lower priority", func() bool {
+	wait.Until(t, "the provider with the lower priority", func() bool {
 		reply, err := bravo.Call(t.Context(), "CPUInfo", nil)
 		return err == nil && string(reply.Body) == `"local"`
 	})
 	local.Close()
-	await(t, "the other provider", func() bool {
+	wait.Until(t, "the other provider", func() bool {
 		reply, err := bravo.Call(t.Context(), "CPUInfo", nil)
 		return err == nil && reply.Peer == "bravo"
 	})
 	first.Close()
-	await(t, "the end of the task", func() bool {
+	wait.Until(t, "the end of the task", func() bool {
 		_, err := alpha.Call(t.Context(), "CPUInfo", nil)
 		return errors.Is(err, transport.ErrNoHandler)
 	})
@@ -108,7 +109,7 @@ func TestSharedDirectory(t *testing.T) {
 	handles := func(subject string) bool {
 		return slices.ContainsFunc(bravo.MessageStats().Subjects, func(s transport.SubjectStats) bool { return s.Subject == subject })
 	}
-	await(t, "the task", func() bool { return handles("task") })
+	wait.Until(t, "the task", func() bool { return handles("task") })
 	if handles("own") {
 		t.Error("bravo handles alpha's function")
 	}
@@ -124,7 +125,7 @@ func TestProviderDies(t *testing.T) {
 	alpha, bravo := cluster.Node("alpha"), cluster.Node("bravo")
 	m := startMachine(t, alpha)
 	startMachine(t, bravo).offer(t, "T/50-other.sock", `"other"`, "")
-	await(t, "the other provider", func() bool {
+	wait.Until(t, "the other provider", func() bool {
 		_, err := alpha.Call(t.Context(), "T", nil)
 		return err == nil
 	})
@@ -191,7 +192,7 @@ func TestProviderRefuses(t *testing.T) {
 	alpha, bravo := cluster.Node("alpha"), cluster.Node("bravo")
 	a, b := startMachine(t, alpha), startMachine(t, bravo)
 	b.offer(t, "T/50-works.sock", `1`, "")
-	await(t, "alpha knows bravo's task", func() bool { _, err := alpha.Call(t.Context(), "T", nil); return err == nil })
+	wait.Until(t, "alpha knows bravo's task", func() bool { _, err := alpha.Call(t.Context(), "T", nil); return err == nil })
 	refusing, err := acomm.Serve(filepath.Join(a.dir, "T", "10-refuses.sock"), func([]byte) (acomm.Response, func()) {
 		return acomm.Response{Error: "busy"}, nil
 	})
@@ -199,7 +200,7 @@ func TestProviderRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer refusing.Close()
-	await(t, "alpha handles the task, too", func() bool {
+	wait.Until(t, "alpha handles the task, too", func() bool {
 		return slices.ContainsFunc(alpha.MessageStats().Subjects, func(s transport.SubjectStats) bool { return s.Subject == "T" })
 	})
 	for range 10 {
@@ -226,7 +227,7 @@ func TestFunctionRemoved(t *testing.T) {
 	if err := bravo.Handle("f", func(_ context.Context, r transport.Message) (transport.Message, error) { return r, nil }); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "alpha knows the function", func() bool { _, err := alpha.Call(t.Context(), "f", nil); return err == nil })
+	wait.Until(t, "alpha knows the function", func() bool { _, err := alpha.Call(t.Context(), "f", nil); return err == nil })
 	m := startMachine(t, removedLate{alpha})
 	m.await(t, "f/50-alpha.sock", true)
 	if got, err := m.call(t, "coordinator/alpha.sock", "f", `1`); err != nil || string(got.Result) != "1" {
@@ -249,7 +250,7 @@ func TestOrderOfProviders(t *testing.T) {
 	if _, err := m.call(t, "coordinator/alpha.sock", "T", `{}`); err == nil || err.Error() != "busy" {
 		t.Errorf("got %v", err)
 	}
-	await(t, "the caller gets the reason", func() bool {
+	wait.Until(t, "the caller gets the reason", func() bool {
 		_, err := node.Call(t.Context(), "T", nil)
 		return errors.Is(err, transport.ErrNoHandler) && strings.HasSuffix(err.Error(), ": busy")
 	})

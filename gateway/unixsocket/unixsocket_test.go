@@ -21,6 +21,7 @@ import (
 	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )
@@ -72,22 +73,13 @@ func startMachine(t *testing.T, node Node, options ...func(*Options)) machine {
 // await waits until a server listens at the socket, or until the socket is removed.
 func (m machine) await(t *testing.T, socket string, listens bool) {
 	t.Helper()
-	await(t, socket, func() bool {
+	wait.Until(t, socket, func() bool {
 		conn, err := net.Dial("unix", filepath.Join(m.dir, socket))
 		if err == nil {
 			conn.Close()
 		}
 		return listens && err == nil || !listens && errors.Is(err, fs.ErrNotExist)
 	})
-}
-
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 // call sends a request to a socket and returns the response, or the error of the acknowledgement.

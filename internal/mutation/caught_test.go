@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // detections lists the tests that must fail with each deliberate bug and pass without it.
@@ -39,9 +41,7 @@ var detections = []struct {
 // TestEachBugIsCaught builds the listed tests with the deliberate bugs, and runs them without a bug
 // and with each of them.
 func TestEachBugIsCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds two test binaries; run without -short")
-	}
+	long.Test(t)
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

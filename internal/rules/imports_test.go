@@ -110,6 +110,7 @@ var layers = map[string][]string{
 	"kithtest":        {".", "internal/node/host", "transport/zmtp", "internal/testutil/bubble", "internal/storage/disk", "kithtest/memdisk", "kithtest/memnet", "membership", "peers", "transport", "transport/inproc"},
 	"gateway/redis":   {"transport"},
 	"metrics":         {".", "membership", "transport"},
+	"tests/run":       {"internal/testutil/long"},
 	"tests/docs":      {},
 	"tests/cluster":   {},
 	"tests/e2e":       {},
@@ -123,7 +124,7 @@ var layers = map[string][]string{
 	"examples/three-of-n":        {".", "group"},
 	"examples/cron-once":         {".", "cron", "transport"},
 	"examples/fenced-writer":     {".", "lock"},
-	"examples/internal/replicas": {"internal/testutil/leak", "peers"},
+	"examples/internal/replicas": {"internal/testutil/wait", "internal/testutil/leak", "peers"},
 
 	"examples/replica": {".", "membership", "peers"},
 }
@@ -238,7 +239,7 @@ func TestLayersHaveNoCycle(t *testing.T) {
 func TestLibraryImports(t *testing.T) {
 	for _, p := range packages(t) {
 		name, _ := directory(p.ImportPath)
-		if strings.HasPrefix(name, "cmd/") || strings.HasPrefix(name, "examples/") || name == supervise {
+		if strings.HasPrefix(name, "cmd/") || strings.HasPrefix(name, "examples/") || name == supervise || name == "tests/run" {
 			continue
 		}
 		for _, banned := range []string{"os/signal", "flag", "expvar", "unsafe"} {

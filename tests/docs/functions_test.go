@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 // TestPythonFunction runs the program of docs/functions.md that serves a function, and calls it.
 func TestPythonFunction(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("NOT TESTED: python3 is not installed (apt-get install python3)")
+		need.Missing(t, "python3", "python3")
 	}
 	dir, port := t.TempDir(), freePort(t)
 	kith, script := filepath.Join(dir, "kith"), filepath.Join(dir, "add.py")
@@ -37,7 +39,7 @@ func TestPythonFunction(t *testing.T) {
 // TestPythonSocketClient runs the program of docs/functions.md that calls a function through unix sockets.
 func TestPythonSocketClient(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("NOT TESTED: python3 is not installed (apt-get install python3)")
+		need.Missing(t, "python3", "python3")
 	}
 	dir, err := os.MkdirTemp("", "kith") // sockets need short names
 	if err != nil {

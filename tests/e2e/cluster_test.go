@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/check"
@@ -263,10 +264,8 @@ func (c *cluster) Leader() string {
 // Eventually waits until ok returns true.
 func (c *cluster) Eventually(what string, ok func() bool) {
 	c.T.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.T.Fatalf("timed out waiting for %s", what)
-		}
+	if !wait.Within(patience, ok) {
+		c.T.Fatalf("timed out waiting for %s", what)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -12,6 +11,8 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 // patience is how long conditions may take to hold.
@@ -20,10 +21,7 @@ const patience = time.Minute
 // startBrowser starts a browser without windows, which ends with the test. It skips the test if none is installed.
 func startBrowser(t *testing.T) context.Context {
 	t.Helper()
-	path, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("chromium is not installed: run make tools")
-	}
+	path := need.Program(t, "chromium", "chromium")
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(patience), chromedp.Flag("disable-quic", true))
 	if os.Geteuid() == 0 { // chromium has no sandbox for root
 		options = append(options, chromedp.NoSandbox)

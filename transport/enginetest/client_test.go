@@ -17,6 +17,7 @@ import (
 	libzmq "github.com/pebbe/zmq4"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -270,6 +271,6 @@ func findPython(t *testing.T) string {
 			return python
 		}
 	}
-	t.Skip("NOT TESTED: no Python with pyzmq here; apt-get install python3-zmq")
+	need.Missing(t, "pyzmq", "python3-zmq")
 	return ""
 }

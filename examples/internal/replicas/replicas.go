@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -110,10 +111,8 @@ func (c *Cluster) close() {
 // called from the test's goroutine.
 func Await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(timeout); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
+	if !wait.Within(timeout, ok) {
+		t.Fatalf("timed out waiting until %s", what)
 	}
 }
 

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+)
+
+// event is a line of go test -json; see "go doc test2json".
+type event struct {
+	Action, Package, Test, Output string
+}
+
+// test names a test or, without a name, its package.
+type test struct{ pkg, name string }
+
+// report turns events into the usual output of go test, and collects what was skipped.
+type report struct {
+	out     io.Writer
+	output  map[test][]string   // of the tests and packages that have not ended
+	skipped map[string][]string // by reason
+	long    map[string]int      // the number of long tests, by package
+}
+
+func newReport(out io.Writer) *report {
+	return &report{
+		out:     out,
+		output:  make(map[test][]string),
+		skipped: make(map[string][]string),
+		long:    make(map[string]int),
+	}
+}
+
+// read handles events until their end. It returns the top-level tests that were skipped as long,
+// or have such a subtest, and their packages.
+func (r *report) read(events io.Reader) (packages, tests []string, err error) {
+	for decoder := json.NewDecoder(events); ; {
+		var e event
+		if err := decoder.Decode(&e); errors.Is(err, io.EOF) {
+			return unique(packages), unique(tests), nil
+		} else if err != nil {
+			return nil, nil, err
+		}
+
+		if r.handle(e) {
+			name, _, _ := strings.Cut(e.Test, "/")
+			packages, tests = append(packages, e.Package), append(tests, name)
+		}
+	}
+}
+
+// handle reports whether e is the skip of a long test.
+func (r *report) handle(e event) (isLong bool) {
+	t := test{e.Package, e.Test}
+	lines := r.output[t]
+
+	switch {
+	case e.Action == "build-output":
+		io.WriteString(r.out, e.Output)
+		return false
+	case e.Action == "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			r.output[t] = append(lines, e.Output)
+		}
+		return false
+	case e.Action == "fail" && e.Test == "":
+		// Tests that have not ended were cut off by a panic or the time limit.
+		for other, lines := range r.output {
+			if other.pkg == e.Package && other != t {
+				r.print(lines)
+				delete(r.output, other)
+			}
+		}
+		r.print(lines)
+	case e.Action == "fail":
+		r.print(lines)
+	case e.Action == "pass" && e.Test == "":
+		r.print(lines[max(len(lines)-1, 0):]) // "ok", the package and its time
+	case e.Action == "skip" && e.Test != "":
+		isLong = r.skipTest(t, skipReason(lines))
+	case e.Action != "pass" && e.Action != "skip":
+		return false
+	}
+
+	delete(r.output, t)
+	return isLong
+}
+
+func (r *report) print(lines []string) { io.WriteString(r.out, strings.Join(lines, "")) }
+
+func (r *report) skipTest(t test, reason string) (isLong bool) {
+	pkg := cmp.Or(strings.TrimPrefix(strings.TrimPrefix(t.pkg, "github.com/kith-go/kith"), "/"), ".")
+	if reason == long.Reason {
+		r.long[pkg]++
+		return true
+	}
+
+	r.skip(reason, pkg+" "+t.name)
+	return false
+}
+
+// skip records that something was not tested.
+func (r *report) skip(reason, what string) { r.skipped[reason] = append(r.skipped[reason], what) }
+
+// logLine matches the first line of a message of t.Log or t.Skip.
+var logLine = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
+
+// skipReason returns the last message in the output of a test.
+func skipReason(lines []string) string {
+	for _, line := range slices.Backward(lines) {
+		if match := logLine.FindStringSubmatch(line); match != nil {
+			return match[1]
+		}
+	}
+	return "no reason given"
+}
+
+// summarize prints what was skipped, and why.
+func (r *report) summarize() {
+	if len(r.skipped) == 0 && len(r.long) == 0 {
+		fmt.Fprintln(r.out, "\nNothing was skipped.")
+		return
+	}
+
+	fmt.Fprintln(r.out, "\nSkipped:")
+	for _, reason := range slices.Sorted(maps.Keys(r.skipped)) {
+		fmt.Fprintf(r.out, "  %s\n", reason)
+		for _, what := range r.skipped[reason] {
+			fmt.Fprintf(r.out, "      %s\n", what)
+		}
+	}
+
+	if len(r.long) > 0 {
+		fmt.Fprintf(r.out, "  long tests, which \"make test-all\" runs; %s names them\n", longTestsFile)
+		for _, pkg := range slices.Sorted(maps.Keys(r.long)) {
+			fmt.Fprintf(r.out, "      %s: %d\n", pkg, r.long[pkg])
+		}
+	}
+}
+
+func unique(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,30 @@
+// Package sample has tests for the tests of the runner.
+package sample
+
+import (
+	"os"
+	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
+)
+
+func TestExit(t *testing.T) {
+	if os.Getenv("SAMPLE_EXIT") != "" {
+		t.Log("last words")
+		os.Exit(3)
+	}
+}
+
+func TestLong(t *testing.T) {
+	long.Test(t)
+	if err := os.WriteFile(os.Getenv("SAMPLE_MARKER"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestLongSubtest(t *testing.T) {
+	t.Run("long", func(t *testing.T) { long.Test(t) })
+}
+
+func TestNeeds(t *testing.T) { need.Program(t, "no-such-program", "nothing") }
