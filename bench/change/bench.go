@@ -53,13 +53,18 @@ func (b *bench) measure() error {
 			return err
 		}
 	}
+
+	measurements := []func(*harness.System) error{b.edit, b.restart, b.join}
+	if b.onlyEdits {
+		measurements = measurements[:1]
+	}
 	for round := range b.Rounds {
 		for _, sys := range systems {
 			harness.Progress("%s, round %d of %d", sys.Name, round+1, b.Rounds)
 			if err := sys.Cluster.Resume(); err != nil {
 				return err
 			}
-			for _, measure := range []func(*harness.System) error{b.edit, b.restart, b.join} {
+			for _, measure := range measurements {
 				if err := measure(sys); err != nil {
 					return err
 				}

@@ -3,6 +3,7 @@
 //
 //	go run ./change                (a few minutes)
 //	go run ./change -size 1024     (with 1 GiB of state)
+//	go run ./change -only-edits    (only edits of the list of peers; some seconds)
 //	go run ./change -quick         (a minute; a smoke test without meaningful results)
 //
 // Both systems are used through the network by clients that know all three servers: kith through its HTTP API with
@@ -16,8 +17,8 @@
 //
 // # Edit of the list of peers
 //
-// For kith, the time from the edit of one node's peers file until all nodes have it in force. The node looks at its file
-// every 200 ms. For etcd, which has no such file, the time from a call of MemberUpdate until all members return the change.
+// For kith, the time from the start of an atomic, durable replacement of one node's peers file until all nodes have the
+// edit in force. For etcd, which has no such file, the time from a call of MemberUpdate until all members return the change.
 //
 // # Rolling restart
 //

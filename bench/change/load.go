@@ -18,6 +18,9 @@ const (
 	writers      = 64
 	writeTimeout = 10 * time.Second
 	pollInterval = time.Millisecond
+
+	// editPause is the least time between two edits, in which the servers finish their writes.
+	editPause = 20 * time.Millisecond
 )
 
 // system is a client of a cluster that knows all of its servers.
@@ -147,7 +150,7 @@ type editJob struct{ Edits int }
 func (j *editJob) Run(ctx context.Context, c client) (any, error) {
 	s, l := new(harness.Sample), c.load()
 	for range j.Edits {
-		time.Sleep(rand.N(200 * time.Millisecond)) // kith looks at its file that often
+		time.Sleep(editPause + rand.N(editPause))
 		l.edits++
 		began := time.Now()
 		if err := c.edit(ctx, l.edits); err != nil {

@@ -17,6 +17,8 @@ type options struct {
 	size  int // MiB
 	rate  int
 	edits int
+
+	onlyEdits bool
 }
 
 func parse(args []string) (*options, error) {
@@ -25,6 +27,7 @@ func parse(args []string) (*options, error) {
 	flags.IntVar(&o.size, "size", 64, "size of the state in `MiB`")
 	flags.IntVar(&o.rate, "rate", 2000, "writes per second")
 	flags.IntVar(&o.edits, "edits", 50, "number of edits of the list of peers in a round, even")
+	flags.BoolVar(&o.onlyEdits, "only-edits", false, "measure only edits of the list of peers, without state")
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    []string{"kith", "etcd"},
@@ -36,6 +39,9 @@ func parse(args []string) (*options, error) {
 	}
 	if o.size < 1 || o.rate < 1 || o.edits < 1 || o.edits%2 != 0 { // the second edit undoes the first one, in etcd
 		return nil, errors.New("-size, -rate and -edits must be positive, and -edits even")
+	}
+	if o.onlyEdits {
+		o.size, o.rate = 0, 0
 	}
 	return &o, nil
 }
