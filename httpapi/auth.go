@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // authorizer decides which requests are answered.
@@ -16,7 +17,7 @@ type authorizer struct {
 	// local: only programs of this machine are served.
 	local bool
 	// tokens: every request needs one of them, if there are any.
-	tokens []accessToken
+	tokens *atomic.Pointer[[]accessToken]
 	// pages: web pages of other servers have the same origin as the API.
 	pages bool
 }
@@ -28,17 +29,27 @@ type accessToken struct {
 }
 
 func newAuthorizer(o Options) authorizer {
-	a := authorizer{local: o.Local || o.Token == "" && o.ReadToken == ""}
-
-	// If the tokens are equal, readers have both, so that token only reads.
-	if o.Token != "" && o.Token != o.ReadToken {
-		a.tokens = append(a.tokens, accessToken{sha256.Sum256([]byte(o.Token)), false})
+	a := authorizer{
+		local:  o.Local || o.Token == "" && o.ReadToken == "",
+		tokens: new(atomic.Pointer[[]accessToken]),
 	}
-	if o.ReadToken != "" {
-		a.tokens = append(a.tokens, accessToken{sha256.Sum256([]byte(o.ReadToken)), true})
-	}
+	a.set(o.Token, o.ReadToken)
 	return a
 }
+
+// set replaces the tokens. If they are equal, readers have both, so that token only reads.
+func (a authorizer) set(token, readToken string) {
+	var all []accessToken
+	if token != "" && token != readToken {
+		all = append(all, accessToken{sha256.Sum256([]byte(token)), false})
+	}
+	if readToken != "" {
+		all = append(all, accessToken{sha256.Sum256([]byte(readToken)), true})
+	}
+	a.tokens.Store(&all)
+}
+
+func (a authorizer) current() []accessToken { return *a.tokens.Load() }
 
 // check returns nil if r may be answered. With noPages, requests from web pages are refused even if their origin is this server.
 func (a authorizer) check(r *http.Request, noPages bool) error {
@@ -97,7 +108,7 @@ func isLocalClient(r *http.Request) bool {
 
 // checkToken returns nil if no token is required, or if r has one that suffices.
 func (a authorizer) checkToken(r *http.Request) error {
-	if len(a.tokens) == 0 {
+	if len(a.current()) == 0 {
 		return nil
 	}
 	if r.Header.Get("Authorization") == "" {
@@ -106,7 +117,7 @@ func (a authorizer) checkToken(r *http.Request) error {
 	}
 	token, ok := a.tokenOf(r)
 	if !ok {
-		return refuse(http.StatusUnauthorized, "the token is wrong: use the one that the agent was started with (--http-token-file), or the present content of http.token in its state directory")
+		return refuse(http.StatusUnauthorized, "the token is wrong: use the one in the agent's --http-token-file, or the present content of http.token in its state directory")
 	}
 	if token.readOnly && isChange(r) {
 		return refuse(http.StatusForbidden, "this token allows only to read")
@@ -117,7 +128,7 @@ func (a authorizer) checkToken(r *http.Request) error {
 // onlyReads reports whether the client of r, which may have no token, must change nothing. So it keeps no session either.
 func (a authorizer) onlyReads(r *http.Request) bool {
 	token, ok := a.tokenOf(r)
-	return len(a.tokens) > 0 && !isOwner(r) && (!ok || token.readOnly)
+	return len(a.current()) > 0 && !isOwner(r) && (!ok || token.readOnly)
 }
 
 // tokenOf returns the token of this API that r has sent.
@@ -127,11 +138,12 @@ func (a authorizer) tokenOf(r *http.Request) (accessToken, bool) {
 		return accessToken{}, false
 	}
 	sum := sha256.Sum256([]byte(strings.TrimSpace(text)))
-	i := slices.IndexFunc(a.tokens, func(t accessToken) bool { return subtle.ConstantTimeCompare(sum[:], t.sum[:]) == 1 })
+	tokens := a.current()
+	i := slices.IndexFunc(tokens, func(t accessToken) bool { return subtle.ConstantTimeCompare(sum[:], t.sum[:]) == 1 })
 	if i < 0 {
 		return accessToken{}, false
 	}
-	return a.tokens[i], true
+	return tokens[i], true
 }
 
 // pageHeader returns the header that shows that a web page of another origin, or with all any web page, makes the

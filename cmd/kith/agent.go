@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +31,8 @@ type agentOptions struct {
 	keyFile       string
 	http          string
 	httpTokenFile string
-	httpReadToken string // a file
+	httpReadToken string      // a file
+	tokens        *tokenFiles // follows both files
 	httpOpen      bool
 	logLevel      string
 	logFormat     string
@@ -155,7 +157,8 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		return err
 	}
 	var crontab agentCrontab
-	o.config.Problems = func() []string { return append(crontab.problems(), redisProblems(gateway)...) }
+	o.tokens = new(tokenFiles)
+	o.config.Problems = func() []string { return slices.Concat(crontab.problems(), redisProblems(gateway), o.tokens.problems()) }
 	// Listen first: a node should not join only to leave because the port is in use.
 	var ln net.Listener
 	if o.http == "" || o.http == "off" {
@@ -223,7 +226,9 @@ func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.Wai
 	if all := access.listeners(ln); len(all) == 0 {
 		context.AfterFunc(serving, func() { served <- nil })
 	} else {
-		go func() { served <- httpapi.Serve(serving, all[0], httpapi.New(node, opts), all[1:]...) }()
+		api := httpapi.New(node, opts)
+		defer o.tokens.follow(serving, api, opts, o)()
+		go func() { served <- httpapi.Serve(serving, all[0], api, all[1:]...) }()
 	}
 	if err := a.printReady(node.Status(), address); err != nil {
 		stop()

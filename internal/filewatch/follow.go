@@ -29,6 +29,9 @@ type Content struct {
 	Path string
 	Data []byte
 	Err  error // the file cannot be read, or Data is invalid
+
+	// Replaced is set by [Follow] if notifications have shown that the file was replaced atomically.
+	Replaced bool
 }
 
 func (c *Content) equal(other *Content) bool {
@@ -127,6 +130,10 @@ func (f *follower) look() {
 		f.since, f.delay = time.Now(), f.delayOf(content, how)
 	case how != unknown:
 		f.delay = f.delayOf(content, how)
+	}
+
+	if f.pending != nil && how != unknown {
+		f.pending.Replaced = how != written && len(content.Data) > 0
 	}
 }
 

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/filewatch"
+	"github.com/kith-go/kith/internal/storage/textfile"
+)
+
+const (
+	// tokenSettleTime is how long a token file that is written in place must stay the same. It is
+	// long, because the beginning of a token is a valid token, and a weak one.
+	tokenSettleTime = 2 * time.Second
+
+	maxTokenFileSize = 64 << 10
+)
+
+// tokenFiles keeps the tokens of an agent's API up to date. The zero value follows no file.
+type tokenFiles struct {
+	mu         sync.Mutex // guards the fields below
+	full, read followedToken
+	refusal    error // why the API does not have both
+}
+
+// followedToken is the state of one token file.
+type followedToken struct {
+	token string // the last good one
+	err   error  // why the present content is not usable
+}
+
+// follow passes new tokens in the files of o to api, which was made with opts. stop ends that, and
+// waits for it.
+func (f *tokenFiles) follow(ctx context.Context, api *httpapi.Handler, opts httpapi.Options, o agentOptions) (stop func()) {
+	f.mu.Lock()
+	f.full.token, f.read.token = opts.Token, opts.ReadToken
+	f.mu.Unlock()
+
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	watch := func(path, token string, state *followedToken) {
+		if filewatch.CheckRegular(path) != nil { // there is none, or a pipe that was read once
+			return
+		}
+		running.Go(func() {
+			for content := range filewatch.Follow(ctx, watchedTokenFile(path, token)) {
+				changed, err := f.update(api, state, content)
+				logTokenChange(opts.Logger, path, changed, err)
+			}
+		})
+	}
+	watch(o.httpTokenFile, opts.Token, &f.full)
+	watch(o.httpReadToken, opts.ReadToken, &f.read)
+
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// watchedTokenFile describes a file that holds token. Its content is the token, and a line end if
+// the file has one after it.
+func watchedTokenFile(path, token string) filewatch.File {
+	read := func() filewatch.Content {
+		if err := filewatch.CheckRegular(path); err != nil {
+			return filewatch.Content{Path: path, Err: err}
+		}
+		token, err := readToken(path)
+		if err != nil {
+			return filewatch.Content{Path: path, Err: err}
+		}
+
+		text, _ := textfile.ReadFile(path, maxTokenFileSize) // without it, the line end counts as missing
+		if _, rest, _ := bytes.Cut(text, []byte(token)); bytes.ContainsRune(rest, '\n') {
+			token += "\n"
+		}
+		return filewatch.Content{Path: path, Data: []byte(token)}
+	}
+
+	return filewatch.File{
+		Config: filewatch.Config{Paths: []string{path}, FastPoll: time.Second},
+		Read:   read,
+		Known:  &filewatch.Content{Path: path, Data: []byte(token + "\n")},
+		Settle: tokenSettleTime,
+	}
+}
+
+// update takes new content of one file. It returns whether that has another token, and why the API
+// does not use it.
+func (f *tokenFiles) update(api *httpapi.Handler, state *followedToken, content filewatch.Content) (changed bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	token, terminated := strings.CutSuffix(string(content.Data), "\n")
+	state.err = content.Err
+	if state.err == nil && !terminated && !content.Replaced && len(token) < len(state.token) {
+		state.err = fmt.Errorf("%s may be half written: end the token with a line break", content.Path)
+	}
+	if state.err != nil {
+		return false, state.err
+	}
+
+	changed, state.token = token != state.token, token
+	f.refusal = api.SetTokens(f.full.token, f.read.token)
+	return changed, f.refusal
+}
+
+func logTokenChange(log *slog.Logger, path string, changed bool, err error) {
+	switch {
+	case err != nil:
+		log.Warn("the token file is not usable; the former token stays valid", "file", path, "error", err)
+	case changed:
+		log.Info("the token has changed", "file", path)
+	}
+}
+
+// problems returns why a former token is still valid.
+func (f *tokenFiles) problems() (all []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for _, err := range []error{cmp.Or(f.full.err, f.refusal), f.read.err} {
+		if err != nil {
+			all = append(all, "a token file is not usable; the former token stays valid: "+err.Error())
+		}
+	}
+	return all
+}

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/wait"
+)
+
+// TestTokenFilesInPlace writes the token file in place, and checks which token is valid afterwards.
+func TestTokenFilesInPlace(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		o := agentOptions{httpTokenFile: filepath.Join(dir, "token"), httpReadToken: filepath.Join(dir, "read")}
+		save := func(path, text string) {
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		save(o.httpTokenFile, "first-token")
+		save(o.httpReadToken, "read-token\n")
+
+		opts := httpapi.Options{Token: "first-token", ReadToken: "read-token", Logger: slog.New(slog.DiscardHandler)}
+		api := httpapi.New(newFakeNode(), opts)
+		var files tokenFiles
+		defer files.follow(t.Context(), api, opts, o)()
+
+		status := func(method, token string) int {
+			r, w := httptest.NewRequest(method, "/status", nil), httptest.NewRecorder()
+			r.Header.Set("Authorization", "Bearer "+token)
+			api.ServeHTTP(w, r)
+			return w.Code
+		}
+		for _, step := range []struct{ text, valid, invalid, problem string }{
+			{"sec", "first-token", "sec", "half written"},
+			{"second-token", "second-token", "first-token", ""},
+			{"", "second-token", "", "empty"},
+			{"two words\n", "second-token", "two", "white space"},
+			{"read-token\n", "second-token", "", "equal"},
+			{"# new\r\nshort\r\n", "short", "second-token", ""},
+		} {
+			save(o.httpTokenFile, step.text)
+			time.Sleep(10 * time.Second)
+
+			if status("GET", step.valid) != http.StatusOK || status("GET", step.invalid) != http.StatusUnauthorized {
+				t.Errorf("%q: want %q valid and %q invalid", step.text, step.valid, step.invalid)
+			}
+			if code := status("POST", "read-token"); code != http.StatusForbidden {
+				t.Errorf("%q: a change with the read token gives %d", step.text, code)
+			}
+			got := strings.Join(files.problems(), "; ")
+			if !strings.Contains(got, step.problem) || (got == "") != (step.problem == "") {
+				t.Errorf("%q: the problems are %q, want %q", step.text, got, step.problem)
+			}
+		}
+	})
+}
+
+// TestAgentFollowsTokenFile replaces the token of a real agent.
+func TestAgentFollowsTokenFile(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "token")
+	replace := func(token string) {
+		if err := safefile.Replace(path, []byte(token+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	replace("first-token")
+	writePeers(t, dir, "alpha")
+	url := launch(t, dir, "agent", "--json", "--http", "127.0.0.1:0", "--http-token-file", path).ready(t).HTTP
+
+	replace("second-token")
+	wait.Until(t, "the new token is valid", func() bool { return get(t, url+"/status", "second-token") == http.StatusOK })
+	if code := get(t, url+"/status", "first-token"); code != http.StatusUnauthorized {
+		t.Errorf("with the former token: %d", code)
+	}
+}
