@@ -32,6 +32,8 @@ type CallOptions struct {
 	Idempotent bool
 	// LeaderOf makes Call ask the leader of this group, see [transport.LeaderOf].
 	LeaderOf string
+	// Nearest makes Call prefer the node that is nearest to the agent, see [transport.Nearest]. Request refuses this option.
+	Nearest bool
 	// Timeout is how long the agent waits for the peer. 0 means a little less than the context allows, or eight
 	// seconds. The context should allow some seconds more than Timeout, so that the agent can report the cause.
 	Timeout time.Duration
@@ -75,7 +77,7 @@ func (c *Client) Call(ctx context.Context, subject string, body []byte, o CallOp
 // exchange sends a message that has a reply.
 func (c *Client) exchange(ctx context.Context, r request, o CallOptions) (Reply, error) {
 	r.timeout = o.Timeout
-	for name, set := range map[string]bool{"fail-fast": o.FailFast, "one-way": o.OneWay, "idempotent": o.Idempotent} {
+	for name, set := range map[string]bool{"fail-fast": o.FailFast, "one-way": o.OneWay, "idempotent": o.Idempotent, "nearest": o.Nearest} {
 		if set {
 			r.query.Set(name, "true")
 		}

@@ -21,6 +21,7 @@
 //	              cluster has agreed on, as of now
 //	GET /explain  what the lists, gossip and consensus know about each peer: [Explanation]
 //	GET /status   the state of this node and its problems in words: [Status]
+//	GET /rtt      the estimated round trip between two members; parameters: to, and from (default: this node)
 //	GET /events   what has happened in the cluster: [Timeline]; as a stream, what the agent's node has seen, and
 //	              every new event; parameter: since, a time or how long ago
 //	GET /doctor   what is wrong with the cluster, or soon will be: [Diagnosis]
@@ -67,7 +68,7 @@
 //
 //	GET  /functions              the functions that nodes offer: [Functions]
 //	POST /functions/{name}       calls one on any node that offers it; the bodies of request and reply
-//	                             are raw; parameters: timeout, fail-fast, idempotent, leader-of (a group)
+//	                             are raw; parameters: timeout, fail-fast, idempotent, nearest, leader-of (a group)
 //	GET  /serve/{name}           offers a function, and streams its calls: [FunctionEvent]; parameters:
 //	                             concurrency, timeout, priority, cache
 //	POST /serve/{name}           the reply to a call; parameters: id, error

@@ -58,11 +58,14 @@ func (h *Handler) functions(w http.ResponseWriter, r *http.Request) error {
 
 // callFunction serves /functions/{name}.
 func (h *Handler) callFunction(w http.ResponseWriter, r *http.Request) error {
-	p := parse(r, "timeout", "fail-fast", "idempotent", "leader-of")
-	idempotent, group := p.flag("idempotent"), p.text("leader-of")
+	p := parse(r, "timeout", "fail-fast", "idempotent", "leader-of", "nearest")
+	idempotent, nearest, group := p.flag("idempotent"), p.flag("nearest"), p.text("leader-of")
 	return h.exchange(w, r, p, func(ctx context.Context, body []byte, options ...transport.CallOption) (transport.Message, error) {
 		if idempotent {
 			options = append(options, transport.Idempotent())
+		}
+		if nearest {
+			options = append(options, transport.Nearest())
 		}
 		if group != "" {
 			options = append(options, transport.LeaderOf(group))

@@ -156,6 +156,28 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/Timeline'}}
             text/event-stream: {schema: {$ref: '#/components/schemas/TimelineEvent'}}
         default: {$ref: '#/components/responses/Error'}
+  /rtt:
+    get:
+      tags: [cluster]
+      operationId: estimateRTT
+      summary: The round trip between two members, as their network coordinates estimate it
+      description: The status is 404 for an unknown name, and 409 for a member that has left or failed, has just started, or runs release 0.3.0.
+      parameters:
+        - {name: from, in: query, description: 'The name of a member. By default, this node.', schema: {type: string}}
+        - {name: to, in: query, required: true, description: The name of a member., schema: {type: string}}
+      responses:
+        '200':
+          description: The estimate
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [from, to, rtt_ms]
+                properties:
+                  from: {type: string}
+                  to: {type: string}
+                  rtt_ms: {type: number, description: The round trip in milliseconds.}
+        default: {$ref: '#/components/responses/Error'}
   /doctor:
     get:
       tags: [cluster]
@@ -677,6 +699,7 @@ paths:
         - $ref: '#/components/parameters/CallTimeout'
         - $ref: '#/components/parameters/FailFast'
         - {name: idempotent, in: query, description: 'Ask the next node, too, if the first one may have run the function without replying.', schema: {type: boolean}}
+        - {name: nearest, in: query, description: Prefer the node with the shortest round trip from this one., schema: {type: boolean}}
         - {name: leader-of, in: query, description: Call the node that leads this group., schema: {type: string}, example: service}
       requestBody: {$ref: '#/components/requestBodies/Message'}
       responses: &reply

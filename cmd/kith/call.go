@@ -86,6 +86,7 @@ info".`,
 	f.StringVar(&peer, "peer", "", "ask the node with this `name`")
 	f.StringVar(&o.LeaderOf, "leader-of", "", "ask the leader of this `group`, and wait while there is none")
 	f.BoolVar(&o.Idempotent, "idempotent", false, "ask the next node if one may have run the call without replying")
+	f.BoolVar(&o.Nearest, "nearest", false, "prefer the node with the shortest round trip from the agent")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "fail at once if no node is connected")
 	f.BoolVar(&o.OneWay, "one-way", false, "with --peer, expect no reply: succeed when a live connection has accepted the message")
 	timeFlag(f, &o.Timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: eight seconds")
@@ -94,8 +95,8 @@ info".`,
 		if peer == "" && o.OneWay {
 			return usageError(errors.New("--one-way needs --peer"))
 		}
-		if peer != "" && (o.Idempotent || o.LeaderOf != "") {
-			return usageError(errors.New("--peer asks one node, once: it excludes --idempotent and --leader-of"))
+		if peer != "" && (o.Idempotent || o.Nearest || o.LeaderOf != "") {
+			return usageError(errors.New("--peer asks one node, once: it excludes --nearest, --idempotent and --leader-of"))
 		}
 		body, err := a.message(ctx, args, 1)
 		if err != nil {

@@ -149,7 +149,7 @@ keys, call functions on any node, and run other programs on as many replicas as 
 		a.watchCommand(), a.fireCommand(), a.txnCommand(), a.syncCommand(),
 		a.lockCommand(), a.runCommand(), a.joinCommand(),
 		a.ownersCommand(), a.membersCommand(), a.explainCommand(), a.revokeCommand(),
-		a.callCommand(), a.functionsCommand(), a.serveCommand(), a.publishCommand(), a.subscribeCommand(), a.pingCommand(), a.infoCommand(),
+		a.callCommand(), a.functionsCommand(), a.serveCommand(), a.publishCommand(), a.subscribeCommand(), a.pingCommand(), a.rttCommand(), a.infoCommand(),
 		a.doctorCommand(), a.eventsCommand(), a.uiCommand(),
 		a.versionCommand(),
 		a.cronCommand(),

@@ -90,7 +90,7 @@ func (c *client) health() {
 
 // state reads what the node knows about the cluster.
 func (c *client) state() {
-	for _, target := range []string{"/status", "/nodes", "/events", "/doctor", "/explain", "/peers", "/functions"} {
+	for _, target := range []string{"/status", "/nodes", "/rtt?to=alpha", "/events", "/doctor", "/explain", "/peers", "/functions"} {
 		c.get(target)
 	}
 }

@@ -1,0 +1,54 @@
+package httpapi
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/transport"
+)
+
+// rttEstimator is a [Node] that has network coordinates.
+type rttEstimator interface {
+	EstimateRTT(a, b string) (time.Duration, error)
+}
+
+var _ rttEstimator = (*kith.Node)(nil)
+
+// rtt serves /rtt.
+func (h *Handler) rtt(w http.ResponseWriter, r *http.Request) error {
+	p := parse(r, "from", "to", "timeout") // clients always send timeout
+	from, to := cmp.Or(p.text("from"), h.node.Status().Name), p.text("to")
+	if p.err != nil {
+		return p.err
+	}
+	if to == "" {
+		return invalid("the parameter to is missing: give the name of a member")
+	}
+
+	node, ok := h.node.(rttEstimator)
+	if !ok {
+		return refuse(http.StatusNotImplemented, "this node has no network coordinates")
+	}
+
+	members := h.node.Members()
+	for _, name := range []string{from, to} {
+		if !slices.ContainsFunc(members, func(m membership.Member) bool { return m.Name == name }) {
+			return refuse(http.StatusNotFound, "%w: gossip knows no member %q", transport.ErrNoPeer, name)
+		}
+	}
+
+	rtt, err := node.EstimateRTT(from, to)
+	if errors.Is(err, membership.ErrNoCoordinate) || errors.Is(err, membership.ErrUnknownMember) {
+		return refuse(http.StatusConflict, "%w", err)
+	}
+	if err != nil {
+		return notDone(err)
+	}
+	return reply(w, client.RTTEstimate{From: from, To: to, RTT: client.Millis(rtt)})
+}
