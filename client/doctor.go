@@ -16,21 +16,15 @@ type Diagnosis struct {
 	Checkups []kithtype.Checkup `json:"checkups"`
 }
 
+// Finding is one result of a diagnosis; see [kithtype.Finding].
+type Finding = kithtype.Finding
+
 // Levels of a [Finding].
 const (
-	LevelOK      = "ok"
-	LevelWarning = "warning" // something is about to go wrong, or works worse than it could
-	LevelProblem = "problem"
+	LevelOK      = kithtype.LevelOK
+	LevelWarning = kithtype.LevelWarning
+	LevelProblem = kithtype.LevelProblem
 )
-
-// Finding is one result of a diagnosis.
-type Finding struct {
-	Level string `json:"level"`
-	// About is what was examined, such as "clocks".
-	About string `json:"about"`
-	// Text is a sentence. If something is wrong, it has the remedy.
-	Text string `json:"text"`
-}
 
 // Diagnose examines the cluster: the agent asks all nodes to examine themselves and their connections, and returns what is wrong or soon
 // will be. That takes some seconds if ports do not answer.

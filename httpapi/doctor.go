@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -23,8 +25,12 @@ type Diagnosis struct {
 }
 
 // Healthy reports whether all findings are [LevelOK].
-func Healthy(findings []Finding) bool {
-	return !slices.ContainsFunc(findings, func(f Finding) bool { return f.Level != LevelOK })
+func Healthy(findings []Finding) bool { return doctor.Healthy(findings) }
+
+// DiagnosePeers returns what is wrong with the control ports of c.Peers. It is for programs that
+// have tried them without a node.
+func DiagnosePeers(c kith.Checkup) []Finding {
+	return doctor.DiagnosePeers(examined{Checkup: c}.report().Checkup)
 }
 
 // checkupPatience is how long nodes may examine themselves and their connections.
@@ -38,14 +44,20 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkupPatience)
 	defer cancel()
+
 	nodes, silent := h.checkups(ctx)
-	d := Diagnosis{Node: h.node.Status().Name, Findings: diagnose(nodes, silent), Checkups: []kith.Checkup{}}
-	d.Healthy = Healthy(d.Findings)
+	d := Diagnosis{Node: h.node.Status().Name, Checkups: []kith.Checkup{}}
+	var reports []doctor.Report
 	for _, n := range nodes {
+		reports = append(reports, n.report())
+
 		c := n.Checkup
 		c.Status, c.Faults, c.Consensus.Members = withLists(c.Status), orEmpty(c.Faults), orEmpty(c.Consensus.Members)
 		d.Checkups = append(d.Checkups, c)
 	}
+
+	d.Findings = doctor.Diagnose(reports, silent)
+	d.Healthy = Healthy(d.Findings)
 	return reply(w, d)
 }
 
@@ -53,6 +65,13 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 type examined struct {
 	kith.Checkup
 	ahead time.Duration // how far its clock is ahead of this machine's, less the time that the reply took
+}
+
+// report returns the checkup in the form that package doctor reads.
+func (e examined) report() doctor.Report {
+	r := doctor.Report{Ahead: e.ahead}
+	_ = httpwire.Convert(e.Checkup, &r.Checkup) // the two types have the same JSON form
+	return r
 }
 
 // checkups asks all nodes to examine themselves. silent are the listed peers that have not answered.

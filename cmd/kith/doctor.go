@@ -12,10 +12,11 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/doctor"
 )
 
 func (a *app) doctorCommand() *cobra.Command {
-	var files nodeFiles
+	var files doctor.Files
 	cmd := &cobra.Command{
 		Use:     "doctor",
 		GroupID: groupNode,
@@ -35,20 +36,20 @@ Warnings are about what works now and may fail soon.`,
   kith doctor --json | jq -r '.findings[] | select(.level != "ok").text'`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().StringVar(&files.peers, "peers", "", "the peers `file` (default: that of the agent, else searched, see kith peers path)")
-	cmd.Flags().StringVar(&files.key, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")
+	cmd.Flags().StringVar(&files.Peers, "peers", "", "the peers `file` (default: that of the agent, else searched, see kith peers path)")
+	cmd.Flags().StringVar(&files.Key, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")
 	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, _ []string) error {
-		files.key = cmp.Or(files.key, a.getenv("KITH_KEY_FILE"))
+		files.Key = cmp.Or(files.Key, a.getenv("KITH_KEY_FILE"))
 		d, err := c.Diagnose(ctx)
 		_, alone := errors.AsType[*httpapi.UnreachableError](err)
 		switch {
 		case alone && ctx.Err() == nil:
 			a.note("no agent answers at %s: examining only this machine, and the control ports of the peers", c.URL())
-			d = httpapi.Diagnosis{Findings: examineMachine(ctx, files), Checkups: []kith.Checkup{}}
+			d = httpapi.Diagnosis{Findings: doctor.ExamineMachine(ctx, files), Checkups: []kith.Checkup{}}
 		case err != nil:
 			return err
 		case isThisMachine(c.URL()):
-			d.Findings = append(examineFiles(files, d), d.Findings...)
+			d.Findings = append(doctor.ExamineFiles(files, peersPathOf(d)), d.Findings...)
 		}
 		d.Healthy = httpapi.Healthy(d.Findings)
 		err = a.print(d, func() { a.printFindings(d.Findings) })
@@ -57,6 +58,16 @@ Warnings are about what works now and may fail soon.`,
 		}
 		return err
 	})
+}
+
+// peersPathOf returns the peers file of the node that has answered, "" if it has none.
+func peersPathOf(d httpapi.Diagnosis) string {
+	for _, c := range d.Checkups {
+		if c.Status.Name == d.Node {
+			return c.Status.PeersPath
+		}
+	}
+	return ""
 }
 
 // isThisMachine reports whether an agent certainly runs on this machine.

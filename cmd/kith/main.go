@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -88,15 +87,6 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		a.note("run '%s --help' for usage", cmd.CommandPath())
 	}
 	return e.code
-}
-
-// errorText returns the text of err without the names of packages, which mean nothing to users.
-func errorText(err error) string {
-	text := err.Error()
-	for _, name := range []string{"kith: ", "kv: ", "httpapi: ", "peers: ", "secret: ", "link: "} {
-		text = strings.ReplaceAll(strings.TrimPrefix(text, name), ": "+name, ": ")
-	}
-	return text
 }
 
 // Groups of commands in the help of kith.

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 // output is standard output. It remembers the first write that failed, so that no command
@@ -186,23 +188,6 @@ func either[T any](yes bool, a, b T) T {
 // orDash returns "-" for unknown text.
 func orDash(text string) string { return either(text == "", "-", text) }
 
-// count returns "1 peer" or "2 peers".
-func count(n int, what string) string {
-	return fmt.Sprintf("%d %s%s", n, what, either(n == 1, "", "s"))
-}
-
-// size formats a number of bytes.
-func size(n int64) string {
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	amount, units := float64(n)/(1<<10), []string{"KiB", "MiB", "GiB", "TiB"}
-	for amount >= 1<<10 && len(units) > 1 {
-		amount, units = amount/(1<<10), units[1:]
-	}
-	return fmt.Sprintf("%.1f %s", amount, units[0])
-}
-
 // excerpt returns the beginning of a value.
 func excerpt(value []byte) string {
 	const most = 60
@@ -241,3 +226,9 @@ func (a *app) childOutput() io.Writer {
 	}
 	return a.stdout
 }
+
+func count(n int, what string) string { return phrase.Count(n, what) }
+
+func size(n int64) string { return phrase.Size(n) }
+
+func errorText(err error) string { return phrase.Error(err) }

@@ -1,4 +1,10 @@
-// Package doctor finds out how a node reaches its peers, and describes in words what needs attention.
+// Package doctor has the checks of "kith status" and "kith doctor". It describes in words what
+// needs attention, with the remedy.
+//
+//   - One node: [Problems] collects what it knows at the moment, and [Node.Peers] tries the ports
+//     of its peers.
+//   - The cluster: [Diagnose] compares the checkups of all nodes.
+//   - A machine: [ExamineFiles] and [ExamineMachine] work without a node.
 package doctor
 
 import (

@@ -31,6 +31,7 @@ var layers = map[string][]string{
 	"internal/testutil/need": {},
 	"internal/testutil/wait": {},
 
+	"internal/phrase":                      {},
 	"clusterkey":                           {},
 	"internal/redact":                      {},
 	"internal/storage/textfile":            {},
@@ -85,7 +86,7 @@ var layers = map[string][]string{
 		"internal/storage/disk", "internal/node/host", "internal/net/link", "internal/node/peerlist", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "membership", "peers",
 	},
 	"internal/node/gossip":    {"internal/net/link", "internal/node/timeline", "membership", "peers"},
-	"internal/doctor":         {"internal/raft/consensus", "internal/node/gossip", "internal/net/link", "membership", "peers"},
+	"internal/doctor":         {"internal/net/secret", "internal/node/host", "internal/storage/statedir", "internal/raft/consensus", "internal/node/gossip", "internal/net/link", "membership", "peers"},
 	"internal/node/messaging": {"internal/node/endpoint", "internal/node/gossip", "internal/outcome", "membership", "peers", "transport", "transport/zmtp"},
 	"internal/raft/raftnode": {
 		"internal/raft/bootstrap", "internal/raft/consensus", "internal/storage/disk", "internal/net/link", "internal/outcome", "internal/node/peerlist",
@@ -134,7 +135,7 @@ var layers = map[string][]string{
 const supervise = "internal/supervise"
 
 // leaves lists packages without further dependencies that every package may import.
-var leaves = []string{"clusterkey", "internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup", "kithtype"}
+var leaves = []string{"clusterkey", "internal/phrase", "internal/redact", "internal/retry", "internal/storage/textfile", "internal/wakeup", "kithtype"}
 
 // onlyIn lists dependencies that only one package may import.
 var onlyIn = map[string]string{

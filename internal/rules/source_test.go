@@ -133,7 +133,7 @@ func TestNoEnvironmentOrExit(t *testing.T) {
 		if strings.HasPrefix(path, supervise+"/") {
 			return
 		}
-		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || strings.HasPrefix(path, "tests/") || path == "internal/testutil/leak/leak.go" {
+		if strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "examples/") || strings.HasPrefix(path, "tests/") || strings.HasPrefix(path, "internal/testutil/") {
 			return
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
