@@ -116,7 +116,7 @@ var layers = map[string][]string{
 	"tests/cluster":   {},
 	"tests/e2e":       {},
 	"tests/operator":  {},
-	"cmd/kith":        {"internal/filewatch", ".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/supervise", "internal/net/connlimit", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/storage/recovery", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
+	"cmd/kith":        {"internal/doctor", "internal/filewatch", ".", "cron", "gateway/redis", "gateway/unixsocket", "group", "httpapi", "internal/supervise", "internal/net/connlimit", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/storage/recovery", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "internal/wakeup", "kv", "membership", "peers", "transport"},
 	"examples/config": {".", "kv"},
 
 	"examples/demo":              {".", "cron", "group", "httpapi", "kv", "membership", "peers", "transport"},

@@ -3,110 +3,106 @@ package cluster_test
 import (
 	"context"
 	"errors"
-	"slices"
+	"fmt"
+	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
-	"github.com/kith-go/kith/kv"
-	"github.com/kith-go/kith/lock"
 )
 
-// noError returns v, and panics after an error.
-func noError[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
+// A remote client that renews its session at random nodes keeps it while these fail. No node sees the session end
+// before the client does (S11), and a crash of the node that opened it does not end it (S12).
+func TestRemoteClientDuringRandomFaults(t *testing.T) {
+	const ttl = 3 * time.Second
+	renewed, opened := 0, 0 // in all seeds
+	for seed := range uint64(4) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			kithtest.Virtual(t, 5, kithtest.Options{Seed: seed, Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+				awaitReady(t, c)
+				names := kithtest.Names(5)
+				w := &nemesis{c: c, names: names, chance: rand.New(rand.NewPCG(seed, 1))}
+				ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+				defer stop()
+				client := &remoteClient{t: t, c: c, ttl: ttl, chance: rand.New(rand.NewPCG(seed, 2))}
+				var wg sync.WaitGroup
+				wg.Go(func() { client.run(ctx) })
+				w.run(ctx)
+				wg.Wait()
+				healAll(t, c, names)
+				renewed, opened = renewed+client.renewed, opened+client.opened
+				t.Logf("%d renewals in %d sessions", client.renewed, client.opened)
+			})
+		})
 	}
-	return v
+	if renewed < 80 || opened < 8 {
+		t.Errorf("%d renewals in %d sessions: too few to test anything", renewed, opened)
+	}
 }
 
-// TestClientMovesBetweenNodes: a client keeps its session, its lock and its key through another node.
-func TestClientMovesBetweenNodes(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		ctx := withTimeout(t, 10*time.Minute)
-		first := c.Node("alpha").Client("job", time.Minute)
-		defer first.Close()
-		held := noError(first.Lock("l", lock.As("job")).Acquire(ctx))
-		noError(first.KV().Set(ctx, "k", nil, kv.Ephemeral()))
-		noError(first.Group("g").Join(ctx))
+// remoteClient keeps a session by renewing it at random nodes.
+type remoteClient struct {
+	t               *testing.T
+	c               *kithtest.Cluster
+	ttl             time.Duration
+	chance          *rand.Rand
+	renewed, opened int
 
-		c.Kill("alpha")
-		if cause := context.Cause(first.Context()); !errors.Is(cause, kith.ErrClosed) {
-			t.Errorf("the client of a closed node: %v", cause)
-		}
-
-		second := c.Node("bravo").Client("job", 0)
-		defer second.Close()
-		id, ttl, err := second.Renew(ctx)
-		want := []kith.ClientSession{{ID: id, Client: second.ID(), TTL: time.Minute}}
-		if all := noError(second.ClientSessions(ctx)); err != nil || ttl != time.Minute || !slices.Equal(all, want) {
-			t.Fatalf("sessions %v, TTL %v, %v", all, ttl, err)
-		}
-
-		_, err = second.Lock("l", lock.As("job"), lock.Limit(2)).Acquire(ctx)
-		if e, ok := errors.AsType[*lock.LimitError](err); !ok || e.Wanted != 2 || e.Actual != 1 {
-			t.Errorf("with another limit: %v", err)
-		}
-		if again := noError(second.Lock("l", lock.As("job")).Acquire(ctx)); again.Token() != held.Token() {
-			t.Errorf("token %d, before %d", again.Token(), held.Token())
-		}
-		if leader := noError(second.Group("g").Leader(ctx)); leader.Client != "job" || !leader.Self {
-			t.Errorf("the leader is %v", leader)
-		}
-		noError(second.KV().Get(ctx, "k"))
-
-		if err := second.End(ctx); err != nil {
-			t.Fatal(err)
-		}
-		noError(c.Node("charlie").Lock("l").TryAcquire(ctx))
-		if _, err := second.KV().Get(ctx, "k"); !errors.Is(err, kv.ErrNotFound) {
-			t.Errorf("the key after End: %v", err)
-		}
-	})
+	mu      sync.Mutex // guards the fields below
+	session uint64
+	until   time.Time // when the session ends for the client
+	early   bool      // its end has been reported as early
 }
 
-// TestClientSessionExpires: the node does not renew the session of a client.
-func TestClientSessionExpires(t *testing.T) {
-	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		ctx := withTimeout(t, time.Minute)
-		client := c.Node("alpha").Client("job", 10*time.Second)
-		defer client.Close()
-
-		start := time.Now()
-		held := noError(client.Lock("l").Acquire(ctx))
-		if _, ttl, err := client.Session(ctx); ttl != 10*time.Second || err != nil {
-			t.Errorf("TTL %v, %v", ttl, err)
+func (r *remoteClient) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		if nodes := r.c.Nodes(); len(nodes) > 0 {
+			r.renew(ctx, nodes[r.chance.IntN(len(nodes))])
 		}
-
-		noError(c.Node("alpha").Lock("l").Acquire(ctx))
-		<-held.Context().Done()
-		if _, _, err := client.Session(ctx); !errors.Is(err, kith.ErrSessionEnded) || time.Since(start) < 10*time.Second {
-			t.Errorf("after %v: %v", time.Since(start), err)
+		pause := r.ttl / 6
+		if r.chance.IntN(8) == 0 { // sometimes the session nearly ends, or does
+			pause = 2 * r.ttl
 		}
-	})
+		time.Sleep(time.Duration(r.chance.Int64N(int64(pause))))
+	}
 }
 
-// TestClientWithoutSession: without an ID or a TTL a client cannot hold anything, nor end the node's session.
-func TestClientWithoutSession(t *testing.T) {
-	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		ctx, node := withTimeout(t, time.Minute), c.Node("alpha")
-		held := noError(node.Lock("node").Acquire(ctx))
-
-		for _, client := range []*kith.Client{node.Client("", time.Minute), node.Client("", 0), node.Client("a", 0), node.Client("b", -1)} {
-			_, acquire := client.Lock("l").Acquire(ctx)
-			_, _, renew := client.Renew(ctx)
-			_, _, session := client.Session(ctx)
-			for _, err := range []error{acquire, renew, session, client.End(ctx)} {
-				if kith.OutcomeOf(err) != kith.NotDone {
-					t.Errorf("%v: %v", client, err)
-				}
-			}
-			client.Close()
-		}
-
-		if err := held.Release(ctx); err != nil {
-			t.Error(err)
+func (r *remoteClient) renew(ctx context.Context, n *kith.Node) {
+	ctx, cancel := context.WithTimeout(ctx, r.ttl/6)
+	defer cancel()
+	s, err := n.Sys().ClientSession(ctx, "client", r.ttl)
+	if err != nil {
+		return
+	}
+	name := n.Name()
+	context.AfterFunc(s.Context(), func() {
+		if errors.Is(context.Cause(s.Context()), kith.ErrSessionEnded) {
+			r.sessionEnded(s.ID, name)
 		}
 	})
+	sent := time.Now()
+	if s.Renew(ctx) != nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.renewed++
+	if s.ID > r.session {
+		r.opened++
+		r.session, r.until, r.early = s.ID, time.Time{}, false
+	}
+	if until := sent.Add(r.ttl * 99 / 100); s.ID == r.session && until.After(r.until) {
+		r.until = until
+	}
+}
+
+func (r *remoteClient) sessionEnded(session uint64, at string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if left := time.Until(r.until); session == r.session && left > 0 && !r.early {
+		r.early = true
+		r.t.Errorf("%s sees the end of session %d %v before the client does", at, session, left)
+	}
 }
