@@ -20,6 +20,7 @@ import (
 var (
 	large     = flag.Bool("big", false, "measure 200 nodes as well")
 	quietTime = flag.Duration("quiet", time.Hour, "virtual `time` in which false positives are counted")
+	settle    = flag.Duration("settle", time.Minute, "virtual `time` between the return of a killed node and the next kill")
 )
 
 const (
@@ -144,7 +145,7 @@ func detectionOfKith(t *testing.T, c *kithtest.Cluster, n int) (known []time.Dur
 		}))
 		c.Restart(victim)
 		c.AwaitAlive()
-		time.Sleep(time.Minute)
+		time.Sleep(*settle)
 	}
 	return known
 }
@@ -191,7 +192,7 @@ func detectionOfMemberlist(t *testing.T, all memberlistCluster, network *memnet.
 			t.Error(err)
 		}
 		wait(t, "all are back", all.all(func(r *memberlistNode) bool { return r.list.NumMembers() == n }))
-		time.Sleep(time.Minute)
+		time.Sleep(*settle)
 	}
 	return known
 }

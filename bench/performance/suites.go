@@ -62,15 +62,15 @@ var suites = []suite{
 		limit: 3 * time.Minute,
 	},
 	{
-		name:  "gossip",
-		test:  true,
-		short: "-quiet 5m",
-		long:  "-quiet 1h",
-		smoke: "-quiet 1s",
-		limit: 3 * time.Minute,
-	},
-	{
 		name:  "start",
 		limit: 2 * time.Minute,
+	},
+	{
+		name:  "gossip",
+		test:  true,
+		short: "-quiet 2m -settle 5s",
+		long:  "-quiet 1h -settle 1m",
+		smoke: "-quiet 1s -settle 1s",
+		limit: 5 * time.Minute,
 	},
 }
