@@ -1,21 +1,14 @@
 package kith
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/netip"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"
@@ -29,7 +22,8 @@ type Config struct {
 	// that is 0 too, the node is the only peer with this host's name, as peers.Localhost compares
 	// it, or with one of its IP addresses. A standalone node is named after the host by default.
 	Name string
-	PID  uint32
+	// PID is this node's precedence ID in the peers list, not a process ID; see Name.
+	PID uint32
 
 	// PeersPath is the peers file. If it is empty, package peers searches for one: $PEERS_PATH,
 	// peers.json in the working directory, and so on. The node watches the file. Changes to other
@@ -38,65 +32,73 @@ type Config struct {
 	// Peers is the list itself, instead of a file. [Node.SetPeers] replaces it.
 	Peers *peers.Peers
 
-	// Join is the address of the control port of any member, HOST:PORT, or several with commas, for a new
-	// machine that has no peers file. The member adds this node to the list of the whole cluster, under Name (by
-	// default the host's name) and with the address from which it connects, and the node takes part like every
-	// other one. Later starts need no answer from there, nor Join: the node remembers the list. A node that was removed from
-	// the cluster is added again when it starts.
+	// Join is the address of the control port of any member, HOST:PORT, or several with commas, for
+	// a new machine that has no peers file. The member adds this node to the list of the whole
+	// cluster, under Name (by default the host's name) and with the address from which it connects,
+	// and the node takes part like every other one. Later starts need no answer from there, nor
+	// Join: the node remembers the list. A node that was removed from the cluster is added again
+	// when it starts.
 	//
-	// A node that has a list, and no state, also looks for its cluster at these addresses: a cluster that it finds there
-	// wins over the list. If none answers, the list applies.
+	// A node that has a list, and no state, also looks for its cluster at these addresses: a
+	// cluster that it finds there wins over the list. If none answers, the list applies.
 	Join string
-	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means the ports of the
-	// member that it asks or, on the same machine, the next free ones of the list.
+	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
+	// the ports of the member that it asks or, on the same machine, the next free ones of the list.
 	JoinPort uint16
-	// WritePeers makes the node write the list that the cluster has agreed on to its peers file whenever that
-	// changes. Unknown keys stay, and edits of the file still apply to the whole cluster. A node that joins
-	// creates the file if PeersPath is set. It has no effect with Peers, or if a server provides the list. Do not
-	// use it where something else restores the file, such as configuration management: that would undo every change.
+	// WritePeers makes the node write the list that the cluster has agreed on to its peers file
+	// whenever that changes. Unknown keys stay, and edits of the file still apply to the whole
+	// cluster. A node that joins creates the file if PeersPath is set. It has no effect with Peers,
+	// or if a server provides the list. Do not use it where something else restores the file, such
+	// as configuration management: that would undo every change.
 	WritePeers bool
-	// ForgetAfter is how long a peer may be gone before the leader removes it from the list of the whole cluster, for
-	// clusters whose machines come and go. Voters are never removed. 0 means never; set it on all nodes.
+	// ForgetAfter is how long a peer may be gone before the leader removes it from the list of the
+	// whole cluster, for clusters whose machines come and go. Voters are never removed. 0 means
+	// never; set it on all nodes.
 	ForgetAfter time.Duration
 
-	// Standalone permits a node without a peers file although its configuration says that it belongs to a cluster:
-	// Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set, or $PEERS_PATH or $KITH_KEY_FILE, or there is a key
-	// where the peers file is searched for, or a state directory from a run with peers. Without it Start then fails
-	// with [ErrNoPeers], so that replicas which all miss their file do not become as many leaders. It has no effect
-	// if there is a list.
+	// Standalone permits a node without a peers file although its configuration says that it
+	// belongs to a cluster: Name, PID, Dir, Key, PeersPath, BootstrapVoters or NoBootstrap is set,
+	// or $PEERS_PATH or $KITH_KEY_FILE, or there is a key where the peers file is searched for, or
+	// a state directory from a run with peers. Without it Start then fails with [ErrNoPeers], so
+	// that replicas which all miss their file do not become as many leaders. It has no effect if
+	// there is a list.
 	Standalone bool
 
 	// Cluster is the cluster's name: nodes of clusters with different names refuse each other.
 	// If it is empty, info.cluster in the peers file is used, else "kith".
 	Cluster string
 
-	// Dir is the state directory. If it is empty, a cluster of one keeps its state in memory, unless it had other
-	// peers in an earlier run or Join or NoBootstrap is set, and other nodes use <cluster>/<name> in the first directory of $STATE_DIRECTORY, else
-	// in /var/lib/kith for root, else in $XDG_STATE_HOME/kith (by default ~/.local/state/kith).
+	// Dir is the state directory. If it is empty, a cluster of one keeps its state in memory,
+	// unless it had other peers in an earlier run or Join or NoBootstrap is set, and other nodes
+	// use <cluster>/<name> in the first directory of $STATE_DIRECTORY, else in /var/lib/kith for
+	// root, else in $XDG_STATE_HOME/kith (by default ~/.local/state/kith).
 	//
-	// The directory is the node's identity: a node that has it is the same member of the cluster whatever its name,
-	// PID and address. It is created with mode 0700 and belongs to one process at a time. Never copy it, share it or
-	// restore it from a backup: other nodes rely on the votes that are recorded in it.
+	// The directory is the node's identity: a node that has it is the same member of the cluster
+	// whatever its name, PID and address. It is created with mode 0700 and belongs to one process
+	// at a time. Never copy it, share it or restore it from a backup: other nodes rely on the votes
+	// that are recorded in it.
 	Dir string
 
-	// Key is the cluster key, as [NewKey] and `kith keygen` print it. If it is empty, it is read from the file
-	// $KITH_KEY_FILE, else from the file "key" beside the peers file, if there is one. Other users must not be able
-	// to read these files, except on mounts of an orchestrator: for a group of this process, or on a read-only mount.
-	// The key is a secret: do not print a Config that contains one. While the key of a cluster is changed, the text has a second line with
-	// another key, which the node accepts as well; `kith keygen --rotate` writes it.
+	// Key is the cluster key, as [NewKey] and `kith keygen` print it. If it is empty, it is read
+	// from the file $KITH_KEY_FILE, else from the file "key" beside the peers file, if there is
+	// one. Other users must not be able to read these files, except on mounts of an orchestrator:
+	// for a group of this process, or on a read-only mount. The key is a secret: do not print a
+	// Config that contains one. While the key of a cluster is changed, the text has a second line
+	// with another key, which the node accepts as well; `kith keygen --rotate` writes it.
 	Key string
 	// Insecure permits a node without a key to listen beyond loopback. Anyone who can reach its
 	// ports can then join the cluster, and read and change everything in it.
 	Insecure bool
 
-	// Tags are labels of this node that others see in [membership.Member], at most membership.MaxTags bytes as JSON.
+	// Tags are labels of this node that others see in [membership.Member], at most
+	// membership.MaxTags bytes as JSON.
 	Tags map[string]string
 
 	// Messages configures the messages between nodes.
 	Messages Messages
 
-	// Problems, if not nil, returns what is wrong with the rest of the program, in sentences, for [Status] and
-	// `kith doctor`. It must not block, and may be called concurrently.
+	// Problems, if not nil, returns what is wrong with the rest of the program, in sentences, for
+	// [Status] and `kith doctor`. It must not block, and may be called concurrently.
 	Problems func() []string
 	// Logger receives log messages. Nil means slog.Default(), from slog.LevelWarn on.
 	Logger *slog.Logger
@@ -110,36 +112,42 @@ type Config struct {
 	// Timing configures failure detection by gossip.
 	Timing Timing
 
-	// SessionTTL is how long the cluster keeps the ephemeral keys, locks and group memberships of this node after its
-	// last sign of life: between [MinSessionTTL] and [MaxSessionTTL], 0 means [DefaultSessionTTL].
+	// SessionTTL is how long the cluster keeps the ephemeral keys, locks and group memberships of
+	// this node after its last sign of life: between [MinSessionTTL] and [MaxSessionTTL], 0 means
+	// [DefaultSessionTTL].
 	SessionTTL time.Duration
 	// NoCrashDetection makes the cluster wait for the SessionTTL after a crash, too.
 	//
-	// By default, the session of a crashed process ends within milliseconds: when the leader and a majority of the
-	// voters have lost their connections to its control port and new ones are refused, which is how the kernel of a
-	// host answers for a process that has died. A node that is cut off, paused or without power does not answer, and
-	// keeps its session for the SessionTTL.
+	// By default, the session of a crashed process ends within milliseconds: when the leader and a
+	// majority of the voters have lost their connections to its control port and new ones are
+	// refused, which is how the kernel of a host answers for a process that has died. A node that
+	// is cut off, paused or without power does not answer, and keeps its session for the
+	// SessionTTL.
 	//
-	// Set it on all nodes if something other than a node's own kernel may refuse connections to it: a firewall that
-	// rejects with TCP resets (iptables -j REJECT --reject-with tcp-reset), a proxy or load balancer between nodes,
-	// or addresses that move to another host. There a live node can look crashed, and two nodes can hold a lock until
-	// the first one's session ends. The cluster notices when it reaches that node again, and then stops crash
-	// detection by itself; see [ConsensusStatus] and [Node.TrustRefusals].
+	// Set it on all nodes if something other than a node's own kernel may refuse connections to it:
+	// a firewall that rejects with TCP resets (iptables -j REJECT --reject-with tcp-reset), a proxy
+	// or load balancer between nodes, or addresses that move to another host. There a live node can
+	// look crashed, and two nodes can hold a lock until the first one's session ends. The cluster
+	// notices when it reaches that node again, and then stops crash detection by itself; see
+	// [ConsensusStatus] and [Node.TrustRefusals].
 	NoCrashDetection bool
-	// ReplaceAfter is how long a voter may be silent before it counts as stopped: a learner gets its vote or, without
-	// one, five voters become three. 0 means [DefaultReplaceAfter], and a negative value never. The voter is a learner when
-	// it returns. Only the value of the leader matters, so set the same on all nodes.
+	// ReplaceAfter is how long a voter may be silent before it counts as stopped: a learner gets
+	// its vote or, without one, five voters become three. 0 means [DefaultReplaceAfter], and a
+	// negative value never. The voter is a learner when it returns. Only the value of the leader
+	// matters, so set the same on all nodes.
 	ReplaceAfter time.Duration
-	// BootstrapVoters names the voters that form the cluster if the others are gone for good: a majority of the
-	// voters at least, and the same on each of them. Those left out join when they start. Empty means all voters. If
-	// the ones left out have already formed a cluster, this creates a second one.
+	// BootstrapVoters names the voters that form the cluster if the others are gone for good: a
+	// majority of the voters at least, and the same on each of them. Those left out join when they
+	// start. Empty means all voters. If the ones left out have already formed a cluster, this
+	// creates a second one.
 	BootstrapVoters []string
-	// NoBootstrap forbids this node to form a cluster: without state it waits until it finds a member. Set it on all nodes
-	// once the cluster exists. Without it, a node that has an empty disk and an outdated list, and is cut off from the
-	// members, can form a second cluster.
+	// NoBootstrap forbids this node to form a cluster: without state it waits until it finds a
+	// member. Set it on all nodes once the cluster exists. Without it, a node that has an empty
+	// disk and an outdated list, and is cut off from the members, can form a second cluster.
 	NoBootstrap bool
 
-	// Founders is the former name of BootstrapVoters. If both are set, they must have the same names.
+	// Founders is the former name of BootstrapVoters. If both are set, they must have the same
+	// names.
 	//
 	// Deprecated: Use BootstrapVoters.
 	Founders []string
@@ -149,7 +157,8 @@ type Config struct {
 	IgnoreRefusals bool
 }
 
-// Timing configures failure detection; see [membership.Timing] for the formula. The zero value suits one data centre.
+// Timing configures failure detection; see [membership.Timing] for the formula. The zero value
+// suits one data centre.
 type Timing = membership.Timing
 
 // Messages configures the messages between nodes; see [Node.Request] and package transport. The
@@ -158,11 +167,13 @@ type Messages struct {
 	// Off leaves the peer's message port to the program, for sockets of its own. Message calls
 	// then fail with [ErrNoMessages].
 	Off bool
-	// Clients names the programs outside the cluster that may connect to the message port. Each has the keys that
-	// `kith keygen curve NAME` prints. Without a cluster key it has no effect: any program may connect.
+	// Clients names the programs outside the cluster that may connect to the message port. Each has
+	// the keys that `kith keygen curve NAME` prints. Without a cluster key it has no effect: any
+	// program may connect.
 	Clients []string
-	// Engine creates the engine that carries the messages. Nil means the one of package transport/zmtp, which is
-	// written in Go. Set it to zmq.New of package transport/zmq to use libzmq instead. The wire format is the same.
+	// Engine creates the engine that carries the messages. Nil means the one of package
+	// transport/zmtp, which is written in Go. Set it to zmq.New of package transport/zmq to use
+	// libzmq instead. The wire format is the same.
 	Engine func(zmtp.Config) transport.Engine
 	// Limits bounds the calls in progress.
 	Limits transport.Limits
@@ -193,7 +204,8 @@ const (
 // A node assumes that it has the IP addresses of the operating system. A virtual network can state
 // the node's address with one more method, Addr() netip.Addr, as a memnet.Host does.
 type Network interface {
-	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free one.
+	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free
+	// one.
 	Listen(ctx context.Context, address string) (net.Listener, error)
 	// ListenPacket opens a UDP socket on such an address.
 	ListenPacket(ctx context.Context, address string) (net.PacketConn, error)
@@ -206,123 +218,6 @@ type Network interface {
 
 var _ Network = link.System{}
 
-// NewKey returns a new cluster key as Config.Key and key files contain it: one line of 54 characters.
+// NewKey returns a new cluster key as Config.Key and key files contain it: one line of 54
+// characters.
 func NewKey() string { return clusterkey.New().Text() }
-
-// validate returns all faults of c.
-func (c Config) validate() error {
-	var errs []error
-	check := func(field string, err error) {
-		if err != nil {
-			errs = append(errs, fmt.Errorf("field %s: %w", field, err))
-		}
-	}
-
-	// These fields end up in logs, file names, gossip and DNS queries.
-	for field, value := range map[string]string{
-		"Name": c.Name, "Cluster": c.Cluster, "Dir": c.Dir, "PeersPath": c.PeersPath, "Join": c.Join, "Tags": fmt.Sprint(c.Tags),
-	} {
-		if redact.HasKey(value) {
-			return fmt.Errorf("kith: config: field %s contains a cluster key, which belongs in the field Key", field)
-		}
-	}
-
-	if c.Peers != nil {
-		check("Peers", c.Peers.Validate())
-		if c.PeersPath != "" {
-			check("PeersPath", errors.New("must be empty if Peers is set"))
-		}
-	}
-	if c.Cluster != "" {
-		check("Cluster", membership.ValidateCluster(c.Cluster))
-	}
-	if c.Join != "" && c.Standalone {
-		check("Standalone", errors.New("must not be set if Join is"))
-	}
-	check("Founders", c.checkFounders())
-	if c.NoBootstrap && (c.Standalone || len(c.BootstrapVoters) > 0) {
-		check("NoBootstrap", errors.New("must not be set if Standalone or BootstrapVoters is"))
-	}
-	if c.ForgetAfter != 0 && c.ForgetAfter < time.Minute {
-		check("ForgetAfter", fmt.Errorf("%v is less than a minute", c.ForgetAfter))
-	}
-	check("Tags", membership.ValidateTags(c.Tags))
-	check("Timing", c.Timing.Validate())
-	if c.SessionTTL != 0 && (c.SessionTTL < MinSessionTTL || c.SessionTTL > MaxSessionTTL) {
-		check("SessionTTL", fmt.Errorf("%v is not between %v and %v", c.SessionTTL, MinSessionTTL, MaxSessionTTL))
-	}
-	for _, name := range c.Messages.Clients {
-		if len(name) < 1 || len(name) > 255 {
-			check("Messages.Clients", fmt.Errorf("the name %.40q must have 1 to 255 bytes", name))
-		}
-	}
-	if c.Key != "" {
-		_, err := clusterkey.Parse(c.Key)
-		check("Key", err)
-	}
-	if len(errs) > 0 {
-		return fmt.Errorf("kith: config: %w", redact.Error(errors.Join(errs...)))
-	}
-	return nil
-}
-
-// withDefaults returns a copy of c that shares nothing with the caller's.
-func (c Config) withDefaults() Config {
-	c.Peers, c.Tags = c.Peers.Clone(), maps.Clone(c.Tags)
-	m := &c.Messages
-	m.Clients, m.Handlers, m.Callers = slices.Clone(m.Clients), slices.Clone(m.Handlers), slices.Clone(m.Callers)
-	if c.Logger == nil {
-		c.Logger = slog.New(warnings{slog.Default().Handler()})
-	}
-	if c.Network == nil {
-		c.Network = link.System{}
-	}
-	c.resolveDeprecated()
-	c.SessionTTL = cmp.Or(c.SessionTTL, DefaultSessionTTL)
-	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
-	return c
-}
-
-// joinAddrs returns the addresses in Join.
-func (c Config) joinAddrs() []string {
-	return strings.FieldsFunc(c.Join, func(r rune) bool { return r == ',' || r == ' ' })
-}
-
-// clusterSign returns which field, or flag of kith agent, shows that the node belongs to a cluster, "" if none does.
-func (c Config) clusterSign() string {
-	switch {
-	case c.Join != "":
-		return "Config.Join (--join) is set"
-	case c.PeersPath != "":
-		return "Config.PeersPath (--peers) is set"
-	case c.Name != "":
-		return "Config.Name (--name) is set"
-	case c.PID != 0:
-		return "Config.PID (--pid) is set"
-	case c.Dir != "":
-		return "Config.Dir (--dir) is set"
-	case c.Key != "":
-		return "Config.Key (--key-file) is set"
-	case len(c.BootstrapVoters) > 0:
-		return "Config.BootstrapVoters (--bootstrap-voters) is set"
-	case c.NoBootstrap:
-		return "Config.NoBootstrap (--no-bootstrap) is set"
-	}
-	return ""
-}
-
-// warnings is a handler that drops records below slog.LevelWarn.
-type warnings struct{ slog.Handler }
-
-// Enabled implements [slog.Handler].
-func (h warnings) Enabled(ctx context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
-}
-
-// WithAttrs implements [slog.Handler].
-func (h warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return warnings{h.Handler.WithAttrs(attrs)}
-}
-
-// WithGroup implements [slog.Handler].
-func (h warnings) WithGroup(name string) slog.Handler { return warnings{h.Handler.WithGroup(name)} }

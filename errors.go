@@ -15,10 +15,11 @@ import (
 
 // Errors of [Start].
 var (
-	// ErrNoPeers is returned if there is no peers list although the configuration asks for a cluster. The
-	// text says what does; see Config.Standalone.
+	// ErrNoPeers is returned if there is no peers list although the configuration asks for a
+	// cluster. The text says what does; see Config.Standalone.
 	ErrNoPeers = peerlist.ErrNoPeers
-	// ErrNoMatchingPeer is returned if no peer of the list matches this node, or several do. Set Config.Name.
+	// ErrNoMatchingPeer is returned if no peer of the list matches this node, or several do. Set
+	// Config.Name.
 	ErrNoMatchingPeer = endpoint.ErrNoMatchingPeer
 	// ErrNoKey is returned if the node would listen beyond loopback without a cluster key.
 	ErrNoKey = endpoint.ErrNoKey
@@ -27,7 +28,8 @@ var (
 	// ErrKeyExposed is returned if other users can read the key file.
 	ErrKeyExposed = secret.ErrExposed
 	// ErrNameTaken is returned if another live node had this node's name first. It wraps a
-	// *membership.NameTakenError with both addresses. A running node ends with it; see [Node.Context].
+	// *membership.NameTakenError with both addresses. A running node ends with it; see
+	// [Node.Context].
 	ErrNameTaken = membership.ErrNameTaken
 )
 
@@ -37,26 +39,28 @@ var (
 	ErrClosed = outcome.ErrClosed
 	// ErrPeersFromFile is returned by [Node.SetPeers] if the node follows a file or a server.
 	ErrPeersFromFile = errors.New("kith: the peers list comes from a file or a server")
-	// ErrNoMessages is returned by message calls of a node that carries no messages, because Config.Messages.Off is
-	// set. Nothing was sent.
+	// ErrNoMessages is returned by message calls of a node that carries no messages, because
+	// Config.Messages.Off is set. Nothing was sent.
 	ErrNoMessages = messaging.ErrNoMessages
 
 	// ErrUnknown matches, with errors.Is, every error whose outcome is [Unknown].
 	ErrUnknown = outcome.ErrUnknown
-	// ErrNoQuorum is returned if no leader, or no majority of the voters, answered before the context ended.
-	// The text names the missing peers.
+	// ErrNoQuorum is returned if no leader, or no majority of the voters, answered before the
+	// context ended. The text names the missing peers.
 	ErrNoQuorum = outcome.ErrNoQuorum
-	// ErrNotMember is returned if the cluster's peers list does not have this node when the context ends. It gossips all the same, and
-	// joins the cluster when it is added to the peers file of any member.
+	// ErrNotMember is returned if the cluster's peers list does not have this node when the context
+	// ends. It gossips all the same, and joins the cluster when it is added to the peers file of
+	// any member.
 	ErrNotMember = outcome.ErrNotMember
-	// ErrStateLost is returned if this node's state directory is damaged, its disk failed, or another node has a copy of
-	// the directory. The node takes no part in consensus until the other members, if they have a majority, have admitted
-	// it as a new member.
+	// ErrStateLost is returned if this node's state directory is damaged, its disk failed, or
+	// another node has a copy of the directory. The node takes no part in consensus until the other
+	// members, if they have a majority, have admitted it as a new member.
 	ErrStateLost = outcome.ErrStateLost
-	// ErrRemoved is returned if this node was removed from the cluster. It returns as a new member when it is added to
-	// the peers file of any member.
+	// ErrRemoved is returned if this node was removed from the cluster. It returns as a new member
+	// when it is added to the peers file of any member.
 	ErrRemoved = outcome.ErrRemoved
-	// ErrOverloaded is returned if too many calls are in progress on this node. Nothing was changed.
+	// ErrOverloaded is returned if too many calls are in progress on this node. Nothing was
+	// changed.
 	ErrOverloaded = outcome.ErrOverloaded
 	// ErrSessionEnded is returned if the session that the call belongs to has ended.
 	ErrSessionEnded = outcome.ErrSessionEnded
@@ -75,6 +79,6 @@ const (
 	Done = outcome.Done
 )
 
-// OutcomeOf returns the outcome of a call from the error that it returned: [Done] for nil, [Unknown] for errors that
-// contain none.
+// OutcomeOf returns the outcome of a call from the error that it returned: [Done] for nil,
+// [Unknown] for errors that contain none.
 func OutcomeOf(err error) Outcome { return outcome.Of(err) }

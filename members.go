@@ -10,12 +10,13 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-// Members returns the nodes that gossip knows, including this one, sorted by PID and name. The caller owns the slice.
+// Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
+// caller owns the slice.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
-// WatchMembers streams what gossip knows: first the current members, without changes, then a view after each
-// change. Slow readers get several changes in one view; View.Skipped counts changes that were dropped. The
-// stream ends when ctx ends, or with [ErrClosed] when the node has ended.
+// WatchMembers streams what gossip knows: first the current members, without changes, then a view
+// after each change. Slow readers get several changes in one view; View.Skipped counts changes that
+// were dropped. The stream ends when ctx ends, or with [ErrClosed] when the node has ended.
 func (n *Node) WatchMembers(ctx context.Context) iter.Seq2[membership.View, error] {
 	return func(yield func(membership.View, error) bool) {
 		for view, err := range n.gossip.Watch(ctx) {

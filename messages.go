@@ -11,20 +11,22 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// Request sends a request to a peer's handler of the subject and returns the reply. It blocks until the reply arrives
-// or ctx ends, waiting for a connection if necessary. The peer's handler gets the same deadline, and its context ends
-// when ctx does. A node can send requests to itself. The body must not be changed after the call.
+// Request sends a request to a peer's handler of the subject and returns the reply. It blocks until
+// the reply arrives or ctx ends, waiting for a connection if necessary. The peer's handler gets the
+// same deadline, and its context ends when ctx does. A node can send requests to itself. The body
+// must not be changed after the call.
 //
 // A request runs at most once and is never repeated. The errors are those of
-// [transport.Messenger.Request], and [ErrNoMessages]; [OutcomeOf] reports whether the handler has run.
+// [transport.Messenger.Request], and [ErrNoMessages]; [OutcomeOf] reports whether the handler has
+// run.
 func (n *Node) Request(ctx context.Context, peer, subject string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return n.messages.Request(ctx, peer, subject, body, opts...)
 }
 
-// Call sends a request to a node that handles the subject and returns the reply, for functions that run on several
-// nodes. It blocks until the reply arrives or ctx ends. By default the handler runs at most once; see
-// [transport.Messenger.Call] for the choice of the node, [transport.Idempotent] and [transport.LeaderOf]. If no node
-// handles the subject, it fails with [transport.ErrNoHandler].
+// Call sends a request to a node that handles the subject and returns the reply, for functions that
+// run on several nodes. It blocks until the reply arrives or ctx ends. By default the handler runs
+// at most once; see [transport.Messenger.Call] for the choice of the node, [transport.Idempotent]
+// and [transport.LeaderOf]. If no node handles the subject, it fails with [transport.ErrNoHandler].
 func (n *Node) Call(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return n.messages.Call(ctx, subject, body, opts...)
 }
@@ -38,23 +40,24 @@ func (n *Node) leaderOf(ctx context.Context, name string) (string, error) {
 	return leader.Node, err
 }
 
-// RequestAll sends a request to all peers and to this node, or to those that [transport.To] names, and
-// yields each reply or error as it arrives; with [transport.First] it ends after that many replies. Peers
-// without a connection yield transport.ErrUnreachable at once. See [transport.Messenger.RequestAll].
+// RequestAll sends a request to all peers and to this node, or to those that [transport.To] names,
+// and yields each reply or error as it arrives; with [transport.First] it ends after that many
+// replies. Peers without a connection yield transport.ErrUnreachable at once. See
+// [transport.Messenger.RequestAll].
 func (n *Node) RequestAll(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) iter.Seq2[transport.Message, error] {
 	return n.messages.RequestAll(ctx, subject, body, opts...)
 }
 
-// Send sends a message to a peer's handler without waiting for a reply. It blocks until there is a connection
-// or ctx ends. Nil means that a live connection has accepted the message, not that it has arrived; after an
-// error nothing was sent. See [transport.Messenger.Send].
+// Send sends a message to a peer's handler without waiting for a reply. It blocks until there is a
+// connection or ctx ends. Nil means that a live connection has accepted the message, not that it
+// has arrived; after an error nothing was sent. See [transport.Messenger.Send].
 func (n *Node) Send(ctx context.Context, peer, subject string, body []byte, opts ...transport.CallOption) error {
 	return n.messages.Send(ctx, peer, subject, body, opts...)
 }
 
-// Handle registers fn for the requests and messages of a subject. fn runs on goroutines of the node, several
-// at once up to [transport.Concurrency]. Close waits for it, so it must not close the node. Errors:
-// transport.ErrSubject, transport.ErrHandled, [ErrClosed] and [ErrNoMessages].
+// Handle registers fn for the requests and messages of a subject. fn runs on goroutines of the
+// node, several at once up to [transport.Concurrency]. Close waits for it, so it must not close the
+// node. Errors: transport.ErrSubject, transport.ErrHandled, [ErrClosed] and [ErrNoMessages].
 func (n *Node) Handle(subject string, fn transport.Handler, opts ...transport.HandleOption) error {
 	return n.messages.Handle(subject, fn, opts...)
 }
@@ -67,32 +70,34 @@ func (n *Node) HandleStream(subject string, fn transport.StreamHandler, opts ...
 // Unhandle removes the handler of a subject. Calls in progress continue. It does not block.
 func (n *Node) Unhandle(subject string) { n.messages.Unhandle(subject) }
 
-// OpenStream opens a stream to a peer's handler: bytes in both directions, in order, with half-close and
-// deadlines. ctx bounds the opening only. The errors are those of [Node.Request].
+// OpenStream opens a stream to a peer's handler: bytes in both directions, in order, with
+// half-close and deadlines. ctx bounds the opening only. The errors are those of [Node.Request].
 func (n *Node) OpenStream(ctx context.Context, peer, subject string, opts ...transport.CallOption) (*transport.Stream, error) {
 	return n.messages.OpenStream(ctx, peer, subject, opts...)
 }
 
-// Publish sends a message to all current subscribers, on any node, to a prefix of the topic. It returns the
-// number of connections that have accepted it. It does not block, and messages are not stored: slow subscribers
-// receive a count of dropped messages. Errors, after which nothing was sent: transport.ErrSubject,
-// transport.ErrTooLarge, [ErrClosed] and [ErrNoMessages].
+// Publish sends a message to all current subscribers, on any node, to a prefix of the topic. It
+// returns the number of connections that have accepted it. It does not block, and messages are not
+// stored: slow subscribers receive a count of dropped messages. Errors, after which nothing was
+// sent: transport.ErrSubject, transport.ErrTooLarge, [ErrClosed] and [ErrNoMessages].
 func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...transport.CallOption) (reached int, err error) {
 	return n.messages.Publish(ctx, topic, body, opts...)
 }
 
-// Subscribe subscribes to messages that any listed node, including this one, publishes from now on under topics that
-// begin with prefix, which may be empty. It does not block: peers learn of the subscription in the background, and
-// again after a restart; [transport.Subscription.Ready] waits for those that are connected. Close the subscription
-// when it is no longer needed.
+// Subscribe subscribes to messages that any listed node, including this one, publishes from now on
+// under topics that begin with prefix, which may be empty. It does not block: peers learn of the
+// subscription in the background, and again after a restart; [transport.Subscription.Ready] waits
+// for those that are connected. Close the subscription when it is no longer needed.
 func (n *Node) Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error) {
 	return n.messages.Subscribe(prefix, opts...)
 }
 
-// Peer returns the handle of the peer with this name, always the same one. It is valid as long as this node: before
-// the peer is listed, and while it is down, restarts or moves. Its calls wait for a connection until their contexts
-// end; with [transport.FailFast] they do not wait. If this node carries no messages, they fail with [ErrNoMessages].
+// Peer returns the handle of the peer with this name, always the same one. It is valid as long as
+// this node: before the peer is listed, and while it is down, restarts or moves. Its calls wait for
+// a connection until their contexts end; with [transport.FailFast] they do not wait. If this node
+// carries no messages, they fail with [ErrNoMessages].
 func (n *Node) Peer(name string) *transport.Peer { return n.messages.Peer(name) }
 
-// MessageStats returns counts of the messages to and from each peer, and of the calls of each handler.
+// MessageStats returns counts of the messages to and from each peer, and of the calls of each
+// handler.
 func (n *Node) MessageStats() transport.Stats { return n.messages.Stats() }

@@ -63,19 +63,19 @@ type Node struct {
 	closeErr  error
 }
 
-// Context returns a context that ends when the node has ended. Its cause is [ErrClosed] after Close or
-// Leave, and [ErrNameTaken] if another node had the name first.
+// Context returns a context that ends when the node has ended. Its cause is [ErrClosed] after Close
+// or Leave, and [ErrNameTaken] if another node had the name first.
 func (n *Node) Context() context.Context { return n.ctx }
 
 // Name returns this node's name.
 func (n *Node) Name() string { return n.endpoint.Self.Name }
 
-// Self returns a copy of this node's entry in the peers list, as it was when the node started. Changes take
-// effect when it restarts; [Node.Status] reports them.
+// Self returns a copy of this node's entry in the peers list, as it was when the node started.
+// Changes take effect when it restarts; [Node.Status] reports them.
 func (n *Node) Self() *peers.Peer { return n.endpoint.Self.Clone() }
 
-// Sys returns the replicated state for other packages of this module, such as httpapi. It is not part of
-// the stable API.
+// Sys returns the replicated state for other packages of this module, such as httpapi. It is not
+// part of the stable API.
 func (n *Node) Sys() remote.Replica { return n.raft }
 
 // KV returns the cluster's keys. Its calls wait for the cluster as [Node.Ready] does.
@@ -84,14 +84,15 @@ func (n *Node) KV() *kv.Store { return n.kv }
 // Event returns the event with this name, which all nodes can fire and wait for.
 func (n *Node) Event(name string) *kv.Event { return n.kv.Event(name) }
 
-// Lock returns the lock with this name or, with [lock.Limit], a semaphore. It is shared by the whole cluster.
-// Each Acquire competes separately, also within this node. Its calls wait for the cluster as [Node.Ready] does.
+// Lock returns the lock with this name or, with [lock.Limit], a semaphore. It is shared by the
+// whole cluster. Each Acquire competes separately, also within this node. Its calls wait for the
+// cluster as [Node.Ready] does.
 func (n *Node) Lock(name string, options ...lock.Option) *lock.Lock {
 	return lock.NewLock(n.queues, name, options...)
 }
 
-// Group returns the ordered group with this name, whose first member is the leader. It is shared by the whole
-// cluster. Its calls wait for the cluster as [Node.Ready] does.
+// Group returns the ordered group with this name, whose first member is the leader. It is shared by
+// the whole cluster. Its calls wait for the cluster as [Node.Ready] does.
 func (n *Node) Group(name string, options ...group.Option) *group.Group {
 	return group.NewGroup(n.queues, n.endpoint.Self.PID, name, options...)
 }

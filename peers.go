@@ -13,12 +13,19 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// openList reads the peers list, or gets it from a member of the cluster, which adds this node to it.
+// openList reads the peers list, or gets it from a member of the cluster, which adds this node to
+// it.
 func (n *Node) openList(ctx context.Context, self *endpoint.Config) (list *peers.Peers, err error) {
 	n.source, list, err = peerlist.Open(ctx, n.running, peerlist.Config{
-		Peers: n.cfg.Peers, Path: n.cfg.PeersPath, Dir: n.cfg.Dir, Name: n.cfg.Name,
-		Standalone: n.cfg.Standalone, ClusterSign: n.cfg.clusterSign(), FS: n.host.FS, Log: n.log,
-		Members: func(current *peers.Peers) *peers.Peers { return n.memberPeers(self, current) },
+		Peers:       n.cfg.Peers,
+		Path:        n.cfg.PeersPath,
+		Dir:         n.cfg.Dir,
+		Name:        n.cfg.Name,
+		Standalone:  n.cfg.Standalone,
+		ClusterSign: n.cfg.clusterSign(),
+		FS:          n.host.FS,
+		Log:         n.log,
+		Members:     func(current *peers.Peers) *peers.Peers { return n.memberPeers(self, current) },
 	})
 	if !errors.Is(err, ErrNoPeers) {
 		return list, err
@@ -45,9 +52,9 @@ func (n *Node) openList(ctx context.Context, self *endpoint.Config) (list *peers
 	return list, nil
 }
 
-// startList returns the list in which this node finds its entry: its own, unless only the list that the
-// cluster had last has it. The cluster may need its vote to agree on its removal, or the own list may be
-// that of another cluster.
+// startList returns the list in which this node finds its entry: its own, unless only the list that
+// the cluster had last has it. The cluster may need its vote to agree on its removal, or the own
+// list may be that of another cluster.
 func (n *Node) startList(own *peers.Peers, self *endpoint.Config) *peers.Peers {
 	if n.source.Standalone || self.IsListed(own) {
 		return own
@@ -61,13 +68,14 @@ func (n *Node) startList(own *peers.Peers, self *endpoint.Config) *peers.Peers {
 	return agreed
 }
 
-// contacts returns the control addresses of all nodes that this one knows, by name: those of the last
-// agreed list, also from an earlier run, and those that gossip sees alive.
+// contacts returns the control addresses of all nodes that this one knows, by name: those of the
+// last agreed list, also from an earlier run, and those that gossip sees alive.
 func (n *Node) contacts() map[string]string {
 	all := make(map[string]string)
 	for _, p := range n.edits.LastAgreed().Sorted() {
 		all[p.Name] = p.ControlEndpoint()
 	}
+
 	for _, m := range n.Members() {
 		if m.Status == membership.StatusAlive {
 			all[m.Name] = m.Addr.String()
@@ -76,8 +84,8 @@ func (n *Node) contacts() map[string]string {
 	return all
 }
 
-// memberPeers returns the peers that a list from the server must overlap with, given the current one.
-// Until this node knows the members, those are the current peers, if it is one of them.
+// memberPeers returns the peers that a list from the server must overlap with, given the current
+// one. Until this node knows the members, those are the current peers, if it is one of them.
 func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.Peers {
 	select {
 	case <-n.started:
@@ -99,9 +107,11 @@ func (n *Node) firstEdit(list *peers.Peers) error {
 	if n.cfg.WritePeers && n.source.Path != "" && n.source.Syncer == nil {
 		n.edits.WriteBack(n.source.Path, n.Name())
 	}
+
 	if !n.joined {
 		return n.edits.Edit(list)
 	}
+
 	if n.source.Path == "" {
 		n.edits.WriteBack("", n.Name()) // so that it starts with the present list the next time
 	}
@@ -114,16 +124,19 @@ func (n *Node) apply(list *peers.Peers) error {
 	if _, err := endpoint.ClusterName(n.cfg.Cluster, list); err != nil {
 		return err
 	}
+
 	n.applying.Lock()
 	defer n.applying.Unlock()
 	if n.running.Err() != nil {
 		return ErrClosed
 	}
+
 	pending := n.endpoint.Pending(list, n.dir == "")
 	diff, pendingChanged := n.list.Set(list, pending)
 	n.gossip.SetSeedPeers(gossip.SeedPeers(list, n.Name()))
 	n.messages.SetPeers(list, n.Members())
 	n.raft.SetPeers(list)
+
 	if !diff.Empty() {
 		n.log.Info("the peers list changed", "path", n.endpoint.PeersPath, "diff", diff.String())
 	}
@@ -133,16 +146,19 @@ func (n *Node) apply(list *peers.Peers) error {
 	return nil
 }
 
-// SetPeers edits the peers list on a node that was started with Config.Peers. The difference to the list that
-// this node was given before applies to the whole cluster: peers are added, removed or changed everywhere, and
-// Raft's voters follow. Changes to a node's own entry take effect when it restarts.
+// SetPeers edits the peers list on a node that was started with Config.Peers. The difference to the
+// list that this node was given before applies to the whole cluster: peers are added, removed or
+// changed everywhere, and Raft's voters follow. Changes to a node's own entry take effect when it
+// restarts.
 //
-// SetPeers does not block: the edit is in force on this node at once, and elsewhere when a majority of the voters has
-// agreed. An edit of an entry that was changed elsewhere meanwhile does not apply, nor does a list that has too few of the
-// present members to be this cluster's (see [peers.Peers.CheckOverlap]); [Status].PeersConflicts reports both.
+// SetPeers does not block: the edit is in force on this node at once, and elsewhere when a majority
+// of the voters has agreed. An edit of an entry that was changed elsewhere meanwhile does not
+// apply, nor does a list that has too few of the present members to be this cluster's (see
+// [peers.Peers.CheckOverlap]); [Status].PeersConflicts reports both.
 //
-// Errors, after which the former list stays in force: [ErrPeersFromFile] if the node follows a file or a server,
-// [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the list.
+// Errors, after which the former list stays in force: [ErrPeersFromFile] if the node follows a file
+// or a server, [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the
+// list.
 func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 	if n.cfg.Peers == nil {
 		return ErrPeersFromFile
@@ -156,11 +172,13 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 	return n.edits.Edit(list.Clone())
 }
 
-// EditPeers changes the peers list of the whole cluster, on any node. It calls edit with a copy of the agreed list, again if another edit
-// was faster, and blocks until a majority of the voters has agreed on the result, or ctx ends. edit must not call this node.
+// EditPeers changes the peers list of the whole cluster, on any node. It calls edit with a copy of
+// the agreed list, again if another edit was faster, and blocks until a majority of the voters has
+// agreed on the result, or ctx ends. edit must not call this node.
 //
-// Errors, after which the list is as before: that of edit, a *peers.InvalidError with all faults of its result, and those of [Node.Ready].
-// An error whose outcome is [Unknown] means that the edit may still take effect.
+// Errors, after which the list is as before: that of edit, a *peers.InvalidError with all faults of
+// its result, and those of [Node.Ready]. An error whose outcome is [Unknown] means that the edit
+// may still take effect.
 func (n *Node) EditPeers(ctx context.Context, edit func(*peers.Peers) error) error {
 	_, err := n.raft.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
 		list := agreed.Clone()
@@ -179,9 +197,10 @@ func (n *Node) EditPeers(ctx context.Context, edit func(*peers.Peers) error) err
 // Peers returns a copy of the peers list in force: the nodes that should exist.
 func (n *Node) Peers() *peers.Peers { return n.list.Get() }
 
-// PeersLists returns the lists that the one in force results from: this node's own, nil without one; the list that the cluster has agreed
-// on, nil if this node does not know it; and the one in force, which has this node's edits before the cluster agrees. It does not block.
-// The lists must not be changed.
+// PeersLists returns the lists that the one in force results from: this node's own, nil without
+// one; the list that the cluster has agreed on, nil if this node does not know it; and the one in
+// force, which has this node's edits before the cluster agrees. It does not block. The lists must
+// not be changed.
 func (n *Node) PeersLists() (own, agreed, inForce *peers.Peers) {
 	own, agreed, inForce = n.edits.Lists()
 	if n.source.Standalone {
@@ -191,9 +210,9 @@ func (n *Node) PeersLists() (own, agreed, inForce *peers.Peers) {
 }
 
 // WatchPeers streams the peers list: first the current one, in a Change without Previous, then each
-// change. Slow readers get several changes as one. If newer content of the source is invalid, the stream
-// yields the reason as an error beside the list that stays in force, and continues. It ends when ctx ends,
-// or with [ErrClosed] when the node has ended.
+// change. Slow readers get several changes as one. If newer content of the source is invalid, the
+// stream yields the reason as an error beside the list that stays in force, and continues. It ends
+// when ctx ends, or with [ErrClosed] when the node has ended.
 func (n *Node) WatchPeers(ctx context.Context) iter.Seq2[peers.Change, error] {
 	return n.list.Watch(ctx)
 }

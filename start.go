@@ -32,9 +32,9 @@ import (
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
 // and groups work once all voters have started for the first time, and a majority of them later on;
-// calls wait for that, as [Node.Ready] does. A cluster of one is ready when Start returns. At its first
-// start with a peers list and a state directory that takes two seconds, in which it listens for a
-// cluster that it may have belonged to.
+// calls wait for that, as [Node.Ready] does. A cluster of one is ready when Start returns. At its
+// first start with a peers list and a state directory that takes two seconds, in which it listens
+// for a cluster that it may have belonged to.
 //
 // ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
 // turns out to have its name first; see [Node.Context].
@@ -322,7 +322,8 @@ func (n *Node) run() {
 	}
 }
 
-// awaitSingle waits until a cluster of one is ready. If its disk prevents that, Status has the reason.
+// awaitSingle waits until a cluster of one is ready. If its disk prevents that, Status has the
+// reason.
 func (n *Node) awaitSingle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

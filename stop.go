@@ -12,12 +12,12 @@ import (
 func (n *Node) Close() error { return n.end(ErrClosed) }
 
 // Leave finishes the work in progress, leaves the cluster and closes the node. Requests from other
-// nodes fail from now on with transport.ErrUnreachable and the outcome [NotDone], so that callers ask
-// another node; running handlers have two seconds to finish. Then the node's session ends, which
-// passes its locks on, and another voter takes over leadership if this node has it. A learner takes
-// over its vote; without one, five voters become three, and three stay as they are. At last this
-// node's own calls finish; new ones fail with [ErrClosed]. Other nodes see this one as left, not
-// failed. It stays in the peers list and can start again; see also [Node.Retire].
+// nodes fail from now on with transport.ErrUnreachable and the outcome [NotDone], so that callers
+// ask another node; running handlers have two seconds to finish. Then the node's session ends,
+// which passes its locks on, and another voter takes over leadership if this node has it. A learner
+// takes over its vote; without one, five voters become three, and three stay as they are. At last
+// this node's own calls finish; new ones fail with [ErrClosed]. Other nodes see this one as left,
+// not failed. It stays in the peers list and can start again; see also [Node.Retire].
 //
 // Leave takes one or two seconds, and up to fifteen if handlers are busy, a learner is catching up,
 // or there is no quorum. If ctx ends first, the node is closed three seconds later at most, and
@@ -33,8 +33,8 @@ func (n *Node) Leave(ctx context.Context) error {
 // started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
 //
 // Retire blocks up to five seconds longer than Leave, and closes the node in any case. Beside the
-// errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such as
-// [ErrNoQuorum], or that the node is the last peer.
+// errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such
+// as [ErrNoQuorum], or that the node is the last peer.
 func (n *Node) Retire(ctx context.Context) error {
 	n.drainMessages(ctx)
 	err := n.raft.Retire(ctx)

@@ -25,8 +25,8 @@ func (k Key) CurveServer() CurvePair { return k.curve("curve-server/v1") }
 // CurveNode returns the pair with which the node of the given name opens connections to others.
 func (k Key) CurveNode(name string) CurvePair { return k.curve("curve-node/v1/" + name) }
 
-// CurveClient returns the pair of a program outside the cluster. The nodes derive the public half from
-// the configured names of clients, so a client does not need the cluster key.
+// CurveClient returns the pair of a program outside the cluster. The nodes derive the public half
+// from the configured names of clients, so a client does not need the cluster key.
 func (k Key) CurveClient(name string) CurvePair { return k.curve("curve-client/v1/" + name) }
 
 // curve derives an X25519 pair: any 32 random bytes are a private key.

@@ -41,8 +41,8 @@ var ErrMalformed = errors.New("secret: malformed key")
 
 // Key is a cluster key. The zero Key is "no key": see [Key.IsZero].
 //
-// While a cluster changes its key, the Key of each node also has a second one, which the node accepts and does not use: see
-// [Key.Rotate].
+// While a cluster changes its key, the Key of each node also has a second one, which the node
+// accepts and does not use: see [Key.Rotate].
 //
 // It prints as a placeholder, also through fmt and slog, so that it does not appear in logs.
 // [Key.Text] returns its text. A Key is immutable, and so safe for concurrent use.
@@ -71,9 +71,9 @@ func (k Key) All() []Key {
 	return all
 }
 
-// Rotate returns the Key for the next step of a change of the cluster's key, and its number: with 1 the nodes accept a new key, with 2
-// they use it and accept the former one, and with 3 they accept only the new one. All nodes must have taken one step before the first
-// takes the next.
+// Rotate returns the Key for the next step of a change of the cluster's key, and its number: with 1
+// the nodes accept a new key, with 2 they use it and accept the former one, and with 3 they accept
+// only the new one. All nodes must have taken one step before the first takes the next.
 func (k Key) Rotate() (next Key, step int) {
 	switch {
 	case k.second == [Size]byte{}:
@@ -90,8 +90,9 @@ const (
 	formerWord = "former "
 )
 
-// Text returns the text of a key file: "kith1-" and 48 characters of unpadded URL-safe base64, which
-// contain the key and four bytes of its SHA-256 sum, to detect mistakes. A second key is on a line of its own, after "next" or "former".
+// Text returns the text of a key file: "kith1-" and 48 characters of unpadded URL-safe base64,
+// which contain the key and four bytes of its SHA-256 sum, to detect mistakes. A second key is on a
+// line of its own, after "next" or "former".
 func (k Key) Text() string {
 	text := encode(k.b)
 	switch {
@@ -119,7 +120,8 @@ func (k Key) String() string {
 // GoString returns a placeholder, for %#v.
 func (k Key) GoString() string { return "clusterkey.Key(" + k.String() + ")" }
 
-// Format writes the placeholder for every verb, so that %x or %v of a struct around k cannot show it.
+// Format writes the placeholder for every verb, so that %x or %v of a struct around k cannot show
+// it.
 func (k Key) Format(f fmt.State, _ rune) { io.WriteString(f, k.String()) }
 
 // LogValue returns the placeholder.

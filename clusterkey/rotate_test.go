@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestRotate: nodes that are at most one step of a change of the key apart accept each other, and others do not.
+// TestRotate: nodes that are at most one step of a change of the key apart accept each other, and
+// others do not.
 func TestRotate(t *testing.T) {
 	steps := []Key{New()}
 	for want := 1; want <= 3; want++ {

@@ -21,13 +21,14 @@ const authorityName = "kith cluster"
 var (
 	notBefore = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	notAfter  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
-	// verifyAt is the time at which both sides verify certificates, so that machines with a wrong clock can join.
+	// verifyAt is the time at which both sides verify certificates, so that machines with a wrong
+	// clock can join.
 	verifyAt = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// TLS returns the configurations for accepting and for dialling on the control port: TLS 1.3 only, and both sides
-// prove that they have a key which the other one accepts. Each call creates a new leaf. It has no name of the node, because strangers
-// see it, too.
+// TLS returns the configurations for accepting and for dialling on the control port: TLS 1.3 only,
+// and both sides prove that they have a key which the other one accepts. Each call creates a new
+// leaf. It has no name of the node, because strangers see it, too.
 func (k Key) TLS() (server, client *tls.Config, err error) {
 	ca, caKey, err := k.authority()
 	if err != nil {
@@ -60,7 +61,8 @@ func (k Key) TLS() (server, client *tls.Config, err error) {
 	return server, client, nil
 }
 
-// Minted reports whether cert seems to be a certificate of a kith cluster with any key, for error messages.
+// Minted reports whether cert seems to be a certificate of a kith cluster with any key, for error
+// messages.
 func Minted(cert *x509.Certificate) bool {
 	return cert != nil && cert.Issuer.CommonName == authorityName
 }

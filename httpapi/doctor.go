@@ -74,7 +74,8 @@ func (e examined) report() doctor.Report {
 	return r
 }
 
-// checkups asks all nodes to examine themselves. silent are the listed peers that have not answered.
+// checkups asks all nodes to examine themselves. silent are the listed peers that have not
+// answered.
 func (h *Handler) checkups(ctx context.Context) (nodes []examined, silent []string) {
 	own := h.node.Status().Name
 	for m, err := range h.node.RequestAll(ctx, transport.SubjectCheckup, nil) {

@@ -44,12 +44,14 @@ type Node struct {
 	Link    *link.Link
 	// Ping sends a packet to a peer.
 	Ping func(name string) (time.Duration, error)
-	// Request sends a message to a peer, and Endpoint returns where. Request is nil for a node without messages.
+	// Request sends a message to a peer, and Endpoint returns where. Request is nil for a node
+	// without messages.
 	Request  func(ctx context.Context, name string) error
 	Endpoint func(name string) string
 }
 
-// Peers tries to reach each listed peer, but not the node itself, on each port. It blocks until that is done or ctx ends.
+// Peers tries to reach each listed peer, but not the node itself, on each port. It blocks until
+// that is done or ctx ends.
 func (n Node) Peers(ctx context.Context) []Peer {
 	all := []Peer{}
 	for _, p := range n.List.Sorted() {

@@ -45,7 +45,8 @@ func Diagnose(nodes []Report, silent []string) []kithtype.Finding {
 	return d.findings
 }
 
-// DiagnosePeers returns what is wrong with the control ports of c.Peers. It is for programs that have tried them without a node.
+// DiagnosePeers returns what is wrong with the control ports of c.Peers. It is for programs that
+// have tried them without a node.
 func DiagnosePeers(c kithtype.Checkup) []kithtype.Finding {
 	d := &diagnosis{nodes: []Report{{Checkup: c}}}
 	d.connections(nil)

@@ -59,7 +59,8 @@ func ExamineFiles(files Files, inUse string) []kithtype.Finding {
 	return found
 }
 
-// ExamineMachine examines this machine and the control ports of all peers, without the help of an agent.
+// ExamineMachine examines this machine and the control ports of all peers, without the help of an
+// agent.
 func ExamineMachine(ctx context.Context, files Files) []kithtype.Finding {
 	var found localFindings
 	if files.Peers == "" {
@@ -127,8 +128,8 @@ func (l *localFindings) peersFile(path string) *peers.Peers {
 	return list
 }
 
-// keyFile examines the file with the cluster key. It returns the key, which is zero if there is none, and whether a node could start with
-// that.
+// keyFile examines the file with the cluster key. It returns the key, which is zero if there is
+// none, and whether a node could start with that.
 func (l *localFindings) keyFile(files Files, needed bool) (key clusterkey.Key, usable bool) {
 	path := cmp.Or(files.Key, filepath.Join(filepath.Dir(files.Peers), "key"))
 	key, err := secret.Load(path)

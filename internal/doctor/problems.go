@@ -21,14 +21,14 @@ func (p *Problems) Add(format string, args ...any) { *p = append(*p, fmt.Sprintf
 // RecoverAdvice is the remedy for a lost majority.
 const RecoverAdvice = "if a majority of the voters is lost for good, stop the other nodes and run `kith recover` on the one with the newest state"
 
-// LacksQuorum reports whether a cluster exists and this node knows no leader. Then edits of the peers
-// list have no effect.
+// LacksQuorum reports whether a cluster exists and this node knows no leader. Then edits of the
+// peers list have no effect.
 func LacksQuorum(s *consensus.Status) bool {
 	return s != nil && s.Leader == "" && s.State != "bootstrapping" && s.State != "not a member"
 }
 
-// SecondCluster returns a warning if a node with this list of its own, and an empty disk, would form
-// a cluster without asking any other member; else "".
+// SecondCluster returns a warning if a node with this list of its own, and an empty disk, would
+// form a cluster without asking any other member; else "".
 func SecondCluster(own *peers.Peers, self string, s *consensus.Status) string {
 	if own == nil {
 		return ""
@@ -74,7 +74,8 @@ func (p *Problems) AddConsensus(s *consensus.Status) {
 	}
 }
 
-// AddMembers adds the members that run elsewhere than the list says, and those that cannot be reached.
+// AddMembers adds the members that run elsewhere than the list says, and those that cannot be
+// reached.
 func (p *Problems) AddMembers(list *peers.Peers, members []membership.Member) {
 	for _, m := range members {
 		listed, _ := list.Get(m.Name)

@@ -64,7 +64,8 @@ func (d *diagnosis) quorum() {
 	d.fine(about, "%s leads; voters: %s; %d of them may fail", c.Leader, phrase.List(voters), max(0, left))
 }
 
-// lacksQuorum reports whether no node knows a leader. Without any node, it goes by the ports that answer.
+// lacksQuorum reports whether no node knows a leader. Without any node, it goes by the ports that
+// answer.
 func (d *diagnosis) lacksQuorum() bool {
 	return !slices.ContainsFunc(d.nodes, func(n Report) bool {
 		if n.Consensus != nil {

@@ -13,7 +13,8 @@ const (
 	maxClockOffset = 500 * time.Millisecond
 	maxSync        = 100 * time.Millisecond
 	minSyncs       = 200 // one slow write after the start says little about the disk
-	// minDiskFree is room for the log until the next snapshot. There must also be room for two snapshots.
+	// minDiskFree is room for the log until the next snapshot. There must also be room for two
+	// snapshots.
 	minDiskFree = 256 << 20
 	minFiles    = 4096
 )

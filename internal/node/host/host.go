@@ -27,9 +27,11 @@ type Host struct {
 	Engine func(zmtp.Config) transport.Engine
 	// Simulated means that FS is a small disk in memory.
 	Simulated bool
-	// Pristine means that no cluster has ever existed on the network, so that a node need not listen for one.
+	// Pristine means that no cluster has ever existed on the network, so that a node need not
+	// listen for one.
 	Pristine bool
-	// SnapshotBytes is the size of the log that triggers a snapshot; 0 means the default of package consensus.
+	// SnapshotBytes is the size of the log that triggers a snapshot; 0 means the default of package
+	// consensus.
 	SnapshotBytes int64
 }
 

@@ -1,0 +1,148 @@
+package kith
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/membership"
+)
+
+// validate returns all faults of c.
+func (c Config) validate() error {
+	var errs []error
+	check := func(field string, err error) {
+		if err != nil {
+			errs = append(errs, fmt.Errorf("field %s: %w", field, err))
+		}
+	}
+
+	// These fields end up in logs, file names, gossip and DNS queries.
+	for field, value := range map[string]string{
+		"Name":      c.Name,
+		"Cluster":   c.Cluster,
+		"Dir":       c.Dir,
+		"PeersPath": c.PeersPath,
+		"Join":      c.Join,
+		"Tags":      fmt.Sprint(c.Tags),
+	} {
+		if redact.HasKey(value) {
+			return fmt.Errorf("kith: config: field %s contains a cluster key, which belongs in the field Key", field)
+		}
+	}
+
+	if c.Peers != nil {
+		check("Peers", c.Peers.Validate())
+		if c.PeersPath != "" {
+			check("PeersPath", errors.New("must be empty if Peers is set"))
+		}
+	}
+	if c.Cluster != "" {
+		check("Cluster", membership.ValidateCluster(c.Cluster))
+	}
+
+	if c.Join != "" && c.Standalone {
+		check("Standalone", errors.New("must not be set if Join is"))
+	}
+	check("Founders", c.checkFounders())
+	if c.NoBootstrap && (c.Standalone || len(c.BootstrapVoters) > 0) {
+		check("NoBootstrap", errors.New("must not be set if Standalone or BootstrapVoters is"))
+	}
+
+	if c.ForgetAfter != 0 && c.ForgetAfter < time.Minute {
+		check("ForgetAfter", fmt.Errorf("%v is less than a minute", c.ForgetAfter))
+	}
+	check("Tags", membership.ValidateTags(c.Tags))
+	check("Timing", c.Timing.Validate())
+	if c.SessionTTL != 0 && (c.SessionTTL < MinSessionTTL || c.SessionTTL > MaxSessionTTL) {
+		check("SessionTTL", fmt.Errorf("%v is not between %v and %v", c.SessionTTL, MinSessionTTL, MaxSessionTTL))
+	}
+
+	for _, name := range c.Messages.Clients {
+		if len(name) < 1 || len(name) > 255 {
+			check("Messages.Clients", fmt.Errorf("the name %.40q must have 1 to 255 bytes", name))
+		}
+	}
+	if c.Key != "" {
+		_, err := clusterkey.Parse(c.Key)
+		check("Key", err)
+	}
+
+	if len(errs) > 0 {
+		return fmt.Errorf("kith: config: %w", redact.Error(errors.Join(errs...)))
+	}
+	return nil
+}
+
+// withDefaults returns a copy of c that shares nothing with the caller's.
+func (c Config) withDefaults() Config {
+	c.Peers, c.Tags = c.Peers.Clone(), maps.Clone(c.Tags)
+	m := &c.Messages
+	m.Clients, m.Handlers, m.Callers = slices.Clone(m.Clients), slices.Clone(m.Handlers), slices.Clone(m.Callers)
+
+	if c.Logger == nil {
+		c.Logger = slog.New(warnings{slog.Default().Handler()})
+	}
+	if c.Network == nil {
+		c.Network = link.System{}
+	}
+
+	c.resolveDeprecated()
+	c.SessionTTL = cmp.Or(c.SessionTTL, DefaultSessionTTL)
+	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
+	return c
+}
+
+// joinAddrs returns the addresses in Join.
+func (c Config) joinAddrs() []string {
+	return strings.FieldsFunc(c.Join, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// clusterSign returns which field, or flag of kith agent, shows that the node belongs to a cluster,
+// "" if none does.
+func (c Config) clusterSign() string {
+	switch {
+	case c.Join != "":
+		return "Config.Join (--join) is set"
+	case c.PeersPath != "":
+		return "Config.PeersPath (--peers) is set"
+	case c.Name != "":
+		return "Config.Name (--name) is set"
+	case c.PID != 0:
+		return "Config.PID (--pid) is set"
+	case c.Dir != "":
+		return "Config.Dir (--dir) is set"
+	case c.Key != "":
+		return "Config.Key (--key-file) is set"
+	case len(c.BootstrapVoters) > 0:
+		return "Config.BootstrapVoters (--bootstrap-voters) is set"
+	case c.NoBootstrap:
+		return "Config.NoBootstrap (--no-bootstrap) is set"
+	}
+	return ""
+}
+
+// warnings is a handler that drops records below slog.LevelWarn.
+type warnings struct{ slog.Handler }
+
+// Enabled implements [slog.Handler].
+func (h warnings) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
+}
+
+// WithAttrs implements [slog.Handler].
+func (h warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return warnings{h.Handler.WithAttrs(attrs)}
+}
+
+// WithGroup implements [slog.Handler].
+func (h warnings) WithGroup(name string) slog.Handler { return warnings{h.Handler.WithGroup(name)} }
