@@ -68,13 +68,6 @@ func WithStreamTimeout(d time.Duration) Option {
 	}
 }
 
-// WithClock replaces the clock that measures the deadlines of sessions, for tests in virtual time.
-// It must never go backwards or stand still. The default keeps running while the machine is
-// suspended, where the operating system has such a clock.
-func WithClock(now func() time.Duration) Option {
-	return func(c *Client) { c.clock = now }
-}
-
 // New returns a client for the API at an address, or at several that are separated by commas. An
 // address is one of:
 //

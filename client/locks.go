@@ -69,6 +69,17 @@ func (h *heldSlot) Name() string { return h.name }
 // process may notice that too late; only the fencing token protects against that.
 func (h *heldSlot) Context() context.Context { return h.ctx }
 
+// Fence implements [kv.Holder], so that a program that also runs a node can pass the lock to
+// [kv.IfHeld].
+func (h Held) Fence() (kind, name string, token, first uint64) {
+	return "lock", h.queue, h.token, 0
+}
+
+// Fence implements [kv.Holder]. With it, [kv.IfHeld] holds while the member leads its group.
+func (m Member) Fence() (kind, name string, token, first uint64) {
+	return "group", m.queue, m.token, 1
+}
+
 // Position returns the member's last known position; 0 leads.
 func (m Member) Position() int { return int(m.position.Load()) }
 

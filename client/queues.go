@@ -25,6 +25,11 @@ type Queue struct {
 	Slots []Slot `json:"slots"`
 	// Omitted is the number of slots that the request did not ask for.
 	Omitted int `json:"omitted,omitempty"`
+
+	// Places repeats Slots for programs written for 0.2.0.
+	//
+	// Deprecated: Use Slots.
+	Places []Slot `json:"places,omitzero"`
 }
 
 // Slot is one position in a [Queue].

@@ -52,6 +52,13 @@ type SessionOptions struct {
 	TTL time.Duration
 	// Grace is how long before the end of the session its Context ends: the time to stop what depends on a lock.
 	Grace time.Duration
+
+	// OnRenewed is nil or a func(deadline time.Duration). It is called with [Session.Deadline] after
+	// the session was opened and after each renewal, from one goroutine at a time, and must not
+	// block. The field is not of a func type so that options stay comparable.
+	//
+	// Deprecated: Use [Session.Renewed].
+	OnRenewed any
 }
 
 // Session is a session of this program with the cluster. What it holds stays until the session ends, and
@@ -62,8 +69,10 @@ type Session struct {
 	ttl, grace time.Duration
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
-	deadline   atomic.Int64  // when ctx ends, by c.clock
-	attempts   atomic.Uint64 // the number of the last attempt to take a slot
+	deadline   atomic.Int64                  // when ctx ends, by c.clock
+	renewed    atomic.Pointer[chan struct{}] // closed and replaced by each renewal
+	onRenewed  func(deadline time.Duration)  // may be nil
+	attempts   atomic.Uint64                 // the number of the last attempt to take a slot
 
 	wg     sync.WaitGroup
 	mu     sync.Mutex // guards closed, and calls of wg.Go
@@ -76,16 +85,33 @@ type Session struct {
 // errInvalidSession means that the options of a session make no sense.
 var errInvalidSession = errors.New("httpapi: invalid session options")
 
+// check returns OnRenewed as a function, or an error if the options are invalid.
+func (o SessionOptions) check() (onRenewed func(time.Duration), err error) {
+	if o.TTL <= 2*o.Grace {
+		return nil, fmt.Errorf("%w: the TTL, %v, must be more than twice the grace, %v",
+			errInvalidSession, o.TTL, o.Grace)
+	}
+
+	onRenewed, ok := o.OnRenewed.(func(time.Duration))
+	if !ok && o.OnRenewed != nil {
+		return nil, fmt.Errorf("%w: OnRenewed is a %T, not a func(time.Duration)", errInvalidSession, o.OnRenewed)
+	}
+	return onRenewed, nil
+}
+
 // Session opens a session, or continues the one that a client with this ID has. It blocks until the change
 // is committed or ctx ends. The session has the values of ctx, and lasts until Close or until it is lost.
 func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error) {
 	o.ID = cmp.Or(o.ID, rand.Text())
 	o.TTL, o.Grace = cmp.Or(o.TTL, DefaultSessionTTL), cmp.Or(o.Grace, DefaultSessionGrace)
 	const op = "open session"
-	if o.TTL <= 2*o.Grace {
-		return nil, &outcome.Error{Op: op, Name: o.ID, Err: fmt.Errorf("%w: the TTL, %v, must be more than twice the grace, %v", errInvalidSession, o.TTL, o.Grace)}
+	onRenewed, err := o.check()
+	if err != nil {
+		return nil, &outcome.Error{Op: op, Name: o.ID, Err: err}
 	}
-	s := &Session{c: c.As(o.ID), ttl: o.TTL, grace: o.Grace}
+
+	s := &Session{c: c.As(o.ID), ttl: o.TTL, grace: o.Grace, onRenewed: onRenewed}
+	s.renewed.Store(new(make(chan struct{})))
 	// Another program may use the same session, and must not use the same numbers.
 	s.attempts.Store(uint64(mathrand.Uint32()) << 24)
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -114,8 +140,17 @@ func (s *Session) Client() *Client { return s.c }
 // with ErrClosed after Close.
 func (s *Session) Context() context.Context { return s.ctx }
 
-// Left returns the time until Context ends if the session is not renewed.
-func (s *Session) Left() time.Duration { return time.Duration(s.deadline.Load()) - s.c.clock() }
+// Deadline returns when Context ends unless the session is renewed. On Linux it is a reading of
+// CLOCK_BOOTTIME, so another process of the machine, such as a watchdog, can enforce it. Elsewhere
+// it is by a clock of this process.
+func (s *Session) Deadline() time.Duration { return time.Duration(s.deadline.Load()) }
+
+// Left returns the time until Deadline.
+func (s *Session) Left() time.Duration { return s.Deadline() - s.c.clock() }
+
+// Renewed returns a channel that is closed at the next renewal. To miss no renewal, call it before
+// you read Deadline. The end of the session does not close the channel; wait for Context, too.
+func (s *Session) Renewed() <-chan struct{} { return *s.renewed.Load() }
 
 // renew opens the session, or renews it, and moves the deadline.
 func (s *Session) renew(ctx context.Context, op string) error {
@@ -139,6 +174,11 @@ func (s *Session) renew(ctx context.Context, op string) error {
 	}
 	// The cluster counts from when it received the renewal, by a clock that may be 1 % faster (S11).
 	s.deadline.Store(int64(sent + s.ttl - s.ttl/100 - s.grace))
+
+	close(*s.renewed.Swap(new(make(chan struct{}))))
+	if s.onRenewed != nil {
+		s.onRenewed(s.Deadline())
+	}
 	return nil
 }
 

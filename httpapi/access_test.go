@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
@@ -216,17 +217,26 @@ func TestAnnouncedBodies(t *testing.T) {
 	h.waitingBodies.Store(0)
 }
 
-// TestDeleteAll: without a key or a prefix, DELETE needs all=true.
+// TestDeleteAll: an empty key or prefix is refused; all=true and the bare path delete all keys.
 func TestDeleteAll(t *testing.T) {
 	f := newFake(t)
 	mustSet(t, f, "k", "v")
 	srv, c := serve(t, New(f, Options{}), "")
-	for _, target := range []string{"/data", "/data/", "/data?prefix=", "/data/?all=false", "/data?prefix=k&all=true"} {
+	for _, target := range []string{
+		"/data/", "/data/?", "/data%2F", "/data?", "/data?prefix=", "/data?prefix", "/data?timeout=1s",
+		"/data?all=false", "/data/?all=false", "/data?prefix=k&all=true",
+	} {
 		send(t, srv.URL, "DELETE", target, "").wantError(t, target, 400, "invalid", outcome.NotDone)
 	}
 	send(t, srv.URL, "GET", "/data/k", "").want(t, "afterwards", 200, "1")
 	if n, _, err := c.DeletePrefix(t.Context(), ""); n != 1 || err != nil {
 		t.Errorf("DeletePrefix of all: %d, %v", n, err)
+	}
+
+	mustSet(t, f, "a", "v")
+	mustSet(t, f, "b/c", "v")
+	if r := send(t, srv.URL, "DELETE", "/data", ""); r.code != 200 || r.Header.Get(httpwire.DeletedHeader) != "2" {
+		t.Errorf("DELETE /data: %+v", r)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kv"
 )
 
 // sessionAt opens a session at an API. It ends with the test.
@@ -325,4 +326,33 @@ func TestSessionOptions(t *testing.T) {
 		}
 		c.Close()
 	}
+}
+
+// TestClientFence: what a client holds guards the writes of a node in the same program.
+func TestClientFence(t *testing.T) {
+	addr, node, _ := oneNode(t)
+	ctx := t.Context()
+	s := sessionAt(t, addr, SessionOptions{})
+
+	held, lockErr := s.Lock(ctx, "l", LockOptions{})
+	first, firstErr := s.Join(ctx, "g", JoinOptions{Name: "first"})
+	second, secondErr := s.Join(ctx, "g", JoinOptions{Name: "second"})
+	if err := errors.Join(lockErr, firstErr, secondErr); err != nil {
+		t.Fatal(err)
+	}
+
+	check := func(what string, h kv.Holder, want error) {
+		t.Helper()
+		if _, err := node.KV().Set(ctx, "k", nil, kv.IfHeld(h)); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", what, err, want)
+		}
+	}
+	check("the holder", held, nil)
+	check("the leader", first, nil)
+	check("the second member", second, kv.ErrNotHeld)
+
+	if err := held.Release(ctx); err != nil {
+		t.Fatal(err)
+	}
+	check("the former holder", held, kv.ErrNotHeld)
 }

@@ -38,7 +38,8 @@
 //
 //	GET    /data           the names of the keys; parameters: prefix, limit, after (a key); with
 //	                       values=true a [Listing]
-//	DELETE /data           deletes the keys with a prefix; with all=true, all keys
+//	DELETE /data           deletes the keys with a prefix; with all=true, or without any query,
+//	                       all keys. /data/ and an empty prefix are refused
 //	GET    /data/{key}     the raw value
 //	POST   /data/{key}     writes it, like PUT; parameters: if-rev, absent, ttl, rev
 //	DELETE /data/{key}     deletes it; parameters: if-rev, rev

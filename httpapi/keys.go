@@ -87,7 +87,11 @@ func (h *Handler) names(ctx context.Context, prefix string, limit uint64, page k
 func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "prefix", "all", "timeout")
 	prefix, all := p.text("prefix"), p.flag("all")
-	if prefix == "" && !all { // as after DELETE /data/$KEY with an empty variable
+
+	// An empty shell variable turns /data/$KEY into /data/, and /data?prefix=$P into an empty prefix.
+	// Neither is the bare path with which Hibera's clients delete all keys.
+	bare := r.URL.Path == "/data" && r.URL.RawQuery == "" && !r.URL.ForceQuery
+	if prefix == "" && !all && !bare {
 		p.fail("this would delete all keys: give a key, a prefix, or all=true")
 	}
 	if prefix != "" && all {

@@ -34,7 +34,8 @@ func (c *Client) Stale() *Client { return &Client{c.Client.Stale()} }
 
 // Status returns the state of the agent's node.
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	return converted[Status](c.Client.Status(ctx))
+	status, err := converted[Status](c.Client.Status(ctx))
+	return withAgreement(status), err
 }
 
 // Diagnose examines the cluster, like [client.Client.Diagnose].

@@ -24,11 +24,8 @@ import (
 
 // enter takes a slot and waits until it holds.
 func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
-	known := []string{"name", "timeout", "attempt", "instead"}
-	if q.name.Kind == statepb.QueueName_LOCK {
-		known = append(known, "limit", "try")
-	}
-	p := parse(r, known...)
+	// For groups, limit and try are deprecated.
+	p := parse(r, "name", "timeout", "attempt", "instead", "limit", "try")
 	name, timeout := cmp.Or(p.text("name"), q.by.name()), p.duration("timeout")
 	request := queue.Request{
 		Kind: q.name.Kind, Queue: q.name.Name, Member: queue.MemberName(name, p.number("attempt")),

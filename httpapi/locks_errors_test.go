@@ -63,8 +63,8 @@ func TestSlotRequestsRefused(t *testing.T) {
 		{"PATCH", "/locks/k?token=7", "v", nil, 409, "not held"},
 		{"GET", "/locks/k?explain=perhaps", "", nil, 400, "invalid"},
 		{"GET", "/groups/g?limit=-1", "", nil, 400, "invalid"},
-		{"POST", "/groups/g?limit=1", "", nil, 400, "invalid"},
-		{"DELETE", "/sessions/a?ttl=5s", "", nil, 400, "invalid"},
+		{"POST", "/groups/g?limit=some", "", nil, 400, "invalid"},
+		{"DELETE", "/sessions/a?limit=5", "", nil, 400, "invalid"},
 	} {
 		r := send(t, base, tt.method, tt.target, tt.body, tt.header...)
 		what := fmt.Sprintf("%s %.40s %q", tt.method, tt.target, tt.header)

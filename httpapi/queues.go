@@ -216,8 +216,7 @@ func (q *queueRequest) show(w http.ResponseWriter, r *http.Request) error {
 		if data || f.token != 0 {
 			maxData = maxSlotData
 		}
-		shorten(&all, maxData)
-		return reply(w, all)
+		return reply(w, withPlaces(all, maxData))
 	}
 	names := []string{}
 	for _, s := range all.Slots {
@@ -244,7 +243,7 @@ func (q *queueRequest) stream(w http.ResponseWriter, r *http.Request) error {
 	var last *Queue
 	return serveStream(q.Handler, w, r, func(s *eventStream, now Queue) error {
 		f.apply(&now)
-		shorten(&now, maxSlotData)
+		now = withPlaces(now, maxSlotData)
 		compare := Queue{Limit: now.Limit, Slots: slices.Clone(now.Slots)}
 		for i := range compare.Slots {
 			compare.Slots[i].Age = 0

@@ -151,12 +151,11 @@ func (h *Handler) sessions(w http.ResponseWriter, r *http.Request) error {
 
 // session serves /sessions/{client}: the sessions that clients renew themselves.
 func (h *Handler) session(w http.ResponseWriter, r *http.Request) error {
-	known := []string{"timeout"}
-	if r.Method == http.MethodPost {
-		known = append(known, "ttl")
-	}
-	p := parse(r, known...)
+	p := parse(r, "timeout", "ttl")
 	ttl := p.duration("ttl")
+	if r.Method == http.MethodDelete {
+		ttl = 0 // deprecated, and without effect
+	}
 	ctx, err := p.context(r)
 	if err != nil {
 		return err

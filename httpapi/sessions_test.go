@@ -125,10 +125,8 @@ func (b *bubble) client(nodes ...string) *Client {
 	for _, n := range nodes {
 		bases = append(bases, "http://"+n+".localhost")
 	}
-	began := time.Now()
-	clock := func() time.Duration { return time.Since(began) }
 
-	c, err := client.New(strings.Join(bases, ","), "", client.WithClock(clock), client.WithTransport(b.transport()))
+	c, err := client.New(strings.Join(bases, ","), "", client.WithTransport(b.transport()))
 	if err != nil {
 		b.t.Fatal(err)
 	}

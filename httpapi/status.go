@@ -28,6 +28,11 @@ type Status struct {
 	UptimeS   float64          `json:"uptime_s"`
 	Sync      *Sync            `json:"sync,omitempty"`
 	Consensus *ConsensusStatus `json:"consensus,omitempty"`
+
+	// Agreement repeats Consensus for programs written for 0.2.0.
+	//
+	// Deprecated: Use Consensus.
+	Agreement *Agreement `json:"agreement,omitempty"`
 }
 
 // ConsensusStatus is a [kith.ConsensusStatus] whose durations are in milliseconds.
@@ -86,7 +91,13 @@ func withLists(s kith.Status) kith.Status {
 // status serves /status.
 func (h *Handler) status(w http.ResponseWriter, _ *http.Request) error {
 	s := withLists(h.node.Status())
-	return reply(w, Status{s, s.Healthy(), seconds(time.Since(s.Started)), newSync(s.Sync), newConsensusStatus(s.Consensus)})
+	return reply(w, withAgreement(Status{
+		Status:    s,
+		Healthy:   s.Healthy(),
+		UptimeS:   seconds(time.Since(s.Started)),
+		Sync:      newSync(s.Sync),
+		Consensus: newConsensusStatus(s.Consensus),
+	}))
 }
 
 // peers serves /peers.

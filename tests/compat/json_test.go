@@ -19,6 +19,23 @@ func TestJSONFields(t *testing.T) {
 	checkBaselines(t, "json.txt", jsonStructs(sourcePackages(t)), jsonBreaks)
 }
 
+// TestJSONFieldsOfListedRelease covers the fields of the HTTP API that TestHTTPReplies does not see,
+// because they are rarely sent. The other structs of listedRelease describe formats that it replaced.
+func TestJSONFieldsOfListedRelease(t *testing.T) {
+	old := slices.DeleteFunc(splitLines(listedBaseline(t, "json.txt")), func(line string) bool {
+		return !strings.HasPrefix(line, "httpapi.")
+	})
+	if len(old) == 0 {
+		t.Fatal("json.txt has no structs of httpapi")
+	}
+
+	// Only the lists of queues, which are newer, omit places.
+	current := strings.ReplaceAll(jsonStructs(sourcePackages(t)), "places:[]object?", "places:[]object")
+	for _, change := range jsonBreaks(t, joinLines(old), current) {
+		t.Errorf("incompatible with %s: %s", listedRelease, change)
+	}
+}
+
 // jsonStructs returns a line for each struct that kith encodes. The line has the place of the
 // struct and its fields, as in "httpapi.Entry key:string ttl:number?". A question mark means that
 // the field can be omitted.

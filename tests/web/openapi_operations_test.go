@@ -115,7 +115,8 @@ func (c *client) keys() {
 	c.do(400, "POST", "/txn", `{"unless": []}`)
 	c.do(412, "DELETE", "/data/a?if-rev=1", "")
 	c.do(200, "DELETE", "/data/a", "")
-	c.do(400, "DELETE", "/data", "")
+	c.do(400, "DELETE", "/data?prefix=", "")
+	c.do(200, "DELETE", "/data", "")
 	c.do(200, "DELETE", "/data?all=true", "")
 }
 

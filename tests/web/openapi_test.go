@@ -146,6 +146,11 @@ func TestDocumentParameters(t *testing.T) {
 
 // documentedTypes are the types that package httpapi encodes, by the names of their schemas. A schema can stand for several types.
 var documentedTypes = map[string][]any{
+	//lint:ignore SA1019 the API still sends it
+	"Agreement": {httpapi.Agreement{}},
+	//lint:ignore SA1019 the API still sends it
+	"AgreementMember": {httpapi.AgreementMember{}},
+
 	"Checkup":         {kith.Checkup{}},
 	"Consensus":       {httpapi.ConsensusStatus{}, kith.ConsensusStatus{}},
 	"ConsensusMember": {httpapi.ConsensusMember{}, kith.ConsensusMember{}},
