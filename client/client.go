@@ -29,10 +29,11 @@ const (
 
 // Client sends requests to the HTTP API of an agent. It is safe for concurrent use.
 //
-// The methods for keys and messages mean the same as those of [kv.Store] and kith.Node. Errors contain the outcome,
-// see [OutcomeOf], and match the errors that the agent's node returned: ErrNoQuorum, kv.ErrTooLarge, a
-// *kv.ConflictError and so on. An [*UnreachableError] means that no agent replied, and a [*ReplyError] that it
-// refused the request. Without a deadline in the context, the agent waits eight seconds for the cluster.
+// The methods for keys and messages mean the same as those of [kv.Store] and kith.Node. Errors
+// contain the outcome, see [OutcomeOf], and match the errors that the agent's node returned:
+// ErrNoQuorum, kv.ErrTooLarge, a *kv.ConflictError and so on. An [*UnreachableError] means that no
+// agent replied, and a [*ReplyError] that it refused the request. Without a deadline in the
+// context, the agent waits eight seconds for the cluster.
 //
 // A client with several addresses uses the agent that replied last. If that cannot be reached, is
 // closing or has no majority, it sends the request to the next one. A change that may have been
@@ -59,7 +60,8 @@ func WithTransport(t http.RoundTripper) Option {
 }
 
 // WithStreamTimeout sets the time without an event or heartbeat after which a stream counts as
-// lost. Agents send a heartbeat every 15 seconds. The default is 45 seconds, also if d is 0 or less.
+// lost. Agents send a heartbeat every 15 seconds. The default is 45 seconds, also if d is 0 or
+// less.
 func WithStreamTimeout(d time.Duration) Option {
 	return func(c *Client) {
 		if d > 0 {
@@ -82,6 +84,7 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 		return nil, fmt.Errorf("httpapi: invalid address of an API (want host:port or a URL, such as %s): %w",
 			DefaultAddr, err)
 	}
+
 	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, errors.New("httpapi: the token contains white space or characters that are not ASCII")
 	}
@@ -98,6 +101,7 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
+
 	for _, option := range options {
 		option(c)
 	}

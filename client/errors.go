@@ -48,12 +48,13 @@ var (
 var (
 	// ErrHeld matches every [HeldError].
 	ErrHeld = lock.ErrHeld
-	// ErrLimit is returned by Lock and TryLock if the session waits for the lock, or holds it, under the
-	// same name with another limit.
+	// ErrLimit is returned by Lock and TryLock if the session waits for the lock, or holds it,
+	// under the same name with another limit.
 	ErrLimit = httpwire.ErrLimit
 )
 
-// ErrStreamEnded matches the last error of a stream that the server has ended. The text has the reason.
+// ErrStreamEnded matches the last error of a stream that the server has ended. The text has the
+// reason.
 var ErrStreamEnded = errors.New("ended the stream")
 
 // OutcomeOf returns the outcome of a call from the error that it returned: [kithtype.Done] for nil,
@@ -83,7 +84,8 @@ type ReplyError struct {
 	// Code is the HTTP status of the reply, and Message its text.
 	Code    int
 	Message string
-	// Err is the error of package kith, kv, lock or transport that the reply stands for, nil if there is none.
+	// Err is the error of package kith, kv, lock or transport that the reply stands for, nil if
+	// there is none.
 	Err error
 
 	reason string // "" if the reply is not of this API

@@ -24,6 +24,7 @@ type Functions struct {
 
 // Function is a subject that at least one node handles.
 type Function struct {
+	// Name is the subject.
 	Name string `json:"name"`
 	// Nodes are sorted by priority, then by name. Calls prefer those with the lowest priority.
 	Nodes []FunctionNode `json:"nodes"`
@@ -31,12 +32,15 @@ type Function struct {
 
 // FunctionNode describes the calls of a function on one node, since its handler was registered.
 type FunctionNode struct {
-	Node     string `json:"node"`
-	Priority int    `json:"priority"`
+	// Node is the node's name.
+	Node string `json:"node"`
+	// Priority is that of the handler; calls prefer the lowest value.
+	Priority int `json:"priority"`
 	// Calls counts those that have ended, Errors those of them that returned an error.
 	Calls  uint64 `json:"calls"`
 	Errors uint64 `json:"errors"`
-	// Running is the number of calls in progress, Waiting that of calls that wait for others to end.
+	// Running is the number of calls in progress, Waiting that of calls that wait for others to
+	// end.
 	Running int `json:"running"`
 	Waiting int `json:"waiting"`
 	// P50, P99 and Max are quantiles of the time that calls ran.
@@ -57,6 +61,7 @@ const (
 
 // FunctionEvent is one event of the stream of GET /serve/{name}, which is named after its Kind.
 type FunctionEvent struct {
+	// Kind is [FunctionReady], [FunctionCall] or [FunctionCancel].
 	Kind string `json:"kind"`
 	// ID identifies the call in the reply.
 	ID string `json:"id"`
@@ -78,7 +83,8 @@ func (c *Client) Functions(ctx context.Context) (all Functions, err error) {
 type FunctionOptions struct {
 	// Concurrency limits how many calls run at a time, by default 256.
 	Concurrency int
-	// Priority determines which node is called: one with the lowest value. The default is 50, see [transport.Priority].
+	// Priority determines which node is called: one with the lowest value. The default is 50, see
+	// [transport.Priority].
 	Priority int
 	// TimeLimit ends the context of each call. By default only the caller limits it.
 	TimeLimit time.Duration
@@ -90,26 +96,31 @@ type FunctionOptions struct {
 
 func (o FunctionOptions) query() url.Values {
 	return url.Values{
-		"concurrency": {strconv.Itoa(max(o.Concurrency, 0))}, "priority": {strconv.Itoa(max(o.Priority, 0))},
-		"timeout": {max(o.TimeLimit, 0).String()}, "cache": {max(o.CacheFor, 0).String()},
+		"concurrency": {strconv.Itoa(max(o.Concurrency, 0))},
+		"priority":    {strconv.Itoa(max(o.Priority, 0))},
+		"timeout":     {max(o.TimeLimit, 0).String()},
+		"cache":       {max(o.CacheFor, 0).String()},
 	}
 }
 
-// ServeFunction makes the agent's node handle a subject with fn, like kith.Node.Handle, until ctx ends. Then calls go to other
-// nodes, and those in progress have two seconds to finish. The result is the cause of ctx, or why the stream of calls has
-// ended earlier, as for [Client.WatchNodes]; then the contexts of all calls end. It returns when no call of fn is running.
+// ServeFunction makes the agent's node handle a subject with fn, like kith.Node.Handle, until ctx
+// ends. Then calls go to other nodes, and those in progress have two seconds to finish. The result
+// is the cause of ctx, or why the stream of calls has ended earlier, as for [Client.WatchNodes];
+// then the contexts of all calls end. It returns when no call of fn is running.
 //
-// fn runs on a goroutine of its own for each call; a panic ends the program. An error of fn reaches the caller with the code of a
-// *transport.RemoteError, or none. If the node has a handler for the
+// fn runs on a goroutine of its own for each call; a panic ends the program. An error of fn reaches
+// the caller with the code of a *transport.RemoteError, or none. If the node has a handler for the
 // subject, the error is [transport.ErrHandled].
 func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Handler, o FunctionOptions) error {
 	own := *c // the agent that has sent a call needs its result
 	own.current = new(atomic.Int32)
 	own.current.Store(c.current.Load())
+
 	s := &functionServer{name: name, handler: fn, slots: make(chan struct{}, max(o.Concurrency, 0))}
 	serving, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.running.Wait()
 	defer end(nil)
+
 	ready := make(chan string, 1)
 	s.running.Go(func() {
 		select {
@@ -117,6 +128,7 @@ func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Ha
 		case <-serving.Done():
 			return
 		}
+
 		select {
 		case id := <-ready:
 			s.withdraw(serving, id)
@@ -124,6 +136,7 @@ func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Ha
 		}
 		end(context.Cause(ctx))
 	})
+
 	r := request{op: "serve", name: name, path: namePath("/serve/", name), query: o.query()}
 	for event, err := range readStream(serving, &own, r, decodeFunctionEvent) {
 		switch {
@@ -172,6 +185,7 @@ func (s *functionServer) start(ctx context.Context, call FunctionEvent) {
 			return context.WithTimeout(ctx, time.Duration(call.Timeout))
 		}
 	}
+
 	ctx, cancel := newContext(ctx)
 	s.calls.Store(call.ID, cancel)
 	s.running.Go(func() {
@@ -185,10 +199,12 @@ func (s *functionServer) start(ctx context.Context, call FunctionEvent) {
 				return
 			}
 		}
+
 		m := transport.Message{Peer: call.Peer, Subject: s.name, Header: call.Header}
 		if call.Body != nil {
 			m.Body = *call.Body
 		}
+
 		reply, err := s.handler(ctx, m)
 		if err == nil {
 			err = s.finish(ctx, call.ID, reply, url.Values{})
@@ -198,7 +214,8 @@ func (s *functionServer) start(ctx context.Context, call FunctionEvent) {
 			if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
 				text, code = remote.Text, remote.Code
 			}
-			s.finish(ctx, call.ID, transport.Message{Body: []byte(text)}, url.Values{"error": {code}}) // if it fails, the time limit ends the call
+			// If this fails, too, the time limit ends the call.
+			s.finish(ctx, call.ID, transport.Message{Body: []byte(text)}, url.Values{"error": {code}})
 		}
 	})
 }
@@ -212,7 +229,8 @@ func (s *functionServer) finish(ctx context.Context, id string, m transport.Mess
 	return err
 }
 
-// withdraw makes the agent send calls to other nodes, and waits until those in progress have ended, or for httpwire.DrainTimeout.
+// withdraw makes the agent send calls to other nodes, and waits until those in progress have ended,
+// or for httpwire.DrainTimeout.
 func (s *functionServer) withdraw(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, httpwire.DrainTimeout)
 	defer cancel()

@@ -35,10 +35,12 @@ func (v *Value) UnmarshalJSON(data []byte) error {
 		*v = Value(text)
 		return err
 	}
+
 	var b base64Value
 	if err := httpwire.DecodeStrict(data, &b); err != nil || b.Base64 == nil {
 		return errors.New(`a value is a string, or {"base64": "…"}`)
 	}
+
 	*v = *b.Base64
 	return nil
 }

@@ -14,23 +14,38 @@ import (
 
 // Entry is one key in a [Listing]. Its fields mean the same as those of [kv.Entry].
 type Entry struct {
-	Key       string      `json:"key"`
-	Value     Value       `json:"value"`
-	Revision  kv.Revision `json:"revision"`
-	Created   kv.Revision `json:"created"`
-	TTL       Millis      `json:"ttl_ms,omitzero"`
-	Ephemeral bool        `json:"ephemeral,omitempty"`
+	// Key is the name of the key.
+	Key string `json:"key"`
+	// Value is its value.
+	Value Value `json:"value"`
+	// Revision is the revision of its last change.
+	Revision kv.Revision `json:"revision"`
+	// Created is the revision at which the key was created.
+	Created kv.Revision `json:"created"`
+	// TTL is the time until the key expires, 0 if it does not.
+	TTL Millis `json:"ttl_ms,omitzero"`
+	// Ephemeral reports whether the key ends with a session.
+	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
 // NewEntry returns e as the API encodes it.
 func NewEntry(e kv.Entry) Entry {
-	return Entry{e.Key, e.Value, e.Revision, e.Created, Millis(e.TTL), e.Ephemeral}
+	return Entry{
+		Key:       e.Key,
+		Value:     e.Value,
+		Revision:  e.Revision,
+		Created:   e.Created,
+		TTL:       Millis(e.TTL),
+		Ephemeral: e.Ephemeral,
+	}
 }
 
 // Listing is the reply to GET /data?values=true: a [kv.Page].
 type Listing struct {
+	// Revision is the revision of the state that was listed.
 	Revision kv.Revision `json:"revision"`
-	Entries  []Entry     `json:"entries"`
+	// Entries are sorted by key.
+	Entries []Entry `json:"entries"`
 	// Next is the parameter "after" for the next page, "" if this is the last one.
 	Next string `json:"next,omitempty"`
 }
@@ -57,7 +72,16 @@ func (o WriteOptions) write(op, method, route, name string, value []byte) reques
 		query.Set("absent", "true")
 		wanted = kv.IfAbsent()
 	}
-	return request{op: op, name: name, method: method, path: namePath(route, name), query: query, body: value, wanted: wanted}
+
+	return request{
+		op:     op,
+		name:   name,
+		method: method,
+		path:   namePath(route, name),
+		query:  query,
+		body:   value,
+		wanted: wanted,
+	}
 }
 
 // Get returns the entry of the key. If the key does not exist, the error is [kv.ErrNotFound].
@@ -67,6 +91,7 @@ func (c *Client) Get(ctx context.Context, key string) (kv.Entry, error) {
 	if err != nil {
 		return kv.Entry{}, err
 	}
+
 	entry := kv.Entry{Key: key, Ephemeral: header.Get(httpwire.EphemeralHeader) != ""}
 	if len(value) > 0 {
 		entry.Value = value
@@ -77,13 +102,15 @@ func (c *Client) Get(ctx context.Context, key string) (kv.Entry, error) {
 	if entry.Revision == 0 {
 		return kv.Entry{}, r.fail(kv.ErrNotFound, outcome.NotDone)
 	}
+
 	created, _ := strconv.ParseUint(header.Get(httpwire.CreatedHeader), 10, 64)
 	left, _ := strconv.ParseInt(header.Get(httpwire.TTLHeader), 10, 64)
 	entry.Created, entry.TTL = kv.Revision(created), time.Duration(left)*time.Millisecond
 	return entry, nil
 }
 
-// List returns the keys with the prefix that come after the key after, up to limit; 0 returns as many as fit on a page.
+// List returns the keys with the prefix that come after the key after, up to limit; 0 returns as
+// many as fit on a page.
 func (c *Client) List(ctx context.Context, prefix, after string, limit int) (kv.Page, error) {
 	r := c.list(prefix, after, limit)
 	r.query.Set("values", "true")
@@ -91,10 +118,16 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (kv.
 	if _, err := c.decode(ctx, r, &l); err != nil {
 		return kv.Page{}, err
 	}
+
 	page := kv.Page{Revision: l.Revision, Next: l.Next, Entries: make([]kv.Entry, len(l.Entries))}
 	for i, e := range l.Entries {
 		page.Entries[i] = kv.Entry{
-			Key: e.Key, Value: e.Value, Revision: e.Revision, Created: e.Created, TTL: time.Duration(e.TTL), Ephemeral: e.Ephemeral,
+			Key:       e.Key,
+			Value:     e.Value,
+			Revision:  e.Revision,
+			Created:   e.Created,
+			TTL:       time.Duration(e.TTL),
+			Ephemeral: e.Ephemeral,
 		}
 	}
 	return page, nil
@@ -129,9 +162,17 @@ func (c *Client) Delete(ctx context.Context, key string, o WriteOptions) (kv.Rev
 	return c.revision(ctx, o.write("delete", http.MethodDelete, "/data/", key, nil))
 }
 
-// DeletePrefix deletes all keys with the prefix; "" is a prefix of all keys. It returns their number and the revision of the change.
+// DeletePrefix deletes all keys with the prefix; "" is a prefix of all keys. It returns their
+// number and the revision of the change.
 func (c *Client) DeletePrefix(ctx context.Context, prefix string) (int, kv.Revision, error) {
-	r := request{op: "delete prefix", name: prefix, method: http.MethodDelete, path: "/data", query: url.Values{"prefix": {prefix}}}
+	r := request{
+		op:     "delete prefix",
+		name:   prefix,
+		method: http.MethodDelete,
+		path:   "/data",
+		query:  url.Values{"prefix": {prefix}},
+	}
+
 	if prefix == "" {
 		r.query = url.Values{"all": {"true"}}
 	}
@@ -139,10 +180,12 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string) (int, kv.Revis
 	if err != nil {
 		return 0, 0, err
 	}
+
 	deleted, err := strconv.Atoi(header.Get(httpwire.DeletedHeader))
 	if err != nil {
 		return 0, 0, r.invalidReply(c, "it has no header "+httpwire.DeletedHeader)
 	}
+
 	revision, err := r.revision(c, header)
 	return deleted, revision, err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -20,8 +21,8 @@ import (
 type LockOptions struct {
 	// Name is the name that others see; "" is the client's ID. It need not be unique.
 	Name string
-	// Limit is how many may hold the lock at a time; 0 is 1. Each session sets its own: it holds the
-	// lock only while no more than that number hold it in all.
+	// Limit is how many may hold the lock at a time; 0 is 1. Each session sets its own: it holds
+	// the lock only while no more than that number hold it in all.
 	Limit int
 	// Data is shown to others beside the name.
 	Data []byte
@@ -65,8 +66,8 @@ func (h *heldSlot) Token() uint64 { return h.token }
 func (h *heldSlot) Name() string { return h.name }
 
 // Context ends when the slot can no longer be relied on: with the session, or with [ErrReleased],
-// [ErrRevoked] or [ErrLost]. It has the values of the context that was passed to Lock or Join. A paused
-// process may notice that too late; only the fencing token protects against that.
+// [ErrRevoked] or [ErrLost]. It has the values of the context that was passed to Lock or Join. A
+// paused process may notice that too late; only the fencing token protects against that.
 func (h *heldSlot) Context() context.Context { return h.ctx }
 
 // Fence implements [kv.Holder], so that a program that also runs a node can pass the lock to
@@ -84,8 +85,8 @@ func (m Member) Fence() (kind, name string, token, first uint64) {
 func (m Member) Position() int { return int(m.position.Load()) }
 
 // Lock waits until the session holds the lock, first come, first served. It blocks until ctx or the
-// session ends, and then leaves nothing in the queue. If the agent cannot be reached, it continues with
-// the client's next address, at the end of the queue.
+// session ends, and then leaves nothing in the queue. If the agent cannot be reached, it continues
+// with the client's next address, at the end of the queue.
 func (s *Session) Lock(ctx context.Context, name string, o LockOptions) (Held, error) {
 	return s.lock(ctx, name, o, false)
 }
@@ -100,49 +101,73 @@ func (s *Session) lock(ctx context.Context, name string, o LockOptions, try bool
 	if try {
 		query.Set("try", "true")
 	}
-	h, err := s.enter(ctx, request{op: "lock", name: name, path: namePath("/locks/", name), query: query, body: o.Data}, o.Name)
+
+	r := request{
+		op:    "lock",
+		name:  name,
+		path:  namePath("/locks/", name),
+		query: query,
+		body:  o.Data,
+	}
+
+	h, err := s.enter(ctx, r, o.Name)
 	return Held{h}, err
 }
 
-// Join joins the group as its last member. It blocks and fails like Lock, but does not wait for others.
+// Join joins the group as its last member. It blocks and fails like Lock, but does not wait for
+// others.
 func (s *Session) Join(ctx context.Context, group string, o JoinOptions) (Member, error) {
-	h, err := s.enter(ctx, request{op: "join", name: group, path: namePath("/groups/", group), query: url.Values{}, body: o.Data}, o.Name)
+	r := request{
+		op:    "join",
+		name:  group,
+		path:  namePath("/groups/", group),
+		query: url.Values{},
+		body:  o.Data,
+	}
+
+	h, err := s.enter(ctx, r, o.Name)
 	return Member{h}, err
 }
 
-// enter takes a slot. Each attempt has a number, with which a later one or takeBack can give up the slot
-// that it may have taken although no reply came.
+// enter takes a slot. Each attempt has a number, with which a later one or takeBack can give up the
+// slot that it may have taken although no reply came.
 func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot, error) {
 	waitCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { cancel(context.Cause(s.ctx)) })()
+
 	r.method, r.wait, r.once = http.MethodPost, true, true
 	if name != "" {
 		r.query.Set("name", name)
 	}
+
 	var lost []string // attempts that may have taken a slot
 	refusals := 0     // in a row
-	for delay := 50 * time.Millisecond; ; delay = min(2*delay, time.Second) {
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
+	for {
 		attempt := format(s.attempts.Add(1))
 		r.query.Set("attempt", attempt)
 		if len(lost) > 0 {
 			r.query.Set("instead", strings.Join(lost, ","))
 		}
+
 		header, _, err := s.c.do(waitCtx, r)
 		if err == nil {
 			return s.newSlot(ctx, r, header)
 		}
-		retry := otherAgentMayHelp(err)
+
+		again := otherAgentMayHelp(err)
 		_, replied := errors.AsType[*ReplyError](err)
-		if replied && retry || outcome.Of(err) == outcome.Unknown {
+		if replied && again || outcome.Of(err) == outcome.Unknown {
 			lost = append(lost, attempt)
 		}
 		if refusals++; !replied || errors.Is(err, ErrClosed) {
 			refusals = 0
 		}
-		if retry && refusals < len(s.c.bases) && wakeup.Sleep(waitCtx, delay) {
+		if again && refusals < len(s.c.bases) && backoff.Sleep(waitCtx) {
 			continue
 		}
+
 		s.takeBack(r, lost)
 		if waitCtx.Err() != nil {
 			err = &outcome.Error{Op: r.op, Name: r.name, Err: context.Cause(waitCtx)}
@@ -157,11 +182,13 @@ func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*
 	if err != nil || token == 0 {
 		return nil, r.invalidReply(s.c, "it has no header "+httpwire.TokenHeader)
 	}
+
 	position, _ := strconv.ParseInt(header.Get(httpwire.PositionHeader), 10, 64)
 	h := &heldSlot{session: s, queue: r.name, path: r.path, name: r.query.Get("name"), token: token}
 	if h.name == "" {
 		h.name = s.c.id
 	}
+
 	h.position.Store(position)
 	h.ctx, h.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(s.ctx, func() { h.cancel(context.Cause(s.ctx)) })
@@ -175,7 +202,12 @@ func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*
 func (s *Session) takeBack(r request, attempts []string) {
 	for _, attempt := range attempts {
 		s.spawn(func() {
-			s.leaveInBackground(request{op: "leave", name: r.name, path: r.path, query: url.Values{"attempt": {attempt}}})
+			s.leaveInBackground(request{
+				op:    "leave",
+				name:  r.name,
+				path:  r.path,
+				query: url.Values{"attempt": {attempt}},
+			})
 		})
 	}
 }
@@ -205,17 +237,20 @@ func (h *heldSlot) follow() {
 			if err != nil {
 				break
 			}
+
 			slot, found := view.Find(h.token)
 			if !found {
 				h.cancel(ErrLost)
 				return
 			}
+
 			if slot.Revoked {
 				h.cancel(ErrRevoked)
 				return
 			}
 			h.position.Store(int64(slot.Position))
 		}
+
 		if !wakeup.Sleep(h.ctx, 200*time.Millisecond) {
 			return
 		}
@@ -224,9 +259,10 @@ func (h *heldSlot) follow() {
 
 func (h *heldSlot) byToken() url.Values { return url.Values{"token": {format(h.token)}} }
 
-// Release ends Context and then releases the lock. It blocks until the change is committed or ctx ends. If
-// the outcome is unknown then, it continues in the background while the session lasts. If the lock was not
-// held any more, the error is ErrLost or that of the session. A second Release returns the first result.
+// Release ends Context and then releases the lock. It blocks until the change is committed or ctx
+// ends. If the outcome is unknown then, it continues in the background while the session lasts. If
+// the lock was not held any more, the error is ErrLost or that of the session. A second Release
+// returns the first result.
 func (h Held) Release(ctx context.Context) error { return h.leave(ctx, "release") }
 
 // Leave leaves the group. It blocks and fails like [Held.Release].
@@ -244,21 +280,26 @@ func (h *heldSlot) leave(ctx context.Context, op string) error {
 			h.leaveErr = r.fail(cause, outcome.NotDone)
 			return
 		}
+
 		maybeDone := false
 		for {
 			h.leaveErr = h.session.leave(ctx, r)
 			if maybeDone && errors.Is(h.leaveErr, ErrLost) { // an earlier attempt was successful
 				h.leaveErr = nil
 			}
+
 			maybeDone = maybeDone || outcome.Of(h.leaveErr) == outcome.Unknown
-			if _, unreachable := errors.AsType[*UnreachableError](h.leaveErr); !unreachable || !wakeup.Sleep(ctx, 100*time.Millisecond) {
+			_, unreachable := errors.AsType[*UnreachableError](h.leaveErr)
+			if !unreachable || !wakeup.Sleep(ctx, 100*time.Millisecond) {
 				break
 			}
 		}
+
 		if !isGone(h.leaveErr) {
 			h.session.spawn(func() { h.session.leaveInBackground(r) })
 			maybeDone = true
 		}
+
 		if maybeDone {
 			h.leaveErr = outcome.AtLeast(h.leaveErr, outcome.Unknown)
 		}
@@ -269,7 +310,13 @@ func (h *heldSlot) leave(ctx context.Context, op string) error {
 // Update replaces the member's data. It blocks until the change is committed or ctx ends.
 func (m Member) Update(ctx context.Context, data []byte) error {
 	_, _, err := m.session.c.do(ctx, request{
-		op: "update", name: m.queue, method: http.MethodPut, path: m.path, query: m.byToken(), body: data, repeatable: true,
+		op:         "update",
+		name:       m.queue,
+		method:     http.MethodPut,
+		path:       m.path,
+		query:      m.byToken(),
+		body:       data,
+		repeatable: true,
 	})
 	return err
 }

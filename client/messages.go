@@ -18,39 +18,46 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// CallOptions are the options of [Client.Request] and [Client.Call]. With the zero value these wait until the peer is
-// connected and has replied.
+// CallOptions are the options of [Client.Request] and [Client.Call]. With the zero value these wait
+// until the peer is connected and has replied.
 type CallOptions struct {
 	// Header is the header of the message.
 	Header transport.Header
 	// FailFast makes the call fail at once if the peer is not connected.
 	FailFast bool
-	// OneWay requests no reply: Request succeeds when a live connection has accepted the message. Call refuses this option.
+	// OneWay requests no reply: Request succeeds when a live connection has accepted the message.
+	// Call refuses this option.
 	OneWay bool
-	// Idempotent allows Call to send the request again, to the next node or through the next agent, if the first one may have
-	// run it, see [transport.Idempotent]. Request refuses this option and the next one.
+	// Idempotent allows Call to send the request again, to the next node or through the next agent,
+	// if the first one may have run it, see [transport.Idempotent]. Request refuses this option and
+	// the next one.
 	Idempotent bool
 	// LeaderOf makes Call ask the leader of this group, see [transport.LeaderOf].
 	LeaderOf string
-	// Nearest makes Call prefer the node that is nearest to the agent, see [transport.Nearest]. Request refuses this option.
+	// Nearest makes Call prefer the node that is nearest to the agent, see [transport.Nearest].
+	// Request refuses this option.
 	Nearest bool
-	// Timeout is how long the agent waits for the peer. 0 means a little less than the context allows, or eight
-	// seconds. The context should allow some seconds more than Timeout, so that the agent can report the cause.
+	// Timeout is how long the agent waits for the peer. 0 means a little less than the context
+	// allows, or eight seconds. The context should allow some seconds more than Timeout, so that
+	// the agent can report the cause.
 	Timeout time.Duration
 }
 
 // Reply is the reply of a peer's handler.
 type Reply struct {
+	// Header is the header of the reply, nil if it has none.
 	Header transport.Header
-	Body   []byte
+	// Body is the body of the reply. The caller owns it.
+	Body []byte
 	// Peer is the name of the node that has replied.
 	Peer string
 	// RoundTrip is the time that the agent waited for the reply.
 	RoundTrip time.Duration
 }
 
-// Request sends a request to the peer through the agent, like kith.Node.Request, and returns the reply. The request is
-// never sent twice. Errors match those of the node's method, such as transport.ErrUnreachable and *transport.RemoteError.
+// Request sends a request to the peer through the agent, like kith.Node.Request, and returns the
+// reply. The request is never sent twice. Errors match those of the node's method, such as
+// transport.ErrUnreachable and *transport.RemoteError.
 func (c *Client) Request(ctx context.Context, peer, subject string, body []byte, o CallOptions) (Reply, error) {
 	r := message("request to "+peer, subject, "/call/"+url.PathEscape(peer)+"/", body, o.Header)
 	if peer == "" || strings.Contains(peer, "/") {
@@ -62,9 +69,10 @@ func (c *Client) Request(ctx context.Context, peer, subject string, body []byte,
 	return c.exchange(ctx, r, o)
 }
 
-// Call calls a function: it sends a request to a node that handles the subject, like kith.Node.Call, and returns the reply.
-// Unless the call is idempotent, the function runs at most once. Errors match those of the node's method, such as
-// transport.ErrNoHandler and *transport.RemoteError.
+// Call calls a function: it sends a request to a node that handles the subject, like
+// kith.Node.Call, and returns the reply. Unless the call is idempotent, the function runs at most
+// once. Errors match those of the node's method, such as transport.ErrNoHandler and
+// *transport.RemoteError.
 func (c *Client) Call(ctx context.Context, subject string, body []byte, o CallOptions) (Reply, error) {
 	r := message("call", subject, "/functions/", body, o.Header)
 	if o.Idempotent {
@@ -82,6 +90,7 @@ func (c *Client) exchange(ctx context.Context, r request, o CallOptions) (Reply,
 			r.query.Set(name, "true")
 		}
 	}
+
 	if o.LeaderOf != "" {
 		r.query.Set("leader-of", o.LeaderOf)
 	}
@@ -89,8 +98,14 @@ func (c *Client) exchange(ctx context.Context, r request, o CallOptions) (Reply,
 	if err != nil {
 		return Reply{}, err
 	}
+
 	ms, _ := strconv.ParseFloat(header.Get(httpwire.RoundTripHeader), 64)
-	return Reply{Header: httpwire.MessageHeaders(header), Body: reply, Peer: header.Get(httpwire.PeerHeader), RoundTrip: time.Duration(ms * float64(time.Millisecond))}, nil
+	return Reply{
+		Header:    httpwire.MessageHeaders(header),
+		Body:      reply,
+		Peer:      header.Get(httpwire.PeerHeader),
+		RoundTrip: time.Duration(ms * float64(time.Millisecond)),
+	}, nil
 }
 
 // Publish publishes a message through the agent, like kith.Node.Publish. It returns the number of
@@ -101,6 +116,7 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, header 
 	if err != nil {
 		return 0, err
 	}
+
 	var p httpwire.Published
 	if err := json.Unmarshal(reply, &p); err != nil {
 		return 0, r.invalidReply(c, err)
@@ -111,9 +127,16 @@ func (c *Client) Publish(ctx context.Context, topic string, body []byte, header 
 // message returns the request that sends a message.
 func message(op, subject, route string, body []byte, header transport.Header) request {
 	r := request{
-		op: op, name: subject, method: http.MethodPost, path: namePath(route, subject), body: body, maxBody: MaxMessage,
-		header: http.Header{}, query: url.Values{},
+		op:      op,
+		name:    subject,
+		method:  http.MethodPost,
+		path:    namePath(route, subject),
+		body:    body,
+		maxBody: MaxMessage,
+		header:  http.Header{},
+		query:   url.Values{},
 	}
+
 	for name, value := range header {
 		r.header.Set(httpwire.HTTPHeader(name), value)
 	}
@@ -125,10 +148,13 @@ func (c *Client) sendMessage(ctx context.Context, r request) (http.Header, []byt
 		return nil, nil, r.fail(fmt.Errorf("%w: it is empty", transport.ErrSubject), outcome.NotDone)
 	}
 	if len(r.body) > MaxMessage {
-		return nil, nil, r.fail(fmt.Errorf("%w: %d bytes, the limit is %d", transport.ErrTooLarge, len(r.body), MaxMessage), outcome.NotDone)
+		err := fmt.Errorf("%w: %d bytes, the limit is %d", transport.ErrTooLarge, len(r.body), MaxMessage)
+		return nil, nil, r.fail(err, outcome.NotDone)
 	}
+
 	header, reply, err := c.do(ctx, r)
-	if e, ok := errors.AsType[*outcome.Error](err); ok && errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, transport.ErrTimedOut) {
+	late := errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, transport.ErrTimedOut)
+	if e, ok := errors.AsType[*outcome.Error](err); ok && late {
 		e.Err = fmt.Errorf("%w: %w", transport.ErrTimedOut, e.Err) // ctx ended before the agent's reply arrived
 	}
 	return header, reply, err
@@ -139,31 +165,39 @@ const (
 	PublicationMessage = "message"
 	// PublicationLag: messages are missing at this position.
 	PublicationLag = "lag"
-	// PublicationReady: all reachable peers know of the subscription, so that every later message arrives.
+	// PublicationReady: all reachable peers know of the subscription, so that every later message
+	// arrives.
 	PublicationReady = "ready"
 )
 
 // Publication is one event of the stream of /subscribe, which is named after its Kind.
 type Publication struct {
+	// Kind is [PublicationMessage], [PublicationLag] or [PublicationReady].
 	Kind string `json:"kind"`
 	// Peer is the publisher. Of a lag it is "" if this stream was read too slowly.
-	Peer   string           `json:"peer,omitempty"`
-	Topic  string           `json:"topic,omitempty"`
+	Peer string `json:"peer,omitempty"`
+	// Topic is the topic of a message.
+	Topic string `json:"topic,omitempty"`
+	// Header is the header of a message.
 	Header transport.Header `json:"header,omitempty"`
-	Body   *Value           `json:"body,omitempty"` // of a message
+	// Body is the body of a message, nil for other kinds.
+	Body *Value `json:"body,omitempty"`
 	// Lost is the number of missing messages, 0 if it is unknown.
 	Lost uint64 `json:"lost,omitempty"`
 }
 
-// Subscribe returns the messages that any node publishes under topics with the prefix. The first event is a
-// PublicationReady; no later message is missed without a PublicationLag. It ends like [Client.WatchNodes].
+// Subscribe returns the messages that any node publishes under topics with the prefix. The first
+// event is a PublicationReady; no later message is missed without a PublicationLag. It ends like
+// [Client.WatchNodes].
 func (c *Client) Subscribe(ctx context.Context, prefix string) iter.Seq2[Publication, error] {
 	r := request{op: "subscribe", name: prefix, path: "/subscribe"}
 	if prefix != "" {
 		r.path = namePath("/subscribe/", prefix)
 	}
+
 	return readStream(ctx, c, r, func(_, data string) (event Publication, known bool, err error) {
 		err = json.Unmarshal([]byte(data), &event)
-		return event, event.Kind == PublicationMessage || event.Kind == PublicationLag || event.Kind == PublicationReady, err
+		known = event.Kind == PublicationMessage || event.Kind == PublicationLag || event.Kind == PublicationReady
+		return event, known, err
 	})
 }

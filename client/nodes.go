@@ -23,8 +23,10 @@ const (
 
 // Nodes is the reply to GET /nodes: the listed peers merged with the members that gossip knows.
 type Nodes struct {
+	// Cluster is the name of the cluster.
 	Cluster string `json:"cluster"`
-	Self    string `json:"self"` // the name of the node that answers
+	// Self is the name of the node that answers.
+	Self string `json:"self"`
 	// PeersError is why the newest content of the peers file is not in force, "" if it is.
 	PeersError string `json:"peers_error,omitempty"`
 	// Nodes are sorted by PID, those without one last, then by name.
@@ -34,12 +36,15 @@ type Nodes struct {
 // NodeInfo is a member of the cluster, a listed peer, or both.
 type NodeInfo struct {
 	// PID is what the node claims; before it was seen, what the list says.
-	PID     uint32 `json:"pid"`
-	Name    string `json:"name"`
-	Address string `json:"address"` // the control address, host:port
+	PID uint32 `json:"pid"`
+	// Name is the node's name.
+	Name string `json:"name"`
+	// Address is the address of the control port, host:port.
+	Address string `json:"address"`
 	// Status is alive, leaving, left, failed or absent.
 	Status string `json:"status"`
-	Self   bool   `json:"self"`
+	// Self marks the node that answers.
+	Self bool `json:"self"`
 	// InPeersFile is whether the list of peers has the node. FilePID and FileAddress are
 	// those of the list where the node has others.
 	InPeersFile bool   `json:"in_peers_file"`
@@ -47,15 +52,17 @@ type NodeInfo struct {
 	FileAddress string `json:"file_address,omitempty"`
 	// Incarnation differs between one start of the node and the next.
 	Incarnation kithtype.Incarnation `json:"incarnation,omitzero"`
-	Version     string               `json:"version,omitempty"`
+	// Version is the release of kith that the node runs, "" if unknown.
+	Version string `json:"version,omitempty"`
 	// RTT is an estimate of the round trip from the answering node, 0 without one.
 	RTT Millis `json:"rtt_ms,omitzero"`
 	// Unreachable: the last attempt of the answering node to reach it failed, for Reason.
 	Unreachable bool   `json:"unreachable"`
 	Reason      string `json:"reason,omitempty"`
 	// Since is when the answering node learned Status.
-	Since time.Time         `json:"since,omitzero"`
-	Tags  map[string]string `json:"tags,omitempty"`
+	Since time.Time `json:"since,omitzero"`
+	// Tags are the node's own labels.
+	Tags map[string]string `json:"tags,omitempty"`
 }
 
 // Missing reports whether n is a listed peer that is not alive.
@@ -77,10 +84,13 @@ type NodesEvent struct {
 type NodeChange struct {
 	// Kind is a word of membership.ChangeKind, such as "joined" or "failed", or one of
 	// [ListAdded], [ListRemoved] and [ListChanged].
-	Kind string    `json:"kind"`
-	Name string    `json:"name"`
-	Time time.Time `json:"time"` // by the clock of the answering node
-	// PID, Address, Status, Since and Reason are those after the change, Previous is the status before it.
+	Kind string `json:"kind"`
+	// Name is the node's name.
+	Name string `json:"name"`
+	// Time is when the change was noticed, by the clock of the answering node.
+	Time time.Time `json:"time"`
+	// PID, Address, Status, Since and Reason are those after the change, Previous is the status
+	// before it.
 	PID      uint32    `json:"pid,omitempty"`
 	Address  string    `json:"address,omitempty"`
 	Status   string    `json:"status,omitempty"`
@@ -97,9 +107,9 @@ func (c *Client) Nodes(ctx context.Context) (nodes Nodes, err error) {
 	return nodes, err
 }
 
-// WatchNodes returns the nodes of the cluster, and again after every change. It ends with ctx, or with an
-// error: [ErrStreamEnded] if the server has ended the stream, an [*UnreachableError] if no agent replied or
-// the connection was lost, or a [*ReplyError].
+// WatchNodes returns the nodes of the cluster, and again after every change. It ends with ctx, or
+// with an error: [ErrStreamEnded] if the server has ended the stream, an [*UnreachableError] if no
+// agent replied or the connection was lost, or a [*ReplyError].
 func (c *Client) WatchNodes(ctx context.Context) iter.Seq2[NodesEvent, error] {
 	return readStream(ctx, c, request{op: "watch nodes", path: "/nodes"}, decodeNodes)
 }

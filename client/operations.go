@@ -17,17 +17,25 @@ func (c *Client) Limits(ctx context.Context) (limits kithtype.Limits, err error)
 	return limits, err
 }
 
-// SetLimits changes the limits that are named in changes, as in the JSON form of [kithtype.Limits], and returns all
-// limits. 0 restores a default. For an unknown name or a value out of range the error is [kv.ErrInvalid].
+// SetLimits changes the limits that are named in changes, as in the JSON form of [kithtype.Limits],
+// and returns all limits. 0 restores a default. For an unknown name or a value out of range the
+// error is [kv.ErrInvalid].
 func (c *Client) SetLimits(ctx context.Context, changes map[string]uint64) (limits kithtype.Limits, err error) {
 	body, err := json.Marshal(changes)
 	if err == nil {
-		_, err = c.decode(ctx, request{op: "set limits", method: http.MethodPut, path: "/limits", body: body}, &limits)
+		r := request{
+			op:     "set limits",
+			method: http.MethodPut,
+			path:   "/limits",
+			body:   body,
+		}
+		_, err = c.decode(ctx, r, &limits)
 	}
 	return limits, err
 }
 
-// Backup writes a copy of the replicated state to w, as kith.Node.Backup does. It blocks until the copy is complete or ctx ends.
+// Backup writes a copy of the replicated state to w, as kith.Node.Backup does. It blocks until the
+// copy is complete or ctx ends.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -36,6 +44,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	defer resp.Body.Close()
+
 	if _, err := io.Copy(w, resp.Body); err != nil {
 		return fmt.Errorf("httpapi: the backup from %s is incomplete: %w", c.URL(), causeOr(ctx, err))
 	}
@@ -44,14 +53,22 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 
 // Leader is the reply to POST /leader.
 type Leader struct {
-	Leader string `json:"leader"` // name, "" if there is none
+	// Leader is the name of the leader, "" if there is none.
+	Leader string `json:"leader"`
 }
 
-// TransferLeader makes the voter with this name the leader, or any other one if name is "", and returns the name of the leader. See
-// kith.Node.TransferLeader.
+// TransferLeader makes the voter with this name the leader, or any other one if name is "", and
+// returns the name of the leader. See kith.Node.TransferLeader.
 func (c *Client) TransferLeader(ctx context.Context, name string) (leader string, err error) {
 	var now Leader
-	r := request{op: "transfer leadership", name: name, method: http.MethodPost, path: "/leader", repeatable: name != ""}
+	r := request{
+		op:         "transfer leadership",
+		name:       name,
+		method:     http.MethodPost,
+		path:       "/leader",
+		repeatable: name != "",
+	}
+
 	if name != "" {
 		r.query = url.Values{"name": {name}}
 	}

@@ -17,13 +17,15 @@ import (
 // object with the fields of both: {"path": …, "info": {…}, "replicas": […]}.
 type Peers struct {
 	PeersSource
+	// List is the list of peers.
 	List *peers.Peers
 }
 
 // PeersSource says where a list of peers comes from.
 type PeersSource struct {
 	// Path is the file that the list was read from, "" if there is none.
-	Path   string    `json:"path"`
+	Path string `json:"path"`
+	// Loaded is when the list took effect.
 	Loaded time.Time `json:"loaded,omitzero"`
 	// Error is why newer content of the file is not in force.
 	Error string `json:"error,omitempty"`
@@ -34,15 +36,24 @@ type PeersSource struct {
 // Sync is the state of the server that the list of peers comes from. Its fields mean the same as
 // those of [peers.SyncState].
 type Sync struct {
-	URL         string    `json:"url"`
-	Path        string    `json:"path,omitempty"`
-	Peers       int       `json:"peers"`
-	AgeS        float64   `json:"age_s"` // of the list
+	// URL is the address of the server, without user, password and query.
+	URL string `json:"url"`
+	// Path is the copy on disk, "" without one.
+	Path string `json:"path,omitempty"`
+	// Peers is the number of peers in the list.
+	Peers int `json:"peers"`
+	// AgeS is the age of the list in seconds.
+	AgeS float64 `json:"age_s"`
+	// LastAttempt is when the server was last asked.
 	LastAttempt time.Time `json:"last_attempt,omitzero"`
+	// LastSuccess is when it last delivered a valid list.
 	LastSuccess time.Time `json:"last_success,omitzero"`
-	Failures    int       `json:"failures"` // since the last success
-	LastError   string    `json:"last_error,omitempty"`
-	SaveError   string    `json:"save_error,omitempty"`
+	// Failures counts the failures since then.
+	Failures int `json:"failures"`
+	// LastError is why the last attempt failed, "" if it succeeded.
+	LastError string `json:"last_error,omitempty"`
+	// SaveError is why the copy on disk could not be written, "" if it was.
+	SaveError string `json:"save_error,omitempty"`
 }
 
 // sourceNames are the names of PeersSource in JSON. They take precedence over those of the list.
@@ -56,6 +67,7 @@ func (p Peers) MarshalJSON() ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	for _, name := range sourceNames {
 		delete(all, name)
 	}
@@ -64,6 +76,7 @@ func (p Peers) MarshalJSON() ([]byte, error) {
 			all[name] = json.RawMessage(empty)
 		}
 	}
+
 	maps.DeleteFunc(all, func(_ string, v json.RawMessage) bool { return string(v) == "null" })
 	if err := httpwire.Convert(p.PeersSource, &all); err != nil {
 		return nil, err
@@ -78,6 +91,7 @@ func (p *Peers) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &p.PeersSource); err != nil {
 		return err
 	}
+
 	if err := json.Unmarshal(data, &all); err != nil {
 		return err
 	}
@@ -93,47 +107,78 @@ func (c *Client) Peers(ctx context.Context) (list Peers, err error) {
 	return list, err
 }
 
-// AgreedPeers returns the list that the cluster has agreed on, with all edits that were made before. It needs a majority of the voters.
+// AgreedPeers returns the list that the cluster has agreed on, with all edits that were made
+// before. It needs a majority of the voters.
 func (c *Client) AgreedPeers(ctx context.Context) (list Peers, err error) {
-	_, err = c.decode(ctx, request{op: "get agreed peers", path: "/peers", query: url.Values{"agreed": {"true"}}}, &list)
+	r := request{
+		op:    "get agreed peers",
+		path:  "/peers",
+		query: url.Values{"agreed": {"true"}},
+	}
+	_, err = c.decode(ctx, r, &list)
 	return list, err
 }
 
-// SetPeer replaces the peer called name with p in the list of the whole cluster, or adds p if that is its name, and returns the list; see
-// kith.Node.EditPeers. A node with another name gets the vote of the former one when it has caught up.
+// SetPeer replaces the peer called name with p in the list of the whole cluster, or adds p if that
+// is its name, and returns the list; see kith.Node.EditPeers. A node with another name gets the
+// vote of the former one when it has caught up.
 func (c *Client) SetPeer(ctx context.Context, name string, p *peers.Peer) (list Peers, err error) {
 	body, err := json.Marshal(p)
 	if err != nil {
 		return list, fmt.Errorf("httpapi: %w", err)
 	}
-	_, err = c.decode(ctx, request{op: "set peer", name: p.Name, method: http.MethodPut, path: namePath("/peers/", name), body: body, repeatable: true}, &list)
+
+	r := request{
+		op:         "set peer",
+		name:       p.Name,
+		method:     http.MethodPut,
+		path:       namePath("/peers/", name),
+		body:       body,
+		repeatable: true,
+	}
+
+	_, err = c.decode(ctx, r, &list)
 	return list, err
 }
 
-// RemovePeer removes a peer from the list of the whole cluster, if it is there, and returns the list; see kith.Node.EditPeers.
+// RemovePeer removes a peer from the list of the whole cluster, if it is there, and returns the
+// list; see kith.Node.EditPeers.
 func (c *Client) RemovePeer(ctx context.Context, name string) (list Peers, err error) {
-	_, err = c.decode(ctx, request{op: "remove peer", name: name, method: http.MethodDelete, path: namePath("/peers/", name), repeatable: true}, &list)
+	r := request{
+		op:         "remove peer",
+		name:       name,
+		method:     http.MethodDelete,
+		path:       namePath("/peers/", name),
+		repeatable: true,
+	}
+
+	_, err = c.decode(ctx, r, &list)
 	return list, err
 }
 
 // Explanation is the reply to GET /explain.
 type Explanation struct {
+	// Peers are sorted by PID.
 	Peers []PeerExplanation `json:"peers"`
 	// Conflicts are edits of this node's peers file that were not applied.
 	Conflicts []string `json:"conflicts"`
-	// Leader is the name of the leader, "" if there is none. Pending says what the leader waits for; other nodes do not know that.
+	// Leader is the name of the leader, "" if there is none. Pending says what the leader waits
+	// for; other nodes do not know that.
 	Leader  string   `json:"leader"`
 	Pending []string `json:"pending"`
 }
 
 // PeerExplanation compares what the peers lists, gossip and consensus know about one peer.
 type PeerExplanation struct {
+	// Name is the peer's name.
 	Name string `json:"name"`
-	PID  uint32 `json:"pid"`
-	// Address is that of the control port: in the list or, for a node that is not listed, as gossip sees it.
+	// PID is the peer's precedence ID.
+	PID uint32 `json:"pid"`
+	// Address is that of the control port: in the list or, for a node that is not listed, as gossip
+	// sees it.
 	Address string `json:"address"`
-	// Agreed reports whether the list of the whole cluster has the peer, InFile whether this node's own list does: its peers file, or
-	// Config.Peers.
+	// Agreed reports whether the list of the whole cluster has the peer, InFile whether this node's
+	// own list does: its peers file, or Config.Peers.
 	Agreed bool `json:"agreed"`
 	InFile bool `json:"in_file"`
 	// Gossip is the status that gossip reports, "" for a peer that it has never seen.
@@ -144,7 +189,8 @@ type PeerExplanation struct {
 	Differences []string `json:"differences,omitempty"`
 }
 
-// ExplainPeers returns what the agent knows about each peer: the listed ones, and others that gossip or consensus know.
+// ExplainPeers returns what the agent knows about each peer: the listed ones, and others that
+// gossip or consensus know.
 func (c *Client) ExplainPeers(ctx context.Context) (e Explanation, err error) {
 	_, err = c.decode(ctx, request{op: "explain peers", path: "/explain"}, &e)
 	return e, err

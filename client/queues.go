@@ -16,6 +16,7 @@ import (
 // Queue is a lock or a group with its holders, waiters or members: the reply to GET
 // /locks/{key} and /groups/{group} with explain=true, and the event of their streams.
 type Queue struct {
+	// Name is the name of the lock or group.
 	Name string `json:"name"`
 	// Limit is how many slots hold at a time; 0 if all do, and in an empty queue.
 	Limit int `json:"limit"`
@@ -34,8 +35,10 @@ type Queue struct {
 
 // Slot is one position in a [Queue].
 type Slot struct {
-	Position int    `json:"position"` // 0 is the head
-	Name     string `json:"name"`
+	// Position is the position in the queue; 0 is the head.
+	Position int `json:"position"`
+	// Name is the name that the holder or member has given; it need not be unique.
+	Name string `json:"name"`
 	// Node is the node that holds the slot, or that opened the session of Client. Client is
 	// "" for slots of the node itself.
 	Node   string `json:"node,omitempty"`
@@ -44,9 +47,10 @@ type Slot struct {
 	Token uint64 `json:"token"`
 	// Session is the session that the slot ends with.
 	Session uint64 `json:"session"`
-	Data    Value  `json:"data,omitempty"`
-	// DataOmitted: the slot has data, which was left out because the request did not ask for it, or the slots before it have too much. A
-	// request with its token returns it.
+	// Data is the data that it has published.
+	Data Value `json:"data,omitempty"`
+	// DataOmitted: the slot has data, which was left out because the request did not ask for it, or
+	// the slots before it have too much. A request with its token returns it.
 	DataOmitted bool `json:"data_omitted,omitempty"`
 	// Age is the time since the slot was taken.
 	Age Millis `json:"age_ms"`
@@ -75,10 +79,17 @@ func (c *Client) Owners(ctx context.Context, lock string) ([]string, kv.Revision
 	return c.slotNames(ctx, request{op: "owners", name: lock, path: namePath("/locks/", lock)})
 }
 
-// Members returns the names of the first members of the group, up to limit, with "*" for the client's
-// own, and the revision for [Client.WaitChange]. The first member leads. Limit 0 returns all.
+// Members returns the names of the first members of the group, up to limit, with "*" for the
+// client's own, and the revision for [Client.WaitChange]. The first member leads. Limit 0 returns
+// all.
 func (c *Client) Members(ctx context.Context, group string, limit int) ([]string, kv.Revision, error) {
-	return c.slotNames(ctx, request{op: "members", name: group, path: namePath("/groups/", group), query: limitQuery(limit)})
+	r := request{
+		op:    "members",
+		name:  group,
+		path:  namePath("/groups/", group),
+		query: limitQuery(limit),
+	}
+	return c.slotNames(ctx, r)
 }
 
 func limitQuery(limit int) url.Values { return url.Values{"limit": {strconv.Itoa(max(limit, 0))}} }
@@ -102,12 +113,18 @@ func (c *Client) ExplainGroup(ctx context.Context, group string) (Queue, error) 
 }
 
 func (c *Client) explain(ctx context.Context, path, name string) (queue Queue, err error) {
-	_, err = c.decode(ctx, request{op: "explain", name: name, path: path, query: url.Values{"explain": {"true"}, "data": {"true"}}}, &queue)
+	r := request{
+		op:    "explain",
+		name:  name,
+		path:  path,
+		query: url.Values{"explain": {"true"}, "data": {"true"}},
+	}
+	_, err = c.decode(ctx, r, &queue)
 	return queue, err
 }
 
-// WatchLock returns the holders and waiters of the lock, and again after every change. A slow reader
-// misses states, but not the last one. It ends like [Client.WatchNodes].
+// WatchLock returns the holders and waiters of the lock, and again after every change. A slow
+// reader misses states, but not the last one. It ends like [Client.WatchNodes].
 func (c *Client) WatchLock(ctx context.Context, lock string) iter.Seq2[Queue, error] {
 	return c.watchQueue(ctx, namePath("/locks/", lock), url.Values{})
 }
@@ -119,7 +136,13 @@ func (c *Client) WatchGroup(ctx context.Context, group string, limit int) iter.S
 }
 
 func (c *Client) watchQueue(ctx context.Context, path string, query url.Values) iter.Seq2[Queue, error] {
-	return readStream(ctx, c, request{op: "watch", path: path, query: query}, func(event, data string) (queue Queue, known bool, err error) {
+	r := request{
+		op:    "watch",
+		path:  path,
+		query: query,
+	}
+
+	return readStream(ctx, c, r, func(event, data string) (queue Queue, known bool, err error) {
 		if event != httpwire.EventView {
 			return queue, false, nil
 		}
@@ -127,8 +150,8 @@ func (c *Client) watchQueue(ctx context.Context, path string, query url.Values) 
 	})
 }
 
-// RevokeLock asks the holder with this token to release the lock, and does not wait for that. A waiter
-// is removed at once. If no holder or waiter has the token, the error is [ErrLost].
+// RevokeLock asks the holder with this token to release the lock, and does not wait for that. A
+// waiter is removed at once. If no holder or waiter has the token, the error is [ErrLost].
 func (c *Client) RevokeLock(ctx context.Context, lock string, token uint64) error {
 	return c.revoke(ctx, namePath("/locks/", lock), lock, token)
 }
@@ -139,6 +162,14 @@ func (c *Client) RevokeGroup(ctx context.Context, group string, token uint64) er
 }
 
 func (c *Client) revoke(ctx context.Context, path, name string, token uint64) error {
-	_, _, err := c.do(ctx, request{op: "revoke", name: name, method: http.MethodDelete, path: path, query: url.Values{"break": {"true"}, "token": {format(token)}}})
+	r := request{
+		op:     "revoke",
+		name:   name,
+		method: http.MethodDelete,
+		path:   path,
+		query:  url.Values{"break": {"true"}, "token": {format(token)}},
+	}
+
+	_, _, err := c.do(ctx, r)
 	return err
 }

@@ -30,12 +30,10 @@ type problem struct {
 	Holder *Slot `json:"holder,omitempty"` // of a lock that others hold
 }
 
-const (
-	// leastShare is the least time that one of several agents has for its reply.
-	leastShare = 500 * time.Millisecond
-)
+// leastShare is the least time that one of several agents has for its reply.
+const leastShare = 500 * time.Millisecond
 
-// request is a request of a client.
+// request describes a request, for whichever agent gets it.
 type request struct {
 	op, name string      // for errors
 	method   string      // "" is GET
@@ -46,7 +44,7 @@ type request struct {
 	maxBody  int          // 0 is MaxValue
 	wanted   kv.Condition // of a write, for errors
 
-	timeout    time.Duration // how long the agent may take; 0: as long as the context allows, or httpwire.ClusterTimeout
+	timeout    time.Duration // how long the agent may take; 0: see patience
 	wait       bool          // the reply may take as long as the context allows
 	stream     bool          // the reply is a stream of events
 	repeatable bool          // a change that may be made twice
@@ -74,6 +72,7 @@ func (c *Client) do(ctx context.Context, r request) (http.Header, []byte, error)
 		return nil, nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, httpwire.MaxReply))
 	if err != nil {
 		err = fmt.Errorf("httpapi: reading the reply of %s%s: %w", c.URL(), r.path, causeOr(ctx, err))
@@ -111,15 +110,19 @@ func (r *request) revision(c *Client, header http.Header) (kv.Revision, error) {
 	return kv.Revision(n), nil
 }
 
-// open sends a request to one agent after the other, until one replies. ctx must end after the response was read.
+// open sends a request to one agent after the other, until one replies. ctx must end after the
+// response was read.
 func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
 	if strings.HasSuffix(r.path, "/") { // without a name, a request is about all keys
 		return nil, r.fail(fmt.Errorf("%w: the name is empty", kv.ErrInvalid), outcome.NotDone)
 	}
+
 	// An agent closes the connection if the body is too large, and then the outcome is unknown.
 	if limit := cmp.Or(r.maxBody, MaxValue); len(r.body) > limit {
-		return nil, r.fail(fmt.Errorf("%w: %d bytes, the limit is %d", kv.ErrTooLarge, len(r.body), limit), outcome.NotDone)
+		err := fmt.Errorf("%w: %d bytes, the limit is %d", kv.ErrTooLarge, len(r.body), limit)
+		return nil, r.fail(err, outcome.NotDone)
 	}
+
 	maybeDone := false
 	for left := len(c.bases); ; left-- {
 		current := c.current.Load()
@@ -130,6 +133,7 @@ func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
 		if maybeDone = maybeDone || outcome.Of(err) == outcome.Unknown; maybeDone {
 			err.Outcome = outcome.Unknown
 		}
+
 		if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() == nil && !otherAgentMayHelp(err) {
 			return nil, err
 		}
@@ -145,10 +149,12 @@ func otherAgentMayHelp(err error) bool {
 	if _, ok := errors.AsType[*UnreachableError](err); ok {
 		return true
 	}
+
 	e, ok := errors.AsType[*ReplyError](err)
 	if !ok || errors.Is(err, ErrSessionEnded) {
 		return false
 	}
+
 	switch e.Code {
 	case http.StatusServiceUnavailable:
 		return true
@@ -165,6 +171,7 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 		_, ends := ctx.Deadline()
 		timeout, limited = patience(ctx), limited || ends
 	}
+
 	header, query := http.Header{}, url.Values{}
 	maps.Copy(header, r.header)
 	maps.Copy(query, r.query)
@@ -175,11 +182,13 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 			timeout = share
 		}
 	}
+
 	if r.stream {
 		header.Set("Accept", "text/event-stream")
 	} else if limited {
 		query.Set("timeout", strconv.FormatInt(max(1, timeout.Milliseconds()), 10))
 	}
+
 	if c.token != "" {
 		header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -194,32 +203,43 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 	replyCtx, cancel := context.WithCancelCause(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
 	}))
+
 	most := timeout + timeout/4
 	if r.timeout > 0 { // it may be short, and is not for the way to the agent
 		most = timeout + max(timeout, httpwire.ClusterTimeout)/4
 	}
+
 	if deadline, ok := ctx.Deadline(); r.wait || ok && time.Until(deadline) <= most {
 		most = math.MaxInt64 // ctx ends the request
 	}
-	defer time.AfterFunc(most, func() { cancel(fmt.Errorf("no reply within %v", most.Round(time.Millisecond))) }).Stop()
-	req, err := http.NewRequestWithContext(replyCtx, r.method, requestURL(base)+r.path+"?"+query.Encode(), bytes.NewReader(r.body))
+	timer := time.AfterFunc(most, func() {
+		cancel(fmt.Errorf("no reply within %v", most.Round(time.Millisecond)))
+	})
+	defer timer.Stop()
+
+	target := requestURL(base) + r.path + "?" + query.Encode()
+	req, err := http.NewRequestWithContext(replyCtx, r.method, target, bytes.NewReader(r.body))
 	if err != nil {
 		cancel(nil)
 		return nil, &outcome.Error{Op: r.op, Name: r.name, Err: err}
 	}
+
 	req.Header = header
 	if strings.HasPrefix(base, socketScheme) {
 		req.Host = "localhost"
 	}
+
 	resp, err := c.http.Do(req)
 	if err == nil && resp.StatusCode == http.StatusOK {
 		return resp, nil // replyCtx ends with ctx
 	}
 	defer cancel(nil)
+
 	if err == nil {
 		defer resp.Body.Close()
 		return nil, r.refused(base+r.path, resp)
 	}
+
 	failed := &outcome.Error{Op: r.op, Name: r.name}
 	if sent.Load() {
 		failed.Outcome = r.lost()
@@ -228,6 +248,7 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 		failed.Err = fmt.Errorf("httpapi: waiting for %s: %w", base, context.Cause(ctx))
 		return nil, failed
 	}
+
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err // without the address
 	}
@@ -236,8 +257,8 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 	return nil, failed
 }
 
-// patience is how long agents may take for a request without a timeout of its own: a little less than ctx allows, so that they
-// reply in time and name the cause.
+// patience is how long agents may take for a request without a timeout of its own: a little less
+// than ctx allows, so that they reply in time and name the cause.
 func patience(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -263,16 +284,19 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 	if resp.StatusCode >= http.StatusInternalServerError {
 		failed.Outcome = r.lost()
 	}
+
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	var p problem
 	if json.Unmarshal(text, &p) != nil || p.Error == "" { // not of this API
 		p.Error, _, _ = strings.Cut(strings.TrimSpace(string(text)), "\n")
 	}
+
 	for o := outcome.NotDone; o <= outcome.Done; o++ {
 		if p.Outcome == o.String() {
 			failed.Outcome = o
 		}
 	}
+
 	switch {
 	case p.Holder != nil:
 		failed.Err = &HeldError{Lock: r.name, Holder: *p.Holder}
@@ -282,7 +306,13 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 		actual, _ := strconv.ParseUint(resp.Header.Get(httpwire.RevisionHeader), 10, 64)
 		failed.Err = &kv.ConflictError{Key: r.name, Wanted: r.wanted, Actual: kv.Revision(actual)}
 	default:
-		failed.Err = &ReplyError{URL: address, Code: resp.StatusCode, Message: p.Error, Err: httpwire.DecodeError(p.Reason), reason: p.Reason}
+		failed.Err = &ReplyError{
+			URL:     address,
+			Code:    resp.StatusCode,
+			Message: p.Error,
+			Err:     httpwire.DecodeError(p.Reason),
+			reason:  p.Reason,
+		}
 	}
 	return failed
 }

@@ -18,14 +18,17 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// SessionInfo is a session of a client: the reply to POST /sessions/{client}, and an element of GET /sessions.
+// SessionInfo is a session of a client: the reply to POST /sessions/{client}, and an element of GET
+// /sessions.
 type SessionInfo struct {
 	// Session is its ID, the revision at which it was opened.
 	Session uint64 `json:"session"`
-	Client  string `json:"client"`
+	// Client is the client's ID, or the address of its connection.
+	Client string `json:"client"`
 	// TTL is how long it lasts without a renewal.
 	TTL Millis `json:"ttl_ms"`
-	// Node is the agent that renews it while the client's connections are open, "" if the client renews it.
+	// Node is the agent that renews it while the client's connections are open, "" if the client
+	// renews it.
 	Node string `json:"node,omitempty"`
 }
 
@@ -46,24 +49,25 @@ const (
 type SessionOptions struct {
 	// ID identifies the client. Programs with the same ID share a session. "" is a random ID.
 	ID string
-	// TTL is the time without a renewal after which the cluster ends the session. It must be more than
-	// twice Grace. With a shorter one others take over sooner, but a slow cluster is more likely to end
-	// the session without need. An existing session keeps its TTL.
+	// TTL is the time without a renewal after which the cluster ends the session. It must be more
+	// than twice Grace. With a shorter one others take over sooner, but a slow cluster is more
+	// likely to end the session without need. An existing session keeps its TTL.
 	TTL time.Duration
-	// Grace is how long before the end of the session its Context ends: the time to stop what depends on a lock.
+	// Grace is how long before the end of the session its Context ends: the time to stop what
+	// depends on a lock.
 	Grace time.Duration
 
-	// OnRenewed is nil or a func(deadline time.Duration). It is called with [Session.Deadline] after
-	// the session was opened and after each renewal, from one goroutine at a time, and must not
-	// block. The field is not of a func type so that options stay comparable.
+	// OnRenewed is nil or a func(deadline time.Duration). It is called with [Session.Deadline]
+	// after the session was opened and after each renewal, from one goroutine at a time, and must
+	// not block. The field is not of a func type so that options stay comparable.
 	//
 	// Deprecated: Use [Session.Renewed].
 	OnRenewed any
 }
 
-// Session is a session of this program with the cluster. What it holds stays until the session ends, and
-// Context ends before the cluster gives anything to others (docs/safety.md, S11). A goroutine renews the
-// session. Methods are safe for concurrent use.
+// Session is a session of this program with the cluster. What it holds stays until the session
+// ends, and Context ends before the cluster gives anything to others (docs/safety.md, S11). A
+// goroutine renews the session. Methods are safe for concurrent use.
 type Session struct {
 	c          *Client // sends the ID and the number of the session
 	ttl, grace time.Duration
@@ -99,8 +103,9 @@ func (o SessionOptions) check() (onRenewed func(time.Duration), err error) {
 	return onRenewed, nil
 }
 
-// Session opens a session, or continues the one that a client with this ID has. It blocks until the change
-// is committed or ctx ends. The session has the values of ctx, and lasts until Close or until it is lost.
+// Session opens a session, or continues the one that a client with this ID has. It blocks until the
+// change is committed or ctx ends. The session has the values of ctx, and lasts until Close or
+// until it is lost.
 func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error) {
 	o.ID = cmp.Or(o.ID, rand.Text())
 	o.TTL, o.Grace = cmp.Or(o.TTL, DefaultSessionTTL), cmp.Or(o.Grace, DefaultSessionGrace)
@@ -120,8 +125,14 @@ func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error
 	}
 	if s.Left() <= 0 {
 		s.cancel(ErrSessionEnded)
-		return nil, &outcome.Error{Op: op, Name: o.ID, Outcome: outcome.Done, Err: fmt.Errorf("%w: opening it took longer than its TTL, %v", ErrSessionEnded, o.TTL)}
+		return nil, &outcome.Error{
+			Op:      op,
+			Name:    o.ID,
+			Outcome: outcome.Done,
+			Err:     fmt.Errorf("%w: opening it took longer than its TTL, %v", ErrSessionEnded, o.TTL),
+		}
 	}
+
 	s.wg.Go(s.renewAll)
 	s.wg.Go(s.watchDeadline)
 	return s, nil
@@ -136,8 +147,8 @@ func (s *Session) Number() uint64 { return s.c.session }
 // Client returns a client whose requests belong to the session, so that lists mark its slots.
 func (s *Session) Client() *Client { return s.c }
 
-// Context ends when the session can no longer be relied on: with ErrSessionEnded if it was lost, and
-// with ErrClosed after Close.
+// Context ends when the session can no longer be relied on: with ErrSessionEnded if it was lost,
+// and with ErrClosed after Close.
 func (s *Session) Context() context.Context { return s.ctx }
 
 // Deadline returns when Context ends unless the session is renewed. On Linux it is a reading of
@@ -155,9 +166,14 @@ func (s *Session) Renewed() <-chan struct{} { return *s.renewed.Load() }
 // renew opens the session, or renews it, and moves the deadline.
 func (s *Session) renew(ctx context.Context, op string) error {
 	r := request{
-		op: op, name: s.c.id, method: http.MethodPost, path: namePath("/sessions/", s.c.id), repeatable: true,
-		query: url.Values{"ttl": {strconv.FormatInt(s.ttl.Milliseconds(), 10)}},
+		op:         op,
+		name:       s.c.id,
+		method:     http.MethodPost,
+		path:       namePath("/sessions/", s.c.id),
+		repeatable: true,
+		query:      url.Values{"ttl": {strconv.FormatInt(s.ttl.Milliseconds(), 10)}},
 	}
+
 	sent := s.c.clock()
 	var info SessionInfo
 	if _, err := s.c.decode(ctx, r, &info); err != nil {
@@ -169,10 +185,12 @@ func (s *Session) renew(ctx context.Context, op string) error {
 	if s.c.session == 0 {
 		s.c.session, s.ttl = info.Session, time.Duration(info.TTL)
 	}
+
 	if info.Session != s.c.session {
 		return r.fail(fmt.Errorf("%w: the client has opened another", ErrSessionEnded), outcome.NotDone)
 	}
-	// The cluster counts from when it received the renewal, by a clock that may be 1 % faster (S11).
+	// The cluster counts from when it received the renewal, by a clock that may be 1 % faster
+	// (S11).
 	s.deadline.Store(int64(sent + s.ttl - s.ttl/100 - s.grace))
 
 	close(*s.renewed.Swap(new(make(chan struct{}))))
@@ -192,6 +210,7 @@ func (s *Session) renewAll() {
 		if errors.Is(err, ErrSessionEnded) {
 			s.cancel(err)
 		}
+
 		delay = interval
 		if err != nil {
 			delay = interval / 4
@@ -199,8 +218,8 @@ func (s *Session) renewAll() {
 	}
 }
 
-// watchDeadline ends the session's context at the deadline. Timers are late after a suspend, so it looks at
-// the clock every 250 ms.
+// watchDeadline ends the session's context at the deadline. Timers are late after a suspend, so it
+// looks at the clock every 250 ms.
 func (s *Session) watchDeadline() {
 	for left := s.Left(); left > 0; left = s.Left() {
 		if !wakeup.Sleep(s.ctx, min(left, 250*time.Millisecond)) {
@@ -221,8 +240,9 @@ func (s *Session) spawn(f func()) bool {
 	return true
 }
 
-// Close ends Context, and then the session with everything it holds. It blocks until the change is committed or ctx
-// ends; after an error, the session ends when its TTL is over. A second Close returns the first result.
+// Close ends Context, and then the session with everything it holds. It blocks until the change is
+// committed or ctx ends; after an error, the session ends when its TTL is over. A second Close
+// returns the first result.
 func (s *Session) Close(ctx context.Context) error {
 	s.closeOnce.Do(func() {
 		lost := s.ctx.Err() != nil
@@ -234,7 +254,16 @@ func (s *Session) Close(ctx context.Context) error {
 		if lost {
 			return // it has ended, or will, as nothing renews it
 		}
-		_, _, err := s.c.do(ctx, request{op: "end session", name: s.c.id, method: http.MethodDelete, path: namePath("/sessions/", s.c.id), repeatable: true})
+
+		r := request{
+			op:         "end session",
+			name:       s.c.id,
+			method:     http.MethodDelete,
+			path:       namePath("/sessions/", s.c.id),
+			repeatable: true,
+		}
+
+		_, _, err := s.c.do(ctx, r)
 		if !errors.Is(err, ErrSessionEnded) {
 			s.closeErr = err
 		}

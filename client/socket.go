@@ -12,8 +12,8 @@ import (
 const (
 	// socketScheme begins the address of an API at a unix socket.
 	socketScheme = "unix:"
-	// socketHost ends the host in the URL of a request to a unix socket. The rest is its path in hexadecimal digits, so that package http keeps
-	// connections to different sockets apart.
+	// socketHost ends the host in the URL of a request to a unix socket. The rest is its path in
+	// hexadecimal digits, so that package http keeps connections to different sockets apart.
 	socketHost = ".socket"
 )
 

@@ -19,14 +19,15 @@ type Timeline struct {
 	Silent []string `json:"silent"`
 }
 
-// Timeline returns what has happened in the cluster after a time, the zero time for all that the nodes remember.
+// Timeline returns what has happened in the cluster after a time, the zero time for all that the
+// nodes remember.
 func (c *Client) Timeline(ctx context.Context, since time.Time) (t Timeline, err error) {
 	_, err = c.decode(ctx, timelineRequest(since), &t)
 	return t, err
 }
 
-// WatchTimeline returns what has happened after a time, as the agent's node has seen it, and then each new event. It ends like
-// [Client.WatchNodes].
+// WatchTimeline returns what has happened after a time, as the agent's node has seen it, and then
+// each new event. It ends like [Client.WatchNodes].
 func (c *Client) WatchTimeline(ctx context.Context, since time.Time) iter.Seq2[kithtype.TimelineEvent, error] {
 	return readStream(ctx, c, timelineRequest(since), func(name, data string) (e kithtype.TimelineEvent, known bool, err error) {
 		if name != httpwire.EventHappened {

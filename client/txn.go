@@ -16,13 +16,17 @@ import (
 //	 "then": [{"put": "a", "value": "1", "ttl_ms": 60000}, {"delete": "c"}],
 //	 "else": [{"get": "a"}, {"delete_prefix": "tmp/"}]}
 type Txn struct {
-	If   []TxnCondition `json:"if,omitempty"`
-	Then []TxnOp        `json:"then,omitempty"`
-	Else []TxnOp        `json:"else,omitempty"`
+	// If are the conditions. Without any, Then is applied.
+	If []TxnCondition `json:"if,omitempty"`
+	// Then are the operations if all conditions hold.
+	Then []TxnOp `json:"then,omitempty"`
+	// Else are the operations otherwise.
+	Else []TxnOp `json:"else,omitempty"`
 }
 
 // TxnCondition is a condition on a key; exactly one of the fields beside Key is set.
 type TxnCondition struct {
+	// Key is the key that the condition is about.
 	Key string `json:"key"`
 	// Revision is the one that the key must be at; 0: it must not exist.
 	Revision *kv.Revision `json:"revision,omitempty"`
@@ -47,22 +51,32 @@ type TxnOp struct {
 
 // TxnResult is the reply to POST /txn. Its fields mean the same as those of [kv.TxnResult].
 type TxnResult struct {
-	Succeeded bool          `json:"succeeded"`
-	Revision  kv.Revision   `json:"revision"`
-	Results   []TxnOpResult `json:"results"`
+	// Succeeded reports whether all conditions held, so that Then was applied.
+	Succeeded bool `json:"succeeded"`
+	// Revision is the revision of the state after the transaction.
+	Revision kv.Revision `json:"revision"`
+	// Results has one element for each operation of the branch that was applied.
+	Results []TxnOpResult `json:"results"`
 }
 
 // TxnOpResult is the result of one operation, a [kv.OpResult].
 type TxnOpResult struct {
+	// Previous is the revision that a written or deleted key had before, 0 if it did not exist.
 	Previous kv.Revision `json:"previous,omitzero"`
-	Deleted  int         `json:"deleted,omitzero"`
-	Found    bool        `json:"found,omitzero"`
-	Value    *Value      `json:"value,omitempty"`
+	// Deleted is the number of deleted keys.
+	Deleted int `json:"deleted,omitzero"`
+	// Found reports whether the key of a Get exists.
+	Found bool `json:"found,omitzero"`
+	// Value is the value that a Get has read, nil if the key does not exist.
+	Value *Value `json:"value,omitempty"`
+	// Revision is that key's revision.
 	Revision kv.Revision `json:"revision,omitzero"`
-	Created  kv.Revision `json:"created,omitzero"`
+	// Created is the revision at which that key was created.
+	Created kv.Revision `json:"created,omitzero"`
 }
 
-// Commit applies a transaction. It is not an error if a condition does not hold: see TxnResult.Succeeded.
+// Commit applies a transaction. It is not an error if a condition does not hold: see
+// TxnResult.Succeeded.
 func (c *Client) Commit(ctx context.Context, t Txn) (result TxnResult, err error) {
 	r := request{op: "txn", method: http.MethodPost, path: "/txn", maxBody: MaxTxnBody}
 	if r.body, err = json.Marshal(t); err != nil {

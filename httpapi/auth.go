@@ -51,7 +51,8 @@ func (a authorizer) set(token, readToken string) {
 
 func (a authorizer) current() []accessToken { return *a.tokens.Load() }
 
-// check returns nil if r may be answered. With noPages, requests from web pages are refused even if their origin is this server.
+// check returns nil if r may be answered. With noPages, requests from web pages are refused even if
+// their origin is this server.
 func (a authorizer) check(r *http.Request, noPages bool) error {
 	if isOwner(r) {
 		return nil
@@ -62,7 +63,8 @@ func (a authorizer) check(r *http.Request, noPages bool) error {
 	return a.checkToken(r)
 }
 
-// isOwner reports whether r comes through a socket of [ListenSocket], which only the user that runs this process, and root, can use.
+// isOwner reports whether r comes through a socket of [ListenSocket], which only the user that runs
+// this process, and root, can use.
 func isOwner(r *http.Request) bool {
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	return ok && c.owner
@@ -76,12 +78,14 @@ func isChange(r *http.Request) bool {
 
 // checkPlace returns nil if r comes from a program of this machine, or may come from elsewhere.
 //
-// The remote address shows the machine. The Host header shows whether a web page has had its own name redirected to this machine
-// (DNS rebinding): the browser takes the API for the page's server then, and sends nothing else that reveals the page.
+// The remote address shows the machine. The Host header shows whether a web page has had its own
+// name redirected to this machine (DNS rebinding): the browser takes the API for the page's server
+// then, and sends nothing else that reveals the page.
 func (a authorizer) checkPlace(r *http.Request, noPages bool) error {
 	if !a.local {
 		return nil
 	}
+
 	const remedy = "start the agent with --http-token-file"
 	if !isLocalClient(r) {
 		return refuse(http.StatusForbidden, "the request comes from %s, and without a token of its own this API serves only its own machine: "+remedy, r.RemoteAddr)
@@ -90,6 +94,7 @@ func (a authorizer) checkPlace(r *http.Request, noPages bool) error {
 		return refuse(http.StatusForbidden, "the Host header %q is not a loopback address, and without a token of its own this API serves only its own machine: "+
 			"use 127.0.0.1 or localhost, or "+remedy, r.Host)
 	}
+
 	if header := pageHeader(r, noPages); header != "" {
 		return refuse(http.StatusForbidden, "a web page makes this request (%s: %q), and without a token of its own this API serves only programs of its own machine: "+
 			"type the address into the browser, or "+remedy, header, r.Header.Get(header))
@@ -97,7 +102,8 @@ func (a authorizer) checkPlace(r *http.Request, noPages bool) error {
 	return nil
 }
 
-// isLocalClient reports whether r comes from this machine, as far as the connection shows: a reverse proxy here hides its clients.
+// isLocalClient reports whether r comes from this machine, as far as the connection shows: a
+// reverse proxy here hides its clients.
 func isLocalClient(r *http.Request) bool {
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && local.Network() != "tcp" {
 		return true // a unix socket, or a pipe in this process
@@ -115,6 +121,7 @@ func (a authorizer) checkToken(r *http.Request) error {
 		return refuse(http.StatusUnauthorized, "a token is required: send Authorization: Bearer TOKEN (kith: --token-file or $KITH_TOKEN_FILE). "+
 			"For the user that runs the agent there are http.token, and the unix socket http.sock, in its state directory; kith agent --http-open requires none")
 	}
+
 	token, ok := a.tokenOf(r)
 	if !ok {
 		return refuse(http.StatusUnauthorized, "the token is wrong: use the one in the agent's --http-token-file, or the present content of http.token in its state directory")
@@ -125,7 +132,8 @@ func (a authorizer) checkToken(r *http.Request) error {
 	return nil
 }
 
-// onlyReads reports whether the client of r, which may have no token, must change nothing. So it keeps no session either.
+// onlyReads reports whether the client of r, which may have no token, must change nothing. So it
+// keeps no session either.
 func (a authorizer) onlyReads(r *http.Request) bool {
 	token, ok := a.tokenOf(r)
 	return len(a.current()) > 0 && !isOwner(r) && (!ok || token.readOnly)
@@ -137,6 +145,7 @@ func (a authorizer) tokenOf(r *http.Request) (accessToken, bool) {
 	if !strings.EqualFold(scheme, "Bearer") {
 		return accessToken{}, false
 	}
+
 	sum := sha256.Sum256([]byte(strings.TrimSpace(text)))
 	tokens := a.current()
 	i := slices.IndexFunc(tokens, func(t accessToken) bool { return subtle.ConstantTimeCompare(sum[:], t.sum[:]) == 1 })
@@ -146,28 +155,32 @@ func (a authorizer) tokenOf(r *http.Request) (accessToken, bool) {
 	return tokens[i], true
 }
 
-// pageHeader returns the header that shows that a web page of another origin, or with all any web page, makes the
-// request, "" if there is none. Such a page could not read the reply, but it could hold event
-// streams open; [http.CrossOriginProtection] allows every GET. A page on another port of this machine is on the same site.
+// pageHeader returns the header that shows that a web page of another origin, or with all any web
+// page, makes the request, "" if there is none. Such a page could not read the reply, but it could
+// hold event streams open; [http.CrossOriginProtection] allows every GET. A page on another port of
+// this machine is on the same site.
 func pageHeader(r *http.Request, all bool) string {
 	if origin := r.Header.Get("Origin"); origin != "" {
 		if u, err := url.Parse(origin); all || err != nil || !strings.EqualFold(u.Host, r.Host) {
 			return "Origin"
 		}
 	}
+
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "none" && (all || site != "same-origin") {
 		return "Sec-Fetch-Site"
 	}
 	return ""
 }
 
-// isLoopbackHost reports whether a Host header is a name or an address of this machine that no DNS server can redirect.
+// isLoopbackHost reports whether a Host header is a name or an address of this machine that no DNS
+// server can redirect.
 func isLoopbackHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	} else {
 		host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 	}
+
 	if strings.EqualFold(strings.TrimSuffix(host, "."), "localhost") {
 		return true
 	}

@@ -109,6 +109,7 @@ func withAgreement(s Status) Status {
 		SyncP99:       c.SyncP99,
 		Problem:       c.Problem,
 	}
+
 	if c.State == "bootstrapping" {
 		s.Agreement.State = "founding"
 	}

@@ -49,12 +49,14 @@ func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if conflict, ok := errors.AsType[*kv.ConflictError](err); ok {
 		setRevision(w, conflict.Actual)
 	}
+
 	switch code {
 	case http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Bearer realm="kith"`)
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		w.Header().Set("Retry-After", "1")
 	}
+
 	h.log.Debug("http request failed", "remote", r.RemoteAddr, "method", r.Method, "path", r.URL.Path, "code", code, "error", err)
 	writeJSON(w, code, p)
 }
@@ -69,18 +71,21 @@ func encodeError(err error) (code int, p problem) {
 			break
 		}
 	}
+
 	if _, ok := errors.AsType[*kv.ConflictError](err); ok {
 		code, p.Reason = http.StatusPreconditionFailed, httpwire.ReasonConflict
 	}
 	if _, ok := errors.AsType[*queue.LimitError](err); ok {
 		code, p.Reason = http.StatusConflict, "limit"
 	}
+
 	if held, ok := errors.AsType[*HeldError](err); ok {
 		p.Holder = &held.Holder
 	}
 	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
 		code, p.Reason, p.Error, p.Code = http.StatusInternalServerError, httpwire.ReasonHandler, remote.Text, remote.Code
 	}
+
 	if e, ok := errors.AsType[*statusError](err); ok {
 		code = e.code
 	}
@@ -90,12 +95,14 @@ func encodeError(err error) (code int, p problem) {
 	return code, p
 }
 
-// errorText returns the text of err without the operation and the outcome, which a reply has in other fields.
+// errorText returns the text of err without the operation and the outcome, which a reply has in
+// other fields.
 func errorText(err error) string {
 	e, ok := errors.AsType[*outcome.Error](err)
 	if !ok {
 		return strings.TrimPrefix(err.Error(), "kith: ")
 	}
+
 	text := strings.TrimPrefix(strings.TrimPrefix(e.Err.Error(), "kv: "), "kith: ")
 	if e.Hint != "" {
 		text += ": " + e.Hint

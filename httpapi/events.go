@@ -33,7 +33,8 @@ func requireEvents(r *http.Request) error {
 	return refuse(http.StatusNotAcceptable, "this is a stream: send Accept: text/event-stream")
 }
 
-// checkNoBody refuses a request with a body: until it is read, the server does not notice that the client is gone.
+// checkNoBody refuses a request with a body: until it is read, the server does not notice that the
+// client is gone.
 func checkNoBody(r *http.Request) error {
 	if r.ContentLength != 0 {
 		return invalid("this request takes no body")
@@ -41,20 +42,24 @@ func checkNoBody(r *http.Request) error {
 	return nil
 }
 
-// streamBuffer is how many values of its sources a stream reads ahead, so that small events share a write.
+// streamBuffer is how many values of its sources a stream reads ahead, so that small events share a
+// write.
 const streamBuffer = 4
 
-// serveStream answers r with events until a source or send fails, the client is gone or reads too slowly, or the node
-// or the server ends. Each source runs on a goroutine of its own; send turns its values into events.
+// serveStream answers r with events until a source or send fails, the client is gone or reads too
+// slowly, or the node or the server ends. Each source runs on a goroutine of its own; send turns
+// its values into events.
 func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send func(*eventStream, T) error, sources ...func(context.Context) iter.Seq2[T, error]) error {
 	if err := checkNoBody(r); err != nil {
 		return err
 	}
+
 	release, err := h.streams.takeFor(r, "event streams")
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	ctx, cancel := waitContext(w, r, 0)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -66,6 +71,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 		value T
 		err   error
 	}
+
 	items := make(chan item, streamBuffer)
 	for _, source := range sources {
 		running.Go(func() {
@@ -78,6 +84,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 			}
 		})
 	}
+
 	heartbeat := time.NewTicker(h.heartbeat)
 	defer heartbeat.Stop()
 	for err == nil && s.err == nil {
@@ -93,6 +100,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 			}
 		}
 	}
+
 	if s.err != nil {
 		h.log.Debug("http stream failed", "remote", r.RemoteAddr, "error", s.err)
 	} else if r.Context().Err() == nil || errors.Is(err, errShutdown) {

@@ -20,8 +20,8 @@ func (p *comparison) differs(format string, args ...any) {
 	p.Differences = append(p.Differences, fmt.Sprintf(format, args...))
 }
 
-// explainPeers returns what the node knows about each peer: the listed ones, and others that gossip or consensus know. They are sorted by
-// PID.
+// explainPeers returns what the node knows about each peer: the listed ones, and others that gossip
+// or consensus know. They are sorted by PID.
 func explainPeers(n Node) []PeerExplanation {
 	e := explainer{members: n.Members(), consensus: n.Status().Consensus}
 	e.file, e.agreed, e.wanted = n.PeersLists()
@@ -29,6 +29,7 @@ func explainPeers(n Node) []PeerExplanation {
 	for _, m := range e.consensus.Members {
 		names[m.Name] = m.PID
 	}
+
 	for _, m := range e.members {
 		names[m.Name] = m.PID
 	}
@@ -37,10 +38,12 @@ func explainPeers(n Node) []PeerExplanation {
 			names[p.Name] = p.PID
 		}
 	}
+
 	all := make([]PeerExplanation, 0, len(names))
 	for name, pid := range names {
 		all = append(all, e.explain(name, pid))
 	}
+
 	slices.SortFunc(all, func(a, b PeerExplanation) int {
 		return cmp.Or(cmp.Compare(a.PID, b.PID), cmp.Compare(a.Name, b.Name))
 	})
@@ -70,6 +73,7 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 		p.Gossip = member.Status.String()
 		p.Address = cmp.Or(p.Address, member.Addr.String())
 	}
+
 	if e.agreed != nil {
 		p.compareLists(file, agreed, wanted, e.file != nil)
 	}
@@ -78,11 +82,13 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 	return p.PeerExplanation
 }
 
-// compareLists describes how this node's file differs from the agreed list. wanted has the edits that are on their way.
+// compareLists describes how this node's file differs from the agreed list. wanted has the edits
+// that are on their way.
 func (p *comparison) compareLists(file, agreed, wanted *peers.Peer, hasFile bool) {
 	same := func(a, b *peers.Peer) bool {
 		return (&peers.Peers{Peers: []*peers.Peer{a}}).Diff(&peers.Peers{Peers: []*peers.Peer{b}}).Empty()
 	}
+
 	switch {
 	case !hasFile || same(file, agreed) || file == nil && same(agreed, wanted): // peers that have joined need not be in every file
 	case same(file, wanted):
@@ -102,6 +108,7 @@ func (p *comparison) compareGossip(wanted *peers.Peer, m membership.Member, seen
 	if noQuorum {
 		remedy = "start it; " + doctor.RecoverAdvice
 	}
+
 	switch {
 	case wanted != nil && !seen:
 		p.differs("gossip has never seen it: %s; `kith status` has the last error", remedy)
@@ -114,6 +121,7 @@ func (p *comparison) compareGossip(wanted *peers.Peer, m membership.Member, seen
 	case wanted == nil && alive:
 		p.differs("it runs and is not in the list: stop it, or add it with `kith peers add` or by a restart with --join")
 	}
+
 	if alive && m.Unreachable {
 		p.differs("it is alive but cannot be reached from here: %s; check the network between the two", m.Reason)
 	}
@@ -125,6 +133,7 @@ func (p *comparison) compareConsensus(listed bool, c *kith.ConsensusStatus) {
 		if m.Name != p.Name {
 			continue
 		}
+
 		switch {
 		case m.Voter:
 			p.Consensus = "voter"
@@ -136,6 +145,7 @@ func (p *comparison) compareConsensus(listed bool, c *kith.ConsensusStatus) {
 		}
 		former++
 	}
+
 	alive := p.Gossip == membership.StatusAlive.String()
 	switch {
 	case c.ClusterID == "":

@@ -24,6 +24,7 @@ func (h *Handler) functions(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	byName, silent := map[string][]FunctionNode{}, []string{}
@@ -35,15 +36,24 @@ func (h *Handler) functions(w http.ResponseWriter, r *http.Request) error {
 			silent = append(silent, m.Peer)
 			continue
 		}
+
 		for _, s := range info.Subjects {
 			if !s.Stream && !strings.HasPrefix(s.Subject, "kith.") {
 				byName[s.Subject] = append(byName[s.Subject], FunctionNode{
-					Node: m.Peer, Priority: s.Priority, Calls: s.Handled, Errors: s.Failed, Running: s.Running, Waiting: s.Waiting,
-					P50: Millis(s.Latency.P50), P99: Millis(s.Latency.P99), Max: Millis(s.Latency.Max),
+					Node:     m.Peer,
+					Priority: s.Priority,
+					Calls:    s.Handled,
+					Errors:   s.Failed,
+					Running:  s.Running,
+					Waiting:  s.Waiting,
+					P50:      Millis(s.Latency.P50),
+					P99:      Millis(s.Latency.P99),
+					Max:      Millis(s.Latency.Max),
 				})
 			}
 		}
 	}
+
 	slices.Sort(silent)
 	all := Functions{Functions: []Function{}, Silent: silent}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {

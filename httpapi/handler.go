@@ -59,27 +59,30 @@ type Node interface {
 	Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error)
 }
 
-// Options configure a [Handler]. With the zero value it serves only this machine, without a token, and logs nothing.
+// Options configure a [Handler]. With the zero value it serves only this machine, without a token,
+// and logs nothing.
 type Options struct {
 	// Token, if not empty, must come with every request, as "Authorization: Bearer TOKEN".
 	// It must not contain white space.
 	Token string
-	// ReadToken is a token that allows only to read. If it is set and Token is not, no request over TCP can change anything.
-	// If it equals Token, that token allows only to read, and [New] logs an error.
+	// ReadToken is a token that allows only to read. If it is set and Token is not, no request over
+	// TCP can change anything. If it equals Token, that token allows only to read, and [New] logs
+	// an error.
 	ReadToken string
 	// Local restricts the API and the proxies to programs of this machine, as without a token.
 	Local bool
 	// Logger receives failed requests and broken streams at debug level.
 	Logger *slog.Logger
-	// Proxies forward requests to other servers, each below a path of its own. Those that follow a group need [Serve].
-	// Without a token, or with Local, they serve only this machine, as the API does. Otherwise they serve everyone: the other server has to
-	// check who may use it.
+	// Proxies forward requests to other servers, each below a path of its own. Those that follow a
+	// group need [Serve]. Without a token, or with Local, they serve only this machine, as the API
+	// does. Otherwise they serve everyone: the other server has to check who may use it.
 	Proxies []Proxy
 	// ProxyToken requires the token for the paths of proxies, too.
 	ProxyToken bool
 }
 
-// Handler serves the API of one node. It is safe for concurrent use, and starts no goroutine that outlives the request.
+// Handler serves the API of one node. It is safe for concurrent use, and starts no goroutine that
+// outlives the request.
 type Handler struct {
 	node   Node
 	auth   authorizer
@@ -87,12 +90,14 @@ type Handler struct {
 	routes []route
 	// errorLog receives the errors of package http at debug level.
 	errorLog *log.Logger
-	// conns, streams, polls, waits and sessionPlaces bound the connections, the event streams, the long polls, the waits for a lock or a reply,
-	// and the sessions of clients.
+	// conns, streams, polls, waits and sessionPlaces bound the connections, the event streams, the
+	// long polls, the waits for a lock or a reply, and the sessions of clients.
 	conns, streams, polls, waits, sessionPlaces *places
-	// bodies counts the bytes of request bodies in memory, waitingBodies those of requests that wait for others.
+	// bodies counts the bytes of request bodies in memory, waitingBodies those of requests that
+	// wait for others.
 	bodies, waitingBodies atomic.Int64
-	// results has a chan functionResult for each call that a client serves, by its ID. served is their number.
+	// results has a chan functionResult for each call that a client serves, by its ID. served is
+	// their number.
 	results sync.Map
 	served  atomic.Int64
 
@@ -146,6 +151,7 @@ func New(node Node, opts Options) *Handler {
 		sessionTTL:    DefaultSessionTTL,
 		proxyToken:    opts.ProxyToken,
 	}
+
 	if opts.Token != "" && opts.Token == opts.ReadToken {
 		logger.Error("the token and the read token are equal: it allows only to read")
 	}
@@ -209,7 +215,8 @@ func (h *Handler) find(path string) (route, bool) {
 	return route{}, false
 }
 
-// cutPath divides a decoded path into its first segment and the rest: a key, which may contain anything, slashes too.
+// cutPath divides a decoded path into its first segment and the rest: a key, which may contain
+// anything, slashes too.
 func cutPath(path string) (segment, key string) {
 	segment, key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	return segment, key
@@ -243,6 +250,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := h.auth.check(r, h.auth.pages); err != nil && !isOpen(r) {
 		return err
 	}
+
 	rt, ok := h.find(r.URL.Path)
 	if !ok {
 		known := make([]string, len(h.routes))
@@ -251,10 +259,12 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 		}
 		return refuse(http.StatusNotFound, "there is nothing at %s; the routes are: %s", r.URL.Path, strings.Join(known, ", "))
 	}
+
 	if !slices.Contains(rt.Methods, r.Method) {
 		w.Header().Set("Allow", strings.Join(rt.Methods, ", "))
 		return refuse(http.StatusMethodNotAllowed, "%s does not support %s; use %s", rt.Path, r.Method, strings.Join(rt.Methods, " or "))
 	}
+
 	if err := h.checkOpen(w, r); err != nil && !(r.Method == http.MethodPost && rt.Path == servePath) { // results of calls in progress
 		return err
 	}
@@ -284,6 +294,7 @@ func (h *Handler) awaitLeader(r *http.Request) error {
 	if err != nil {
 		return nil
 	}
+
 	if s := h.node.Status().Consensus; s == nil || s.Leader != "" {
 		return nil
 	}
@@ -304,7 +315,13 @@ type index struct {
 
 func (h *Handler) index(w http.ResponseWriter, r *http.Request) error {
 	s := h.node.Status()
-	return reply(w, index{Name: s.Name, Version: s.Version, Cluster: s.Cluster, ReadOnly: h.auth.onlyReads(r), Routes: h.routes})
+	return reply(w, index{
+		Name:     s.Name,
+		Version:  s.Version,
+		Cluster:  s.Cluster,
+		ReadOnly: h.auth.onlyReads(r),
+		Routes:   h.routes,
+	})
 }
 
 // limits serves /limits.
@@ -314,6 +331,7 @@ func (h *Handler) limits(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	limits, err := h.node.Limits(ctx)
 	if err != nil {
 		return err
@@ -323,6 +341,7 @@ func (h *Handler) limits(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
+
 		if err := httpwire.DecodeStrict(body, &limits); err != nil {
 			return invalid("%w", err)
 		}

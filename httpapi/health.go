@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// readyzTimeout is below the time that Kubernetes waits for a reply by default, which is a second.
+	// readyzTimeout is below the time that Kubernetes waits for a reply by default, which is a
+	// second.
 	readyzTimeout = 800 * time.Millisecond
 	// stalledAfter is more than the Raft loop needs to install a large snapshot.
 	stalledAfter = time.Minute
@@ -20,6 +21,7 @@ const (
 
 // Readiness is the reply to GET /readyz.
 type Readiness struct {
+	// Ready is always true: a node that is not ready replies with an error.
 	Ready bool `json:"ready"`
 	// Waiting says what the node waits for, if it is only ready because of bootstrap=ok.
 	Waiting string `json:"waiting,omitempty"`
@@ -27,14 +29,16 @@ type Readiness struct {
 
 var healthPaths = []string{"/livez", "/readyz", "/metrics"}
 
-// Health returns a handler for GET /livez, /readyz and /metrics alone, the same as those of the whole API. Everyone who
-// reaches it can use it without a token: orchestrators and Prometheus on other machines.
+// Health returns a handler for GET /livez, /readyz and /metrics alone, the same as those of the
+// whole API. Everyone who reaches it can use it without a token: orchestrators and Prometheus on
+// other machines.
 func Health(node Node) http.Handler {
 	h, mux := New(node, Options{}), http.NewServeMux()
 	for _, rt := range h.routes {
 		if !slices.Contains(healthPaths, rt.Path) {
 			continue
 		}
+
 		mux.HandleFunc("GET "+rt.Path, func(w http.ResponseWriter, r *http.Request) {
 			protect(w)
 			err := h.checkOpen(w, r)
@@ -49,8 +53,8 @@ func Health(node Node) http.Handler {
 	return mux
 }
 
-// isOpen reports whether r needs no token: a program of this machine asks for the health of the node, or its browser for a file of the
-// status page. Pages of other origins get neither.
+// isOpen reports whether r needs no token: a program of this machine asks for the health of the
+// node, or its browser for a file of the status page. Pages of other origins get neither.
 func isOpen(r *http.Request) bool {
 	segment, _ := cutPath(r.URL.Path)
 	ui := "/"+segment == uiPath
@@ -59,23 +63,26 @@ func isOpen(r *http.Request) bool {
 		(ui || slices.Contains(healthPaths, r.URL.Path)) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
 
-// livez serves /livez. It fails if a restart of the process helps: when the node has ended, which [Handler.serve] checks, or its
-// Raft loop is stuck. A problem that the node knows, such as a full disk, is not a reason.
+// livez serves /livez. It fails if a restart of the process helps: when the node has ended, which
+// [Handler.serve] checks, or its Raft loop is stuck. A problem that the node knows, such as a full
+// disk, is not a reason.
 func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 	if p := parse(r); p.err != nil {
 		return p.err
 	}
+
 	c := h.node.Status().Consensus
 	if c != nil && c.Problem == "" && !c.Ticked.IsZero() && time.Since(c.Ticked) > stalledAfter {
 		return refuse(http.StatusServiceUnavailable, "the Raft loop has been stuck since %s", c.Ticked.Format(time.RFC3339))
 	}
+
 	return reply(w, struct {
 		Alive bool `json:"alive"`
 	}{true})
 }
 
-// readyz serves /readyz. The node is ready when it has applied everything that was acknowledged before the request, and has
-// the vote that it is due: then the next node may be stopped.
+// readyz serves /readyz. The node is ready when it has applied everything that was acknowledged
+// before the request, and has the vote that it is due: then the next node may be stopped.
 func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "bootstrap")
 	early := parameter(p, "bootstrap", "ok", func(text string) (bool, error) {
@@ -84,6 +91,7 @@ func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 		}
 		return true, nil
 	})
+
 	if p.err != nil {
 		return p.err
 	}
@@ -93,6 +101,7 @@ func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		return reply(w, Readiness{Ready: true})
 	}
+
 	if early && waitsForPeers(h.node.Status()) {
 		return reply(w, Readiness{Ready: true, Waiting: errorText(err)})
 	}
@@ -107,12 +116,13 @@ func (h *Handler) ready(ctx context.Context) error {
 	return h.node.Sys().Barrier(ctx)
 }
 
-// waitsForPeers reports whether a node is not ready because other nodes have not started: one of those that form the cluster, or
-// so many that there is no majority.
+// waitsForPeers reports whether a node is not ready because other nodes have not started: one of
+// those that form the cluster, or so many that there is no majority.
 func waitsForPeers(s kith.Status) bool {
 	if s.Consensus == nil {
 		return false
 	}
+
 	switch s.Consensus.State {
 	case "bootstrapping":
 		return len(s.Missing) > 0
@@ -122,6 +132,7 @@ func waitsForPeers(s kith.Status) bool {
 	default:
 		return false
 	}
+
 	voters, down := 0, 0
 	for _, m := range s.Consensus.Members {
 		if m.Voter {

@@ -21,12 +21,14 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodDelete {
 		return h.deleteKeys(w, r)
 	}
+
 	p := parse(r, "prefix", "limit", "after", "values", "stale", "timeout")
 	store, prefix, limit, values := h.store(p), p.text("prefix"), p.number("limit"), p.flag("values")
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	options := []kv.ListOption{kv.After(p.text("after"))}
 	if limit > 0 {
 		options = append(options, kv.Limit(int(min(limit, math.MaxInt))))
@@ -34,6 +36,7 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 	if !values {
 		options = append(options, kv.KeysOnly())
 	}
+
 	page, err := store.List(ctx, prefix, options...)
 	if err != nil {
 		return err
@@ -43,14 +46,17 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
+
 		setRevision(w, page.Revision)
 		writeBody(w, http.StatusOK, names)
 		return nil
 	}
+
 	l := Listing{Revision: page.Revision, Entries: make([]Entry, len(page.Entries)), Next: page.Next}
 	for i, e := range page.Entries {
 		l.Entries[i] = NewEntry(e)
 	}
+
 	setRevision(w, page.Revision)
 	return reply(w, l)
 }
@@ -67,16 +73,19 @@ func (h *Handler) names(ctx context.Context, prefix string, limit uint64, page k
 			name, _ := json.Marshal(e.Key) // strings always encode
 			list = append(list, name...)
 		}
+
 		if page.Next == "" || limit > 0 && n >= limit {
 			return append(list, ']'), nil
 		}
 		if len(list) > maxNames {
 			return nil, notDone(fmt.Errorf("%w: the names have more than %d bytes: list them in parts, with limit and after, or with prefix", kv.ErrTooLarge, maxNames))
 		}
+
 		options := []kv.ListOption{kv.After(page.Next), kv.KeysOnly()}
 		if limit > 0 {
 			options = append(options, kv.Limit(int(min(limit-n, math.MaxInt))))
 		}
+
 		var err error
 		if page, err = h.node.KV().Stale().List(ctx, prefix, options...); err != nil {
 			return nil, err
@@ -88,8 +97,8 @@ func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "prefix", "all", "timeout")
 	prefix, all := p.text("prefix"), p.flag("all")
 
-	// An empty shell variable turns /data/$KEY into /data/, and /data?prefix=$P into an empty prefix.
-	// Neither is the bare path with which Hibera's clients delete all keys.
+	// An empty shell variable turns /data/$KEY into /data/, and /data?prefix=$P into an empty
+	// prefix. Neither is the bare path with which Hibera's clients delete all keys.
 	bare := r.URL.Path == "/data" && r.URL.RawQuery == "" && !r.URL.ForceQuery
 	if prefix == "" && !all && !bare {
 		p.fail("this would delete all keys: give a key, a prefix, or all=true")
@@ -97,14 +106,17 @@ func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	if prefix != "" && all {
 		p.fail("prefix and all exclude each other")
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	deleted, revision, err := h.node.KV().DeletePrefix(ctx, prefix)
 	if err != nil {
 		return err
 	}
+
 	w.Header().Set(httpwire.DeletedHeader, strconv.Itoa(deleted))
 	return replyRevision(w, revision, nil)
 }
@@ -127,10 +139,12 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	entry, err := store.Get(ctx, keyOf(r))
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return err
 	}
+
 	setRevision(w, entry.Revision) // 0 of a key that does not exist
 	header := w.Header()
 	if entry.Revision != 0 {
@@ -142,6 +156,7 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request) error {
 	if entry.Ephemeral {
 		header.Set(httpwire.EphemeralHeader, "true")
 	}
+
 	writeBytes(w, entry.Value)
 	return nil
 }
@@ -172,14 +187,17 @@ func (h *Handler) setKey(w http.ResponseWriter, r *http.Request) error {
 	if p.values.Has("ttl") {
 		options = append(options, kv.TTL(p.duration("ttl")))
 	}
+
 	value, err := h.readBody(w, r, p, MaxValue)
 	if err != nil {
 		return err
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	revision, err := h.node.KV().Set(ctx, keyOf(r), value, options...)
 	return replyRevision(w, revision, err)
 }

@@ -28,23 +28,30 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "name", "timeout", "attempt", "instead", "limit", "try")
 	name, timeout := cmp.Or(p.text("name"), q.by.name()), p.duration("timeout")
 	request := queue.Request{
-		Kind: q.name.Kind, Queue: q.name.Name, Member: queue.MemberName(name, p.number("attempt")),
-		Limit: min(p.number("limit"), math.MaxInt32), OnlyIfHeld: p.flag("try"),
+		Kind:       q.name.Kind,
+		Queue:      q.name.Name,
+		Member:     queue.MemberName(name, p.number("attempt")),
+		Limit:      min(p.number("limit"), math.MaxInt32),
+		OnlyIfHeld: p.flag("try"),
 	}
+
 	if request.Kind == statepb.QueueName_LOCK {
 		request.Limit = max(request.Limit, 1)
 	} else if timeout == 0 {
 		timeout = httpwire.ClusterTimeout // joining does not wait for others
 	}
+
 	var err error
 	if request.Data, err = q.readInto(&q.waitingBodies, w, r, p, MaxValue); err != nil {
 		return err
 	}
+
 	release, err := q.waits.takeFor(r, "waits for locks")
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	ctx, cancel := waitContext(w, r, timeout)
 	defer cancel()
 	err = q.leaveAttempts(ctx, name, p.text("instead"))
@@ -53,6 +60,7 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		slot, revision, err = q.take(ctx, request)
 	}
+
 	rc := http.NewResponseController(w)
 	rc.SetWriteDeadline(time.Now().Add(q.writeTimeout))
 	if err != nil {
@@ -62,6 +70,7 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 		q.abandon(slot)
 		return nil
 	}
+
 	w.Header().Set(httpwire.TokenHeader, strconv.FormatUint(slot.Token, 10))
 	w.Header().Set(httpwire.PositionHeader, strconv.Itoa(slot.Position))
 	w.Header().Set(httpwire.SessionHeader, strconv.FormatUint(slot.Session, 10))
@@ -80,12 +89,14 @@ func (q *queueRequest) take(ctx context.Context, request queue.Request) (Slot, k
 		return Slot{}, 0, err
 	}
 	defer done()
+
 	taken, err := s.slots.Enter(ctx, request)
 	if errors.Is(err, queue.ErrTaken) {
 		own, revision, readErr := q.readOwn(ctx)
 		if readErr != nil {
 			return Slot{}, 0, readErr
 		}
+
 		i := slices.IndexFunc(own, func(s ownSlot) bool { return s.member == request.Member })
 		if i >= 0 && own[i].limit != request.Limit {
 			return Slot{}, 0, notDone(&queue.LimitError{Wanted: request.Limit, Actual: own[i].limit})
@@ -99,12 +110,14 @@ func (q *queueRequest) take(ctx context.Context, request queue.Request) (Slot, k
 		// It was released through another node, and this node has applied that only now.
 		taken, err = s.slots.Enter(ctx, request)
 	}
+
 	if held, ok := errors.AsType[*queue.HeldError](err); ok {
 		return Slot{}, 0, q.heldError(held.Holder)
 	}
 	if err != nil {
 		return Slot{}, 0, err
 	}
+
 	slot := Slot{Token: taken.Token(), Session: taken.Session()}
 	slot.Position, _ = taken.Position()
 	if q.by.session != 0 && slot.Session != q.by.session {
@@ -142,6 +155,7 @@ func (q *queueRequest) leaveOwn(ctx context.Context, match func(ownSlot) bool) (
 	if err != nil {
 		return 0, err
 	}
+
 	var revision uint64
 	for _, s := range own {
 		if !match(s) {
@@ -159,6 +173,7 @@ func (q *queueRequest) leaveOwn(ctx context.Context, match func(ownSlot) bool) (
 			return 0, err
 		}
 	}
+
 	if revision == 0 {
 		return 0, notDone(lock.ErrLost)
 	}
@@ -171,6 +186,7 @@ func (q *queueRequest) leaveAttempts(ctx context.Context, name, instead string) 
 	if instead == "" {
 		return nil
 	}
+
 	members := make(map[string]bool)
 	for text := range strings.SplitSeq(instead, ",") {
 		n, err := strconv.ParseUint(text, 10, 64)
@@ -179,6 +195,7 @@ func (q *queueRequest) leaveAttempts(ctx context.Context, name, instead string) 
 		}
 		members[queue.MemberName(name, n)] = true
 	}
+
 	_, err := q.leaveOwn(ctx, func(s ownSlot) bool { return members[s.member] })
 	if errors.Is(err, lock.ErrLost) {
 		return nil
@@ -196,10 +213,12 @@ func (q *queueRequest) leave(w http.ResponseWriter, r *http.Request) error {
 	if name == "" && (attempt > 0 || q.name.Kind == statepb.QueueName_GROUP && token == 0) {
 		name = q.by.name()
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	var revision uint64
 	switch {
 	case revoke:
@@ -223,24 +242,29 @@ func (q *queueRequest) update(w http.ResponseWriter, r *http.Request) error {
 	if name == "" && token == 0 {
 		name = q.by.name()
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	data, err := q.readBody(w, r, p, MaxValue)
 	if err != nil {
 		return err
 	}
+
 	all, err := q.read(ctx)
 	if err != nil {
 		return err
 	}
+
 	i := slices.IndexFunc(all.Slots, func(s Slot) bool {
 		return s.Self && (token == 0 || s.Token == token) && (name == "" || s.Name == name)
 	})
 	if i < 0 {
 		return notDone(lock.ErrLost)
 	}
+
 	revision, err := remote.Update(ctx, q.Replica, q.name, all.Slots[i].Token, data)
 	return replyRevision(w, kv.Revision(revision), err)
 }

@@ -29,6 +29,7 @@ func (h *Handler) call(w http.ResponseWriter, r *http.Request) error {
 	if subject == "" {
 		p.fail("want /call/PEER/SUBJECT, not %s", r.URL.Path)
 	}
+
 	return h.exchange(w, r, p, func(ctx context.Context, body []byte, options ...transport.CallOption) (transport.Message, error) {
 		if oneWay {
 			return transport.Message{}, h.node.Send(ctx, peer, subject, body, options...)
@@ -37,25 +38,28 @@ func (h *Handler) call(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// exchange sends the body of r as a message and answers with the reply. Beside those that were read, it has the
-// parameters timeout and fail-fast.
+// exchange sends the body of r as a message and answers with the reply. Beside those that were
+// read, it has the parameters timeout and fail-fast.
 func (h *Handler) exchange(w http.ResponseWriter, r *http.Request, p *parameters, send func(context.Context, []byte, ...transport.CallOption) (transport.Message, error)) error {
 	timeout, failFast := p.duration("timeout"), p.flag("fail-fast")
 	body, err := h.readInto(&h.waitingBodies, w, r, p, MaxMessage)
 	if err != nil {
 		return err
 	}
+
 	release, err := h.waits.takeFor(r, "calls")
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	ctx, cancel := context.WithTimeout(r.Context(), min(cmp.Or(timeout, httpwire.ClusterTimeout), maxCall))
 	defer cancel()
 	options := []transport.CallOption{transport.WithHeader(httpwire.MessageHeaders(r.Header))}
 	if failFast {
 		options = append(options, transport.FailFast())
 	}
+
 	began := time.Now()
 	reply, err := send(ctx, body, options...)
 	w.Header().Set(httpwire.RoundTripHeader, strconv.FormatFloat(float64(time.Since(began).Microseconds())/1000, 'f', 3, 64))
@@ -63,11 +67,13 @@ func (h *Handler) exchange(w http.ResponseWriter, r *http.Request, p *parameters
 	if err != nil {
 		return err
 	}
+
 	for name, value := range reply.Header {
 		if isHTTPHeader(name, value) {
 			w.Header().Set(httpwire.HTTPHeader(name), value)
 		}
 	}
+
 	if reply.Peer != "" {
 		w.Header().Set(httpwire.PeerHeader, reply.Peer)
 	}
@@ -88,10 +94,12 @@ func (h *Handler) publish(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	reached, err := h.node.Publish(ctx, keyOf(r), body, transport.WithHeader(httpwire.MessageHeaders(r.Header)))
 	if err != nil {
 		return err
@@ -107,6 +115,7 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) error {
 	if err := requireEvents(r); err != nil {
 		return err
 	}
+
 	if p := parse(r); p.err != nil {
 		return p.err
 	}
@@ -130,8 +139,16 @@ func publications(ctx context.Context, sub *transport.Subscription) iter.Seq2[Pu
 		if !yield(Publication{Kind: PublicationReady}, err) {
 			return
 		}
+
 		for m, err := range sub.All(ctx) {
-			p := Publication{Kind: PublicationMessage, Peer: m.Peer, Topic: m.Subject, Header: m.Header, Body: (*Value)(&m.Body)}
+			p := Publication{
+				Kind:   PublicationMessage,
+				Peer:   m.Peer,
+				Topic:  m.Subject,
+				Header: m.Header,
+				Body:   (*Value)(&m.Body),
+			}
+
 			if lag, ok := errors.AsType[*transport.LagError](err); ok {
 				p, err = Publication{Kind: PublicationLag, Peer: lag.Peer, Lost: lag.Lost}, nil
 			}

@@ -21,6 +21,7 @@ func (h *Handler) nodes(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodGet || !wantsEvents(r) {
 		return reply(w, mergeNodes(h.node.Status(), h.node.Peers(), h.node.Members()))
 	}
+
 	var state nodesState
 	return serveStream(h, w, r, func(s *eventStream, u nodesUpdate) error {
 		name, event := state.apply(u, h.node, time.Now())
@@ -41,14 +42,23 @@ func mergeNodes(s kith.Status, list *peers.Peers, members []membership.Member) N
 			}
 		}
 	}
+
 	nodes := make([]NodeInfo, 0, len(listed)+len(members))
 	for _, m := range members {
 		nodes = append(nodes, newNodeInfo(m, listed[m.Name]))
 		delete(listed, m.Name)
 	}
+
 	for _, p := range listed {
-		nodes = append(nodes, NodeInfo{PID: p.PID, Name: p.Name, Address: p.ControlEndpoint(), Status: StatusAbsent, InPeersFile: true})
+		nodes = append(nodes, NodeInfo{
+			PID:         p.PID,
+			Name:        p.Name,
+			Address:     p.ControlEndpoint(),
+			Status:      StatusAbsent,
+			InPeersFile: true,
+		})
 	}
+
 	slices.SortFunc(nodes, func(a, b NodeInfo) int {
 		// PID-1 wraps 0 to the largest value, which sorts nodes without a PID last.
 		return cmp.Or(cmp.Compare(a.PID-1, b.PID-1), cmp.Compare(a.Name, b.Name))
@@ -59,10 +69,20 @@ func mergeNodes(s kith.Status, list *peers.Peers, members []membership.Member) N
 // newNodeInfo describes member m and its entry in the list, which is nil if there is none.
 func newNodeInfo(m membership.Member, p *peers.Peer) NodeInfo {
 	n := NodeInfo{
-		PID: m.PID, Name: m.Name, Address: addressOf(m), Status: m.Status.String(),
-		Self: m.Local, Incarnation: m.Incarnation, Version: m.Version, RTT: Millis(m.RTT),
-		Unreachable: m.Unreachable, Reason: m.Reason, Since: m.Since, Tags: m.Tags,
+		PID:         m.PID,
+		Name:        m.Name,
+		Address:     addressOf(m),
+		Status:      m.Status.String(),
+		Self:        m.Local,
+		Incarnation: m.Incarnation,
+		Version:     m.Version,
+		RTT:         Millis(m.RTT),
+		Unreachable: m.Unreachable,
+		Reason:      m.Reason,
+		Since:       m.Since,
+		Tags:        m.Tags,
 	}
+
 	if p == nil {
 		return n
 	}
@@ -70,6 +90,7 @@ func newNodeInfo(m membership.Member, p *peers.Peer) NodeInfo {
 	if n.PID = cmp.Or(n.PID, p.PID); n.PID != p.PID {
 		n.FilePID = p.PID
 	}
+
 	// A host name is not compared: that would need a resolver.
 	if listed, err := netip.ParseAddrPort(p.ControlEndpoint()); err == nil && m.Addr.IsValid() && listed != m.Addr {
 		n.FileAddress = listed.String()
@@ -129,6 +150,7 @@ func (s *nodesState) apply(u nodesUpdate, node Node, now time.Time) (name string
 		if !s.begun {
 			name, s.begun, s.list = httpwire.EventView, true, node.Peers()
 		}
+
 		s.members, event.Skipped = u.view.Members, u.view.Skipped
 		for _, c := range u.view.Changes {
 			event.Changes = append(event.Changes, newNodeChange(c, now))
@@ -137,6 +159,7 @@ func (s *nodesState) apply(u nodesUpdate, node Node, now time.Time) (name string
 		if !s.begun { // the first view will include the list
 			return "", event
 		}
+
 		// Compare with what was sent: the first list of the watch may be newer than that.
 		diff := s.list.Diff(u.list)
 		if diff.Empty() && status.PeersError == s.peersError {
@@ -145,6 +168,7 @@ func (s *nodesState) apply(u nodesUpdate, node Node, now time.Time) (name string
 		s.list = u.list
 		event.Changes = listChanges(diff, now)
 	}
+
 	event.Nodes = mergeNodes(status, s.list, s.members)
 	s.peersError = status.PeersError
 	return name, event
@@ -152,7 +176,17 @@ func (s *nodesState) apply(u nodesUpdate, node Node, now time.Time) (name string
 
 func newNodeChange(c membership.Change, now time.Time) NodeChange {
 	m := c.Member
-	n := NodeChange{Kind: c.Kind.String(), Name: m.Name, Time: now, PID: m.PID, Address: addressOf(m), Status: m.Status.String(), Since: m.Since, Reason: m.Reason}
+	n := NodeChange{
+		Kind:    c.Kind.String(),
+		Name:    m.Name,
+		Time:    now,
+		PID:     m.PID,
+		Address: addressOf(m),
+		Status:  m.Status.String(),
+		Since:   m.Since,
+		Reason:  m.Reason,
+	}
+
 	if c.Previous.Status != 0 {
 		n.Previous = c.Previous.Status.String()
 	}
@@ -162,14 +196,23 @@ func newNodeChange(c membership.Change, now time.Time) NodeChange {
 func listChanges(d peers.Diff, now time.Time) []NodeChange {
 	changes := []NodeChange{}
 	add := func(kind string, p *peers.Peer, fields []string) {
-		changes = append(changes, NodeChange{Kind: kind, Name: p.Name, Time: now, PID: p.PID, Address: p.ControlEndpoint(), Fields: fields})
+		changes = append(changes, NodeChange{
+			Kind:    kind,
+			Name:    p.Name,
+			Time:    now,
+			PID:     p.PID,
+			Address: p.ControlEndpoint(),
+			Fields:  fields,
+		})
 	}
+
 	for _, p := range d.Added {
 		add(ListAdded, p, nil)
 	}
 	for _, p := range d.Removed {
 		add(ListRemoved, p, nil)
 	}
+
 	for _, e := range d.Changed {
 		add(ListChanged, e.New, e.Fields)
 	}

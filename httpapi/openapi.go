@@ -5,7 +5,8 @@ import (
 	"net/http"
 )
 
-// openAPI describes the API for programs. The module tests/web compares it with what the handler does.
+// openAPI describes the API for programs. The module tests/web compares it with what the handler
+// does.
 //
 //go:embed openapi.yaml
 var openAPI []byte

@@ -14,17 +14,20 @@ func (h *Handler) backup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	if err := checkNoBody(r); err != nil {
 		return err
 	}
 	if err := h.node.Sys().Barrier(ready); err != nil {
 		return err
 	}
+
 	release, err := h.streams.takeFor(r, "streams")
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	ctx, cancel := waitContext(w, r, 0)
 	defer cancel()
 	out := &download{w: w, rc: http.NewResponseController(w), timeout: h.writeTimeout}
@@ -60,6 +63,7 @@ func (h *Handler) leader(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	if err := h.node.TransferLeader(ctx, p.text("name")); err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ func parse(r *http.Request, known ...string) *parameters {
 	if p.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
 		p.fail("malformed query: %v", err)
 	}
+
 	creates := r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodDelete
 	for name, values := range p.values {
 		if !slices.Contains(known, name) {
@@ -53,6 +54,7 @@ func parse(r *http.Request, known ...string) *parameters {
 			p.fail("%s contains control characters: %.100q", name, values[0])
 		}
 	}
+
 	segment, name := cutPath(r.URL.Path)
 	if creates && hasControl(name) && slices.Contains([]string{"data", "watches", "locks", "groups"}, segment) { // package transport checks subjects
 		p.fail("the name contains control characters: %.100q", name)
@@ -60,8 +62,8 @@ func parse(r *http.Request, known ...string) *parameters {
 	return p
 }
 
-// hasControl reports whether a name contains control characters. They would end up in terminals and logs. Names that exist already can still be
-// read and deleted.
+// hasControl reports whether a name contains control characters. They would end up in terminals and
+// logs. Names that exist already can still be read and deleted.
 func hasControl(name string) bool { return strings.ContainsFunc(name, unicode.IsControl) }
 
 func (p *parameters) fail(format string, args ...any) {
@@ -97,7 +99,8 @@ func parameter[T any](p *parameters, name, want string, parse func(string) (T, e
 	return value
 }
 
-// ParseDuration reads a duration as the API does: a number of milliseconds, or a number with a unit, such as "1.5s".
+// ParseDuration reads a duration as the API does: a number of milliseconds, or a number with a
+// unit, such as "1.5s".
 func ParseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if ms, notMS := strconv.ParseUint(text, 10, 64); notMS == nil {
@@ -106,6 +109,7 @@ func ParseDuration(text string) (time.Duration, error) {
 			err = strconv.ErrRange
 		}
 	}
+
 	if err != nil || d < 0 {
 		return 0, errors.New("want a number of milliseconds, or a duration such as 1.5s")
 	}
@@ -118,6 +122,7 @@ func (p *parameters) conditions() (all []kv.Condition) {
 	if n := p.number("rev"); n > 0 {
 		all = append(all, kv.IfRevision(kv.Revision(n-1)))
 	}
+
 	if n := p.number("if-rev"); n > 0 {
 		all = append(all, kv.IfRevision(kv.Revision(n)))
 	}
@@ -130,8 +135,9 @@ func (p *parameters) conditions() (all []kv.Condition) {
 	return all
 }
 
-// context returns the context of a request that the cluster answers, with the parameter timeout. It ends with the
-// request at the latest. It is called after all parameters were read, and fails if one has a fault.
+// context returns the context of a request that the cluster answers, with the parameter timeout. It
+// ends with the request at the latest. It is called after all parameters were read, and fails if
+// one has a fault.
 func (p *parameters) context(r *http.Request) (context.Context, error) {
 	timeout := cmp.Or(p.duration("timeout"), httpwire.ClusterTimeout)
 	if p.err != nil {
@@ -142,12 +148,14 @@ func (p *parameters) context(r *http.Request) (context.Context, error) {
 	return ctx, nil
 }
 
-// firstRead is how much memory a body gets before any of it has arrived. Bodies up to this size are always accepted, so that a few clients that
-// send large ones slowly do not keep others from writing.
+// firstRead is how much memory a body gets before any of it has arrived. Bodies up to this size are
+// always accepted, so that a few clients that send large ones slowly do not keep others from
+// writing.
 const firstRead = 4 << 10
 
-// readCounted reads size bytes, or with -1 all, and adds what has arrived to memory. So a client that announces a large body and sends
-// nothing takes no memory, and no part of maxBodies. It returns what it has added also with an error.
+// readCounted reads size bytes, or with -1 all, and adds what has arrived to memory. So a client
+// that announces a large body and sends nothing takes no memory, and no part of maxBodies. It
+// returns what it has added also with an error.
 func readCounted(memory *atomic.Int64, body io.Reader, size int64) ([]byte, error) {
 	next := func(n int64) int64 {
 		if size >= 0 {
@@ -155,11 +163,13 @@ func readCounted(memory *atomic.Int64, body io.Reader, size int64) ([]byte, erro
 		}
 		return n
 	}
+
 	data := make([]byte, 0, next(firstRead))
 	for int64(len(data)) != size {
 		if len(data) == cap(data) {
 			data = append(make([]byte, 0, next(2*int64(cap(data)))), data...)
 		}
+
 		n, err := body.Read(data[len(data):cap(data)])
 		data = data[:len(data)+n]
 		if memory.Add(int64(n)) > maxBodies && len(data) > firstRead {
@@ -176,14 +186,14 @@ func readCounted(memory *atomic.Int64, body io.Reader, size int64) ([]byte, erro
 }
 
 // readBody reads the body of r, which counts against maxBodies until the end of the request. A body
-// that ends early is an error, never a shorter value. It is called after all other parameters were read, and fails if
-// one has a fault.
+// that ends early is an error, never a shorter value. It is called after all other parameters were
+// read, and fails if one has a fault.
 func (h *Handler) readBody(w http.ResponseWriter, r *http.Request, p *parameters, limit int64) (data []byte, err error) {
 	return h.readInto(&h.bodies, w, r, p, limit)
 }
 
-// readInto is readBody for a body that counts in memory. Requests that wait for others have a counter of their own, so that they never
-// keep others from writing.
+// readInto is readBody for a body that counts in memory. Requests that wait for others have a
+// counter of their own, so that they never keep others from writing.
 func (h *Handler) readInto(memory *atomic.Int64, w http.ResponseWriter, r *http.Request, p *parameters, limit int64) (data []byte, err error) {
 	if p.err != nil {
 		return nil, p.err
@@ -191,6 +201,7 @@ func (h *Handler) readInto(memory *atomic.Int64, w http.ResponseWriter, r *http.
 	if r.ContentLength > limit {
 		return nil, notDone(fmt.Errorf("%w: the body has %d bytes, the limit is %d", kv.ErrTooLarge, r.ContentLength, limit))
 	}
+
 	began := time.Now()
 	data, err = readCounted(memory, http.MaxBytesReader(w, r.Body, limit), r.ContentLength)
 	counted := int64(len(data))
@@ -199,6 +210,7 @@ func (h *Handler) readInto(memory *atomic.Int64, w http.ResponseWriter, r *http.
 	} else {
 		memory.Add(-counted)
 	}
+
 	if err != nil || time.Since(began) > time.Second { // the time for reading was part of the time for the reply
 		http.NewResponseController(w).SetWriteDeadline(time.Now().Add(maxTimeout + h.writeTimeout))
 	}
@@ -208,6 +220,7 @@ func (h *Handler) readInto(memory *atomic.Int64, w http.ResponseWriter, r *http.
 	if errors.Is(err, kith.ErrOverloaded) {
 		return nil, notDone(err)
 	}
+
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		err = fmt.Errorf("%w: the body has more than %d bytes", kv.ErrTooLarge, limit)
 	} else if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -19,33 +19,39 @@ func (h *Handler) editPeer(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	name, p := keyOf(r), new(peers.Peer)
 	if r.Method == http.MethodPut {
 		body, err := h.readBody(w, r, query, maxPeer)
 		if err != nil {
 			return err
 		}
+
 		if err := decodePeer(body, p); err != nil {
 			return invalid("%w", err)
 		}
 	}
+
 	var edited *peers.Peers
 	err = h.node.EditPeers(ctx, func(list *peers.Peers) error {
 		edited = list
 		if r.Method == http.MethodPut {
 			return setPeer(list, name, p)
 		}
+
 		if _, removed := list.Get(name); removed != nil {
 			return nil
 		}
 		return list.Remove(name)
 	})
+
 	if faults, ok := errors.AsType[*peers.InvalidError](err); ok {
 		return invalid("%w", faults)
 	}
 	if err != nil {
 		return err
 	}
+
 	s := h.node.Status()
 	source := PeersSource{Path: s.PeersPath, Loaded: s.PeersLoaded}
 	return reply(w, Peers{PeersSource: source, List: edited})
@@ -63,7 +69,8 @@ func decodePeer(body []byte, p *peers.Peer) error {
 	return json.Unmarshal(text, p)
 }
 
-// setPeer replaces the peer called name with p, or adds p if that is its name. Repeated, it changes nothing.
+// setPeer replaces the peer called name with p, or adds p if that is its name. Repeated, it changes
+// nothing.
 func setPeer(list *peers.Peers, name string, p *peers.Peer) error {
 	_, missing := list.Get(p.Name)
 	if name != p.Name {
@@ -71,6 +78,7 @@ func setPeer(list *peers.Peers, name string, p *peers.Peer) error {
 			return err
 		}
 	}
+
 	if missing != nil {
 		return list.Add(p)
 	}
@@ -80,7 +88,12 @@ func setPeer(list *peers.Peers, name string, p *peers.Peer) error {
 // explain serves /explain.
 func (h *Handler) explain(w http.ResponseWriter, _ *http.Request) error {
 	s := h.node.Status()
-	e := Explanation{Peers: explainPeers(h.node), Conflicts: orEmpty(s.PeersConflicts), Pending: []string{}}
+	e := Explanation{
+		Peers:     explainPeers(h.node),
+		Conflicts: orEmpty(s.PeersConflicts),
+		Pending:   []string{},
+	}
+
 	if s.Consensus != nil {
 		e.Leader, e.Pending = s.Consensus.Leader, orEmpty(s.Consensus.Pending)
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-// places bounds how many clients do something at the same time. An address of another machine gets a quarter of the places at most, and all of them
-// together cannot take those of this machine, of members, and of clients of the unix socket.
+// places bounds how many clients do something at the same time. An address of another machine gets
+// a quarter of the places at most, and all of them together cannot take those of this machine, of
+// members, and of clients of the unix socket.
 type places struct {
 	node          Node
 	most          int
@@ -20,22 +21,30 @@ type places struct {
 }
 
 func newPlaces(node Node, most int) *places {
-	p := &places{node: node, most: most, local: connlimit.New(most, most), remote: connlimit.New((most+3)/4, most)}
+	p := &places{
+		node:   node,
+		most:   most,
+		local:  connlimit.New(most, most),
+		remote: connlimit.New((most+3)/4, most),
+	}
 	p.local.Reserve(netip.Addr{}) // the unix socket
 	return p
 }
 
-// take takes a place for a client, or fails if there is none. The caller calls release at the end, once.
+// take takes a place for a client, or fails if there is none. The caller calls release at the end,
+// once.
 func (p *places) take(client netip.Addr, what string) (release func(), err error) {
 	limiter := p.remote
 	if !client.IsValid() || client.IsLoopback() {
 		limiter = p.local
 	}
+
 	err = limiter.Enter(client)
 	if errors.Is(err, connlimit.ErrTotal) && p.isMember(client) {
 		limiter.Reserve(client)
 		err = limiter.Enter(client)
 	}
+
 	if err != nil {
 		return nil, refuse(http.StatusServiceUnavailable, "%w: this agent already serves its most %s, %d in all and fewer for each other machine", kith.ErrOverloaded, what, p.most)
 	}

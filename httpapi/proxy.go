@@ -20,16 +20,18 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// Proxy forwards the requests below a path to another server. [NewProxy] returns one for [Options].Proxies.
+// Proxy forwards the requests below a path to another server. [NewProxy] returns one for
+// [Options].Proxies.
 type Proxy struct {
 	segment  string   // of the path
 	leaderOf string   // a group whose leader has published the address, or
 	target   *url.URL // a fixed one
 }
 
-// NewProxy returns a proxy that forwards requests for path, which has one segment, such as "/admin", and for everything below it.
-// The target is a URL, or "group:NAME": then it is the address that the leader of the group has published as its data, a
-// URL or host:port. The rest of the path is appended to the target's.
+// NewProxy returns a proxy that forwards requests for path, which has one segment, such as
+// "/admin", and for everything below it. The target is a URL, or "group:NAME": then it is the
+// address that the leader of the group has published as its data, a URL or host:port. The rest of
+// the path is appended to the target's.
 func NewProxy(path, target string) (Proxy, error) {
 	if !proxy.ValidPath(path) {
 		return Proxy{}, fmt.Errorf("httpapi: a proxy needs a path with one segment, such as /admin, not %q", redact.Value(path))
@@ -39,12 +41,14 @@ func NewProxy(path, target string) (Proxy, error) {
 	if slices.ContainsFunc(routes(), func(rt route) bool { first, _ := cutPath(rt.Path); return first == segment }) {
 		return Proxy{}, fmt.Errorf("httpapi: a proxy cannot replace %s, a path of the API", path)
 	}
+
 	if group, ok := strings.CutPrefix(target, "group:"); ok {
 		if group == "" {
 			return Proxy{}, errors.New("httpapi: the target group: of a proxy lacks the name of the group")
 		}
 		return Proxy{segment: segment, leaderOf: group}, nil
 	}
+
 	address, err := proxy.ParseTarget(target)
 	if err != nil {
 		return Proxy{}, fmt.Errorf("httpapi: invalid target of a proxy (want a URL, host:port or group:NAME): %w", err)
@@ -52,7 +56,8 @@ func NewProxy(path, target string) (Proxy, error) {
 	return Proxy{segment: segment, target: address}, nil
 }
 
-// errNoTarget: a proxy follows a group that has no leader, or whose leader has published no address.
+// errNoTarget: a proxy follows a group that has no leader, or whose leader has published no
+// address.
 var errNoTarget = errors.New("there is no server behind this path")
 
 // proxyRoute is a Proxy of one handler.
@@ -76,6 +81,7 @@ func (h *Handler) addProxies(all []Proxy) {
 	if len(all) == 0 {
 		return
 	}
+
 	h.proxies, h.proxied, h.auth.pages = map[string]*proxyRoute{}, newPlaces(h.node, maxProxied), true
 	h.backends = proxy.NewTransport()
 	hasClusterToken := func(r *http.Request) bool {
@@ -107,16 +113,19 @@ func (p *proxyRoute) serve(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+
 	if err := p.checkOpen(w, r); err != nil {
 		return err
 	}
 	if proxy.Escapes(r.URL.Path) {
 		return refuse(http.StatusBadRequest, `the path contains ".."`)
 	}
+
 	target := p.current.Load()
 	if target.url == nil {
 		return refuse(http.StatusServiceUnavailable, "%w", target.err)
 	}
+
 	release, err := p.proxied.takeFor(r, "requests of proxies")
 	if err != nil {
 		return err
@@ -140,19 +149,26 @@ func (h *Handler) runProxies(ctx context.Context) {
 		return
 	}
 	defer h.backends.CloseIdleConnections()
+
 	var following sync.WaitGroup
 	for _, p := range h.proxies {
 		if p.leaderOf != "" {
 			following.Go(func() { p.follow(ctx) })
 		}
 	}
+
 	<-ctx.Done()
 	following.Wait()
 }
 
 // follow keeps the target at the address of the group's leader until ctx ends.
 func (p *proxyRoute) follow(ctx context.Context) {
-	q := queueRequest{Handler: p.Handler, Replica: p.node.Sys(), name: &statepb.QueueName{Kind: statepb.QueueName_GROUP, Name: p.leaderOf}}
+	q := queueRequest{
+		Handler: p.Handler,
+		Replica: p.node.Sys(),
+		name:    &statepb.QueueName{Kind: statepb.QueueName_GROUP, Name: p.leaderOf},
+	}
+
 	for ctx.Err() == nil {
 		for group, err := range q.watch(ctx) {
 			if err == nil {
@@ -168,6 +184,7 @@ func leaderTarget(group Queue) *proxyTarget {
 	if len(group.Slots) == 0 {
 		return &proxyTarget{err: fmt.Errorf("%w: the group %q has no members", errNoTarget, group.Name)}
 	}
+
 	leader := group.Slots[0]
 	target, err := proxy.ParseTarget(strings.TrimSpace(string(leader.Data)))
 	if err != nil {

@@ -7,9 +7,11 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// Queues is the reply to GET /locks and to GET /groups: the locks that are held, or the groups that have members.
+// Queues is the reply to GET /locks and to GET /groups: the locks that are held, or the groups that
+// have members.
 type Queues struct {
-	// Queues are sorted by name. Each has its first ten slots, without their data; Omitted counts the others.
+	// Queues are sorted by name. Each has its first ten slots, without their data; Omitted counts
+	// the others.
 	Queues []Queue `json:"queues"`
 	// Next is the parameter "after" for the next page, "" if this is the last one.
 	Next string `json:"next,omitempty"`
@@ -39,6 +41,7 @@ func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind statep
 	if err != nil {
 		return err
 	}
+
 	by, err := newRequester(r)
 	if err != nil {
 		return err
@@ -46,12 +49,14 @@ func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind statep
 	if limit == 0 || limit > maxQueues {
 		limit = maxQueues
 	}
+
 	replica := h.node.Sys()
 	if !stale {
 		if err := replica.Barrier(ctx); err != nil {
 			return err
 		}
 	}
+
 	all, now := Queues{Queues: []Queue{}}, replica.Status().AgreedTime
 	err = replica.View(func(m *state.Machine) {
 		for found := range m.Queues(kind, prefix, after) {
@@ -59,6 +64,7 @@ func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind statep
 				all.Next = all.Queues[limit-1].Name
 				return
 			}
+
 			first := make([]*state.Slot, min(len(found.Slots), firstSlots))
 			for i := range first {
 				s := *found.Slots[i]
@@ -68,6 +74,7 @@ func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind statep
 			all.Queues = append(all.Queues, newQueue(m, found, first, by, now))
 		}
 	})
+
 	if err != nil {
 		return err
 	}

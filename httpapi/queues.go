@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// maxSlots bounds the slots in one description of a queue. The client's own slots come on top, up to the same number.
+	// maxSlots bounds the slots in one description of a queue. The client's own slots come on top,
+	// up to the same number.
 	maxSlots = 1000
 	// maxSlotData bounds their data, in bytes, unless a single slot has more.
 	maxSlotData = 1 << 20
@@ -65,6 +66,7 @@ func shorten(q *Queue, maxData int) {
 			q.Omitted++
 			continue
 		}
+
 		if data += len(s.Data); data > maxData && (maxData == 0 || data > len(s.Data)) {
 			s.Data, s.DataOmitted = nil, len(s.Data) > 0
 		}
@@ -77,8 +79,15 @@ func newSlot(m *state.Machine, s *state.Slot) (slot Slot, client string) {
 	i := queue.Describe(m, s)
 	session, _ := m.Session(s.Session)
 	return Slot{
-		Name: i.Name, Node: i.Node, Client: decodeOwner(i.Client).name, Token: i.Token, Session: s.Session,
-		Data: i.Data, Age: Millis(i.Age), TTL: Millis(time.Duration(session.TTL) * time.Millisecond), Revoked: i.Revoked,
+		Name:    i.Name,
+		Node:    i.Node,
+		Client:  decodeOwner(i.Client).name,
+		Token:   i.Token,
+		Session: s.Session,
+		Data:    i.Data,
+		Age:     Millis(i.Age),
+		TTL:     Millis(time.Duration(session.TTL) * time.Millisecond),
+		Revoked: i.Revoked,
 	}, i.Client
 }
 
@@ -108,10 +117,12 @@ func (h *Handler) queue(w http.ResponseWriter, r *http.Request, kind statepb.Que
 	if name == "" || !utf8.ValidString(name) {
 		return invalid("the name is empty or not UTF-8")
 	}
+
 	by, err := newRequester(r)
 	if err != nil {
 		return err
 	}
+
 	q := &queueRequest{h, h.node.Sys(), &statepb.QueueName{Kind: kind, Name: name}, by}
 	switch {
 	case r.Method == http.MethodPost:
@@ -171,12 +182,17 @@ func (q *queueRequest) local() (all Queue, err error) {
 	return all, err
 }
 
-// newQueue returns what a client sees of a queue, with the first of its slots or all. now is the agreed time.
+// newQueue returns what a client sees of a queue, with the first of its slots or all. now is the
+// agreed time.
 func newQueue(m *state.Machine, found state.Queue, slots []*state.Slot, by requester, now uint64) Queue {
 	q := Queue{
-		Name: found.Name, Limit: int(found.Limit()), Revision: kv.Revision(m.LastChange(found.Name)),
-		Slots: make([]Slot, len(slots)), Omitted: len(found.Slots) - len(slots),
+		Name:     found.Name,
+		Limit:    int(found.Limit()),
+		Revision: kv.Revision(m.LastChange(found.Name)),
+		Slots:    make([]Slot, len(slots)),
+		Omitted:  len(found.Slots) - len(slots),
 	}
+
 	holding := found.Holding()
 	for i, s := range slots {
 		slot, client := newSlot(m, s)
@@ -191,21 +207,30 @@ func newQueue(m *state.Machine, found state.Queue, slots []*state.Slot, by reque
 func (q *queueRequest) show(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "name", "limit", "explain", "data", "after", "token", "stale", "timeout")
 	stale := p.flag("stale")
-	explain, f := p.flag("explain"), filter{name: p.text("name"), after: p.number("after"), first: p.number("limit"), token: p.number("token")}
+	explain, f := p.flag("explain"), filter{
+		name:  p.text("name"),
+		after: p.number("after"),
+		first: p.number("limit"),
+		token: p.number("token"),
+	}
+
 	data := p.flag("data")
 	if !explain && (f.after+f.token != 0 || data) {
 		p.fail("after, token and data are for explain=true")
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	var all Queue
 	if stale {
 		all, err = q.local()
 	} else {
 		all, err = q.read(ctx)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -218,6 +243,7 @@ func (q *queueRequest) show(w http.ResponseWriter, r *http.Request) error {
 		}
 		return reply(w, withPlaces(all, maxData))
 	}
+
 	names := []string{}
 	for _, s := range all.Slots {
 		if !s.Holds || f.first > 0 && uint64(s.Position) >= f.first {
@@ -228,6 +254,7 @@ func (q *queueRequest) show(w http.ResponseWriter, r *http.Request) error {
 		}
 		names = append(names, s.Name)
 	}
+
 	body, _ := json.Marshal(names) // strings always encode
 	writeBody(w, http.StatusOK, body)
 	return nil
@@ -240,6 +267,7 @@ func (q *queueRequest) stream(w http.ResponseWriter, r *http.Request) error {
 	if p.err != nil {
 		return p.err
 	}
+
 	var last *Queue
 	return serveStream(q.Handler, w, r, func(s *eventStream, now Queue) error {
 		f.apply(&now)

@@ -42,6 +42,7 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodPost {
 		return h.finishCall(w, r)
 	}
+
 	if err := requireEvents(r); err != nil {
 		return err
 	}
@@ -54,6 +55,7 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 			options = append(options, option(int(n)))
 		}
 	}
+
 	if p.err != nil {
 		return p.err
 	}
@@ -61,11 +63,16 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 	if open, ok := r.Context().Value(openKey{}).(context.Context); ok { // the stream goes on until its calls have ended
 		closing, r = open.Done(), r.WithContext(context.WithValue(r.Context(), openKey{}, nil))
 	}
+
 	name := keyOf(r)
 	f := &servedFunction{
-		Handler: h, events: make(chan FunctionEvent), ended: make(chan struct{}), closing: closing,
+		Handler:  h,
+		events:   make(chan FunctionEvent),
+		ended:    make(chan struct{}),
+		closing:  closing,
 		unhandle: sync.OnceFunc(func() { h.node.Unhandle(name) }),
 	}
+
 	if err := h.node.Handle(name, f.handle, options...); err != nil {
 		return outcome.With("serve", name, err, outcome.NotDone)
 	}
@@ -82,6 +89,7 @@ func (f *servedFunction) all(ctx context.Context) iter.Seq2[FunctionEvent, error
 		if !yield(FunctionEvent{Kind: FunctionReady, ID: id}, nil) {
 			return
 		}
+
 		closing, reason := f.closing, errors.New("the function was withdrawn")
 		for running := 0; withdrawn != nil || running > 0; {
 			select {
@@ -124,7 +132,14 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 	defer f.served.Add(-1)
 	id, result := f.expectResult()
 	defer f.results.Delete(id)
-	call := FunctionEvent{Kind: FunctionCall, ID: id, Peer: m.Peer, Header: m.Header, Body: (*Value)(&m.Body)}
+	call := FunctionEvent{
+		Kind:   FunctionCall,
+		ID:     id,
+		Peer:   m.Peer,
+		Header: m.Header,
+		Body:   (*Value)(&m.Body),
+	}
+
 	if deadline, ok := ctx.Deadline(); ok {
 		call.Timeout = Millis(max(time.Until(deadline), time.Millisecond))
 	}
@@ -133,6 +148,7 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 	case <-f.ended:
 		return reply, transport.ErrNoHandler // the client has not seen the call
 	}
+
 	end := FunctionEvent{ID: id}
 	select {
 	case r := <-result:
@@ -142,6 +158,7 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 	case <-ctx.Done():
 		end.Kind, err = FunctionCancel, ctx.Err()
 	}
+
 	select {
 	case f.events <- end:
 	case <-f.ended:
@@ -149,7 +166,8 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 	return reply, err
 }
 
-// awaitServed waits until clients have replied to the calls in progress, or for httpwire.DrainTimeout.
+// awaitServed waits until clients have replied to the calls in progress, or for
+// httpwire.DrainTimeout.
 func (h *Handler) awaitServed() {
 	for begun := time.Now(); h.served.Load() > 0 && time.Since(begun) < httpwire.DrainTimeout; {
 		time.Sleep(10 * time.Millisecond)
@@ -163,14 +181,20 @@ func (h *Handler) finishCall(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	result := functionResult{reply: transport.Message{Header: httpwire.MessageHeaders(r.Header), Body: body}}
+
+	result := functionResult{reply: transport.Message{
+		Header: httpwire.MessageHeaders(r.Header),
+		Body:   body,
+	}}
 	if p.values.Has("error") {
 		result.err = transport.Coded(p.text("error"), errors.New(string(body)))
 	}
+
 	expected, ok := h.results.LoadAndDelete(p.text("id"))
 	if !ok {
 		return refuse(http.StatusNotFound, "no call with the id %q is in progress here: it was canceled, or has its result", p.text("id"))
 	}
+
 	expected.(chan functionResult) <- result
 	w.Header().Set("Content-Length", "0")
 	return nil

@@ -29,30 +29,34 @@ const (
 // ErrExposed: without a token the API is not served to other machines.
 var ErrExposed = errors.New("httpapi: refusing to serve other machines without a token")
 
-// Listen opens a TCP listener for the API at addr, "host:port"; port 0 chooses a free one. Without a
-// token the address must be on the loopback interface, otherwise the error is [ErrExposed].
+// Listen opens a TCP listener for the API at addr, "host:port"; port 0 chooses a free one. Without
+// a token the address must be on the loopback interface, otherwise the error is [ErrExposed].
 func Listen(ctx context.Context, addr, token string) (net.Listener, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		err = fmt.Errorf("httpapi: %q is not an address to listen on (want host:port, such as %s): %w", addr, DefaultAddr, err)
 		return nil, redact.Input(err, addr)
 	}
+
 	network := "tcp"
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Is4() {
 		network = "tcp4" // with "tcp", 0.0.0.0 would mean every IPv6 address as well
 	}
+
 	var lc net.ListenConfig
 	ln, err := lc.Listen(ctx, network, addr)
 	if err != nil {
 		return nil, redact.Input(fmt.Errorf("httpapi: cannot listen on %s: %w", addr, err), addr)
 	}
+
 	if err := checkExposed(ln, token == ""); err != nil {
 		return nil, err
 	}
 	return ln, nil
 }
 
-// checkExposed closes ln and returns an error if other machines can reach an API that serves only this one.
+// checkExposed closes ln and returns an error if other machines can reach an API that serves only
+// this one.
 func checkExposed(ln net.Listener, local bool) error {
 	addr, ok := ln.Addr().(*net.TCPAddr)
 	if !ok || !local || addr.IP.IsLoopback() {
@@ -69,7 +73,8 @@ func checkExposed(ln net.Listener, local bool) error {
 // Serve also keeps the sessions of clients that hold something through their connections. After
 // it has returned, those without a client ID have ended; the others last for their TTL.
 //
-// Like [Listen] it refuses a listener that other machines can reach if h has no token, or [Options].Local is set.
+// Like [Listen] it refuses a listener that other machines can reach if h has no token, or
+// [Options].Local is set.
 //
 // It can serve several listeners: clients may then use any of them for the same session.
 func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listener) error {
@@ -79,6 +84,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 			return err
 		}
 	}
+
 	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer endRequests(errShutdown)
 	open, shutDown := context.WithCancelCause(requests)
@@ -107,6 +113,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 			c.closed.Store(&closed)
 		}
 	}
+
 	srv := &http.Server{
 		Handler:           h,
 		BaseContext:       func(net.Listener) context.Context { return context.WithValue(requests, openKey{}, open) },
@@ -119,6 +126,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 		ConnState:         track,
 		ErrorLog:          h.errorLog,
 	}
+
 	served := make(chan error, len(all))
 	for _, ln := range all {
 		go func() {
@@ -126,6 +134,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 		}()
 	}
 	defer conns.Wait()
+
 	select {
 	case err := <-served:
 		srv.Close()
@@ -136,6 +145,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 		return err
 	case <-ctx.Done():
 	}
+
 	shutDown(errShutdown)
 	time.Sleep(shutdownDelay)
 	h.awaitServed() // their results come as new requests
@@ -146,6 +156,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	if late {
 		srv.Close()
 	}
+
 	for range all {
 		<-served
 	}
@@ -168,8 +179,9 @@ func liftTimeouts(w http.ResponseWriter) {
 	rc.SetWriteDeadline(time.Time{})
 }
 
-// waitContext returns a context for a request that waits for an event. It ends with the request, when the server
-// begins to shut down, and after timeout, unless that is 0. The timeouts of the server no longer apply to r.
+// waitContext returns a context for a request that waits for an event. It ends with the request,
+// when the server begins to shut down, and after timeout, unless that is 0. The timeouts of the
+// server no longer apply to r.
 func waitContext(w http.ResponseWriter, r *http.Request, timeout time.Duration) (context.Context, context.CancelFunc) {
 	liftTimeouts(w)
 	ctx, cancel := context.WithCancelCause(r.Context())
@@ -177,10 +189,12 @@ func waitContext(w http.ResponseWriter, r *http.Request, timeout time.Duration) 
 	if open, ok := r.Context().Value(openKey{}).(context.Context); ok {
 		stop = context.AfterFunc(open, func() { cancel(context.Cause(open)) })
 	}
+
 	end := func() {
 		stop()
 		cancel(nil)
 	}
+
 	if timeout == 0 {
 		return ctx, end
 	}
@@ -191,8 +205,8 @@ func waitContext(w http.ResponseWriter, r *http.Request, timeout time.Duration) 
 	}
 }
 
-// waitError returns the error of a wait with a context from waitContext, if it has failed: the reason of the
-// context's end, if that is what ended the wait.
+// waitError returns the error of a wait with a context from waitContext, if it has failed: the
+// reason of the context's end, if that is what ended the wait.
 func waitError(ctx context.Context, err error) error {
 	switch cause := context.Cause(ctx); {
 	case err == nil:

@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// maxSessions bounds the clients that one server holds something for, or that renew their sessions through it.
+	// maxSessions bounds the clients that one server holds something for, or that renew their
+	// sessions through it.
 	maxSessions = 4096
 	// sessionIdle is how long an unused session is remembered after its TTL.
 	sessionIdle = time.Minute
@@ -47,7 +48,8 @@ type sessionKeeper struct {
 	places *places // of both kinds
 }
 
-// renewedSession is a session that a client renews itself. Its fields are guarded by sessionKeeper.mu.
+// renewedSession is a session that a client renews itself. Its fields are guarded by
+// sessionKeeper.mu.
 type renewedSession struct {
 	until   time.Time // when it ends without another renewal through this server
 	release func()    // returns its place
@@ -112,6 +114,7 @@ func (c *conn) setState(state http.ConnState) {
 	if state != http.StateClosed {
 		return
 	}
+
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
 	for s := range c.keptAlive {
@@ -135,6 +138,7 @@ func (l listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		c := newConn(accepted, l.keeper)
 		c.client = connlimit.Host(accepted.RemoteAddr().String())
 		_, c.owner = l.Listener.(*socket)
@@ -152,18 +156,25 @@ func newConn(c net.Conn, k *sessionKeeper) *conn {
 
 func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger) *sessionKeeper {
 	return &sessionKeeper{
-		node: node, log: log, ttl: ttl, wake: make(chan struct{}, 1),
-		sessions: make(map[owner]*session), renewed: make(map[string]*renewedSession), places: p,
+		node:     node,
+		log:      log,
+		ttl:      ttl,
+		wake:     make(chan struct{}, 1),
+		sessions: make(map[owner]*session),
+		renewed:  make(map[string]*renewedSession),
+		places:   p,
 	}
 }
 
-// countSession calls renew, which opens or renews the session of a client and returns its TTL. The session takes a place until it ends, or is no
-// longer renewed through this server. Without Serve, c is nil and nothing is counted.
+// countSession calls renew, which opens or renews the session of a client and returns its TTL. The
+// session takes a place until it ends, or is no longer renewed through this server. Without Serve,
+// c is nil and nothing is counted.
 func (c *conn) countSession(client string, renew func() (ttl time.Duration, err error)) error {
 	if c == nil {
 		_, err := renew()
 		return err
 	}
+
 	k := c.keeper
 	k.mu.Lock()
 	s := k.renewed[client]
@@ -176,6 +187,7 @@ func (c *conn) countSession(client string, renew func() (ttl time.Duration, err 
 		s = &renewedSession{release: release}
 		k.renewed[client] = s
 	}
+
 	s.until = time.Now().Add(maxTimeout) // no longer than the request
 	k.mu.Unlock()
 	ttl, err := renew()
@@ -190,6 +202,7 @@ func (c *conn) forget(client string) {
 	if c == nil {
 		return
 	}
+
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
 	if s := c.keeper.renewed[client]; s != nil {
@@ -206,12 +219,14 @@ func (k *sessionKeeper) use(o owner, c *conn) (s *session, done func(), err erro
 	if k.closed {
 		return nil, nil, notDone(fmt.Errorf("%w: %w", kith.ErrClosed, errShutdown))
 	}
+
 	s = k.sessions[o]
 	if s == nil {
 		release, err := k.places.take(c.client, "sessions")
 		if err != nil {
 			return nil, nil, err
 		}
+
 		ttl := k.ttl
 		if o.node == "" {
 			ttl = 0 // the client opens and renews it
@@ -219,6 +234,7 @@ func (k *sessionKeeper) use(o owner, c *conn) (s *session, done func(), err erro
 		s = &session{owner: o, slots: remote.NewClient(k.node.Sys(), o.encode(), ttl), release: release}
 		k.sessions[o] = s
 	}
+
 	s.kept = o.node != ""
 	return s, k.beginLocked(s, c), nil
 }
@@ -231,6 +247,7 @@ func keepSession(r *http.Request) (done func()) {
 	if id == "" || !ok {
 		return func() {}
 	}
+
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
 	s := c.keeper.sessions[owner{name: id, node: c.keeper.node.Status().Name}]
@@ -246,6 +263,7 @@ func (k *sessionKeeper) beginLocked(s *session, c *conn) (done func()) {
 		c.keeps.Store(true)
 		s.conns++
 	}
+
 	s.requests++
 	return func() {
 		k.mu.Lock()
@@ -272,11 +290,13 @@ func (k *sessionKeeper) run(ctx context.Context) {
 		}
 		k.check(ctx, time.Now(), interval)
 	}
+
 	k.mu.Lock()
 	k.closed = true
 	for _, s := range k.sessions {
 		k.wg.Go(func() { k.remove(s, s.connection != "" && s.kept) })
 	}
+
 	k.mu.Unlock()
 	k.wg.Wait()
 }
@@ -291,6 +311,7 @@ func (k *sessionKeeper) check(ctx context.Context, now time.Time, interval time.
 			s.release()
 		}
 	}
+
 	for o, s := range k.sessions {
 		idle := now.Sub(s.usedAt)
 		used := s.requests > 0 || s.conns > 0
@@ -334,6 +355,7 @@ func (k *sessionKeeper) remove(s *session, end bool) {
 	if !end {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(k.node.Context(), endTimeout)
 	defer cancel()
 	if err := remote.EndSession(ctx, k.node.Sys(), s.encode()); err != nil && !errors.Is(err, kith.ErrSessionEnded) {

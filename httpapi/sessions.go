@@ -20,7 +20,8 @@ import (
 const (
 	// maxClientID bounds the ID of a client, in bytes.
 	maxClientID = 256
-	// maxSessionTTL bounds the TTL of a client's session. What the client held stays for as long when it is gone.
+	// maxSessionTTL bounds the TTL of a client's session. What the client held stays for as long
+	// when it is gone.
 	maxSessionTTL = time.Hour
 )
 
@@ -28,8 +29,9 @@ const (
 type owner struct {
 	// name is the client's ID, or the address of the connection that is the client.
 	name string
-	// node is the agent that renews the session, "" if the client does. So each agent keeps a session of its own for
-	// a client, and a late request to one agent cannot affect what the client holds through another.
+	// node is the agent that renews the session, "" if the client does. So each agent keeps a
+	// session of its own for a client, and a late request to one agent cannot affect what the
+	// client holds through another.
 	node string
 	// connection is the ID of the connection that is the client, "" for clients with an ID.
 	connection string
@@ -67,6 +69,7 @@ func newRequester(r *http.Request) (req requester, err error) {
 	if req.conn, _ = r.Context().Value(connKey{}).(*conn); req.conn != nil && req.conn.owner {
 		req.addr = "local-" + req.conn.id[:8] // connections to a unix socket have no address
 	}
+
 	if text := r.Header.Get(httpwire.SessionHeader); text != "" {
 		if req.session, err = strconv.ParseUint(text, 10, 64); err != nil || req.session == 0 || req.id == "" {
 			return req, invalid("the header %s is %q: want the number of a session, and the header %s", httpwire.SessionHeader, text, httpwire.ClientHeader)
@@ -105,12 +108,14 @@ func (h *Handler) useSession(ctx context.Context, req requester) (s *session, do
 	if req.conn == nil {
 		return nil, nil, notDone(httpwire.ErrNoSessions)
 	}
+
 	keeper := req.conn.keeper
 	kept := owner{name: req.id, node: h.node.Status().Name}
 	if req.id == "" {
 		kept.name, kept.connection = req.addr, req.conn.id
 		return keeper.use(kept, req.conn)
 	}
+
 	_, err = remote.FindSession(ctx, h.node.Sys(), req.id, req.session)
 	switch {
 	case err == nil:
@@ -127,6 +132,7 @@ func (h *Handler) sessions(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	if err := h.node.Sys().Barrier(ctx); err != nil {
 		return err
 	}
@@ -143,6 +149,7 @@ func (h *Handler) sessions(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	})
+
 	if err != nil {
 		return err
 	}
@@ -156,10 +163,12 @@ func (h *Handler) session(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodDelete {
 		ttl = 0 // deprecated, and without effect
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	req, err := newRequester(r)
 	id := keyOf(r)
 	if err == nil {
@@ -171,6 +180,7 @@ func (h *Handler) session(w http.ResponseWriter, r *http.Request) error {
 	if err == nil && req.session == 0 && ttl > maxSessionTTL {
 		err = invalid("ttl is %v: the session of a client lasts %v at most without a renewal", ttl, maxSessionTTL)
 	}
+
 	if err == nil && req.session != 0 {
 		_, err = remote.FindSession(ctx, h.node.Sys(), id, req.session)
 	}
@@ -181,16 +191,19 @@ func (h *Handler) session(w http.ResponseWriter, r *http.Request) error {
 		if err := remote.EndSession(ctx, h.node.Sys(), id); err != nil {
 			return err
 		}
+
 		req.conn.forget(id)
 		w.Header().Set("Content-Length", "0")
 		return nil
 	}
+
 	switch {
 	case req.session != 0:
 		ttl = 0 // renew this session, or none
 	case ttl == 0:
 		ttl = DefaultSessionTTL
 	}
+
 	info := SessionInfo{Client: id}
 	err = req.conn.countSession(id, func() (time.Duration, error) {
 		s, err := remote.RenewSession(ctx, h.node.Sys(), id, ttl)
@@ -200,6 +213,7 @@ func (h *Handler) session(w http.ResponseWriter, r *http.Request) error {
 		info.Session, info.TTL = s.ID, Millis(s.TTL)
 		return s.TTL, nil
 	})
+
 	if err != nil {
 		return err
 	}

@@ -8,24 +8,28 @@ import (
 	"path/filepath"
 )
 
-// ListenSocket opens a unix socket for the API at path. Only the user that runs this process, and root, can connect to it, and [Serve] grants its
-// clients all rights without a token. It replaces a socket that another process has left there; so only one process may use the path.
-// Close removes the socket. A path of more than about 90 bytes is too long for most systems.
+// ListenSocket opens a unix socket for the API at path. Only the user that runs this process, and
+// root, can connect to it, and [Serve] grants its clients all rights without a token. It replaces a
+// socket that another process has left there; so only one process may use the path. Close removes
+// the socket. A path of more than about 90 bytes is too long for most systems.
 func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 	fail := func(err error) (net.Listener, error) {
 		return nil, fmt.Errorf("httpapi: cannot listen on the unix socket %s: %w", path, err)
 	}
+
 	dir, err := os.MkdirTemp(filepath.Dir(path), ".http") // mode 0700: nobody else connects before the socket has its mode
 	if err != nil {
 		return fail(err)
 	}
 	defer os.RemoveAll(dir)
+
 	created := filepath.Join(dir, "s")
 	var lc net.ListenConfig
 	ln, err := lc.Listen(ctx, "unix", created)
 	if err != nil {
 		return fail(err)
 	}
+
 	unix := ln.(*net.UnixListener)
 	unix.SetUnlinkOnClose(false)
 	if err = os.Chmod(created, 0o600); err == nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// seconds returns d in seconds, to the millisecond. [time.Duration.Seconds] has rounding errors that would show.
+// seconds returns d in seconds, to the millisecond. [time.Duration.Seconds] has rounding errors
+// that would show.
 func seconds(d time.Duration) float64 {
 	return float64(d.Round(time.Millisecond).Milliseconds()) / 1000
 }
@@ -24,9 +25,13 @@ func orEmpty[S ~[]E, E any](s S) S {
 // Status is the reply to GET /status.
 type Status struct {
 	kith.Status
-	Healthy   bool             `json:"healthy"`
-	UptimeS   float64          `json:"uptime_s"`
-	Sync      *Sync            `json:"sync,omitempty"`
+	// Healthy reports whether there are no problems.
+	Healthy bool `json:"healthy"`
+	// UptimeS is the time since the start of the node, in seconds.
+	UptimeS float64 `json:"uptime_s"`
+	// Sync describes the server that the peers list comes from, nil without one.
+	Sync *Sync `json:"sync,omitempty"`
+	// Consensus is the node's part in Raft.
 	Consensus *ConsensusStatus `json:"consensus,omitempty"`
 
 	// Agreement repeats Consensus for programs written for 0.2.0.
@@ -38,23 +43,30 @@ type Status struct {
 // ConsensusStatus is a [kith.ConsensusStatus] whose durations are in milliseconds.
 type ConsensusStatus struct {
 	kith.ConsensusStatus
+	// Members are the members of the Raft group, sorted by Raft ID.
 	Members []ConsensusMember `json:"members"`
-	SyncP50 Millis            `json:"sync_p50_ms"`
-	SyncP99 Millis            `json:"sync_p99_ms"`
+	// SyncP50 is the median of recent fsync times.
+	SyncP50 Millis `json:"sync_p50_ms"`
+	// SyncP99 is the 99th percentile of recent fsync times.
+	SyncP99 Millis `json:"sync_p99_ms"`
 }
 
 // ConsensusMember is a [kith.ConsensusMember]. Only the leader reports Match, Lag and Active.
 type ConsensusMember struct {
 	kith.ConsensusMember
-	Match  *uint64 `json:"match,omitempty"`
-	Lag    *uint64 `json:"lag,omitempty"`
-	Active *bool   `json:"active,omitempty"`
+	// Match is the last log index that the member is known to have.
+	Match *uint64 `json:"match,omitempty"`
+	// Lag is the number of log entries that the member lacks.
+	Lag *uint64 `json:"lag,omitempty"`
+	// Active reports whether the member has answered recently.
+	Active *bool `json:"active,omitempty"`
 }
 
 func newConsensusStatus(s *kith.ConsensusStatus) *ConsensusStatus {
 	if s == nil {
 		return nil
 	}
+
 	status := &ConsensusStatus{*s, make([]ConsensusMember, len(s.Members)), Millis(s.SyncP50), Millis(s.SyncP99)}
 	for i, m := range s.Members {
 		status.Members[i].ConsensusMember = m
@@ -69,6 +81,7 @@ func newSync(s *peers.SyncState) *Sync {
 	if s == nil {
 		return nil
 	}
+
 	return &Sync{
 		URL:         s.URL,
 		Path:        s.Path,
@@ -112,6 +125,12 @@ func (h *Handler) peers(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	source := PeersSource{Path: s.PeersPath, Loaded: s.PeersLoaded, Error: s.PeersError, Sync: newSync(s.Sync)}
+
+	source := PeersSource{
+		Path:   s.PeersPath,
+		Loaded: s.PeersLoaded,
+		Error:  s.PeersError,
+		Sync:   newSync(s.Sync),
+	}
 	return reply(w, Peers{PeersSource: source, List: list})
 }

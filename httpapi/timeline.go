@@ -30,25 +30,30 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 		if p.err != nil {
 			return p.err
 		}
+
 		return serveStream(h, w, r, func(s *eventStream, e kith.TimelineEvent) error { return s.send("", httpwire.EventHappened, e) },
 			func(ctx context.Context) iter.Seq2[kith.TimelineEvent, error] {
 				return h.node.WatchTimeline(ctx, since)
 			})
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	after, err := since.MarshalText()
 	if err != nil {
 		return invalid("since: %w", err)
 	}
+
 	own, nodes, silent := h.node.Status().Name, [][]timeline.Event{nil}, []string{}
 	for _, e := range h.node.Timeline(since) {
 		nodes[0] = append(nodes[0], timeline.Event(e))
 	}
+
 	for m, err := range h.node.RequestAll(ctx, transport.SubjectTimeline, after) {
 		var events []timeline.Event
 		switch {
@@ -59,6 +64,7 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 			nodes = append(nodes, events)
 		}
 	}
+
 	slices.Sort(silent)
 	all := Timeline{Events: []kith.TimelineEvent{}, Silent: silent}
 	for _, e := range timeline.Merge(nodes...) {

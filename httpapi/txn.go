@@ -14,10 +14,12 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// maxTxnOps bounds the conditions, and the operations of each branch. It is the highest value of the cluster's limit txn_ops.
+// maxTxnOps bounds the conditions, and the operations of each branch. It is the highest value of
+// the cluster's limit txn_ops.
 const maxTxnOps = 4096
 
-// limitedList decodes at most maxTxnOps elements, and counts while it decodes: a body of a few MiB has room for millions of empty ones.
+// limitedList decodes at most maxTxnOps elements, and counts while it decodes: a body of a few MiB
+// has room for millions of empty ones.
 type limitedList[T any] []T
 
 // UnmarshalJSON decodes l.
@@ -31,10 +33,12 @@ func (l *limitedList[T]) UnmarshalJSON(text []byte) error {
 	if begin != json.Delim('[') {
 		return fmt.Errorf("cannot unmarshal %v into a list", begin)
 	}
+
 	for *l = nil; dec.More(); {
 		if len(*l) == maxTxnOps {
 			return fmt.Errorf("%w: more than %d conditions or operations", kv.ErrTooLarge, maxTxnOps)
 		}
+
 		var element T
 		if err := dec.Decode(&element); err != nil {
 			return err
@@ -51,6 +55,7 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	t, err := ParseTxn(body)
 	if errors.Is(err, kv.ErrTooLarge) {
 		return notDone(err)
@@ -58,31 +63,48 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalid("%w", err)
 	}
+
 	built, err := buildTxn(t)
 	if err != nil {
 		return invalid("%w", err)
 	}
+
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
+
 	result, err := h.node.KV().Commit(ctx, built)
 	if err != nil {
 		return err
 	}
-	answer := TxnResult{Succeeded: result.Succeeded, Revision: result.Revision, Results: make([]TxnOpResult, len(result.Results))}
+
+	answer := TxnResult{
+		Succeeded: result.Succeeded,
+		Revision:  result.Revision,
+		Results:   make([]TxnOpResult, len(result.Results)),
+	}
+
 	for i, op := range result.Results {
-		answer.Results[i] = TxnOpResult{Previous: op.Previous, Deleted: op.Deleted, Found: op.Found, Revision: op.Revision, Created: op.Created}
+		answer.Results[i] = TxnOpResult{
+			Previous: op.Previous,
+			Deleted:  op.Deleted,
+			Found:    op.Found,
+			Revision: op.Revision,
+			Created:  op.Created,
+		}
+
 		if op.Found {
 			answer.Results[i].Value = (*Value)(&op.Value)
 		}
 	}
+
 	setRevision(w, result.Revision)
 	return reply(w, answer)
 }
 
-// ParseTxn reads a transaction in JSON, encoded in UTF-8 or UTF-16, with or without a byte order mark.
-// Unknown and repeated fields are errors: a condition must not be dropped silently. For more
+// ParseTxn reads a transaction in JSON, encoded in UTF-8 or UTF-16, with or without a byte order
+// mark. Unknown and repeated fields are errors: a condition must not be dropped silently. For more
 // operations than any cluster allows, the error matches [kv.ErrTooLarge].
 func ParseTxn(text []byte) (Txn, error) {
 	var t struct {
@@ -101,6 +123,7 @@ func ParseTxn(text []byte) (Txn, error) {
 	if err == nil {
 		err = httpwire.DecodeStrict(text, &t)
 	}
+
 	if err == nil {
 		err = textfile.CheckJSON(text) // last, when the number of objects is known to be small
 	}
@@ -120,11 +143,13 @@ func buildTxn(t Txn) (*kv.Transaction, error) {
 		}
 		built.If(condition)
 	}
+
 	for i, op := range slices.Concat(t.Then, t.Else) {
 		branch, add := "then", built.Then
 		if i >= len(t.Then) {
 			branch, add, i = "else", built.Else, i-len(t.Then)
 		}
+
 		o, err := buildOp(op)
 		if err != nil {
 			return nil, fmt.Errorf("operation %d of %s: %w", i+1, branch, err)
@@ -145,6 +170,7 @@ func buildCondition(c TxnCondition) (kv.Condition, error) {
 	if c.Exists != nil && !*c.Exists {
 		built = append(built, kv.IfAbsent())
 	}
+
 	if c.Value != nil {
 		built = append(built, kv.IfValue(*c.Value))
 	}
@@ -166,6 +192,7 @@ func buildOp(o TxnOp) (kv.Op, error) {
 		if hasControl(*o.Put) {
 			return kv.Op{}, fmt.Errorf("the name contains control characters: %.100q", *o.Put)
 		}
+
 		var lifetime []kv.Lifetime
 		if o.TTL != 0 {
 			lifetime = append(lifetime, kv.TTL(time.Duration(o.TTL)))
@@ -174,6 +201,7 @@ func buildOp(o TxnOp) (kv.Op, error) {
 	} else if o.Value != nil || o.TTL != 0 {
 		return kv.Op{}, errors.New("value and ttl_ms belong to put")
 	}
+
 	if o.Delete != nil {
 		built = append(built, kv.OpDelete(*o.Delete))
 	}
@@ -183,6 +211,7 @@ func buildOp(o TxnOp) (kv.Op, error) {
 		}
 		built = append(built, kv.OpDeletePrefix(*o.DeletePrefix))
 	}
+
 	if o.Get != nil {
 		built = append(built, kv.OpGet(*o.Get))
 	}

@@ -25,22 +25,26 @@ var uiTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// ui serves /ui and /ui/{file}. The files contain nothing secret: the page asks the other paths for all data, with the token of its user.
+// ui serves /ui and /ui/{file}. The files contain nothing secret: the page asks the other paths for
+// all data, with the token of its user.
 func (h *Handler) ui(w http.ResponseWriter, r *http.Request) error {
 	if h.auth.pages {
 		return refuse(http.StatusForbidden, "this agent forwards paths to other servers (--proxy), whose pages could read the token of the status page: use the page of another agent")
 	}
+
 	file := keyOf(r)
 	if file == "" && strings.HasSuffix(r.URL.Path, "/") { // the links of the page are relative to /ui
 		w.Header().Set("Location", ".."+uiPath)
 		w.WriteHeader(http.StatusMovedPermanently)
 		return nil
 	}
+
 	file = cmp.Or(file, "index.html")
 	text, err := uiFiles.ReadFile("ui/" + file)
 	if err != nil {
 		return refuse(http.StatusNotFound, "the status page has no file %s; it is at %s", file, uiPath)
 	}
+
 	w.Header().Set("Content-Security-Policy", uiPolicy)
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Header().Set("Content-Type", uiTypes[path.Ext(file)])

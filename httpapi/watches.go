@@ -26,15 +26,18 @@ func (h *Handler) watchKey(w http.ResponseWriter, r *http.Request) error {
 			return h.node.KV().Event(name).Fire(ctx, conditions...)
 		})
 	}
+
 	if wantsEvents(r) {
 		p := parse(r, "after", "stale")
 		return h.streamChanges(w, r, p, keyOf(r), h.store(p).WatchKey)
 	}
+
 	p := parse(r, "rev", "timeout")
 	revision, timeout := kv.Revision(p.number("rev")), p.duration("timeout")
 	if p.err != nil {
 		return p.err
 	}
+
 	if err := checkNoBody(r); err != nil {
 		return err
 	}
@@ -43,6 +46,7 @@ func (h *Handler) watchKey(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
+
 	ctx, cancel := waitContext(w, r, timeout)
 	defer cancel()
 	revision, err = h.node.KV().WaitChange(ctx, keyOf(r), revision)
@@ -50,8 +54,8 @@ func (h *Handler) watchKey(w http.ResponseWriter, r *http.Request) error {
 	return replyRevision(w, revision, waitError(ctx, err))
 }
 
-// streamChanges answers r with the changes of name, a key or a prefix. Only the last event of a revision has an
-// ID, the revision, so that no client resumes in the middle of a transaction.
+// streamChanges answers r with the changes of name, a key or a prefix. Only the last event of a
+// revision has an ID, the revision, so that no client resumes in the middle of a transaction.
 func (h *Handler) streamChanges(w http.ResponseWriter, r *http.Request, p *parameters, name string, watch func(context.Context, string, kv.Revision) iter.Seq2[kv.Change, error]) error {
 	after := p.number("after")
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
@@ -60,6 +64,7 @@ func (h *Handler) streamChanges(w http.ResponseWriter, r *http.Request, p *param
 			p.fail("the header Last-Event-ID is %q: want a revision", last)
 		}
 	}
+
 	if p.err != nil {
 		return p.err
 	}

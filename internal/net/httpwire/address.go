@@ -12,7 +12,8 @@ import (
 // DefaultAddr is where an agent serves the API by default.
 const DefaultAddr = "127.0.0.1:2033"
 
-// ParseBase returns the URL of an API. Its errors do not repeat the address, which may contain a password.
+// ParseBase returns the URL of an API. Its errors do not repeat the address, which may contain a
+// password.
 func ParseBase(base string) (string, error) {
 	if base == "" {
 		return "", errors.New("it is empty")
@@ -29,6 +30,7 @@ func ParseBase(base string) (string, error) {
 		}
 		base = "http://" + base
 	}
+
 	u, err := redact.ParseURL(base)
 	switch {
 	case err != nil:

@@ -82,6 +82,7 @@ func DecodeError(reason string) error {
 	if reason == ReasonTimeout {
 		return context.DeadlineExceeded // the client's own
 	}
+
 	for _, known := range ReplyErrors {
 		if known.Reason == reason {
 			return known.Err

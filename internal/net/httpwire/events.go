@@ -21,14 +21,16 @@ type Ending struct {
 	Reason string `json:"reason"`
 }
 
-// EventReader decodes server-sent events (WHATWG HTML, section 9.2). It skips fields that the API does not use.
+// EventReader decodes server-sent events (WHATWG HTML, section 9.2). It skips fields that the API
+// does not use.
 type EventReader struct {
 	r        *bufio.Reader
 	received func() // called for every line
 	limit    int    // of one event, in bytes
 }
 
-// NewEventReader returns a reader of events of at most limit bytes. It calls received for each line.
+// NewEventReader returns a reader of events of at most limit bytes. It calls received for each
+// line.
 func NewEventReader(r *bufio.Reader, limit int, received func()) *EventReader {
 	return &EventReader{r: r, received: received, limit: limit}
 }
@@ -45,6 +47,7 @@ func (e *EventReader) Next() (name, data string, err error) {
 		if line == "" && (name != "" || lines != nil) {
 			return name, strings.Join(lines, "\n"), nil
 		}
+
 		if size += len(line); size > e.limit {
 			return "", "", e.tooLong()
 		}

@@ -31,12 +31,14 @@ func MessageHeaders(from http.Header) transport.Header {
 			header[name] = value
 		}
 	}
+
 	prefix := textproto.CanonicalMIMEHeaderKey(messagePrefix)
 	for name, values := range from {
 		if rest, ok := strings.CutPrefix(name, prefix); ok && rest != "" && len(values) > 0 {
 			header[strings.ToLower(rest)] = values[0]
 		}
 	}
+
 	if len(header) == 0 {
 		return nil
 	}

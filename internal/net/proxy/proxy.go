@@ -95,12 +95,14 @@ func (f *Forwarder) Forward(w http.ResponseWriter, r *http.Request, target *url.
 		},
 		ErrorLog: f.ErrorLog,
 	}
+
 	reverse.ServeHTTP(w, r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
 
 	return connected.Load(), err
 }
 
-// rewrite makes a request one to the target. The headers about the client are those of this server, not the client's own.
+// rewrite makes a request one to the target. The headers about the client are those of this server,
+// not the client's own.
 func (f *Forwarder) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
 	prefix, out := f.Prefix, pr.Out.URL
 	out.Path, out.RawPath = strings.TrimPrefix(out.Path, prefix), strings.TrimPrefix(out.RawPath, prefix)
@@ -109,10 +111,12 @@ func (f *Forwarder) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
 	if exact && target.Path != "" {
 		out.Path, out.RawPath = target.Path, target.RawPath // without a slash at the end
 	}
+
 	out.RawQuery = pr.In.URL.RawQuery // also what Go cannot parse
 	maps.DeleteFunc(pr.Out.Header, func(name string, _ []string) bool {
 		return strings.HasPrefix(strings.ToLower(strings.ReplaceAll(name, "_", "-")), "x-forwarded-") // many servers take "_" for "-"
 	})
+
 	pr.SetXForwarded()
 	pr.Out.Header.Set("X-Forwarded-Prefix", prefix)
 	if f.HasClusterToken(pr.In) || len(pr.In.Header["Authorization"]) > 1 { // the cluster's token is not for other servers
@@ -124,12 +128,14 @@ func (f *Forwarder) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
 	}
 }
 
-// redirect makes a redirect to the target one to the proxy's path, unless the target has used X-Forwarded-Prefix for that.
+// redirect makes a redirect to the target one to the proxy's path, unless the target has used
+// X-Forwarded-Prefix for that.
 func (f *Forwarder) redirect(resp *http.Response, target *url.URL) {
 	under := func(path, prefix string) bool {
 		rest, ok := strings.CutPrefix(path, prefix)
 		return ok && (rest == "" || strings.ContainsRune("/?#", rune(rest[0])))
 	}
+
 	prefix, base := f.Prefix, target.EscapedPath()
 	to := strings.TrimPrefix(resp.Header.Get("Location"), target.Scheme+"://"+target.Host)
 	to = strings.TrimPrefix(to, resp.Request.Header.Get("X-Forwarded-Proto")+"://"+resp.Request.Header.Get("X-Forwarded-Host"))
