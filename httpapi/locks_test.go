@@ -2,11 +2,11 @@ package httpapi
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -177,7 +177,8 @@ func TestClosedConnectionReleases(t *testing.T) {
 	queued := func(n int) func() bool {
 		return func() bool {
 			observer.send("GET", "/locks/k?explain=1", "")
-			return strings.Count(observer.receive().body, `"token"`) == n
+			var q Queue
+			return json.Unmarshal([]byte(observer.receive().body), &q) == nil && len(q.Slots) == n
 		}
 	}
 	eventually(t, "b waits", queued(2))
