@@ -7,13 +7,13 @@ import (
 )
 
 func TestValidateFile(t *testing.T) {
-	list, err := LoadFrom("testdata/faults.json")
+	list, err := LoadFrom("../testdata/peers/faults.json")
 	if err != nil {
 		t.Fatal(err)
 	}
 	err = list.Validate()
 	invalid, ok := errors.AsType[*InvalidError](err)
-	if !ok || invalid.Path != "testdata/faults.json" {
+	if !ok || invalid.Path != "../testdata/peers/faults.json" {
 		t.Fatalf("error is %v", err)
 	}
 	matchFaults(t, invalid.Faults, []string{
@@ -35,14 +35,14 @@ func TestValidateFile(t *testing.T) {
 		`10:16: peer "golf" (pid 8): pid: the key occurs twice`,
 		`10:42: peer "golf" (pid 8): host: unknown key: did you mean "hostname"?`,
 	})
-	if text := err.Error(); !strings.HasPrefix(text, "peers: the list has 17 faults:\ntestdata/faults.json:5:6: peer") {
+	if text := err.Error(); !strings.HasPrefix(text, "peers: the list has 17 faults:\n../testdata/peers/faults.json:5:6: peer") {
 		t.Errorf("the text is %s", text)
 	}
 	matchFaults(t, list.Warnings(), []string{`8:72: peer "echo" (pid 5): rack: unknown key: it is kept`})
 }
 
 func TestValidateOldest(t *testing.T) {
-	list, err := LoadFrom("testdata/oldest.json")
+	list, err := LoadFrom("../testdata/peers/oldest.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,7 +75,7 @@ func TestCompatJSON(t *testing.T) {
 }
 
 func TestCompatFile(t *testing.T) {
-	list, err := peers.LoadFrom("testdata/replicas.json")
+	list, err := peers.LoadFrom("../testdata/peers/replicas.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestCompatFile(t *testing.T) {
 }
 
 func TestCompatDump(t *testing.T) {
-	const file = "testdata/replicas.json"
+	const file = "../testdata/peers/replicas.json"
 	list, err := peers.LoadFrom(file)
 	if err != nil {
 		t.Fatal(err)

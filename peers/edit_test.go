@@ -10,7 +10,7 @@ import (
 )
 
 func TestDiff(t *testing.T) {
-	old, err := LoadFrom("testdata/annotated.json")
+	old, err := LoadFrom("../testdata/peers/annotated.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestEdit(t *testing.T) {
 }
 
 func TestEditKeeps(t *testing.T) {
-	list, err := LoadFrom("testdata/annotated.json")
+	list, err := LoadFrom("../testdata/peers/annotated.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestEditInvalidList(t *testing.T) {
 }
 
 func TestEditPositions(t *testing.T) {
-	list, err := LoadFrom("testdata/replicas.json")
+	list, err := LoadFrom("../testdata/peers/replicas.json")
 	must(t, err)
 	var p Peer
 	must(t, json.Unmarshal([]byte(`{"pid": 4, "name": "delta", "hostname": "h", "port": 1, "contrl_port": 2}`), &p))

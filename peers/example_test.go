@@ -12,7 +12,7 @@ import (
 )
 
 func ExampleLoadFrom() {
-	list, err := peers.LoadFrom("testdata/replicas.json")
+	list, err := peers.LoadFrom("../testdata/peers/replicas.json")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func ExampleLoadFrom() {
 }
 
 func ExamplePeers_Get() {
-	list, err := peers.LoadFrom("testdata/replicas.json")
+	list, err := peers.LoadFrom("../testdata/peers/replicas.json")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -36,21 +36,21 @@ func ExamplePeers_Get() {
 }
 
 func ExamplePeers_Validate() {
-	list, err := peers.LoadFrom("testdata/oldest.json")
+	list, err := peers.LoadFrom("../testdata/peers/oldest.json")
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(list.Validate())
 	// Output:
 	// peers: the list has 4 faults:
-	// testdata/oldest.json:4:5: peer "alpha" (pid 1): ip_address: the peer has no address: give ip_address, domain or hostname
-	// testdata/oldest.json:4:33: peer "alpha" (pid 1): address: unknown key: did you mean "ip_address"?
-	// testdata/oldest.json:4:66: peer "alpha" (pid 1): host: unknown key: did you mean "hostname"?
-	// testdata/oldest.json:4:84: peer "alpha" (pid 1): ipaddr: unknown key: did you mean "ip_address"?
+	// ../testdata/peers/oldest.json:4:5: peer "alpha" (pid 1): ip_address: the peer has no address: give ip_address, domain or hostname
+	// ../testdata/peers/oldest.json:4:33: peer "alpha" (pid 1): address: unknown key: did you mean "ip_address"?
+	// ../testdata/peers/oldest.json:4:66: peer "alpha" (pid 1): host: unknown key: did you mean "hostname"?
+	// ../testdata/peers/oldest.json:4:84: peer "alpha" (pid 1): ipaddr: unknown key: did you mean "ip_address"?
 }
 
 func ExamplePeers_Diff() {
-	old, err := peers.LoadFrom("testdata/replicas.json")
+	old, err := peers.LoadFrom("../testdata/peers/replicas.json")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func seeds(f *testing.F) {
-	files, err := filepath.Glob("testdata/*.json")
+	files, err := filepath.Glob("../testdata/peers/*.json")
 	if err != nil || len(files) == 0 {
 		f.Fatal("no seeds", err)
 	}

@@ -211,7 +211,7 @@ func TestUnmarshal(t *testing.T) {
 }
 
 func TestRoundTripFile(t *testing.T) {
-	path := inDir(t, read(t, "testdata/annotated.json"))
+	path := inDir(t, read(t, "../testdata/peers/annotated.json"))
 	list, err := LoadFrom(path)
 	if err != nil {
 		t.Fatal(err)
@@ -223,7 +223,7 @@ func TestRoundTripFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	var want, got any
-	for text, value := range map[string]*any{read(t, "testdata/annotated.json"): &want, read(t, path): &got} {
+	for text, value := range map[string]*any{read(t, "../testdata/peers/annotated.json"): &want, read(t, path): &got} {
 		dec := json.NewDecoder(strings.NewReader(text))
 		dec.UseNumber()
 		if err := dec.Decode(value); err != nil {

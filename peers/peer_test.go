@@ -113,7 +113,7 @@ func TestSorted(t *testing.T) {
 }
 
 func TestClone(t *testing.T) {
-	list, err := LoadFrom("testdata/annotated.json")
+	list, err := LoadFrom("../testdata/peers/annotated.json")
 	if err != nil {
 		t.Fatal(err)
 	}

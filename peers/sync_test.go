@@ -24,7 +24,7 @@ func serve(t *testing.T, handler http.HandlerFunc) *httptest.Server {
 }
 
 func TestSync(t *testing.T) {
-	file := read(t, "testdata/replicas.json")
+	file := read(t, "../testdata/peers/replicas.json")
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		for header, want := range map[string]string{
 			"X-Api-Key": "secret", "Content-Type": "application/json", "Accept": "application/json",
