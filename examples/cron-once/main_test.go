@@ -12,7 +12,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 
 // TestOneReport: one of three replicas writes the report at each fire time, also after it was killed.
 func TestOneReport(t *testing.T) {
-	c := replicas.New(t, "alpha", "bravo", "charlie")
+	c := replicas.Loopback(t)
 	var all []*replicas.Process
 	for _, name := range []string{"alpha", "bravo", "charlie"} {
 		all = append(all, c.Start(name, "-schedule", "@every 1s"))

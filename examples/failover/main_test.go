@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 // TestFailover: when the master is killed or terminated, the next replica becomes the master. A
 // replica that restarts is the last in the order.
 func TestFailover(t *testing.T) {
-	c := replicas.New(t, "alpha", "bravo", "charlie")
+	c := replicas.Loopback(t)
 	running := make(map[string]*replicas.Process)
 	for _, name := range []string{"alpha", "bravo", "charlie"} {
 		running[name] = c.Start(name)

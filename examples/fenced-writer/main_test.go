@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 // TestStoppedWriterIsRefused: a stopped writer loses the lock, and the store refuses what it
 // writes when it resumes.
 func TestStoppedWriterIsRefused(t *testing.T) {
-	c := replicas.New(t, "alpha", "bravo", "charlie")
+	c := replicas.Loopback(t)
 	at := fmt.Sprintf("127.0.0.1:%d", replicas.FreePort(t))
 	store := c.Run("the store", "-serve", at)
 	store.AwaitLine("the store is at http://" + at)

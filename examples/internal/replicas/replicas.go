@@ -54,17 +54,38 @@ type Cluster struct {
 // without signals.
 func New(t testing.TB, names ...string) *Cluster {
 	t.Helper()
+	list := &peers.Peers{}
+	for i, name := range names {
+		list.Peers = append(list.Peers, &peers.Peer{PID: uint32(i + 1), Name: name, IPAddr: "127.0.0.1"})
+	}
+	return newCluster(t, list)
+}
+
+// Loopback is [New] with the peers of testdata/peers/loopback.json: alpha, bravo and charlie.
+func Loopback(t testing.TB) *Cluster {
+	t.Helper()
+	list, err := peers.LoadFrom("../../testdata/peers/loopback.json")
+	if err == nil {
+		err = list.Validate()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return newCluster(t, list)
+}
+
+func newCluster(t testing.TB, list *peers.Peers) *Cluster {
+	t.Helper()
 	if !signals {
 		t.Skip("this system cannot send signals to processes")
 	}
+
 	c := &Cluster{t: t, dir: t.TempDir()}
-	list := &peers.Peers{}
 	taken := make(map[uint16]bool)
-	for i, name := range names {
-		list.Peers = append(list.Peers, &peers.Peer{
-			PID: uint32(i + 1), Name: name, IPAddr: "127.0.0.1", Port: freePort(t, taken), ControlPort: freePort(t, taken),
-		})
+	for _, p := range list.Peers {
+		p.Port, p.ControlPort = freePort(t, taken), freePort(t, taken)
 	}
+
 	text, err := json.Marshal(list)
 	if err == nil {
 		err = os.WriteFile(filepath.Join(c.dir, "peers.json"), text, 0o600)
