@@ -276,3 +276,25 @@ func TestManyProblems(t *testing.T) {
 		}
 	})
 }
+
+// TestWriterThatPauses: the first lines of a crontab are not applied while the rest is to come.
+func TestWriterThatPauses(t *testing.T) {
+	line := func(name string) string { return `0 1 * * * | {"func": "tick", "name": "` + name + "\"}\n" }
+	file := newCrontab(t, line("old"))
+	s := &site{jobs: file.add}
+
+	virtual(t, 1, s, func() {
+		until("00:00:05")
+		text := ""
+		for _, name := range []string{"a", "b", "c", "d"} {
+			text += line(name)
+			file.write(text)
+			time.Sleep(1900 * time.Millisecond)
+		}
+
+		time.Sleep(5 * time.Second)
+		if got, log := s.scheduled(), file.log.String(); got != "a b c d" || strings.Count(log, "crontab applied") != 2 {
+			t.Errorf("%q are scheduled, and the log is\n%s", got, log)
+		}
+	})
+}
