@@ -1,6 +1,9 @@
 package compat
 
 import (
+	"go/token"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,6 +23,75 @@ func TestGoAPI(t *testing.T) {
 	})
 }
 
+// TestGoAPIOfListedRelease checks that docs/upgrading.md lists exactly the names that are broken.
+func TestGoAPIOfListedRelease(t *testing.T) {
+	old, all := listedBaseline(t, "api.txt"), sourcePackages(t)
+	page := readFile(t, upgradingPage)
+
+	// Programs rename this type. Then its fields, and all that returns it, must be compatible.
+	old = regexp.MustCompile(`\bGroup_Member\b`).ReplaceAllString(old, "Group_MemberInfo")
+	broken := map[string][]string{"Go API": {"group.Member"}} // by heading
+
+	for _, change := range apiBreaks(t, old, declarations(t, all), all) {
+		name, public := changedName(change)
+		if !public {
+			continue
+		}
+
+		heading := "Go API"
+		if strings.HasPrefix(name, "httpapi.") {
+			heading = "Go API of httpapi"
+		}
+		broken[heading] = append(broken[heading], coveringName(name, listedNames(page, heading)))
+	}
+
+	if !hasLibzmq() {
+		broken["Go API"] = append(broken["Go API"], "zmq.New")
+	}
+	checkListed(t, "Go API", broken["Go API"])
+}
+
+// changed matches the start of a message of apidiff, such as "(*Kithtest_memnet_Network).AddName:".
+var changed = regexp.MustCompile(`^[(*]*(?:[[:alnum:]]+_)*?([[:alnum:]]+)_([A-Z]\w*)(?:\[.*?\])?\)?(\.\w+)?[:,]`)
+
+// changedName returns the name that a message of apidiff is about, as programs write it. public is
+// false for types that programs can neither name nor look into, such as the parameter of an option.
+func changedName(message string) (name string, public bool) {
+	match := changed.FindStringSubmatch(message)
+	if match == nil {
+		subject, _, _ := strings.Cut(message, ":")
+		return subject, strings.Contains(subject, ".") || token.IsExported(subject)
+	}
+	return strings.ToLower(match[1]) + "." + match[2] + match[3], true
+}
+
+// coveringName returns the type of a field or method, if only that is listed, and otherwise name.
+func coveringName(name string, listed []string) string {
+	typeName := name[:max(0, strings.LastIndex(name, "."))]
+	if !slices.Contains(listed, name) && slices.Contains(listed, typeName) {
+		return typeName
+	}
+	return name
+}
+
+func TestChangedName(t *testing.T) {
+	for message, want := range map[string]string{
+		"Kv_Put: removed":      "kv.Put",
+		"Kv_Item.Key: removed": "kv.Item.Key",
+		"(*Kithtest_memnet_Network).AddName: changed from": "memnet.Network.AddName",
+		"(*Kv_View[T]).Get: removed":                       "kv.View.Get",
+		"internal_consensus_Status.Term: removed":          "consensus.Status.Term",
+		"group_joining: changed from":                      "",
+	} {
+		if got, public := changedName(message); public != (want != "") || public && got != want {
+			t.Errorf("%s: got %q, %v", message, got, public)
+		}
+	}
+}
+
+// nowPublic matches the message about an opaque type that has moved to a public package.
+var nowPublic = regexp.MustCompile(`^internal_\w+: changed from interface\{\} to `)
+
 // apiBreaks returns the changes between two results of declarations that apidiff calls
 // incompatible.
 func apiBreaks(t *testing.T, old, current string, known []*packages.Package) []string {
@@ -30,7 +102,7 @@ func apiBreaks(t *testing.T, old, current string, known []*packages.Package) []s
 	var breaks []string
 	for _, change := range apidiff.Changes(before, after).Changes {
 		notCompiled := strings.HasPrefix(change.Message, "Transport_zmq_") && !hasLibzmq()
-		if !change.Compatible && !notCompiled {
+		if !change.Compatible && !notCompiled && !nowPublic.MatchString(change.Message) {
 			breaks = append(breaks, change.Message)
 		}
 	}

@@ -59,9 +59,14 @@ func declarations(t *testing.T, all []*packages.Package) string {
 	return string(formatted)
 }
 
-// opaque lists the packages whose types appear in the API only so that packages of kith can pass
-// them to each other, such as the result of Node.Sys. Their contents can change.
-var opaque = []string{"internal/storage/disk", "internal/raft/queue", "internal/raft/remote", "internal/net/secret"}
+// opaque lists the internal packages, by name, whose types appear in the API only so that packages
+// of kith can pass them to each other, such as the result of Node.Sys.
+var opaque = []string{"disk", "queue", "remote", "secret"}
+
+// isOpaque reports whether the contents of a type can change. Errors do reach users.
+func isOpaque(object *types.TypeName) bool {
+	return !isPublic(object.Pkg()) && slices.Contains(opaque, object.Pkg().Name()) && !strings.HasSuffix(object.Name(), "Error")
+}
 
 // apiWriter collects declarations, and those of the types that they refer to.
 type apiWriter struct {
@@ -128,7 +133,7 @@ func (w *apiWriter) typeDeclaration(name string, object *types.TypeName) string 
 	if alias, ok := object.Type().(*types.Alias); ok {
 		return "type " + name + w.typeParameters(alias.TypeParams()) + " = " + w.typ(alias.Rhs())
 	}
-	if dir, _ := directory(object.Pkg().Path()); slices.Contains(opaque, dir) {
+	if isOpaque(object) {
 		return "type " + name + " interface{}"
 	}
 

@@ -33,11 +33,16 @@ func checkListed(t *testing.T, heading string, broken []string) {
 
 var backquoted = regexp.MustCompile("`([^`]+)`")
 
-// listProblems compares the tables between a heading and the next one with the broken names. Each
-// text in backquotes in the first column is a name. The second column has the replacement.
-func listProblems(page, heading string, broken []string) []string {
-	var problems, listed []string
-	found, inSection := false, false
+// row is a row of a table. Each text in backquotes in the first column is a name.
+type row struct {
+	names       []string
+	replacement string // the second column
+}
+
+// tableRows returns the rows of the tables between a heading and the next one, and whether the page
+// has the heading.
+func tableRows(page, heading string) (rows []row, found bool) {
+	inSection := false
 	for _, line := range splitLines(page) {
 		if strings.HasPrefix(line, "#") {
 			inSection = strings.TrimLeft(line, "# ") == heading
@@ -48,21 +53,44 @@ func listProblems(page, heading string, broken []string) []string {
 		if !inSection || cells[0] != "" || len(cells) < 3 {
 			continue
 		}
+
+		r := row{replacement: strings.TrimSpace(cells[2])}
 		for _, match := range backquoted.FindAllStringSubmatch(cells[1], -1) {
-			name := strings.ReplaceAll(match[1], "\x00", "|")
-			listed = append(listed, name)
+			r.names = append(r.names, strings.ReplaceAll(match[1], "\x00", "|"))
+		}
+		rows = append(rows, r)
+	}
+	return rows, found
+}
+
+// listedNames returns the names in the tables below a heading.
+func listedNames(page, heading string) (names []string) {
+	rows, _ := tableRows(page, heading)
+	for _, r := range rows {
+		names = append(names, r.names...)
+	}
+	return names
+}
+
+// listProblems compares the tables below a heading with the broken names.
+func listProblems(page, heading string, broken []string) (problems []string) {
+	rows, found := tableRows(page, heading)
+	if !found {
+		return []string{"the heading is missing"}
+	}
+
+	for _, r := range rows {
+		for _, name := range r.names {
 			if !slices.Contains(broken, name) {
 				problems = append(problems, "`"+name+"` is listed, but works")
 			}
-			if strings.TrimSpace(cells[2]) == "" {
+			if r.replacement == "" {
 				problems = append(problems, "`"+name+"` has no replacement")
 			}
 		}
 	}
 
-	if !found {
-		return []string{"the heading is missing"}
-	}
+	listed := listedNames(page, heading)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(broken))) {
 		if !slices.Contains(listed, name) {
 			problems = append(problems, "`"+name+"` no longer works, but is not listed")
