@@ -165,6 +165,7 @@ paths:
       parameters:
         - {name: from, in: query, description: 'The name of a member. By default, this node.', schema: {type: string}}
         - {name: to, in: query, required: true, description: The name of a member., schema: {type: string}}
+        - $ref: '#/components/parameters/Timeout'
       responses:
         '200':
           description: The estimate
