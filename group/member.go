@@ -10,15 +10,18 @@ import (
 )
 
 // JoinOption is an option of Join and Lead.
-type JoinOption func(*queue.Request)
+type JoinOption func(*joinOptions)
+
+// joinOptions is the request that options change.
+type joinOptions struct{ request queue.Request }
 
 // Name is the member's name; the default is the node's. A node can have several members in a group, with different names.
 func Name(name string) JoinOption {
-	return func(r *queue.Request) { r.Member = queue.MemberName(name, 0) }
+	return func(o *joinOptions) { o.request.Member = queue.MemberName(name, 0) }
 }
 
 // Data is shown to others beside the member's name, for example an address.
-func Data(data []byte) JoinOption { return func(r *queue.Request) { r.Data = data } }
+func Data(data []byte) JoinOption { return func(o *joinOptions) { o.request.Data = data } }
 
 // Member is a member of a group, from joining to leaving. Its methods are safe for concurrent use.
 type Member struct {
@@ -43,12 +46,16 @@ func (g *Group) Join(ctx context.Context, options ...JoinOption) (*Member, error
 			r.Precedence = 1 << 32 // behind all nodes with a PID
 		}
 	}
+
+	chosen := joinOptions{r}
 	for _, o := range options {
 		if o == nil {
 			return nil, notDone(op, g.name, fmt.Errorf("%w: an option is nil", ErrInvalid))
 		}
-		o(&r)
+		o(&chosen)
 	}
+	r = chosen.request
+
 	if r.Member == "" {
 		return nil, notDone(op, g.name, fmt.Errorf("%w: empty name", ErrInvalid))
 	}

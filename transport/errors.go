@@ -165,3 +165,12 @@ func (e *timedOutError) Error() string {
 func (e *timedOutError) Unwrap() []error {
 	return []error{ErrTimedOut, context.DeadlineExceeded, e.cause}
 }
+
+// RefusedError is the cause of a connection that one side has refused during the handshake.
+type RefusedError struct {
+	// Text is the reason that the refusing side gave.
+	Text string
+}
+
+// Error returns the reason.
+func (e *RefusedError) Error() string { return "kith: connection refused: " + e.Text }

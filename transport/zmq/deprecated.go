@@ -3,7 +3,7 @@ package zmq
 import (
 	"errors"
 
-	"github.com/kith-go/kith/transport/internal/peering"
+	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
 
@@ -14,8 +14,8 @@ type Config = zmtp.Config
 
 // RefusedError is the cause of a connection that one side has refused. Its field Text says why.
 //
-// Deprecated: Check for transport.ErrUnreachable; the text of that error has the reason.
-type RefusedError = peering.RefusedError
+// Deprecated: Use [transport.RefusedError].
+type RefusedError = transport.RefusedError
 
 // ErrUnavailable is returned by the Start of the engine in a program that was built without cgo.
 //

@@ -117,7 +117,10 @@ type RefusedError struct {
 }
 
 // Error returns the text of the refusal.
-func (e *RefusedError) Error() string { return "kith: connection refused: " + e.Text }
+func (e *RefusedError) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns the error that programs can match.
+func (e *RefusedError) Unwrap() error { return &transport.RefusedError{Text: e.Text} }
 
 func refuse(why Reason, format string, args ...any) error {
 	return &RefusedError{why, fmt.Sprintf(format, args...)}
