@@ -115,6 +115,7 @@ const (
 //
 // Deprecated: Use [Client.Lock] and [Client.Group].
 type QueueName struct {
+	// Kind tells a lock from a group, and Name is its name.
 	Kind QueueKind
 	Name string
 }
@@ -133,7 +134,8 @@ type Queue struct {
 	QueueName
 	Limit    int         // how many hold; 0 means all, or that the queue is empty
 	Revision kv.Revision // of the last change of anything with this name; see kv.Store.WaitChange
-	Places   []QueuePlace
+	// Places are the slots, in order.
+	Places []QueuePlace
 }
 
 // Holds reports whether the slot at this position holds.
@@ -143,12 +145,17 @@ func (q Queue) Holds(position int) bool { return q.Limit == 0 || position < q.Li
 //
 // Deprecated: Use lock.Contender or group.MemberInfo, whose fields have the same meaning.
 type QueuePlace struct {
-	Member, Name   string // Name is Member without the number that makes it unique
-	Node, Client   string
+	Member, Name string // Name is Member without the number that makes it unique
+	// Node is the name of the node, and Client the ID of the client that it acts for, if any.
+	Node, Client string
+	// Session is the ID of the session, and Token the fencing token.
 	Session, Token uint64
-	Data           []byte
-	Age            time.Duration
-	Revoked        bool
+	// Data is shown to others.
+	Data []byte
+	// Age is the time since the slot was taken.
+	Age time.Duration
+	// Revoked reports whether the holder was asked to release the slot.
+	Revoked bool
 }
 
 // Look returns a lock or a group. It blocks as [kv.Store.Get] does.
@@ -221,20 +228,24 @@ func (c *Client) Follow(ctx context.Context, name QueueName) iter.Seq2[Queue, er
 //
 // Deprecated: Use the options of packages lock and group.
 type EnterRequest struct {
+	// Queue is the lock or group.
 	Queue  QueueName
 	Member string // identifies the slot within the session, as lock.As does
-	Data   []byte
-	Limit  int  // how many hold; in groups, 0 means all
-	Try    bool // fail with lock.ErrHeld instead of waiting
+	// Data is shown to others.
+	Data  []byte
+	Limit int  // how many hold; in groups, 0 means all
+	Try   bool // fail with lock.ErrHeld instead of waiting
 }
 
 // Entered is the result of [Client.Enter].
 //
 // Deprecated: Use lock.Held or group.Member.
 type Entered struct {
+	// Token is the fencing token, and Session the ID of the session.
 	Token, Session uint64
 	Revision       kv.Revision // as in Queue
-	Position       int
+	// Position is the position in the queue; 0 is the head.
+	Position int
 }
 
 // Enter takes a slot, and blocks until it holds, or until ctx, the session or the node ends. A wait

@@ -101,9 +101,12 @@ func (c *Client) End(ctx context.Context) error {
 
 // ClientSession is the session of a [Client], or of a caller of the HTTP API.
 type ClientSession struct {
-	ID     uint64
+	// ID is the revision at which the session was opened.
+	ID uint64
+	// Client is the client's ID.
 	Client string
-	TTL    time.Duration
+	// TTL is how long the session lasts without a renewal.
+	TTL time.Duration
 }
 
 // ClientSessions returns the sessions of all clients in the cluster, oldest first. It blocks as

@@ -7,6 +7,7 @@ import (
 
 // RTTEstimate is the reply to GET /rtt.
 type RTTEstimate struct {
+	// From and To are the names of the two members.
 	From string `json:"from"`
 	To   string `json:"to"`
 	// RTT is the estimated round trip between the two members.

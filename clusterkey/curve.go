@@ -10,7 +10,10 @@ import (
 
 // CurvePair is a key pair for CURVE, ZeroMQ's encryption: each half is 40 characters of Z85 (ZeroMQ
 // RFC 32). It prints without the secret half.
-type CurvePair struct{ Public, Secret string }
+type CurvePair struct {
+	// Public and Secret are the two halves of the pair.
+	Public, Secret string
+}
 
 // String returns the public half.
 func (p CurvePair) String() string { return "curve(" + p.Public + ")" }

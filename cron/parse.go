@@ -20,6 +20,7 @@ const (
 
 // Listing is the content of a crontab. Each of its lists is in the order of the lines.
 type Listing struct {
+	// Entries are the valid jobs.
 	Entries []Entry
 	// Errors are the invalid lines. Warnings are valid lines that may not do what was meant.
 	Errors, Warnings []*LineError
@@ -27,11 +28,14 @@ type Listing struct {
 
 // Entry is a job in a crontab.
 type Entry struct {
-	Line     int // from 1
+	Line int // from 1
+	// Name is the name of the job.
 	Name     string
 	Schedule string // with the time zone, if one applies
+	// Function is the function that the job calls.
 	Function string
-	Delay    time.Duration
+	// Delay is the time between a fire time and the call; see [Delay].
+	Delay time.Duration
 
 	times times
 }
@@ -47,9 +51,11 @@ func (e Entry) Next(t time.Time) time.Time {
 
 // LineError is about one line of a crontab.
 type LineError struct {
+	// Path is the path of the crontab.
 	Path string
 	Line int // from 1
-	Err  error
+	// Err is the fault of the line.
+	Err error
 }
 
 // Error returns "path:line: cause".

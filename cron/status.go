@@ -22,8 +22,10 @@ const FireTime = "fire-time"
 // its quota. If a limit leaves less room, texts are shortened, and fields other than Schedule, Next
 // and Claimed may be empty.
 type Status struct {
+	// Name is the name of the job.
 	Name     string `json:"name"`
 	Schedule string `json:"schedule"`
+	// Function is the function that the job calls.
 	Function string `json:"func"`
 	Leader   string `json:"leader"` // name of the node that makes the calls
 	// Next is the next fire time, zero if the job was removed from the crontab.
@@ -37,15 +39,18 @@ type Status struct {
 
 // Run is one call.
 type Run struct {
+	// FireTime is the time for which the call was scheduled.
 	FireTime time.Time `json:"fire_time"`
-	Started  time.Time `json:"started"`
+	// Started is when the call began.
+	Started time.Time `json:"started"`
 	// Ended is zero while the call is in progress, and if its outcome is unknown because the leader has failed.
 	Ended time.Time `json:"ended,omitzero"`
 	// Node is the name of the node that has run the function, or may have run it; "" while the call is in progress.
 	Node string `json:"node,omitempty"`
 	// Result is the beginning of the reply.
 	Result string `json:"result,omitempty"`
-	Error  string `json:"error,omitempty"`
+	// Error is the text of the call's error, "" if there is none.
+	Error string `json:"error,omitempty"`
 }
 
 // Running reports whether the call is in progress. If the leader has failed, that is so until another one takes over.

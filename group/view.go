@@ -91,6 +91,7 @@ func (v View) Find(token uint64) (MemberInfo, bool) {
 
 // Explanation is a view with the name of the group and its order.
 type Explanation struct {
+	// Name is the name of the group.
 	Name string
 	// Leaders is how many may lead if the members use [ByPID]. It is 0 if they do not, or if there
 	// are none.

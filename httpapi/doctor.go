@@ -18,7 +18,8 @@ import (
 type Diagnosis struct {
 	Node string `json:"node"` // that has answered
 	// Healthy reports whether all findings are [LevelOK].
-	Healthy  bool      `json:"healthy"`
+	Healthy bool `json:"healthy"`
+	// Findings are the results of all checks.
 	Findings []Finding `json:"findings"`
 	// Checkups are those of the nodes that have answered, sorted by PID.
 	Checkups []kith.Checkup `json:"checkups"`

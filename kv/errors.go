@@ -25,7 +25,8 @@ var (
 
 // ConflictError is returned if a condition on a key or an event did not hold. Nothing was changed.
 type ConflictError struct {
-	Key    string // or the event's name
+	Key string // or the event's name
+	// Wanted is the condition that did not hold.
 	Wanted Condition
 	// Actual is the revision of the key or event, 0 if it does not exist.
 	Actual Revision
@@ -41,7 +42,8 @@ func (e *ConflictError) Error() string {
 
 // DecodeError is returned by a [View] if its codec cannot decode a value.
 type DecodeError struct {
-	Key      string // without the view's prefix
+	Key string // without the view's prefix
+	// Revision is the revision of the value.
 	Revision Revision
 	Err      error // the codec's
 }

@@ -20,6 +20,7 @@ type Revision uint64
 
 // Entry is a key as it was when it was read.
 type Entry struct {
+	// Key is the name of the key.
 	Key   string
 	Value []byte // owned by the caller; nil if it is empty
 	// Revision is that of the last change, Created that of the change that created the key.

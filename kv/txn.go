@@ -98,8 +98,9 @@ type OpResult struct {
 	// Deleted is the number of keys that OpDelete or OpDeletePrefix deleted.
 	Deleted int
 	// Found is true if the key of OpGet exists. The fields below are set in this case.
-	Found             bool
-	Value             []byte // owned by the caller
+	Found bool
+	Value []byte // owned by the caller
+	// Revision is the revision of the key's last change, and Created that of its creation.
 	Revision, Created Revision
 }
 

@@ -39,13 +39,15 @@ type View[T any] struct {
 // Item is an [Entry] with a decoded value.
 type Item[T any] struct {
 	Entry // the key is without the view's prefix
+	// Value is the decoded value.
 	Value T
 }
 
 // ItemChange is a [Change] with a decoded value.
 type ItemChange[T any] struct {
 	Change // the key is without the view's prefix
-	Value  T
+	// Value is the decoded value of a written key.
+	Value T
 
 	// Item repeats Entry and Value.
 	//

@@ -38,6 +38,7 @@ func (k Kind) String() string {
 
 // Change is an element of a watch.
 type Change struct {
+	// Kind says what has happened.
 	Kind Kind
 	// Entry is the key's new state if the kind is Written. Deleted and Expired set only its Key and
 	// Revision, Resync and Synced only its Revision.

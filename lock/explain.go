@@ -20,11 +20,12 @@ type Contender struct {
 	Node, Client string
 	Token        uint64 // fencing token
 	Data         []byte // see [Data]; owned by the caller
-	Age          time.Duration
-	Revoked      bool   // it was asked to release the lock, and has not done so yet
-	Position     int    // among holders and waiters; 0 is the first holder
-	Session      uint64 // the ID of the session that it belongs to
-	Self         bool   // it belongs to the session of the node or client that reads
+	// Age is the time since it joined the queue.
+	Age      time.Duration
+	Revoked  bool   // it was asked to release the lock, and has not done so yet
+	Position int    // among holders and waiters; 0 is the first holder
+	Session  uint64 // the ID of the session that it belongs to
+	Self     bool   // it belongs to the session of the node or client that reads
 }
 
 // String describes the contender in one line, with the beginning of its data.
@@ -39,6 +40,7 @@ func (c *Contender) owner() string {
 
 // Explanation lists the holders of a lock and those that wait for it, in order.
 type Explanation struct {
+	// Holders hold the lock, and Waiters wait for it.
 	Holders, Waiters []Contender
 	Revision         uint64 // the cluster's at that moment
 	Name             string // of the lock

@@ -39,6 +39,7 @@ func (f *Fence) Highest() uint64 { return f.highest.Load() }
 
 // StaleTokenError is returned by [Fence.Check].
 type StaleTokenError struct {
+	// Token is the refused token, and Highest the highest one that has passed.
 	Token, Highest uint64
 }
 

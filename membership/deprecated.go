@@ -16,6 +16,7 @@ type Contact = SeedPeer
 // Deprecated: Use SeedPeerState.
 type ContactState struct {
 	Contact
+	// Attempts, LastTry, LastError and NextTry mean the same as in [SeedPeerState].
 	Attempts  int
 	LastTry   time.Time
 	LastError error
@@ -75,6 +76,7 @@ var ErrLagged = errors.New("membership: reader too slow")
 //
 // Deprecated: Node.Subscribe returns a transport.Message.
 type Broadcast struct {
+	// Name is the name of the broadcast, and Payload its content.
 	Name    string
 	Payload []byte
 }
@@ -83,6 +85,7 @@ type Broadcast struct {
 //
 // Deprecated: Node.RequestAll returns a transport.Message.
 type Response struct {
+	// From is the name of the member, and Payload its answer.
 	From    string
 	Payload []byte
 }

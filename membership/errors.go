@@ -27,6 +27,7 @@ var (
 // NameTakenError reports that two live nodes have one name. The node that started
 // first stays; the other one ends with this error.
 type NameTakenError struct {
+	// Name is the name that both nodes claim.
 	Name string
 	// Addr is this node's control address, Holder the other's.
 	Addr, Holder netip.AddrPort

@@ -70,6 +70,7 @@ func (t Timing) Validate() error {
 
 // Config configures a Gossip.
 type Config struct {
+	// Timing sets the intervals and timeouts of gossip.
 	Timing Timing
 	Log    *slog.Logger // nil discards
 }
@@ -83,6 +84,7 @@ type Self struct {
 	// OtherKeys also decrypt packets, for as long as some nodes use them.
 	OtherKeys [][]byte
 
+	// Name, PID, Incarnation and Version are what others see in the [Member].
 	Name        string
 	PID         uint32
 	Incarnation Incarnation

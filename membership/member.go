@@ -135,6 +135,7 @@ func (k *ChangeKind) UnmarshalText(text []byte) error {
 
 // Change is one event of a member.
 type Change struct {
+	// Kind says what has happened.
 	Kind ChangeKind
 	// Member is the member after the change, Previous before it; Previous is zero for one not known before.
 	Member, Previous Member

@@ -13,6 +13,7 @@ import (
 
 // SeedPeer is a node that should exist and its address.
 type SeedPeer struct {
+	// Name is the peer's name.
 	Name string
 	// Addr is "host:port" of its control port. A host name is resolved at each attempt.
 	Addr string

@@ -27,9 +27,12 @@ type Transport interface {
 
 // Greeting identifies a node that was probed or that dialled this one.
 type Greeting struct {
-	Name        string
+	// Name is the node's name.
+	Name string
+	// Incarnation identifies its current start.
 	Incarnation Incarnation
-	Addr        netip.AddrPort
+	// Addr is its control address.
+	Addr netip.AddrPort
 }
 
 // memberlistTransport adapts Transport to memberlist, which calls it from many

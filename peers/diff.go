@@ -13,6 +13,7 @@ import (
 // Diff is the difference between two lists of peers, by name: a peer that was renamed is one removed and one added.
 // Each slice is sorted by PID, then by name, and belongs to the owner of the Diff. The zero Diff is no difference.
 type Diff struct {
+	// Added are the peers that only the new list has, and Removed those that only the old one has.
 	Added   []*Peer `json:"added,omitempty"`
 	Removed []*Peer `json:"removed,omitempty"`
 	Changed []Edit  `json:"changed,omitempty"` // sorted by the new PID
@@ -20,10 +21,12 @@ type Diff struct {
 
 // Edit is the change of one peer.
 type Edit struct {
+	// Name is the peer's name.
 	Name   string   `json:"name"`
 	Fields []string `json:"fields"` // JSON keys of what changed, in the order of [Peer], then unknown keys by name
-	Old    *Peer    `json:"old"`
-	New    *Peer    `json:"new"`
+	// Old is the entry before the change, and New the entry after it.
+	Old *Peer `json:"old"`
+	New *Peer `json:"new"`
 }
 
 // Diff returns how to get from p to next, in copies. Either list may be nil, which is the empty list. Of peers with

@@ -21,11 +21,16 @@ const (
 
 // Info is what a node reports under kith.info.
 type Info struct {
-	Name        string         `json:"name"`
-	Incarnation uint64         `json:"incarnation"`
-	Version     string         `json:"version"`
-	Uptime      time.Duration  `json:"uptime_ns"`
-	Subjects    []SubjectStats `json:"subjects"`
+	// Name is the node's name.
+	Name string `json:"name"`
+	// Incarnation changes with every start of the node.
+	Incarnation uint64 `json:"incarnation"`
+	// Version is the release of kith that the node runs.
+	Version string `json:"version"`
+	// Uptime is the time since the node started.
+	Uptime time.Duration `json:"uptime_ns"`
+	// Subjects describes the handlers of the node.
+	Subjects []SubjectStats `json:"subjects"`
 }
 
 // Info returns what this node reports under kith.info.

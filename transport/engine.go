@@ -15,6 +15,7 @@ type Identity struct {
 
 // Address says where a peer listens. The format of Endpoint is the engine's, such as "tcp://10.0.0.7:7000" for ZeroMQ.
 type Address struct {
+	// Name is the peer's name, and Endpoint where it listens.
 	Name, Endpoint string
 }
 
@@ -40,6 +41,7 @@ type Engine interface {
 // Setup holds what an engine needs to know and the callbacks it reports to. The engine must not hold locks during a
 // callback, since a callback may call Conn.Send. Callbacks do not block.
 type Setup struct {
+	// Self identifies this node to its peers.
 	Self Identity
 	// MaxPacket limits the bytes of a packet, head and body together. Send refuses larger
 	// packets with ErrTooLarge; a connection that delivers one is closed.
@@ -103,6 +105,7 @@ type Conn interface {
 // Packet is the unit that engines move. The head, written by the messenger, has from 1 to MaxHead bytes, the first of
 // which is below 128: engines may use the other values for frames of their own.
 type Packet struct {
+	// Head describes the message, and Body is its payload.
 	Head, Body []byte
 }
 

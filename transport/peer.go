@@ -35,6 +35,7 @@ func (s State) String() string {
 
 // PeerStatus describes the connection to a peer at one moment.
 type PeerStatus struct {
+	// Name is the peer's name.
 	Name  string
 	State State
 	// Since is when State last changed.

@@ -33,6 +33,7 @@ type PeerStats struct {
 
 // SubjectStats describes the calls of one handler.
 type SubjectStats struct {
+	// Subject is the subject of the handler.
 	Subject string `json:"subject"`
 	// Stream reports whether the handler serves streams.
 	Stream bool `json:"stream,omitempty"`

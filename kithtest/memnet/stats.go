@@ -3,24 +3,29 @@ package memnet
 // Stats counts the traffic of a network since it was created. When nothing is in flight,
 // PacketsSent + PacketsDuplicated equals PacketsDelivered plus all dropped packets.
 type Stats struct {
-	PacketsSent          uint64
+	PacketsSent uint64
+	// PacketBytesSent and PacketBytesDelivered are the total sizes of those packets.
 	PacketBytesSent      uint64
 	PacketsDelivered     uint64 // to the queue of a socket
 	PacketBytesDelivered uint64
 	PacketsDuplicated    uint64
 
-	DroppedByLoss      uint64 // see Conditions.Loss
-	DroppedByCut       uint64
-	DroppedByPause     uint64 // the sender was paused
+	DroppedByLoss uint64 // see Conditions.Loss
+	// DroppedByCut counts packets on a path that was cut.
+	DroppedByCut   uint64
+	DroppedByPause uint64 // the sender was paused
+	// DroppedByFullQueue counts packets for a socket whose queue was full.
 	DroppedByFullQueue uint64
 	DroppedUnheard     uint64 // the host or the socket does not exist, or the host is off
 
+	// StreamBytesSent and StreamBytesDelivered count the bytes of connections.
 	StreamBytesSent      uint64
 	StreamBytesDelivered uint64
 	Retransmissions      uint64 // of stream segments
 
 	// Dials that are neither established nor refused have failed otherwise, or still wait.
-	Dials            uint64
+	Dials uint64
+	// DialsEstablished and DialsRefused count the dials with these results.
 	DialsEstablished uint64
 	DialsRefused     uint64
 }
