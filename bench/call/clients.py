@@ -60,7 +60,9 @@ def caller(new_call, connected, warmup, window, results):
         if call(value) != value:
             sys.exit("wrong result")
         now = time.time()
-        if before >= measure_from and now < until:
+        # A call counts in the window in which it ends. Requiring its start there too would
+        # understate the rate of a slow system.
+        if measure_from <= now < until:
             latencies.append(int((now - before) * 1e6))
         before = now
     results.put(latencies)

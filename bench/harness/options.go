@@ -84,6 +84,15 @@ func Parse(flags *flag.FlagSet, d Defaults, args []string) (*Options, error) {
 	return &o, nil
 }
 
+// IdleWindow returns how long to measure the CPU time of idle processes. The kernel counts it in
+// ticks of 10 ms, so a short window would show only zero or one of them.
+func (o *Options) IdleWindow() time.Duration {
+	if o.Quick {
+		return 2 * o.Window
+	}
+	return max(2*o.Window, 5*time.Second)
+}
+
 // applyQuick sets flags that were not given.
 func applyQuick(flags *flag.FlagSet, values map[string]string) {
 	given := make(map[string]bool)

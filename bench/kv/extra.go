@@ -19,7 +19,6 @@ const (
 
 const (
 	idleSettle = 3 * time.Second // wait before idle CPU is measured
-	idleWindow = 2               // duration of that measurement, in units of -time
 	// snapshotLimit limits how long puts continue until the log is long enough for a snapshot.
 	snapshotLimit = 2 * time.Minute
 )
@@ -57,7 +56,7 @@ func (b *bench) measureExtra() error {
 func (b *bench) idle(sys *harness.System) error {
 	harness.Progress("idle: %s", sys.Name)
 	time.Sleep(idleSettle)
-	percent, err := harness.IdleCPU(sys.Cluster.PIDs(), idleWindow*b.Window)
+	percent, err := harness.IdleCPU(sys.Cluster.PIDs(), b.IdleWindow())
 	if err != nil {
 		return err
 	}

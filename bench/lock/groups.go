@@ -11,7 +11,6 @@ import (
 
 const (
 	idleSettle  = 3 * time.Second // longest wait before idle CPU is measured
-	idleWindow  = 2               // duration of that measurement, in units of -time
 	leaveCount  = 200             // how many members leave at most
 	joinWorkers = 64              // members that join at the same time
 )
@@ -109,8 +108,8 @@ func (b *bench) measureGroupsOf(sys *harness.System) error {
 			return err
 		}
 	}
-	time.Sleep(min(idleSettle, idleWindow*b.Window))
-	idle, err := harness.IdleCPU(c.PIDs(), idleWindow*b.Window)
+	time.Sleep(min(idleSettle, b.IdleWindow()))
+	idle, err := harness.IdleCPU(c.PIDs(), b.IdleWindow())
 	if err != nil {
 		return err
 	}

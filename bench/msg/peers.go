@@ -44,7 +44,7 @@ func (b *bench) measureManyPeers() error {
 		return err
 	}
 	time.Sleep(idleSettle)
-	idle, err := harness.IdleCPU([]int{node.PID()}, 2*b.Window)
+	idle, err := harness.IdleCPU([]int{node.PID()}, b.IdleWindow())
 	if err != nil {
 		return err
 	}

@@ -76,8 +76,8 @@ func (r result) add(key figureKey, number, unit string) error {
 	if err != nil {
 		return fmt.Errorf("%s of %s: %w", key.name, key.system, err)
 	}
-	if math.IsNaN(value) || math.IsInf(value, 0) {
-		return nil // a quotient of a window without operations: not measured
+	if math.IsNaN(value) || math.IsInf(value, 0) || value == 0 && unit == "/s" {
+		return nil // from a window without operations: not measured
 	}
 
 	f := figure{value, strings.TrimSpace(unit)}

@@ -44,6 +44,7 @@ func TestParseResult(t *testing.T) {
 			text: "grants: kith 1 etcd +Inf ratio +Inf",
 			want: map[figureKey]figure{{"grants", "kith"}: {1, ""}},
 		},
+		{text: "calls: kith 9/s celery 0/s ratio +Inf", want: map[figureKey]figure{{"calls", "kith"}: {9, "/s"}}},
 		{text: "idle: kith 1 %", want: map[figureKey]figure{{"idle", "kith"}: {1, "%"}}},
 		{text: "  kith  puts  leader  1  1000\neach system: 3 processes\nPASS\n"},
 		{text: "puts: kith 5/s etcd 1/s ratio 5.0\nputs: kith 6/s nats 1/s ratio 6.0", err: "two values"},

@@ -51,7 +51,7 @@ var suites = []suite{
 		name:  "call",
 		short: "-time 700ms -rounds 3",
 		long:  "-time 5s -rounds 3",
-		smoke: "-time 200ms -rounds 1",
+		smoke: "-time 700ms -rounds 1",
 		limit: 3 * time.Minute,
 	},
 	{
