@@ -112,6 +112,7 @@ node has taken its name, the agent fails with the reason.`,
 	redisFlags(f, &o.redis)
 	o.sockets.addFlags(f)
 	f.StringVar(&o.health, "health", "", "serve /livez, /readyz and /metrics, and nothing else, at `host:port` to everyone, without a token")
+	a.addFoundersFlag(cmd)
 	return cmd
 }
 
@@ -167,7 +168,11 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		}
 	} else {
 		if ln, err = httpapi.Listen(ctx, o.http, token); err != nil {
-			return fmt.Errorf("--http: %w", err)
+			err = fmt.Errorf("--http: %w", err)
+			if _, _, malformed := net.SplitHostPort(o.http); malformed != nil {
+				return usageError(err)
+			}
+			return err
 		}
 		defer ln.Close()
 	}

@@ -17,17 +17,20 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// headerFlag adds --header and returns a function that returns the headers.
-func headerFlag(f *pflag.FlagSet) func() transport.Header {
-	var pairs map[string]string
-	pairsFlag(f, &pairs, "header", "add a header to the message, `key=value`; may be repeated")
-	return func() transport.Header {
-		header := make(transport.Header, len(pairs))
-		for name, value := range pairs {
-			header[strings.ToLower(name)] = value
+// headerFlag adds --header. Names ignore case, and the last value of a name counts.
+func headerFlag(f *pflag.FlagSet, header *transport.Header) {
+	f.Func("header", "add a header to the message, `key=value`; may be repeated", func(text string) error {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok || name == "" {
+			return errors.New("give key=value")
 		}
-		return header
-	}
+
+		if *header == nil {
+			*header = make(transport.Header)
+		}
+		(*header)[strings.ToLower(name)] = value
+		return nil
+	})
 }
 
 // message returns the body of a message: the argument at position n, if there is one and it is not
@@ -54,8 +57,15 @@ type callReply struct {
 // agentDelay is how much longer than its timeout a command waits: the agent reports timeouts, and may be busy.
 const agentDelay = 5 * time.Second
 
+// caller is kith call.
+type caller struct {
+	*app
+	peer    string
+	options httpapi.CallOptions
+}
+
 func (a *app) callCommand() *cobra.Command {
-	var o httpapi.CallOptions
+	c := &caller{app: a}
 	cmd := &cobra.Command{
 		Use:     "call SUBJECT [BODY]",
 		GroupID: groupMessages,
@@ -79,49 +89,73 @@ info".`,
   kith call render < page.md > page.html
   kith call promote --leader-of db --timeout 30s
   kith call flush --peer bravo --one-way`,
-		Args: cobra.RangeArgs(1, 2),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if c.mustNamePeer(args) {
+				return nil
+			}
+			return cobra.RangeArgs(1, 2)(cmd, args)
+		},
 	}
-	var peer string
-	f := cmd.Flags()
-	f.StringVar(&peer, "peer", "", "ask the node with this `name`")
+
+	f, o := cmd.Flags(), &c.options
+	f.StringVar(&c.peer, "peer", "", "ask the node with this `name`")
 	f.StringVar(&o.LeaderOf, "leader-of", "", "ask the leader of this `group`, and wait while there is none")
 	f.BoolVar(&o.Idempotent, "idempotent", false, "ask the next node if one may have run the call without replying")
 	f.BoolVar(&o.Nearest, "nearest", false, "prefer the node with the shortest round trip from the agent")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "fail at once if no node is connected")
 	f.BoolVar(&o.OneWay, "one-way", false, "with --peer, expect no reply: succeed when a live connection has accepted the message")
 	timeFlag(f, &o.Timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: eight seconds")
-	header := headerFlag(f)
-	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, args []string) error {
-		if peer == "" && o.OneWay {
-			return usageError(errors.New("--one-way needs --peer"))
-		}
-		if peer != "" && (o.Idempotent || o.Nearest || o.LeaderOf != "") {
-			return usageError(errors.New("--peer asks one node, once: it excludes --nearest, --idempotent and --leader-of"))
-		}
-		body, err := a.message(ctx, args, 1)
-		if err != nil {
-			return err
-		}
-		if o.Timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, o.Timeout+agentDelay)
-			defer cancel()
-		}
-		o.Header = header()
-		call := c.Call
-		if peer != "" {
-			call = func(ctx context.Context, subject string, body []byte, o httpapi.CallOptions) (httpapi.Reply, error) {
-				return c.Request(ctx, peer, subject, body, o)
-			}
-		}
-		reply, err := call(ctx, args[0], body, o)
-		if err != nil || o.OneWay {
-			return err
-		}
-		return a.print(callReply{reply.Peer, args[0], reply.Header, reply.Body, httpapi.Millis(reply.RoundTrip)}, func() {
-			a.stdout.Write(reply.Body)
-		})
-	})
+	headerFlag(f, &o.Header)
+	return a.asksAgent(cmd, c.run)
+}
+
+func (c *caller) run(ctx context.Context, agent *httpapi.Client, args []string) error {
+	switch o := c.options; {
+	case c.mustNamePeer(args):
+		return c.callNamedPeer(ctx, agent, args)
+	case c.peer == "" && o.OneWay:
+		return usageError(errors.New("--one-way needs --peer"))
+	case c.peer != "" && (o.Idempotent || o.Nearest || o.LeaderOf != ""):
+		return usageError(errors.New("--peer asks one node, once: it excludes --nearest, --idempotent and --leader-of"))
+	}
+
+	if err := c.call(ctx, agent, args); err != nil {
+		return c.fallBackToPeer(ctx, agent, args, err)
+	}
+	return nil
+}
+
+// call sends the request for the arguments SUBJECT [BODY], and prints the reply.
+func (c *caller) call(ctx context.Context, agent *httpapi.Client, args []string) error {
+	subject := args[0]
+	body, err := c.message(ctx, args, 1)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := c.withTimeout(ctx)
+	defer cancel()
+
+	var reply httpapi.Reply
+	if c.peer == "" {
+		reply, err = agent.Call(ctx, subject, body, c.options)
+	} else {
+		reply, err = agent.Request(ctx, c.peer, subject, body, c.options)
+	}
+	if err != nil || c.options.OneWay {
+		return err
+	}
+
+	result := callReply{reply.Peer, subject, reply.Header, reply.Body, httpapi.Millis(reply.RoundTrip)}
+	return c.print(result, func() { c.stdout.Write(reply.Body) })
+}
+
+// withTimeout limits the wait for the agent if there is a --timeout.
+func (c *caller) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.options.Timeout == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, c.options.Timeout+agentDelay)
 }
 
 func (a *app) infoCommand() *cobra.Command {

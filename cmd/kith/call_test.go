@@ -62,6 +62,7 @@ func TestCallCommand(t *testing.T) {
 		{"from\nstdin", []string{"call", "--peer", "bravo", "shout"}, "FROM\nSTDIN"},
 		{"a dash", []string{"call", "--peer", "bravo", "shout", "-"}, "A DASH"},
 		{"", []string{"call", "--peer", "bravo", "shout", "x", "-header", "mark=!", "--fail-fast", "--timeout", "20s"}, "X!"},
+		{"", []string{"call", "--peer", "bravo", "shout", "x", "--header", "mark=?", "--header", "mark=.", "--header", "Mark=!"}, "X!"},
 		{"", []string{"call", "--peer", "bravo", "shout", "x", "--one-way"}, ""},
 		{"", []string{"call", "--peer", "alpha", "kith.ping", "self"}, "self"},
 	} {
@@ -79,7 +80,7 @@ func TestCallCommand(t *testing.T) {
 	kithWith("", "call", "--peer", "zulu", "shout").want(t, exitAbsent, "no such peer")
 	kithWith("", "call", "--peer", "bravo", "hang", "--timeout", "200ms").want(t, exitUnknown, "timed out", "unknown")
 	kithWith("", "call").want(t, exitUsage, "accepts between 1 and 2 arg(s), received 0")
-	kithWith("", "call", "shout", "x", "--one-way").want(t, exitUsage, "--one-way needs --peer")
+	kithWith("", "call", "shout", "--one-way").want(t, exitUsage, "--one-way needs --peer")
 	kithWith("", "call", "shout", "x", "--peer", "bravo", "--idempotent").want(t, exitUsage, "excludes")
 	kithWith("", "call", "shout", "x", "--peer", "bravo", "--leader-of", "g").want(t, exitUsage, "excludes")
 	kithWith("", "call", "--peer", "bravo", "shout", "x", "y").want(t, exitUsage, "received 3")
@@ -218,6 +219,16 @@ func TestCurveKeys(t *testing.T) {
 		t.Errorf("%v, %v: %s", err, info.Mode(), text)
 	}
 	cliWith(t, "", env, "keygen", "curve", "reporter", "-o", out).want(t, exitFailed, "exists")
+
+	other := filepath.Join(dir, "other.env")
+	r := cliWith(t, "", env, "keygen", "curve", "reporter", "-o", other, "--json").want(t, exitOK)
+	if got := decode[curveKeyFile](t, r.out); got.Path != other || got.Public != keys.Public || read(t, other) != want {
+		t.Errorf("with --json the output is %s", r.out)
+	}
+	if decode[curveKeys](t, r.out).Secret != "" {
+		t.Error("the secret key is printed, although it goes to a file")
+	}
+
 	cliWith(t, "", env, "keygen", "curve", "").want(t, exitUsage)
 	cli(t, "keygen", "curve").want(t, exitUsage, "accepts 1 arg(s)")
 	cli(t, "keygen", "curve", "x", "--key-file", filepath.Join(dir, "none")).want(t, exitFailed, "--key-file")

@@ -7,6 +7,26 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// addBuiltinCommands adds cobra's commands help and completion. Both are made to refuse the name of
+// a command that does not exist, so that scripts can test for a command.
+func addBuiltinCommands(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+
+	help, _, _ := root.Find([]string{"help"})
+	help.Args = func(_ *cobra.Command, args []string) error {
+		found, rest, err := root.Find(args)
+		if err == nil && found.HasSubCommands() {
+			err = cobra.NoArgs(found, rest)
+		}
+		return err
+	}
+
+	completion, _, _ := root.Find([]string{"completion"})
+	completion.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	flagsFirst(completion)
+}
+
 func exitCodesTopic() *cobra.Command {
 	var text strings.Builder
 	text.WriteString("Every kith command ends with one of these codes:\n\n")

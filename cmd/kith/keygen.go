@@ -106,6 +106,13 @@ type curveKeys struct {
 	Secret string `json:"secret"`
 }
 
+// curveKeyFile is what --json prints if the keys go to a file. It omits the secret key.
+type curveKeyFile struct {
+	Path   string `json:"path"`
+	Server string `json:"server"`
+	Public string `json:"public"`
+}
+
 func (a *app) keygenCurveCommand() *cobra.Command {
 	var o keyOutput
 	var keyFile string
@@ -135,14 +142,15 @@ The output is shell assignments, with the variables that examples/python-client 
 			keys := curveKeys{key.CurveServer().Public, pair.Public, pair.Secret}
 			// Z85 has no single quotes.
 			text := fmt.Sprintf("KITH_SERVER_KEY='%s'\nKITH_CLIENT_KEY='%s'\nKITH_CLIENT_SECRET='%s'", keys.Server, keys.Public, keys.Secret)
-			if a.asJSON || !o.toFile() {
+			if !o.toFile() {
 				return a.print(keys, func() { a.say("%s", text) })
 			}
+
 			if err := writeKey(o, text); err != nil {
 				return err
 			}
-			a.say("wrote the keys of %s to %s", args[0], o.path)
-			return nil
+			written := curveKeyFile{Path: o.path, Server: keys.Server, Public: keys.Public}
+			return a.print(written, func() { a.say("wrote the keys of %s to %s", args[0], o.path) })
 		},
 	}
 	cmd.Flags().StringVar(&keyFile, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")

@@ -143,8 +143,10 @@ keys, call functions on any node, and run other programs on as many replicas as 
 		a.doctorCommand(), a.eventsCommand(), a.uiCommand(),
 		a.versionCommand(),
 		a.cronCommand(),
+		a.breakCommand(), a.demoCommand(),
 		exitCodesTopic(), flagsTopic(), environmentTopic(),
 	)
+	addBuiltinCommands(root)
 	flagsFirst(root)
 	root.InitDefaultHelpFlag()
 	root.InitDefaultVersionFlag()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"syscall"
@@ -118,6 +119,7 @@ func (b *lockedBuffer) String() string {
 func TestUsageErrors(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
+		"help nosuch", "help peers nosuch", "completion nosuch",
 		"nosuch", "peers nosuch", "nodes extra", "nodes --nosuch", "nodes -nosuch", "nodes --api",
 		"nodes --api ftp://x", "nodes --api http://user:pw@x", "peers add", "peers add a b", "peers add a",
 		"peers add a --ip 1.2.3.4", "peers add a --port 70000 --ip 1.2.3.4", "peers add a --port x", "peers remove",
@@ -134,7 +136,7 @@ func TestUsageErrors(t *testing.T) {
 		"owners", "owners a b", "members", "members a --limit x", "explain", "explain a", "explain lock", "explain key a", "explain lock a b",
 		"revoke", "revoke lock", "revoke a b", "revoke group a --token x",
 		"backup", "backup a b", "restore", "restore a", "restore a --dir d", "recover", "recover a --dir d", "transfer-leader a b",
-		"call", "call a b c", "functions extra", "serve", "serve f", "serve --concurrency 0 f true", "serve --priority x f true", "serve --timeout x f true",
+		"call", "call a b c d", "functions extra", "serve", "serve f", "serve --concurrency 0 f true", "serve --priority x f true", "serve --timeout x f true",
 		"agent --http off --proxy /a=http://127.0.0.1:1", "agent --proxy /a", "agent --proxy /data=http://127.0.0.1:1", "agent --proxy /a=ftp://x",
 		"doctor extra", "events extra", "events --since x", "events --since 25:00",
 		"agent extra", "keygen extra", "version extra", "status extra", "peers show a b",
@@ -196,6 +198,7 @@ func TestHelp(t *testing.T) {
 
 func TestCompletion(t *testing.T) {
 	cli(t, "completion", "bash").want(t, exitOK, "bash completion", "__start_kith")
+	cli(t, "completion", "zsh", "-no-descriptions").want(t, exitOK, "__completeNoDesc")
 	cli(t, "__complete", "peers", "va").want(t, exitOK, "validate")
 	cli(t, "__complete", "nodes", "--wa").want(t, exitOK, "--watch")
 }
@@ -207,6 +210,15 @@ func TestVersion(t *testing.T) {
 	}
 	if b := decode[build](t, cli(t, "version", "-json").out); b.Version == "" || b.Go == "" {
 		t.Errorf("version --json: %+v", b)
+	}
+
+	b := describeBuild([]debug.BuildSetting{
+		{Key: "vcs.revision", Value: "97a0b79"},
+		{Key: "vcs.time", Value: "2026-01-02T03:04:05Z"},
+		{Key: "vcs.modified", Value: "true"},
+	})
+	if b.Revision != "97a0b79" || b.Time != "2026-01-02T03:04:05Z" || !b.Modified {
+		t.Errorf("the build is described as %+v", b)
 	}
 }
 

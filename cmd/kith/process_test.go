@@ -247,6 +247,7 @@ func TestAgentStartErrors(t *testing.T) {
 		words string
 	}{
 		{"--http 0.0.0.0:0", exitFailed, "--http-token-file"},
+		{"--http 2033", exitUsage, "host:port"},
 		{"--http nosuch.invalid:1", exitFailed, "cannot listen on nosuch.invalid:1"},
 		{"--http off", exitFailed, "--name"}, // two peers are on this host
 		{"--http off --name zulu", exitFailed, "zulu"},

@@ -23,13 +23,14 @@ terminal only with "-".`,
   kith publish config/new < config.yaml`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	header := headerFlag(cmd.Flags())
+	var header transport.Header
+	headerFlag(cmd.Flags(), &header)
 	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, args []string) error {
 		body, err := a.message(ctx, args, 1)
 		if err != nil {
 			return err
 		}
-		reached, err := c.Publish(ctx, args[0], body, header())
+		reached, err := c.Publish(ctx, args[0], body, header)
 		if err != nil {
 			return err
 		}

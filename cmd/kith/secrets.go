@@ -23,7 +23,7 @@ var locationVariables = []string{"KITH_API", "KITH_KEY_FILE", "KITH_TOKEN_FILE",
 var dataFlags = []string{"data", "description", "exec", "header", "prefix", "start", "stop"}
 
 // nameFlags hold public names, which are often the IDs of machines. Messages must show them.
-var nameFlags = []string{"bootstrap-voters", "cluster", "hostname", "leader-of", "name", "peer"}
+var nameFlags = []string{"bootstrap-voters", "cluster", "founders", "hostname", "leader-of", "name", "peer"}
 
 // urlFlags hold a URL with credentials, which may have been made by "kith keygen".
 var urlFlags = []string{"redis", "url"}

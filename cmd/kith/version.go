@@ -16,7 +16,33 @@ type build struct {
 	Version  string `json:"version"`
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
-	Revision string `json:"revision,omitempty"` // the commit, if known
+
+	// Revision and Time are those of the commit, if the build knows it. Modified means that the
+	// source differed from it.
+	Revision string `json:"revision,omitempty"`
+	Time     string `json:"time,omitempty"`
+	Modified bool   `json:"modified,omitempty"`
+}
+
+// describeBuild returns the description of this program with the settings of its build.
+func describeBuild(settings []debug.BuildSetting) build {
+	b := build{
+		Version:  kith.Version,
+		Go:       runtime.Version(),
+		Platform: runtime.GOOS + "/" + runtime.GOARCH,
+	}
+
+	for _, s := range settings {
+		switch s.Key {
+		case "vcs.revision":
+			b.Revision = s.Value
+		case "vcs.time":
+			b.Time = s.Value
+		case "vcs.modified":
+			b.Modified = s.Value == "true"
+		}
+	}
+	return b
 }
 
 func (a *app) versionCommand() *cobra.Command {
@@ -27,14 +53,12 @@ func (a *app) versionCommand() *cobra.Command {
 		Example: "  kith version --json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			b := build{Version: kith.Version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+			var settings []debug.BuildSetting
 			if info, ok := debug.ReadBuildInfo(); ok {
-				for _, s := range info.Settings {
-					if s.Key == "vcs.revision" {
-						b.Revision = s.Value
-					}
-				}
+				settings = info.Settings
 			}
+
+			b := describeBuild(settings)
 			return a.print(b, func() {
 				a.say("%s", strings.TrimSpace(fmt.Sprintf("kith %s %s %s %s", b.Version, b.Go, b.Platform, b.Revision)))
 			})
