@@ -234,7 +234,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 			return fmt.Errorf("the cluster does not accept this: %w; nothing was written", err)
 		}
 	}
-	done, err := editFile(ctx, path, ef.force, create, edit)
+	done, err := editFile(ctx, path, fileOptions{create: create, force: ef.force}, edit)
 	if errors.Is(err, peers.ErrNotFound) && agent.uses(path) {
 		return a.editCluster(ctx, agent, edit)
 	}
@@ -268,9 +268,16 @@ func (a *app) printEdited(done edited) {
 	a.note("%s %s", either(done.same, "no change of", either(done.Created, "created", "wrote")), done.Path)
 }
 
+// fileOptions say what editFile accepts.
+type fileOptions struct {
+	create  bool // a file that does not exist
+	replace bool // a file that cannot be parsed, which then counts as empty
+	force   bool // a result with faults
+}
+
 // editFile changes a peers file.
-func editFile(ctx context.Context, path string, force, create bool, edit func(*peers.Peers) error) (done edited, err error) {
-	if !create { // do not create its directory either
+func editFile(ctx context.Context, path string, o fileOptions, edit func(*peers.Peers) error) (done edited, err error) {
+	if !o.create { // do not create its directory either
 		if _, err := peers.LoadFrom(path); errors.Is(err, fs.ErrNotExist) {
 			return done, err
 		}
@@ -282,8 +289,10 @@ func editFile(ctx context.Context, path string, force, create bool, edit func(*p
 	defer locked.Close()
 
 	before, err := peers.LoadFrom(path)
-	created := create && errors.Is(err, fs.ErrNotExist)
-	if created {
+	_, invalid := errors.AsType[*peers.InvalidError](err)
+	created := o.create && errors.Is(err, fs.ErrNotExist)
+	replaced := o.replace && (invalid || errors.Is(err, peers.ErrTooLarge))
+	if created || replaced {
 		before, err = &peers.Peers{Info: map[string]any{}}, nil
 	}
 	if err != nil {
@@ -293,10 +302,10 @@ func editFile(ctx context.Context, path string, force, create bool, edit func(*p
 	if err := edit(after); err != nil {
 		return done, withPath(path, err)
 	}
-	if err := after.Validate(); err != nil && !force {
+	if err := after.Validate(); err != nil && !o.force {
 		return done, fmt.Errorf("%w\nnothing was written; correct this, or write the list with --force", withPath(path, err))
 	}
-	same := !created && sameJSON(before, after)
+	same := !created && !replaced && sameJSON(before, after)
 	if !same {
 		err = after.Dump(path)
 	}

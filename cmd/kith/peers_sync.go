@@ -44,7 +44,7 @@ $PEERS_SYNC_APIKEY, which is only sent to the server of $PEERS_SYNC_URL.`,
 	f.StringVar(&sf.url, "url", "", "the `URL` of the list (default $PEERS_SYNC_URL)")
 	f.StringVar(&sf.apiKeyFile, "api-key-file", "", "`file` with the API key (default: $PEERS_SYNC_APIKEY)")
 	f.StringVarP(&sf.output, "output", "o", "", "write to this `file`, - for standard output (default: the file that a node would use)")
-	f.BoolVar(&sf.force, "force", false, "accept a list with faults, or with less than half of the peers")
+	f.BoolVar(&sf.force, "force", false, "accept a list with faults, or with less than half of the peers, and replace a file that is damaged")
 	return cmd
 }
 
@@ -71,7 +71,8 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 	if err != nil {
 		return err
 	}
-	done, err := editFile(ctx, path, sf.force, true, func(list *peers.Peers) error {
+	options := fileOptions{create: true, replace: sf.force, force: sf.force}
+	done, err := editFile(ctx, path, options, func(list *peers.Peers) error {
 		if len(fetched.Peers)*2 < len(list.Peers) && !sf.force {
 			return fmt.Errorf("the server's list has %s, the present one has %d: refused as a likely mistake, unless --force is given",
 				count(len(fetched.Peers), "peer"), len(list.Peers))

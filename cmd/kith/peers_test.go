@@ -339,6 +339,11 @@ func TestPeersSync(t *testing.T) {
 		t.Errorf("sync --json: %+v", done)
 	}
 
+	write(t, path, `{"replicas": [`)
+	sync().want(t, exitInvalid, path)
+	cli(t, "peers", "add", "bravo", "--ip", "10.0.0.2", "--port", "6000", "--force").want(t, exitInvalid, path)
+	sync("--force").want(t, exitOK, "+ alpha", "wrote "+path)
+
 	env["PEERS_SYNC_APIKEY"] = "wrong"
 	sync().want(t, exitFailed, "403")
 	code = http.StatusOK
