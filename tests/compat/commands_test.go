@@ -10,9 +10,12 @@ import (
 // TestCommands checks that the programs still accept the commands and flags of each release.
 func TestCommands(t *testing.T) {
 	s := newShell(t)
-	current := joinLines(slices.Concat(s.listCommands("kith"), s.listCommands("kith-openstack")))
+	lines := s.listCommands("kith")
+	if !recordsListedRelease() {
+		lines = append(lines, s.listCommands("kith-openstack")...)
+	}
 
-	checkBaselines(t, "commands.txt", current, s.commandBreaks)
+	checkBaselines(t, "commands.txt", joinLines(lines), s.commandBreaks)
 }
 
 var (
@@ -40,7 +43,7 @@ func (s *shell) listCommands(words ...string) []string {
 		}
 
 		switch heading {
-		case "Usage:", "Examples:", "Additional help topics:":
+		case "Usage:", "Examples:", "Additional help topics:", "Topics:":
 		case "Aliases:":
 			for alias := range strings.SplitSeq(strings.TrimSpace(line), ", ") {
 				lines = append(lines, strings.Join(words[:len(words)-1], " ")+" "+alias)

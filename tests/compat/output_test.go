@@ -12,6 +12,10 @@ import (
 // those of each release. TestJSONFields covers nested and optional fields; this test covers which
 // command prints which of them, and output that is not a struct.
 func TestJSONOutput(t *testing.T) {
+	if recordsListedRelease() {
+		t.Skip("TestListedCommands writes output.txt")
+	}
+
 	s := newShell(t)
 	s.startSingleNode()
 	s.start("lock", "held")

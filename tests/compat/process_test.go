@@ -34,6 +34,10 @@ func TestMain(m *testing.M) {
 
 var buildPrograms = sync.OnceValue(func() error {
 	for _, dir := range []string{"cmd/kith", "openstack/cmd/kith-openstack"} {
+		if dir != "cmd/kith" && recordsListedRelease() {
+			continue // not part of that release
+		}
+
 		build := exec.Command("go", "build", "-o", binDir, ".")
 		build.Dir = filepath.Join(*source, dir)
 		if out, err := build.CombinedOutput(); err != nil {
