@@ -3,15 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/supervise"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // maxRejoinDelay is the longest pause before a lost group is joined again.
@@ -28,10 +27,10 @@ type groupMember struct {
 // keep joins the group and calls serve with the member, again and again until serve returns true or
 // ctx ends. It reports the first of several errors in a row.
 func (m *groupMember) keep(ctx context.Context, serve func(context.Context, *session, httpapi.Member) (over bool, err error)) error {
-	r := retry{most: maxRejoinDelay}
+	r := newRetrier(maxRejoinDelay)
 	for {
 		over, err := m.once(ctx, func(ctx context.Context, s *session, member httpapi.Member) (bool, error) {
-			if r.reported {
+			if r.failed {
 				m.note("joined %q again", m.group)
 			}
 			r.reset()
@@ -42,7 +41,7 @@ func (m *groupMember) keep(ctx context.Context, serve func(context.Context, *ses
 			return err
 		case ctx.Err() != nil:
 			return nil
-		case !r.reported:
+		case !r.failed:
 			m.note("kith: %s; retrying", errorText(err))
 		}
 		if !r.wait(ctx) {
@@ -72,7 +71,7 @@ func (m *groupMember) follow(s *session, member httpapi.Member) (moves <-chan su
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		last := supervise.Position{Rank: -1}
-		for r := (retry{most: firstRetry}); ctx.Err() == nil; r.wait(ctx) {
+		for r := newRetrier(firstRetry); ctx.Err() == nil; r.wait(ctx) {
 			for view, err := range s.Client().WatchGroup(ctx, m.group, 1) {
 				if err != nil {
 					break
@@ -100,21 +99,27 @@ func (m *groupMember) follow(s *session, member httpapi.Member) (moves <-chan su
 	}
 }
 
-// retry paces attempts after errors.
-type retry struct {
-	most     time.Duration // the longest delay
-	delay    time.Duration
-	reported bool // since the last success there was an error
+// retrier paces the attempts after errors, and remembers whether there was one.
+type retrier struct {
+	backoff retry.Backoff
+	failed  bool // since the last success
 }
 
 const firstRetry = 100 * time.Millisecond
 
-func (r *retry) reset() { r.delay, r.reported = 0, false }
+func newRetrier(maxDelay time.Duration) *retrier {
+	return &retrier{backoff: retry.Backoff{Min: firstRetry, Max: maxDelay}}
+}
+
+func (r *retrier) reset() {
+	r.backoff.Reset()
+	r.failed = false
+}
 
 // wait waits before the next attempt and reports false if ctx has ended.
-func (r *retry) wait(ctx context.Context) bool {
-	r.delay, r.reported = min(max(2*r.delay, firstRetry), r.most), true
-	return wakeup.Sleep(ctx, r.delay/2+rand.N(r.delay/2))
+func (r *retrier) wait(ctx context.Context) bool {
+	r.failed = true
+	return r.backoff.Sleep(ctx)
 }
 
 // joined is what kith join prints with --json.

@@ -95,7 +95,7 @@ func (f *functionCommand) serve(ctx context.Context) error {
 	f.runner = supervise.NewRunner(f.holder)
 	defer f.runner.Close()
 
-	r := retry{most: maxRejoinDelay}
+	r := newRetrier(maxRejoinDelay)
 	f.options.Ready = func() {
 		f.note("serving %s", f.name)
 		r.reset()
@@ -107,7 +107,7 @@ func (f *functionCommand) serve(ctx context.Context) error {
 			return nil
 		case errors.Is(err, kith.ErrNoMessages), !temporary(err) && !errors.Is(err, transport.ErrHandled):
 			return err
-		case !r.reported:
+		case !r.failed:
 			f.note("kith: %s; retrying", errorText(err))
 		}
 		r.wait(ctx)

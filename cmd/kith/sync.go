@@ -105,10 +105,10 @@ func (s *keySync) run(ctx context.Context, c *httpapi.Client) error {
 		}
 		return s.apply(ctx, entry, 0)
 	}
-	r := retry{most: maxSyncDelay}
+	r := newRetrier(maxSyncDelay)
 	for {
 		err := s.follow(ctx, c, func() {
-			if r.reported {
+			if r.failed {
 				s.note("connected to %s again", c.URL())
 			}
 			r.reset()
@@ -118,7 +118,7 @@ func (s *keySync) run(ctx context.Context, c *httpapi.Client) error {
 			return nil
 		case !temporary(err):
 			return err
-		case !r.reported:
+		case !r.failed:
 			s.note("%s; retrying", errorText(err))
 		}
 		if !r.wait(ctx) {
