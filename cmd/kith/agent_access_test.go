@@ -15,6 +15,7 @@ import (
 
 // TestAgentAccess: an agent with a cluster key serves the command line of its user, and over TCP only programs that can read its token.
 func TestAgentAccess(t *testing.T) {
+	t.Parallel()
 	needSignals(t)
 	for name, args := range map[string][]string{"in memory": nil, "state directory": {"--dir", "state/kith/alpha"}} {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 // TestAgentHealth: --health serves the health and the metrics of an agent, and nothing else, also before the cluster is complete.
 func TestAgentHealth(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	list := writePeers(t, dir, "alpha", "bravo", "charlie")
 	health := fmt.Sprintf("127.0.0.1:%d", freePort(t))

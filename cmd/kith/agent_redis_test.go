@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // startRedis starts a server, which is killed at the end of the test.
@@ -45,7 +47,7 @@ func launchRedisAgent(t *testing.T, flags ...string) (*program, string) {
 func awaitRedisProblem(t *testing.T, api, text string) {
 	t.Helper()
 	for _, command := range []string{"status", "doctor"} {
-		eventually(t, command+" shows "+text, func() bool {
+		wait.Until(t, command+" shows "+text, func() bool {
 			r := cli(t, command, "--api", api)
 			return r.code == exitUnhealthy && strings.Contains(strings.Join(strings.Fields(r.out), " "), text)
 		})
@@ -60,7 +62,7 @@ func TestAgentRedis(t *testing.T) {
 	awaitRedisProblem(t, api, "functions cannot be called through Redis: ")
 
 	startRedis(t, "--port", port)
-	eventually(t, "the agent is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
+	wait.Until(t, "the agent is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
 }
 
 // TestAgentRedisSettings: status and doctor show an eviction policy and a user without channels.
@@ -151,5 +153,5 @@ func TestAgentRedisTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the agent is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
+	wait.Until(t, "the agent is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
 }

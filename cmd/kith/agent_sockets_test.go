@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestAgentWithSockets: an agent serves the protocol of acomm, also after it was killed and has left its sockets.
@@ -31,7 +33,7 @@ func TestAgentWithSockets(t *testing.T) {
 	for _, end := range []os.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		p := launch(t, t.TempDir(), "agent", "--json", "--http", "127.0.0.1:0", "--name", "solo", "--socket-dir", dir, "--socket-http", "127.0.0.1:0")
 		p.ready(t)
-		eventually(t, "the coordinator answers", func() bool { return strings.Contains(ask(), "no providers available for task") })
+		wait.Until(t, "the coordinator answers", func() bool { return strings.Contains(ask(), "no providers available for task") })
 		p.signal(t, end)
 		if code := p.wait(t); end == syscall.SIGTERM && code != exitOK {
 			t.Errorf("after SIGTERM the code is %d", code)

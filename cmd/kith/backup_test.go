@@ -12,6 +12,7 @@ import (
 
 // TestBackupAndRestore makes a backup of an agent, and begins new clusters with the backup and with the agent's directory.
 func TestBackupAndRestore(t *testing.T) {
+	t.Parallel()
 	needSignals(t)
 	dir := t.TempDir()
 	state, file, restored := filepath.Join(dir, "state"), filepath.Join(dir, "backup"), filepath.Join(dir, "restored")

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )
@@ -34,6 +35,7 @@ func messageAgents(t *testing.T) (api string, bravo *kith.Node) {
 }
 
 func TestCallCommand(t *testing.T) {
+	t.Parallel()
 	api, bravo := messageAgents(t)
 	env := map[string]string{"KITH_API": api}
 	kithWith := func(stdin string, args ...string) result { return cliWith(t, stdin, env, args...) }
@@ -88,7 +90,7 @@ func TestCallCommand(t *testing.T) {
 	kithWith(strings.Repeat("x", httpapi.MaxMessage+1), "call", "--peer", "bravo", "shout").want(t, exitFailed, "more than")
 
 	// Without --peer the agent finds a node.
-	eventually(t, "alpha knows bravo's handlers", func() bool { return kithWith("", "call", "shout", "x").code == exitOK })
+	wait.Until(t, "alpha knows bravo's handlers", func() bool { return kithWith("", "call", "shout", "x").code == exitOK })
 	if r := kithWith("", "call", "shout", "hey", "--idempotent", "--json").want(t, exitOK); decode[callReply](t, r.out).Peer != "bravo" {
 		t.Errorf("call --json: %s", r.out)
 	}
@@ -117,7 +119,7 @@ func TestCallCommand(t *testing.T) {
 	kithWith("", "ping", "--interval", "0").want(t, exitUsage, "--interval")
 
 	bravo.Close()
-	eventually(t, "alpha sees that bravo is down", func() bool {
+	wait.Until(t, "alpha sees that bravo is down", func() bool {
 		return kithWith("", "call", "--peer", "bravo", "shout", "x", "--fail-fast").code == exitPeerDown
 	})
 	kithWith("", "call", "--peer", "bravo", "shout", "x", "--timeout", "100ms").want(t, exitPeerDown, "not done")
@@ -137,7 +139,7 @@ func TestPingUntilInterrupted(t *testing.T) {
 	go func() {
 		code <- run(ctx, []string{"ping", "bravo", "--interval", "10ms", "--api", api}, strings.NewReader(""), &out, &errs, func(string) string { return "" })
 	}()
-	eventually(t, "three rounds", func() bool { return strings.Contains(out.String(), "round=3") })
+	wait.Until(t, "three rounds", func() bool { return strings.Contains(out.String(), "round=3") })
 	interrupt()
 	if c := <-code; c != exitOK || !strings.Contains(out.String(), "ANSWERED") {
 		t.Errorf("the code is %d\n%s%s", c, &out, &errs)
@@ -154,7 +156,7 @@ func TestPublishAndSubscribeCommands(t *testing.T) {
 		go func() {
 			code <- run(t.Context(), args, strings.NewReader(""), &out, &errs, func(string) string { return "" })
 		}()
-		eventually(t, "the subscription is ready", func() bool {
+		wait.Until(t, "the subscription is ready", func() bool {
 			return strings.Contains(errs.String()+out.String(), "listening") || strings.Contains(out.String(), "ready")
 		})
 	}
@@ -186,7 +188,11 @@ func TestPublishAndSubscribeCommands(t *testing.T) {
 
 // TestMessagesDisabled: if the agent does not support messages, the commands report the reason.
 func TestMessagesDisabled(t *testing.T) {
-	node := kithtest.Start(t, 1, kithtest.Options{Configure: func(_ string, cfg *kith.Config) { cfg.Messages.Off = true }}).Nodes()[0]
+	t.Parallel()
+	node := kithtest.Start(t, 1, kithtest.Options{Configure: func(name string, cfg *kith.Config) {
+		inMemory(name, cfg)
+		cfg.Messages.Off = true
+	}}).Nodes()[0]
 	srv := httptest.NewServer(httpapi.New(node, httpapi.Options{}))
 	t.Cleanup(srv.Close)
 	t.Cleanup(srv.CloseClientConnections)
@@ -252,7 +258,7 @@ func TestCallBetweenAgents(t *testing.T) {
 	}
 	bravo.cmd.Process.Kill()
 	bravo.wait(t)
-	eventually(t, "alpha sees that bravo is down", func() bool {
+	wait.Until(t, "alpha sees that bravo is down", func() bool {
 		return cli(t, "call", "--peer", "bravo", "kith.ping", "hey", "--fail-fast", "--api", api).code == exitPeerDown
 	})
 	waiting := make(chan result)

@@ -13,12 +13,15 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
 
 // TestCrontab: two agents with one crontab and a node that handles the functions. The agent that makes the calls is killed at a fire
 // time; the other one takes over, and no fire time gets two calls.
 func TestCrontab(t *testing.T) {
+	long.Test(t)
 	needSignals(t)
 	dir := t.TempDir()
 	file := writePeers(t, dir, "alpha", "bravo", "charlie")
@@ -58,14 +61,14 @@ func TestCrontab(t *testing.T) {
 			return len(calls) >= n
 		}
 	}
-	eventually(t, "there are calls", enough(3))
+	wait.Until(t, "there are calls", enough(3))
 	for name, agent := range agents {
 		apis[name] = agent.ready(t).HTTP
 		if log := agent.err.String(); !strings.Contains(log, "crontab:2: ") {
 			t.Errorf("the log of %s does not name the invalid line:\n%s", name, log)
 		}
 	}
-	eventually(t, "kith cron shows both results", func() bool {
+	wait.Until(t, "kith cron shows both results", func() bool {
 		r := cli(t, "cron", "--api", apis["alpha"]).want(t, exitOK, "ticks", "@every 1s")
 		return !slices.ContainsFunc([]string{"charlie", `{"pipe":"|"}`, "failed: ", "out of order"}, func(s string) bool { return !strings.Contains(r.out, s) })
 	})
@@ -76,7 +79,7 @@ func TestCrontab(t *testing.T) {
 	mu.Lock()
 	before := len(calls)
 	mu.Unlock()
-	eventually(t, other+" makes calls", enough(before+4))
+	wait.Until(t, other+" makes calls", enough(before+4))
 	if s := decode[[]cron.Status](t, cli(t, "cron", "--api", apis[other], "--json").out)[1]; s.Leader != other || s.Name != "ticks" {
 		t.Errorf("after %s was killed, the status is %+v", leader, s)
 	}
@@ -118,6 +121,7 @@ func TestCronCheck(t *testing.T) {
 
 // An invalid edit of an agent's crontab shows in status and doctor until it is fixed.
 func TestCrontabProblems(t *testing.T) {
+	long.Test(t)
 	needSignals(t)
 	dir := t.TempDir()
 	writePeers(t, dir, "alpha")
@@ -131,19 +135,20 @@ func TestCrontabProblems(t *testing.T) {
 		return strings.Contains(cli(t, command, "--api", api, "--json").out, "crontab:1: the call is not valid")
 	}
 	write(t, crontab, strings.Replace(valid, "}", ",}", 1))
-	eventually(t, "status reports the line", func() bool { return reported("status") })
-	eventually(t, "doctor reports the line", func() bool { return reported("doctor") })
-	eventually(t, "the job is scheduled", func() bool {
+	wait.Until(t, "status reports the line", func() bool { return reported("status") })
+	wait.Until(t, "doctor reports the line", func() bool { return reported("doctor") })
+	wait.Until(t, "the job is scheduled", func() bool {
 		jobs := decode[[]cron.Status](t, cli(t, "cron", "--api", api, "--json").out)
 		return len(jobs) == 1 && !jobs[0].Next.IsZero()
 	})
 
 	write(t, crontab, valid)
-	eventually(t, "the problem is gone", func() bool { return !reported("status") })
+	wait.Until(t, "the problem is gone", func() bool { return !reported("status") })
 }
 
 // A fire time that had its call after a backup gets no second one in the restored cluster.
 func TestCronAfterRestore(t *testing.T) {
+	long.Test(t)
 	dir := t.TempDir()
 	file := writePeers(t, dir, "alpha")
 	const interval = 4 * time.Second
@@ -179,7 +184,7 @@ func TestCronAfterRestore(t *testing.T) {
 	}
 
 	node, schedule := start("former")
-	eventually(t, "the job has a status", func() bool {
+	wait.Until(t, "the job has a status", func() bool {
 		_, err := node.KV().Get(t.Context(), cron.Prefix+"invoice")
 		return err == nil
 	})
@@ -189,14 +194,14 @@ func TestCronAfterRestore(t *testing.T) {
 	}
 	write(t, filepath.Join(dir, "backup"), backup.String())
 	inBackup := len(made())
-	eventually(t, "a call after the backup", func() bool { return len(made()) > inBackup })
+	wait.Until(t, "a call after the backup", func() bool { return len(made()) > inBackup })
 	schedule.Stop()
 	node.Close()
 
 	before := len(made())
 	cli(t, "restore", filepath.Join(dir, "backup"), "--dir", filepath.Join(dir, "restored"), "--name", "alpha", "--yes").want(t, exitOK)
 	start("restored")
-	eventually(t, "a call after the restore", func() bool { return len(made()) > before })
+	wait.Until(t, "a call after the restore", func() bool { return len(made()) > before })
 	if all := made(); len(slices.Compact(slices.Clone(all))) != len(all) {
 		t.Errorf("the calls were at %v", all)
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -87,6 +89,7 @@ func TestDoctorWithoutAgent(t *testing.T) {
 
 // TestDoctorFindsSickNode examines three processes, of which one is killed, and then runs with another key.
 func TestDoctorFindsSickNode(t *testing.T) {
+	long.Test(t)
 	needSignals(t)
 	dir := t.TempDir()
 	file := writePeers(t, dir, "alpha", "bravo", "charlie")
@@ -100,7 +103,7 @@ func TestDoctorFindsSickNode(t *testing.T) {
 	api := "unix:" + filepath.Join(dir, "alpha", "http.sock")
 	diagnose := func(want string, healthy bool) {
 		t.Helper()
-		eventually(t, "the doctor says: "+want, func() bool {
+		wait.Until(t, "the doctor says: "+want, func() bool {
 			r := cli(t, "doctor", "--api", api, "--peers", file)
 			return strings.Contains(r.out, want) && (healthy || r.code == exitUnhealthy)
 		})
@@ -112,7 +115,7 @@ func TestDoctorFindsSickNode(t *testing.T) {
 	charlie.wait(t)
 	diagnose("charlie does not run: nothing listens at ", false)
 	diagnose("if one more voter fails, writes stop; not answering: charlie", false)
-	eventually(t, "the timeline has the failure", func() bool {
+	wait.Until(t, "the timeline has the failure", func() bool {
 		return strings.Contains(cli(t, "events", "--api", api).out, "charlie does not answer any more")
 	})
 

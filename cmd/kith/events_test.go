@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -58,7 +59,7 @@ func TestEvents(t *testing.T) {
 	go func() {
 		ended <- run(ctx, []string{"events", "--follow", "--api", api}, strings.NewReader(""), &out, &out, func(string) string { return "" })
 	}()
-	eventually(t, "both events are printed", func() bool { return out.String() == want })
+	wait.Until(t, "both events are printed", func() bool { return out.String() == want })
 	interrupt()
 	if code := <-ended; code != exitOK {
 		t.Errorf("--follow ends with %d", code)

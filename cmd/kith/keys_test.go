@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 )
@@ -22,12 +23,16 @@ import (
 // keyAgent serves the API of a real node without peers and returns the address for --api.
 func keyAgent(t *testing.T) (api string, node *kith.Node) {
 	t.Helper()
-	node = kithtest.Start(t, 1, kithtest.Options{}).Nodes()[0]
+	node = kithtest.Start(t, 1, kithtest.Options{Configure: inMemory}).Nodes()[0]
 	srv := httptest.NewServer(httpapi.New(node, httpapi.Options{}))
 	t.Cleanup(srv.Close)
 	t.Cleanup(srv.CloseClientConnections)
 	return srv.Listener.Addr().String(), node
 }
+
+// inMemory configures a single node without a state directory. With one, it would listen for other
+// members for two seconds before it forms a cluster.
+func inMemory(_ string, cfg *kith.Config) { cfg.Dir, cfg.Cluster = "", "test-in-memory" }
 
 // brokenAgent replies to every request with the same status and body.
 func brokenAgent(t *testing.T, code int, body string) (api string) {
@@ -111,6 +116,7 @@ func TestKeys(t *testing.T) {
 
 // TestManyKeys: a listing that needs several requests is complete.
 func TestManyKeys(t *testing.T) {
+	t.Parallel()
 	api, node := keyAgent(t)
 	const total = 10_005
 	for from := 0; from < total; from += 100 {
@@ -246,7 +252,7 @@ func TestWatchKey(t *testing.T) {
 		ended <- run(t.Context(), []string{"watch", "k", "--json", "--api", api}, strings.NewReader(""), &out, &out, func(string) string { return "" })
 	}()
 	var first kv.Revision
-	eventually(t, "the watch ends", func() bool {
+	wait.Until(t, "the watch ends", func() bool {
 		revision, err := node.KV().Event("k").Fire(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -286,7 +292,7 @@ func TestWatchPrefix(t *testing.T) {
 	}
 	go watch(&lines)
 	go watch(&objects, "-json")
-	eventually(t, "both watches show the present keys", func() bool {
+	wait.Until(t, "both watches show the present keys", func() bool {
 		return strings.Contains(lines.String(), "end of the present keys") && strings.Count(objects.String(), "\n") == 2
 	})
 	set("b", "other")
@@ -294,7 +300,7 @@ func TestWatchPrefix(t *testing.T) {
 	if _, err := node.KV().Delete(t.Context(), "a/x"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "both watches show the changes", func() bool {
+	wait.Until(t, "both watches show the changes", func() bool {
 		return strings.Contains(lines.String(), "deleted") && strings.Count(objects.String(), "\n") == 4
 	})
 	cancel()
@@ -328,7 +334,7 @@ func TestWatchPrefix(t *testing.T) {
 	go func() {
 		codes <- run(ctx2, []string{"watch", "--prefix", "", "--after", "3", "--api", api}, strings.NewReader(""), &after, &after, func(string) string { return "" })
 	}()
-	eventually(t, "the watch continues after revision 3", func() bool { return after.String() == "4  a/x deleted\n" })
+	wait.Until(t, "the watch continues after revision 3", func() bool { return after.String() == "4  a/x deleted\n" })
 	cancel2()
 	<-codes
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // startAgentForLocks starts an agent in this process. It returns a function that runs kith with it,
@@ -119,7 +121,7 @@ func TestLockContention(t *testing.T) {
 	go func() {
 		second <- kithWith("lock", "m", "sh", "-c", fmt.Sprintf("kill -0 %d 2>&1; echo $KITH_TOKEN", pid))
 	}()
-	eventually(t, "the second command waits", func() bool { return strings.Contains(kithWith("explain", "lock", "m").out, "waits") })
+	wait.Until(t, "the second command waits", func() bool { return strings.Contains(kithWith("explain", "lock", "m").out, "waits") })
 	if r := kithWith("revoke", "lock", "m").want(t, exitOK); r.out != fmt.Sprintln(q.Slots[0].Token) {
 		t.Errorf("revoke printed %q, want %d", r.out, q.Slots[0].Token)
 	}
@@ -149,7 +151,7 @@ func startAgentCluster(t *testing.T) *agentCluster {
 		c.api[name] = strings.TrimPrefix(c.agents[name].ready(t).HTTP, "http://")
 	}
 	for _, name := range agentNames {
-		eventually(t, name+" is healthy", func() bool { return cli(t, "status", "--api", c.api[name]).code == exitOK })
+		wait.Until(t, name+" is healthy", func() bool { return cli(t, "status", "--api", c.api[name]).code == exitOK })
 	}
 	return c
 }
@@ -211,6 +213,7 @@ func TestLockAndRun(t *testing.T) {
 
 // testJobOutlastsTTL runs a command for longer than the session's TTL.
 func testJobOutlastsTTL(t *testing.T, c *agentCluster) {
+	long.Test(t)
 	p := c.kith(t, t.TempDir(), []string{"alpha"}, "lock", "lasts", "--ttl", "5s", "sh", "-c", "sleep 6; exit 3")
 	if code := p.wait(t); code != 3 {
 		t.Errorf("the code is %d: %s", code, &p.err)
@@ -225,7 +228,7 @@ func testCronOnce(t *testing.T, c *agentCluster) {
 		all = append(all, c.kith(t, dir, []string{name}, "lock", "--try", "nightly", "sh", "-c", "echo ran >> $D/log; while ! test -e $D/others; do sleep 0.01; done"))
 	}
 	codes := []int{}
-	eventually(t, "two commands have ended without the lock", func() bool {
+	wait.Until(t, "two commands have ended without the lock", func() bool {
 		codes = codes[:0]
 		for _, p := range all {
 			select {
@@ -281,7 +284,7 @@ func testHolderKilled(t *testing.T, c *agentCluster) {
 	if err := syscall.Kill(-one.cmd.Process.Pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the next command runs before the session expires", func() bool {
+	wait.Until(t, "the next command runs before the session expires", func() bool {
 		select {
 		case <-two.ended:
 			return true
@@ -299,7 +302,7 @@ func testHolderKilled(t *testing.T, c *agentCluster) {
 // waits waits until the named client is second in the queue.
 func (c *agentCluster) waits(t *testing.T, kind, name, client string) {
 	t.Helper()
-	eventually(t, client+" waits", func() bool {
+	wait.Until(t, client+" waits", func() bool {
 		q := decode[httpapi.Queue](t, cli(t, "explain", kind, name, "--json", "--api", c.api["charlie"]).out)
 		return len(q.Slots) > 1 && q.Slots[1].Name == client
 	})
@@ -308,6 +311,7 @@ func (c *agentCluster) waits(t *testing.T, kind, name, client string) {
 // testHolderPaused pauses kith and revokes its lock: its command ends, and kith reports the loss when it
 // is resumed.
 func testHolderPaused(t *testing.T, c *agentCluster) {
+	long.Test(t)
 	dir := t.TempDir()
 	one := c.kith(t, dir, []string{"bravo"}, "lock", "stopped", "--name", "one", "sh", "-c", stubbornJob)
 	awaitJob(t, dir)
@@ -329,7 +333,7 @@ func testHolderPaused(t *testing.T, c *agentCluster) {
 func testInterruptedWaiterLeaves(t *testing.T, c *agentCluster) {
 	dir := t.TempDir()
 	one := c.kith(t, dir, []string{"alpha"}, "lock", "ghosts", "--name", "one")
-	eventually(t, "the first client holds the lock", func() bool { return strings.HasSuffix(one.out.String(), "\n") })
+	wait.Until(t, "the first client holds the lock", func() bool { return strings.HasSuffix(one.out.String(), "\n") })
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 		two := c.kith(t, dir, []string{"bravo"}, "lock", "ghosts", "--name", "two", "--ttl", "1m", "sh", "-c", "echo > $D/ran")
 		c.waits(t, "lock", "ghosts", "two")
@@ -387,7 +391,7 @@ func testRunWithoutCommand(t *testing.T, c *agentCluster) {
 	awaitFile(t, filepath.Join(dir, "log"), "start one\nstop one\n")
 
 	three := c.kith(t, dir, []string{"alpha"}, "run", "hangup-stop", "-name", "three", "-stop", "true")
-	eventually(t, "three has joined", func() bool { return cli(t, "members", "hangup-stop", "--api", c.api["bravo"]).out == "three\n" })
+	wait.Until(t, "three has joined", func() bool { return cli(t, "members", "hangup-stop", "--api", c.api["bravo"]).out == "three\n" })
 	time.Sleep(100 * time.Millisecond) // give it time to become the leader
 	three.signal(t, syscall.SIGTERM)
 	if code := three.wait(t); code != exitOK {
@@ -402,7 +406,7 @@ func testRunRanks(t *testing.T, c *agentCluster) {
 	start := `mkdir $D/$KITH_NAME.runs || echo $KITH_NAME >> $D/twice; echo $KITH_RANK $KITH_LEADER "$(echo "$(kith members ranks)" | paste -s -d ' ')" >> $D/$KITH_NAME.log; while test -e $D/slow; do sleep 0.01; done; rmdir $D/$KITH_NAME.runs`
 	run := func(name, agent string) *program {
 		p := c.kith(t, dir, []string{agent}, "run", "ranks", "-count", "3", "-name", name, "-start", start, "-stop", "echo stopped >> $D/"+name+".log")
-		eventually(t, name+" has joined", func() bool {
+		wait.Until(t, name+" has joined", func() bool {
 			return strings.Contains(cli(t, "members", "ranks", "--api", c.api["alpha"]).out, name)
 		})
 		return p
@@ -427,7 +431,7 @@ func testRunRanks(t *testing.T, c *agentCluster) {
 	// The rank of c changes twice while its script runs: the script runs once more.
 	b.signal(t, syscall.SIGKILL) // its watchdog runs the stop script
 	awaitFile(t, log("b"), "1 a a *\n0 b * c d\nstopped\n")
-	eventually(t, "b has left the group", func() bool { return cli(t, "members", "ranks", "--api", c.api["alpha"]).out == "c\nd\n" })
+	wait.Until(t, "b has left the group", func() bool { return cli(t, "members", "ranks", "--api", c.api["alpha"]).out == "c\nd\n" })
 	os.Remove(filepath.Join(dir, "slow"))
 	awaitFile(t, log("c"), "2 a a b *\n1 b b * d\n0 c * d\n")
 	awaitFile(t, log("d"), "2 b b c *\n1 c c *\n")
@@ -496,9 +500,9 @@ func testRevokedMemberRejoins(t *testing.T, c *agentCluster) {
 func testJoin(t *testing.T, c *agentCluster) {
 	dir := t.TempDir()
 	one := c.kith(t, dir, []string{"alpha"}, "join", "joined", "-name", "one", "-data", "first data")
-	eventually(t, "the member leads", func() bool { return one.out.String() == "0 one\n" })
+	wait.Until(t, "the member leads", func() bool { return one.out.String() == "0 one\n" })
 	two := c.kith(t, dir, []string{"bravo"}, "join", "joined", "-name", "two", "--json")
-	eventually(t, "the second member has joined", func() bool { return strings.HasSuffix(two.out.String(), "\n") })
+	wait.Until(t, "the second member has joined", func() bool { return strings.HasSuffix(two.out.String(), "\n") })
 	if j := decode[joined](t, two.out.String()); j.Rank != 1 || j.Leader != "one" || j.Name != "two" || j.Token <= j.LeaderToken {
 		t.Errorf("kith join prints %+v", j)
 	}
@@ -510,7 +514,7 @@ func testJoin(t *testing.T, c *agentCluster) {
 	if code := one.wait(t); code != exitOK {
 		t.Errorf("the code is %d", code)
 	}
-	eventually(t, "the member leads", func() bool { return strings.Count(two.out.String(), "\n") == 2 })
+	wait.Until(t, "the member leads", func() bool { return strings.Count(two.out.String(), "\n") == 2 })
 	two.signal(t, syscall.SIGINT)
 	two.wait(t)
 }
@@ -518,6 +522,7 @@ func testJoin(t *testing.T, c *agentCluster) {
 // testAgentKilled kills an agent: a client with a second agent continues. A client without one stops its
 // job in time, and starts it again when the agent is back.
 func testAgentKilled(t *testing.T, c *agentCluster) {
+	long.Test(t)
 	dir := t.TempDir()
 	scripts := func(name string) []string {
 		return []string{"-name", name, "-start", "echo start >> $D/" + name, "-stop", "echo stop >> $D/" + name}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -47,7 +48,7 @@ type result struct {
 	out, err string
 }
 
-// cli runs a command line in this process, with an empty environment.
+// cli runs a command line in this process, with an environment that names no running agent.
 func cli(t *testing.T, args ...string) result {
 	t.Helper()
 	return cliWith(t, "", nil, args...)
@@ -55,8 +56,17 @@ func cli(t *testing.T, args ...string) result {
 
 func cliWith(t *testing.T, stdin string, env map[string]string, args ...string) result {
 	t.Helper()
+
+	// Without this, "kith peers add" would ask an agent that the developer runs on this machine.
+	getenv := func(name string) string {
+		if name == "KITH_API" && env[name] == "" && env["STATE_DIRECTORY"] == "" {
+			return "unix:" + filepath.Join(os.DevNull, "no-agent")
+		}
+		return env[name]
+	}
+
 	var out, errs bytes.Buffer
-	code := run(t.Context(), args, strings.NewReader(stdin), &out, &errs, func(name string) string { return env[name] })
+	code := run(t.Context(), args, strings.NewReader(stdin), &out, &errs, getenv)
 	return result{code, out.String(), errs.String()}
 }
 
@@ -81,21 +91,6 @@ func decode[T any](t *testing.T, text string) T {
 		t.Fatalf("not JSON: %v\n%s", err, text)
 	}
 	return v
-}
-
-// patience is how long a test waits for a condition before it fails.
-const patience = 50 * time.Second
-
-// eventually waits until ok returns true, and fails the test after patience.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
 }
 
 // lockedBuffer is a buffer that a command writes while a test reads it.

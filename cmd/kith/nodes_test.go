@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -235,7 +236,7 @@ func TestNodesWatch(t *testing.T) {
 	var lines, events lockedBuffer
 	stopLines := watching(t, &lines, "--api", api)
 	stopEvents := watching(t, &events, "--api", api, "--json")
-	eventually(t, "both watches have begun", func() bool {
+	wait.Until(t, "both watches have begun", func() bool {
 		return strings.Contains(lines.String(), "bravo alive") && strings.Contains(events.String(), "\n")
 	})
 
@@ -248,7 +249,7 @@ func TestNodesWatch(t *testing.T) {
 	}
 	f.views <- view
 	f.views <- view
-	eventually(t, "both watches show the change", func() bool {
+	wait.Until(t, "both watches show the change", func() bool {
 		return strings.Contains(lines.String(), "bravo failed  127.0.0.1:7002\n") && strings.Count(events.String(), "\n") == 2
 	})
 	for _, line := range strings.Split(lines.String(), "\n")[:2] {

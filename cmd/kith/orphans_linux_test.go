@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // zombies counts the zombie children of a process.
@@ -43,11 +45,11 @@ func TestReapsOrphansAsPID1(t *testing.T) {
 		cmd.Env = append(cmd.Env, "KITH_API="+api, "D="+dir)
 	}, "sync", "k", "--exec", `( ( sleep 0.05; echo >> $D/orphans ) & ); echo >> $D/runs`)
 	for i := range 3 {
-		eventually(t, "the command has run", func() bool { return lines("runs") > i })
+		wait.Until(t, "the command has run", func() bool { return lines("runs") > i })
 		kithWith("set", "k", fmt.Sprint(i+1)).want(t, exitOK)
 	}
-	eventually(t, "four orphans have ended", func() bool { return lines("orphans") == 4 })
-	eventually(t, "there are no zombies", func() bool { return zombies(t, p.cmd.Process.Pid) == 0 })
+	wait.Until(t, "four orphans have ended", func() bool { return lines("orphans") == 4 })
+	wait.Until(t, "there are no zombies", func() bool { return zombies(t, p.cmd.Process.Pid) == 0 })
 	p.signal(t, syscall.SIGTERM)
 	if code := p.wait(t); code != exitOK {
 		t.Errorf("kith sync ends with %d", code)

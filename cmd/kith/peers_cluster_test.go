@@ -11,6 +11,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -60,7 +62,7 @@ func (c *growingCluster) kith(t *testing.T, name string, args ...string) result 
 func (c *growingCluster) awaitVoters(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		eventually(t, fmt.Sprintf("%s sees the voters %v", name, names), func() bool {
+		wait.Until(t, fmt.Sprintf("%s sees the voters %v", name, names), func() bool {
 			var voters []string
 			for _, p := range decode[httpapi.Explanation](t, c.kith(t, name, "peers", "explain", "--json").out).Peers {
 				if p.Consensus == "voter" {
@@ -86,7 +88,7 @@ func (c *growingCluster) write(t *testing.T) (stop func() int) {
 		defer client.Close()
 		n := 0
 		for ; ctx.Err() == nil; n++ {
-			writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience/2)
+			writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait.Patience/2)
 			_, err := client.Set(writing, fmt.Sprintf("n/%06d", n), []byte("x"), httpapi.WriteOptions{})
 			cancel()
 			if err != nil {
@@ -103,6 +105,7 @@ func (c *growingCluster) write(t *testing.T) (stop func() int) {
 // A cluster grows from one node to three and five by nodes that join, and shrinks to three by kith peers remove. Then one of these is
 // replaced. A client writes all the time: no write fails, and none is lost.
 func TestGrowAndShrink(t *testing.T) {
+	long.Test(t)
 	needSignals(t)
 	c := startGrowing(t)
 	workdir(t, "")
@@ -159,14 +162,15 @@ func TestEditOfNewestList(t *testing.T) {
 
 // Nodes that have joined appear in the first one's file. Commands on any machine edit the list of the cluster.
 func TestJoinedCluster(t *testing.T) {
+	long.Test(t)
 	needSignals(t)
 	c := startGrowing(t)
 	workdir(t, "")
 	c.join(t, "bravo")
 	c.join(t, "charlie")
 	c.awaitVoters(t, "alpha", "bravo", "charlie")
-	eventually(t, "the file has three peers", func() bool { return strings.Count(read(t, c.peersFile), `"name"`) == 3 })
-	eventually(t, "all agree", func() bool { return c.kith(t, "alpha", "peers", "explain").code == exitOK })
+	wait.Until(t, "the file has three peers", func() bool { return strings.Count(read(t, c.peersFile), `"name"`) == 3 })
+	wait.Until(t, "all agree", func() bool { return c.kith(t, "alpha", "peers", "explain").code == exitOK })
 	c.kith(t, "alpha", "peers", "explain").want(t, exitOK, "charlie", "voter, leader", "agree")
 
 	// bravo has no peers file.
@@ -178,9 +182,9 @@ func TestJoinedCluster(t *testing.T) {
 	c.kith(t, "bravo", "peers", "remove", "delta").want(t, exitOK, "- delta", "the cluster will have 3 peers, 3 of them voters")
 
 	// alpha has one.
-	eventually(t, "the file has three peers again", func() bool { return strings.Count(read(t, c.peersFile), `"name"`) == 3 })
+	wait.Until(t, "the file has three peers again", func() bool { return strings.Count(read(t, c.peersFile), `"name"`) == 3 })
 	c.kith(t, "alpha", "peers", "remove", "charlie", "--file", c.peersFile).want(t, exitOK, "- charlie", "wrote "+c.peersFile, "the cluster will have 2 peers, 1 of them a voter")
-	eventually(t, "charlie is removed", func() bool { return strings.Contains(c.kith(t, "charlie", "status").out, "removed from the cluster") })
+	wait.Until(t, "charlie is removed", func() bool { return strings.Contains(c.kith(t, "charlie", "status").out, "removed from the cluster") })
 	c.kith(t, "bravo", "set", "k", "v").want(t, exitOK)
 
 	// A name that a live node has.

@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // program is a process of kith.
@@ -67,8 +69,8 @@ func (p *program) wait(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-p.ended:
-	case <-time.After(patience):
-		t.Fatalf("kith %s did not end within %v", strings.Join(p.cmd.Args[1:], " "), patience)
+	case <-time.After(wait.Patience):
+		t.Fatalf("kith %s did not end within %v", strings.Join(p.cmd.Args[1:], " "), wait.Patience)
 	}
 	return p.cmd.ProcessState.ExitCode()
 }
@@ -83,7 +85,7 @@ func (p *program) signal(t *testing.T, s os.Signal) {
 // ready waits for the ready line of an agent that was started with --json.
 func (p *program) ready(t *testing.T) agentReady {
 	t.Helper()
-	eventually(t, "the agent is ready", func() bool {
+	wait.Until(t, "the agent is ready", func() bool {
 		select {
 		case <-p.ended:
 			t.Fatalf("the agent ended: %s", &p.err)
@@ -112,7 +114,7 @@ func TestStandaloneAgent(t *testing.T) {
 	if ready.Name != "solo" || ready.Process != p.cmd.Process.Pid || !strings.HasPrefix(ready.HTTP, "http://127.0.0.1:") {
 		t.Errorf("ready: %+v", ready)
 	}
-	eventually(t, "the node is the leader", func() bool {
+	wait.Until(t, "the node is the leader", func() bool {
 		s := decode[httpapi.Status](t, cli(t, "status", "--json", "--api", ready.HTTP).out)
 		return s.Healthy && s.Consensus != nil && s.Consensus.State == "leader"
 	})
@@ -147,15 +149,30 @@ func writePeers(t *testing.T, dir string, names ...string) (peersFile string) {
 	return peersFile
 }
 
-// freePort returns a port that is free together with the control port 1000 above it.
+// Tests take message ports from 20000 to 29999, which is below the ports of outgoing connections.
+// Every other thousand is left to the control ports.
+const (
+	firstPort    = 20000
+	messagePorts = 5000
+)
+
+// portsTaken counts the ports that freePort has tried, from a random start.
+var portsTaken atomic.Int32
+
+// freePort returns a port that is free together with the control port 1000 above it. No other test
+// of this process gets either.
 func freePort(t *testing.T) int {
 	t.Helper()
+	portsTaken.CompareAndSwap(0, rand.Int32N(messagePorts))
+
 	for range 200 {
-		port := 20000 + rand.IntN(10000)
+		n := int(portsTaken.Add(1)) % messagePorts
+		port := firstPort + n/1000*2000 + n%1000
 		if isFree(port) && isFree(port+1000) {
 			return port
 		}
 	}
+
 	t.Fatal("there is no free port on 127.0.0.1")
 	return 0
 }
@@ -171,6 +188,7 @@ func isFree(port int) bool {
 
 // TestInterruptedAgentLeaves checks that an interrupted agent leaves the cluster instead of failing.
 func TestInterruptedAgentLeaves(t *testing.T) {
+	t.Parallel()
 	needSignals(t)
 	dir := t.TempDir()
 	writePeers(t, dir, "alpha", "bravo")
@@ -182,15 +200,15 @@ func TestInterruptedAgentLeaves(t *testing.T) {
 	bravo.ready(t)
 	var lines lockedBuffer
 	stop := watching(t, &lines, "--api", api)
-	eventually(t, "alpha sees bravo", func() bool { return cli(t, "nodes", "--api", api).code == exitOK })
-	eventually(t, "alpha is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
+	wait.Until(t, "alpha sees bravo", func() bool { return cli(t, "nodes", "--api", api).code == exitOK })
+	wait.Until(t, "alpha is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
 	cli(t, "status", "--api", api).want(t, exitOK, "encrypted")
 
 	bravo.signal(t, os.Interrupt)
 	if code := bravo.wait(t); code != exitOK {
 		t.Errorf("after SIGINT bravo's code is %d", code)
 	}
-	eventually(t, "alpha sees that bravo has left", func() bool { return strings.Contains(lines.String(), "bravo left") })
+	wait.Until(t, "alpha sees that bravo has left", func() bool { return strings.Contains(lines.String(), "bravo left") })
 	cli(t, "nodes", "--api", api).want(t, exitUnhealthy, "left")
 
 	alpha.signal(t, syscall.SIGHUP)
@@ -231,7 +249,7 @@ func TestDuplicateAgentName(t *testing.T) {
 		!strings.Contains(duplicate.err.String(), "name") {
 		t.Errorf("the duplicate ended with %d: %s", code, &duplicate.err)
 	}
-	eventually(t, "alpha continues, and sees bravo", func() bool { return cli(t, "nodes", "--api", api).code == exitOK })
+	wait.Until(t, "alpha continues, and sees bravo", func() bool { return cli(t, "nodes", "--api", api).code == exitOK })
 }
 
 func TestAgentStartErrors(t *testing.T) {
@@ -297,7 +315,7 @@ func TestInterruptedRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer token.Close()
-	eventually(t, "the signals end kith", func() bool {
+	wait.Until(t, "the signals end kith", func() bool {
 		p.cmd.Process.Signal(syscall.SIGTERM)
 		select {
 		case <-p.ended:

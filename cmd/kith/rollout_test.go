@@ -7,13 +7,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // awaitReadyz waits until /readyz of an agent answers with status 200.
 func (c *growingCluster) awaitReadyz(t *testing.T, name string) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	eventually(t, name+" is ready", func() bool {
+	wait.Until(t, name+" is ready", func() bool {
 		resp, err := client.Get("http://" + c.api[name] + "/readyz")
 		if err != nil {
 			return false
@@ -34,6 +37,7 @@ func (c *growingCluster) stop(t *testing.T, name string) {
 // Agents that retire are replaced one by one, each as soon as its successor is ready. One of them
 // returns with its directory and its peers file, and is added again.
 func TestRolloutWithRetire(t *testing.T) {
+	long.Test(t)
 	needSignals(t)
 	c := startGrowing(t)
 	workdir(t, "")
@@ -59,7 +63,7 @@ func TestRolloutWithRetire(t *testing.T) {
 	c.awaitVoters(t, "delta", "echo", "foxtrot")
 	c.kith(t, "foxtrot", "get", "owner").want(t, exitOK, "shop")
 
-	eventually(t, "the entries of the retired agents are gone", func() bool {
+	wait.Until(t, "the entries of the retired agents are gone", func() bool {
 		list := read(t, filepath.Join(dirs["foxtrot"], "peers.json"))
 		return strings.Contains(list, "alpha") && !strings.Contains(list, "bravo") && !strings.Contains(list, "charlie")
 	})

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // hosts simulates hosts that run the scripts of a testdata directory. Each has a directory,
@@ -83,7 +85,7 @@ func (h *hosts) state(host, file string) string {
 func (h *hosts) awaitState(t *testing.T, file string, want map[string]string) {
 	t.Helper()
 	for host, text := range want {
-		eventually(t, "at "+host+" "+file+" is "+text, func() bool { return h.state(host, file) == text })
+		wait.Until(t, "at "+host+" "+file+" is "+text, func() bool { return h.state(host, file) == text })
 	}
 }
 
@@ -148,7 +150,7 @@ func testOpenStackFailover(t *testing.T, c *agentCluster) {
 	mapped := func(want map[string]string) {
 		t.Helper()
 		for host, ip := range want {
-			eventually(t, host+" has "+ip, func() bool {
+			wait.Until(t, host+" has "+ip, func() bool {
 				names, _ := filepath.Glob(filepath.Join(h.dir, host, "ips/*"))
 				for i, name := range names {
 					names[i] = filepath.Base(name)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 func TestMessagesShowNoSecret(t *testing.T) {
@@ -110,6 +111,7 @@ func TestCurveFindsKeyBesidePeersFile(t *testing.T) {
 
 // A cluster whose file says "Cluster" has always run as "kith". It must go on doing so, and say why.
 func TestIgnoredClusterLabelIsReported(t *testing.T) {
+	t.Parallel()
 	needSignals(t)
 	dir := t.TempDir()
 	file := writePeers(t, dir, "alpha")
@@ -132,12 +134,12 @@ func TestIgnoredClusterLabelIsReported(t *testing.T) {
 		{strings.Replace(good, `"info": {}`, `"info": {"cluster": "a", "cluster": "b"}`, 1), "occurs twice"},
 	} {
 		write(t, file, step.text)
-		eventually(t, fmt.Sprintf("status says %q", step.report), func() bool {
+		wait.Until(t, fmt.Sprintf("status says %q", step.report), func() bool {
 			return strings.Contains(cli(t, "status", "--api", api).out, step.report)
 		})
 		cli(t, "doctor", "--api", api).want(t, exitUnhealthy, step.report)
 	}
 
 	write(t, file, good)
-	eventually(t, "the node is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
+	wait.Until(t, "the node is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
 }

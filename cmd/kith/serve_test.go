@@ -17,6 +17,8 @@ import (
 
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -59,7 +61,7 @@ func TestServeCommand(t *testing.T) {
 		go func() {
 			codes <- run(ctx, []string{"serve", name, "--api", api, "--timeout", limit, "sh", "-c", functionScript}, strings.NewReader(""), &out, &errs, func(string) string { return "" })
 		}()
-		eventually(t, "the function is offered", func() bool { return strings.Contains(errs.String(), "serving "+name) })
+		wait.Until(t, "the function is offered", func() bool { return strings.Contains(errs.String(), "serving "+name) })
 	}
 
 	large := strings.Repeat("x", 5<<20)
@@ -82,23 +84,23 @@ func TestServeCommand(t *testing.T) {
 		if r.code != tt.code || tt.code == exitOK && r.out != tt.text || !strings.Contains(r.out+r.err, tt.text) {
 			t.Errorf("%.20q ends with %d, want %d and %q\nout: %.200s\nerr: %s", tt.body, r.code, tt.code, tt.text, r.out, r.err)
 		}
-		eventually(t, "its processes are gone", func() bool { return gone(t, dir) })
+		wait.Until(t, "its processes are gone", func() bool { return gone(t, dir) })
 	}
 	cli(t, "call", "f", "when\n", "--header", "fire-time=2026-06-01T03:00:00Z", "--api", api).want(t, exitOK, "2026-06-01T03:00:00Z")
-	eventually(t, "a command was ended by its time limit", func() bool { // not before it has begun
+	wait.Until(t, "a command was ended by its time limit", func() bool { // not before it has begun
 		os.Remove(filepath.Join(dir, "pid"))
 		kithWith("call", "short", "hang\n").want(t, exitFailed, "timeout: the time limit of 300ms has passed")
 		_, err := os.Stat(filepath.Join(dir, "pid"))
 		return err == nil
 	})
-	eventually(t, "it is gone", func() bool { return gone(t, dir) })
-	eventually(t, "the caller of a command has gone", func() bool {
+	wait.Until(t, "it is gone", func() bool { return gone(t, dir) })
+	wait.Until(t, "the caller of a command has gone", func() bool {
 		os.Remove(filepath.Join(dir, "pid"))
 		kithWith("call", "f", "hang\n", "--timeout", "300ms").want(t, exitUnknown, "timed out")
 		_, err := os.Stat(filepath.Join(dir, "pid"))
 		return err == nil
 	})
-	eventually(t, "it is gone", func() bool { return gone(t, dir) })
+	wait.Until(t, "it is gone", func() bool { return gone(t, dir) })
 	if !strings.Contains(errs.String(), "one\ntwo\n") {
 		t.Errorf("standard error of the commands is missing: %.200s", &errs)
 	}
@@ -124,7 +126,7 @@ func TestServeExample(t *testing.T) {
 			strings.NewReader(""), new(lockedBuffer), new(lockedBuffer), func(string) string { return "" })
 	}()
 	defer func() { interrupt(); <-code }()
-	eventually(t, "the function replies", func() bool { return kithWith("call", "disk-usage", "/").code == exitOK })
+	wait.Until(t, "the function replies", func() bool { return kithWith("call", "disk-usage", "/").code == exitOK })
 	var usage struct {
 		Size int `json:"size_kib"`
 		Free int `json:"free_kib"`
@@ -145,7 +147,7 @@ func TestServeConcurrency(t *testing.T) {
 			strings.NewReader(""), new(lockedBuffer), new(lockedBuffer), func(string) string { return "" })
 	}()
 	defer func() { interrupt(); <-code }()
-	eventually(t, "the function is offered", func() bool { return cli(t, "call", "f", "0", "--api", api).code == exitOK })
+	wait.Until(t, "the function is offered", func() bool { return cli(t, "call", "f", "0", "--api", api).code == exitOK })
 	results := make(chan result)
 	const calls = 20
 	for i := range calls {
@@ -161,6 +163,7 @@ func TestServeConcurrency(t *testing.T) {
 
 // TestServeProcess: a function outlives its agent, and its commands end with kith serve, however that ends.
 func TestServeProcess(t *testing.T) {
+	long.Test(t)
 	dir := t.TempDir()
 	t.Setenv("D", dir)
 	addr := fmt.Sprintf("127.0.0.1:%d", freePort(t))
@@ -172,14 +175,14 @@ func TestServeProcess(t *testing.T) {
 	first := agent()
 	serve := func() *program {
 		p := launch(t, dir, "serve", "f", "--api", addr, "--timeout", "5m", "--", "sh", "-c", "D="+dir+"\n"+functionScript)
-		eventually(t, "the function is offered", func() bool { return strings.Contains(p.err.String(), "serving f") })
+		wait.Until(t, "the function is offered", func() bool { return strings.Contains(p.err.String(), "serving f") })
 		return p
 	}
 	p := serve()
 	first.cmd.Process.Kill()
 	first.wait(t)
 	agent()
-	eventually(t, "the function is offered again", func() bool { return strings.Count(p.err.String(), "serving f") == 2 })
+	wait.Until(t, "the function is offered again", func() bool { return strings.Count(p.err.String(), "serving f") == 2 })
 	call := func(body string) result {
 		return cliWith(t, body+"\n", map[string]string{"KITH_API": addr}, "call", "f", "--timeout", "1m")
 	}
@@ -189,13 +192,13 @@ func TestServeProcess(t *testing.T) {
 		os.Remove(filepath.Join(dir, "pid"))
 		hanging := make(chan result)
 		go func() { hanging <- call("hang") }()
-		eventually(t, "the command runs", func() bool {
+		wait.Until(t, "the command runs", func() bool {
 			text, _ := os.ReadFile(filepath.Join(dir, "pid"))
 			return len(text) > 0
 		})
 		p.signal(t, s)
 		p.wait(t)
-		eventually(t, fmt.Sprintf("the command is gone after %v", s), func() bool { return gone(t, dir) })
+		wait.Until(t, fmt.Sprintf("the command is gone after %v", s), func() bool { return gone(t, dir) })
 		(<-hanging).want(t, exitUnknown, "disconnected")
 		if s != syscall.SIGKILL {
 			p = serve()
@@ -215,7 +218,7 @@ func TestAgentProxy(t *testing.T) {
 	front := p.ready(t).HTTP
 	member := launch(t, t.TempDir(), "join", "api", "--data", api, "--api", front)
 	for _, path := range []string{"/other", "/first"} {
-		eventually(t, "the proxy answers", func() bool { return cli(t, "call", "hello", "x", "--api", front+path).out == "hi" })
+		wait.Until(t, "the proxy answers", func() bool { return cli(t, "call", "hello", "x", "--api", front+path).out == "hi" })
 	}
 	member.signal(t, os.Interrupt)
 	member.wait(t)
@@ -224,7 +227,7 @@ func TestAgentProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	eventually(t, "there is no leader", func() bool {
+	wait.Until(t, "there is no leader", func() bool {
 		_, err := c.Status(t.Context())
 		reply, ok := errors.AsType[*httpapi.ReplyError](err)
 		return ok && reply.Code == 503 && strings.Contains(err.Error(), "no members")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // startSync runs kith sync until stop, which returns the exit code.
@@ -58,7 +59,7 @@ func awaitFile(t *testing.T, path, want string) {
 			t.Logf("%s contains %q", path, got)
 		}
 	}()
-	eventually(t, fmt.Sprintf("%s contains %q", path, want), func() bool {
+	wait.Until(t, fmt.Sprintf("%s contains %q", path, want), func() bool {
 		var err error
 		got, err = os.ReadFile(path)
 		return err == nil && string(got) == want
@@ -99,7 +100,7 @@ func TestSync(t *testing.T) {
 	output, stop := startSync(t, api, "app/conf", "-output", file, "-exec", command)
 
 	// Without the key there is no file.
-	eventually(t, "a missing key is reported", func() bool { return strings.Contains(output.String(), `there is no key "app/conf"`) })
+	wait.Until(t, "a missing key is reported", func() bool { return strings.Contains(output.String(), `there is no key "app/conf"`) })
 	wantFiles(t, dir)
 	want := ""
 	for i, value := range []string{"one", "two\nlines", ""} {
@@ -113,11 +114,11 @@ func TestSync(t *testing.T) {
 	if _, err := node.KV().Delete(t.Context(), "app/conf"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the deletion is reported", func() bool { return strings.Contains(output.String(), "conf stays as it is") })
+	wait.Until(t, "the deletion is reported", func() bool { return strings.Contains(output.String(), "conf stays as it is") })
 	awaitFile(t, file, "")
 	put(t, node, "app/conf", "three")
 	awaitFile(t, log, want+"app/conf 7:three\n")
-	eventually(t, "nothing is pending", func() bool { _, err := os.Lstat(filepath.Join(dir, ".conf.kith-pending")); return err != nil })
+	wait.Until(t, "nothing is pending", func() bool { _, err := os.Lstat(filepath.Join(dir, ".conf.kith-pending")); return err != nil })
 	wantFiles(t, dir, "conf")
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm()&^0o644 != 0 {
 		t.Errorf("the file has the mode %v, %v", info.Mode(), err)
@@ -217,7 +218,7 @@ func TestSyncRepeatsFailedCommand(t *testing.T) {
 	command := `cat >> log; test -e good`
 	output, stop := startSync(t, api, "k", "-o", "f", "--exec", command)
 	awaitFile(t, "log", "v")
-	eventually(t, "the failure is reported", func() bool { return strings.Contains(output.String(), "exit status 1; continuing") })
+	wait.Until(t, "the failure is reported", func() bool { return strings.Contains(output.String(), "exit status 1; continuing") })
 	put(t, node, "k", "w")
 	awaitFile(t, "log", "vw") // it continues
 	if code := stop(); code != exitOK {
@@ -235,7 +236,7 @@ func TestSyncRepeatsFailedCommand(t *testing.T) {
 	child := `trap "echo bye > bye; exit" TERM; echo > child; while :; do sleep 0.01; done`
 	_, stop = startSync(t, api, "k", "-o", "f", "--exec", "("+child+") & wait")
 	put(t, node, "k", "x")
-	eventually(t, "the command runs", func() bool { _, err := os.Stat("child"); return err == nil })
+	wait.Until(t, "the command runs", func() bool { _, err := os.Stat("child"); return err == nil })
 	if code := stop(); code != exitOK {
 		t.Errorf("the code is %d", code)
 	}
@@ -247,7 +248,7 @@ func TestSyncRepeatsFailedCommand(t *testing.T) {
 func agentAt(t *testing.T, node *kith.Node, addr string) (stop func()) {
 	t.Helper()
 	var ln net.Listener
-	eventually(t, "the port is free again", func() bool {
+	wait.Until(t, "the port is free again", func() bool {
 		var err error
 		ln, err = net.Listen("tcp", addr)
 		return err == nil
@@ -276,14 +277,14 @@ func TestSyncAgentRestarts(t *testing.T) {
 	probe.Close()
 	put(t, node, "k", "one")
 	output, stop := startSync(t, addr, "k", "--output", "f", "--exec", "cat >> log; echo >> log") // started before the agent
-	eventually(t, "the missing agent is reported", func() bool { return strings.Contains(output.String(), "no agent answers") })
+	wait.Until(t, "the missing agent is reported", func() bool { return strings.Contains(output.String(), "no agent answers") })
 	away := agentAt(t, node, addr)
 	awaitFile(t, "log", "one\n")
 	for i := range 3 { // restarts without a change
 		away()
-		eventually(t, "the missing agent is reported", func() bool { return strings.Count(output.String(), "retrying") >= i+2 })
+		wait.Until(t, "the missing agent is reported", func() bool { return strings.Count(output.String(), "retrying") >= i+2 })
 		away = agentAt(t, node, addr)
-		eventually(t, "the agent is reachable again", func() bool { return strings.Count(output.String(), "connected to") >= i+2 })
+		wait.Until(t, "the agent is reachable again", func() bool { return strings.Count(output.String(), "connected to") >= i+2 })
 	}
 	awaitFile(t, "log", "one\n")
 	away()
@@ -327,12 +328,12 @@ func TestSyncRetriesWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	put(t, node, "k", "w")
-	eventually(t, "the error is reported", func() bool { return strings.Contains(output.String(), "writing d/f") })
+	wait.Until(t, "the error is reported", func() bool { return strings.Contains(output.String(), "writing d/f") })
 	if err := os.Mkdir("d", 0o755); err != nil {
 		t.Fatal(err)
 	}
 	awaitFile(t, "d/f", "w")
-	eventually(t, "the agent is reachable again", func() bool { return strings.Contains(output.String(), "connected to") })
+	wait.Until(t, "the agent is reachable again", func() bool { return strings.Contains(output.String(), "connected to") })
 	if n := strings.Count(output.String(), "writing d/f"); n != 1 {
 		t.Errorf("the error is reported %d times: %s", n, output)
 	}
@@ -341,6 +342,7 @@ func TestSyncRetriesWrites(t *testing.T) {
 
 // TestSyncWritesAtomically kills sync at random moments: the file always has a complete value.
 func TestSyncWritesAtomically(t *testing.T) {
+	t.Parallel()
 	needSignals(t)
 	api, node := keyAgent(t)
 	dir := t.TempDir()
@@ -366,7 +368,7 @@ func TestSyncWritesAtomically(t *testing.T) {
 	for n := range 8 {
 		p := launch(t, dir, "sync", "k", "--api", api, "--output", file)
 		before, _ := os.Stat(file)
-		eventually(t, "sync writes the file", func() bool {
+		wait.Until(t, "sync writes the file", func() bool {
 			now, err := os.Stat(file)
 			return err == nil && (before == nil || !os.SameFile(before, now))
 		})

@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // ptyProgram is a program with a terminal of its own.
@@ -61,7 +64,7 @@ func startAtTerminal(t *testing.T, dir, api string, prepare func(*exec.Cmd), arg
 		s.cmd.Process.Kill()
 		select {
 		case <-read:
-		case <-time.After(patience):
+		case <-time.After(wait.Patience):
 			t.Errorf("a program still has the terminal open; it shows: %s", &s.shown)
 		}
 		if t.Failed() {
@@ -74,7 +77,7 @@ func startAtTerminal(t *testing.T, dir, api string, prepare func(*exec.Cmd), arg
 // shows waits until the terminal shows the text, after the previous one.
 func (s *ptyProgram) shows(text string) {
 	s.t.Helper()
-	eventually(s.t, fmt.Sprintf("the terminal shows %q", text), func() bool {
+	wait.Until(s.t, fmt.Sprintf("the terminal shows %q", text), func() bool {
 		i := strings.Index(s.shown.String()[s.read:], text)
 		if i >= 0 {
 			s.read += i + len(text)
@@ -94,6 +97,7 @@ const ctrlC, ctrlZ = "\x03", "\x1a"
 
 // TestTerminal checks that jobs of kith lock and kith run use the terminal like any command.
 func TestTerminal(t *testing.T) {
+	long.Test(t)
 	kithWith, api, dir := startAgentForLocks(t)
 	t.Run("alone", func(t *testing.T) {
 		// The start script gets the terminal when it reads from it, the command at once.
@@ -138,7 +142,7 @@ func TestTerminal(t *testing.T) {
 	}
 	s.types("bg\n")
 	s.shows("&")
-	eventually(t, "the command is stopped again when it reads", func() bool {
+	wait.Until(t, "the command is stopped again when it reads", func() bool {
 		s.types("jobs\n")
 		time.Sleep(20 * time.Millisecond)
 		return strings.Contains(s.shown.String()[s.read:], "Stopped")
@@ -160,11 +164,11 @@ func TestTerminal(t *testing.T) {
 	}()
 	awaitHolder := func(name string) {
 		t.Helper()
-		eventually(t, name+" holds", func() bool { return kithWith("owners", "l", "-json").out == `["`+name+`"]`+"\n" })
+		wait.Until(t, name+" holds", func() bool { return kithWith("owners", "l", "-json").out == `["`+name+`"]`+"\n" })
 	}
 	awaitHolder(hostName())
 	s.types("bash -c './kith lock l --name second sh -c \"echo > begun; echo its turn; exec sleep 1000\"; echo went on'\n")
-	eventually(t, "the second one waits", func() bool { return strings.Contains(kithWith("explain", "lock", "l").out, "waits") })
+	wait.Until(t, "the second one waits", func() bool { return strings.Contains(kithWith("explain", "lock", "l").out, "waits") })
 	s.types(ctrlZ)
 	s.shows("Stopped")
 	release()
@@ -177,7 +181,7 @@ func TestTerminal(t *testing.T) {
 	s.types("fg\n")
 	s.shows("\nits turn")
 	s.types(ctrlC)
-	eventually(t, "the lock is free", func() bool { return kithWith("lock", "l", "--try", "--ttl", "1m", "true").code == exitOK })
+	wait.Until(t, "the lock is free", func() bool { return kithWith("lock", "l", "--try", "--ttl", "1m", "true").code == exitOK })
 	s.types("echo and $?\n")
 	s.shows("\nand 130")
 	if strings.Contains(s.shown.String(), "\nwent on") {
@@ -189,7 +193,7 @@ func TestTerminal(t *testing.T) {
 	pid := pidIn(t, filepath.Join(dir, "pid"))
 	syscall.Kill(parentOf(t, parentOf(t, pid)), syscall.SIGKILL)
 	s.shows("Killed")
-	eventually(t, "the lock is free and the command has ended", func() bool { return !alive(pid) && kithWith("owners", "l", "-json").out == "[]\n" })
+	wait.Until(t, "the lock is free and the command has ended", func() bool { return !alive(pid) && kithWith("owners", "l", "-json").out == "[]\n" })
 	s.types("exit\n")
 	s.wait(t)
 }

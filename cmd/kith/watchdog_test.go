@@ -11,6 +11,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // alive reports whether there is a process that has not ended.
@@ -25,7 +28,7 @@ func alive(pid int) bool {
 // pidIn waits for a process ID in the file.
 func pidIn(t *testing.T, file string) (pid int) {
 	t.Helper()
-	eventually(t, "there is a process ID in "+filepath.Base(file), func() bool {
+	wait.Until(t, "there is a process ID in "+filepath.Base(file), func() bool {
 		text, _ := os.ReadFile(file)
 		var err error
 		pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
@@ -55,6 +58,7 @@ const gentle = `trap 'echo asked >> $D/signals; exit 3' TERM; echo $$ > $D/child
 // watchdog resumes it, and it keeps the lock. When it is killed, its command ends, the stop script runs, and
 // the next command starts before the session expires.
 func testHolderProcessKilled(t *testing.T, c *agentCluster) {
+	long.Test(t)
 	dir := t.TempDir()
 	one := c.kith(t, dir, []string{"alpha"}, "run", "fails", "--name", "one", "--ttl", "5s", "--stop", "echo stopped > $D/stopped", "sh", "-c", stubbornJob)
 	awaitJob(t, dir)
@@ -63,7 +67,7 @@ func testHolderProcessKilled(t *testing.T, c *agentCluster) {
 		t.Fatal("there is no watchdog")
 	}
 	syscall.Kill(holder, syscall.SIGSTOP)
-	eventually(t, "the holder is resumed", func() bool {
+	wait.Until(t, "the holder is resumed", func() bool {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", holder))
 		return err == nil && !strings.Contains(string(text), ") T ")
 	})

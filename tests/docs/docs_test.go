@@ -7,7 +7,6 @@ package docs
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"net"
 	"os"
@@ -18,7 +17,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 const root = "../.."
@@ -132,6 +133,7 @@ func main() {
 
 // TestReadme runs the program of the README with its peers file, on free ports.
 func TestReadme(t *testing.T) {
+	long.Test(t)
 	programs, lists := blocks(t, "go"), blocks(t, "json")
 	program, dir := build(t, programs[0].text), t.TempDir()
 	list := lists[0].text
@@ -147,7 +149,7 @@ func TestReadme(t *testing.T) {
 	}
 	leader := awaitLeader(t, logs, "")
 	for name, l := range logs {
-		await(t, name+" to be a member of the cluster", func() bool { return l.contains("member of the cluster") })
+		wait.Until(t, name+" is a member of the cluster", func() bool { return l.contains("member of the cluster") })
 	}
 	logs[leader].cmd.Process.Kill()
 	awaitLeader(t, logs, leader)
@@ -156,7 +158,7 @@ func TestReadme(t *testing.T) {
 // awaitLeader waits until a replica other than the former leader says that it leads.
 func awaitLeader(t *testing.T, logs map[string]*log, former string) (leader string) {
 	t.Helper()
-	await(t, "a leader", func() bool {
+	wait.Until(t, "there is a leader", func() bool {
 		for name, l := range logs {
 			if name != former && l.contains(name+" is the leader") {
 				leader = name
@@ -174,7 +176,7 @@ func TestCommands(t *testing.T) {
 	port := freePort(t)
 	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "KITH_API=http://127.0.0.1:" + port, "PEERS_PATH="}
 	agent := start(t, t.TempDir(), env, filepath.Join(bin, "kith"), "agent", "--standalone", "--http", "127.0.0.1:"+port)
-	await(t, "the agent", func() bool { return agent.contains("127.0.0.1:" + port) })
+	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
 	dirs := make(map[string]string)
 	for _, b := range blocks(t, "sh") {
 		document, _, _ := strings.Cut(b.name, ":")
@@ -222,19 +224,6 @@ func start(t *testing.T, dir string, env []string, name string, args ...string) 
 func (l *log) contains(text string) bool {
 	all, err := os.ReadFile(l.path)
 	return err == nil && bytes.Contains(all, []byte(text))
-}
-
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for !ok() {
-		select {
-		case <-ctx.Done():
-			t.Fatal("timeout waiting for ", what)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
 }
 
 // freePort returns a port that is free, as is the one 1000 above it.

@@ -7,11 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestPythonFunction runs the program of docs/functions.md that serves a function, and calls it.
 func TestPythonFunction(t *testing.T) {
+	long.Test(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		need.Missing(t, "python3", "python3")
 	}
@@ -23,9 +26,9 @@ func TestPythonFunction(t *testing.T) {
 	}
 	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH="}
 	agent := start(t, dir, env, kith, "agent", "--standalone", "--http", "127.0.0.1:"+port)
-	await(t, "the agent", func() bool { return agent.contains("127.0.0.1:" + port) })
+	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
 	start(t, dir, env, "python3", script)
-	await(t, "the function", func() bool { return strings.Contains(run(t, dir, env, kith, "functions"), "add") })
+	wait.Until(t, "the function is offered", func() bool { return strings.Contains(run(t, dir, env, kith, "functions"), "add") })
 	if err := exec.Command(kith, "call", "--api", "127.0.0.1:"+port, "add", "no numbers").Run(); err == nil {
 		t.Error("a wrong argument is no error")
 	}
@@ -38,6 +41,7 @@ func TestPythonFunction(t *testing.T) {
 
 // TestPythonSocketClient runs the program of docs/functions.md that calls a function through unix sockets.
 func TestPythonSocketClient(t *testing.T) {
+	long.Test(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		need.Missing(t, "python3", "python3")
 	}
@@ -50,9 +54,9 @@ func TestPythonSocketClient(t *testing.T) {
 	run(t, root, nil, "go", "build", "-o", kith, "./cmd/kith")
 	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH="}
 	agent := start(t, dir, env, kith, "agent", "--standalone", "--name", "alpha", "--http", "127.0.0.1:"+port, "--socket-dir", dir+"/run")
-	await(t, "the agent", func() bool { return agent.contains("127.0.0.1:" + port) })
+	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
 	start(t, dir, env, kith, "serve", "CPUInfo", "echo", `[{"processor": 0, "mhz": 2600}]`)
-	await(t, "the socket of the function", func() bool {
+	wait.Until(t, "the function has a socket", func() bool {
 		_, err := os.Stat(dir + "/run/CPUInfo/50-alpha.sock")
 		return err == nil
 	})

@@ -12,6 +12,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 var update = flag.Bool("docs.update", false, "replace the output of commands in docs/operations.md by what they print now")
@@ -19,6 +22,7 @@ var update = flag.Bool("docs.update", false, "replace the output of commands in 
 // TestOperations runs docs/operations.md: the commands in blocks marked "console", in order, each on the machine that the prompt names, and
 // compares what they print. Numbers and IDs may differ.
 func TestOperations(t *testing.T) {
+	long.Test(t)
 	const path = root + "/docs/operations.md"
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -121,19 +125,30 @@ func (m *machine) do(t *testing.T, command, want string) string {
 	if *update && repeatable.MatchString(command) {
 		time.Sleep(4 * time.Second)
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		cmd := exec.CommandContext(t.Context(), "sh", "-c", m.translate(command))
-		cmd.Dir, cmd.Env = filepath.Join(m.dir, "root"), append(os.Environ(), m.environment()...)
-		text, err := cmd.CombinedOutput()
-		got := m.restore(string(text))
-		repeat := repeatable.MatchString(command)
-		if *update || masked(got) == masked(want) && (err == nil || repeat) {
-			return got
-		}
-		if !repeat || time.Now().After(deadline) {
-			t.Fatalf("%s$ %s\nprints (%v)\n%s\nand according to the document\n%s\nIf that is right, update the document with -docs.update.", m.name, command, err, got, want)
-		}
+
+	repeat := repeatable.MatchString(command)
+	var got string
+	var err error
+	var matches bool
+	wait.Within(wait.Patience, func() bool {
+		got, err = m.run(t, command)
+		matches = *update || masked(got) == masked(want) && (err == nil || repeat)
+		return matches || !repeat
+	})
+
+	if !matches {
+		t.Fatalf("%s$ %s\nprints (%v)\n%s\nand according to the document\n%s\nIf that is right, update the document with -docs.update.", m.name, command, err, got, want)
 	}
+	return got
+}
+
+// run runs a command once, and returns its output as the document would show it.
+func (m *machine) run(t *testing.T, command string) (string, error) {
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", m.translate(command))
+	cmd.Dir, cmd.Env = filepath.Join(m.dir, "root"), append(os.Environ(), m.environment()...)
+
+	text, err := cmd.CombinedOutput()
+	return m.restore(string(text)), err
 }
 
 // systemctl does what systemd does with examples/deploy/kith.service.
@@ -145,7 +160,7 @@ func (m *machine) systemctl(t *testing.T, verb string) {
 	}
 	if verb != "stop" {
 		m.agent = start(t, filepath.Join(m.dir, "root"), m.environment(), "sh", "-c", "exec "+m.translate(unitCommand(t))+m.flags())
-		await(t, "the agent of "+m.name, func() bool { return m.agent.contains("ready name=") })
+		wait.Until(t, "the agent of "+m.name+" is ready", func() bool { return m.agent.contains("ready name=") })
 	}
 }
 
