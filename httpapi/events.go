@@ -98,6 +98,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 			if err = i.err; err == nil {
 				err = send(s, i.value)
 			}
+			s.flush() // send may have written nothing after an event that was held back
 		}
 	}
 
@@ -112,11 +113,12 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 
 // eventStream writes server-sent events.
 type eventStream struct {
-	w       http.ResponseWriter
-	rc      *http.ResponseController
-	timeout time.Duration // of one write: a client that does not read is disconnected
-	more    bool          // another event follows at once
-	err     error         // of the first write that failed
+	w        http.ResponseWriter
+	rc       *http.ResponseController
+	timeout  time.Duration // of one write: a client that does not read is disconnected
+	more     bool          // another value of a source is ready
+	buffered bool          // something was written but not flushed
+	err      error         // of the first write that failed
 }
 
 func (s *eventStream) open() {
@@ -140,8 +142,17 @@ func (s *eventStream) send(id, event string, data any) error {
 
 func (s *eventStream) write(text string) error {
 	s.rc.SetWriteDeadline(time.Now().Add(s.timeout))
-	if _, s.err = io.WriteString(s.w, text); s.err == nil && !s.more {
+	_, s.err = io.WriteString(s.w, text)
+	s.buffered = true
+
+	s.flush()
+	return s.err
+}
+
+// flush sends what is buffered, unless more may follow at once.
+func (s *eventStream) flush() {
+	if s.buffered && !s.more && s.err == nil {
+		s.buffered = false
 		s.err = s.rc.Flush()
 	}
-	return s.err
 }
