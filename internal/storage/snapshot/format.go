@@ -34,7 +34,7 @@ func header(index, term uint64) (b []byte, sum uint32) {
 }
 
 // parseHeader checks a header of the right length; what describes damage.
-func parseHeader(b []byte, m Meta) (sum uint32, what string, err error) {
+func parseHeader(b []byte, version uint32, m Meta) (sum uint32, what string, err error) {
 	sum = binary.LittleEndian.Uint32(b[headerBytes-4:])
 	if string(b[:len(magic)]) != magic || extend(0, b[:headerBytes-4]) != sum {
 		return 0, "the header is invalid", nil

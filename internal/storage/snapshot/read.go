@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/kith-go/kith/internal/storage/disk"
@@ -17,6 +19,33 @@ type Reader struct {
 	rest  []byte // of the current block
 	err   error
 	close func() error
+}
+
+// OpenLatest opens the newest snapshot in dir without changing the directory. The file must have the
+// given version; versions 1 and 2 differ only in their content. The error matches os.ErrNotExist if
+// there is no snapshot.
+func OpenLatest(fs disk.FS, dir string, version uint32) (*Reader, Meta, error) {
+	names, err := fs.List(dir)
+	if err != nil {
+		return nil, Meta{}, fmt.Errorf("snapshot: %w", err)
+	}
+
+	for _, name := range slices.Backward(names) { // sorted, and so in the order of indexes
+		m, ok := parseName(name)
+		if !ok {
+			continue
+		}
+
+		f, err := fs.Open(filepath.Join(dir, name))
+		if err != nil {
+			return nil, m, fmt.Errorf("snapshot: %w", err)
+		}
+		if m.Size, err = f.Size(); err != nil {
+			return nil, m, errors.Join(fmt.Errorf("snapshot: %w", err), f.Close())
+		}
+		return &Reader{source: source{f: f, m: m, version: version}, close: f.Close}, m, nil
+	}
+	return nil, Meta{}, fmt.Errorf("snapshot: none in %s: %w", dir, os.ErrNotExist)
 }
 
 // Read implements io.Reader. Damage is a *DamageError, a file of another release an error that wraps [ErrVersion].
@@ -39,6 +68,7 @@ func (r *Reader) Close() error { return r.close() }
 type source struct {
 	f        disk.File
 	m        Meta
+	version  uint32 // that the file must have
 	received bool
 	offset   int64 // of the next block; 0 before the header
 	block    []byte
@@ -53,7 +83,7 @@ func (s *source) next() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		sum, what, err := parseHeader(head, s.m)
+		sum, what, err := parseHeader(head, s.version, s.m)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("snapshot: %s: %w", s.f.Name(), err)

@@ -39,6 +39,12 @@ const (
 
 func (m Meta) name() string { return fmt.Sprintf("%016x-%016x%s", m.Index, m.Term, fileSuffix) }
 
+// parseName returns the index and the term in the name of a snapshot, and false for another file.
+func parseName(name string) (m Meta, ok bool) {
+	_, err := fmt.Sscanf(name, "%x-%x"+fileSuffix, &m.Index, &m.Term)
+	return m, err == nil && m.name() == name
+}
+
 // OpenStore opens the snapshots in dir, which it creates if necessary, and removes unfinished
 // ones. It does not read them, so damage is detected later. The caller must lock dir.
 func OpenStore(fs disk.FS, dir string) (*Store, error) {
@@ -65,9 +71,9 @@ func (s *Store) load() error {
 			}
 			continue
 		}
-		var m Meta
-		if _, err := fmt.Sscanf(name, "%x-%x"+fileSuffix, &m.Index, &m.Term); err != nil || m.name() != name {
-			continue // another file
+		m, ok := parseName(name)
+		if !ok {
+			continue
 		}
 		if m.Size, err = s.measure(path); err != nil {
 			return err
@@ -118,7 +124,7 @@ func (s *Store) Open(m Meta) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{source: source{f: f, m: m}, close: func() error { return s.release(m, f) }}, nil
+	return &Reader{source: source{f: f, m: m, version: version}, close: func() error { return s.release(m, f) }}, nil
 }
 
 // Raw opens the file of a snapshot to be sent to another node, which verifies it, and returns its

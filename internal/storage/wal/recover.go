@@ -23,7 +23,7 @@ type Recovered struct {
 func Open(fs disk.FS, dir string, opts Options) (*Log, *Recovered, error) {
 	l := &Log{
 		opts: opts.withDefaults(),
-		dir:  segmentDir{fs: fs, name: dir},
+		dir:  segmentDir{fs: fs, name: dir, version: version},
 		turn: make(chan struct{}, 1),
 		made: make(chan madeSegment, 1),
 	}
@@ -42,6 +42,23 @@ func Open(fs disk.FS, dir string, opts Options) (*Log, *Recovered, error) {
 	}
 	l.updateStats()
 	return l, r, nil
+}
+
+// Read returns the content of a log without changing its files, which must have the given version.
+// Versions 1 and 2 differ only in the data of their entries. An unfinished batch is left out. The
+// errors are those of [Open]; one that matches os.ErrNotExist means that there is no directory.
+func Read(fs disk.FS, dir string, version uint32) (*Recovered, error) {
+	l := &Log{dir: segmentDir{fs: fs, name: dir, version: version}}
+	found, err := l.listFiles()
+	if err != nil {
+		return nil, err
+	}
+
+	r := &replay{logIndex: &l.logIndex}
+	if _, _, err := l.read(found.segments, r); err != nil {
+		return nil, err
+	}
+	return &Recovered{Index: l.base.index, Term: l.base.term, Entries: r.entries, State: l.state}, nil
 }
 
 // recover reads the log and repairs what a crash left.

@@ -21,7 +21,7 @@ func (d segmentDir) scan(seg *segment, buffer []byte) (scan, error) {
 		return scan{}, fmt.Errorf("wal: %w", err)
 	}
 	defer f.Close() // only read: nothing is lost
-	seg.sectors, err = readHeader(f, seg.path, seg.generation)
+	seg.sectors, err = readHeader(f, seg.path, d.version, seg.generation)
 	if err != nil {
 		return scan{}, err
 	}

@@ -87,7 +87,7 @@ func sumHeader(h []byte) uint32 {
 
 // readHeader returns how many sectors the segment in f has. An incomplete header is damage: it was
 // synced before the file got its name.
-func readHeader(f disk.File, path string, generation uint32) (sectors int, err error) {
+func readHeader(f disk.File, path string, version, generation uint32) (sectors int, err error) {
 	h := make([]byte, sectorSize)
 	if err := readFull(f, h); err != nil {
 		return 0, fmt.Errorf("wal: %w", err)
@@ -128,9 +128,10 @@ func readFull(f disk.File, p []byte) error {
 
 // segmentDir makes segments. It has no state, so that it can work in the background.
 type segmentDir struct {
-	fs     disk.FS
-	name   string
-	handle disk.Dir // kept open
+	fs      disk.FS
+	name    string
+	version uint32   // of the segments that are read
+	handle  disk.Dir // kept open
 }
 
 func (d segmentDir) path(generation uint32, suffix string) string {
