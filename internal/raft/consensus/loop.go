@@ -325,6 +325,10 @@ func (r *Replica) apply(entries []*pb.Entry) error {
 	if len(out.Changes) > 0 {
 		r.cfg.Hub.notify(out.Changes)
 	}
+	if out.Imported {
+		r.cfg.Hub.WakeAll()
+		r.snapshots.wanted = true // release 0.3.0 cannot apply an import, but can start from a snapshot
+	}
 	if last.GetTerm() == r.term && r.lead == r.id && !r.termCommitted {
 		r.beginLeading()
 	}
@@ -355,6 +359,7 @@ func (r *Replica) applyEntries(entries []*pb.Entry) (all state.Outcome, err erro
 		all.Changes = append(all.Changes, out.Changes...)
 		all.Ended = append(all.Ended, out.Ended...)
 		all.Events = append(all.Events, out.Events...)
+		all.Imported = all.Imported || out.Imported
 		if e.GetTerm() == r.term {
 			r.entryApplied(e)
 		}

@@ -24,9 +24,16 @@ func (m *Machine) Contradiction(earlier *Snapshot) error {
 		}
 	}
 
+	// An imported state is one revision ahead of its last change, and the next import may use that
+	// revision. Such a state has no history.
+	settled := revision
+	if revision > 0 && earlier.header.Compacted == revision {
+		settled--
+	}
+
 	var err error
 	m.items.Scan(func(key string, item *Item) bool {
-		if item.Revision > revision {
+		if item.Revision > settled {
 			return true
 		}
 		if before, ok := earlier.items.Get(key); !ok || before.Revision != item.Revision || !bytes.Equal(before.Value, item.Value) {

@@ -48,6 +48,11 @@ func decodeEntry(data []byte) (*statepb.Entry, error) {
 			return nil, err
 		}
 	}
+	if e.Import != nil {
+		if err := checkKnown(e.Import.ProtoReflect()); err != nil {
+			return nil, err
+		}
+	}
 	return e, checkFields(e)
 }
 

@@ -119,7 +119,7 @@ func TestGolden(t *testing.T) {
 // somewhere.
 func TestGoldenIsComplete(t *testing.T) {
 	set := map[protoreflect.FullName]bool{}
-	for _, e := range goldenEntries() {
+	for _, e := range append(goldenEntries(), goldenImport()) {
 		note(e.ProtoReflect(), set)
 	}
 	for _, part := range split(t, storedOne(t, goldenSnapshot)) {

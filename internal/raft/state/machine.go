@@ -59,6 +59,10 @@ type Outcome struct {
 	Changes []Change // in order
 	Ended   []uint64 // IDs of the sessions that ended, in order
 	Events  []Event  // in order
+
+	// Imported means that the entry was a statepb.Import. Anything may have changed, and Changes
+	// does not say what.
+	Imported bool
 }
 
 // Answer is the result of a command or of a registration.
@@ -98,10 +102,17 @@ func (m *Machine) Apply(index, term uint64, data []byte) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, &UnknownCommandError{Index: index, Err: fmt.Errorf("%w: %w", ErrNewer, err)}
 	}
+	if err := m.checkImport(entry.Import); err != nil {
+		return Outcome{}, &UnknownCommandError{Index: index, Err: err}
+	}
 	if err := m.advance(index, term); err != nil {
 		return Outcome{}, err
 	}
-	if len(data) > 0 {
+
+	switch {
+	case entry.Import != nil:
+		m.applyImport(entry.Import)
+	case len(data) > 0:
 		m.applyEntry(entry)
 	}
 	return m.out, nil

@@ -76,7 +76,7 @@ func (x Condition_Test) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Condition_Test.Descriptor instead.
 func (Condition_Test) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{5, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type Op_Kind int32
@@ -128,7 +128,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{6, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type QueueName_Kind int32
@@ -174,7 +174,7 @@ func (x QueueName_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QueueName_Kind.Descriptor instead.
 func (QueueName_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{10, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type Result_Code int32
@@ -265,7 +265,7 @@ func (x Result_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Result_Code.Descriptor instead.
 func (Result_Code) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{22, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type Change_Kind int32
@@ -320,7 +320,7 @@ func (x Change_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Kind.Descriptor instead.
 func (Change_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38, 0}
 }
 
 // Entry is the data of one Raft entry. The leader builds it from the batches that
@@ -335,7 +335,9 @@ type Entry struct {
 	Time    uint64   `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
 	Batches []*Batch `protobuf:"bytes,3,rep,name=batches,proto3" json:"batches,omitempty"`
 	// Sessions that the leader found expired.
-	Ended         []uint64 `protobuf:"varint,4,rep,packed,name=ended,proto3" json:"ended,omitempty"`
+	Ended []uint64 `protobuf:"varint,4,rep,packed,name=ended,proto3" json:"ended,omitempty"`
+	// If this is set, the other fields are ignored. Leaders never set it.
+	Import        *Import `protobuf:"bytes,5,opt,name=import,proto3" json:"import,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +400,115 @@ func (x *Entry) GetEnded() []uint64 {
 	return nil
 }
 
+func (x *Entry) GetImport() *Import {
+	if x != nil {
+		return x.Import
+	}
+	return nil
+}
+
+// Import is the effect of an entry that was written in another format. Its parts are applied in
+// the order of the fields. The history of changes begins again after it.
+type Import struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Revision        uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"` // of the state afterwards
+	Time            uint64                 `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`         // agreed time
+	Limits          *Limits                `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`      // absent if they stay
+	DeletedPrefixes []string               `protobuf:"bytes,4,rep,name=deleted_prefixes,json=deletedPrefixes,proto3" json:"deleted_prefixes,omitempty"`
+	DeletedKeys     []string               `protobuf:"bytes,5,rep,name=deleted_keys,json=deletedKeys,proto3" json:"deleted_keys,omitempty"`
+	Items           []*Item                `protobuf:"bytes,6,rep,name=items,proto3" json:"items,omitempty"` // without sessions
+	ForgottenEvents []string               `protobuf:"bytes,7,rep,name=forgotten_events,json=forgottenEvents,proto3" json:"forgotten_events,omitempty"`
+	Events          []*Event               `protobuf:"bytes,8,rep,name=events,proto3" json:"events,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Import) Reset() {
+	*x = Import{}
+	mi := &file_kith_state_v1_state_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Import) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Import) ProtoMessage() {}
+
+func (x *Import) ProtoReflect() protoreflect.Message {
+	mi := &file_kith_state_v1_state_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Import.ProtoReflect.Descriptor instead.
+func (*Import) Descriptor() ([]byte, []int) {
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Import) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Import) GetTime() uint64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Import) GetLimits() *Limits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *Import) GetDeletedPrefixes() []string {
+	if x != nil {
+		return x.DeletedPrefixes
+	}
+	return nil
+}
+
+func (x *Import) GetDeletedKeys() []string {
+	if x != nil {
+		return x.DeletedKeys
+	}
+	return nil
+}
+
+func (x *Import) GetItems() []*Item {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *Import) GetForgottenEvents() []string {
+	if x != nil {
+		return x.ForgottenEvents
+	}
+	return nil
+}
+
+func (x *Import) GetEvents() []*Event {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
 // Batch holds either the registration or the commands of one proposer.
 type Batch struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -413,7 +524,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[1]
+	mi := &file_kith_state_v1_state_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +536,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[1]
+	mi := &file_kith_state_v1_state_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +549,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{1}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Batch) GetProposer() uint64 {
@@ -485,7 +596,7 @@ type Registration struct {
 
 func (x *Registration) Reset() {
 	*x = Registration{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[2]
+	mi := &file_kith_state_v1_state_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -497,7 +608,7 @@ func (x *Registration) String() string {
 func (*Registration) ProtoMessage() {}
 
 func (x *Registration) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[2]
+	mi := &file_kith_state_v1_state_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -510,7 +621,7 @@ func (x *Registration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registration.ProtoReflect.Descriptor instead.
 func (*Registration) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{2}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Registration) GetMember() uint64 {
@@ -566,7 +677,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[3]
+	mi := &file_kith_state_v1_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +689,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[3]
+	mi := &file_kith_state_v1_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +702,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{3}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Command) GetSeq() uint64 {
@@ -820,7 +931,7 @@ type Txn struct {
 
 func (x *Txn) Reset() {
 	*x = Txn{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[4]
+	mi := &file_kith_state_v1_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +943,7 @@ func (x *Txn) String() string {
 func (*Txn) ProtoMessage() {}
 
 func (x *Txn) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[4]
+	mi := &file_kith_state_v1_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +956,7 @@ func (x *Txn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Txn.ProtoReflect.Descriptor instead.
 func (*Txn) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{4}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Txn) GetConditions() []*Condition {
@@ -884,7 +995,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[5]
+	mi := &file_kith_state_v1_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +1007,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[5]
+	mi := &file_kith_state_v1_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +1020,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{5}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Condition) GetTest() Condition_Test {
@@ -974,7 +1085,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[6]
+	mi := &file_kith_state_v1_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1097,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[6]
+	mi := &file_kith_state_v1_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1110,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{6}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -1048,7 +1159,7 @@ type Fire struct {
 
 func (x *Fire) Reset() {
 	*x = Fire{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[7]
+	mi := &file_kith_state_v1_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1171,7 @@ func (x *Fire) String() string {
 func (*Fire) ProtoMessage() {}
 
 func (x *Fire) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[7]
+	mi := &file_kith_state_v1_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1184,7 @@ func (x *Fire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fire.ProtoReflect.Descriptor instead.
 func (*Fire) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{7}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Fire) GetName() string {
@@ -1103,7 +1214,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[8]
+	mi := &file_kith_state_v1_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1226,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[8]
+	mi := &file_kith_state_v1_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1239,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{8}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OpenSession) GetMember() uint64 {
@@ -1161,7 +1272,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[9]
+	mi := &file_kith_state_v1_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1284,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[9]
+	mi := &file_kith_state_v1_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1297,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{9}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EndSession) GetSession() uint64 {
@@ -1206,7 +1317,7 @@ type QueueName struct {
 
 func (x *QueueName) Reset() {
 	*x = QueueName{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[10]
+	mi := &file_kith_state_v1_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1329,7 @@ func (x *QueueName) String() string {
 func (*QueueName) ProtoMessage() {}
 
 func (x *QueueName) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[10]
+	mi := &file_kith_state_v1_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1342,7 @@ func (x *QueueName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueName.ProtoReflect.Descriptor instead.
 func (*QueueName) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{10}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *QueueName) GetKind() QueueName_Kind {
@@ -1265,7 +1376,7 @@ type Enter struct {
 
 func (x *Enter) Reset() {
 	*x = Enter{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[11]
+	mi := &file_kith_state_v1_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1388,7 @@ func (x *Enter) String() string {
 func (*Enter) ProtoMessage() {}
 
 func (x *Enter) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[11]
+	mi := &file_kith_state_v1_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1401,7 @@ func (x *Enter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enter.ProtoReflect.Descriptor instead.
 func (*Enter) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{11}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Enter) GetQueue() *QueueName {
@@ -1356,7 +1467,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[12]
+	mi := &file_kith_state_v1_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1368,7 +1479,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[12]
+	mi := &file_kith_state_v1_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1381,7 +1492,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{12}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Leave) GetQueue() *QueueName {
@@ -1423,7 +1534,7 @@ type UpdateSlot struct {
 
 func (x *UpdateSlot) Reset() {
 	*x = UpdateSlot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	mi := &file_kith_state_v1_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1435,7 +1546,7 @@ func (x *UpdateSlot) String() string {
 func (*UpdateSlot) ProtoMessage() {}
 
 func (x *UpdateSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	mi := &file_kith_state_v1_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1448,7 +1559,7 @@ func (x *UpdateSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSlot.ProtoReflect.Descriptor instead.
 func (*UpdateSlot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UpdateSlot) GetQueue() *QueueName {
@@ -1484,7 +1595,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[14]
+	mi := &file_kith_state_v1_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1607,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[14]
+	mi := &file_kith_state_v1_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1620,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Revoke) GetQueue() *QueueName {
@@ -1540,7 +1651,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[15]
+	mi := &file_kith_state_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1552,7 +1663,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[15]
+	mi := &file_kith_state_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1565,7 +1676,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Admit) GetName() string {
@@ -1601,7 +1712,7 @@ type SetPeers struct {
 
 func (x *SetPeers) Reset() {
 	*x = SetPeers{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[16]
+	mi := &file_kith_state_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1724,7 @@ func (x *SetPeers) String() string {
 func (*SetPeers) ProtoMessage() {}
 
 func (x *SetPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[16]
+	mi := &file_kith_state_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1737,7 @@ func (x *SetPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPeers.ProtoReflect.Descriptor instead.
 func (*SetPeers) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetPeers) GetPeersRevision() uint64 {
@@ -1662,7 +1773,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[17]
+	mi := &file_kith_state_v1_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1785,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[17]
+	mi := &file_kith_state_v1_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1798,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Peer) GetName() string {
@@ -1720,7 +1831,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[18]
+	mi := &file_kith_state_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1843,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[18]
+	mi := &file_kith_state_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1856,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetLimits) GetLimits() *Limits {
@@ -1764,7 +1875,7 @@ type RaiseFeature struct {
 
 func (x *RaiseFeature) Reset() {
 	*x = RaiseFeature{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[19]
+	mi := &file_kith_state_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +1887,7 @@ func (x *RaiseFeature) String() string {
 func (*RaiseFeature) ProtoMessage() {}
 
 func (x *RaiseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[19]
+	mi := &file_kith_state_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +1900,7 @@ func (x *RaiseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeature.ProtoReflect.Descriptor instead.
 func (*RaiseFeature) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RaiseFeature) GetLevel() uint64 {
@@ -1811,7 +1922,7 @@ type SetRefusalsForged struct {
 
 func (x *SetRefusalsForged) Reset() {
 	*x = SetRefusalsForged{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[20]
+	mi := &file_kith_state_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1934,7 @@ func (x *SetRefusalsForged) String() string {
 func (*SetRefusalsForged) ProtoMessage() {}
 
 func (x *SetRefusalsForged) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[20]
+	mi := &file_kith_state_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +1947,7 @@ func (x *SetRefusalsForged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRefusalsForged.ProtoReflect.Descriptor instead.
 func (*SetRefusalsForged) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetRefusalsForged) GetForged() bool {
@@ -1868,7 +1979,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[21]
+	mi := &file_kith_state_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1991,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[21]
+	mi := &file_kith_state_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +2004,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Limits) GetKeyBytes() uint64 {
@@ -2000,7 +2111,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[22]
+	mi := &file_kith_state_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2123,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[22]
+	mi := &file_kith_state_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2136,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Result) GetCode() Result_Code {
@@ -2120,7 +2231,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[23]
+	mi := &file_kith_state_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2243,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[23]
+	mi := &file_kith_state_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2256,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OpResult) GetPrevious() uint64 {
@@ -2216,7 +2327,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[24]
+	mi := &file_kith_state_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2339,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[24]
+	mi := &file_kith_state_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2352,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Snapshot) GetPart() isSnapshot_Part {
@@ -2434,7 +2545,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[25]
+	mi := &file_kith_state_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2446,7 +2557,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[25]
+	mi := &file_kith_state_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2459,7 +2570,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Header) GetFormat() uint64 {
@@ -2513,7 +2624,7 @@ type Trailer struct {
 
 func (x *Trailer) Reset() {
 	*x = Trailer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[26]
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2636,7 @@ func (x *Trailer) String() string {
 func (*Trailer) ProtoMessage() {}
 
 func (x *Trailer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[26]
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2649,7 @@ func (x *Trailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trailer.ProtoReflect.Descriptor instead.
 func (*Trailer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Trailer) GetParts() uint64 {
@@ -2568,7 +2679,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2691,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2704,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Cluster) GetId() string {
@@ -2682,7 +2793,7 @@ type Configuration struct {
 
 func (x *Configuration) Reset() {
 	*x = Configuration{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2805,7 @@ func (x *Configuration) String() string {
 func (*Configuration) ProtoMessage() {}
 
 func (x *Configuration) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2818,7 @@ func (x *Configuration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
 func (*Configuration) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Configuration) GetIndex() uint64 {
@@ -2757,7 +2868,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2769,7 +2880,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2782,7 +2893,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Member) GetRaftId() uint64 {
@@ -2827,7 +2938,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2839,7 +2950,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2852,7 +2963,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Item) GetKey() string {
@@ -2907,7 +3018,7 @@ type Queue struct {
 
 func (x *Queue) Reset() {
 	*x = Queue{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +3030,7 @@ func (x *Queue) String() string {
 func (*Queue) ProtoMessage() {}
 
 func (x *Queue) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3043,7 @@ func (x *Queue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queue.ProtoReflect.Descriptor instead.
 func (*Queue) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Queue) GetName() *QueueName {
@@ -2966,7 +3077,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2978,7 +3089,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2991,7 +3102,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Slot) GetToken() uint64 {
@@ -3069,7 +3180,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3081,7 +3192,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3094,7 +3205,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Session) GetId() uint64 {
@@ -3135,7 +3246,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3147,7 +3258,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3160,7 +3271,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Event) GetName() string {
@@ -3189,7 +3300,7 @@ type Proposer struct {
 
 func (x *Proposer) Reset() {
 	*x = Proposer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3201,7 +3312,7 @@ func (x *Proposer) String() string {
 func (*Proposer) ProtoMessage() {}
 
 func (x *Proposer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3214,7 +3325,7 @@ func (x *Proposer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposer.ProtoReflect.Descriptor instead.
 func (*Proposer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Proposer) GetId() uint64 {
@@ -3255,7 +3366,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3267,7 +3378,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3280,7 +3391,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Answer) GetSeq() uint64 {
@@ -3315,7 +3426,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3438,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3451,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Change) GetRevision() uint64 {
@@ -3410,12 +3521,22 @@ var File_kith_state_v1_state_proto protoreflect.FileDescriptor
 
 const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x19kith/state/v1/state.proto\x12\rkith.state.v1\"u\n" +
+	"\x19kith/state/v1/state.proto\x12\rkith.state.v1\"\xa4\x01\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x04R\x04time\x12.\n" +
 	"\abatches\x18\x03 \x03(\v2\x14.kith.state.v1.BatchR\abatches\x12\x14\n" +
-	"\x05ended\x18\x04 \x03(\x04R\x05ended\"\xaa\x01\n" +
+	"\x05ended\x18\x04 \x03(\x04R\x05ended\x12-\n" +
+	"\x06import\x18\x05 \x01(\v2\x15.kith.state.v1.ImportR\x06import\"\xb9\x02\n" +
+	"\x06Import\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x04R\x04time\x12-\n" +
+	"\x06limits\x18\x03 \x01(\v2\x15.kith.state.v1.LimitsR\x06limits\x12)\n" +
+	"\x10deleted_prefixes\x18\x04 \x03(\tR\x0fdeletedPrefixes\x12!\n" +
+	"\fdeleted_keys\x18\x05 \x03(\tR\vdeletedKeys\x12)\n" +
+	"\x05items\x18\x06 \x03(\v2\x13.kith.state.v1.ItemR\x05items\x12)\n" +
+	"\x10forgotten_events\x18\a \x03(\tR\x0fforgottenEvents\x12,\n" +
+	"\x06events\x18\b \x03(\v2\x14.kith.state.v1.EventR\x06events\"\xaa\x01\n" +
 	"\x05Batch\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\x04R\x03low\x122\n" +
@@ -3717,7 +3838,7 @@ func file_kith_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_kith_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_kith_state_v1_state_proto_goTypes = []any{
 	(Condition_Test)(0),       // 0: kith.state.v1.Condition.Test
 	(Op_Kind)(0),              // 1: kith.state.v1.Op.Kind
@@ -3725,101 +3846,106 @@ var file_kith_state_v1_state_proto_goTypes = []any{
 	(Result_Code)(0),          // 3: kith.state.v1.Result.Code
 	(Change_Kind)(0),          // 4: kith.state.v1.Change.Kind
 	(*Entry)(nil),             // 5: kith.state.v1.Entry
-	(*Batch)(nil),             // 6: kith.state.v1.Batch
-	(*Registration)(nil),      // 7: kith.state.v1.Registration
-	(*Command)(nil),           // 8: kith.state.v1.Command
-	(*Txn)(nil),               // 9: kith.state.v1.Txn
-	(*Condition)(nil),         // 10: kith.state.v1.Condition
-	(*Op)(nil),                // 11: kith.state.v1.Op
-	(*Fire)(nil),              // 12: kith.state.v1.Fire
-	(*OpenSession)(nil),       // 13: kith.state.v1.OpenSession
-	(*EndSession)(nil),        // 14: kith.state.v1.EndSession
-	(*QueueName)(nil),         // 15: kith.state.v1.QueueName
-	(*Enter)(nil),             // 16: kith.state.v1.Enter
-	(*Leave)(nil),             // 17: kith.state.v1.Leave
-	(*UpdateSlot)(nil),        // 18: kith.state.v1.UpdateSlot
-	(*Revoke)(nil),            // 19: kith.state.v1.Revoke
-	(*Admit)(nil),             // 20: kith.state.v1.Admit
-	(*SetPeers)(nil),          // 21: kith.state.v1.SetPeers
-	(*Peer)(nil),              // 22: kith.state.v1.Peer
-	(*SetLimits)(nil),         // 23: kith.state.v1.SetLimits
-	(*RaiseFeature)(nil),      // 24: kith.state.v1.RaiseFeature
-	(*SetRefusalsForged)(nil), // 25: kith.state.v1.SetRefusalsForged
-	(*Limits)(nil),            // 26: kith.state.v1.Limits
-	(*Result)(nil),            // 27: kith.state.v1.Result
-	(*OpResult)(nil),          // 28: kith.state.v1.OpResult
-	(*Snapshot)(nil),          // 29: kith.state.v1.Snapshot
-	(*Header)(nil),            // 30: kith.state.v1.Header
-	(*Trailer)(nil),           // 31: kith.state.v1.Trailer
-	(*Cluster)(nil),           // 32: kith.state.v1.Cluster
-	(*Configuration)(nil),     // 33: kith.state.v1.Configuration
-	(*Member)(nil),            // 34: kith.state.v1.Member
-	(*Item)(nil),              // 35: kith.state.v1.Item
-	(*Queue)(nil),             // 36: kith.state.v1.Queue
-	(*Slot)(nil),              // 37: kith.state.v1.Slot
-	(*Session)(nil),           // 38: kith.state.v1.Session
-	(*Event)(nil),             // 39: kith.state.v1.Event
-	(*Proposer)(nil),          // 40: kith.state.v1.Proposer
-	(*Answer)(nil),            // 41: kith.state.v1.Answer
-	(*Change)(nil),            // 42: kith.state.v1.Change
+	(*Import)(nil),            // 6: kith.state.v1.Import
+	(*Batch)(nil),             // 7: kith.state.v1.Batch
+	(*Registration)(nil),      // 8: kith.state.v1.Registration
+	(*Command)(nil),           // 9: kith.state.v1.Command
+	(*Txn)(nil),               // 10: kith.state.v1.Txn
+	(*Condition)(nil),         // 11: kith.state.v1.Condition
+	(*Op)(nil),                // 12: kith.state.v1.Op
+	(*Fire)(nil),              // 13: kith.state.v1.Fire
+	(*OpenSession)(nil),       // 14: kith.state.v1.OpenSession
+	(*EndSession)(nil),        // 15: kith.state.v1.EndSession
+	(*QueueName)(nil),         // 16: kith.state.v1.QueueName
+	(*Enter)(nil),             // 17: kith.state.v1.Enter
+	(*Leave)(nil),             // 18: kith.state.v1.Leave
+	(*UpdateSlot)(nil),        // 19: kith.state.v1.UpdateSlot
+	(*Revoke)(nil),            // 20: kith.state.v1.Revoke
+	(*Admit)(nil),             // 21: kith.state.v1.Admit
+	(*SetPeers)(nil),          // 22: kith.state.v1.SetPeers
+	(*Peer)(nil),              // 23: kith.state.v1.Peer
+	(*SetLimits)(nil),         // 24: kith.state.v1.SetLimits
+	(*RaiseFeature)(nil),      // 25: kith.state.v1.RaiseFeature
+	(*SetRefusalsForged)(nil), // 26: kith.state.v1.SetRefusalsForged
+	(*Limits)(nil),            // 27: kith.state.v1.Limits
+	(*Result)(nil),            // 28: kith.state.v1.Result
+	(*OpResult)(nil),          // 29: kith.state.v1.OpResult
+	(*Snapshot)(nil),          // 30: kith.state.v1.Snapshot
+	(*Header)(nil),            // 31: kith.state.v1.Header
+	(*Trailer)(nil),           // 32: kith.state.v1.Trailer
+	(*Cluster)(nil),           // 33: kith.state.v1.Cluster
+	(*Configuration)(nil),     // 34: kith.state.v1.Configuration
+	(*Member)(nil),            // 35: kith.state.v1.Member
+	(*Item)(nil),              // 36: kith.state.v1.Item
+	(*Queue)(nil),             // 37: kith.state.v1.Queue
+	(*Slot)(nil),              // 38: kith.state.v1.Slot
+	(*Session)(nil),           // 39: kith.state.v1.Session
+	(*Event)(nil),             // 40: kith.state.v1.Event
+	(*Proposer)(nil),          // 41: kith.state.v1.Proposer
+	(*Answer)(nil),            // 42: kith.state.v1.Answer
+	(*Change)(nil),            // 43: kith.state.v1.Change
 }
 var file_kith_state_v1_state_proto_depIdxs = []int32{
-	6,  // 0: kith.state.v1.Entry.batches:type_name -> kith.state.v1.Batch
-	8,  // 1: kith.state.v1.Batch.commands:type_name -> kith.state.v1.Command
-	7,  // 2: kith.state.v1.Batch.registration:type_name -> kith.state.v1.Registration
-	9,  // 3: kith.state.v1.Command.txn:type_name -> kith.state.v1.Txn
-	12, // 4: kith.state.v1.Command.fire:type_name -> kith.state.v1.Fire
-	13, // 5: kith.state.v1.Command.open_session:type_name -> kith.state.v1.OpenSession
-	14, // 6: kith.state.v1.Command.end_session:type_name -> kith.state.v1.EndSession
-	16, // 7: kith.state.v1.Command.enter:type_name -> kith.state.v1.Enter
-	17, // 8: kith.state.v1.Command.leave:type_name -> kith.state.v1.Leave
-	18, // 9: kith.state.v1.Command.update_slot:type_name -> kith.state.v1.UpdateSlot
-	19, // 10: kith.state.v1.Command.revoke:type_name -> kith.state.v1.Revoke
-	20, // 11: kith.state.v1.Command.admit:type_name -> kith.state.v1.Admit
-	23, // 12: kith.state.v1.Command.set_limits:type_name -> kith.state.v1.SetLimits
-	24, // 13: kith.state.v1.Command.raise_feature:type_name -> kith.state.v1.RaiseFeature
-	25, // 14: kith.state.v1.Command.set_refusals_forged:type_name -> kith.state.v1.SetRefusalsForged
-	21, // 15: kith.state.v1.Command.set_peers:type_name -> kith.state.v1.SetPeers
-	10, // 16: kith.state.v1.Txn.conditions:type_name -> kith.state.v1.Condition
-	11, // 17: kith.state.v1.Txn.then:type_name -> kith.state.v1.Op
-	11, // 18: kith.state.v1.Txn.otherwise:type_name -> kith.state.v1.Op
-	0,  // 19: kith.state.v1.Condition.test:type_name -> kith.state.v1.Condition.Test
-	2,  // 20: kith.state.v1.Condition.queue:type_name -> kith.state.v1.QueueName.Kind
-	1,  // 21: kith.state.v1.Op.kind:type_name -> kith.state.v1.Op.Kind
-	2,  // 22: kith.state.v1.QueueName.kind:type_name -> kith.state.v1.QueueName.Kind
-	15, // 23: kith.state.v1.Enter.queue:type_name -> kith.state.v1.QueueName
-	15, // 24: kith.state.v1.Leave.queue:type_name -> kith.state.v1.QueueName
-	15, // 25: kith.state.v1.UpdateSlot.queue:type_name -> kith.state.v1.QueueName
-	15, // 26: kith.state.v1.Revoke.queue:type_name -> kith.state.v1.QueueName
-	22, // 27: kith.state.v1.SetPeers.peers:type_name -> kith.state.v1.Peer
-	26, // 28: kith.state.v1.SetLimits.limits:type_name -> kith.state.v1.Limits
-	3,  // 29: kith.state.v1.Result.code:type_name -> kith.state.v1.Result.Code
-	28, // 30: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
-	37, // 31: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
-	30, // 32: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
-	32, // 33: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
-	38, // 34: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
-	35, // 35: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
-	36, // 36: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
-	37, // 37: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
-	39, // 38: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
-	40, // 39: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
-	41, // 40: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
-	42, // 41: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
-	31, // 42: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
-	34, // 43: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
-	26, // 44: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
-	33, // 45: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
-	22, // 46: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
-	15, // 47: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
-	27, // 48: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
-	4,  // 49: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
-	2,  // 50: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	7,  // 0: kith.state.v1.Entry.batches:type_name -> kith.state.v1.Batch
+	6,  // 1: kith.state.v1.Entry.import:type_name -> kith.state.v1.Import
+	27, // 2: kith.state.v1.Import.limits:type_name -> kith.state.v1.Limits
+	36, // 3: kith.state.v1.Import.items:type_name -> kith.state.v1.Item
+	40, // 4: kith.state.v1.Import.events:type_name -> kith.state.v1.Event
+	9,  // 5: kith.state.v1.Batch.commands:type_name -> kith.state.v1.Command
+	8,  // 6: kith.state.v1.Batch.registration:type_name -> kith.state.v1.Registration
+	10, // 7: kith.state.v1.Command.txn:type_name -> kith.state.v1.Txn
+	13, // 8: kith.state.v1.Command.fire:type_name -> kith.state.v1.Fire
+	14, // 9: kith.state.v1.Command.open_session:type_name -> kith.state.v1.OpenSession
+	15, // 10: kith.state.v1.Command.end_session:type_name -> kith.state.v1.EndSession
+	17, // 11: kith.state.v1.Command.enter:type_name -> kith.state.v1.Enter
+	18, // 12: kith.state.v1.Command.leave:type_name -> kith.state.v1.Leave
+	19, // 13: kith.state.v1.Command.update_slot:type_name -> kith.state.v1.UpdateSlot
+	20, // 14: kith.state.v1.Command.revoke:type_name -> kith.state.v1.Revoke
+	21, // 15: kith.state.v1.Command.admit:type_name -> kith.state.v1.Admit
+	24, // 16: kith.state.v1.Command.set_limits:type_name -> kith.state.v1.SetLimits
+	25, // 17: kith.state.v1.Command.raise_feature:type_name -> kith.state.v1.RaiseFeature
+	26, // 18: kith.state.v1.Command.set_refusals_forged:type_name -> kith.state.v1.SetRefusalsForged
+	22, // 19: kith.state.v1.Command.set_peers:type_name -> kith.state.v1.SetPeers
+	11, // 20: kith.state.v1.Txn.conditions:type_name -> kith.state.v1.Condition
+	12, // 21: kith.state.v1.Txn.then:type_name -> kith.state.v1.Op
+	12, // 22: kith.state.v1.Txn.otherwise:type_name -> kith.state.v1.Op
+	0,  // 23: kith.state.v1.Condition.test:type_name -> kith.state.v1.Condition.Test
+	2,  // 24: kith.state.v1.Condition.queue:type_name -> kith.state.v1.QueueName.Kind
+	1,  // 25: kith.state.v1.Op.kind:type_name -> kith.state.v1.Op.Kind
+	2,  // 26: kith.state.v1.QueueName.kind:type_name -> kith.state.v1.QueueName.Kind
+	16, // 27: kith.state.v1.Enter.queue:type_name -> kith.state.v1.QueueName
+	16, // 28: kith.state.v1.Leave.queue:type_name -> kith.state.v1.QueueName
+	16, // 29: kith.state.v1.UpdateSlot.queue:type_name -> kith.state.v1.QueueName
+	16, // 30: kith.state.v1.Revoke.queue:type_name -> kith.state.v1.QueueName
+	23, // 31: kith.state.v1.SetPeers.peers:type_name -> kith.state.v1.Peer
+	27, // 32: kith.state.v1.SetLimits.limits:type_name -> kith.state.v1.Limits
+	3,  // 33: kith.state.v1.Result.code:type_name -> kith.state.v1.Result.Code
+	29, // 34: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
+	38, // 35: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
+	31, // 36: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
+	33, // 37: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
+	39, // 38: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
+	36, // 39: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
+	37, // 40: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
+	38, // 41: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
+	40, // 42: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
+	41, // 43: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
+	42, // 44: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
+	43, // 45: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
+	32, // 46: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
+	35, // 47: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
+	27, // 48: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
+	34, // 49: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
+	23, // 50: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
+	16, // 51: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
+	28, // 52: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
+	4,  // 53: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
+	2,  // 54: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_kith_state_v1_state_proto_init() }
@@ -3827,7 +3953,7 @@ func file_kith_state_v1_state_proto_init() {
 	if File_kith_state_v1_state_proto != nil {
 		return
 	}
-	file_kith_state_v1_state_proto_msgTypes[3].OneofWrappers = []any{
+	file_kith_state_v1_state_proto_msgTypes[4].OneofWrappers = []any{
 		(*Command_Txn)(nil),
 		(*Command_Fire)(nil),
 		(*Command_OpenSession)(nil),
@@ -3842,7 +3968,7 @@ func file_kith_state_v1_state_proto_init() {
 		(*Command_SetRefusalsForged)(nil),
 		(*Command_SetPeers)(nil),
 	}
-	file_kith_state_v1_state_proto_msgTypes[24].OneofWrappers = []any{
+	file_kith_state_v1_state_proto_msgTypes[25].OneofWrappers = []any{
 		(*Snapshot_Header)(nil),
 		(*Snapshot_Cluster)(nil),
 		(*Snapshot_Session)(nil),
@@ -3861,7 +3987,7 @@ func file_kith_state_v1_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kith_state_v1_state_proto_rawDesc), len(file_kith_state_v1_state_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
