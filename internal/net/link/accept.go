@@ -124,6 +124,7 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 		l.refuse(secured, r)
 		return fail(hello, r)
 	}
+	l.old.forget(hello.Addr)
 	if err := writeHandshake(secured, self.handshake()); err != nil {
 		return fail(hello, fmt.Errorf("handshake: %w", err))
 	}
@@ -151,6 +152,8 @@ func (l *Link) refuse(conn net.Conn, r *Refusal) {
 // this cluster and be meant for this node (S2).
 func (l *Link) judge(self Identity, f handshake) *Refusal {
 	switch h := f.Hello; {
+	case f.Version == tooOldVersion:
+		return &Refusal{Code: CodeVersion, Text: fmt.Sprintf("%s runs kith 0.2.0 and %s a later release, %s", clip(h.Name), clip(self.Name), upgradeAll)}
 	case f.Version < oldest || max(f.Oldest, 1) > Version:
 		return &Refusal{Code: CodeVersion, Text: fmt.Sprintf(
 			"%s speaks versions %d to %d of the handshake, you speak %d to %d: update the older one",
@@ -223,7 +226,7 @@ func (l *Link) receive() {
 			continue
 		}
 		source, err := addrPort(from)
-		if err != nil {
+		if err != nil || l.old.has(source) {
 			continue
 		}
 		b := make([]byte, n)

@@ -36,9 +36,12 @@ func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 	defer cancel()
 	stop := context.AfterFunc(l.ctx, cancel)
 	defer stop()
-	conn, id, err := l.dial(ctx, call)
+	conn, id, err := l.dial(ctx, l.identity(), call)
 	if err == nil {
 		return conn, id, nil
+	}
+	if errors.Is(err, errNoWelcome) && l.isTooOld(ctx, call.Addr) {
+		err = ErrOldRelease
 	}
 	switch {
 	case l.ctx.Err() != nil:
@@ -51,7 +54,7 @@ func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 
 var errSlowHandshake = fmt.Errorf("the handshake took longer than %v", handshakeTimeout)
 
-func (l *Link) dial(ctx context.Context, call Call) (net.Conn, Identity, error) {
+func (l *Link) dial(ctx context.Context, self Identity, call Call) (net.Conn, Identity, error) {
 	raw, err := l.cfg.Network.Dial(ctx, call.Addr)
 	if err != nil {
 		return nil, Identity{}, err
@@ -65,7 +68,8 @@ func (l *Link) dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 		return nil, Identity{}, err
 	}
 	stop := context.AfterFunc(ctx, func() { tracked.SetDeadline(time.Unix(1, 0)) })
-	secured, id, err := l.greet(tracked, call)
+	secured, id, err := l.greet(tracked, self, call)
+	l.old.dialled(raw.RemoteAddr(), err)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
@@ -77,7 +81,7 @@ func (l *Link) dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 }
 
 // greet performs the dialler's half of the handshake.
-func (l *Link) greet(raw net.Conn, call Call) (net.Conn, Identity, error) {
+func (l *Link) greet(raw net.Conn, self Identity, call Call) (net.Conn, Identity, error) {
 	secured := raw
 	if l.client != nil {
 		t := tls.Client(raw, l.client)
@@ -86,20 +90,22 @@ func (l *Link) greet(raw net.Conn, call Call) (net.Conn, Identity, error) {
 		}
 		secured = t
 	}
-	self := l.identity()
 	f := self.handshake()
 	f.To, f.ToID, f.Purpose = call.Name, call.RaftID, call.Purpose
 	if err := writeHandshake(secured, f); err != nil {
 		return nil, Identity{}, tlsError(err)
 	}
 	answer, err := readHandshake(secured)
-	if err != nil {
+	switch r := answer.Refused; {
+	case errors.Is(err, io.EOF):
+		return nil, Identity{}, errNoWelcome
+	case err != nil:
 		return nil, Identity{}, tlsError(err)
-	}
-	if r := answer.Refused; r != nil {
-		if r.Code == CodeKey {
-			return nil, Identity{}, ErrOnlyTheyEncrypt
-		}
+	case r != nil && r.Code == CodeKey:
+		return nil, Identity{}, ErrOnlyTheyEncrypt
+	case answer.Version == tooOldVersion:
+		return nil, Identity{}, ErrOldRelease
+	case r != nil:
 		return nil, Identity{}, r.printable()
 	}
 	id := answer.Identity

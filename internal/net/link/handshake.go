@@ -162,6 +162,10 @@ func decodeHandshake(body []byte) (handshake, error) {
 	if !utf8.Valid(body) {
 		return handshake{}, fmt.Errorf("%w: its handshake is not UTF-8", ErrNotKith)
 	}
+	if f, ok := decodeTooOld(body); ok {
+		return f, nil
+	}
+
 	var f handshake
 	if err := json.Unmarshal(body, &f); err != nil {
 		return handshake{}, fmt.Errorf("%w: invalid JSON in its handshake: %s", ErrNotKith, clip(err.Error()))

@@ -79,6 +79,7 @@ type Link struct {
 	udp     net.PacketConn
 	log     *slog.Logger
 	reports throttle
+	old     oldNodes
 
 	ctx        context.Context // ends with the link, cause ErrClosed
 	cancel     context.CancelCauseFunc

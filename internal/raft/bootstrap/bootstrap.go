@@ -18,6 +18,8 @@ import (
 var (
 	// ErrNotMember: a cluster exists, and its peers list does not have this node. Config.Admit returns it too.
 	ErrNotMember = errors.New("this node is not a member of cluster")
+	// ErrOldRelease: a peer runs a release that this one cannot ask, and may belong to a cluster. Config.Ask wraps it.
+	ErrOldRelease = errors.New("it may belong to a cluster")
 	// ErrConflict: the listed peers belong to different clusters, or have promised to form different ones.
 	ErrConflict = errors.New("the listed peers belong to different clusters: correct the peers list, " +
 		"or stop the nodes whose state is not needed and remove their state directories")

@@ -101,10 +101,15 @@ func (r round) decideWithoutMember() decision {
 }
 
 // objections returns the peers to wait for before this node creates a record, after all listed ones
-// were asked: those that know of a cluster and, if this node is the only voter, those that are
-// silent. Any of them may have the vote by now.
+// were asked: those that run release 0.2.0 or know of a cluster and, if this node is the only voter,
+// those that are silent. Any of them may have the vote by now.
 func (r round) objections() (d decision) {
-	if len(r.plan.Override) > 0 {
+	for _, name := range slices.Sorted(maps.Keys(r.errs)) {
+		if err := r.errs[name]; errors.Is(err, ErrOldRelease) {
+			d.waitFor(name, "%v", err)
+		}
+	}
+	if len(r.plan.Override) > 0 || len(d.state.Waiting) > 0 {
 		return d
 	}
 

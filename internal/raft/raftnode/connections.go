@@ -3,6 +3,7 @@ package raftnode
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/peers"
 )
@@ -23,6 +25,9 @@ func (n *Node) ask(ctx context.Context, name string, question []byte) ([]byte, e
 		return nil, err
 	}
 	answer, _, err := n.link.Ask(ctx, link.Call{Name: name, Addr: addr}, question)
+	if errors.Is(err, link.ErrOldRelease) {
+		err = fmt.Errorf("%w: %w", bootstrap.ErrOldRelease, err)
+	}
 	return answer, err
 }
 
