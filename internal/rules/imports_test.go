@@ -83,7 +83,7 @@ var layers = map[string][]string{
 	"internal/node/host":     {"internal/node/boottime", "internal/storage/disk", "internal/net/link", "transport", "transport/zmtp"},
 	"internal/node/peerlist": {"internal/storage/disk", "internal/mutation", "internal/storage/safefile", "internal/storage/statedir", "peers"},
 	"internal/node/endpoint": {
-		"internal/storage/disk", "internal/node/host", "internal/net/link", "internal/node/peerlist", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "membership", "peers",
+		"internal/storage/migrate", "internal/storage/disk", "internal/node/host", "internal/net/link", "internal/node/peerlist", "internal/storage/safefile", "internal/net/secret", "internal/storage/statedir", "membership", "peers",
 	},
 	"internal/node/gossip":    {"internal/net/link", "internal/node/timeline", "membership", "peers"},
 	"internal/doctor":         {"internal/net/secret", "internal/node/host", "internal/storage/statedir", "internal/raft/consensus", "internal/node/gossip", "internal/net/link", "membership", "peers"},
@@ -92,8 +92,12 @@ var layers = map[string][]string{
 		"internal/raft/bootstrap", "internal/raft/consensus", "internal/storage/disk", "internal/net/link", "internal/outcome", "internal/node/peerlist",
 		"internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "internal/node/timeline", "peers",
 	},
+	"internal/storage/migrate": {
+		"internal/raft/bootstrap", "internal/raft/consensus", "internal/raft/state", "internal/raft/state/statepb",
+		"internal/storage/disk", "internal/storage/snapshot", "internal/storage/wal",
+	},
 	"internal/storage/recovery": {
-		"internal/raft/bootstrap", "internal/raft/consensus", "internal/storage/disk", "internal/node/peerlist", "internal/raft/raftnode", "internal/storage/safefile", "internal/raft/state",
+		"internal/storage/migrate", "internal/raft/bootstrap", "internal/raft/consensus", "internal/storage/disk", "internal/node/peerlist", "internal/raft/raftnode", "internal/storage/safefile", "internal/raft/state",
 	},
 
 	".": {
@@ -211,7 +215,8 @@ func TestImportsFollowLayers(t *testing.T) {
 				t.Errorf("%s imports %s, which layers does not allow", name, other)
 			}
 			for prefix, importer := range onlyIn {
-				if strings.HasPrefix(imported, prefix) && name != importer {
+				frozenCopy := name == "internal/storage/migrate" && importer == "internal/raft/state" // of an earlier state machine
+				if strings.HasPrefix(imported, prefix) && name != importer && !frozenCopy {
 					t.Errorf("%s imports %s, which only %s may import", name, imported, importer)
 				}
 			}

@@ -51,6 +51,7 @@ var buildPrograms = sync.OnceValue(func() error {
 type shell struct {
 	t   *testing.T
 	dir string
+	env []string // in addition to the usual variables
 }
 
 func newShell(t *testing.T) *shell {
@@ -64,6 +65,7 @@ func newShell(t *testing.T) *shell {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
 	return &shell{t: t, dir: dir}
 }
 
@@ -76,6 +78,7 @@ func (s *shell) command(ctx context.Context, program string, args ...string) *ex
 		"PATH=" + binDir + ":" + os.Getenv("PATH"),
 		"KITH_API=" + s.api("alpha"),
 	}
+	cmd.Env = append(cmd.Env, s.env...)
 	return cmd
 }
 
@@ -120,9 +123,15 @@ func (s *shell) await(args ...string) (out string) {
 // start runs kith in the background until stop is called or the test ends.
 func (s *shell) start(args ...string) (stop func()) {
 	s.t.Helper()
+	return s.startProgram("kith", args...)
+}
+
+// startProgram is start for any program.
+func (s *shell) startProgram(program string, args ...string) (stop func()) {
+	s.t.Helper()
 	var log bytes.Buffer
 	ctx, kill := context.WithCancel(context.Background())
-	cmd := s.command(ctx, "kith", args...)
+	cmd := s.command(ctx, program, args...)
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
@@ -135,7 +144,7 @@ func (s *shell) start(args ...string) (stop func()) {
 	s.t.Cleanup(func() {
 		stop()
 		if s.t.Failed() {
-			s.t.Logf("log of kith %s:\n%s", strings.Join(args, " "), &log)
+			s.t.Logf("log of %s %s:\n%s", program, strings.Join(args, " "), &log)
 		}
 	})
 	return stop

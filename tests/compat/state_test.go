@@ -16,6 +16,10 @@ type expected struct {
 	Keys   []entry
 	Limits map[string]uint64
 	Tokens map[string]uint64 // of the holder of each lock
+
+	// Only release 0.2.0 has these, and it has no Limits.
+	Events   map[string]uint64
+	SoloKeys []entry `json:"solo_keys"`
 }
 
 // entry is a key in the output of "kith ls --long".
@@ -26,9 +30,20 @@ type entry struct {
 	TTL               int64 `json:"ttl_ms"`
 }
 
+// rollingReleases runs a subtest for each release whose state needs no migration.
+func rollingReleases(t *testing.T, test func(t *testing.T, dir string)) {
+	t.Helper()
+	releases(t, func(t *testing.T, dir string) {
+		if filepath.Base(dir) == migratedRelease {
+			t.Skip("see migrate_test.go")
+		}
+		test(t, dir)
+	})
+}
+
 // TestStateOpens starts the current program on the state directories of each release.
 func TestStateOpens(t *testing.T) {
-	releases(t, func(t *testing.T, dir string) {
+	rollingReleases(t, func(t *testing.T, dir string) {
 		s, want := unpack(t, dir)
 
 		// alpha and charlie are a majority only if the log of the killed node opens, too.
@@ -39,7 +54,7 @@ func TestStateOpens(t *testing.T) {
 			s.checkState(name, want)
 			s.checkHolders(name, want)
 		}
-		s.checkNoRepair()
+		s.checkNoRepair(nodes...)
 		s.checkTokensGrow("other", want)
 
 		// The directories now have records of both versions.
@@ -52,13 +67,13 @@ func TestStateOpens(t *testing.T) {
 		for _, name := range nodes {
 			s.checkState(name, want)
 		}
-		s.checkNoRepair()
+		s.checkNoRepair(nodes...)
 	})
 }
 
 // TestStateRecovers begins a new cluster with one state directory of each release.
 func TestStateRecovers(t *testing.T) {
-	releases(t, func(t *testing.T, dir string) {
+	rollingReleases(t, func(t *testing.T, dir string) {
 		s, want := unpack(t, dir)
 		s.kith("recover", "--dir", "alpha", "--yes")
 		s.startAgent("alpha")
@@ -70,7 +85,7 @@ func TestStateRecovers(t *testing.T) {
 
 // TestBackupRestores begins a new cluster with the backup of each release.
 func TestBackupRestores(t *testing.T) {
-	releases(t, func(t *testing.T, dir string) {
+	rollingReleases(t, func(t *testing.T, dir string) {
 		s, want := unpack(t, dir, "peers.json", "key")
 		backup := absolute(t, filepath.Join(dir, "backup"))
 		s.kith("backup", "--verify", backup)
@@ -102,7 +117,7 @@ func unpack(t *testing.T, dir string, files ...string) (*shell, expected) {
 	}
 
 	want := decode[expected](t, readFile(t, filepath.Join(dir, "expected.json")))
-	if len(want.Keys) == 0 || len(want.Limits) == 0 || len(want.Tokens) == 0 {
+	if len(want.Keys) == 0 || len(want.Limits)+len(want.Events) == 0 || len(want.Tokens) == 0 {
 		t.Fatalf("expected.json is incomplete: %+v", want)
 	}
 	return s, want
@@ -177,7 +192,8 @@ func (s *shell) checkTokensGrow(lock string, want expected) {
 
 // checkNoRepair checks that each node is still the member that it was. A node that cannot read its
 // directory joins as a new member and copies the state from the others, which would hide the fault.
-func (s *shell) checkNoRepair() {
+// The names are in the order of their Raft IDs.
+func (s *shell) checkNoRepair(names ...string) {
 	s.t.Helper()
 	type status struct {
 		Consensus struct {
@@ -185,7 +201,7 @@ func (s *shell) checkNoRepair() {
 		}
 	}
 
-	for i, name := range nodes {
+	for i, name := range names {
 		out, _ := s.try("kith", "status", "--json", "--api", s.api(name)) // problems cause an exit code
 		if id := decode[status](s.t, out).Consensus.RaftID; id != i+1 {
 			s.t.Errorf("%s has the Raft ID %d, want %d", name, id, i+1)

@@ -8,13 +8,15 @@ import (
 	"path/filepath"
 
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/migrate"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/peers"
 )
 
-// OpenStateDir finds, creates and locks the state directory. A cluster of one without a configured directory
-// has none, unless it had one before or may join a cluster: then dir is "" and lock nil. The caller closes lock.
+// OpenStateDir finds, creates and locks the state directory, and migrates the state of release 0.2.0.
+// A cluster of one without a configured directory has none, unless it had one before or may join a
+// cluster: then dir is "" and lock nil. The caller closes lock.
 func (e *Endpoint) OpenStateDir(list *peers.Peers) (dir string, lock io.Closer, err error) {
 	if e.cfg.Dir == "" && len(list.Peers) < 2 && (e.cfg.Standalone || !e.cfg.Durable && !e.mayHaveState(list)) {
 		return "", nil, nil
@@ -41,6 +43,10 @@ func (e *Endpoint) OpenStateDir(list *peers.Peers) (dir string, lock io.Closer, 
 		e.cfg.Log.Warn("cannot record the owner of the state directory: it may not be found after a change of name and address", "dir", dir, "error", err)
 	}
 	e.cfg.Log.Info("state directory", "dir", dir)
+
+	if err := migrate.Run(fs, dir, e.cfg.Log); err != nil {
+		return "", nil, errors.Join(fmt.Errorf("kith: %w", err), lock.Close())
+	}
 	return dir, lock, nil
 }
 
@@ -88,7 +94,7 @@ func (e *Endpoint) mayHaveState(list *peers.Peers) bool {
 		return errors.Is(err, statedir.ErrUnclear)
 	}
 	_, err = statedir.Owner(e.cfg.Host.FS, dir)
-	return err == nil
+	return err == nil || statedir.Unclaimed(e.cfg.Host.FS, dir)
 }
 
 // createDir creates a missing directory. It rejects a directory or a symbolic link that another user

@@ -190,6 +190,9 @@ func decodeIdentity(b []byte) (id Identity, err error) {
 	if c.Format <= 0 || c.Format == 2 {
 		return id, fmt.Errorf("it has format %d, which no release has written", c.Format)
 	}
+	if c.Format < identityFormat {
+		return id, fmt.Errorf("%w %d of kith 0.2.0: the state is intact; a node migrates it when it starts", errFormat, c.Format)
+	}
 	if c.Format != identityFormat {
 		return id, fmt.Errorf("%w %d, and this release reads format %d: the state is intact; use the release that wrote it", errFormat, c.Format, identityFormat)
 	}

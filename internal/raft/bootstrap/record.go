@@ -53,6 +53,13 @@ func newRecord(p plan, directory func(name string) string) *Record {
 	return r
 }
 
+// RecordOf returns the record of an existing cluster with these first voters, or why they are invalid.
+func RecordOf(clusterID string, voters []Member) (*Record, error) {
+	r := &Record{ClusterID: clusterID, Members: voters}
+	r.Hash = r.hash()
+	return r, r.check()
+}
+
 func (r *Record) hash() string {
 	b, _ := json.Marshal(Record{ClusterID: r.ClusterID, Members: r.Members}) // cannot fail: strings and numbers
 	return fmt.Sprintf("%x", sha256.Sum256(b))

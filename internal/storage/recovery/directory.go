@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/raftnode"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/migrate"
 	"github.com/kith-go/kith/internal/storage/safefile"
 )
 
@@ -97,6 +98,21 @@ func (d *Directory) read() error {
 		}
 		return fmt.Errorf("%s was being recovered, and that is complete now: start the node", d.Path)
 	}
+
+	name, old, err := migrate.Read(disk.System{}, d.Path)
+	if err != nil {
+		return err
+	}
+	if old != nil {
+		d.State, d.Name = old, name
+		for _, m := range old.Cluster().GetMembers() {
+			if m.GetName() == name {
+				d.pid = m.GetPid()
+			}
+		}
+		return nil
+	}
+
 	id, ok, err := bootstrap.InDirectory(disk.System{}, d.Path, consensus.StateFiles()...).Load()
 	if err != nil {
 		return err

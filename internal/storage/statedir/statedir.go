@@ -3,6 +3,8 @@
 // The state directory is a member's identity. So a node must find its own directory again after
 // its name, PID or address changed, and must not use that of another cluster on the same machine.
 // Each directory therefore holds a file that describes the node that used it last.
+//
+// New directories are CLUSTER/NAME below the parent. Those of release 0.2.0 are NAME, and stay there.
 package statedir
 
 import (
@@ -77,6 +79,12 @@ func Find(fs disk.FS, parent string, self Node, others []Node) (string, error) {
 			ours = append(ours, c)
 		}
 	}
+
+	named := slices.ContainsFunc(ours, func(c candidate) bool { return c.node.Name == self.Name })
+	if old := filepath.Join(parent, self.Name); !named && Unclaimed(fs, old) {
+		return old, nil
+	}
+
 	if dir, err := choose(ours, self, others); dir != "" || err != nil {
 		return dir, err
 	}
@@ -87,11 +95,13 @@ func Find(fs disk.FS, parent string, self Node, others []Node) (string, error) {
 				ErrUnclear, c.dir, c.node.Name, c.node.Peers)
 		}
 	}
-	if old := filepath.Join(parent, component(self.Name)); fileExists(fs, filepath.Join(old, "identity.json")) {
-		return "", fmt.Errorf("%w: %s holds state of kith 0.2, which this version cannot read: remove it to start without it",
-			ErrUnclear, old)
-	}
 	return free(all, parent, self), nil
+}
+
+// Unclaimed reports whether dir has the identity of a node but no owner, as release 0.2.0 left it.
+func Unclaimed(fs disk.FS, dir string) bool {
+	_, err := read(fs, dir)
+	return err != nil && fileExists(fs, filepath.Join(dir, "identity.json"))
 }
 
 func fileExists(fs disk.FS, path string) bool {
@@ -187,6 +197,11 @@ func candidates(fs disk.FS, parent string) ([]candidate, error) {
 	}
 	var all []candidate
 	for _, cluster := range clusters {
+		old := filepath.Join(parent, cluster)
+		if node, err := read(fs, old); err == nil {
+			all = append(all, candidate{old, node})
+		}
+
 		names, err := list(fs, filepath.Join(parent, cluster))
 		if err != nil {
 			return nil, err

@@ -143,3 +143,26 @@ func TestCheckAndUsedDir(t *testing.T) {
 		}
 	}
 }
+
+// TestDirectoryOfFormerRelease: release 0.2.0 used the name of the node alone. Nodes keep using that
+// directory, also after they were renamed, and nodes of other clusters do not.
+func TestDirectoryOfFormerRelease(t *testing.T) {
+	fs := memdisk.New().Mount()
+	for _, dir := range []string{"/state/a", "/state/b"} {
+		if err := errors.Join(fs.MkdirAll(dir), disk.WriteFile(fs, dir+"/identity.json", nil)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for _, tc := range []struct{ cluster, list, want string }{
+		{"shop", "a@1 b@2 c@3", "a b shop/c"},
+		{"shop", "c@3 b@2 a@1", "shop/c b a"},
+		{"blog", "a@7 b@8", "blog/a blog/b"},
+		{"shop", "x@1 y@2 z@3", "a b shop/c"},
+	} {
+		dirs, err := run(fs, Node{Cluster: tc.cluster}, tc.list)
+		if got := strings.Join(dirs, " "); err != nil || got != tc.want {
+			t.Errorf("%s of %s: got %q, %v; want %q", tc.list, tc.cluster, got, err, tc.want)
+		}
+	}
+}
