@@ -49,6 +49,7 @@ func TestGoAPIOfListedRelease(t *testing.T) {
 		broken["Go API"] = append(broken["Go API"], "zmq.New")
 	}
 	checkListed(t, "Go API", broken["Go API"])
+	checkListed(t, "Go API of httpapi", broken["Go API of httpapi"])
 }
 
 // changed matches the start of a message of apidiff, such as "(*Kithtest_memnet_Network).AddName:".
