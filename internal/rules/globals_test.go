@@ -160,7 +160,7 @@ func TestNoGlobalState(t *testing.T) {
 			}
 		}
 		for _, name := range processWideUses(file) {
-			if path == "config.go" && name == "slog.Default" {
+			if path == "config_check.go" && name == "slog.Default" {
 				continue // documented for a nil Config.Logger
 			}
 			t.Errorf("%s: %s is shared by the whole process", path, name)
