@@ -23,7 +23,7 @@ var oldExamples = []string{
 	"kithtest/memnet/example_test.go", "internal/leak",
 }
 
-// exampleChanges are all changes that the examples need. Each follows a row of docs/upgrading.md.
+// exampleChanges are all changes that the code of the examples needs. Each follows a row of docs/upgrading.md.
 var exampleChanges = []struct{ file, listed, replacement string }{
 	{"examples/three-of-n/main.go", "group.Member", "group.MemberInfo"},
 }
@@ -92,6 +92,10 @@ func changeExamples(t *testing.T, dir string) {
 		path := filepath.Join(dir, c.file)
 		writeFile(t, path, strings.ReplaceAll(readFile(t, path), c.listed, c.replacement))
 	}
+
+	// The page also says that texts of errors have changed. One example expects such a text.
+	path := filepath.Join(dir, "peers/example_test.go")
+	writeFile(t, path, strings.ReplaceAll(readFile(t, path), "ip_address, or else domain", "ip_address, domain"))
 }
 
 // runIn runs a program in a directory and returns its output. It fails the test if the program fails.
