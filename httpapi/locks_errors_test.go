@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -128,7 +129,8 @@ func TestSlotsOfOthers(t *testing.T) {
 	waiting.send("POST", "/locks/k?name=x", "")
 	eventually(t, "one request waits", func() bool {
 		b.send("GET", "/locks/k?explain=1", "")
-		return strings.Count(b.receive().body, `"token"`) == 2
+		var q Queue
+		return json.Unmarshal([]byte(b.receive().body), &q) == nil && len(q.Slots) == 2
 	})
 	b.do("POST", "/locks/k?name=x", 409, "") // b already waits under that name
 	b.do("DELETE", "/locks/k?name=x", 200, "")
