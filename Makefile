@@ -39,7 +39,7 @@ test-all: test
 
 # Checks that the benchmarks compile, and the modules for other systems.
 build-all: tools
-	cd bench && $(GO) vet ./...
+	cd bench && $(GO) vet ./... && $(GO) test -count=1 ./performance ./harness
 	@for os in darwin windows; do for m in . provider openstack; do \
 		echo "GOOS=$$os go build $$m/..."; \
 		CGO_ENABLED=0 GOOS=$$os $(GO) -C $$m build ./... || exit 1; \

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -84,7 +85,7 @@ func (l *leader) attempts(fireTime time.Time, repeated bool) (reply transport.Me
 			repeats++
 			giveUp = time.Now().Add(longPatience)
 		}
-		if !time.Now().Before(giveUp) || !sleep(l.calls, retryDelay) {
+		if !time.Now().Before(giveUp) || !wakeup.Sleep(l.calls, retryDelay) {
 			return reply, err
 		}
 	}

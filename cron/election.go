@@ -8,6 +8,7 @@ import (
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (
@@ -41,7 +42,7 @@ func (s *Schedule) run(scheduling context.Context, j *job) {
 		}
 		warned = err != nil
 
-		if !sleep(scheduling, j.untilNext(backoff.Next())) {
+		if !wakeup.Sleep(scheduling, j.untilNext(backoff.Next())) {
 			return
 		}
 	}
@@ -75,14 +76,4 @@ func (s *Schedule) takePart(scheduling context.Context, j *job) error {
 	l.store.holder = member
 	defer l.close()
 	return l.lead(scheduling)
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

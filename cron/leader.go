@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -58,7 +59,7 @@ func (s *Schedule) newLeader(held context.Context, j *job) *leader {
 	forget := context.AfterFunc(s.ctx, func() {
 		defer close(stopped)
 		cancelCalls()
-		sleep(l.term, stopGrace)
+		wakeup.Sleep(l.term, stopGrace)
 		l.resign()
 	})
 	l.close = func() {
@@ -300,7 +301,7 @@ func (l *leader) saveResult() {
 			return
 		}
 		l.log.Warn("cannot record a result; trying again", "job", l.name, "error", err)
-		sleep(l.term, retryDelay)
+		wakeup.Sleep(l.term, retryDelay)
 	}
 }
 

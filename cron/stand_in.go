@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -88,7 +89,7 @@ func (l *leader) readUnleased(ctx context.Context) (record, kv.Revision, error) 
 			return r, revision, nil
 		}
 
-		if !sleep(ctx, retryDelay) {
+		if !wakeup.Sleep(ctx, retryDelay) {
 			return record{}, 0, context.Cause(ctx)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestRemoteClientsOfOwnServer: in a program's own server, which may listen on all addresses, the handler serves only this machine, whatever the
@@ -142,10 +143,10 @@ func TestSessionsOfOthers(t *testing.T) {
 		}
 	}
 	send("POST", "/locks/l", "Authorization: Bearer all\r\nConnection: close\r\nContent-Length: 0\r\n")
-	eventually(t, "the lock is held", func() bool { return node.Status().Consensus.Locks == 1 })
+	wait.Until(t, "the lock is held", func() bool { return node.Status().Consensus.Locks == 1 })
 	send("GET", "/livez", "")
 	send("GET", "/status", "Authorization: Bearer look\r\n")
-	eventually(t, "the lock is free after the TTL", func() bool { return node.Status().Consensus.Locks == 0 })
+	wait.Until(t, "the lock is free after the TTL", func() bool { return node.Status().Consensus.Locks == 0 })
 }
 
 // TestSocket: clients of the unix socket have all rights without a token, and nobody else can open it.
@@ -355,7 +356,7 @@ func TestClientSessionLimits(t *testing.T) {
 	if r := post("/sessions/c?ttl=1s"); r.code != 200 {
 		t.Errorf("after the end of another: %d %s", r.code, r.body)
 	}
-	eventually(t, "the session is over", func() bool { return post("/sessions/d").code == 200 })
+	wait.Until(t, "the session is over", func() bool { return post("/sessions/d").code == 200 })
 }
 
 // TestConnectionLimit: a client over the limit is disconnected, and the socket stays usable.
@@ -376,7 +377,7 @@ func TestConnectionLimit(t *testing.T) {
 		t.Errorf("a third connection: %v", err)
 	}
 	a.Close()
-	eventually(t, "another client is served", func() bool {
+	wait.Until(t, "another client is served", func() bool {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			return false

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 )
@@ -231,7 +232,7 @@ func TestRealNode(t *testing.T) {
 	if change := next(); change.Revision != revision || string(change.Value) != "v" || change.TTL <= 0 {
 		t.Errorf("the watch shows %+v", change)
 	}
-	eventually(t, "the status counts the key", func() bool { // Status is cached briefly
+	wait.Until(t, "the status counts the key", func() bool { // Status is cached briefly
 		s, err := c.Status(t.Context())
 		return err == nil && s.Healthy && s.Consensus != nil && s.Consensus.Leader == "alpha" && s.Consensus.Keys == 1
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -72,12 +73,12 @@ func TestClientLocks(t *testing.T) {
 		}
 		return q.Slots
 	}
-	eventually(t, "b waits in the queue", func() bool { return len(slots()) == 2 })
+	wait.Until(t, "b waits in the queue", func() bool { return len(slots()) == 2 })
 	cancelLock()
 	if err := <-waited; !errors.Is(err, context.Canceled) {
 		t.Errorf("a cancelled wait: %v", err)
 	}
-	eventually(t, "b has left the queue", func() bool { return len(slots()) == 1 })
+	wait.Until(t, "b has left the queue", func() bool { return len(slots()) == 1 })
 	p := slots()[0]
 	if p.Name != "one#1" || string(p.Data) != "\xffx" || !p.Holds || !p.Self || p.Client != "a" || p.Token != held.Token() || p.Session != a.Number() {
 		t.Errorf("explained: %+v", p)
@@ -185,7 +186,7 @@ func TestClientGroups(t *testing.T) {
 	if v := view(); len(v) != 2 || v[1].Position != 1 {
 		t.Errorf("after b has left: %+v", v)
 	}
-	eventually(t, "c is at position 1", func() bool { return members[c].Position() == 1 })
+	wait.Until(t, "c is at position 1", func() bool { return members[c].Position() == 1 })
 	if err := members[a].Update(ctx, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
@@ -295,7 +296,7 @@ func TestClientLostReplies(t *testing.T) {
 	if _, err := s.Lock(short, "k", LockOptions{}); !errors.Is(err, context.DeadlineExceeded) || outcome.Of(err) != outcome.NotDone {
 		t.Errorf("a wait without a reply: %v", err)
 	}
-	eventually(t, "the queue is empty", func() bool {
+	wait.Until(t, "the queue is empty", func() bool {
 		q, err := c.ExplainLock(ctx, "k")
 		return err == nil && len(q.Slots) == 0
 	})

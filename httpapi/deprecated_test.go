@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 //lint:file-ignore SA1019 These are the tests of the deprecated names.
@@ -68,7 +69,7 @@ func TestPlacesAndBreak(t *testing.T) {
 	if err := errors.Join(c.BreakLock(ctx, "k", held.Token()), c.BreakGroup(ctx, "g", seat.Token())); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "both are revoked", func() bool {
+	wait.Until(t, "both are revoked", func() bool {
 		return context.Cause(held.Context()) == ErrRevoked && context.Cause(seat.Context()) == ErrRevoked
 	})
 }

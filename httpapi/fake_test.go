@@ -253,18 +253,6 @@ func plainClient(t *testing.T) *http.Client {
 	return c
 }
 
-// eventually waits until ok returns true, and fails the test after 30 s.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
-
 // manyMembers returns n members with long names.
 func manyMembers(n int) []membership.Member {
 	members := make([]membership.Member, n)

@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
 )
@@ -82,7 +83,7 @@ func TestFunctions(t *testing.T) {
 		t.Errorf("the function is %+v", f)
 	}
 	bravo.Close()
-	eventually(t, "bravo is silent", func() bool {
+	wait.Until(t, "bravo is silent", func() bool {
 		all, err := c.Functions(ctx)
 		return err == nil && len(all.Silent) == 1 && all.Silent[0] == "bravo" && len(all.Functions) == 2
 	})
@@ -246,7 +247,7 @@ func TestServeFunctionEnds(t *testing.T) {
 			defer close(stopped)
 			stop()
 		}()
-		eventually(t, "the function is withdrawn", func() bool {
+		wait.Until(t, "the function is withdrawn", func() bool {
 			_, err := alpha.Call(t.Context(), "f", nil)
 			return errors.Is(err, transport.ErrNoHandler)
 		})
@@ -320,7 +321,7 @@ func TestServeFunctionReplaced(t *testing.T) {
 		before := calls.Load()
 		stops[i%2]()
 		stops[i%2] = offer(t, []*Client{first, second}[i%2], "f", fn, FunctionOptions{})
-		eventually(t, "more calls", func() bool { return calls.Load() > before+100 || t.Failed() })
+		wait.Until(t, "more calls", func() bool { return calls.Load() > before+100 || t.Failed() })
 	}
 	t.Logf("%d calls", calls.Load())
 }
@@ -386,7 +387,7 @@ func TestFunctionProtocol(t *testing.T) {
 	if remote, ok := errors.AsType[*transport.RemoteError](err); !ok || outcome.Of(err) != outcome.Unknown || !strings.Contains(remote.Text, "disconnected") {
 		t.Errorf("after the program has disconnected: %v", err)
 	}
-	eventually(t, "the function is gone", func() bool {
+	wait.Until(t, "the function is gone", func() bool {
 		_, err := alpha.Call(t.Context(), "f", nil)
 		return errors.Is(err, transport.ErrNoHandler)
 	})

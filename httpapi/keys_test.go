@@ -20,6 +20,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -339,7 +340,7 @@ func TestRequestBodies(t *testing.T) {
 	cases.Wait()
 	send(t, "http://"+addr, "GET", "/data/k", "").want(t, "afterwards", 200, "0")
 	send(t, "http://"+addr, "POST", "/data/k", strings.Repeat("x", MaxValue)).want(t, "just fits", 200, "1")
-	eventually(t, "the memory of all bodies is free", func() bool { return h.bodies.Load() == 0 })
+	wait.Until(t, "the memory of all bodies is free", func() bool { return h.bodies.Load() == 0 })
 
 	h.bodies.Store(maxBodies - firstRead - 1)
 	body := strings.Repeat("x", firstRead+2)

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestSlotRequestsRefused: invalid requests get a status and a reason, and leave no slots.
@@ -127,7 +128,7 @@ func TestSlotsOfOthers(t *testing.T) {
 	a.do("POST", "/locks/k", 200, "")
 	waiting := dial(t, addr, "b")
 	waiting.send("POST", "/locks/k?name=x", "")
-	eventually(t, "one request waits", func() bool {
+	wait.Until(t, "one request waits", func() bool {
 		b.send("GET", "/locks/k?explain=1", "")
 		var q Queue
 		return json.Unmarshal([]byte(b.receive().body), &q) == nil && len(q.Slots) == 2
@@ -145,9 +146,9 @@ func TestWaitLimit(t *testing.T) {
 	h.waits = newPlaces(h.node, 1)
 	a, b := dial(t, addr, "a"), dial(t, addr, "b")
 	a.do("POST", "/locks/k", 200, "")
-	eventually(t, "the wait of a has ended", func() bool { return h.waits.len() == 0 })
+	wait.Until(t, "the wait of a has ended", func() bool { return h.waits.len() == 0 })
 	b.send("POST", "/locks/k", "")
-	eventually(t, "one request waits", func() bool { return h.waits.len() == 1 })
+	wait.Until(t, "one request waits", func() bool { return h.waits.len() == 1 })
 	c := dial(t, addr, "c")
 	if got := c.do("POST", "/locks/k", 503, ""); got.header.Get("Retry-After") == "" {
 		t.Error("no Retry-After header")
@@ -157,7 +158,7 @@ func TestWaitLimit(t *testing.T) {
 	if got := b.receive(); got.code != 200 {
 		t.Errorf("%+v", got)
 	}
-	eventually(t, "the waits have ended", func() bool { return h.waits.len() == 0 })
+	wait.Until(t, "the waits have ended", func() bool { return h.waits.len() == 0 })
 }
 
 // TestWaitOutlivesTimeouts: the server's timeouts do not apply to waits, and a client that waits
@@ -173,17 +174,17 @@ func TestWaitOutlivesTimeouts(t *testing.T) {
 	addr, stop := serving(t, h)
 	a, b := dial(t, addr, "a"), dial(t, addr, "b")
 	a.do("POST", "/locks/k", 200, "")
-	eventually(t, "the wait of a has ended", func() bool { return h.waits.len() == 0 })
+	wait.Until(t, "the wait of a has ended", func() bool { return h.waits.len() == 0 })
 	b.send("POST", "/locks/k", "some data")
-	eventually(t, "one request waits", func() bool { return h.waits.len() == 1 })
+	wait.Until(t, "one request waits", func() bool { return h.waits.len() == 1 })
 	time.Sleep(2 * h.timeout) // longer than the timeout
 	a.do("DELETE", "/locks/k", 200, "")
 	if got := b.receive(); got.code != 200 {
 		t.Fatalf("after the timeout: %+v", got)
 	}
-	eventually(t, "the wait of b has ended", func() bool { return h.waits.len() == 0 })
+	wait.Until(t, "the wait of b has ended", func() bool { return h.waits.len() == 0 })
 	a.send("POST", "/locks/k", "")
-	eventually(t, "a waits again", func() bool { return h.waits.len() == 1 })
+	wait.Until(t, "a waits again", func() bool { return h.waits.len() == 1 })
 	anonymous := dial(t, addr, "")
 	anonymous.do("POST", "/locks/other", 200, "")
 	if err := stop(); err != nil {

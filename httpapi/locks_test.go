@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // oneNode starts a node without peers, in memory, and serves its API.
@@ -181,11 +182,11 @@ func TestClosedConnectionReleases(t *testing.T) {
 			return json.Unmarshal([]byte(observer.receive().body), &q) == nil && len(q.Slots) == n
 		}
 	}
-	eventually(t, "b waits", queued(2))
+	wait.Until(t, "b waits", queued(2))
 	c.send("POST", "/locks/k", "")
-	eventually(t, "c waits", queued(3))
+	wait.Until(t, "c waits", queued(3))
 	b.Close()
-	eventually(t, "b has left the queue", queued(2))
+	wait.Until(t, "b has left the queue", queued(2))
 	a.Close()
 	began := time.Now()
 	if got := c.receive(); got.code != 200 {

@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // losesMajority is a node that loses the majority after one write.
@@ -117,7 +118,7 @@ func TestReleaseInBackgroundIsUnknown(t *testing.T) {
 		t.Errorf("release: %v", err)
 	}
 	refuse.Store(false)
-	eventually(t, "the lock is released", func() bool { return slotsOf(t, node, "k") == 0 })
+	wait.Until(t, "the lock is released", func() bool { return slotsOf(t, node, "k") == 0 })
 }
 
 // endsSession is a replica whose sessions end before their first renewal.

@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 func newProxy(t *testing.T, path, target string) Proxy {
@@ -221,7 +222,7 @@ func TestProxy(t *testing.T) {
 		resp.Body.Close()
 		hanging <- response{code: resp.StatusCode}
 	}()
-	eventually(t, "all requests are in progress", func() bool { return h.proxied.len() == 3 })
+	wait.Until(t, "all requests are in progress", func() bool { return h.proxied.len() == 3 })
 	conn := dial(t, addr, "")
 	fmt.Fprintf(conn, "GET /api7/ws HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
 	upgraded, err := http.ReadResponse(conn.r, nil)
@@ -305,7 +306,7 @@ func TestProxyFollowsLeader(t *testing.T) {
 	t.Cleanup(func() { node.Close() })
 	addr, _ := serving(t, New(node, Options{Proxies: []Proxy{newProxy(t, "/db", "group:db")}}))
 	get := func() response { return send(t, "http://"+addr, "GET", "/db/x", "") }
-	eventually(t, "the group is known to be empty", func() bool { return strings.Contains(get().body, "no members") })
+	wait.Until(t, "the group is known to be empty", func() bool { return strings.Contains(get().body, "no members") })
 
 	join := func(name, data string) *group.Member {
 		t.Helper()
@@ -317,7 +318,7 @@ func TestProxyFollowsLeader(t *testing.T) {
 	}
 	first, second := echoServer(t), echoServer(t)
 	leader := join("a", "not yet")
-	eventually(t, "the leader has no address", func() bool {
+	wait.Until(t, "the leader has no address", func() bool {
 		r := get()
 		return r.code == 503 && strings.Contains(r.body, "not yet") && r.Get("Retry-After") != ""
 	})
@@ -325,12 +326,12 @@ func TestProxyFollowsLeader(t *testing.T) {
 	if err := leader.Update(t.Context(), []byte(first.Listener.Addr().(*net.TCPAddr).String())); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the address of the leader is used", func() bool { return strings.Contains(get().body, "GET /x host="+first.Listener.Addr().String()) })
+	wait.Until(t, "the address of the leader is used", func() bool { return strings.Contains(get().body, "GET /x host="+first.Listener.Addr().String()) })
 	if err := leader.Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	eventually(t, "the next leader is used", func() bool {
+	wait.Until(t, "the next leader is used", func() bool {
 		return strings.Contains(get().body, "GET /admin/x host="+second.Listener.Addr().String())
 	})
 	t.Logf("the next leader is used after %v", time.Since(began))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestListQueues: GET /locks and GET /groups list what is held, in pages, without the data.
@@ -65,7 +66,7 @@ func TestSlotAge(t *testing.T) {
 	}
 	for _, target := range []string{"/locks", "/locks/l?explain=true"} {
 		first := age(target)
-		eventually(t, "the slot is older", func() bool { return age(target) > first+Millis(200*time.Millisecond) })
+		wait.Until(t, "the slot is older", func() bool { return age(target) > first+Millis(200*time.Millisecond) })
 	}
 }
 

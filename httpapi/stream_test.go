@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -97,7 +98,7 @@ func TestStream(t *testing.T) {
 	if _, err = next(); !errors.Is(err, ErrStreamEnded) || !strings.Contains(err.Error(), "test: closed") {
 		t.Errorf("the end is %v", err)
 	}
-	eventually(t, "the stream has ended", func() bool { return h.streams.len() == 0 && f.running() == 0 })
+	wait.Until(t, "the stream has ended", func() bool { return h.streams.len() == 0 && f.running() == 0 })
 }
 
 // TestStreamFormat checks the encoded stream: the names of the events and the heartbeats.
@@ -182,11 +183,11 @@ func TestStreamNotRead(t *testing.T) {
 	defer conn.Close()
 	conn.(*net.TCPConn).SetReadBuffer(4 << 10)
 	fmt.Fprint(conn, "GET /nodes HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n")
-	eventually(t, "the stream runs", func() bool { return f.running() == 1 })
+	wait.Until(t, "the stream runs", func() bool { return f.running() == 1 })
 
 	// Send more than the kernel buffers until the client is disconnected.
 	members := manyMembers(5000)
-	eventually(t, "the client is disconnected", func() bool {
+	wait.Until(t, "the client is disconnected", func() bool {
 		f.setMembers(members)
 		if _, err := c.Status(t.Context()); err != nil {
 			t.Fatalf("another client is affected: %v", err)
@@ -202,7 +203,7 @@ func TestStreamClientDisconnects(t *testing.T) {
 	for range c.WatchNodes(t.Context()) {
 		break
 	}
-	eventually(t, "the server notices", func() bool { return f.running() == 0 && h.streams.len() == 0 })
+	wait.Until(t, "the server notices", func() bool { return f.running() == 0 && h.streams.len() == 0 })
 
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -44,10 +45,10 @@ func TestLongPoll(t *testing.T) {
 	} {
 		waits := f.replica.waiting(1)
 		go func() { answer <- send(t, srv.URL, "GET", tt.target, "") }()
-		eventually(t, "the poll waits", waits)
+		wait.Until(t, "the poll waits", waits)
 		tt.change()
 		(<-answer).want(t, tt.target, 200, tt.want)
-		eventually(t, "the poll has ended", func() bool { return f.replica.Subscriptions() == 0 })
+		wait.Until(t, "the poll has ended", func() bool { return f.replica.Subscriptions() == 0 })
 	}
 	send(t, srv.URL, "GET", "/watches/k?rev=3&timeout=1h", "").want(t, "a change in the past", 200, "4")
 	r := send(t, srv.URL, "GET", "/watches/e?rev=6&timeout=20", "")
@@ -61,7 +62,7 @@ func TestLongPoll(t *testing.T) {
 	if revision, err := c.WaitChange(t.Context(), "e", 4); revision != 6 || err != nil {
 		t.Errorf("WaitChange: %d, %v", revision, err)
 	}
-	eventually(t, "no poll is left", func() bool { return f.replica.Subscriptions() == 0 && h.polls.len() == 0 })
+	wait.Until(t, "no poll is left", func() bool { return f.replica.Subscriptions() == 0 && h.polls.len() == 0 })
 }
 
 // TestLongPollClientDisconnects: polls end with the client's connection, and their number is limited.
@@ -79,7 +80,7 @@ func TestLongPollClientDisconnects(t *testing.T) {
 			done <- err
 		}()
 	}
-	eventually(t, "both wait", waits)
+	wait.Until(t, "both wait", waits)
 	r := send(t, srv.URL, "GET", "/watches/k", "")
 	r.wantError(t, "a third", 503, "overloaded", outcome.NotDone)
 	if r.Get("Retry-After") == "" {
@@ -92,7 +93,7 @@ func TestLongPollClientDisconnects(t *testing.T) {
 			t.Errorf("a cancelled wait: %v", err)
 		}
 	}
-	eventually(t, "all polls have ended", func() bool { return f.replica.Subscriptions() == 0 && h.polls.len() == 0 })
+	wait.Until(t, "all polls have ended", func() bool { return f.replica.Subscriptions() == 0 && h.polls.len() == 0 })
 }
 
 // TestLongPollOutlivesTimeouts: the server's timeouts do not apply to polls, and a poll ends with an error
@@ -106,14 +107,14 @@ func TestLongPollOutlivesTimeouts(t *testing.T) {
 	poll := func() { answer <- send(t, "http://"+addr, "GET", "/watches/k?rev=0", "") }
 	waits := f.replica.waiting(1)
 	go poll()
-	eventually(t, "the poll waits", waits)
+	wait.Until(t, "the poll waits", waits)
 	time.Sleep(2 * h.timeout) // longer than the timeout
 	mustSet(t, f, "k", "v")
 	(<-answer).want(t, "after the timeout", 200, "1")
-	eventually(t, "the poll has ended", func() bool { return f.replica.Subscriptions() == 0 })
+	wait.Until(t, "the poll has ended", func() bool { return f.replica.Subscriptions() == 0 })
 	waits = f.replica.waiting(1)
 	go poll()
-	eventually(t, "the poll waits again", waits)
+	wait.Until(t, "the poll waits again", waits)
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
@@ -290,7 +291,7 @@ func TestClientWatch(t *testing.T) {
 		t.Errorf("WatchKey: %+v", got)
 	}
 	cancel()
-	eventually(t, "no subscription is left", func() bool { return f.replica.Subscriptions() <= 1 }) // the store's own
+	wait.Until(t, "no subscription is left", func() bool { return f.replica.Subscriptions() <= 1 }) // the store's own
 }
 
 // TestClientWatchResync: if the changes are no longer stored, the watch returns a resync and the present

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/recovery"
 	"github.com/kith-go/kith/internal/storage/safefile"
 )
@@ -108,7 +109,7 @@ func (a *app) verifyBackup(path string) error {
 }
 
 func describeBackup(i recovery.Info) string {
-	return fmt.Sprintf("%s at revision %d of cluster %s, %s", count(i.Keys, "key"), i.Revision, i.Cluster, i.Time.Format(time.RFC3339))
+	return fmt.Sprintf("%s at revision %d of cluster %s, %s", phrase.Count(i.Keys, "key"), i.Revision, i.Cluster, i.Time.Format(time.RFC3339))
 }
 
 func (a *app) transferLeaderCommand() *cobra.Command {

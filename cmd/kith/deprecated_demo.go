@@ -23,6 +23,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
@@ -129,7 +130,7 @@ func runDemoSteps(ctx context.Context, steps []demoStep, result *demoResult, say
 
 		r := demoStepResult{Act: step.act, Step: step.title, TookS: secondsSince(began)}
 		if err != nil {
-			r.Error = errorText(err)
+			r.Error = phrase.Error(err)
 			result.Steps = append(result.Steps, r)
 			return fmt.Errorf("%s: %w", step.title, err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 func (a *app) eventsCommand() *cobra.Command {
@@ -90,7 +91,7 @@ func eventLine(e kith.TimelineEvent, now time.Time) string {
 	}
 	line += e.Text
 	if e.Cause != "" {
-		line += ", because " + errorText(errors.New(e.Cause))
+		line += ", because " + phrase.Error(errors.New(e.Cause))
 	}
 	return line
 }

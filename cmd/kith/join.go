@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/supervise"
 )
@@ -42,7 +43,7 @@ func (m *groupMember) keep(ctx context.Context, serve func(context.Context, *ses
 		case ctx.Err() != nil:
 			return nil
 		case !r.failed:
-			m.note("kith: %s; retrying", errorText(err))
+			m.note("kith: %s; retrying", phrase.Error(err))
 		}
 		if !r.wait(ctx) {
 			return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -197,7 +198,7 @@ many. They cannot be restored, so it needs --yes.`,
 			Deleted  int         `json:"deleted"`
 			Revision kv.Revision `json:"revision"`
 		}{deleted, revision}
-		return a.print(result, func() { a.say("deleted %s", count(deleted, "key")) })
+		return a.print(result, func() { a.say("deleted %s", phrase.Count(deleted, "key")) })
 	})
 }
 

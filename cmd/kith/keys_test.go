@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
@@ -367,8 +368,8 @@ func TestConsensusStatus(t *testing.T) {
 
 func TestSize(t *testing.T) {
 	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 1536: "1.5 KiB", 1 << 20: "1.0 MiB", 5 << 40: "5.0 TiB", 1 << 55: "32768.0 TiB"} {
-		if got := size(n); got != want {
-			t.Errorf("size(%d) = %q, want %q", n, got, want)
+		if got := phrase.Size(n); got != want {
+			t.Errorf("phrase.Size(%d) = %q, want %q", n, got, want)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 // limitRows are the limits by their names in JSON, in the order in which they are printed.
@@ -70,7 +71,7 @@ func limitsTable(limits kith.Limits) *table {
 	t := newTable("LIMIT", "VALUE", "OF")
 	for _, row := range limitRows {
 		n := values[row.name]
-		t.add(row.name, either(isBytes(row.name), size(int64(n)), strconv.FormatUint(n, 10)), row.about)
+		t.add(row.name, either(isBytes(row.name), phrase.Size(int64(n)), strconv.FormatUint(n, 10)), row.about)
 	}
 	return t
 }

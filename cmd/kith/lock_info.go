@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 func (a *app) ownersCommand() *cobra.Command {
@@ -79,7 +80,7 @@ func (a *app) printQueue(q httpapi.Queue, lock bool) {
 		return
 	}
 	if lock {
-		a.say("%s may be held by %s at a time", q.Name, count(max(q.Limit, 1), "holder"))
+		a.say("%s may be held by %s at a time", q.Name, phrase.Count(max(q.Limit, 1), "holder"))
 	}
 	t := newTable("POSITION", "NAME", "STATE", "TOKEN", "SINCE", "NODE", "DATA")
 	for _, p := range q.Slots {

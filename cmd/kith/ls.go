@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -73,7 +74,7 @@ func (a *app) listEntries(ctx context.Context, c *httpapi.Client, prefix string,
 			if a.asJSON {
 				entries = append(entries, httpapi.NewEntry(e))
 			}
-			t.add(e.Key, e.Revision, e.Created, size(int64(len(e.Value))), entryNote(e))
+			t.add(e.Key, e.Revision, e.Created, phrase.Size(int64(len(e.Value))), entryNote(e))
 		}
 		left -= len(page.Entries)
 		if after = page.Next; after == "" || limit > 0 && left <= 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/supervise"
 )
 
@@ -81,7 +82,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}
 	if e.err != nil {
 		a.suspectArguments(e.err, args)
-		a.note("kith: %s", errorText(e.err))
+		a.note("kith: %s", phrase.Error(e.err))
 	}
 	if _, ok := errors.AsType[wrongUsage](e.err); ok {
 		a.note("run '%s --help' for usage", cmd.CommandPath())

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -367,7 +368,7 @@ func TestErrorText(t *testing.T) {
 		"--api: httpapi: no":               "--api: no",
 		"my secret: mine":                  "my secret: mine",
 	} {
-		if got := errorText(errors.New(in)); got != want {
+		if got := phrase.Error(errors.New(in)); got != want {
 			t.Errorf("%q becomes %q, want %q", in, got, want)
 		}
 	}

@@ -192,7 +192,7 @@ func orDash(text string) string { return either(text == "", "-", text) }
 func excerpt(value []byte) string {
 	const most = 60
 	if len(value) > most {
-		return fmt.Sprintf("%q… (%s)", value[:most], size(int64(len(value))))
+		return fmt.Sprintf("%q… (%s)", value[:most], phrase.Size(int64(len(value))))
 	}
 	return fmt.Sprintf("%q", value)
 }
@@ -226,9 +226,3 @@ func (a *app) childOutput() io.Writer {
 	}
 	return a.stdout
 }
-
-func count(n int, what string) string { return phrase.Count(n, what) }
-
-func size(n int64) string { return phrase.Size(n) }
-
-func errorText(err error) string { return phrase.Error(err) }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -256,12 +257,12 @@ func (a *app) printValidation(v validation) {
 	for _, f := range v.Warnings {
 		say(f, "warning: ")
 	}
-	text := either(v.Valid, "is valid", "is invalid: "+count(len(v.Faults), "fault"))
+	text := either(v.Valid, "is valid", "is invalid: "+phrase.Count(len(v.Faults), "fault"))
 	if len(v.Warnings) > 0 {
-		text += ", " + count(len(v.Warnings), "warning")
+		text += ", " + phrase.Count(len(v.Warnings), "warning")
 	}
 	if v.Valid {
-		text += ", " + count(v.Peers, "peer")
+		text += ", " + phrase.Count(v.Peers, "peer")
 	}
 	a.note("%s %s", v.Path, text)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/peers"
 )
@@ -75,7 +76,7 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 	done, err := editFile(ctx, path, options, func(list *peers.Peers) error {
 		if len(fetched.Peers)*2 < len(list.Peers) && !sf.force {
 			return fmt.Errorf("the server's list has %s, the present one has %d: refused as a likely mistake, unless --force is given",
-				count(len(fetched.Peers), "peer"), len(list.Peers))
+				phrase.Count(len(fetched.Peers), "peer"), len(list.Peers))
 		}
 		*list = *fetched
 		return nil

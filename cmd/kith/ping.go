@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -121,7 +122,7 @@ func (p *pinger) round(ctx context.Context, round int) []ping {
 			reply, err := p.c.Request(ctx, peer.name, transport.SubjectPing, nil, httpapi.CallOptions{Timeout: p.timeout})
 			results[i] = ping{Peer: peer.name, Round: round, OK: err == nil, Took: httpapi.Millis(reply.RoundTrip), err: err}
 			if err != nil {
-				results[i].Took, results[i].Error = 0, errorText(err)
+				results[i].Took, results[i].Error = 0, phrase.Error(err)
 			}
 		})
 	}

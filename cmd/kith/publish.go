@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -83,7 +84,7 @@ subscription, it prints a line on standard error; it may miss messages before th
 
 func (a *app) printPublication(p httpapi.Publication, raw bool) error {
 	lost := func() string {
-		return "(" + errorText(&transport.LagError{Peer: p.Peer, Lost: p.Lost}) + ")"
+		return "(" + phrase.Error(&transport.LagError{Peer: p.Peer, Lost: p.Lost}) + ")"
 	}
 	switch {
 	case a.asJSON:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/recovery"
 )
 
@@ -110,7 +111,7 @@ func (n *newCluster) recover() error {
 	}
 	defer d.Close()
 	n.note("%s is the state of %s in cluster %s: term %d, index %d, %s.", n.dir, d.Name, d.State.Cluster().GetId(),
-		d.State.Term(), d.State.Index(), count(d.State.Len(), "key"))
+		d.State.Term(), d.State.Index(), phrase.Count(d.State.Len(), "key"))
 	return n.start(d, "Do this only if a majority of the voters is lost for good: if they return, two clusters exist.")
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/transport"
 )
@@ -108,7 +109,7 @@ func (f *functionCommand) serve(ctx context.Context) error {
 		case errors.Is(err, kith.ErrNoMessages), !temporary(err) && !errors.Is(err, transport.ErrHandled):
 			return err
 		case !r.failed:
-			f.note("kith: %s; retrying", errorText(err))
+			f.note("kith: %s; retrying", phrase.Error(err))
 		}
 		r.wait(ctx)
 	}

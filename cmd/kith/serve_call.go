@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -50,7 +51,7 @@ type functionOutput struct {
 // Write implements [io.Writer].
 func (o *functionOutput) Write(p []byte) (int, error) {
 	if len(o.text)+len(p) > httpapi.MaxMessage {
-		err := fmt.Errorf("the command has printed more than %s", size(httpapi.MaxMessage))
+		err := fmt.Errorf("the command has printed more than %s", phrase.Size(httpapi.MaxMessage))
 		o.end(err)
 		return 0, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 const (
@@ -77,7 +78,7 @@ func (s *session) close(ctx context.Context, a *app) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	if err := s.Close(ctx); err != nil {
-		a.note("kith: %s\nothers may have to wait until the session expires", errorText(err))
+		a.note("kith: %s\nothers may have to wait until the session expires", phrase.Error(err))
 	}
 	s.Client().Close()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -129,10 +130,10 @@ func addConsensus(t *table, c *httpapi.ConsensusStatus) {
 	if c.Term == 0 {
 		return
 	}
-	t.add("keys", fmt.Sprintf("%d, revision %d, %s", c.Keys, c.Revision, size(c.StateBytes)))
-	t.add("log", fmt.Sprintf("%s, applied %d of %d", size(c.LogBytes), c.Applied, c.Committed))
+	t.add("keys", fmt.Sprintf("%d, revision %d, %s", c.Keys, c.Revision, phrase.Size(c.StateBytes)))
+	t.add("log", fmt.Sprintf("%s, applied %d of %d", phrase.Size(c.LogBytes), c.Applied, c.Committed))
 	if c.SnapshotIndex > 0 {
-		t.add("snapshot", fmt.Sprintf("%s, up to %d", size(c.SnapshotBytes), c.SnapshotIndex))
+		t.add("snapshot", fmt.Sprintf("%s, up to %d", phrase.Size(c.SnapshotBytes), c.SnapshotIndex))
 	}
 	if c.SyncP99 > 0 {
 		t.add("disk", fmt.Sprintf("fsync takes %s, 1 in 100 takes %s or more", span(time.Duration(c.SyncP50)), span(time.Duration(c.SyncP99))))
@@ -184,7 +185,7 @@ func memberNote(m httpapi.ConsensusMember, c *httpapi.ConsensusStatus) cell {
 		notes = append(notes, "this agent")
 	}
 	if m.SnapshotTotal > 0 {
-		notes = append(notes, fmt.Sprintf("receives a snapshot, %s of %s", size(m.SnapshotSent), size(m.SnapshotTotal)))
+		notes = append(notes, fmt.Sprintf("receives a snapshot, %s of %s", phrase.Size(m.SnapshotSent), phrase.Size(m.SnapshotTotal)))
 	}
 	silent := !self && (!m.Connected || m.Active != nil && !*m.Active)
 	if silent {

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/kv"
@@ -119,7 +120,7 @@ func (s *keySync) run(ctx context.Context, c *httpapi.Client) error {
 		case !temporary(err):
 			return err
 		case !r.failed:
-			s.note("%s; retrying", errorText(err))
+			s.note("%s; retrying", phrase.Error(err))
 		}
 		if !r.wait(ctx) {
 			return nil

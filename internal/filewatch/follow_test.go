@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }
@@ -233,7 +234,7 @@ func TestHalfWrittenFileIsNotDelivered(t *testing.T) {
 
 // TestVirtualTime: a bubble polls, at exact times, and content must stay the same for Settle.
 func TestVirtualTime(t *testing.T) {
-	if inVirtualTime() {
+	if wakeup.InVirtualTime() {
 		t.Error("real time counts as virtual")
 	}
 

@@ -62,19 +62,12 @@ func New(cfg Config) *Watcher { return shared.newWatcher(cfg) }
 func (p *pool) newWatcher(cfg Config) *Watcher {
 	cfg.Poll = cmp.Or(cfg.Poll, defaultPoll)
 	cfg.FastPoll = min(cmp.Or(cfg.FastPoll, cfg.Poll), cfg.Poll)
-	cfg.NoEvents = cfg.NoEvents || inVirtualTime()
+	cfg.NoEvents = cfg.NoEvents || wakeup.InVirtualTime()
 
 	w := &Watcher{cfg: cfg, pool: p, lookedAt: time.Now()}
 	w.subscription.wake = make(chan struct{}, 1)
 	w.arm()
 	return w
-}
-
-// inVirtualTime reports whether the caller runs in a bubble of testing/synctest. Only there the
-// clock has no monotonic reading, which Round removes.
-func inVirtualTime() bool {
-	now := time.Now()
-	return now == now.Round(0)
 }
 
 // Wait blocks until the files may have changed or a poll is due, and returns true. It returns false

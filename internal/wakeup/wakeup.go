@@ -1,4 +1,5 @@
-// Package wakeup has two building blocks of loops: a sleep that the end of a context interrupts, and a signal that wakes one.
+// Package wakeup has building blocks of loops: a sleep that the end of a context interrupts, and a
+// signal that wakes one.
 package wakeup
 
 import (
@@ -22,4 +23,11 @@ func Signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// InVirtualTime reports whether the caller runs in a bubble of testing/synctest, whose clock does
+// not follow the system's. There time.Now has no monotonic reading for Round to strip.
+func InVirtualTime() bool {
+	now := time.Now()
+	return now == now.Round(0)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
 
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/openstack"
@@ -89,7 +90,7 @@ func (f FloatingIP) Lead(ctx context.Context, node Node, name string, fn func(co
 			return err
 		}
 		logger.Warn("the leader cannot get the floating IP: another node may lead", "group", name, "address", f.Address, "error", failure)
-		if !sleep(ctx, leadDelay) {
+		if !wakeup.Sleep(ctx, leadDelay) {
 			return context.Cause(ctx)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -31,14 +32,14 @@ func (s Servers) Follow(ctx context.Context, path string) (stop func(), err erro
 	f := follower{Servers: s, path: path}
 	f.Logger = cmp.Or(s.Logger, slog.Default())
 	for !f.update(ctx) && !exists(path) {
-		if !sleep(ctx, min(retryDelay, f.interval())) {
+		if !wakeup.Sleep(ctx, min(retryDelay, f.interval())) {
 			return nil, fmt.Errorf("%w, and there is no peers file yet: %w", context.Cause(ctx), f.err)
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for sleep(ctx, f.interval()) {
+		for wakeup.Sleep(ctx, f.interval()) {
 			f.update(ctx)
 		}
 	})
@@ -53,16 +54,6 @@ func (s Servers) interval() time.Duration { return cmp.Or(s.Interval, DefaultInt
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // follower writes the peers file.

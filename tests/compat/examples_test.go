@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // listedCommit is the commit of listedRelease.
@@ -31,9 +33,7 @@ var exampleChanges = []struct{ file, listed, replacement string }{
 // TestExamplesOfListedRelease puts the examples of 0.2.0 into a module of their own, which requires
 // the current source, and runs their tests.
 func TestExamplesOfListedRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip(`long test; "make test-all" runs it`)
-	}
+	long.Test(t)
 	root, err := filepath.Abs(*source)
 	if err != nil {
 		t.Fatal(err)

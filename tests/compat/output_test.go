@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestJSONOutput runs commands with --json and compares the top-level fields of their output with
@@ -22,8 +24,8 @@ func TestJSONOutput(t *testing.T) {
 	s.start("join", "workers")
 	s.start("serve", "echo", "cat")
 	s.await("call", "echo", "text")
-	eventually(t, func() error { return s.checkQueued("owners", "held") })
-	eventually(t, func() error { return s.checkQueued("members", "workers") })
+	wait.NoError(t, func() error { return s.checkQueued("owners", "held") })
+	wait.NoError(t, func() error { return s.checkQueued("members", "workers") })
 
 	var lines []string
 	for _, command := range []string{

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // patience is the timeout for everything that must happen eventually.
@@ -113,7 +115,7 @@ func (s *shell) kith(args ...string) string {
 // await runs kith until it succeeds, and returns its output.
 func (s *shell) await(args ...string) (out string) {
 	s.t.Helper()
-	eventually(s.t, func() (err error) {
+	wait.NoError(s.t, func() (err error) {
 		out, err = s.try("kith", args...)
 		return err
 	})
@@ -176,7 +178,7 @@ func (s *shell) addPeer(name string) {
 func freePort(t *testing.T) string {
 	t.Helper()
 	var port int
-	eventually(t, func() error {
+	wait.NoError(t, func() error {
 		port = 12000 + rand.IntN(18000)
 		return checkFree(port)
 	})
@@ -193,18 +195,6 @@ func checkFree(port int) error {
 		listener.Close()
 	}
 	return nil
-}
-
-// eventually calls try until it succeeds.
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out: %v", err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
 }
 
 func decode[T any](t *testing.T, text string) (value T) {

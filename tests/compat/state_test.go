@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // nodes are the members of the cluster that testdata/make-state runs. The last one was killed.
@@ -113,7 +115,7 @@ func unpack(t *testing.T, dir string, files ...string) (*shell, expected) {
 
 	list := decode[struct{ Replicas []struct{ Port int } }](t, readFile(t, filepath.Join(s.dir, "peers.json")))
 	for _, peer := range list.Replicas {
-		eventually(t, func() error { return checkFree(peer.Port) })
+		wait.NoError(t, func() error { return checkFree(peer.Port) })
 	}
 
 	want := decode[expected](t, readFile(t, filepath.Join(dir, "expected.json")))

@@ -6,6 +6,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // Clock returns a monotonic clock that counts while the machine is suspended. It reads CLOCK_BOOTTIME, which all
@@ -13,7 +15,7 @@ import (
 // In a bubble of testing/synctest it counts virtual time.
 func Clock() func() time.Duration {
 	var ts unix.Timespec
-	if virtualTime() || unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {
+	if wakeup.InVirtualTime() || unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {
 		return elapsed()
 	}
 	return func() time.Duration {
@@ -22,11 +24,4 @@ func Clock() func() time.Duration {
 		syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0)
 		return time.Duration(ts.Nano())
 	}
-}
-
-// virtualTime reports whether the caller runs in a bubble of testing/synctest, where time.Now has
-// no monotonic reading for Round to strip.
-func virtualTime() bool {
-	now := time.Now()
-	return now == now.Round(0)
 }

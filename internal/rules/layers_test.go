@@ -1,0 +1,216 @@
+package rules
+
+// layers lists the packages of this module that each package may import beside the leaves. Every
+// package must be listed. ARCHITECTURE.md describes them.
+var layers = map[string][]string{
+	// Public packages.
+	".": {
+		"group", "internal/doctor", "internal/net/link", "internal/net/secret",
+		"internal/node/broadcast", "internal/node/endpoint", "internal/node/gossip",
+		"internal/node/host", "internal/node/messaging", "internal/node/peerlist",
+		"internal/node/timeline", "internal/outcome", "internal/raft/queue",
+		"internal/raft/raftnode", "internal/raft/remote", "internal/raft/replica",
+		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/recovery", "kv",
+		"lock", "membership", "peers", "transport", "transport/zmtp",
+	},
+	"client": {
+		"internal/net/httpwire", "internal/node/boottime", "internal/outcome", "kv", "lock",
+		"peers", "transport",
+	},
+	"clusterkey": {"internal/storage/textfile"},
+	"cron": {
+		"group", "internal/filewatch", "internal/outcome", "kv", "transport",
+	},
+	"gateway/redis": {"transport"},
+	"gateway/unixsocket": {
+		"internal/filewatch", "internal/net/acomm", "internal/outcome", "internal/storage/safefile",
+		"transport",
+	},
+	"group": {
+		"internal/outcome", "internal/raft/queue", "internal/raft/replica", "internal/raft/state",
+		"internal/raft/state/statepb",
+	},
+	"httpapi": {
+		".", "client", "internal/doctor", "internal/net/connlimit", "internal/net/httpwire",
+		"internal/net/proxy", "internal/node/gossip", "internal/node/timeline", "internal/outcome",
+		"internal/raft/queue", "internal/raft/remote", "internal/raft/replica",
+		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock", "membership", "metrics",
+		"peers", "transport",
+	},
+	"kithtest": {
+		".", "internal/node/host", "internal/testutil/bubble", "kithtest/memdisk",
+		"kithtest/memnet", "membership", "peers", "transport", "transport/inproc", "transport/zmtp",
+	},
+	"kithtest/memdisk": {"internal/storage/disk"},
+	"kithtest/memnet":  {},
+	"kithtype":         {},
+	"kv": {
+		"internal/outcome", "internal/raft/replica", "internal/raft/state",
+		"internal/raft/state/statepb",
+	},
+	"lock": {
+		"internal/outcome", "internal/raft/queue", "internal/raft/state",
+		"internal/raft/state/statepb",
+	},
+	"membership":                 {},
+	"metrics":                    {".", "membership", "transport"},
+	"peers":                      {"internal/filewatch", "internal/storage/safefile"},
+	"transport":                  {"internal/outcome"},
+	"transport/enginetest":       {},
+	"transport/inproc":           {"transport", "transport/internal/events"},
+	"transport/internal/events":  {"transport"},
+	"transport/internal/peering": {"transport", "transport/internal/events"},
+	"transport/transporttest": {
+		"internal/outcome", "internal/testutil/bubble", "transport",
+	},
+	"transport/zmq": {
+		"transport", "transport/internal/peering", "transport/zmtp",
+	},
+	"transport/zmtp": {
+		"internal/net/connlimit", "transport", "transport/internal/peering",
+	},
+
+	// This process as a node.
+	"internal/node/boottime":  {},
+	"internal/node/broadcast": {"internal/node/messaging", "membership", "transport"},
+	"internal/node/endpoint": {
+		"internal/net/link", "internal/net/secret", "internal/node/host", "internal/node/peerlist",
+		"internal/storage/disk", "internal/storage/migrate", "internal/storage/safefile",
+		"internal/storage/statedir", "membership", "peers",
+	},
+	"internal/node/gossip": {
+		"internal/net/link", "internal/node/timeline", "membership", "peers",
+	},
+	"internal/node/host": {
+		"internal/net/link", "internal/node/boottime", "internal/storage/disk", "transport",
+		"transport/zmtp",
+	},
+	"internal/node/messaging": {
+		"internal/node/endpoint", "internal/node/gossip", "internal/outcome", "membership", "peers",
+		"transport", "transport/zmtp",
+	},
+	"internal/node/peerlist": {
+		"internal/mutation", "internal/storage/disk", "internal/storage/safefile",
+		"internal/storage/statedir", "peers",
+	},
+	"internal/node/timeline": {},
+
+	// The replicated state.
+	"internal/raft/bootstrap": {"internal/storage/disk"},
+	"internal/raft/consensus": {
+		"internal/mutation", "internal/net/link", "internal/node/timeline", "internal/outcome",
+		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/disk",
+		"internal/storage/snapshot", "internal/storage/wal",
+	},
+	"internal/raft/queue": {
+		"internal/mutation", "internal/outcome", "internal/raft/replica", "internal/raft/state",
+		"internal/raft/state/statepb",
+	},
+	"internal/raft/raftnode": {
+		"internal/net/link", "internal/node/peerlist", "internal/node/timeline", "internal/outcome",
+		"internal/raft/bootstrap", "internal/raft/consensus", "internal/raft/replica",
+		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/disk", "peers",
+	},
+	"internal/raft/remote": {
+		"internal/outcome", "internal/raft/consensus", "internal/raft/queue",
+		"internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb",
+	},
+	"internal/raft/replica": {
+		"internal/outcome", "internal/raft/state", "internal/raft/state/statepb",
+	},
+	"internal/raft/state":         {"internal/mutation", "internal/raft/state/statepb"},
+	"internal/raft/state/statepb": {},
+
+	// Files.
+	"internal/storage/disk": {},
+	"internal/storage/migrate": {
+		"internal/raft/bootstrap", "internal/raft/consensus", "internal/raft/state",
+		"internal/raft/state/statepb", "internal/storage/disk", "internal/storage/snapshot",
+		"internal/storage/wal",
+	},
+	"internal/storage/recovery": {
+		"internal/node/peerlist", "internal/raft/bootstrap", "internal/raft/consensus",
+		"internal/raft/raftnode", "internal/raft/state", "internal/storage/disk",
+		"internal/storage/migrate", "internal/storage/safefile",
+	},
+	"internal/storage/safefile":            {},
+	"internal/storage/snapshot":            {"internal/storage/disk"},
+	"internal/storage/statedir":            {"internal/net/secret", "internal/storage/disk"},
+	"internal/storage/textfile":            {},
+	"internal/storage/textfile/savedforms": {},
+	"internal/storage/wal":                 {"internal/mutation", "internal/storage/disk"},
+
+	// Connections.
+	"internal/net/acomm":     {"internal/storage/safefile"},
+	"internal/net/connlimit": {},
+	"internal/net/httpwire": {
+		"internal/outcome", "internal/raft/queue", "kv", "lock", "transport",
+	},
+	"internal/net/link":   {"internal/net/connlimit"},
+	"internal/net/proxy":  {"internal/net/httpwire"},
+	"internal/net/secret": {"internal/storage/safefile"},
+
+	// Other internal packages.
+	"internal/doctor": {
+		"internal/net/link", "internal/net/secret", "internal/node/gossip", "internal/node/host",
+		"internal/raft/consensus", "internal/storage/statedir", "membership", "peers",
+	},
+	"internal/filewatch": {},
+	"internal/outcome":   {},
+	"internal/phrase":    {},
+	"internal/redact":    {"internal/storage/textfile"},
+	"internal/retry":     {"internal/wakeup"},
+	"internal/supervise": {"internal/node/boottime"},
+	"internal/wakeup":    {},
+
+	// The command and the examples.
+	"cmd/kith": {
+		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
+		"internal/filewatch", "internal/net/connlimit", "internal/net/secret",
+		"internal/storage/disk", "internal/storage/recovery", "internal/storage/safefile",
+		"internal/storage/statedir", "internal/supervise", "kv", "membership", "peers", "transport",
+	},
+	"examples/cerbas":    {".", "gateway/redis", "transport"},
+	"examples/config":    {".", "kv"},
+	"examples/cron-once": {".", "cron", "transport"},
+	"examples/demo": {
+		".", "cron", "group", "httpapi", "kv", "membership", "peers", "transport",
+	},
+	"examples/failover":      {".", "group"},
+	"examples/fenced-writer": {".", "lock"},
+	"examples/internal/replicas": {
+		"internal/testutil/leak", "internal/testutil/wait", "peers",
+	},
+	"examples/replica":    {"."},
+	"examples/three-of-n": {".", "group"},
+
+	// Tests and their helpers.
+	"internal/mutation":        {},
+	"internal/rules":           {},
+	"internal/testutil/bubble": {},
+	"internal/testutil/leak":   {},
+	"internal/testutil/long":   {},
+	"internal/testutil/need":   {},
+	"internal/testutil/replicatest": {
+		"group", "internal/outcome", "internal/raft/queue", "internal/raft/replica",
+		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock",
+	},
+	"internal/testutil/wait": {},
+	"tests/check":            {"internal/outcome", "kv"},
+	"tests/cluster":          {},
+	"tests/docs":             {},
+	"tests/e2e":              {},
+	"tests/operator":         {},
+	"tests/run":              {"internal/testutil/long"},
+}
+
+// leaves lists small packages that every package may import.
+var leaves = []string{
+	"clusterkey",
+	"internal/phrase",
+	"internal/redact",
+	"internal/retry",
+	"internal/storage/textfile",
+	"internal/wakeup",
+	"kithtype",
+}
