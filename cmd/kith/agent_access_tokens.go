@@ -32,15 +32,18 @@ type tokenFiles struct {
 
 // followedToken is the state of one token file.
 type followedToken struct {
-	token string // the last good one
-	err   error  // why the present content is not usable
+	valid  string // the token that the API accepts
+	wanted string // the token in the file, or valid while the file is not usable
+	err    error  // why the present content is not usable
 }
+
+func newFollowedToken(token string) followedToken { return followedToken{valid: token, wanted: token} }
 
 // follow passes new tokens in the files of o to api, which was made with opts. stop ends that, and
 // waits for it.
 func (f *tokenFiles) follow(ctx context.Context, api *httpapi.Handler, opts httpapi.Options, o agentOptions) (stop func()) {
 	f.mu.Lock()
-	f.full.token, f.read.token = opts.Token, opts.ReadToken
+	f.full, f.read = newFollowedToken(opts.Token), newFollowedToken(opts.ReadToken)
 	f.mu.Unlock()
 
 	ctx, cancel := context.WithCancel(ctx)
@@ -100,16 +103,18 @@ func (f *tokenFiles) update(api *httpapi.Handler, state *followedToken, content 
 
 	token, terminated := strings.CutSuffix(string(content.Data), "\n")
 	state.err = content.Err
-	if state.err == nil && !terminated && !content.Replaced && len(token) < len(state.token) {
+	if state.err == nil && !terminated && !content.Replaced && len(token) < len(state.valid) {
 		state.err = fmt.Errorf("%s may be half written: end the token with a line break", content.Path)
 	}
 	if state.err != nil {
-		return false, state.err
+		token = state.valid // forgets a token that was refused
 	}
 
-	changed, state.token = token != state.token, token
-	f.refusal = api.SetTokens(f.full.token, f.read.token)
-	return changed, f.refusal
+	changed, state.wanted = token != state.valid, token
+	if f.refusal = api.SetTokens(f.full.wanted, f.read.wanted); f.refusal == nil {
+		f.full.valid, f.read.valid = f.full.wanted, f.read.wanted
+	}
+	return changed, cmp.Or(state.err, f.refusal)
 }
 
 func logTokenChange(log *slog.Logger, path string, changed bool, err error) {

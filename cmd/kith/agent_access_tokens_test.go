@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/filewatch"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/wait"
@@ -34,12 +35,7 @@ func TestTokenFilesInPlace(t *testing.T) {
 		var files tokenFiles
 		defer files.follow(t.Context(), api, opts, o)()
 
-		status := func(method, token string) int {
-			r, w := httptest.NewRequest(method, "/status", nil), httptest.NewRecorder()
-			r.Header.Set("Authorization", "Bearer "+token)
-			api.ServeHTTP(w, r)
-			return w.Code
-		}
+		status := func(method, token string) int { return statusWithToken(api, method, token) }
 		for _, step := range []struct{ text, valid, invalid, problem string }{
 			{"sec", "first-token", "sec", "half written"},
 			{"second-token", "second-token", "first-token", ""},
@@ -63,6 +59,51 @@ func TestTokenFilesInPlace(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestRefusedTokenStaysRefused: a token that was refused because the other file held it does not
+// become valid later, when its own file no longer holds it.
+func TestRefusedTokenStaysRefused(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		copiedToFull bool
+		full, read   string // valid at the end
+		refused      string
+	}{
+		{"the read token in the file of the full token", true, "full-token", "other-token", "read-token"},
+		{"the full token in the file of the read token", false, "other-token", "read-token", "full-token"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			api := httpapi.New(newFakeNode(), httpapi.Options{Token: "full-token", ReadToken: "read-token"})
+			var files tokenFiles
+			files.full, files.read = newFollowedToken("full-token"), newFollowedToken("read-token")
+			source, target := &files.full, &files.read
+			if tt.copiedToFull {
+				source, target = target, source
+			}
+
+			files.update(api, target, filewatch.Content{Data: []byte(tt.refused + "\n")})
+			files.update(api, target, filewatch.Content{Err: os.ErrNotExist})
+			files.update(api, source, filewatch.Content{Data: []byte("other-token\n")})
+
+			if code := statusWithToken(api, "GET", tt.refused); code != http.StatusUnauthorized {
+				t.Errorf("the token that is in no file gives %d", code)
+			}
+			if code := statusWithToken(api, "GET", tt.full); code != http.StatusOK {
+				t.Errorf("%s gives %d", tt.full, code)
+			}
+			if code := statusWithToken(api, "POST", tt.read); code != http.StatusForbidden {
+				t.Errorf("a change with %s gives %d", tt.read, code)
+			}
+		})
+	}
+}
+
+func statusWithToken(api http.Handler, method, token string) int {
+	r, w := httptest.NewRequest(method, "/status", nil), httptest.NewRecorder()
+	r.Header.Set("Authorization", "Bearer "+token)
+	api.ServeHTTP(w, r)
+	return w.Code
 }
 
 // TestAgentFollowsTokenFile replaces the token of a real agent.
