@@ -203,6 +203,10 @@ const (
 //
 // A node assumes that it has the IP addresses of the operating system. A virtual network can state
 // the node's address with one more method, Addr() netip.Addr, as a memnet.Host does.
+//
+// A wrapper around package net should return or wrap its errors: crash detection needs the
+// *net.OpError of a refused connection, and without it locks pass on only after the SessionTTL.
+// Its connections should implement syscall.Conn, or dead ones are replaced later.
 type Network interface {
 	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free
 	// one.

@@ -70,9 +70,9 @@ func To(peers ...string) CallOption { return func(o *callOptions) { o.to = peers
 func Idempotent() CallOption { return func(o *callOptions) { o.idempotent = true } }
 
 // Nearest makes Call prefer the node with the shortest round trip among the handlers of equal
-// [Priority]. Nodes within a millisecond and a tenth of that share the calls by load. Nodes without
-// an estimate (see Config.RTT) come last. If the nearest node certainly did not run the request,
-// the next nearest is asked. With [LeaderOf] it has no effect.
+// [Priority]. This node comes first. Others within 1 ms + 10 % of the shortest round trip share the
+// calls by load, and those without an estimate (see Config.RTT) come last. If the nearest node
+// certainly did not run the request, the next nearest is asked. With [LeaderOf] it has no effect.
 func Nearest() CallOption { return func(o *callOptions) { o.nearest = true } }
 
 // LeaderOf makes Call ask the node that leads a group, see package group. While there is no leader, or it cannot be
