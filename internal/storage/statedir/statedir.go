@@ -38,6 +38,15 @@ type Node struct {
 	// Address is host:port of the control port.
 	Name    string `json:"name"`
 	Address string `json:"address"`
+
+	// Home is the name of a directory that is called after a former name of the node. [Claim] sets it.
+	Home string `json:"home,omitempty"`
+}
+
+// isHome reports whether dir is called after the node, as opposed to a directory that was moved away.
+func (n Node) isHome(dir string) bool {
+	name := filepath.Base(dir)
+	return name == n.Name || name == n.Home
 }
 
 // sameCluster reports whether two nodes seem to belong to the same cluster: by its name if both have
@@ -189,17 +198,18 @@ func exists(path string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// candidates returns the directories of nodes below parent.
+// candidates returns the directories of nodes below parent. One that is directly in parent counts
+// only if it can be from release 0.2.0: operators also move and copy directories there.
 func candidates(fs disk.FS, parent string) ([]candidate, error) {
 	clusters, err := list(fs, parent)
 	if err != nil {
 		return nil, err
 	}
-	var all []candidate
+	var all, former []candidate
 	for _, cluster := range clusters {
 		old := filepath.Join(parent, cluster)
-		if node, err := read(fs, old); err == nil {
-			all = append(all, candidate{old, node})
+		if node, err := read(fs, old); err == nil && node.isHome(old) {
+			former = append(former, candidate{old, node})
 		}
 
 		names, err := list(fs, filepath.Join(parent, cluster))
@@ -213,7 +223,11 @@ func candidates(fs disk.FS, parent string) ([]candidate, error) {
 			}
 		}
 	}
-	return all, nil
+
+	isCopy := func(old candidate) bool {
+		return slices.ContainsFunc(all, func(c candidate) bool { return c.node == old.node })
+	}
+	return append(all, slices.DeleteFunc(former, isCopy)...), nil
 }
 
 // list returns the names in a directory, none if it does not exist, is not a directory or may not be read.
@@ -252,9 +266,14 @@ func Check(fs disk.FS, dir string, self Node) error {
 
 // Claim records self as the owner of the directory. The caller has locked it.
 func Claim(fs disk.FS, dir string, self Node) error {
-	if n, err := read(fs, dir); err == nil && n == self {
+	n, err := read(fs, dir)
+	if n.isHome(dir) && !self.isHome(dir) {
+		self.Home = filepath.Base(dir)
+	}
+	if err == nil && n == self {
 		return nil
 	}
+
 	b, err := json.Marshal(self)
 	if err != nil {
 		return err

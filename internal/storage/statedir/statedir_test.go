@@ -159,10 +159,43 @@ func TestDirectoryOfFormerRelease(t *testing.T) {
 		{"shop", "c@3 b@2 a@1", "shop/c b a"},
 		{"blog", "a@7 b@8", "blog/a blog/b"},
 		{"shop", "x@1 y@2 z@3", "a b shop/c"},
+		{"shop", "x@1 y@2 z@3", "a b shop/c"},
+		{"shop", "b@1 w@2 z@3", "a b shop/c"},
+		{"shop", "b@4 w@5 z@6", "a b shop/c"},
+		{"shop", "w@6 c@5 b@4", "shop/c b a"},
+		{"shop", "w@6 c@5 b@4", "shop/c b a"},
 	} {
 		dirs, err := run(fs, Node{Cluster: tc.cluster}, tc.list)
 		if got := strings.Join(dirs, " "); err != nil || got != tc.want {
 			t.Errorf("%s of %s: got %q, %v; want %q", tc.list, tc.cluster, got, err, tc.want)
 		}
+	}
+}
+
+// TestOtherDirectoriesInParent: what an operator has moved or copied to the parent is not used. It may
+// be damaged, or lack votes.
+func TestOtherDirectoriesInParent(t *testing.T) {
+	self := Node{Cluster: "shop", Name: "a", Address: "1"}
+
+	for name, dirs := range map[string][]string{
+		"moved away":               {"/state/a.damaged"},
+		"moved away, and replaced": {"/state/a.old", "/state/shop/a"},
+		"copied":                   {"/state/a", "/state/shop/a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := memdisk.New().Mount()
+			for _, dir := range dirs {
+				err := errors.Join(fs.MkdirAll(dir), disk.WriteFile(fs, dir+"/identity.json", nil), Claim(fs, dir, self))
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			for _, list := range []string{"a@1", "a@2", "x@2"} {
+				if got, err := run(fs, self, list); err != nil || got[0] != "shop/a" {
+					t.Errorf("%s got %q, %v; want shop/a", list, got, err)
+				}
+			}
+		})
 	}
 }
