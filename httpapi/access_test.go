@@ -229,6 +229,7 @@ func TestDeleteAll(t *testing.T) {
 	} {
 		send(t, srv.URL, "DELETE", target, "").wantError(t, target, 400, "invalid", outcome.NotDone)
 	}
+	send(t, srv.URL, "DELETE", "/data", "prefix=tmp/").wantError(t, "a body", 400, "invalid", outcome.NotDone)
 	send(t, srv.URL, "GET", "/data/k", "").want(t, "afterwards", 200, "1")
 	if n, _, err := c.DeletePrefix(t.Context(), ""); n != 1 || err != nil {
 		t.Errorf("DeletePrefix of all: %d, %v", n, err)

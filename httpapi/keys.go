@@ -98,8 +98,9 @@ func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	prefix, all := p.text("prefix"), p.flag("all")
 
 	// An empty shell variable turns /data/$KEY into /data/, and /data?prefix=$P into an empty
-	// prefix. Neither is the bare path with which Hibera's clients delete all keys.
-	bare := r.URL.Path == "/data" && r.URL.RawQuery == "" && !r.URL.ForceQuery
+	// prefix. curl -d prefix=P sends the prefix as a body. None of these is the bare path with which
+	// Hibera's clients delete all keys.
+	bare := r.URL.Path == "/data" && r.URL.RawQuery == "" && !r.URL.ForceQuery && r.ContentLength <= 0
 	if prefix == "" && !all && !bare {
 		p.fail("this would delete all keys: give a key, a prefix, or all=true")
 	}

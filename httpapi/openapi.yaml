@@ -331,7 +331,7 @@ paths:
       summary: Delete the keys with a prefix, or all
       description: |
         It needs a prefix or `all=true`. For the clients of Hibera, the bare path `/data` without a query deletes all keys, too. `/data/` and an empty prefix,
-        which an empty shell variable produces, are refused.
+        which an empty shell variable produces, are refused. So is the bare path with a body.
       parameters:
         - {name: prefix, in: query, description: Delete the keys that begin with it., schema: {type: string}, example: app/}
         - {name: all, in: query, description: Delete all keys., schema: {type: boolean}}
