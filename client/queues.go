@@ -66,11 +66,16 @@ type Slot struct {
 
 // Find returns the slot with the token, false if there is none.
 func (q Queue) Find(token uint64) (Slot, bool) {
-	i := slices.IndexFunc(q.Slots, func(s Slot) bool { return s.Token == token })
+	slots := q.Slots
+	if slots == nil { // programs written for 0.2.0 set only Places
+		slots = q.Places
+	}
+
+	i := slices.IndexFunc(slots, func(s Slot) bool { return s.Token == token })
 	if i < 0 {
 		return Slot{}, false
 	}
-	return q.Slots[i], true
+	return slots[i], true
 }
 
 // Owners returns the names of the holders of the lock, in order, with "*" for the client's own, and

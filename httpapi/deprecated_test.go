@@ -74,6 +74,17 @@ func TestPlacesAndBreak(t *testing.T) {
 	})
 }
 
+// TestFindInPlaces: a queue that a program of 0.2.0 has built or stored has no Slots.
+func TestFindInPlaces(t *testing.T) {
+	q := Queue{Places: []Place{{Name: "a", Token: 3}, {Name: "b", Token: 5}}}
+	if place, ok := q.Find(5); !ok || place.Name != "b" {
+		t.Errorf("Find(5) = %+v, %v", place, ok)
+	}
+	if _, ok := q.Find(4); ok {
+		t.Error("found a token that no place has")
+	}
+}
+
 func TestJoinWithLimit(t *testing.T) {
 	addr, _, _ := oneNode(t)
 	join := func(id, query string) int {
