@@ -23,14 +23,17 @@ type listener struct {
 func (l *listener) bound() netip.AddrPort { return l.local }
 func (l *listener) Addr() net.Addr        { return net.TCPAddrFromAddrPort(l.local) }
 
-func (l *listener) opError(op string) error {
-	return &net.OpError{Op: op, Net: "tcp", Addr: l.Addr(), Err: net.ErrClosed}
+func (l *listener) opError(op string, err error) error {
+	return &net.OpError{Op: op, Net: "tcp", Addr: l.Addr(), Err: err}
 }
 
 func (l *listener) Accept() (net.Conn, error) {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
 	for !l.closed {
+		if l.accepts.expired() {
+			return nil, l.opError("accept", os.ErrDeadlineExceeded)
+		}
 		if !l.host.paused && len(l.queue) > 0 {
 			c := l.queue[0]
 			l.queue = l.queue[1:]
@@ -38,7 +41,19 @@ func (l *listener) Accept() (net.Conn, error) {
 		}
 		l.accepts.wait()
 	}
-	return nil, l.opError("accept")
+	return nil, l.opError("accept", net.ErrClosed)
+}
+
+// SetDeadline limits Accept, as that of *net.TCPListener does.
+func (l *listener) SetDeadline(t time.Time) error {
+	l.net.mu.Lock()
+	defer l.net.mu.Unlock()
+	if l.closed {
+		return l.opError("set", net.ErrClosed)
+	}
+
+	l.accepts.setDeadline(t)
+	return nil
 }
 
 // Close resets the connections that were not accepted.
@@ -46,7 +61,7 @@ func (l *listener) Close() error {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
 	if l.closed {
-		return l.opError("close")
+		return l.opError("close", net.ErrClosed)
 	}
 	l.closeLocked((*conn).abort)
 	return nil

@@ -334,6 +334,37 @@ func TestListenerClose(t *testing.T) {
 	})
 }
 
+func TestListenerDeadline(t *testing.T) {
+	virtually(t, func(r *rig) {
+		l, ok := r.listen(r.bravo, ":7000").(interface {
+			net.Listener
+			SetDeadline(time.Time) error
+		})
+		if !ok {
+			r.Fatal("the listener has no SetDeadline")
+		}
+
+		deadline := time.Now().Add(time.Second)
+		l.SetDeadline(deadline)
+		if _, err := l.Accept(); !errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Equal(deadline) {
+			r.Errorf("Accept: %v, %v after the deadline", err, time.Since(deadline))
+		}
+
+		l.SetDeadline(time.Time{})
+		if _, err := r.dial(r.alpha, "10.0.0.2:7000"); err != nil {
+			r.Fatal(err)
+		}
+		if _, err := l.Accept(); err != nil {
+			r.Errorf("Accept without a deadline: %v", err)
+		}
+
+		l.Close()
+		if err := l.SetDeadline(deadline); !errors.Is(err, net.ErrClosed) {
+			r.Errorf("SetDeadline after Close: %v", err)
+		}
+	})
+}
+
 func TestDial(t *testing.T) {
 	virtually(t, func(r *rig) {
 		r.listen(r.bravo, "10.0.0.2:7000")
