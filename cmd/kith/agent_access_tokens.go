@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -49,8 +50,8 @@ func (f *tokenFiles) follow(ctx context.Context, api *httpapi.Handler, opts http
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	watch := func(path, token string, state *followedToken) {
-		if filewatch.CheckRegular(path) != nil { // there is none, or a pipe that was read once
-			return
+		if info, err := os.Stat(path); path == "" || err == nil && !info.Mode().IsRegular() {
+			return // there is none, or a pipe that was read once
 		}
 		running.Go(func() {
 			for content := range filewatch.Follow(ctx, watchedTokenFile(path, token)) {

@@ -125,3 +125,21 @@ func TestAgentFollowsTokenFile(t *testing.T) {
 		t.Errorf("with the former token: %d", code)
 	}
 }
+
+// The file can be missing for a moment between the start of the agent and that of its API.
+func TestTokenFileMissingAtFirst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		o := agentOptions{httpTokenFile: filepath.Join(t.TempDir(), "token")}
+		opts := httpapi.Options{Token: "first-token", Logger: slog.New(slog.DiscardHandler)}
+		api := httpapi.New(newFakeNode(), opts)
+		var files tokenFiles
+		defer files.follow(t.Context(), api, opts, o)()
+
+		if err := os.WriteFile(o.httpTokenFile, []byte("second-token\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		wait.Until(t, "the new token is valid", func() bool {
+			return statusWithToken(api, "GET", "second-token") == http.StatusOK
+		})
+	})
+}
