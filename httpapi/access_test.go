@@ -230,6 +230,15 @@ func TestDeleteAll(t *testing.T) {
 		send(t, srv.URL, "DELETE", target, "").wantError(t, target, 400, "invalid", outcome.NotDone)
 	}
 	send(t, srv.URL, "DELETE", "/data", "prefix=tmp/").wantError(t, "a body", 400, "invalid", outcome.NotDone)
+
+	// A reader of unknown length makes the body chunked.
+	chunked, _ := http.NewRequest("DELETE", srv.URL+"/data", bufio.NewReader(strings.NewReader("prefix=tmp/")))
+	resp, err := srv.Client().Do(chunked)
+	if err != nil || resp.StatusCode != http.StatusBadRequest {
+		t.Fatalf("a chunked body: %v, %v", resp, err)
+	}
+	resp.Body.Close()
+
 	send(t, srv.URL, "GET", "/data/k", "").want(t, "afterwards", 200, "1")
 	if n, _, err := c.DeletePrefix(t.Context(), ""); n != 1 || err != nil {
 		t.Errorf("DeletePrefix of all: %d, %v", n, err)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"strconv"
@@ -100,7 +101,7 @@ func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	// An empty shell variable turns /data/$KEY into /data/, and /data?prefix=$P into an empty
 	// prefix. curl -d prefix=P sends the prefix as a body. None of these is the bare path with which
 	// Hibera's clients delete all keys.
-	bare := r.URL.Path == "/data" && r.URL.RawQuery == "" && !r.URL.ForceQuery && r.ContentLength <= 0
+	bare := r.URL.Path == "/data" && r.URL.RawQuery == "" && !r.URL.ForceQuery && !hasBody(r)
 	if prefix == "" && !all && !bare {
 		p.fail("this would delete all keys: give a key, a prefix, or all=true")
 	}
@@ -213,4 +214,14 @@ func (h *Handler) change(w http.ResponseWriter, r *http.Request, change func(con
 	}
 	revision, err := change(ctx, keyOf(r), conditions...)
 	return replyRevision(w, revision, err)
+}
+
+// hasBody reports whether the body of r has a byte, which it consumes. Chunked bodies state no
+// length, and may be empty.
+func hasBody(r *http.Request) bool {
+	if r.ContentLength >= 0 {
+		return r.ContentLength > 0
+	}
+	_, err := io.ReadFull(r.Body, make([]byte, 1))
+	return err != io.EOF
 }
