@@ -107,6 +107,9 @@ func (j job) run(r *report, race bool) (left job, err error) {
 	cmd := exec.Command("go", append(args, j.Packages...)...)
 	cmd.Dir, cmd.Stderr = j.Module, os.Stderr
 	cmd.Env = append(os.Environ(), long.SkipVariable+"="+skipLong)
+	if os.Getenv("GORACE") == "" {
+		cmd.Env = append(cmd.Env, "GORACE=atexit_sleep_ms=0") // by default a second for each process
+	}
 	if j.NoCgo {
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=0")
 	}

@@ -40,12 +40,13 @@ func newReport(out io.Writer) *report {
 }
 
 // read handles events until their end. It returns the top-level tests that were skipped as long,
-// or have such a subtest, and their packages.
+// or have such a subtest, and their packages. The package with the most comes first, because go
+// test starts them in order, and the slowest one should not run alone at the end.
 func (r *report) read(events io.Reader) (packages, tests []string, err error) {
 	for decoder := json.NewDecoder(events); ; {
 		var e event
 		if err := decoder.Decode(&e); errors.Is(err, io.EOF) {
-			return unique(packages), unique(tests), nil
+			return byFrequency(packages), byFrequency(tests), nil
 		} else if err != nil {
 			return nil, nil, err
 		}
@@ -146,7 +147,13 @@ func (r *report) summarize() {
 	}
 }
 
-func unique(names []string) []string {
-	slices.Sort(names)
-	return slices.Compact(names)
+// byFrequency returns each name once, the most frequent first, and otherwise sorted.
+func byFrequency(names []string) []string {
+	count := make(map[string]int)
+	for _, name := range names {
+		count[name]++
+	}
+	return slices.SortedFunc(maps.Keys(count), func(a, b string) int {
+		return cmp.Or(cmp.Compare(count[b], count[a]), cmp.Compare(a, b))
+	})
 }
