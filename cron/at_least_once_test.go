@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )
@@ -32,6 +33,7 @@ func (s *site) wantEnded(clocks ...string) {
 
 // An interrupted call is repeated, however its leader ends and however old its fire time is.
 func TestAtLeastOnce(t *testing.T) {
+	long.Test(t)
 	kill := func(s *site, leader string) { s.Kill(leader) }
 	for _, tt := range []struct {
 		name, schedule string

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"
@@ -168,6 +169,7 @@ func (s *site) consensusLeader() *kith.Node {
 // TestOncePerCluster: four jobs have 250 fire times each. The leader of the cluster or that of a job is killed 20 times, from a
 // second to a millisecond before a fire time. Each fire time gets exactly one call.
 func TestOncePerCluster(t *testing.T) {
+	long.Test(t)
 	before := []time.Duration{time.Millisecond, 20 * time.Millisecond, 300 * time.Millisecond, time.Second}
 	for id, calls := range killLeaders(t, 250, before) {
 		if calls != 1 {
@@ -179,6 +181,7 @@ func TestOncePerCluster(t *testing.T) {
 // TestKilledAtFireTime: if leaders are killed between claiming a fire time and recording the result, there is at most one call,
 // or at least one.
 func TestKilledAtFireTime(t *testing.T) {
+	long.Test(t)
 	before := []time.Duration{0, -500 * time.Microsecond, -time.Millisecond, -2 * time.Millisecond}
 	lost, repeated := 0, 0
 	for id, calls := range killLeaders(t, 100, before) {
@@ -237,6 +240,7 @@ func killLeaders(t *testing.T, times int, before []time.Duration, options ...cro
 
 // TestClockSetBack: neither the leader nor its successor repeats a fire time when clocks are set back over it.
 func TestClockSetBack(t *testing.T) {
+	long.Test(t)
 	var ahead atomic.Int64
 	clock := cron.Clock(func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) })
 	s := &site{jobs: one("* * * * *", clock, cron.CatchUp(10*time.Minute))}
@@ -262,6 +266,7 @@ func TestClockSetBack(t *testing.T) {
 
 // TestStop: other nodes continue when one stops its schedule, and the job stays when all do.
 func TestStop(t *testing.T) {
+	long.Test(t)
 	s := &site{jobs: one("* * * * *"), take: 20 * time.Second}
 	virtual(t, 3, s, func() {
 		until("00:01:10")
@@ -288,6 +293,7 @@ func TestStop(t *testing.T) {
 
 // TestOverlap: a fire time is skipped while a call is in progress, unless the job permits more.
 func TestOverlap(t *testing.T) {
+	long.Test(t)
 	s := &site{jobs: one("* * * * *"), take: 150 * time.Second}
 	virtual(t, 3, s, func() {
 		until("00:03:10")
@@ -353,6 +359,7 @@ func TestLongCatchUp(t *testing.T) {
 
 // TestLeaderFailsDuringCall: the call is not repeated, and the status says so. With AtLeastOnce it is repeated.
 func TestLeaderFailsDuringCall(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		options    []cron.Option
 		calls, err string
@@ -375,6 +382,7 @@ func TestLeaderFailsDuringCall(t *testing.T) {
 
 // TestFunctionFailsDuringCall: if the node that runs the function fails, the same applies.
 func TestFunctionFailsDuringCall(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		options []cron.Option
 		calls   string
@@ -410,6 +418,7 @@ func TestFunctionFailsDuringCall(t *testing.T) {
 
 // TestLateFunction: a call waits for a node that handles the function.
 func TestLateFunction(t *testing.T) {
+	long.Test(t)
 	s := &site{jobs: one("* * * * *")}
 	virtual(t, 3, s, func() {
 		for _, n := range s.Nodes() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -143,6 +144,7 @@ func TestColumns(t *testing.T) {
 
 // TestCrontabEditedDuringCall: a call in progress ends in spite of changes, and the next version of the job waits for it.
 func TestCrontabEditedDuringCall(t *testing.T) {
+	long.Test(t)
 	file := newCrontab(t, `* * * * * | {"func": "tick", "name": "a"}`)
 	s := &site{jobs: file.add, take: 150 * time.Second}
 	virtual(t, 3, s, func() {
@@ -175,6 +177,7 @@ func TestScheduleChanged(t *testing.T) {
 
 // TestLongCrontab: 10,000 calls at the same time.
 func TestLongCrontab(t *testing.T) {
+	long.Test(t)
 	const lines = 10_000
 	var text strings.Builder
 	for i := range lines {
@@ -255,6 +258,7 @@ func TestZoneChanged(t *testing.T) {
 
 // A delayed call is made after its fire time, also if the leader fails in between.
 func TestDelay(t *testing.T) {
+	long.Test(t)
 	file := newCrontab(t, `* * * * * | {"func": "tick", "delay": 30000}`)
 	s := &site{jobs: file.add}
 	virtual(t, 3, s, func() {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -20,6 +21,7 @@ func must(t *testing.T, err error) {
 
 // A leader that stops while it waits for the function leaves the fire time to the next one.
 func TestStopBeforeCall(t *testing.T) {
+	long.Test(t)
 	s := &site{jobs: one("*/2 * * * *")}
 	virtual(t, 3, s, func() {
 		for _, n := range s.Nodes() {
@@ -36,6 +38,7 @@ func TestStopBeforeCall(t *testing.T) {
 
 // A node that was removed and returns as a new member makes calls again.
 func TestCronAfterReturn(t *testing.T) {
+	long.Test(t)
 	s := &site{jobs: one("@every 10s")}
 	virtual(t, 4, s, func() {
 		alpha := s.Node("alpha")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
 )
@@ -57,6 +58,7 @@ func (s *site) fillWithEvents() {
 // Each fire time gets one call at every limit, whether that is reached before or after the job is
 // added, and while its leader is replaced.
 func TestLimitsReached(t *testing.T) {
+	long.Test(t)
 	limit := func(l kith.Limits) func(*site) { return func(s *site) { s.setLimits(l) } }
 	for name, reach := range map[string]func(*site){
 		"state_bytes": func(s *site) {
@@ -152,6 +154,7 @@ func TestLimitProblems(t *testing.T) {
 // Calls of nodes without a session do not overlap, neither with each other nor with those of a
 // leader that appears, and are repeated if they must be.
 func TestStandIn(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		name  string
 		event func(s *site)
@@ -204,6 +207,7 @@ func (n slowNode) Name() string {
 // A leader that appears at a fire time does not repeat the call of a stand-in, nor the reverse. The
 // stand-in has read the status at the fire time, and writes it 200 ms later.
 func TestStandInMeetsLeader(t *testing.T) {
+	long.Test(t)
 	for name, leader := range map[string]struct{ joins, delay time.Duration }{
 		"the leader writes first":           {100 * time.Millisecond, 0},
 		"the leader overwrites the claim":   {100 * time.Millisecond, 300 * time.Millisecond},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -267,6 +268,7 @@ func TestControlCharacters(t *testing.T) {
 
 // TestManyOperations: a transaction with millions of empty operations is refused before they take memory.
 func TestManyOperations(t *testing.T) {
+	long.Test(t)
 	srv, _ := serve(t, New(newFake(t), Options{}), "")
 	for _, list := range []string{"if", "then", "else"} {
 		body := `{"` + list + `":[` + strings.Repeat("{},", MaxTxnBody/3-10) + "{}]}"

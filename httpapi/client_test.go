@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 func TestNewClient(t *testing.T) {
@@ -191,6 +192,7 @@ func TestClientDeadStream(t *testing.T) {
 
 // TestClientSlowReader: time that the caller spends on an event does not count as missing heartbeats.
 func TestClientSlowReader(t *testing.T) {
+	long.Test(t)
 	f := newFake(t)
 	h := New(f, Options{})
 	h.heartbeat = 10 * time.Millisecond

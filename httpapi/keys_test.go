@@ -20,6 +20,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 )
@@ -297,6 +298,7 @@ func TestNoQuorum(t *testing.T) {
 
 // TestRequestBodies: incomplete and oversized bodies are refused, and memory for bodies is limited.
 func TestRequestBodies(t *testing.T) {
+	long.Test(t)
 	f := newFake(t)
 	h := New(f, Options{})
 	h.timeout = 3 * time.Second

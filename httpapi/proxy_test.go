@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -123,6 +124,7 @@ func echoServer(t *testing.T) *httptest.Server {
 }
 
 func TestProxy(t *testing.T) {
+	long.Test(t)
 	backend := echoServer(t)
 	host := backend.Listener.Addr().String()
 	gone := httptest.NewServer(nil)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -17,6 +18,7 @@ import (
 func TestMain(m *testing.M) { leak.Main(m) }
 
 func TestLoopback(t *testing.T) {
+	long.Test(t)
 	c := kithtest.Start(t, 3, kithtest.Options{})
 	c.AwaitAlive()
 	c.Kill("bravo")
@@ -29,6 +31,7 @@ func TestLoopback(t *testing.T) {
 
 // TestLoopbackKeepsDirectories: a restarted node uses its former state directory.
 func TestLoopbackKeepsDirectories(t *testing.T) {
+	long.Test(t)
 	c := kithtest.Start(t, 3, kithtest.Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -128,6 +131,7 @@ func TestNodesCloseBeforeNetwork(t *testing.T) {
 // TestSlotPassesOnAfterKill: after the holder of a slot is killed the next one gets it at once,
 // without waiting for the session to time out (S12).
 func TestSlotPassesOnAfterKill(t *testing.T) {
+	long.Test(t)
 	c := kithtest.Start(t, 3, kithtest.Options{Configure: func(_ string, cfg *kith.Config) { cfg.SessionTTL = time.Hour }})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

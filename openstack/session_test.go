@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )
@@ -297,6 +298,7 @@ func TestServiceRefusesTokens(t *testing.T) {
 // TestManyCallers makes 10,000 calls from 200 goroutines while tokens expire every second and the identity service
 // restarts. Each call has 20 seconds. None may fail, and there is at most one login per expiry.
 func TestManyCallers(t *testing.T) {
+	long.Test(t)
 	t.Run("virtual time", func(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) { testManyCallers(t, cloudtest.New()) })
 	})

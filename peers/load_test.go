@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 func TestLoadBad(t *testing.T) {
@@ -153,6 +155,7 @@ func TestLoadUnreadableMode(t *testing.T) {
 }
 
 func TestLoadTooLarge(t *testing.T) {
+	long.Test(t)
 	content := slices.Concat([]byte(`{"replicas": []}`), bytes.Repeat([]byte(" "), MaxFileSize-16))
 	path := inDir(t, string(content))
 	if _, err := LoadFrom(path); err != nil {

@@ -11,10 +11,12 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // TestAgentAccess: an agent with a cluster key serves the command line of its user, and over TCP only programs that can read its token.
 func TestAgentAccess(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	needSignals(t)
 	for name, args := range map[string][]string{"in memory": nil, "state directory": {"--dir", "state/kith/alpha"}} {

@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // TestBackupAndRestore makes a backup of an agent, and begins new clusters with the backup and with the agent's directory.
 func TestBackupAndRestore(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	needSignals(t)
 	dir := t.TempDir()

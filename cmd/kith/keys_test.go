@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
@@ -117,6 +118,7 @@ func TestKeys(t *testing.T) {
 
 // TestManyKeys: a listing that needs several requests is complete.
 func TestManyKeys(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	api, node := keyAgent(t)
 	const total = 10_005

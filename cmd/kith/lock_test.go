@@ -195,6 +195,7 @@ func (c *agentCluster) bin(t *testing.T) string {
 
 // TestLockAndRun tests kith lock and kith run with a cluster.
 func TestLockAndRun(t *testing.T) {
+	long.Test(t)
 	c := startAgentCluster(t)
 	t.Run("parallel", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *agentCluster){

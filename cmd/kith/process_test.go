@@ -16,6 +16,7 @@ import (
 
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -188,6 +189,7 @@ func isFree(port int) bool {
 
 // TestInterruptedAgentLeaves checks that an interrupted agent leaves the cluster instead of failing.
 func TestInterruptedAgentLeaves(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	needSignals(t)
 	dir := t.TempDir()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
@@ -13,6 +14,7 @@ import (
 )
 
 func TestRTT(t *testing.T) {
+	long.Test(t)
 	c := kithtest.Start(t, 3, kithtest.Options{})
 	api := serveNode(t, c.Node("alpha"))
 	wait.NoError(t, func() error {

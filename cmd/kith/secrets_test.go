@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -111,6 +112,7 @@ func TestCurveFindsKeyBesidePeersFile(t *testing.T) {
 
 // A cluster whose file says "Cluster" has always run as "kith". It must go on doing so, and say why.
 func TestIgnoredClusterLabelIsReported(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	needSignals(t)
 	dir := t.TempDir()

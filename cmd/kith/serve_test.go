@@ -52,6 +52,7 @@ func gone(t *testing.T, dir string) bool {
 }
 
 func TestServeCommand(t *testing.T) {
+	long.Test(t)
 	kithWith, api, dir := startAgentForLocks(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

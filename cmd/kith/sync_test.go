@@ -17,6 +17,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -342,6 +343,7 @@ func TestSyncRetriesWrites(t *testing.T) {
 
 // TestSyncWritesAtomically kills sync at random moments: the file always has a complete value.
 func TestSyncWritesAtomically(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	needSignals(t)
 	api, node := keyAgent(t)

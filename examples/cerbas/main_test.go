@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 )
 
@@ -65,6 +66,7 @@ func call(t *testing.T, client *goredis.Client, function, args string) string {
 
 // TestFunctions calls each function. The last one ends the program.
 func TestFunctions(t *testing.T) {
+	long.Test(t)
 	client := startRedis(t)
 	p := replicas.New(t, "alpha").Start("alpha", "redis://"+client.Options().Addr)
 

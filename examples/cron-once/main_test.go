@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
 
 // TestOneReport: one of three replicas writes the report at each fire time, also after it was killed.
 func TestOneReport(t *testing.T) {
+	long.Test(t)
 	c := replicas.Loopback(t)
 	var all []*replicas.Process
 	for _, name := range []string{"alpha", "bravo", "charlie"} {

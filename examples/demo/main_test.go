@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/examples/internal/replicas"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 func TestMain(m *testing.M) {
@@ -53,6 +54,7 @@ func runIn(t *testing.T, ctx context.Context, steps []step) (string, error) {
 }
 
 func TestDemo(t *testing.T) {
+	long.Test(t)
 	out, err := runIn(t, t.Context(), steps)
 	if err != nil {
 		t.Fatal(err)

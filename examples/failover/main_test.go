@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 // TestFailover: when the master is killed or terminated, the next replica becomes the master. A
 // replica that restarts is the last in the order.
 func TestFailover(t *testing.T) {
+	long.Test(t)
 	c := replicas.Loopback(t)
 	running := make(map[string]*replicas.Process)
 	for _, name := range []string{"alpha", "bravo", "charlie"} {

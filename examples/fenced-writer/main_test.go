@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
@@ -17,6 +18,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 // TestStoppedWriterIsRefused: a stopped writer loses the lock, and the store refuses what it
 // writes when it resumes.
 func TestStoppedWriterIsRefused(t *testing.T) {
+	long.Test(t)
 	c := replicas.Loopback(t)
 	at := fmt.Sprintf("127.0.0.1:%d", replicas.FreePort(t))
 	store := c.Run("the store", "-serve", at)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
@@ -13,6 +14,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 // TestThreeOfFive: three of five replicas work. When one of them is killed or terminated, a waiting
 // replica takes over and the others continue.
 func TestThreeOfFive(t *testing.T) {
+	long.Test(t)
 	names := []string{"alpha", "bravo", "charlie", "delta", "echo"}
 	c := replicas.New(t, names...)
 	var running []*replicas.Process

@@ -18,6 +18,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -41,6 +42,7 @@ func startSentinel(t *testing.T, primaryPort int, lines ...string) *server {
 // TestSentinelFailover: a delayed request survives the death of the primary, and the gateway serves
 // the new one. The first Sentinel in the URL is down, and the servers need another user than the Sentinels.
 func TestSentinelFailover(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	user := strings.Fields("--repl-diskless-sync-delay 0 --user kith on >data ~* &* +@all")
 	primary := startRedis(t, user...)

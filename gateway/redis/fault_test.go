@@ -21,11 +21,13 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
 
 func TestRedisFaults(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	var log logged
 	g, _ := startGateway(t, startNode(t), Options{URL: s.url(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -115,6 +117,7 @@ func TestOutOfMemory(t *testing.T) {
 
 // TestBadKeys: keys of requests may be missing or have another type, and the queue may contain anything.
 func TestBadKeys(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	ctx := t.Context()
 	s.RPush(ctx, queue, "", "x y", "-1", strings.Repeat("9", 30), strings.Repeat("x", 1<<20))
@@ -135,6 +138,7 @@ func TestBadKeys(t *testing.T) {
 
 // TestLostData: if Redis loses its data, numbers are used again. A client does not get the reply to an earlier request of its number.
 func TestLostData(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	g, _ := startGateway(t, startNode(t), Options{URL: s.url()})
 	s.push(clientNames, `{"func":"text"}`)
@@ -210,6 +214,7 @@ func (p *proxy) cut(forever bool) {
 
 // TestBrokenConnections: commands that Redis runs late, for connections that have ended, take no requests.
 func TestBrokenConnections(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	p := startProxy(t, s)
 	g, _ := startGateway(t, startNode(t), Options{URL: "redis://" + p.Addr().String() + "/1"})
@@ -226,6 +231,7 @@ func TestBrokenConnections(t *testing.T) {
 
 // TestPowerLoss: of the requests that are made after a gateway has lost its network, at most one is lost.
 func TestPowerLoss(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	p, node := startProxy(t, s), startNode(t)
 	g, _ := startGateway(t, node, Options{URL: "redis://" + p.Addr().String() + "/1"})
@@ -304,6 +310,7 @@ func startProcess(t *testing.T, s *server) *exec.Cmd {
 
 // TestKilledGateways kills gateways at random. Each request gets a reply, and each function runs at most once.
 func TestKilledGateways(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	processes := []*exec.Cmd{startProcess(t, s), startProcess(t, s), startProcess(t, s)}
 	var clients sync.WaitGroup

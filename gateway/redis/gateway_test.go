@@ -21,6 +21,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
@@ -29,6 +30,7 @@ import (
 )
 
 func TestRequests(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	startGateway(t, startNode(t), Options{URL: s.url(), Timeout: 300 * time.Millisecond})
 	for _, tc := range []struct{ name, request, want string }{
@@ -109,6 +111,7 @@ func TestClientBytes(t *testing.T) {
 
 // TestPythonClients runs the client of the example, and with it what Cerbas's own test does.
 func TestPythonClients(t *testing.T) {
+	long.Test(t)
 	python := ""
 	for _, candidate := range []string{"python3", "/usr/bin/python3"} {
 		if exec.Command(candidate, "-c", "import redis").Run() == nil {
@@ -255,6 +258,7 @@ func TestDrain(t *testing.T) {
 
 // TestRestarts: gateways that stop and start fail no call.
 func TestRestarts(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	node := startNode(t)
 	var clients sync.WaitGroup
@@ -298,6 +302,7 @@ func TestNodeEnds(t *testing.T) {
 
 // TestAccessLists: the users that docs/functions.md defines have sufficient rights.
 func TestAccessLists(t *testing.T) {
+	long.Test(t)
 	s := startRedis(t)
 	text, err := os.ReadFile("../../docs/functions.md")
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
@@ -41,6 +42,7 @@ func awaitProblem(t *testing.T, g *Gateway, text string) {
 
 // TestRefusedReplies: the status shows that Redis refuses a reply, which arrives once it is allowed.
 func TestRefusedReplies(t *testing.T) {
+	long.Test(t)
 	for _, tc := range []struct{ name, rules string }{
 		{"no channels", "resetchannels"},
 		{"no MessagePack channels", "resetchannels &CERBAS-RESPONSE-*"},
@@ -92,6 +94,7 @@ func TestRefusedListReply(t *testing.T) {
 
 // TestUnreceivedReplies: lost replies and unseen rejections are problems; unwanted results are not.
 func TestUnreceivedReplies(t *testing.T) {
+	long.Test(t)
 	for _, tc := range []struct{ name, request, want string }{
 		{"result", `{"func":"text"}`, ""},
 		{"error of the function", `{"func":"fail"}`, ""},
@@ -139,6 +142,7 @@ func TestForgottenRequestIsReported(t *testing.T) {
 }
 
 func TestEvictionPolicy(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := startRedis(t, "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
 	g, _ := startGateway(t, startNode(t), Options{URL: s.url()})
@@ -172,6 +176,7 @@ func TestNoPermissionForInfo(t *testing.T) {
 
 // TestShortDelay: no command waits without a limit, as Redis 6.2 does for a limit of a millisecond.
 func TestShortDelay(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := startRedis(t)
 	g, _ := startGateway(t, startNode(t), Options{URL: s.url()})

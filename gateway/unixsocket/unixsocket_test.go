@@ -21,6 +21,7 @@ import (
 	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
@@ -344,6 +345,7 @@ func TestHTTP(t *testing.T) {
 
 // A hook that does not answer delays neither other requests nor, beyond a limit, the end of the gateway.
 func TestSilentHook(t *testing.T) {
+	long.Test(t)
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	m := startMachine(t, node)
 	m.offer(t, "T/60-simple.sock", `1`, "")

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // mayExposeInternals lists the exported names that exist so that packages of kith can call each
@@ -32,6 +34,7 @@ var mayExposeInternals = []string{
 // TestPublicTypes checks that users can read about everything that they can reach: no exported name
 // leads to a type of an internal package, and every field has a comment.
 func TestPublicTypes(t *testing.T) {
+	long.Test(t)
 	w := &apiWalker{t: t, documented: documentedFields(t), seen: make(map[*types.Named]bool)}
 
 	for _, p := range publicPackages(t) {

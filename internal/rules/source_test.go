@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 const root = "../.."
@@ -56,6 +58,7 @@ func allFiles(t *testing.T, visit func(path string, fset *token.FileSet, file *a
 
 // TestDocComments: packages and all exported names have doc comments.
 func TestDocComments(t *testing.T) {
+	long.Test(t)
 	documented := map[string]bool{}
 	libraryFiles(t, func(path string, fset *token.FileSet, file *ast.File) {
 		dir := filepath.Dir(path)
@@ -129,6 +132,7 @@ var environment = map[string]bool{
 // TestNoEnvironmentOrExit: the library reads only documented environment variables, prints nothing
 // and never ends the process.
 func TestNoEnvironmentOrExit(t *testing.T) {
+	long.Test(t)
 	libraryFiles(t, func(path string, fset *token.FileSet, file *ast.File) {
 		if strings.HasPrefix(path, supervise+"/") {
 			return
@@ -160,6 +164,7 @@ func TestNoEnvironmentOrExit(t *testing.T) {
 
 // TestOnlyBubbleUsesSynctest: tests in virtual time must avoid a crash of the race detector.
 func TestOnlyBubbleUsesSynctest(t *testing.T) {
+	long.Test(t)
 	allFiles(t, func(path string, fset *token.FileSet, file *ast.File) {
 		if strings.HasPrefix(path, "internal/testutil/bubble/") {
 			return

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 const period = 5 * time.Second
@@ -17,6 +18,7 @@ const period = 5 * time.Second
 // TestManyHosts: every five seconds each of 100 hosts sends a packet to two others, and each fifth
 // host uses a stream to its neighbour.
 func TestManyHosts(t *testing.T) {
+	long.Test(t)
 	const hosts = 100
 	duration := time.Hour
 	if testing.Short() {

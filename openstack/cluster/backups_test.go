@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/openstack"
@@ -159,6 +160,7 @@ func TestFailedBackup(t *testing.T) {
 // TestScheduledBackups: three nodes have the same schedule, and make one backup at each time. A new cluster begins with
 // the latest.
 func TestScheduledBackups(t *testing.T) {
+	long.Test(t)
 	client, container := container(t)
 	backups := cluster.Backups{Client: client, Container: container, Cluster: "shop", Keep: 100}
 	c := kithtest.Start(t, 3, kithtest.Options{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/openstack/cluster"
@@ -71,6 +72,7 @@ func (s *service) check(t *testing.T) {
 // TestFloatingIPFollowsLeader: each leader has the address before it serves. The nodes lead in another order than they
 // have joined.
 func TestFloatingIPFollowsLeader(t *testing.T) {
+	long.Test(t)
 	cloud := newCloud()
 	cloud.Intercept = func(http.ResponseWriter, *http.Request) bool {
 		time.Sleep(20 * time.Millisecond) // as slow as a real one

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/openstack/cluster"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 	"github.com/kith-go/kith/peers"
@@ -211,6 +212,7 @@ func TestFollowConfirmsAbsence(t *testing.T) {
 // TestClusterFollowsServers: nodes form a cluster from the servers. One that is created joins, one that is deleted is
 // removed. A node without the metadata joins with the servers as contacts.
 func TestClusterFollowsServers(t *testing.T) {
+	long.Test(t)
 	cloud := newCompute()
 	var all []server
 	network := cloudtest.Loopback(t)

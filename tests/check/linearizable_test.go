@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // TestSearchIsSmall checks that histories of the size that tests record are far from the limit.
@@ -59,6 +61,7 @@ func TestPartition(t *testing.T) {
 
 // TestSearchLimit checks that a search that is given up is a failure.
 func TestSearchLimit(t *testing.T) {
+	long.Test(t)
 	w := writer{NewRecorder()}
 	for i := range 24 {
 		w.Call(i, set("a", fmt.Sprint(i)))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"
@@ -196,6 +197,7 @@ func TestCloseAndLeave(t *testing.T) {
 
 // Close returns at any moment of a change of the peers list.
 func TestCloseDuringPeersChange(t *testing.T) {
+	long.Test(t)
 	for i := range 10 {
 		kithtest.Virtual(t, 3, kithtest.Options{Seed: uint64(i)}, func(t *testing.T, c *kithtest.Cluster) {
 			time.Sleep(time.Duration(i) * 7 * time.Millisecond)
@@ -213,6 +215,7 @@ func TestCloseDuringPeersChange(t *testing.T) {
 
 // A leader transfers its leadership before it leaves.
 func TestLeaveTransfersLeadership(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		old := awaitLeader(t, c)
@@ -283,6 +286,7 @@ func TestLeaveFinishesRequests(t *testing.T) {
 
 // Writes through a node that leaves fail only as not done.
 func TestLeaveUnderLoad(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Seed: 2, Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 3 {
 			awaitReady(t, c)
@@ -316,6 +320,7 @@ func TestLeaveUnderLoad(t *testing.T) {
 
 // A node that leaves does not acquire a lock again that it has just released.
 func TestLeavingNodeDoesNotReacquireLock(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		leaving, other := c.Node("bravo"), c.Node("charlie")
@@ -364,6 +369,7 @@ func TestLeaveWhilePeersMissing(t *testing.T) {
 // Peers see a node that leaves while it is still joining as left. In rare cases gossip between the others arrives
 // late, and they see it as failed.
 func TestLeaveWhileJoining(t *testing.T) {
+	long.Test(t)
 	failed := 0
 	for seed := range uint64(60) {
 		opts := kithtest.Options{Seed: seed, Conditions: memnet.Conditions{Delay: 10 * time.Millisecond, Jitter: 40 * time.Millisecond}}

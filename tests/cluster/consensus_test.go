@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 func TestReadsSeeWritesOfOtherNodes(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		checkCluster(t, c)
 		for _, n := range c.Nodes() {
@@ -64,6 +66,7 @@ func TestTwoPeers(t *testing.T) {
 
 // Of nine nodes five are voters and four learners, and all of them read and write.
 func TestLearners(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 9, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		voters := 0
@@ -89,6 +92,7 @@ func TestLearners(t *testing.T) {
 
 // After a leader's crash writes go on in a fraction of the election timeout, and no acknowledged write is lost (S15).
 func TestLeaderKilled(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		for round := range 5 {
@@ -113,6 +117,7 @@ func TestLeaderKilled(t *testing.T) {
 
 // Acknowledged writes survive a power loss on all nodes at once.
 func TestPowerLossOnAllNodes(t *testing.T) {
+	long.Test(t)
 	for seed := range uint64(5) {
 		kithtest.Virtual(t, 3, kithtest.Options{Seed: seed}, func(t *testing.T, c *kithtest.Cluster) {
 			awaitReady(t, c)
@@ -176,6 +181,7 @@ func TestWithoutQuorum(t *testing.T) {
 
 // A leader that is cut off returns no stale reads while the others elect a successor and write.
 func TestNoStaleReadsFromDeposedLeader(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond, Jitter: time.Millisecond}}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		var answered atomic.Int64

@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 )
 
 // Ephemeral keys of a killed node are deleted within milliseconds, since its kernel refuses connections (S12).
 // After a leader's crash there is an election first (S15).
 func TestCrashDetectedWithinMilliseconds(t *testing.T) {
+	long.Test(t)
 	for _, tc := range []struct {
 		nodes  int
 		holder string
@@ -55,6 +57,7 @@ func TestCrashDetectedWithinMilliseconds(t *testing.T) {
 
 // A new leader detects the crash of its predecessor and of another node that died at the same moment (S12, S15).
 func TestLeaderAndAnotherNodeKilled(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 5, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 5 {
 			awaitReady(t, c)
@@ -84,6 +87,7 @@ func TestLeaderAndAnotherNodeKilled(t *testing.T) {
 // Forged refusals that fewer than the leader and a majority see do not end a session (S12). With
 // Config.NoCrashDetection none do.
 func TestForgedRefusals(t *testing.T) {
+	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
 	for name, tc := range map[string]struct {
 		leader    bool

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -122,6 +123,7 @@ func TestKeyRequiredAcrossMachines(t *testing.T) {
 // A node with the wrong key does not take part in bootstrap, does not disturb the cluster later, and all
 // nodes report the cause.
 func TestWrongKey(t *testing.T) {
+	long.Test(t)
 	wrong := true
 	opts := kithtest.Options{Configure: func(name string, cfg *kith.Config) {
 		if name == "charlie" && wrong {
@@ -157,6 +159,7 @@ func TestWrongKey(t *testing.T) {
 // The key of a running cluster changes in three steps, in each of which the nodes restart one after another. They always reach each other:
 // consensus, gossip and messages.
 func TestKeyRotation(t *testing.T) {
+	long.Test(t)
 	keys := make(map[string]string)
 	c := kithtest.Start(t, 3, kithtest.Options{Configure: func(name string, cfg *kith.Config) { cfg.Key = cmp.Or(keys[name], cfg.Key) }})
 	key, err := clusterkey.Parse(c.Key())
@@ -213,6 +216,7 @@ func TestKeyUnchangedByPeersEdit(t *testing.T) {
 // With a key, names and tags cross the network encrypted; without one they are readable, which shows that
 // the test would notice. The key is never logged.
 func TestTrafficEncrypted(t *testing.T) {
+	long.Test(t)
 	for what, keyed := range map[string]bool{"key": true, "no key": false} {
 		t.Run(what, func(t *testing.T) {
 			var wire, logged syncBuffer

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
@@ -32,6 +33,7 @@ func fillDisk(d *memdisk.Disk) (free func()) {
 
 // A node with a full disk waits and reports that, while the others go on. It catches up when there is space.
 func TestDiskFull(t *testing.T) {
+	long.Test(t)
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
@@ -141,6 +143,7 @@ func TestElectionAfterFullDisks(t *testing.T) {
 // A node that runs out of space or file descriptors reports what it waits for and recovers by itself, also while it
 // starts.
 func TestRecoversFromShortages(t *testing.T) {
+	long.Test(t)
 	for _, no := range []syscall.Errno{syscall.EMFILE, syscall.ENOSPC} {
 		t.Run(no.Error(), func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{SnapshotBytes: 1 << 20}, func(t *testing.T, c *kithtest.Cluster) {
@@ -214,6 +217,7 @@ func TestRecoversFromShortages(t *testing.T) {
 // A node whose fsync fails leaves consensus and returns as a new member. The others go on, and lose nothing in a power
 // loss (S3, S4).
 func TestFsyncFails(t *testing.T) {
+	long.Test(t)
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
@@ -254,6 +258,7 @@ func TestFsyncFails(t *testing.T) {
 
 // A disk that becomes read-only keeps the node out of consensus. When that is repaired, the node returns by itself.
 func TestReadOnlyDisk(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		var repaired atomic.Bool

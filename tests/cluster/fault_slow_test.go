@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -32,6 +33,7 @@ func term(n *kith.Node) uint64 { return n.Status().Consensus.Term }
 
 // On slow networks and disks reads, sessions and elections work, and take longer in proportion.
 func TestNoTimeoutsOnSlowCluster(t *testing.T) {
+	long.Test(t)
 	for _, slow := range []struct{ roundTrip, sync time.Duration }{
 		{300 * time.Millisecond, 0},
 		{0, 500 * time.Millisecond},
@@ -92,6 +94,7 @@ func TestNoTimeoutsOnSlowCluster(t *testing.T) {
 
 // After three slow seconds a loaded cluster returns to its former throughput.
 func TestThroughputRecoversAfterSlowness(t *testing.T) {
+	long.Test(t)
 	good := memnet.Conditions{Delay: 20 * time.Millisecond, Bandwidth: 1 << 20}
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: good}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
@@ -131,6 +134,7 @@ func TestThroughputRecoversAfterSlowness(t *testing.T) {
 // Values that saturate the link end neither leadership nor sessions. Sizes and bandwidth are an eighth of 1 MiB
 // and 100 Mbit/s.
 func TestSaturatedLink(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond, Bandwidth: 12_500_000 / 8}}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		lost := holdLocks(t, c)

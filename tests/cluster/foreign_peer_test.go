@@ -21,12 +21,14 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
 )
 
 // Two clusters whose peers lists are merged by mistake stay separate, keep their state and report each other.
 func TestTwoClustersStayApart(t *testing.T) {
+	long.Test(t)
 	first, second := []string{"alpha"}, []string{"bravo", "charlie", "delta"}
 	apart := func(name string, cfg *kith.Config) {
 		own := second

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
@@ -15,6 +16,7 @@ import (
 // A cluster grows from one node to three and five, and shrinks to other three, by edits of the peers list on one node, while a client
 // writes. No write fails, and nothing is lost.
 func TestGrowAndShrink(t *testing.T) {
+	long.Test(t)
 	opts := kithtest.Options{
 		Conditions: memnet.Conditions{Delay: time.Millisecond}, Absent: kithtest.Names(5)[1:],
 		Configure: func(name string, cfg *kith.Config) {
@@ -102,6 +104,7 @@ func TestLeaderRemoved(t *testing.T) {
 
 // A learner gets the vote of a voter that has been silent for ReplaceAfter, and the voter returns as a learner.
 func TestSilentVoterReplaced(t *testing.T) {
+	long.Test(t)
 	opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) { cfg.ReplaceAfter = time.Minute }}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
@@ -124,6 +127,7 @@ func TestSilentVoterReplaced(t *testing.T) {
 // The leader's status says that a change of the voters is under way for as long as other members may already have it, even if the
 // peers list has changed back. An operator must not replace a disk during such a change.
 func TestChangeUnderWayIsShown(t *testing.T) {
+	long.Test(t)
 	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)

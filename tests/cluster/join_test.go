@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
@@ -31,6 +32,7 @@ func joining(t *testing.T, via func() string) kithtest.Options {
 
 // A cluster grows from one node to three and five by nodes that join, and shrinks to other three, while a client writes.
 func TestJoin(t *testing.T) {
+	long.Test(t)
 	via := "alpha:8318"
 	kithtest.Virtual(t, 5, joining(t, func() string { return via }), func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
@@ -85,6 +87,7 @@ func TestJoin(t *testing.T) {
 
 // Peers that are gone for longer than Config.ForgetAfter leave the list, unless they vote.
 func TestForgetAfter(t *testing.T) {
+	long.Test(t)
 	opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) { cfg.ForgetAfter = time.Minute }}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)

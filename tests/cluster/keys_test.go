@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 )
 
 // Invalid requests fail on every node, name the limit and change nothing.
 func TestBadRequests(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		many := kv.Txn()
@@ -117,6 +119,7 @@ func TestKeyQuotaReached(t *testing.T) {
 
 // A watch from a revision that is compacted, or not reached yet, starts with a resync and the whole state.
 func TestCompactedRevision(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		alpha := c.Node("alpha")
@@ -177,6 +180,7 @@ func TestCompactedRevision(t *testing.T) {
 
 // Keys with a TTL expire by the cluster's clock, which advances only while there is a leader (S17).
 func TestKeysExpire(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		alpha := c.Node("alpha")
@@ -213,6 +217,7 @@ func TestKeysExpire(t *testing.T) {
 
 // Changes of leader do not delay the expiry of a key (S17).
 func TestTTLAcrossLeaders(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		const ttl = 2 * time.Minute

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
 )
@@ -66,6 +67,7 @@ func raceDelays(yield func(time.Duration) bool) {
 
 // A leader's crash at any moment of Acquire or Release delays these, and they succeed.
 func TestLeaderKilledDuringAcquireAndRelease(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 5, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		var last uint64
 		for d := range raceDelays {
@@ -123,6 +125,7 @@ func TestLeaderKilledDuringAcquireAndRelease(t *testing.T) {
 
 // Release during the expiry of the session succeeds or reports the loss. In both cases the next waiters get the lock.
 func TestReleaseRacesSessionExpiry(t *testing.T) {
+	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		outcomes := make(map[string]int)
@@ -163,6 +166,7 @@ func TestReleaseRacesSessionExpiry(t *testing.T) {
 
 // A waiter that is cancelled around its grant either has the lock or has left the queue, and the next one gets it.
 func TestAcquireCancelledAtGrant(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		nodes := c.Nodes()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
@@ -19,6 +20,7 @@ import (
 // The next waiter gets a lock within milliseconds when the holder's node leaves or crashes, after an election if
 // that node led (S12, S15). Without crash detection a crash takes the TTL.
 func TestLockHandover(t *testing.T) {
+	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
 	for _, tc := range []struct {
 		holder, end string
@@ -132,6 +134,7 @@ func handOver(t *testing.T, from, to *kith.Node, fault func()) (took time.Durati
 // A silent node keeps its lock until its TTL has passed. Its context ends before that, and its writes with IfHeld
 // fail afterwards (S11).
 func TestSilentNodeKeepsLockUntilTTL(t *testing.T) {
+	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
 	for name, fault := range map[string]func(c *kithtest.Cluster, holder string, others []*kith.Node){
 		"paused":  func(c *kithtest.Cluster, holder string, _ []*kith.Node) { c.Pause(holder) },
@@ -243,6 +246,7 @@ func TestRevokeSilentHolder(t *testing.T) {
 // The session of a node that is cut off together with the leader ends before others get its lock, at any moment
 // between two renewals.
 func TestHolderConnectedToDeposedLeader(t *testing.T) {
+	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
 	kithtest.Virtual(t, 5, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 8 {
@@ -269,6 +273,7 @@ func TestHolderConnectedToDeposedLeader(t *testing.T) {
 // Thousands of waiters on all nodes get a lock in the order of their tokens, and those that are cancelled leave the
 // queue.
 func TestManyWaiters(t *testing.T) {
+	long.Test(t)
 	const each, kept = 3400, 100 // on each of three nodes
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -122,6 +123,7 @@ func TestRestartFasterThanGossip(t *testing.T) {
 }
 
 func TestAllNodesRestart(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 5, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		c.AwaitAlive()
 		names := kithtest.Names(5)
@@ -138,6 +140,7 @@ func TestAllNodesRestart(t *testing.T) {
 
 // A partition heals by itself, even after gossip has forgotten the other side.
 func TestLongPartitionHeals(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		c.AwaitAlive()
 		c.Partition([]string{"alpha"})
@@ -156,6 +159,7 @@ func TestLongPartitionHeals(t *testing.T) {
 
 // Two nodes that cannot reach each other, but all others, report each other as unreachable and stay alive.
 func TestPeerUnreachableFromOneNode(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 5, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		c.AwaitAlive()
 		c.CutBoth("alpha", "bravo")
@@ -190,6 +194,7 @@ func TestPeerUnreachableFromOneNode(t *testing.T) {
 
 // A killed node comes back at once with the same name and another address.
 func TestNameMovesToAnotherAddress(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 4, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		c.AwaitAlive()
 		c.Kill("bravo")
@@ -239,6 +244,7 @@ func TestDuplicateNameAtStart(t *testing.T) {
 
 // Two nodes with one name start on two sides of a partition. When it heals, the later one stops.
 func TestDuplicateNameAcrossPartition(t *testing.T) {
+	long.Test(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			kithtest.Virtual(t, 4, kithtest.Options{Seed: seed}, func(t *testing.T, c *kithtest.Cluster) {
@@ -280,6 +286,7 @@ func TestDuplicateNameAcrossPartition(t *testing.T) {
 
 // Nodes of another cluster, with another key or without a key are refused, and both sides report the cause.
 func TestForeignNodesRefused(t *testing.T) {
+	long.Test(t)
 	for name, tc := range map[string]struct {
 		edit func(cfg *kith.Config)
 		want string

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/peers"
@@ -54,6 +55,7 @@ func grownCluster(t *testing.T, first int, configure func(string, *kith.Config),
 
 // Machines that are rebuilt with their original list, which has no other member, return to their cluster.
 func TestFirstNodesRebuilt(t *testing.T) {
+	long.Test(t)
 	for _, first := range []int{1, 2} {
 		t.Run(fmt.Sprint(first), func(t *testing.T) {
 			grownCluster(t, first, nil, func(t *testing.T, c *kithtest.Cluster) {
@@ -73,6 +75,7 @@ func TestFirstNodesRebuilt(t *testing.T) {
 
 // The same holds for all three first voters, after others have taken their place.
 func TestReplacedNodesReturnEmpty(t *testing.T) {
+	long.Test(t)
 	withJoiners(t, 3, 6, nil, func(t *testing.T, c *kithtest.Cluster) {
 		mustSet(t, c.Node("alpha"), "owner", "shop")
 		startReady(t, c, "delta", "echo", "foxtrot")
@@ -91,6 +94,7 @@ func TestReplacedNodesReturnEmpty(t *testing.T) {
 
 // A peer that is listed and no member, as all others are after kith recover, is found in time, too.
 func TestListedNodeIsDialled(t *testing.T) {
+	long.Test(t)
 	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
 		must(t, alpha.Retire(t.Context()))
@@ -110,6 +114,7 @@ func TestListedNodeIsDialled(t *testing.T) {
 
 // A node that the cluster has forgotten finds it at the address to join, although it has a list.
 func TestJoinWinsOverList(t *testing.T) {
+	long.Test(t)
 	join := ""
 	configure := func(name string, cfg *kith.Config) {
 		if name == "alpha" {
@@ -131,6 +136,7 @@ func TestJoinWinsOverList(t *testing.T) {
 
 // A node that has joined starts again without Join.
 func TestRestartWithoutJoin(t *testing.T) {
+	long.Test(t)
 	first := true
 	configure := func(_ string, cfg *kith.Config) {
 		if !first {
@@ -147,6 +153,7 @@ func TestRestartWithoutJoin(t *testing.T) {
 
 // A node that was cut off, and has formed a cluster alone, halts when the older one reaches it.
 func TestLoneClusterYields(t *testing.T) {
+	long.Test(t)
 	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
 		older := c.Node("bravo").Status().Consensus.ClusterID
 		rebuild(c, "alpha")
@@ -191,6 +198,7 @@ func TestOlderLoneClusterStays(t *testing.T) {
 }
 
 func TestNoBootstrap(t *testing.T) {
+	long.Test(t)
 	exists := false
 	configure := func(_ string, cfg *kith.Config) { cfg.NoBootstrap = exists }
 	grownCluster(t, 1, configure, func(t *testing.T, c *kithtest.Cluster) {
@@ -254,6 +262,7 @@ func TestSeenClusterIsRemembered(t *testing.T) {
 
 // A damaged node finds the members although all peers of its own list are gone, and they cannot dial it.
 func TestDamagedNodeWithOutdatedList(t *testing.T) {
+	long.Test(t)
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
 			withJoiners(t, 3, 5, nil, func(t *testing.T, c *kithtest.Cluster) {
@@ -300,6 +309,7 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 
 // A node that is the only peer under a new name continues with the state that it had.
 func TestRenamedAloneKeepsState(t *testing.T) {
+	long.Test(t)
 	isolatedEnv(t)
 	t.Setenv("STATE_DIRECTORY", t.TempDir())
 	list, key := loopbackPeers(t, "alpha", "bravo"), kith.NewKey()
@@ -324,6 +334,7 @@ func TestRenamedAloneKeepsState(t *testing.T) {
 
 // A node of a former cluster that still dials its members does not keep them out of the new one.
 func TestLeftoverOfFormerCluster(t *testing.T) {
+	long.Test(t)
 	names := []string{"alpha", "bravo", "charlie"}
 	configure := func(name string, cfg *kith.Config) {
 		if name != "charlie" {

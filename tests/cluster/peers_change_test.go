@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -22,6 +23,7 @@ import (
 
 // Running nodes follow edits of their peers file.
 func TestPeersFileEdited(t *testing.T) {
+	long.Test(t)
 	dir := isolatedEnv(t)
 	path := filepath.Join(dir, "peers.json")
 	list := loopbackPeers(t, "alpha", "bravo", "charlie")
@@ -200,6 +202,7 @@ func TestSyncFromURL(t *testing.T) {
 // A change of all ports takes effect when nodes restart, one by one. Until then they find each other at their
 // old addresses, also after a long partition.
 func TestPeersChangeAppliedAtRestart(t *testing.T) {
+	long.Test(t)
 	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 		checkCluster(t, c)
@@ -284,6 +287,7 @@ func TestPeerNotListed(t *testing.T) {
 
 // All nodes restart with other addresses, and still form the same cluster.
 func TestAllAddressesChange(t *testing.T) {
+	long.Test(t)
 	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
 	kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
@@ -311,6 +315,7 @@ func TestAllAddressesChange(t *testing.T) {
 // Names, PIDs and addresses all change between two runs, some names to those of other nodes, and each state
 // directory still belongs to the same Raft member.
 func TestAllPeersRenamed(t *testing.T) {
+	long.Test(t)
 	isolatedEnv(t)
 	dir := t.TempDir()
 	own := func(i int, cfg *kith.Config) { cfg.Dir = filepath.Join(dir, string(rune('a'+i))) }
@@ -376,6 +381,7 @@ func TestAllPeersRenamed(t *testing.T) {
 // Peers are renamed in the file and restarted one by one. Each finds its state directory, and the cluster
 // works all the time.
 func TestRollingRename(t *testing.T) {
+	long.Test(t)
 	path := filepath.Join(isolatedEnv(t), "peers.json")
 	list := loopbackPeers(t, "alpha", "bravo", "charlie")
 	writePeers(t, list, path)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 )
@@ -53,6 +54,7 @@ func TestEditAppliesAtStart(t *testing.T) {
 
 // A node is killed before it learns that its edit has applied, and the edit is undone meanwhile.
 func TestUndoneEditIsNotReplayed(t *testing.T) {
+	long.Test(t)
 	for _, snapshot := range []bool{false, true} {
 		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
 			withOwnList(t, func(t *testing.T, c *kithtest.Cluster, own *[]string) {
@@ -86,6 +88,7 @@ func TestUndoneEditIsNotReplayed(t *testing.T) {
 // A stopped node gets the same edit as another one, and starts after it was undone. It reports the
 // edit, and applies it if it is repeated.
 func TestUndoneEditOfAnotherNode(t *testing.T) {
+	long.Test(t)
 	t.Run("from the log", func(t *testing.T) { testUndoneEditOfAnotherNode(t, false) })
 	t.Run("from a snapshot", func(t *testing.T) { testUndoneEditOfAnotherNode(t, true) })
 }
@@ -121,6 +124,7 @@ func isHealthy(n *kith.Node) func() bool { return func() bool { return n.Status(
 
 // The list of another cluster changes nothing, and neither does its correction.
 func TestForeignList(t *testing.T) {
+	long.Test(t)
 	for name, first := range map[string]string{"no name in common": "other", "one name in common": "alpha"} {
 		t.Run(name, func(t *testing.T) {
 			withJoiners(t, 3, 3, nil, func(t *testing.T, c *kithtest.Cluster) {
@@ -187,6 +191,7 @@ func TestForeignListAtStart(t *testing.T) {
 
 // The first node, whose list has no other member, changes its port.
 func TestMoveWithOutdatedList(t *testing.T) {
+	long.Test(t)
 	var port uint16
 	configure := func(name string, cfg *kith.Config) {
 		if name == "alpha" && port != 0 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"
@@ -28,6 +29,7 @@ var (
 // TestRandomFaults runs clients that write, read and hold locks, while nodes are killed, lose power, are paused and
 // partitioned, lose their disks, leave the peers list for a while and have wrong clocks, and checks the results. make soak runs thousands of seeds.
 func TestRandomFaults(t *testing.T) {
+	long.Test(t)
 	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomFaults(t, seed) })
 	}

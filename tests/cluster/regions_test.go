@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -44,6 +45,7 @@ func (r regions) callNearest(from, subject string, calls, region int) (answered 
 
 // TestThreeRegions: coordinates estimate round trips, and Nearest keeps calls in their region.
 func TestThreeRegions(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 9, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		r := regions{Cluster: c, t: t, names: kithtest.Names(9)}
 		var callers []string

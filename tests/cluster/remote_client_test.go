@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 )
 
 // A remote client that renews its session at random nodes keeps it while these fail. No node sees the session end
 // before the client does (S11), and a crash of the node that opened it does not end it (S12).
 func TestRemoteClientDuringRandomFaults(t *testing.T) {
+	long.Test(t)
 	const ttl = 3 * time.Second
 	renewed, opened := 0, 0 // in all seeds
 	for seed := range uint64(4) {

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kv"
@@ -91,6 +92,7 @@ func writeUntilSnapshot(t *testing.T, n *kith.Node) {
 
 // A leader whose snapshot is damaged or missing writes another one for a member that needs it.
 func TestUnreadableSnapshotOnLeader(t *testing.T) {
+	long.Test(t)
 	for name, damage := range map[string]func(files disk.FS, path string) error{
 		"removed":   func(files disk.FS, path string) error { return files.Remove(path) },
 		"truncated": func(files disk.FS, path string) error { return disk.WriteFile(files, path, nil) },
@@ -128,6 +130,7 @@ func TestUnreadableSnapshotOnLeader(t *testing.T) {
 // A voter's disk returns to an earlier copy, and a majority continues without an acknowledged write.
 // The node that has the write halts, says why, and stays so after a restart.
 func TestRolledBackDisk(t *testing.T) {
+	long.Test(t)
 	for _, test := range []struct {
 		name          string
 		election      bool // between the copy and the write, so that there are two leaders of one term
@@ -196,6 +199,7 @@ func TestRolledBackDisk(t *testing.T) {
 // While a node returns as a new member, its local reads never go back, and its watches, leaderships
 // and handlers continue.
 func TestWorkContinuesAfterReturn(t *testing.T) {
+	long.Test(t)
 	for name, interrupt := range map[string]func(*testing.T, *kithtest.Cluster){
 		"failed fsync": func(t *testing.T, c *kithtest.Cluster) { failNextSync(t, c, "delta") },
 		"removed and listed again": func(t *testing.T, c *kithtest.Cluster) {
@@ -307,6 +311,7 @@ func TestFeatureRaisedEarly(t *testing.T) {
 
 // Close, or a second Leave, may come at any moment of Leave.
 func TestCloseDuringLeave(t *testing.T) {
+	long.Test(t)
 	for delay := time.Duration(0); delay < 1500*time.Millisecond; delay += 250 * time.Millisecond {
 		withJoiners(t, 3, 3, nil, func(t *testing.T, c *kithtest.Cluster) {
 			c.AwaitAlive()

@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/peers"
@@ -79,6 +80,7 @@ func whileServing(t *testing.T, on *kith.Node, fn func()) {
 
 // A voter that was killed and has lost its disk is a voter again without a person, while the others serve (S3).
 func TestWipedVoterReturns(t *testing.T) {
+	long.Test(t)
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
@@ -102,6 +104,7 @@ func TestWipedVoterReturns(t *testing.T) {
 
 // Snapshots that failed while the leader's disk was full do not delay the return of a node long after that.
 func TestWipedVoterReturnsAfterFullDisk(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan, SnapshotBytes: 64 << 10}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		leader := nodeByRole(t, c, "leader")
@@ -135,6 +138,7 @@ func TestWipedVoterReturnsAfterFullDisk(t *testing.T) {
 // All nodes lose power while the cluster shrinks to one voter. Nodes that have lost their votes cannot be candidates, and their logs
 // may be longer: so the last voter must remember the new configuration.
 func TestPowerLossWhileShrinking(t *testing.T) {
+	long.Test(t)
 	for i := range 20 {
 		kithtest.Virtual(t, 3, kithtest.Options{Seed: uint64(i), Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 			awaitReady(t, c)
@@ -171,6 +175,7 @@ func TestPowerLossWhileShrinking(t *testing.T) {
 
 // Each voter in turn loses its disk. No Raft ID is used again.
 func TestAllDisksReplaced(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		mustSet(t, c.Node("alpha"), "k", "v")
@@ -188,6 +193,7 @@ func TestAllDisksReplaced(t *testing.T) {
 
 // A node whose log is damaged, or missing, returns as a new member and keeps the old state beside the new one.
 func TestDamagedLog(t *testing.T) {
+	long.Test(t)
 	for _, what := range []string{"damaged", "missing"} {
 		t.Run(what, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
@@ -292,6 +298,7 @@ func TestFormerDirectory(t *testing.T) {
 
 // A node that is removed from the agreed peers list reports ErrRemoved, also if it was away, and returns when it is listed again.
 func TestRemovedNode(t *testing.T) {
+	long.Test(t)
 	for _, away := range []bool{false, true} {
 		t.Run(map[bool]string{false: "running", true: "away"}[away], func(t *testing.T) {
 			kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 )
@@ -14,6 +15,7 @@ import (
 // The session of a node that is cut off ends there before the cluster ends it, measured from the last renewal
 // that a majority confirmed (S11). That holds for a leader, too.
 func TestSessionEndsAtHolderFirst(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 5 {
 			awaitReady(t, c)
@@ -88,6 +90,7 @@ func TestSessionWithoutConnectionToFollower(t *testing.T) {
 // A node that is paused for longer than its TTL finds its session ended and its ephemeral keys deleted, and gets
 // a new session.
 func TestPauseLongerThanSession(t *testing.T) {
+	long.Test(t)
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
@@ -160,6 +163,7 @@ func TestLostSessionEndsOnReconnect(t *testing.T) {
 // With Config.NoCrashDetection the ephemeral keys of a killed node last until its TTL has passed, or until its
 // next start. Those that it writes after that start stay.
 func TestEphemeralKeysWithoutCrashDetection(t *testing.T) {
+	long.Test(t)
 	const ttl = 10 * time.Second
 	configure := func(_ string, cfg *kith.Config) { cfg.SessionTTL, cfg.NoCrashDetection = ttl, true }
 	for _, role := range []string{"leader", "follower"} {
@@ -240,6 +244,7 @@ func TestEphemeralKeysAfterLeave(t *testing.T) {
 // With clock rates that are wrong by 1 % in either direction, a session still ends on its node first, and a
 // session that is renewed does not end.
 func TestClockRateErrors(t *testing.T) {
+	long.Test(t)
 	const ttl = 5 * time.Minute // 1 % of it is more than the safety margin
 	for name, drift := range map[string]map[string]float64{
 		"holder slow": {"alpha": -0.01, "bravo": 0.01, "charlie": 0.01},
@@ -284,6 +289,7 @@ func TestClockRateErrors(t *testing.T) {
 // Wall clocks that jump by an hour do not end sessions or extend them beyond their TTL. After a jump back the
 // crash of a node may go undetected, so that its keys last until the TTL has passed.
 func TestWallClockJumps(t *testing.T) {
+	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -22,6 +23,7 @@ import (
 
 // A node that needs older entries than the log still has receives a snapshot.
 func TestCatchUpBySnapshot(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 4, kithtest.Options{SnapshotBytes: 16 << 10}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		for _, away := range []string{"charlie", "delta"} { // a voter and a learner
@@ -50,6 +52,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 
 // A new member can begin with a snapshot that was written before it joined. The leader does not write a new one for it.
 func TestNewMemberBeginsWithOlderSnapshot(t *testing.T) {
+	long.Test(t)
 	value := strings.Repeat("x", 1000)
 	opts := kithtest.Options{SnapshotBytes: 128 << 10, Absent: []string{"delta"}}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
@@ -94,6 +97,7 @@ func TestNewMemberBeginsWithOlderSnapshot(t *testing.T) {
 
 // A node catches up with one snapshot while others write several times its size.
 func TestCatchUpWithOneSnapshot(t *testing.T) {
+	long.Test(t)
 	value := randomBytes(64 << 10)
 	opts := kithtest.Options{
 		Conditions:    memnet.Conditions{Delay: 80 * time.Millisecond}, // 1.6 MiB/s at most
@@ -146,6 +150,7 @@ func TestCatchUpWithOneSnapshot(t *testing.T) {
 
 // An interrupted snapshot leaves the receiver's state as it was, and is sent again.
 func TestSnapshotInterrupted(t *testing.T) {
+	long.Test(t)
 	type scene struct {
 		c       *kithtest.Cluster
 		sender  *kith.Node

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 )
@@ -186,6 +187,7 @@ func TestConfigIsCopied(t *testing.T) {
 }
 
 func TestPortInUse(t *testing.T) {
+	long.Test(t)
 	c := kithtest.Start(t, 1, kithtest.Options{})
 	list := c.Peers()
 	list.Peers[0].Name = "impostor"
@@ -240,6 +242,7 @@ func TestDefaultLogger(t *testing.T) {
 
 // The first call that has to wait for missing peers logs their names within a second.
 func TestWaitForPeersLogged(t *testing.T) {
+	long.Test(t)
 	var log syncBuffer
 	opts := kithtest.Options{Absent: []string{"charlie"}, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
@@ -18,6 +19,7 @@ import (
 // A second node with the same state directory fails to start, names the process that has it, and does not
 // disturb that one.
 func TestStateDirectoryInUse(t *testing.T) {
+	long.Test(t)
 	isolatedEnv(t)
 	dir := filepath.Join(t.TempDir(), "state")
 	first := startNode(t, kith.Config{Name: "alpha", Peers: loopbackPeers(t, "alpha"), Dir: dir})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
@@ -14,6 +15,7 @@ import (
 
 // Any node can transfer leadership to any voter that answers. No write fails meanwhile.
 func TestTransferLeader(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		ctx, stop := context.WithCancel(t.Context())

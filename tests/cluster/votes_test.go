@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 )
@@ -81,6 +82,7 @@ func isListed(n *kith.Node, name string) bool {
 
 // Orderly stops, one after the other, never cost the quorum, whatever the names of the nodes.
 func TestRolloutWithNewNames(t *testing.T) {
+	long.Test(t)
 	for name, steps := range map[string][]string{
 		"start first":       {"+delta", "-alpha", "+echo", "-bravo", "+foxtrot", "-charlie"},
 		"stop first":        {"-alpha", "+delta", "-bravo", "+echo", "-charlie", "+foxtrot"},
@@ -111,6 +113,7 @@ func TestRolloutWithNewNames(t *testing.T) {
 
 // Five nodes that are scaled to three tolerate a failure, and a restart of the others restores five.
 func TestScaleDownByStopping(t *testing.T) {
+	long.Test(t)
 	withJoiners(t, 3, 5, nil, func(t *testing.T, c *kithtest.Cluster) {
 		startReady(t, c, "delta", "echo")
 		awaitVotersOf(t, c, kithtest.Names(5)...)
@@ -128,6 +131,7 @@ func TestScaleDownByStopping(t *testing.T) {
 
 // Crashed voters are treated like stopped ones after ReplaceAfter, and then ForgetAfter applies.
 func TestScaleDownByKilling(t *testing.T) {
+	long.Test(t)
 	soon := func(_ string, cfg *kith.Config) { cfg.ReplaceAfter, cfg.ForgetAfter = 10*time.Second, time.Minute }
 	withJoiners(t, 5, 5, soon, func(t *testing.T, c *kithtest.Cluster) {
 		c.Kill("delta")
@@ -140,6 +144,7 @@ func TestScaleDownByKilling(t *testing.T) {
 }
 
 func TestRestartKeepsThreeVoters(t *testing.T) {
+	long.Test(t)
 	withJoiners(t, 3, 3, nil, func(t *testing.T, c *kithtest.Cluster) {
 		for _, name := range kithtest.Names(3) {
 			began := time.Now()
@@ -169,6 +174,7 @@ func TestOnlyVoterLeaves(t *testing.T) {
 
 // As soon as a node with a new disk is ready, any other one may fail.
 func TestReadyMeansVoting(t *testing.T) {
+	long.Test(t)
 	withJoiners(t, 3, 3, nil, func(t *testing.T, c *kithtest.Cluster) {
 		for _, next := range []string{"alpha", "bravo", "alpha", "bravo"} {
 			c.Kill("charlie")

@@ -9,10 +9,13 @@ import (
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // TestGoAPI compares the exported names of the public modules with those of each release.
 func TestGoAPI(t *testing.T) {
+	long.Test(t)
 	all := sourcePackages(t)
 	if !hasLibzmq() {
 		t.Log("libzmq is missing: leaving out transport/zmq")
@@ -119,7 +122,9 @@ func (Member) String() string { return "" }
 type Unexposed struct { Index int }
 -- node --
 package node
-import "github.com/kith-go/kith/internal/raft"
+import (
+	"github.com/kith-go/kith/internal/raft"
+)
 var _ raft.Unexposed
 type Status = raft.Status
 type Node struct { base; id int }

@@ -5,10 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // TestCommands checks that the programs still accept the commands and flags of each release.
 func TestCommands(t *testing.T) {
+	long.Test(t)
 	s := newShell(t)
 	lines := s.listCommands("kith")
 	if !recordsListedRelease() {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // TestHTTPAPI compares the routes that an agent serves, and the parameters, headers and JSON fields
@@ -168,6 +170,7 @@ func (api *openAPI) addSchema(path string, node any, within []string) {
 }
 
 func TestHTTPAPIFindsBreaks(t *testing.T) {
+	long.Test(t)
 	s := newShell(t)
 	s.startSingleNode()
 	index, document := s.get("/"), s.get("/openapi.yaml")

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -23,6 +24,7 @@ var oldNodes = []string{"alpha", "bravo", "charlie", "delta"}
 
 // TestMigration starts each majority of the old cluster, and then the other nodes.
 func TestMigration(t *testing.T) {
+	long.Test(t)
 	for _, first := range [][]string{{"alpha", "bravo"}, {"charlie", "alpha"}, {"delta", "charlie", "bravo"}} {
 		t.Run(strings.Join(first, "+"), func(t *testing.T) {
 			s, want := unpack(t, migratedDir)
@@ -72,6 +74,7 @@ func (s *shell) checkMigrated(want expected) {
 // TestMigrationInDefaultDirectory: 0.2.0 kept the state in $STATE_DIRECTORY/NAME. delta has lost its
 // directory, and joins as a new member.
 func TestMigrationInDefaultDirectory(t *testing.T) {
+	long.Test(t)
 	s, want := unpack(t, migratedDir, "peers.json", "key", "alpha", "bravo", "charlie")
 	s.env = []string{"STATE_DIRECTORY=" + s.dir}
 
@@ -112,6 +115,7 @@ func TestRecoverWithoutMigration(t *testing.T) {
 
 // TestOldAndNewNodes upgrades one node while the others still run the real program of 0.2.0.
 func TestOldAndNewNodes(t *testing.T) {
+	long.Test(t)
 	const reason = "runs kith 0.2.0"
 	needOldProgram(t)
 	s, want := unpack(t, migratedDir)

@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // listedScript has command lines of listedRelease. They run in order, with an agent named alpha.
@@ -106,6 +108,7 @@ const firstFunction = `first() {
 // TestListedCommands checks that docs/upgrading.md lists exactly the commands and flags of
 // listedRelease that are gone, and the lines of listedScript whose result has changed.
 func TestListedCommands(t *testing.T) {
+	long.Test(t)
 	if *record != "" {
 		if !recordsListedRelease() {
 			t.Skip("TestJSONOutput writes output.txt")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -14,6 +15,7 @@ import (
 // those of each release. TestJSONFields covers nested and optional fields; this test covers which
 // command prints which of them, and output that is not a struct.
 func TestJSONOutput(t *testing.T) {
+	long.Test(t)
 	if recordsListedRelease() {
 		t.Skip("TestListedCommands writes output.txt")
 	}

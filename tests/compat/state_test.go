@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -45,6 +46,7 @@ func rollingReleases(t *testing.T, test func(t *testing.T, dir string)) {
 
 // TestStateOpens starts the current program on the state directories of each release.
 func TestStateOpens(t *testing.T) {
+	long.Test(t)
 	rollingReleases(t, func(t *testing.T, dir string) {
 		s, want := unpack(t, dir)
 

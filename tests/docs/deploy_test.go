@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -72,6 +73,7 @@ type manifest struct {
 
 // TestStatefulSet checks that the parts of the manifest match each other, and that kith accepts the peers list and the flags.
 func TestStatefulSet(t *testing.T) {
+	long.Test(t)
 	text, err := os.ReadFile(deploy + "statefulset.yaml")
 	if err != nil {
 		t.Fatal(err)

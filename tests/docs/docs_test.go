@@ -85,6 +85,7 @@ var imports = map[string]string{
 
 // TestFragments runs all fragments of Go on a cluster of one.
 func TestFragments(t *testing.T) {
+	long.Test(t)
 	var main, functions strings.Builder
 	for i, b := range blocks(t, "go") {
 		if strings.HasPrefix(b.text, "package ") || strings.HasPrefix(b.name, "openstack.md:") || // a program, or of another module
@@ -171,6 +172,7 @@ func awaitLeader(t *testing.T, logs map[string]*log, former string) (leader stri
 
 // TestCommands runs all shell commands, those of one document in the same directory.
 func TestCommands(t *testing.T) {
+	long.Test(t)
 	bin := t.TempDir()
 	run(t, root, nil, "go", "build", "-o", filepath.Join(bin, "kith"), "./cmd/kith")
 	port := freePort(t)

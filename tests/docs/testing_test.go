@@ -5,10 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // TestTestingPage runs the tests of docs/testing.md, whose blocks of Go form one file.
 func TestTestingPage(t *testing.T) {
+	long.Test(t)
 	var source strings.Builder
 	for _, b := range blocks(t, "go") {
 		if strings.HasPrefix(b.name, "testing.md:") {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/check"
 )
@@ -20,6 +21,7 @@ import (
 // TestGrowAndShrink edits the peers file of one node: the cluster grows from one node to three and five, and shrinks to other three, while
 // clients of all nodes write. No write fails that another node can serve, and none is lost.
 func TestGrowAndShrink(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, "alpha", "bravo", "charlie", "delta", "echo")
 	c.editPeers("alpha", "alpha")
 	c.Start("alpha")
@@ -60,6 +62,7 @@ func TestGrowAndShrink(t *testing.T) {
 
 // TestLostStateHeals kills a node and deletes its state directory: it votes again after a restart, and the others serve throughout.
 func TestLostStateHeals(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for round := range 2 {
 		victim := c.Leader()

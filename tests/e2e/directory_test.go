@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/check"
 )
@@ -49,6 +50,7 @@ func (c *cluster) works(names ...string) {
 // TestDirectoryInUse starts a second process with the directory of a node: it fails and names
 // the first process, which is not disturbed.
 func TestDirectoryInUse(t *testing.T) {
+	long.Test(t)
 	c, other := startCluster(t, "alpha"), newCluster(t, "zulu")
 	first := fmt.Sprint("process ", c.Node("alpha").PID())
 	c.startFails(c.Config("alpha"), c.NodeDir("alpha"), first)
@@ -107,6 +109,7 @@ func (c *cluster) makeReadable() {
 // TestDamagedLog flips one bit in the log of a node that is down. The node returns as a new member and keeps the old state
 // beside the new one. The others continue (S3, S4).
 func TestDamagedLog(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for i := range 200 {
 		c.Must("alpha", check.Op{Kind: check.Set, Key: fmt.Sprint("k", i), Value: strings.Repeat("x", 600)})
@@ -131,6 +134,7 @@ func TestDamagedLog(t *testing.T) {
 // TestDamagedLogAlone does the same to a cluster of one: no other member can admit it, so it keeps its state, takes no part in
 // consensus, and says so in its status and in every call.
 func TestDamagedLogAlone(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha")
 	for i := range 200 {
 		c.Must("alpha", check.Op{Kind: check.Set, Key: fmt.Sprint("k", i), Value: strings.Repeat("x", 600)})

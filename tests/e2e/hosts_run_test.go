@@ -16,12 +16,14 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/tests/check"
 )
 
 // TestHosts injects faults, prints how long the hosts took to recover from each, and checks the
 // results that clients got. The seed determines requests and faults, but not their timing.
 func TestHosts(t *testing.T) {
+	long.Test(t)
 	if reason := os.Getenv(isolated); reason != "yes" {
 		t.Skip("this test needs root and network namespaces: ", reason)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/tests/check"
 )
 
@@ -21,6 +22,7 @@ import (
 // learner, while these are killed, paused and restarted. The seed determines requests and
 // faults, but not their timing.
 func TestRandomFaults(t *testing.T) {
+	long.Test(t)
 	for seed := *from; seed < *from+uint64(*seeds); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { testRandomFaults(t, seed) })
 	}
@@ -59,6 +61,7 @@ func testRandomFaults(t *testing.T, seed uint64) {
 // TestWritesSurviveKillOfAll kills all nodes at once while clients write, several times: every
 // acknowledged write still exists afterwards.
 func TestWritesSurviveKillOfAll(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for round := range 4 {
 		w := c.startWriters(round, c.clientsOf(c.Names...))
@@ -73,6 +76,7 @@ func TestWritesSurviveKillOfAll(t *testing.T) {
 // TestWritesSurviveKillOfLeader kills the leader while others write: every acknowledged write
 // still exists afterwards. It logs for how long writes stopped.
 func TestWritesSurviveKillOfLeader(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	var gaps []time.Duration
 	for round := range 5 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/tests/check"
 )
@@ -59,6 +60,7 @@ func finish(h *Holder) {
 // TestLockOfKilledProcessIsFreeAtOnce kills the process of a holder, at times the leader: the
 // next one holds after a small part of the session's time.
 func TestLockOfKilledProcessIsFreeAtOnce(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for round := range 6 {
 		victim := c.Leader()
@@ -85,6 +87,7 @@ func TestLockOfKilledProcessIsFreeAtOnce(t *testing.T) {
 // TestPausedHolderCannotWrite pauses the process of a holder until another one holds: its
 // guarded write is then refused, and its release reports that the lock was lost.
 func TestPausedHolderCannotWrite(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for round := range 2 {
 		victim := c.Leader()

@@ -16,12 +16,14 @@ import (
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/storage/recovery"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/tests/check"
 )
 
 // TestRestoreAndRecover restores a backup that was made while clients wrote, on nodes with other addresses. Then the new cluster loses
 // two of its three nodes, and recovers from the third. Everything acknowledged is there, and revisions only grow.
 func TestRestoreAndRecover(t *testing.T) {
+	long.Test(t)
 	first := startCluster(t, "alpha", "bravo", "charlie")
 	var writers sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/tests/check"
 )
 
 // TestCatchUpBySnapshot has others write more than the log keeps while a node is down: it
 // catches up by a snapshot, and a watcher on it continues and receives what it has missed.
 func TestCatchUpBySnapshot(t *testing.T) {
+	long.Test(t)
 	const (
 		writers = 4
 		writes  = 36

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/tests/check"
 )
 
@@ -25,6 +26,7 @@ const (
 // resumes the old one, which may still believe that it leads. It must not answer reads with
 // less than was acknowledged before.
 func TestNoStaleReads(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for round := range *rounds {
 		leader := c.Leader()

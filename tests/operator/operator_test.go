@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
 )
@@ -29,6 +30,7 @@ const (
 )
 
 func TestOperator(t *testing.T) {
+	long.Test(t)
 	for seed := *from; seed < *from+*seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			setup := newSetup(seed)

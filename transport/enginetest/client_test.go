@@ -17,6 +17,7 @@ import (
 	libzmq "github.com/pebbe/zmq4"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -185,6 +186,7 @@ func TestClientDisconnects(t *testing.T) {
 
 // TestClientHeartbeats: a client whose socket sends heartbeats of ZMTP stays connected.
 func TestClientHeartbeats(t *testing.T) {
+	long.Test(t)
 	eachServer(t, func(t *testing.T, m *server) {
 		s := newSocket(t, m.key.CurveServer().Public, m.client)
 		s.must(errors.Join(s.SetHeartbeatIvl(20*time.Millisecond), s.SetHeartbeatTimeout(2*time.Second), s.SetHeartbeatTtl(2*time.Second)))

@@ -14,6 +14,7 @@ import (
 	libzmq "github.com/pebbe/zmq4"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -124,6 +125,7 @@ func TestREQRefusal(t *testing.T) {
 // TestREQHeartbeats: a request that outlasts the interval of heartbeats to clients gets its reply.
 // All sockets wait at the same time, because that interval is ten seconds.
 func TestREQHeartbeats(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	finish := make(chan struct{})
 	var requesters, dealers []*socket

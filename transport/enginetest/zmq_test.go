@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/transporttest"
 	"github.com/kith-go/kith/transport/zmq"
@@ -18,12 +19,14 @@ import (
 var engines = map[string]constructor{"zmq": zmq.New, "zmtp": newZMTP}
 
 func TestEngineZMQ(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	runEngine(t, zmq.New)
 }
 
 // TestContractZMQ runs the contract between nodes with this engine, and between nodes of which some use zmtp.
 func TestContractZMQ(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for mode, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		for _, zmtpNodes := range []string{"", "alpha carol", "bravo"} {

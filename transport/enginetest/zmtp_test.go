@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/transporttest"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -22,11 +23,13 @@ func newZMTP(cfg zmtp.Config) transport.Engine { return zmtp.New(cfg) }
 var startZMTP = constructor(newZMTP).Start
 
 func TestEngineZMTP(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	runEngine(t, newZMTP)
 }
 
 func TestContractZMTP(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, key := range map[string]clusterkey.Key{"null": {}, "curve": clusterkey.New()} {
 		t.Run(name, func(t *testing.T) {
@@ -79,6 +82,7 @@ func TestOversizedMessage(t *testing.T) {
 
 // TestSilentClient: a connection without a handshake is closed after a few seconds.
 func TestSilentClient(t *testing.T) {
+	long.Test(t)
 	n := startZMTP(t, "alpha", 1)
 	if !closedByNode(n.Visit(""), 20*time.Second) {
 		t.Error("the connection stays open")

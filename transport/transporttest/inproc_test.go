@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
@@ -55,6 +56,7 @@ func inprocSuite(o inproc.Options, virtual bool) Suite {
 
 // TestContractInproc runs the suite in virtual time, with and without delay, and in real time.
 func TestContractInproc(t *testing.T) {
+	long.Test(t)
 	t.Run("Slow", func(t *testing.T) {
 		s := inprocSuite(inproc.Options{Seed: 1, MinDelay: time.Millisecond, MaxDelay: 8 * time.Millisecond}, true)
 		s.Seeds = 12

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -47,6 +48,7 @@ func (n *numbered) check(b []byte) error {
 // TestLongStream: a stream keeps its order and takes little memory, however long it is and
 // however fast its sender. make soak sends 10 GiB.
 func TestLongStream(t *testing.T) {
+	long.Test(t)
 	alpha, bravo := pair(t, clusterkey.Key{})
 	total := *streamMiB << 20
 	received := make(chan error, 1)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 
 	"github.com/kith-go/kith/clusterkey"
 )
@@ -235,6 +236,7 @@ func (b *lockedBuffer) String() string {
 
 // TestDialOtherPrograms: Dial returns a PeerError when another program answers.
 func TestDialOtherPrograms(t *testing.T) {
+	long.Test(t)
 	for name, answer := range map[string]string{
 		"silent end": "", "http": "HTTP/1.1 400 Bad Request\r\n\r\n", "half a frame": "KITH\x00\x40{\"v\"", "huge frame": "KITH\xff\xff",
 	} {

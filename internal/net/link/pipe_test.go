@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
@@ -93,6 +94,7 @@ func number(t *testing.T, body []byte) int {
 // TestPipe: frames of all sizes arrive in order over the system's network, with and without TLS, also
 // after the peer has restarted.
 func TestPipe(t *testing.T) {
+	long.Test(t)
 	for mode, key := range map[string]clusterkey.Key{"plain": {}, "key": clusterkey.New()} {
 		t.Run(mode, func(t *testing.T) {
 			type frame struct {

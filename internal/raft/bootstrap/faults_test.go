@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -32,6 +33,7 @@ func TestBootstrap(t *testing.T) {
 // TestBootstrapWithLostDisks: less than a majority of the voters also lose their disks. One record is committed, no node
 // uses a Raft ID after it has lost a promise under that ID, and all become members.
 func TestBootstrapWithLostDisks(t *testing.T) {
+	long.Test(t)
 	for _, n := range []int{3, 5} {
 		for seed := range seeds(50) {
 			t.Run(fmt.Sprintf("%d/%d", n, seed), func(t *testing.T) {
@@ -51,6 +53,7 @@ func TestBootstrapWithLostDisks(t *testing.T) {
 // clusters then, but in none of them a node uses a Raft ID after it has lost a promise under that ID. Without lost disks there is
 // one cluster.
 func TestOverrides(t *testing.T) {
+	long.Test(t)
 	for _, n := range []int{3, 5} {
 		for seed := range seeds(36) {
 			wipes := int(seed) % 3
@@ -70,6 +73,7 @@ func TestOverrides(t *testing.T) {
 // TestChangingLists: nodes receive several peers lists, each in its own order. One cluster is formed, and the nodes
 // that are not in it know that.
 func TestChangingLists(t *testing.T) {
+	long.Test(t)
 	lists := [][]Peer{
 		peersOf(phonetic[:3]...),
 		peersOf(phonetic[:5]...),

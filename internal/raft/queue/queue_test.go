@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/replicatest"
 )
 
@@ -46,6 +47,7 @@ func groupRequest(name, member string) queue.Request {
 
 // TestThousandsOfWaiters: thousands of waiters get a lock in the order of their tokens.
 func TestThousandsOfWaiters(t *testing.T) {
+	long.Test(t)
 	const waiters = 3000 // more than may enter at once
 	c := replicatest.New(nil)
 	_, first := start(t, c)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/storage/migrate"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 )
 
@@ -17,6 +18,7 @@ var nodes = kithtest.Names(4)
 // TestClusterAgrees starts each majority of a cluster whose nodes stopped at different positions,
 // then the others. See migrate.WriteDivergedNode for the positions.
 func TestClusterAgrees(t *testing.T) {
+	long.Test(t)
 	opts := kithtest.Options{
 		Absent:    nodes,
 		Configure: func(_ string, cfg *kith.Config) { cfg.Dir = "/state" },

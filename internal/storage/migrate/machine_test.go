@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // starts returns the states that a node can begin with: the first one, and each snapshot.
@@ -43,6 +44,7 @@ func encode(t *testing.T, m *state.Machine) []byte {
 
 // TestSameResultsAsRelease compares the state after each entry with that of release 0.2.0.
 func TestSameResultsAsRelease(t *testing.T) {
+	long.Test(t)
 	for seed, r := range recordings(t) {
 		for _, m := range starts(t, r) {
 			start := m.index
@@ -63,6 +65,7 @@ func TestSameResultsAsRelease(t *testing.T) {
 // TestNodesAgree: wherever the snapshot and the commit index of a node are, it converts each entry
 // to the same bytes, and applying them leads to the snapshot of a node with a later commit index.
 func TestNodesAgree(t *testing.T) {
+	long.Test(t)
 	logs := recordings(t)
 	if testing.Short() {
 		logs = logs[:3]

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/wal"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -103,6 +104,7 @@ func beforeEachChange(t *testing.T, d *memdisk.Disk) (copies []*memdisk.Disk) {
 // TestCrashAtEveryStep kills the process or cuts the power before each change of the disk, and once
 // more during the second attempt.
 func TestCrashAtEveryStep(t *testing.T) {
+	long.Test(t)
 	r := recordings(t)[0]
 	d, old := oldDisk(t, r)
 	chance := rand.New(rand.NewPCG(1, 2))
@@ -147,6 +149,7 @@ func checkOneReleaseRuns(t *testing.T, fs disk.FS, old tree) {
 
 // TestDiskFailsAtEveryStep: the error names the cause, and the next attempt succeeds.
 func TestDiskFailsAtEveryStep(t *testing.T) {
+	long.Test(t)
 	r := recordings(t)[0]
 	original, old := oldDisk(t, r)
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -124,6 +125,7 @@ func tryOpen(d *memdisk.Disk) (image, *DamageError, error) {
 // TestEveryFlippedBit: every changed byte in use is detected (S4). One after the end never changes the
 // content.
 func TestEveryFlippedBit(t *testing.T) {
+	long.Test(t)
 	d, want := usedLog(t)
 	for path, content := range contents(t, d.Mount()) {
 		used := end(content) * sectorSize

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -326,6 +327,7 @@ var seeds = flag.Uint64("seeds", 5, "how many sequences of calls the crash tests
 // TestCrashAnywhere: after a crash or a loss of power at any operation the log has all acknowledged
 // entries, in order, and nothing else (S4).
 func TestCrashAnywhere(t *testing.T) {
+	long.Test(t)
 	for seed := range *seeds {
 		for _, opts := range []Options{{Foreground: true}, {Foreground: false}} {
 			if err := crashEverywhere(seed, 25, opts); err != nil {

@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/openstack/internal/cloudtest"
 )
 
 // TestClusterCommands runs command lines one after another. The expected output is a regular expression.
 func TestClusterCommands(t *testing.T) {
+	long.Test(t)
 	cloud := cloudtest.New()
 	cloud.Serve(t)
 	cloud.AddFloatingIP("203.0.113.7", "web")
