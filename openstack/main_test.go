@@ -53,7 +53,7 @@ func run(m *testing.M) int {
 func needRealCloud(t *testing.T) {
 	t.Helper()
 	if !*realCloud {
-		t.Skip("needs .ci/openstack")
+		t.Skip(`needs servers; "make test-openstack" runs it`)
 	}
 }
 

@@ -23,7 +23,7 @@ func TestRealKeystone(t *testing.T) {
 	const callers, calls = 200, 50
 	pidFile := os.Getenv("KITH_KEYSTONE_PID")
 	if !*realCloud || pidFile == "" {
-		t.Skip("needs .ci/openstack")
+		t.Skip(`needs servers; "make test-openstack" runs it`)
 	}
 	lifetime, err := time.ParseDuration(os.Getenv("TOKEN_LIFETIME") + "s")
 	must(t, err)

@@ -213,7 +213,7 @@ func TestSyncerStaleCopy(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "peers.json")
 	must(t, os.Symlink(path, link))
 	if os.Lchown(link, 12345, 0) != nil {
-		t.Skip("SKIPPED: only root can make a copy that it refuses to replace")
+		t.Skip("only root can make a copy that it refuses to replace")
 	}
 	s, origin := syncing(t, 9, func(cfg *SyncerConfig) { cfg.Path = link })
 	must(t, s.Once(t.Context()))

@@ -389,7 +389,7 @@ func TestSyncWritesAtomically(t *testing.T) {
 // TestSyncForeignLink: sync neither writes through a link that another user has made, nor changes the permissions of its target.
 func TestSyncForeignLink(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: only root can make links of other users")
+		t.Skip("only root can make links of other users")
 	}
 	api, node := keyAgent(t)
 	t.Chdir(t.TempDir())

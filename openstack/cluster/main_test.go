@@ -83,7 +83,7 @@ func logger(t testing.TB) *slog.Logger { return slog.New(slog.NewTextHandler(t.O
 func realClient(t *testing.T) *openstack.Client {
 	t.Helper()
 	if !*realCloud {
-		t.Skip("needs .ci/openstack")
+		t.Skip(`needs servers; "make test-openstack" runs it`)
 	}
 
 	client, err := openstack.Login(t.Context(), openstack.Options{Logger: logger(t)})

@@ -26,7 +26,7 @@ func TestRealCellDown(t *testing.T) {
 	client := realClient(t)
 	dir := os.Getenv("KITH_NOVA_DIR")
 	if dir == "" {
-		t.Skip("needs .ci/openstack")
+		t.Skip(`needs servers; "make test-openstack" runs it`)
 	}
 	ids := createServers(t, client, dir, map[string]string{
 		"alpha": "cell0", "bravo": "cell0", "charlie": "cell1", "delta": "cell0", "echo": "cell0", "foxtrot": "cell0",

@@ -20,7 +20,7 @@ import (
 func isolatedEnv(t *testing.T) string {
 	t.Helper()
 	if _, err := os.Stat("/etc/kith/peers.json"); err == nil {
-		t.Skip("SKIPPED: this machine has /etc/kith/peers.json, which every node here would follow")
+		t.Skip("this machine has /etc/kith/peers.json, which every node here would follow")
 	}
 	dir := t.TempDir()
 	t.Chdir(dir)

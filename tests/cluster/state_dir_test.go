@@ -108,7 +108,7 @@ func TestReadOnlyDirectory(t *testing.T) {
 // Peers files, keys and directories that belong to another user are refused, as are named pipes.
 func TestFilesOfOtherUsersRefused(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: only root can change the owner of files")
+		t.Skip("only root can change the owner of files")
 	}
 	const otherUser = 12345
 	dir := isolatedEnv(t)

@@ -122,9 +122,7 @@ func (Member) String() string { return "" }
 type Unexposed struct { Index int }
 -- node --
 package node
-import (
-	"github.com/kith-go/kith/internal/raft"
-)
+import "github.com/kith-go/kith/internal/raft"
 var _ raft.Unexposed
 type Status = raft.Status
 type Node struct { base; id int }

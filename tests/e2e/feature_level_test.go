@@ -22,7 +22,7 @@ const nextRaiseAfter = 2 * time.Second
 // under load. The level rises only with the last node, and then earlier releases are refused.
 func TestMixedVersionsFeatureLevel(t *testing.T) {
 	if *previous == "" {
-		t.Skip(`SKIPPED: no earlier version to test with; use "make mixed"`)
+		t.Skip(`no earlier version to test with; use "make mixed"`)
 	}
 	old, next := buildPrevious(t, *previous), buildNext(t)
 	c := startMixed(t, next, next, old)

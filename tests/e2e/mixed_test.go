@@ -23,7 +23,7 @@ const current = ""
 // write and hold locks. Nothing is lost, and no lock is held twice.
 func TestMixedVersions(t *testing.T) {
 	if *previous == "" {
-		t.Skip(`SKIPPED: no earlier version to test with; use "make mixed"`)
+		t.Skip(`no earlier version to test with; use "make mixed"`)
 	}
 	old := buildPrevious(t, *previous)
 

@@ -2,9 +2,7 @@
 
 package zmtp
 
-import (
-	"syscall"
-)
+import "syscall"
 
 // setAckTimeout keeps the system's default.
 func setAckTimeout(syscall.Conn) {}

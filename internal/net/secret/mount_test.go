@@ -17,7 +17,7 @@ import (
 // others can read or may have written are not.
 func TestMountedKeys(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: only root can change the owner of files")
+		t.Skip("only root can change the owner of files")
 	}
 	const otherID = 12345
 	groups := []int{os.Getegid()}

@@ -11,7 +11,7 @@ import (
 // TestReplaceRace: another user who owns a directory replaces it by a link to another one, again and again. Nothing is ever written there.
 func TestReplaceRace(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: only root can make links of other users")
+		t.Skip("only root can make links of other users")
 	}
 	const other = 12345
 	dir := t.TempDir()
@@ -54,7 +54,7 @@ func TestReplaceRace(t *testing.T) {
 // TestReplaceLinkOfOther: a link that another user has made is refused.
 func TestReplaceLinkOfOther(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: only root can make links of other users")
+		t.Skip("only root can make links of other users")
 	}
 	dir := t.TempDir()
 	target, link := filepath.Join(dir, "target"), filepath.Join(dir, "link")

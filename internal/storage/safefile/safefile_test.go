@@ -14,7 +14,7 @@ import (
 // TestCheck: a file and all links that lead to it must belong to root or to this user.
 func TestCheck(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: only root can change the owner of files")
+		t.Skip("only root can change the owner of files")
 	}
 	const otherUID = 12345
 	dir, err := filepath.EvalSymlinks(t.TempDir())
