@@ -107,10 +107,10 @@ func (d *dealer) watch() {
 		return
 	}
 	d.receiveAll(math.MaxInt) // what arrived before the end
-	remote, open := d.session.Remote()
+	_, open := d.session.Remote()
 	d.end(eventError(event, value))
 	if open {
-		d.engine.node.End(remote, fmt.Errorf("%w: this node's own connection to the peer ended", transport.ErrUnreachable))
+		d.engine.node.EndAccepted(d.session, fmt.Errorf("%w: this node's own connection to the peer ended", transport.ErrUnreachable))
 	}
 }
 

@@ -213,11 +213,21 @@ func (n *Node) setPeersLocked(list []transport.Address) map[*Session]error {
 	return ended
 }
 
-// End ends all accepted sessions to one incarnation of a peer. It is for engines that cannot detect when
-// an accepted connection closes.
-func (n *Node) End(id transport.Identity, cause error) {
+// EndAccepted ends the accepted sessions to the peer of a dialed session whose connection has
+// ended. It is for engines that detect the end of an accepted connection only by sending.
+//
+// A session that has opened since the last message of dialed may be the peer's new connection. It
+// gets a heartbeat instead, which fails if the peer is gone.
+func (n *Node) EndAccepted(dialed *Session, cause error) {
+	id, _ := dialed.Remote()
+	lastHeard := time.Duration(dialed.heard.Load())
+
 	for _, s := range n.allSessions() {
-		if remote, _ := s.Remote(); remote == id && s.dialed == "" {
+		switch remote, _ := s.Remote(); {
+		case remote != id || s.dialed != "":
+		case time.Duration(s.openedAt.Load()) > lastHeard:
+			s.sendHeartbeat()
+		default:
 			s.End(cause)
 		}
 	}

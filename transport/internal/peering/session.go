@@ -30,7 +30,8 @@ type Session struct {
 	endpoint string // of the other end
 	user     string // the owner of the other end's key
 
-	heard atomic.Int64 // when something last arrived, on the node's clock
+	// On the node's clock: when something last arrived, and when the session has opened.
+	heard, openedAt atomic.Int64
 
 	in       assembler
 	weight   int    // of the message that is arriving
@@ -354,6 +355,8 @@ func (s *Session) opened(g Greeting) error {
 // setOpen marks the session as open to the sender of g, and queues the welcome for it. Both happen at once, so that
 // no heartbeat precedes the welcome. It reports whether the engine must be woken.
 func (s *Session) setOpen(g Greeting) (wake bool) {
+	s.openedAt.Store(int64(time.Since(s.node.started)))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.isOpen, s.remote, s.beat = true, g.From, max(g.Heartbeat, s.node.heartbeat)
