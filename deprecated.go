@@ -115,8 +115,9 @@ const (
 //
 // Deprecated: Use [Client.Lock] and [Client.Group].
 type QueueName struct {
-	// Kind tells a lock from a group, and Name is its name.
+	// Kind is LockQueue or GroupQueue.
 	Kind QueueKind
+	// Name is the name of the lock or group.
 	Name string
 }
 

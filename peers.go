@@ -101,7 +101,7 @@ func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.P
 	return current
 }
 
-// firstEdit puts the list that this node starts with into force.
+// firstEdit applies the list that this node starts with.
 func (n *Node) firstEdit(list *peers.Peers) error {
 	n.edits.Describe(n.Name(), n.source.Syncer != nil)
 	if n.cfg.WritePeers && n.source.Path != "" && n.source.Syncer == nil {
@@ -118,7 +118,7 @@ func (n *Node) firstEdit(list *peers.Peers) error {
 	return n.edits.Adopt(list)
 }
 
-// apply puts a new peers list into force. It concerns the other peers: this node keeps its own
+// apply makes list the current peers list. It concerns the other peers: this node keeps its own
 // entry until it restarts.
 func (n *Node) apply(list *peers.Peers) error {
 	if _, err := endpoint.ClusterName(n.cfg.Cluster, list); err != nil {
@@ -151,12 +151,12 @@ func (n *Node) apply(list *peers.Peers) error {
 // changed everywhere, and Raft's voters follow. Changes to a node's own entry take effect when it
 // restarts.
 //
-// SetPeers does not block: the edit is in force on this node at once, and elsewhere when a majority
+// SetPeers does not block: the edit applies on this node at once, and elsewhere when a majority
 // of the voters has agreed. An edit of an entry that was changed elsewhere meanwhile does not
 // apply, nor does a list that has too few of the present members to be this cluster's (see
 // [peers.Peers.CheckOverlap]); [Status].PeersConflicts reports both.
 //
-// Errors, after which the former list stays in force: [ErrPeersFromFile] if the node follows a file
+// Errors, after which the list is unchanged: [ErrPeersFromFile] if the node follows a file
 // or a server, [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the
 // list.
 func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
@@ -194,12 +194,12 @@ func (n *Node) EditPeers(ctx context.Context, edit func(*peers.Peers) error) err
 	return err
 }
 
-// Peers returns a copy of the peers list in force: the nodes that should exist.
+// Peers returns a copy of the current peers list: the nodes that should exist.
 func (n *Node) Peers() *peers.Peers { return n.list.Get() }
 
-// PeersLists returns the lists that the one in force results from: this node's own, nil without
-// one; the list that the cluster has agreed on, nil if this node does not know it; and the one in
-// force, which has this node's edits before the cluster agrees. It does not block. The lists must
+// PeersLists returns the lists that the current one results from: this node's own, nil without
+// one; the list that the cluster has agreed on, nil if this node does not know it; and the
+// current one, which has this node's edits before the cluster agrees. It does not block. The lists must
 // not be changed.
 func (n *Node) PeersLists() (own, agreed, inForce *peers.Peers) {
 	own, agreed, inForce = n.edits.Lists()
@@ -211,7 +211,7 @@ func (n *Node) PeersLists() (own, agreed, inForce *peers.Peers) {
 
 // WatchPeers streams the peers list: first the current one, in a Change without Previous, then each
 // change. Slow readers get several changes as one. If newer content of the source is invalid, the
-// stream yields the reason as an error beside the list that stays in force, and continues. It ends
+// stream yields the reason as an error beside the current list, and continues. It ends
 // when ctx ends, or with [ErrClosed] when the node has ended.
 func (n *Node) WatchPeers(ctx context.Context) iter.Seq2[peers.Change, error] {
 	return n.list.Watch(ctx)

@@ -27,7 +27,7 @@ type Nodes struct {
 	Cluster string `json:"cluster"`
 	// Self is the name of the node that answers.
 	Self string `json:"self"`
-	// PeersError is why the newest content of the peers file is not in force, "" if it is.
+	// PeersError is why the newest content of the peers file was not applied, "" if it was.
 	PeersError string `json:"peers_error,omitempty"`
 	// Nodes are sorted by PID, those without one last, then by name.
 	Nodes []NodeInfo `json:"nodes"`

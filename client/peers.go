@@ -13,7 +13,7 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Peers is the reply to GET /peers: the list of peers in force and its source. In JSON it is one
+// Peers is the reply to GET /peers: the current peers list and its source. In JSON it is one
 // object with the fields of both: {"path": …, "info": {…}, "replicas": […]}.
 type Peers struct {
 	PeersSource
@@ -27,7 +27,7 @@ type PeersSource struct {
 	Path string `json:"path"`
 	// Loaded is when the list took effect.
 	Loaded time.Time `json:"loaded,omitzero"`
-	// Error is why newer content of the file is not in force.
+	// Error is why newer content of the file was not applied.
 	Error string `json:"error,omitempty"`
 	// Sync is nil if the list does not come from a server.
 	Sync *Sync `json:"sync,omitempty"`
@@ -101,7 +101,7 @@ func (p *Peers) UnmarshalJSON(data []byte) error {
 	return httpwire.Convert(all, p.List)
 }
 
-// Peers returns the list of peers in force at the agent.
+// Peers returns the agent's current peers list.
 func (c *Client) Peers(ctx context.Context) (list Peers, err error) {
 	_, err = c.decode(ctx, request{op: "get peers", path: "/peers"}, &list)
 	return list, err

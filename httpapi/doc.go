@@ -17,7 +17,7 @@
 //	GET /ui       the status page, for a browser; its files are below it
 //	GET /nodes    the nodes of the cluster and the missing peers: [Nodes]; as a stream, also
 //	              every change: [NodesEvent]
-//	GET /peers    the list of peers in force and its source: [Peers]; with agreed=true the list that the
+//	GET /peers    the current peers list and its source: [Peers]; with agreed=true the list that the
 //	              cluster has agreed on, as of now
 //	GET /explain  what the lists, gossip and consensus know about each peer: [Explanation]
 //	GET /status   the state of this node and its problems in words: [Status]

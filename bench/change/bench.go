@@ -13,8 +13,8 @@ import (
 const (
 	joinName    = "empty node to voter"
 	joinP99     = "p99 of writes meanwhile"
-	editP50     = "edit of the list of peers in force on all nodes, p50"
-	editP99     = "edit of the list of peers in force on all nodes, p99"
+	editP50     = "edit of the peers list applied on all nodes, p50"
+	editP99     = "edit of the peers list applied on all nodes, p99"
 	restartFail = "failed writes in a rolling restart"
 	restartMax  = "worst write in a rolling restart"
 )
@@ -83,7 +83,7 @@ func (b *bench) edit(sys *harness.System) error {
 	if err := sys.Cluster.LoadGenerator.Call(changeTimeout, "edit", editJob{Edits: b.edits}, &s); err != nil {
 		return err
 	}
-	harness.Progress("%s: edit in force after %v, p99 %v", sys.Name, s.P50(), s.P99())
+	harness.Progress("%s: edit applied after %v, p99 %v", sys.Name, s.P50(), s.P99())
 	b.report.AddMetric(editP50, "ms", sys, harness.Milliseconds(s.P50()))
 	b.report.AddMetric(editP99, "ms", sys, harness.Milliseconds(s.P99()))
 	return nil

@@ -32,7 +32,7 @@ type system interface {
 	forget(ctx context.Context, node int) error
 	// votes reports whether the server that replaces a lost one votes, and makes it do so if that is needed.
 	votes(ctx context.Context, node int) (bool, error)
-	// edit makes the n-th edit of the list of peers, and sees reports whether the server has it in force.
+	// edit makes the n-th edit of the list of peers, and sees reports whether the server has applied it.
 	edit(ctx context.Context, n int) error
 	sees(ctx context.Context, node, n int) (bool, error)
 }
@@ -146,7 +146,7 @@ func (j *voteJob) Run(ctx context.Context, c client) (any, error) {
 // editJob edits the list of peers.
 type editJob struct{ Edits int }
 
-// Run returns a *harness.Sample of the times until all servers have an edit in force.
+// Run returns a *harness.Sample of the times until all servers have applied an edit.
 func (j *editJob) Run(ctx context.Context, c client) (any, error) {
 	s, l := new(harness.Sample), c.load()
 	for range j.Edits {

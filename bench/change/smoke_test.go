@@ -14,8 +14,8 @@ func TestSmoke(t *testing.T) {
 	smoke.Run(t, []string{"-quick"}, []string{
 		`empty node to voter: kith \S+ ms etcd \S+ ms ratio \S+`,
 		`p99 of writes meanwhile: kith \S+ ms etcd \S+ ms ratio \S+`,
-		`edit of the list of peers in force on all nodes, p50: kith \S+ ms etcd \S+ ms ratio \S+`,
-		`edit of the list of peers in force on all nodes, p99: kith \S+ ms etcd \S+ ms ratio \S+`,
+		`edit of the peers list applied on all nodes, p50: kith \S+ ms etcd \S+ ms ratio \S+`,
+		`edit of the peers list applied on all nodes, p99: kith \S+ ms etcd \S+ ms ratio \S+`,
 		`failed writes in a rolling restart: kith \d+ etcd \d+ ratio \S+`,
 		`worst write in a rolling restart: kith \S+ ms etcd \S+ ms ratio \S+`,
 	})

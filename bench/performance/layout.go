@@ -122,8 +122,8 @@ var tables = []table{
 }
 
 const (
-	editP50 = "edit of the list of peers in force on all nodes, p50"
-	editP99 = "edit of the list of peers in force on all nodes, p99"
+	editP50 = "edit of the peers list applied on all nodes, p50"
+	editP99 = "edit of the peers list applied on all nodes, p99"
 )
 
 // target is a ratio that releases keep.

@@ -16,7 +16,7 @@ func shell(line string) *exec.Cmd { return exec.Command("/bin/sh", "-c", line) }
 
 // ShellCommand returns a command that runs a line in the shell, in a process group of its own that
 // gets SIGTERM when ctx ends. It is also a session of its own: Ctrl-C at the terminal reaches kith
-// alone, and a command that asks for a password fails instead of being stopped for ever.
+// alone, and a command that asks for a password fails instead of hanging.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

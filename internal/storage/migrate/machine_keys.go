@@ -9,7 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// txn applies a transaction as one change, or not at all. It returns the size of the values that it has read.
+// txn applies a transaction atomically. It returns the size of the values that it has read.
 func (m *machine) txn(t *statepb.Txn, maxRead int) (read int) {
 	if !m.validTxn(t) {
 		return 0

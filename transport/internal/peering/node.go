@@ -314,7 +314,7 @@ func publicKey(derived map[string]string, user string, derive func() clusterkey.
 	if derived[user] == "" {
 		key, err := clusterkey.CurveBytes(derive().Public)
 		if err != nil {
-			panic("peering: " + err.Error()) // secret derives only valid keys
+			panic("peering: " + err.Error()) // clusterkey derives only valid keys
 		}
 		derived[user] = string(key)
 	}
