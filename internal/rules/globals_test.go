@@ -19,8 +19,6 @@ var testHooks = []string{
 	"peers/dump.go: renameFile", "peers/dump.go: fsync",
 	"internal/mutation/on.go: active", // in builds with deliberate bugs only
 	"httpapi/openapi.go: openAPI",     // embedded
-	// set when the program starts, and never again
-	"internal/raft/replica/construct.go: NewStore", "internal/raft/replica/construct.go: NewLock", "internal/raft/replica/construct.go: NewGroup",
 }
 
 // sharedOnPurpose lists variables that hold a resource of the system which is too scarce for each node
