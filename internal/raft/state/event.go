@@ -37,7 +37,7 @@ type Event struct {
 	Revoked      bool // the holder was asked to release the slot
 
 	first bool // the slot was the first one
-	kept  int  // how many of the slots that held are left
+	kept  int  // how many of the slots that held a lock are left
 }
 
 // SlotName returns the name of a slot's member without the number that distinguishes several slots with the same name.
@@ -62,6 +62,10 @@ func (e Event) loss(q Queue, gone func(*Slot) bool) (Event, bool) {
 		return e, false
 	}
 	e.Kind, e.Queue, e.Member, e.first = q.Kind, q.Name, SlotName(holding[i].Member), i == 0
+	if q.Kind == statepb.QueueName_GROUP {
+		return e, true
+	}
+
 	for _, s := range holding {
 		if !gone(s) {
 			e.kept++
@@ -73,10 +77,7 @@ func (e Event) loss(q Queue, gone func(*Slot) bool) (Event, bool) {
 // recordLoss records e after the slots were removed.
 func (m *Machine) recordLoss(e Event) {
 	q, _ := m.Queue(e.Kind, e.Queue)
-	next := e.kept // the first that did not hold the lock before
-	if e.Kind == statepb.QueueName_GROUP {
-		next = 0
-	}
+	next := e.kept // the first that did not hold the lock before, or the first of the group
 	if next < q.Holding() && (e.first || e.Kind == statepb.QueueName_LOCK) {
 		e.Next = SlotName(q.Slots[next].Member)
 	}

@@ -39,8 +39,8 @@ type Machine struct {
 	proposers       map[uint64]*proposer // by ID
 	memberProposers map[uint64]*proposer // by member
 
-	nodeSessions   map[uint64][]uint64 // IDs of nodes' own sessions by member, ascending
-	clientSessions map[string]uint64   // IDs of remote clients' sessions by client
+	nodeSessions   map[uint64][]uint64       // IDs of nodes' own sessions by member, ascending
+	clientSessions btree.Map[string, uint64] // IDs of remote clients' sessions by client
 
 	history history
 
@@ -87,7 +87,6 @@ func New() *Machine {
 		proposers:       make(map[uint64]*proposer),
 		memberProposers: make(map[uint64]*proposer),
 		nodeSessions:    make(map[uint64][]uint64),
-		clientSessions:  make(map[string]uint64),
 		history:         history{last: make(map[string]uint64)},
 	}
 }

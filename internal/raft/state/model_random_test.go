@@ -154,8 +154,8 @@ func (p *pair) compareSessions(all map[uint64]Session) {
 		}
 		found++
 	}
-	if found != len(all) || len(m.clientSessions)+sum(m.nodeSessions) != found {
-		p.Fatalf("the indexes have %d of %d sessions: %v, %v", found, len(all), m.nodeSessions, m.clientSessions)
+	if found != len(all) || m.clientSessions.Len()+sum(m.nodeSessions) != found {
+		p.Fatalf("the indexes have %d of %d sessions: %v, %v", found, len(all), m.nodeSessions, m.clientSessions.Keys())
 	}
 }
 

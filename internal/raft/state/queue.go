@@ -71,7 +71,7 @@ func (q Queue) Holding() int {
 
 // Limit returns how many slots may hold until the queue changes, 0 for all.
 func (q Queue) Limit() uint64 {
-	if len(q.Slots) == 0 {
+	if len(q.Slots) == 0 || q.Slots[0].Limit == 0 {
 		return 0
 	}
 	if holding := q.Holding(); holding < len(q.Slots) {
@@ -82,6 +82,12 @@ func (q Queue) Limit() uint64 {
 
 // Find returns the position of the slot with the token, where 0 is the head.
 func (q Queue) Find(token uint64) (position int, ok bool) {
+	// Tokens ascend, unless slots have different precedences.
+	position = sort.Search(len(q.Slots), func(i int) bool { return q.Slots[i].Token >= token })
+	if position < len(q.Slots) && q.Slots[position].Token == token {
+		return position, true
+	}
+
 	position = slices.IndexFunc(q.Slots, func(s *Slot) bool { return s.Token == token })
 	return position, position >= 0
 }
@@ -99,6 +105,8 @@ type queue struct {
 	Queue
 	epoch   uint64 // the machine's when the queue was created or copied
 	waiting int    // slots that do not hold, as counted in Machine.waiting
+
+	withdrawals withdrawals // snapshots do not read them
 }
 
 // slotKey identifies a slot among those of one session.
@@ -135,7 +143,7 @@ func (m *Machine) mutableQueue(kind statepb.QueueName_Kind, name string) *queue 
 		return q
 	}
 	if exists {
-		q = &queue{Queue: q.Queue, epoch: m.epoch, waiting: q.waiting}
+		q = &queue{Queue: q.Queue, epoch: m.epoch, waiting: q.waiting, withdrawals: q.withdrawals}
 		q.Slots = slices.Clone(q.Slots)
 	} else {
 		q = &queue{Queue: Queue{Kind: kind, Name: name}, epoch: m.epoch}
@@ -154,20 +162,37 @@ func (m *Machine) insertSlot(q *queue, i int, s *Slot) {
 	m.otherBytes += s.size()
 }
 
-// removeSlots removes the slots in q[from:to] that match, and the queue if it is empty then.
-func (m *Machine) removeSlots(q *queue, from, to int, match func(*Slot) bool) {
-	kept := q.Slots[:from]
-	for _, s := range q.Slots[from:to] {
+// removeSlots removes the first count slots in q[from:] that match, and the queue if it is empty
+// then. Its cost does not depend on the number of slots behind them.
+func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool) {
+	kept, to := q.Slots[:from], from
+	last := count == len(q.Slots)
+	for ; count > 0; to++ {
+		s := q.Slots[to]
 		if !match(s) {
 			kept = append(kept, s)
 			continue
 		}
+
+		count--
 		m.otherBytes -= s.size()
 		if owner, ok := m.sessions.Get(s.Session); ok {
 			delete(owner.slots, slotKey{q.Kind, q.Name, s.Member})
 		}
+		if !last {
+			q.withdrawals.add(Withdrawal{Revision: m.revision, Token: s.Token, Removed: true})
+		}
 	}
-	q.Slots = slices.Delete(q.Slots, len(kept), to)
+
+	// Close the gap from the shorter side.
+	if gap := to - len(kept); len(kept) < len(q.Slots)-to {
+		copy(q.Slots[gap:], kept)
+		clear(q.Slots[:gap])
+		q.Slots = q.Slots[gap:]
+	} else {
+		q.Slots = slices.Delete(q.Slots, len(kept), to)
+	}
+
 	if len(q.Slots) == 0 {
 		m.queues[q.Kind].Delete(q.Name)
 		m.otherBytes -= queueSize(q.Name)
@@ -177,6 +202,7 @@ func (m *Machine) removeSlots(q *queue, from, to int, match func(*Slot) bool) {
 // recordQueue records a change of q in the current revision.
 func (m *Machine) recordQueue(q *queue) {
 	m.record(Change{Revision: m.revision, Kind: statepb.Change_QUEUE, Queue: q.Kind, Name: q.Name, Previous: q.Revision})
+	q.withdrawals.since = cmp.Or(q.withdrawals.since, q.Revision, m.revision)
 	q.Revision = m.revision
 	m.countWaiting(q)
 }
@@ -314,7 +340,7 @@ func (m *Machine) leave(l *statepb.Leave) *statepb.Result {
 func (m *Machine) removeSlot(q Queue, i int) *statepb.Result {
 	m.nextRevision()
 	changed := m.mutableQueue(q.Kind, q.Name)
-	m.removeSlots(changed, i, i+1, func(*Slot) bool { return true })
+	m.removeSlots(changed, i, 1, func(*Slot) bool { return true })
 	m.recordQueue(changed)
 	return m.ok()
 }
@@ -340,6 +366,9 @@ func (m *Machine) replaceSlot(q Queue, i int, s *Slot) *statepb.Result {
 	s.Revision = m.nextRevision()
 	m.otherBytes += s.size() - q.Slots[i].size()
 	changed := m.mutableQueue(q.Kind, q.Name)
+	if s.Revoked && !changed.Slots[i].Revoked {
+		changed.withdrawals.add(Withdrawal{Revision: s.Revision, Token: s.Token})
+	}
 	changed.Slots[i] = s
 	m.recordQueue(changed)
 	return m.ok()

@@ -137,7 +137,7 @@ func (s *restorer) checkRevision(what any, revision uint64) error {
 
 func (s *restorer) restoreSession(p *statepb.Session) error {
 	last, _, _ := s.sessions.Max()
-	_, duplicate := s.clientSessions[p.Client]
+	_, duplicate := s.clientSessions.Get(p.Client)
 	if p.Id <= last || duplicate || p.Client != "" && nameError(p.Client) != nil {
 		return fmt.Errorf("session %d is out of order, or its client %q is invalid or has another one", p.Id, p.Client)
 	}

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -74,7 +75,34 @@ func (m *Machine) SessionsOf(member uint64) iter.Seq[Session] {
 
 // ClientSession returns the session of the remote client, or false if it has none.
 func (m *Machine) ClientSession(client string) (Session, bool) {
-	return m.Session(m.clientSessions[client])
+	id, _ := m.clientSessions.Get(client)
+	return m.Session(id)
+}
+
+// ClientSessions iterates over the sessions of the remote clients whose IDs begin with prefix.
+func (m *Machine) ClientSessions(prefix string) iter.Seq[Session] {
+	return func(yield func(Session) bool) {
+		m.clientSessions.Ascend(prefix, func(client string, id uint64) bool {
+			s, _ := m.Session(id)
+			return strings.HasPrefix(client, prefix) && yield(s)
+		})
+	}
+}
+
+// SessionTokens iterates over the tokens of a session's slots in one queue, in any order.
+func (m *Machine) SessionTokens(id uint64, kind statepb.QueueName_Kind, name string) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		s, ok := m.sessions.Get(id)
+		if !ok {
+			return
+		}
+
+		for key, token := range s.slots {
+			if key.kind == kind && key.name == name && !yield(token) {
+				return
+			}
+		}
+	}
 }
 
 func (m *Machine) noSession(id uint64) *statepb.Result {
@@ -113,7 +141,7 @@ func (m *Machine) addSession(s Session) {
 	if s.Client == "" {
 		m.nodeSessions[s.Member] = append(m.nodeSessions[s.Member], s.ID) // the highest so far
 	} else {
-		m.clientSessions[s.Client] = s.ID
+		m.clientSessions.Set(s.Client, s.ID)
 	}
 }
 
@@ -134,14 +162,15 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 		m.replaceItem(item, nil)
 		m.record(item.deleted(statepb.Change_DELETE, revision))
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(s.slots), compareQueues) {
-		if q, ok := m.Queue(key.kind, key.name); !ok || q.Revision == revision {
-			continue // its other slots went with the first one
-		}
+	counts := make(map[slotKey]int) // of the session's slots in each queue
+	for key := range s.slots {
+		counts[slotKey{kind: key.kind, name: key.name}]++
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(counts), compareQueues) {
 		q := m.mutableQueue(key.kind, key.name)
 		owned := func(slot *Slot) bool { return slot.Session == id }
 		loss, lost := event.loss(q.Queue, owned)
-		m.removeSlots(q, 0, len(q.Slots), owned)
+		m.removeSlots(q, 0, counts[key], owned)
 		m.recordQueue(q)
 		if lost && !(routine && q.Kind == statepb.QueueName_LOCK) {
 			m.recordLoss(loss)
@@ -150,7 +179,7 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 	m.sessions.Delete(id)
 	m.otherBytes -= s.size()
 	if s.Client != "" {
-		delete(m.clientSessions, s.Client)
+		m.clientSessions.Delete(s.Client)
 	} else {
 		own := m.nodeSessions[s.Member]
 		m.nodeSessions[s.Member] = slices.DeleteFunc(own, func(other uint64) bool { return other == id })
