@@ -17,14 +17,14 @@ import (
 type Manager struct {
 	replica replica.Replica
 	name    string
+	watches *Watches
 	pending chan struct{}  // has an element for each command in progress
 	wg      sync.WaitGroup // of background goroutines
 	session atomic.Uint64  // of the last slot
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
-	unnamed uint64 // number of slots with generated names
-	watches map[queueName]*watch
+	unnamed uint64             // number of slots with generated names
 	named   map[slotName]*Slot // those with names from the caller
 }
 
@@ -43,10 +43,16 @@ type slotName struct {
 }
 
 // New returns a Manager whose slots others see with this name.
-func New(r replica.Replica, name string) *Manager {
+func New(r replica.Replica, name string) *Manager { return NewSharing(r, name, NewWatches(r)) }
+
+// NewSharing is New for a Manager that shares watches with others of the same node.
+func NewSharing(r replica.Replica, name string, watches *Watches) *Manager {
 	return &Manager{
-		replica: r, name: name, pending: make(chan struct{}, maxPending),
-		watches: make(map[queueName]*watch), named: make(map[slotName]*Slot),
+		replica: r,
+		name:    name,
+		watches: watches,
+		pending: make(chan struct{}, maxPending),
+		named:   make(map[slotName]*Slot),
 	}
 }
 
@@ -173,12 +179,7 @@ func (m *Manager) newSlot(ctx context.Context, session replica.Session, r *Reque
 		name.member = MemberName(m.name, m.unnamed)
 	}
 	slot.name = name
-	slot.watch = m.watches[name.queueName]
-	if slot.watch == nil {
-		slot.watch = newWatch(m.replica, name.queueName)
-		m.watches[name.queueName] = slot.watch
-	}
-	slot.watch.users++
+	slot.watch = m.watches.use(name.queueName)
 	enter := &statepb.Enter{
 		Queue: slot.queue(), Session: session.ID, Member: name.member, Data: r.Data,
 		Limit: r.Limit, OnlyIfHeld: r.OnlyIfHeld, Precedence: r.Precedence,
@@ -194,10 +195,7 @@ func (m *Manager) remove(s *Slot) {
 	if m.named[s.name] == s {
 		delete(m.named, s.name)
 	}
-	if s.watch.users--; s.watch.users == 0 {
-		delete(m.watches, s.name.queueName)
-		s.watch.cancel()
-	}
+	m.watches.release(s.watch)
 }
 
 // start runs fn in the background, unless the manager is closed.

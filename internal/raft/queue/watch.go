@@ -2,7 +2,6 @@ package queue
 
 import (
 	"context"
-	"math"
 	"slices"
 	"sync"
 
@@ -12,69 +11,172 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// watch follows one queue for the slots of a Manager.
-type watch struct {
-	name    queueName
+// Watches follow the queues in which the managers of a node have slots. Managers that share them
+// follow each queue once, so the cost of a change does not grow with the number of managers. Use
+// NewWatches to create them. They are safe for concurrent use.
+type Watches struct {
 	replica replica.Replica
-	users   int // slots that have not ended; guarded by Manager.mu
-	cancel  func()
 
-	mu       sync.Mutex       // guards the fields below; taken within View
-	slots    map[uint64]*Slot // by token
-	looks    uint64
-	revision uint64 // of the queue at the last look
+	mu     sync.Mutex // guards queues, and the users of each watch
+	queues map[queueName]*watch
 }
 
-func newWatch(r replica.Replica, name queueName) *watch {
-	w := &watch{name: name, replica: r, slots: make(map[uint64]*Slot)}
-	w.cancel = r.Listen(name.name, w.look)
+// NewWatches returns watches of the queues in r.
+func NewWatches(r replica.Replica) *Watches {
+	return &Watches{replica: r, queues: make(map[queueName]*watch)}
+}
+
+// use returns the watch of a queue for a new slot. Call release when the slot has ended.
+func (ws *Watches) use(name queueName) *watch {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+
+	w := ws.queues[name]
+	if w == nil {
+		w = &watch{name: name, replica: ws.replica, slots: make(map[uint64][]*Slot)}
+		w.cancel = ws.replica.Listen(name.name, w.look)
+		ws.queues[name] = w
+	}
+	w.users++
 	return w
 }
 
-// look compares the queue with the slots. It wakes those whose turn it is, and ends the contexts of those that were
-// revoked or are not in the queue any more.
+func (ws *Watches) release(w *watch) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+
+	if w.users--; w.users == 0 {
+		delete(ws.queues, w.name)
+		w.cancel()
+	}
+}
+
+// watch follows one queue. After a change it looks only at the slots that the change can affect:
+// those that were withdrawn, and those at the head.
+type watch struct {
+	name    queueName
+	replica replica.Replica
+	users   int // slots that have not ended; guarded by Watches.mu
+	cancel  func()
+
+	mu sync.Mutex // guards the fields below; taken within View
+	// slots are indexed by token. Several managers have the same slot if they use the same session.
+	slots    map[uint64][]*Slot
+	added    []uint64 // tokens of the slots that were added since the last look
+	revision uint64   // of the queue at the last look
+	// reach is the highest n of all calls of Await. Where all slots hold, only the first reach of
+	// them have their exact position. The others may be closer to the head than they know.
+	reach    int
+	stale    bool // the next look is needed even if the queue has not changed
+	looks    uint64
+	compared uint64 // slots in all looks; tests limit it
+}
+
+// losses are the slots whose contexts a look must end.
+type losses struct {
+	revoked []*Slot
+	gone    []goneSlot
+}
+
+type goneSlot struct {
+	*Slot
+	cause error
+}
+
+// look compares the queue with the slots. It wakes those whose turn it is, and ends the contexts of
+// those that were revoked or are not in the queue any more.
 func (w *watch) look() {
-	revoked, gone := make(map[*Slot]bool), make(map[*Slot]error)
+	var l losses
 	w.replica.View(func(m *state.Machine) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
+
 		q, _ := m.Queue(w.name.kind, w.name.name)
-		if q.Revision == w.revision {
+		if q.Revision == w.revision && !w.stale {
 			return
 		}
-		w.revision = q.Revision
 		w.looks++
-		holding := q.Holding()
-		found := 0
-		for i, slot := range q.Slots {
-			if found == len(w.slots) {
-				break
-			}
-			s := w.slots[slot.Token]
-			if s == nil {
-				continue
-			}
-			found++
-			s.look, s.position, s.holds = w.looks, i, i < holding
-			if slot.Revoked {
-				revoked[s] = true
-			} else {
-				w.grant(s)
-			}
+
+		if withdrawals, ok := m.Withdrawals(w.name.kind, w.name.name, w.revision); ok {
+			w.compareChanged(m, q, withdrawals, &l)
+		} else {
+			w.compareAll(m, q, &l)
 		}
-		for _, s := range w.slots {
-			if s.look != w.looks && !s.leaving {
-				s.leaving = true
-				gone[s] = s.lossCause(m)
-			}
-		}
+		w.revision, w.stale, w.added = q.Revision, false, w.added[:0]
 	})
-	for s := range revoked {
+
+	for _, s := range l.revoked {
 		s.cancel(ErrRevoked)
 	}
-	for s, cause := range gone {
-		s.cancel(cause)
-		s.end(lost(cause))
+	for _, s := range l.gone {
+		s.cancel(s.cause)
+		s.end(lost(s.cause))
+	}
+}
+
+// compareChanged compares the slots that were withdrawn or added, and those at the head. mu is held.
+func (w *watch) compareChanged(m *state.Machine, q state.Queue, withdrawals []state.Withdrawal, l *losses) {
+	for _, withdrawal := range withdrawals {
+		if withdrawal.Removed {
+			w.missing(m, withdrawal.Token, l)
+		} else {
+			l.revoked = append(l.revoked, w.slots[withdrawal.Token]...)
+		}
+	}
+
+	holding := q.Holding()
+	for _, token := range w.added {
+		if i, ok := q.Find(token); ok {
+			w.found(q.Slots[i], i, holding, l)
+		} else {
+			w.missing(m, token, l)
+		}
+	}
+
+	head := holding
+	if q.Slots[0].Limit == 0 { // all slots hold
+		head = min(head, w.reach)
+	}
+	for i, slot := range q.Slots[:head] {
+		w.found(slot, i, holding, l)
+	}
+}
+
+// compareAll compares every slot. mu is held.
+func (w *watch) compareAll(m *state.Machine, q state.Queue, l *losses) {
+	holding := q.Holding()
+	for i, slot := range q.Slots {
+		w.found(slot, i, holding, l)
+	}
+
+	for token, slots := range w.slots {
+		if slots[0].look != w.looks {
+			w.missing(m, token, l)
+		}
+	}
+}
+
+// found notes that the queue has a slot at this position. mu is held.
+func (w *watch) found(slot *state.Slot, position, holding int, l *losses) {
+	w.compared++
+	for _, s := range w.slots[slot.Token] {
+		s.look, s.position, s.holds = w.looks, position, position < holding
+		if slot.Revoked {
+			l.revoked = append(l.revoked, s)
+		} else {
+			w.grant(s)
+		}
+	}
+}
+
+// missing notes that the queue has no slot with this token. mu is held.
+func (w *watch) missing(m *state.Machine, token uint64, l *losses) {
+	w.compared++
+	for _, s := range w.slots[token] {
+		if !s.leaving {
+			s.leaving = true
+			l.gone = append(l.gone, goneSlot{s, s.lossCause(m)})
+		}
 	}
 }
 
@@ -92,10 +194,12 @@ func (w *watch) grant(s *Slot) {
 // add begins to follow a slot that has entered the queue.
 func (w *watch) add(s *Slot) {
 	w.mu.Lock()
-	w.slots[s.token] = s
+	w.slots[s.token] = append(w.slots[s.token], s)
+	w.added, w.stale = append(w.added, s.token), true
+	s.position = int(s.result.Position)
 	s.holds = s.result.Limit == 0 || s.result.Position < s.result.Limit
-	w.revision = math.MaxUint64 // look again
 	w.mu.Unlock()
+
 	w.look()
 }
 
@@ -103,9 +207,14 @@ func (w *watch) add(s *Slot) {
 func (w *watch) remove(s *Slot) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	first := !s.gone
 	s.gone = true
-	if w.slots[s.token] == s {
+
+	others := slices.DeleteFunc(w.slots[s.token], func(other *Slot) bool { return other == s })
+	if len(others) > 0 {
+		w.slots[s.token] = others
+	} else {
 		delete(w.slots, s.token)
 	}
 	return first
@@ -113,9 +222,17 @@ func (w *watch) remove(s *Slot) bool {
 
 func (w *watch) addWait(s *Slot, new *wait) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
+	if new.n > w.reach {
+		w.reach, w.stale = new.n, true
+	}
 	s.waits = append(s.waits, new)
 	w.grant(s)
+	uncertain := w.stale && s.holds && len(s.waits) > 0 // s may be within the new reach
+	w.mu.Unlock()
+
+	if uncertain {
+		w.look()
+	}
 }
 
 func (w *watch) removeWait(s *Slot, gone *wait) {

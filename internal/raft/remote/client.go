@@ -104,8 +104,14 @@ type Client struct {
 // NewClient returns a client with this ID. Its first slot opens a session with this TTL if the
 // client has none; with ttl 0 that is an error.
 func NewClient(r Replica, id string, ttl time.Duration) *Client {
+	return NewSharingClient(r, id, ttl, queue.NewWatches(r))
+}
+
+// NewSharingClient is NewClient for a client that shares watches with other clients of r.
+func NewSharingClient(r Replica, id string, ttl time.Duration, watches *queue.Watches) *Client {
 	ctx, cancel := context.WithCancelCause(r.Context())
-	return &Client{slots: queue.New(&clientReplica{Replica: r, id: id, ttl: ttl, ctx: ctx}, id), close: cancel}
+	own := &clientReplica{Replica: r, id: id, ttl: ttl, ctx: ctx}
+	return &Client{slots: queue.NewSharing(own, id, watches), close: cancel}
 }
 
 // Queues returns the manager of the client's slots. Its replica uses the client's session.
