@@ -8,7 +8,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// meta is the JSON that gossip distributes about a node besides its name and address.
+// meta is the JSON that gossip distributes about a node besides its name and address. Nodes
+// ignore the fields that they do not know.
 type meta struct {
 	Incarnation Incarnation       `json:"i"`
 	PID         uint32            `json:"p,omitempty"`
@@ -16,12 +17,18 @@ type meta struct {
 	Version     string            `json:"v,omitempty"`
 	Leaving     bool              `json:"l,omitempty"`
 	Tags        map[string]string `json:"t,omitempty"`
+	Observer    bool              `json:"o,omitempty"`
 }
 
 func (g *Gossip) encodeMeta() []byte {
 	text, _ := json.Marshal(meta{
-		Incarnation: g.self.Incarnation, PID: g.self.PID, MessagePort: g.self.MessagePort,
-		Version: g.self.Version, Leaving: g.leaving.Load(), Tags: g.self.Tags,
+		Incarnation: g.self.Incarnation,
+		PID:         g.self.PID,
+		MessagePort: g.self.MessagePort,
+		Version:     g.self.Version,
+		Leaving:     g.leaving.Load(),
+		Tags:        g.self.Tags,
+		Observer:    g.self.Observer,
 	}) // cannot fail
 	return text
 }
@@ -36,7 +43,7 @@ func decodeMember(n *memberlist.Node) Member {
 	m := Member{
 		Name: n.Name, Addr: addrOf(n), Status: StatusAlive,
 		Incarnation: extra.Incarnation, PID: extra.PID, MessagePort: extra.MessagePort,
-		Version: extra.Version, Tags: extra.Tags,
+		Version: extra.Version, Tags: extra.Tags, Observer: extra.Observer,
 	}
 	if extra.Leaving {
 		m.Status = StatusLeaving

@@ -93,6 +93,8 @@ type Self struct {
 	MessagePort uint16
 	// Tags are labels for others to read; see ValidateTags.
 	Tags map[string]string
+	// Observer announces that this node is in no peers list and never votes.
+	Observer bool
 }
 
 const maxCluster = 128

@@ -65,6 +65,8 @@ type Member struct {
 	Reason      string
 	// Local marks this node itself.
 	Local bool
+	// Observer marks a node that is in no peers list and never votes; see kith's Config.Observer.
+	Observer bool
 }
 
 // clone returns a copy of m that shares nothing with it.
