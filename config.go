@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -112,6 +113,11 @@ type Config struct {
 	// Timing configures failure detection by gossip.
 	Timing Timing
 
+	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for handlers that are running.
+	// The HTTP server and the gateways of this node give their calls at least as long when they
+	// stop. 0 means [DefaultDrainTimeout], and a negative value that Leave does not wait.
+	DrainTimeout time.Duration
+
 	// SessionTTL is how long the cluster keeps the ephemeral keys, locks and group memberships of
 	// this node after its last sign of life: between [MinSessionTTL] and [MaxSessionTTL], 0 means
 	// [DefaultSessionTTL].
@@ -192,6 +198,8 @@ const (
 	MaxSessionTTL = 24 * time.Hour
 	// DefaultReplaceAfter is used if Config.ReplaceAfter is 0.
 	DefaultReplaceAfter = 10 * time.Minute
+	// DefaultDrainTimeout, two seconds, is used if Config.DrainTimeout is 0.
+	DefaultDrainTimeout = drain.DefaultTimeout
 
 	// sessionGrace is how much earlier than the cluster a node considers its session ended: time
 	// for contexts to end and child processes to be killed (S11).

@@ -98,6 +98,7 @@ func (c Config) withDefaults() Config {
 
 	c.resolveDeprecated()
 	c.SessionTTL = cmp.Or(c.SessionTTL, DefaultSessionTTL)
+	c.DrainTimeout = max(0, cmp.Or(c.DrainTimeout, DefaultDrainTimeout))
 	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
 	return c
 }

@@ -13,14 +13,14 @@ func (n *Node) Close() error { return n.end(ErrClosed) }
 
 // Leave finishes the work in progress, leaves the cluster and closes the node. Requests from other
 // nodes fail from now on with transport.ErrUnreachable and the outcome [NotDone], so that callers
-// ask another node; running handlers have two seconds to finish. Then the node's session ends,
-// which passes its locks on, and another voter takes over leadership if this node has it. A learner
-// takes over its vote; without one, five voters become three, and three stay as they are. At last
-// this node's own calls finish; new ones fail with [ErrClosed]. Other nodes see this one as left,
-// not failed. It stays in the peers list and can start again; see also [Node.Retire].
+// ask another node; running handlers have Config.DrainTimeout to finish. Then the node's session
+// ends, which passes its locks on, and another voter takes over leadership if this node has it. A
+// learner takes over its vote; without one, five voters become three, and three stay as they are.
+// At last this node's own calls finish; new ones fail with [ErrClosed]. Other nodes see this one as
+// left, not failed. It stays in the peers list and can start again; see also [Node.Retire].
 //
-// Leave takes one or two seconds, and up to fifteen if handlers are busy, a learner is catching up,
-// or there is no quorum. If ctx ends first, the node is closed three seconds later at most, and
+// After the handlers, Leave takes one or two seconds, and up to thirteen if a learner is catching
+// up or there is no quorum. If ctx ends first, the node is closed three seconds later at most, and
 // Leave returns the cause of ctx. Handlers must not call it.
 func (n *Node) Leave(ctx context.Context) error {
 	n.drainMessages(ctx)
@@ -41,8 +41,12 @@ func (n *Node) Retire(ctx context.Context) error {
 	return errors.Join(err, n.leaveGossip(ctx))
 }
 
+// DrainTimeout returns how long [Node.Leave] waits for work in progress: Config.DrainTimeout, or
+// its default.
+func (n *Node) DrainTimeout() time.Duration { return n.cfg.DrainTimeout }
+
 func (n *Node) drainMessages(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, n.DrainTimeout())
 	defer cancel()
 	n.messages.Drain(ctx)
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -90,6 +91,9 @@ type FunctionOptions struct {
 	TimeLimit time.Duration
 	// CacheFor keeps replies for this time, see [transport.CacheFor]. By default none are kept.
 	CacheFor time.Duration
+	// DrainTimeout is how long calls in progress may continue after the context has ended: by
+	// default two seconds. A negative value ends them at once.
+	DrainTimeout time.Duration
 	// Ready, if not nil, is called when the agent's node offers the function.
 	Ready func()
 }
@@ -104,9 +108,10 @@ func (o FunctionOptions) query() url.Values {
 }
 
 // ServeFunction makes the agent's node handle a subject with fn, like kith.Node.Handle, until ctx
-// ends. Then calls go to other nodes, and those in progress have two seconds to finish. The result
-// is the cause of ctx, or why the stream of calls has ended earlier, as for [Client.WatchNodes];
-// then the contexts of all calls end. It returns when no call of fn is running.
+// ends. Then calls go to other nodes, and those in progress have o.DrainTimeout to finish. The
+// result is the cause of ctx, or why the stream of calls has ended earlier, as for
+// [Client.WatchNodes]; then the contexts of all calls end. It returns when no call of fn is
+// running.
 //
 // fn runs on a goroutine of its own for each call; a panic ends the program. An error of fn reaches
 // the caller with the code of a *transport.RemoteError, or none. If the node has a handler for the
@@ -131,7 +136,7 @@ func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Ha
 
 		select {
 		case id := <-ready:
-			s.withdraw(serving, id)
+			s.withdraw(serving, id, cmp.Or(o.DrainTimeout, drain.DefaultTimeout))
 		default:
 		}
 		end(context.Cause(ctx))
@@ -230,9 +235,9 @@ func (s *functionServer) finish(ctx context.Context, id string, m transport.Mess
 }
 
 // withdraw makes the agent send calls to other nodes, and waits until those in progress have ended,
-// or for httpwire.DrainTimeout.
-func (s *functionServer) withdraw(ctx context.Context, id string) {
-	ctx, cancel := context.WithTimeout(ctx, httpwire.DrainTimeout)
+// or for the timeout.
+func (s *functionServer) withdraw(ctx context.Context, id string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if s.finish(ctx, id, transport.Message{}, url.Values{}) == nil {
 		<-ctx.Done()

@@ -28,6 +28,10 @@ type functionResult struct {
 // errServerGone is the result of calls whose program has disconnected.
 var errServerGone = errors.New("the program that serves this function has disconnected")
 
+// offeringKey is the key of the context, in that of each request, that ends when the server
+// withdraws the functions of its clients. That is the first step of its shutdown.
+type offeringKey struct{}
+
 // servedFunction is a function that a client serves.
 type servedFunction struct {
 	*Handler
@@ -59,12 +63,17 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 	if p.err != nil {
 		return p.err
 	}
-	var closing <-chan struct{}
-	if open, ok := r.Context().Value(openKey{}).(context.Context); ok { // the stream goes on until its calls have ended
-		closing, r = open.Done(), r.WithContext(context.WithValue(r.Context(), openKey{}, nil))
-	}
 
 	name := keyOf(r)
+	var closing <-chan struct{}
+	if offering, ok := r.Context().Value(offeringKey{}).(context.Context); ok {
+		if offering.Err() != nil {
+			return notDone(fmt.Errorf("%w: %w", kith.ErrClosed, errShutdown))
+		}
+		// The stream goes on until its calls have ended.
+		closing, r = offering.Done(), r.WithContext(context.WithValue(r.Context(), openKey{}, nil))
+	}
+
 	f := &servedFunction{
 		Handler:  h,
 		events:   make(chan FunctionEvent),
@@ -166,10 +175,9 @@ func (f *servedFunction) handle(ctx context.Context, m transport.Message) (reply
 	return reply, err
 }
 
-// awaitServed waits until clients have replied to the calls in progress, or for
-// httpwire.DrainTimeout.
-func (h *Handler) awaitServed() {
-	for begun := time.Now(); h.served.Load() > 0 && time.Since(begun) < httpwire.DrainTimeout; {
+// awaitServed waits until clients have replied to the calls in progress, or until the deadline.
+func (h *Handler) awaitServed(deadline time.Time) {
+	for h.served.Load() > 0 && time.Now().Before(deadline) {
 		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/redact"
 )
@@ -66,9 +67,11 @@ func checkExposed(ln net.Listener, local bool) error {
 	return fmt.Errorf("%w at %s; listen on %s, or set a token (kith agent: --http-token-file)", ErrExposed, addr, DefaultAddr)
 }
 
-// Serve serves h on ln until ctx ends. It then ends event streams and waits for locks, refuses
-// new requests, so that clients use another agent, gives requests in progress, and calls that
-// clients serve, a few seconds, closes ln, and returns nil. An error says why it ended earlier.
+// Serve serves h on ln until ctx ends. It then withdraws the functions that clients serve, and
+// continues while their calls finish. Then it ends event streams and waits for locks, refuses new
+// requests, so that clients use another agent, lets requests in progress finish, closes ln, and
+// returns nil. All that takes the node's Config.DrainTimeout and three seconds at most. An error
+// says why it ended earlier.
 //
 // Serve also keeps the sessions of clients that hold something through their connections. After
 // it has returned, those without a client ID have ended; the others last for their TTL.
@@ -89,6 +92,9 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	defer endRequests(errShutdown)
 	open, shutDown := context.WithCancelCause(requests)
 	defer shutDown(errShutdown)
+	offering, withdraw := context.WithCancel(open)
+	defer withdraw()
+	base := context.WithValue(context.WithValue(requests, openKey{}, open), offeringKey{}, offering)
 
 	sessions := newSessionKeeper(h.node, h.sessionPlaces, h.sessionTTL, h.log)
 	keeping, stopKeeping := context.WithCancel(context.WithoutCancel(ctx))
@@ -116,7 +122,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 
 	srv := &http.Server{
 		Handler:           h,
-		BaseContext:       func(net.Listener) context.Context { return context.WithValue(requests, openKey{}, open) },
+		BaseContext:       func(net.Listener) context.Context { return base },
 		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       h.timeout,
@@ -146,10 +152,14 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	case <-ctx.Done():
 	}
 
+	drained := time.Now().Add(drain.Timeout(h.node))
+	withdraw()
+	h.awaitServed(drained) // functions may need the API to finish
+
 	shutDown(errShutdown)
 	time.Sleep(shutdownDelay)
-	h.awaitServed() // their results come as new requests
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	h.awaitServed(drained) // calls that began during the withdrawal; their results are new requests
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(shutdownTimeout, time.Until(drained)))
 	defer cancel()
 	late := srv.Shutdown(grace) != nil
 	endRequests(errShutdown) // and the connections that proxies have upgraded, for which Shutdown does not wait

@@ -22,8 +22,8 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// leaveTimeout limits how long an agent takes to leave the cluster.
-const leaveTimeout = 10 * time.Second
+// leaveTimeout limits how long an agent takes to leave the cluster, after the drain.
+const leaveTimeout = 8 * time.Second
 
 // agentOptions are the flags of kith agent.
 type agentOptions struct {
@@ -52,8 +52,9 @@ func (a *app) agentCommand() *cobra.Command {
 		Short:   "run a node",
 		Long: `Runs a node as a separate process until SIGINT, SIGTERM or SIGHUP. Then it finishes the
 requests in progress, hands its vote to a learner if there is one, leaves the cluster and
-ends, which takes a few seconds and at most 16. A second signal ends it at once. It does
-not fork and writes no PID file; under systemd, ExecStart=kith agent is enough.
+ends, which takes a few seconds, and at most 14 more than --grace. A second signal ends
+it at once. It does not fork and writes no PID file; under systemd, ExecStart=kith agent
+is enough.
 
 Without flags, the configuration comes from the peers file ("kith peers path" prints
 which): the node is the only peer of this host in it, or the one that --name or --pid
@@ -88,6 +89,7 @@ node has taken its name, the agent fails with the reason.`,
 	f.BoolVar(&o.config.WritePeers, "write-peers", false, "write the list that the cluster has agreed on to the peers file")
 	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list (default: never)")
 	f.BoolVar(&o.retire, "retire-on-stop", false, "remove this node from the peers list when the agent is stopped, for machines that do not return")
+	graceFlag(f, &o.config.DrainTimeout, "calls and requests")
 	f.BoolVar(&o.config.Standalone, "standalone", false, "without a peers file, run a cluster of one node even if the node belongs to a cluster")
 	numberFlag(f, &o.config.PID, "pid", "precedence ID of this node in the list of peers, a `number`")
 	f.StringSliceVar(&o.config.BootstrapVoters, "bootstrap-voters", nil, "form the cluster with these voters (`names`) only: a majority at least, the same on each; only if the others are permanently lost")
@@ -245,7 +247,7 @@ func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.Wai
 		stop() // before Leave, so that requests in progress are finished
 		err = <-served
 		services.Wait()
-		leave, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
+		leave, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DrainTimeout()+leaveTimeout)
 		defer cancel()
 		if o.retire {
 			return errors.Join(err, node.Retire(leave))

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
@@ -46,13 +49,13 @@ error is the error's text. All of standard error also goes to that of kith.
 
 After --timeout, when the caller no longer waits, or when its output is too long, COMMAND
 and everything in its process group get SIGTERM, and SIGKILL half a second later. When
-kith serve is interrupted, new calls go to other nodes, and those in progress have two
-seconds to finish. Processes that a call leaves running are killed at its end.
+kith serve is interrupted, new calls go to other nodes, and those in progress have
+--grace to finish. Processes that a call leaves running are killed at its end.
 
 COMMAND finds the name of the function in $KITH_FUNCTION, and that of the calling node in
 $KITH_CALLER. In a scheduled call, $KITH_FIRE_TIME is the fire time.`,
 		Example: `  kith serve upper tr a-z A-Z
-  kith serve report --timeout 1m --concurrency 2 -- ./report.py --format json
+  kith serve report --timeout 1m --grace 1m --concurrency 2 -- ./report.py --format json
   kith serve rates --cache 30s -- curl -sf https://example.com/rates`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -74,10 +77,22 @@ $KITH_CALLER. In a scheduled call, $KITH_FIRE_TIME is the fire time.`,
 	numberFlag(flags, &concurrency, "concurrency", "how many calls run at a time, a `number` (default: that of processors)")
 	f.options.TimeLimit = functionTimeout
 	timeFlag(flags, &f.options.TimeLimit, "timeout", "end a call after this `time` (default "+functionTimeout.String()+"); 0: only the caller limits it")
+	graceFlag(flags, &f.options.DrainTimeout, "calls")
 	numberFlag(flags, &priority, "priority", "nodes with the lowest `number` are called first (default 50)")
 	timeFlag(flags, &f.options.CacheFor, "cache", "for this `time`, answer equal requests with the same reply")
 	a.agentFlags(flags)
 	return cmd
+}
+
+// graceFlag adds --grace, which sets a drain timeout. There, 0 is the default, and a negative value
+// is no time.
+func graceFlag(f *pflag.FlagSet, timeout *time.Duration, work string) {
+	usage := fmt.Sprintf("`time` that %s in progress have to finish after a signal (default %v)", work, kith.DefaultDrainTimeout)
+	f.Func("grace", usage, func(text string) error {
+		grace, err := httpapi.ParseDuration(text)
+		*timeout = cmp.Or(grace, -1)
+		return err
+	})
 }
 
 // serve offers the function until ctx ends or an error is permanent.

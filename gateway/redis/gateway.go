@@ -15,6 +15,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -24,7 +25,7 @@ const (
 
 	// maxCalls is how many functions a gateway calls at the same time. Further requests stay in Redis.
 	maxCalls = 256
-	// drainTime is how long calls may continue after the end of Serve's context.
+	// drainTime is how long calls may continue after the end of Serve's context, at least.
 	drainTime = 5 * time.Second
 	// requestTimeout limits commands that do not block.
 	requestTimeout = 3 * time.Second
@@ -140,7 +141,8 @@ func Serve(ctx context.Context, node Node, o Options) error {
 }
 
 // Serve calls functions for the clients of Redis until ctx ends. Then it takes no more requests, gives running
-// functions five seconds and their replies another one, and returns nil. If the node ends first, it returns the reason.
+// functions five seconds, or the node's Config.DrainTimeout if that is longer, and their replies another second,
+// and returns nil. If the node ends first, it returns the reason.
 // While Redis is not available it tries to connect, at least every two seconds. It may be called once.
 func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	g.node = node
@@ -163,7 +165,12 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	<-taking.Done()
 	g.blocking.Close() // interrupts the commands that block
 	takers.Wait()
-	drained := time.AfterFunc(drainTime, func() { cancel(errClosing) })
+
+	grace := max(drainTime, drain.Timeout(node))
+	if grace > drainTime && g.health.problem() == "" {
+		_ = g.renew(grace + g.lease) // or other gateways would report its calls as lost
+	}
+	drained := time.AfterFunc(grace, func() { cancel(errClosing) })
 	g.running.Wait()
 	drained.Stop()
 	g.replies.close()

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/filewatch"
 	"github.com/kith-go/kith/internal/net/acomm"
 	"github.com/kith-go/kith/internal/storage/safefile"
@@ -79,8 +80,10 @@ type gateway struct {
 }
 
 // Serve makes the functions of a node available at unix sockets, and the tasks of providers in the whole cluster. It
-// blocks until ctx or the node ends. Then it removes its sockets, gives calls in progress five seconds, and returns
-// nil. It returns an error if Dir belongs to another user or its sockets cannot be created, for example because another
+// blocks until ctx or the node ends. Then it removes its sockets, gives calls in progress five seconds, or the
+// node's Config.DrainTimeout if that is longer, and returns nil.
+//
+// It returns an error if Dir belongs to another user or its sockets cannot be created, for example because another
 // gateway uses the name.
 func Serve(ctx context.Context, node Node, o Options) error {
 	if o.HTTP != nil {
@@ -115,7 +118,7 @@ func Serve(ctx context.Context, node Node, o Options) error {
 
 	g.follow(ctx)
 
-	stopping, cancel := context.WithTimeout(calls, shutdownTime)
+	stopping, cancel := context.WithTimeout(calls, max(shutdownTime, drain.Timeout(node)))
 	defer cancel()
 	defer context.AfterFunc(stopping, end)()
 	g.withdrawAll()

@@ -155,6 +155,7 @@ var layers = map[string][]string{
 		"internal/net/link", "internal/net/secret", "internal/node/gossip", "internal/node/host",
 		"internal/raft/consensus", "internal/storage/statedir", "membership", "peers",
 	},
+	"internal/drain":     {},
 	"internal/filewatch": {},
 	"internal/outcome":   {},
 	"internal/phrase":    {},
@@ -207,6 +208,7 @@ var layers = map[string][]string{
 // leaves lists small packages that every package may import.
 var leaves = []string{
 	"clusterkey",
+	"internal/drain",
 	"internal/phrase",
 	"internal/redact",
 	"internal/retry",

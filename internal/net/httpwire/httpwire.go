@@ -43,8 +43,6 @@ const (
 	// ClusterTimeout is how long a request waits for the cluster unless the client sets another
 	// time. Clients wait a little longer for a reply, so that they learn the reason from the agent.
 	ClusterTimeout = 8 * time.Second
-	// DrainTimeout is how long calls may continue after their function was withdrawn.
-	DrainTimeout = 2 * time.Second
 	// HeartbeatInterval is the time between two comments on a stream.
 	HeartbeatInterval = 15 * time.Second
 )
