@@ -79,6 +79,9 @@ type Options struct {
 	Proxies []Proxy
 	// ProxyToken requires the token for the paths of proxies, too.
 	ProxyToken bool
+	// ProxyKeepHost makes proxies forward the client's header Host, and not that of the target, for
+	// servers that compare it with Origin or build links from it.
+	ProxyKeepHost bool
 }
 
 // Handler serves the API of one node. It is safe for concurrent use, and starts no goroutine that
@@ -155,7 +158,7 @@ func New(node Node, opts Options) *Handler {
 	if opts.Token != "" && opts.Token == opts.ReadToken {
 		logger.Error("the token and the read token are equal: it allows only to read")
 	}
-	h.addProxies(opts.Proxies)
+	h.addProxies(opts.Proxies, opts.ProxyKeepHost)
 	h.metrics = metrics.Handler(node)
 	return h
 }

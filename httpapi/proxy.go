@@ -77,7 +77,7 @@ type proxyTarget struct {
 // maxProxied bounds the requests of proxies in progress.
 const maxProxied = 4096
 
-func (h *Handler) addProxies(all []Proxy) {
+func (h *Handler) addProxies(all []Proxy, keepHost bool) {
 	if len(all) == 0 {
 		return
 	}
@@ -93,6 +93,7 @@ func (h *Handler) addProxies(all []Proxy) {
 		p := &proxyRoute{Proxy: each, Handler: h}
 		p.forwarder = proxy.Forwarder{
 			Prefix:          "/" + each.segment,
+			KeepHost:        keepHost,
 			Transport:       h.backends,
 			HasClusterToken: hasClusterToken,
 			ErrorLog:        h.errorLog,

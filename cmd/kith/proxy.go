@@ -27,4 +27,5 @@ func proxyFlags(f *pflag.FlagSet, o *httpapi.Options) {
 		return err
 	})
 	f.BoolVar(&o.ProxyToken, "proxy-token", false, "require the token for these paths, too")
+	f.BoolVar(&o.ProxyKeepHost, "proxy-keep-host", false, "forward the client's Host header, for servers that compare it with Origin")
 }

@@ -66,6 +66,8 @@ func NewTransport() *http.Transport {
 type Forwarder struct {
 	// Prefix is the path, such as "/admin". It is replaced by the path of the target.
 	Prefix string
+	// KeepHost forwards the client's header Host instead of the target's.
+	KeepHost bool
 	// Transport sends the requests.
 	Transport http.RoundTripper
 	// HasClusterToken reports whether a request has a token of the API, which is not forwarded.
@@ -108,6 +110,9 @@ func (f *Forwarder) rewrite(pr *httputil.ProxyRequest, target *url.URL) {
 	out.Path, out.RawPath = strings.TrimPrefix(out.Path, prefix), strings.TrimPrefix(out.RawPath, prefix)
 	exact := out.Path == ""
 	pr.SetURL(target)
+	if f.KeepHost {
+		pr.Out.Host = pr.In.Host
+	}
 	if exact && target.Path != "" {
 		out.Path, out.RawPath = target.Path, target.RawPath // without a slash at the end
 	}
@@ -138,6 +143,9 @@ func (f *Forwarder) redirect(resp *http.Response, target *url.URL) {
 
 	prefix, base := f.Prefix, target.EscapedPath()
 	to := strings.TrimPrefix(resp.Header.Get("Location"), target.Scheme+"://"+target.Host)
+	if f.KeepHost {
+		to = strings.TrimPrefix(to, target.Scheme+"://"+resp.Request.Host)
+	}
 	to = strings.TrimPrefix(to, resp.Request.Header.Get("X-Forwarded-Proto")+"://"+resp.Request.Header.Get("X-Forwarded-Host"))
 	if !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") {
 		return // relative, or to another server
