@@ -19,7 +19,8 @@ const DefaultAddr = httpwire.DefaultAddr
 
 // Limits of the body of a request, in bytes. The limits of the cluster may be lower.
 const (
-	// MaxValue bounds a value, and the data of a slot.
+	// MaxValue bounds a value, and the data of a slot, unless the cluster has raised its limit
+	// value_bytes.
 	MaxValue = httpwire.MaxValue
 	// MaxTxnBody bounds a transaction in JSON.
 	MaxTxnBody = httpwire.MaxTxnBody

@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +40,7 @@ type request struct {
 	query    url.Values  // not changed
 	header   http.Header // not changed
 	body     []byte
-	maxBody  int          // 0 is MaxValue
+	maxBody  int          // 0 is the limit of values
 	wanted   kv.Condition // of a write, for errors
 
 	timeout    time.Duration // how long the agent may take; 0: see patience
@@ -117,10 +116,8 @@ func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
 		return nil, r.fail(fmt.Errorf("%w: the name is empty", kv.ErrInvalid), outcome.NotDone)
 	}
 
-	// An agent closes the connection if the body is too large, and then the outcome is unknown.
-	if limit := cmp.Or(r.maxBody, MaxValue); len(r.body) > limit {
-		err := fmt.Errorf("%w: %d bytes, the limit is %d", kv.ErrTooLarge, len(r.body), limit)
-		return nil, r.fail(err, outcome.NotDone)
+	if err := c.checkBodySize(ctx, r); err != nil {
+		return nil, err
 	}
 
 	maybeDone := false

@@ -108,8 +108,10 @@ func (noSessions) ClientSession(context.Context, string, time.Duration) (*consen
 
 func (noSessions) Status() (s consensus.Status) { return s }
 
-// Limits and SetLimits are tested with real nodes, too.
-func (f *fakeNode) Limits(context.Context) (kith.Limits, error)  { panic("fake: no limits") }
+// Limits has the default limit of values. Changes of limits are tested with real nodes.
+func (f *fakeNode) Limits(context.Context) (kith.Limits, error) {
+	return kith.Limits{ValueBytes: MaxValue}, nil
+}
 func (f *fakeNode) SetLimits(context.Context, kith.Limits) error { panic("fake: no limits") }
 
 // EditPeers and PeersLists, too.

@@ -190,7 +190,7 @@ func (h *Handler) setKey(w http.ResponseWriter, r *http.Request) error {
 		options = append(options, kv.TTL(p.duration("ttl")))
 	}
 
-	value, err := h.readBody(w, r, p, MaxValue)
+	value, err := h.readValue(&h.bodies, w, r, p)
 	if err != nil {
 		return err
 	}

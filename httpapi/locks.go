@@ -42,7 +42,7 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	var err error
-	if request.Data, err = q.readInto(&q.waitingBodies, w, r, p, MaxValue); err != nil {
+	if request.Data, err = q.readValue(&q.waitingBodies, w, r, p); err != nil {
 		return err
 	}
 
@@ -248,7 +248,7 @@ func (q *queueRequest) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	data, err := q.readBody(w, r, p, MaxValue)
+	data, err := q.readValue(&q.bodies, w, r, p)
 	if err != nil {
 		return err
 	}

@@ -866,10 +866,10 @@ components:
 
   requestBodies:
     Value:
-      description: The value, 1 MiB at most. Any other Content-Type is accepted, too.
+      description: The value, up to the limit `value_bytes` (1 MiB by default). Any other Content-Type is accepted, too.
       content: {application/octet-stream: {schema: {type: string, format: binary}, example: '200'}}
     SlotData:
-      description: Data that others see beside the name, 1 MiB at most
+      description: Data that others see beside the name, up to the limit `value_bytes`
       content: {application/octet-stream: {schema: {type: string, format: binary}, example: 'http://10.0.0.1:8080'}}
     Message:
       description: |

@@ -21,7 +21,8 @@ const (
 	requestTimeout  = 30 * time.Second
 	idleTimeout     = 2 * time.Minute
 	shutdownTimeout = 3 * time.Second
-	maxHeaderBytes  = 16 << 10
+	// maxHeaderBytes has room for two escaped names of the highest key_bytes, as in a listing.
+	maxHeaderBytes = 112 << 10
 	// shutdownDelay is how long a server that shuts down still answers, with an error, so
 	// that clients with an open connection use another agent.
 	shutdownDelay = 100 * time.Millisecond

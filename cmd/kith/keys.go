@@ -123,7 +123,7 @@ begins with a dash follows "--".`,
 		var value []byte
 		if len(args) == 2 {
 			value = []byte(args[1])
-		} else if value, err = a.input(ctx, "the value", httpapi.MaxValue); err != nil {
+		} else if value, err = a.inputValue(ctx, c); err != nil {
 			return err
 		}
 		revision, err := c.Set(ctx, args[0], value, options)

@@ -167,7 +167,7 @@ var layers = map[string][]string{
 	// The command and the examples.
 	"cmd/kith": {
 		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
-		"internal/filewatch", "internal/net/connlimit", "internal/net/secret",
+		"internal/filewatch", "internal/net/connlimit", "internal/net/httpwire", "internal/net/secret",
 		"internal/storage/disk", "internal/storage/recovery", "internal/storage/safefile",
 		"internal/storage/statedir", "internal/supervise", "kv", "membership", "peers", "transport",
 	},

@@ -33,10 +33,11 @@ const (
 
 // Limits of bodies, in bytes.
 const (
-	MaxValue   = 1 << 20
-	MaxTxnBody = 12 << 20
-	MaxMessage = 16 << 20
-	MaxReply   = 64 << 20 // of one reply or event
+	MaxValue       = 1 << 20  // unless the cluster has raised value_bytes
+	MaxRaisedValue = 16 << 20 // the highest value_bytes
+	MaxTxnBody     = 12 << 20
+	MaxMessage     = 16 << 20
+	MaxReply       = 64 << 20 // of one reply or event
 )
 
 const (

@@ -1,0 +1,23 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/net/httpwire"
+)
+
+// inputValue reads a value from standard input, up to the limit value_bytes of the cluster.
+func (a *app) inputValue(ctx context.Context, c *httpapi.Client) ([]byte, error) {
+	value, err := a.input(ctx, "the value", httpwire.MaxRaisedValue)
+	if err != nil || len(value) <= httpapi.MaxValue {
+		return value, err
+	}
+
+	limits, err := c.Limits(ctx)
+	if err == nil && uint64(len(value)) > limits.ValueBytes {
+		err = fmt.Errorf("the value on %s has more than %d bytes; kith limits value_bytes=SIZE raises the limit", stdinName, limits.ValueBytes)
+	}
+	return value, err
+}
