@@ -106,7 +106,7 @@ func (s *Store) read(ctx context.Context, prefix string, options []ListOption, f
 			if l.keysOnly {
 				item.Value = nil
 			}
-			if !yield(newEntry(&item, now)) {
+			if !yield(s.newEntry(&item, now)) {
 				return
 			}
 		}

@@ -95,16 +95,21 @@ func (s *Store) Get(ctx context.Context, key string) (Entry, error) {
 	if err != nil {
 		return Entry{}, outcome.With(op, key, err, outcome.NotDone)
 	}
-	return newEntry(&read.item, read.now), nil
+	return s.newEntry(&read.item, read.now), nil
 }
 
 // newEntry returns the entry for an item at the agreed time now.
-func newEntry(item *state.Item, now uint64) Entry {
+func (s *Store) newEntry(item *state.Item, now uint64) Entry {
 	e := Entry{
 		Key: item.Key, Revision: Revision(item.Revision), Created: Revision(item.Created),
 		TTL: remaining(item.Expires, now), Ephemeral: item.Session != 0,
 	}
-	if len(item.Value) > 0 {
+	if len(item.Value) == 0 {
+		return e
+	}
+
+	e.Value = item.Value
+	if _, shared := s.replica.(replica.SharedValues); !shared {
 		e.Value = bytes.Clone(item.Value)
 	}
 	return e

@@ -151,7 +151,7 @@ func (w *watcher) sendState() error {
 		if w.exact && item.Key != w.name {
 			break
 		}
-		if err := w.send(Change{Kind: Written, Entry: newEntry(&item, now), Existing: true}); err != nil {
+		if err := w.send(Change{Kind: Written, Entry: w.newEntry(&item, now), Existing: true}); err != nil {
 			return err
 		}
 	}
@@ -182,7 +182,7 @@ func (w *watcher) sendChanges() (more bool, err error) {
 			continue
 		}
 		last := w.exact || i+1 == len(changes) || changes[i+1].Revision != c.Revision
-		if err := w.send(newChange(&c, now, last)); err != nil {
+		if err := w.send(w.newChange(&c, now, last)); err != nil {
 			return false, err
 		}
 	}
@@ -190,11 +190,11 @@ func (w *watcher) sendChanges() (more bool, err error) {
 	return next < current, nil
 }
 
-func newChange(c *state.Change, now uint64, last bool) Change {
+func (w *watcher) newChange(c *state.Change, now uint64, last bool) Change {
 	change := Change{Kind: Deleted, Entry: Entry{Key: c.Name, Revision: Revision(c.Revision)}, Previous: Revision(c.Previous), Last: last}
 	switch c.Kind {
 	case statepb.Change_SET:
-		change.Kind, change.Entry = Written, newEntry(c.Item, now)
+		change.Kind, change.Entry = Written, w.newEntry(c.Item, now)
 	case statepb.Change_EXPIRE:
 		change.Kind = Expired
 	}

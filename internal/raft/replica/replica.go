@@ -35,6 +35,10 @@ type Replica interface {
 	Context() context.Context
 }
 
+// SharedValues is a Replica for readers that never modify values. A kv.Store on it returns the
+// values of the state instead of copies.
+type SharedValues struct{ Replica }
+
 // Session owns ephemeral keys and slots in queues.
 type Session struct {
 	ID uint64
