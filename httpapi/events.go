@@ -2,11 +2,10 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
 	"iter"
 	"net/http"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -92,7 +91,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		case <-heartbeat.C:
-			s.write(": heartbeat\n\n")
+			s.write([]byte(": heartbeat\n\n"))
 		case i := <-items:
 			s.more = len(items) > 0
 			if err = i.err; err == nil {
@@ -125,24 +124,30 @@ func (s *eventStream) open() {
 	s.w.Header().Set("Content-Type", "text/event-stream; charset=utf-8")
 	s.w.Header().Set("X-Accel-Buffering", "no") // nginx would delay events
 	s.w.WriteHeader(http.StatusOK)
-	s.write(": kith\n\n")
+	s.write([]byte(": kith\n\n"))
 }
 
 // send sends an event. A client can resume the stream after one with an ID.
 func (s *eventStream) send(id, event string, data any) error {
-	body, err := json.Marshal(data)
+	return s.sendEncoded(encodeEvent(id, event, data))
+}
+
+// sendEncoded sends an event, unless encoding it has failed with err.
+func (s *eventStream) sendEncoded(e *encoding, err error) error {
 	if err != nil {
 		return err
 	}
-	if id != "" {
-		id = "id: " + id + "\n"
-	}
-	return s.write(id + "event: " + event + "\ndata: " + string(body) + "\n\n")
+	defer runtime.KeepAlive(e) // other streams find it for as long
+	return s.write(e.parts...)
 }
 
-func (s *eventStream) write(text string) error {
+func (s *eventStream) write(parts ...[]byte) error {
 	s.rc.SetWriteDeadline(time.Now().Add(s.timeout))
-	_, s.err = io.WriteString(s.w, text)
+	for _, part := range parts {
+		if _, s.err = s.w.Write(part); s.err != nil {
+			return s.err
+		}
+	}
 	s.buffered = true
 
 	s.flush()

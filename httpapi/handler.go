@@ -98,7 +98,8 @@ type Handler struct {
 	conns, streams, polls, waits, sessionPlaces *places
 	// bodies counts the bytes of request bodies in memory, waitingBodies those of requests that
 	// wait for others.
-	bodies, waitingBodies atomic.Int64
+	bodies, waitingBodies bodyMemory
+	events                eventCache
 	// results has a chan functionResult for each call that a client serves, by its ID. served is
 	// their number.
 	results sync.Map

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -172,12 +173,14 @@ func writeBytes(w http.ResponseWriter, value []byte) {
 	w.Write(value)
 }
 
-// store returns the store for a read.
+// store returns the store for a read. Its values are those of the node's state, not copies, so many
+// slow readers of a large value need no more memory than one. Do not modify them.
 func (h *Handler) store(p *parameters) *kv.Store {
+	store := kv.NewStore(replica.SharedValues{Replica: h.node.Sys()})
 	if p.flag("stale") {
-		return h.node.KV().Stale()
+		return store.Stale()
 	}
-	return h.node.KV()
+	return store
 }
 
 func (h *Handler) setKey(w http.ResponseWriter, r *http.Request) error {

@@ -253,18 +253,18 @@ func (q *queueRequest) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	all, err := q.read(ctx)
+	own, _, err := q.readOwn(ctx)
 	if err != nil {
 		return err
 	}
 
-	i := slices.IndexFunc(all.Slots, func(s Slot) bool {
-		return s.Self && (token == 0 || s.Token == token) && (name == "" || s.Name == name)
+	i := slices.IndexFunc(own, func(s ownSlot) bool {
+		return (token == 0 || s.Token == token) && (name == "" || s.Name == name)
 	})
 	if i < 0 {
 		return notDone(lock.ErrLost)
 	}
 
-	revision, err := remote.Update(ctx, q.Replica, q.name, all.Slots[i].Token, data)
+	revision, err := remote.Update(ctx, q.Replica, q.name, own[i].Token, data)
 	return replyRevision(w, kv.Revision(revision), err)
 }

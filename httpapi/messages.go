@@ -124,8 +124,9 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) error {
 		return outcome.With("subscribe", keyOf(r), err, outcome.NotDone)
 	}
 	defer sub.Close()
-	return serveStream(h, w, r, func(s *eventStream, p Publication) error { return s.send("", p.Kind, p) },
-		func(ctx context.Context) iter.Seq2[Publication, error] { return publications(ctx, sub) })
+	return serveStream(h, w, r, func(s *eventStream, p Publication) error {
+		return s.sendEncoded(h.events.encode("", p.Kind, &p, p.Body))
+	}, func(ctx context.Context) iter.Seq2[Publication, error] { return publications(ctx, sub) })
 }
 
 func publications(ctx context.Context, sub *transport.Subscription) iter.Seq2[Publication, error] {

@@ -4,30 +4,21 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/kv"
 )
 
-const (
-	// maxBodies bounds the bodies of all requests in progress, in bytes.
-	maxBodies = 64 << 20
-	// maxTimeout bounds how long a client can make a request wait for the cluster.
-	maxTimeout = 25 * time.Second
-)
+// maxTimeout bounds how long a client can make a request wait for the cluster.
+const maxTimeout = 25 * time.Second
 
 // parameters are those in the query of a request. err is the first fault. Unknown parameters
 // are faults: a misspelt condition must not become no condition.
@@ -146,87 +137,4 @@ func (p *parameters) context(r *http.Request) (context.Context, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), min(timeout, maxTimeout))
 	context.AfterFunc(r.Context(), cancel)
 	return ctx, nil
-}
-
-// firstRead is how much memory a body gets before any of it has arrived. Bodies up to this size are
-// always accepted, so that a few clients that send large ones slowly do not keep others from
-// writing.
-const firstRead = 4 << 10
-
-// readCounted reads size bytes, or with -1 all, and adds what has arrived to memory. So a client
-// that announces a large body and sends nothing takes no memory, and no part of maxBodies. It
-// returns what it has added also with an error.
-func readCounted(memory *atomic.Int64, body io.Reader, size int64) ([]byte, error) {
-	next := func(n int64) int64 {
-		if size >= 0 {
-			return min(n, size)
-		}
-		return n
-	}
-
-	data := make([]byte, 0, next(firstRead))
-	for int64(len(data)) != size {
-		if len(data) == cap(data) {
-			data = append(make([]byte, 0, next(2*int64(cap(data)))), data...)
-		}
-
-		n, err := body.Read(data[len(data):cap(data)])
-		data = data[:len(data)+n]
-		if memory.Add(int64(n)) > maxBodies && len(data) > firstRead {
-			return data, fmt.Errorf("%w: the requests in progress have more than %d bytes", kith.ErrOverloaded, maxBodies)
-		}
-		if errors.Is(err, io.EOF) && (size < 0 || int64(len(data)) == size) {
-			break
-		}
-		if err != nil {
-			return data, err
-		}
-	}
-	return data, nil
-}
-
-// readBody reads the body of r, which counts against maxBodies until the end of the request. A body
-// that ends early is an error, never a shorter value. It is called after all other parameters were
-// read, and fails if one has a fault.
-func (h *Handler) readBody(w http.ResponseWriter, r *http.Request, p *parameters, limit int64) (data []byte, err error) {
-	return h.readInto(&h.bodies, w, r, p, limit)
-}
-
-// readInto is readBody for a body that counts in memory. Requests that wait for others have a
-// counter of their own, so that they never keep others from writing.
-func (h *Handler) readInto(memory *atomic.Int64, w http.ResponseWriter, r *http.Request, p *parameters, limit int64) (data []byte, err error) {
-	if p.err != nil {
-		return nil, p.err
-	}
-	if r.ContentLength > limit {
-		return nil, notDone(fmt.Errorf("%w: the body has %d bytes, the limit is %d", kv.ErrTooLarge, r.ContentLength, limit))
-	}
-
-	began := time.Now()
-	data, err = readCounted(memory, http.MaxBytesReader(w, r.Body, limit), r.ContentLength)
-	counted := int64(len(data))
-	if err == nil {
-		context.AfterFunc(r.Context(), func() { memory.Add(-counted) })
-	} else {
-		memory.Add(-counted)
-	}
-
-	if err != nil || time.Since(began) > time.Second { // the time for reading was part of the time for the reply
-		http.NewResponseController(w).SetWriteDeadline(time.Now().Add(maxTimeout + h.writeTimeout))
-	}
-	if err == nil {
-		return data, nil
-	}
-	if errors.Is(err, kith.ErrOverloaded) {
-		return nil, notDone(err)
-	}
-
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		err = fmt.Errorf("%w: the body has more than %d bytes", kv.ErrTooLarge, limit)
-	} else if errors.Is(err, os.ErrDeadlineExceeded) {
-		err = fmt.Errorf("%w: the body is incomplete", httpwire.ErrTimeout)
-	} else {
-		err = fmt.Errorf("%w: the body is incomplete: %w", kv.ErrInvalid, err)
-	}
-	return nil, notDone(err)
 }

@@ -171,7 +171,7 @@ func (p *proxyRoute) follow(ctx context.Context) {
 	}
 
 	for ctx.Err() == nil {
-		for group, err := range q.watch(ctx) {
+		for group, err := range q.watch(ctx, filter{}) {
 			if err == nil {
 				p.current.Store(leaderTarget(group))
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"math"
 	"net/http"
 	"reflect"
 	"slices"
@@ -36,20 +37,51 @@ type filter struct {
 	token uint64 // only the slot with this token, if not 0
 }
 
-// has reports whether the request asks for the slot at position i.
-func (f filter) has(i uint64, s Slot) bool {
+// ownOnly asks for no slots beside those of the client.
+var ownOnly = filter{after: math.MaxUint64}
+
+// has reports whether the request asks for a slot.
+func (f filter) has(s Slot) bool {
+	i := uint64(s.Position)
 	if f.token != 0 {
 		return s.Token == f.token
 	}
 	return s.Self || i >= f.after && (f.first == 0 || i-f.after < f.first)
 }
 
+// positions returns, in order, the positions of the slots that the request may ask for. The cost of
+// a request depends on their number, not on the length of the queue.
+func (f filter) positions(m *state.Machine, q state.Queue, by requester) (positions []int) {
+	if f.token != 0 {
+		if i, ok := q.Find(f.token); ok {
+			return []int{i}
+		}
+		return nil
+	}
+
+	for i := f.after; i < uint64(len(q.Slots)) && (f.first == 0 || i-f.after < f.first); i++ {
+		positions = append(positions, int(i))
+	}
+	if len(positions) == len(q.Slots) {
+		return positions
+	}
+
+	for _, session := range by.sessions(m) {
+		for token := range m.SessionTokens(session, q.Kind, q.Name) {
+			i, _ := q.Find(token)
+			positions = append(positions, i)
+		}
+	}
+	slices.Sort(positions)
+	return slices.Compact(positions)
+}
+
 func (f filter) apply(q *Queue) {
 	all := q.Slots
 	q.Slots = make([]Slot, 0, len(all))
-	for i, s := range all {
+	for _, s := range all {
 		s.Self = s.Self && (f.name == "" || s.Name == f.name)
-		if f.has(uint64(i), s) {
+		if f.has(s) {
 			q.Slots = append(q.Slots, s)
 		} else {
 			q.Omitted++
@@ -74,9 +106,12 @@ func shorten(q *Queue, maxData int) {
 	}
 }
 
-// newSlot returns what clients see of a slot, and the client that the cluster knows it by.
+// newSlot returns what clients see of a slot, and the client that the cluster knows it by. The data
+// is that of the state, not a copy.
 func newSlot(m *state.Machine, s *state.Slot) (slot Slot, client string) {
-	i := queue.Describe(m, s)
+	bare := *s
+	bare.Data = nil
+	i := queue.Describe(m, &bare)
 	session, _ := m.Session(s.Session)
 	return Slot{
 		Name:    i.Name,
@@ -84,7 +119,7 @@ func newSlot(m *state.Machine, s *state.Slot) (slot Slot, client string) {
 		Client:  decodeOwner(i.Client).name,
 		Token:   i.Token,
 		Session: s.Session,
-		Data:    i.Data,
+		Data:    s.Data,
 		Age:     Millis(i.Age),
 		TTL:     Millis(time.Duration(session.TTL) * time.Millisecond),
 		Revoked: i.Revoked,
@@ -137,12 +172,12 @@ func (h *Handler) queue(w http.ResponseWriter, r *http.Request, kind statepb.Que
 	return q.show(w, r)
 }
 
-// read returns the queue with everything that was acknowledged before the call.
-func (q *queueRequest) read(ctx context.Context) (Queue, error) {
+// read returns the slots that f asks for, with everything that was acknowledged before the call.
+func (q *queueRequest) read(ctx context.Context, f filter) (Queue, error) {
 	if err := q.Barrier(ctx); err != nil {
 		return Queue{}, err
 	}
-	return q.local()
+	return q.local(f)
 }
 
 // ownSlot is a slot of the requester, with the details that clients do not see.
@@ -160,43 +195,52 @@ func (q *queueRequest) readOwn(ctx context.Context) (own []ownSlot, revision kv.
 
 	err = q.View(func(m *state.Machine) {
 		found, _ := m.Queue(q.name.Kind, q.name.Name)
-		all := newQueue(m, found, found.Slots, q.by, m.Time())
+		all := describeQueue(m, found, ownOnly.positions(m, found, q.by), q.by, m.Time())
 		revision = all.Revision
-		for i, s := range all.Slots {
-			if s.Self {
-				own = append(own, ownSlot{s, found.Slots[i].Member, found.Slots[i].Limit})
-			}
+		for _, s := range all.Slots {
+			own = append(own, ownSlot{s, found.Slots[s.Position].Member, found.Slots[s.Position].Limit})
 		}
 	})
 	return own, revision, err
 }
 
-// local returns the queue as this node has it.
-func (q *queueRequest) local() (all Queue, err error) {
+// local returns the slots that f asks for, as this node has them.
+func (q *queueRequest) local(f filter) (all Queue, err error) {
 	now := q.Status().AgreedTime
 	err = q.View(func(m *state.Machine) {
 		found, _ := m.Queue(q.name.Kind, q.name.Name)
 		found.Name = q.name.Name // of an empty one, too
-		all = newQueue(m, found, found.Slots, q.by, now)
+		all = describeQueue(m, found, f.positions(m, found, q.by), q.by, now)
 	})
+	f.apply(&all)
 	return all, err
 }
 
 // newQueue returns what a client sees of a queue, with the first of its slots or all. now is the
 // agreed time.
 func newQueue(m *state.Machine, found state.Queue, slots []*state.Slot, by requester, now uint64) Queue {
+	positions := make([]int, len(slots))
+	for i := range positions {
+		positions[i] = i
+	}
+	return describeQueue(m, found, positions, by, now)
+}
+
+// describeQueue is newQueue for the slots at these positions.
+func describeQueue(m *state.Machine, found state.Queue, positions []int, by requester, now uint64) Queue {
 	q := Queue{
 		Name:     found.Name,
 		Limit:    int(found.Limit()),
 		Revision: kv.Revision(m.LastChange(found.Name)),
-		Slots:    make([]Slot, len(slots)),
-		Omitted:  len(found.Slots) - len(slots),
+		Slots:    make([]Slot, len(positions)),
+		Omitted:  len(found.Slots) - len(positions),
 	}
 
 	holding := found.Holding()
-	for i, s := range slots {
+	for i, position := range positions {
+		s := found.Slots[position]
 		slot, client := newSlot(m, s)
-		slot.Position, slot.Holds, slot.Self = i, i < holding, by.owns(s.Session, client)
+		slot.Position, slot.Holds, slot.Self = position, position < holding, by.owns(s.Session, client)
 		slot.Age += Millis(time.Duration(now-min(now, m.Time())) * time.Millisecond)
 		q.Slots[i] = slot
 	}
@@ -226,15 +270,14 @@ func (q *queueRequest) show(w http.ResponseWriter, r *http.Request) error {
 
 	var all Queue
 	if stale {
-		all, err = q.local()
+		all, err = q.local(f)
 	} else {
-		all, err = q.read(ctx)
+		all, err = q.read(ctx, f)
 	}
 
 	if err != nil {
 		return err
 	}
-	f.apply(&all)
 	setRevision(w, all.Revision)
 	if explain {
 		maxData := 0
@@ -270,7 +313,6 @@ func (q *queueRequest) stream(w http.ResponseWriter, r *http.Request) error {
 
 	var last *Queue
 	return serveStream(q.Handler, w, r, func(s *eventStream, now Queue) error {
-		f.apply(&now)
 		now = withPlaces(now, maxSlotData)
 		compare := Queue{Limit: now.Limit, Slots: slices.Clone(now.Slots)}
 		for i := range compare.Slots {
@@ -280,21 +322,28 @@ func (q *queueRequest) stream(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 		last = &compare
-		return s.send("", httpwire.EventView, now)
-	}, q.watch)
+
+		var data []*Value
+		for _, slots := range [][]Slot{now.Slots, now.Places} {
+			for i := range slots {
+				data = append(data, &slots[i].Data)
+			}
+		}
+		return s.sendEncoded(q.events.encode("", httpwire.EventView, &now, data...))
+	}, func(ctx context.Context) iter.Seq2[Queue, error] { return q.watch(ctx, f) })
 }
 
-// watch returns the queue, and again after each change.
-func (q *queueRequest) watch(ctx context.Context) iter.Seq2[Queue, error] {
+// watch returns the slots that f asks for, and again after each change.
+func (q *queueRequest) watch(ctx context.Context, f filter) iter.Seq2[Queue, error] {
 	return func(yield func(Queue, error) bool) {
 		changed, cancel := q.Subscribe(q.name.Name)
 		defer cancel()
-		all, err := q.read(ctx)
+		all, err := q.read(ctx, f)
 		for yield(all, err) && err == nil {
 			select {
 			case <-changed:
 				err = replica.Follow(ctx, q.Replica, changed, func() (err error) {
-					all, err = q.local()
+					all, err = q.local(f)
 					return err
 				})
 				if ctx.Err() != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (
@@ -37,8 +37,8 @@ type sessionKeeper struct {
 	log  *slog.Logger
 	ttl  time.Duration
 
-	wake chan struct{} // a connection was closed
-	wg   sync.WaitGroup
+	watches *queue.Watches // of all sessions
+	wg      sync.WaitGroup
 
 	mu       sync.Mutex // guards the fields below, and those of sessions and connections that say so
 	closed   bool
@@ -121,8 +121,8 @@ func (c *conn) setState(state http.ConnState) {
 		s.conns--
 		s.usedAt = time.Now()
 		s.over = s.connection != "" && c.isLocal()
+		c.keeper.endIfOverLocked(s)
 	}
-	wakeup.Signal(c.keeper.wake)
 }
 
 // listener accepts connections as *conn, and closes those that have no place.
@@ -159,7 +159,7 @@ func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger)
 		node:     node,
 		log:      log,
 		ttl:      ttl,
-		wake:     make(chan struct{}, 1),
+		watches:  queue.NewWatches(node.Sys()),
 		sessions: make(map[owner]*session),
 		renewed:  make(map[string]*renewedSession),
 		places:   p,
@@ -231,7 +231,8 @@ func (k *sessionKeeper) use(o owner, c *conn) (s *session, done func(), err erro
 		if o.node == "" {
 			ttl = 0 // the client opens and renews it
 		}
-		s = &session{owner: o, slots: remote.NewClient(k.node.Sys(), o.encode(), ttl), release: release}
+		slots := remote.NewSharingClient(k.node.Sys(), o.encode(), ttl, k.watches)
+		s = &session{owner: o, slots: slots, release: release}
 		k.sessions[o] = s
 	}
 
@@ -270,10 +271,20 @@ func (k *sessionKeeper) beginLocked(s *session, c *conn) (done func()) {
 		defer k.mu.Unlock()
 		s.requests--
 		s.usedAt = time.Now()
-		if s.over {
-			wakeup.Signal(k.wake)
-		}
+		k.endIfOverLocked(s)
 	}
+}
+
+// endIfOverLocked ends s in the background if the connection that is its client was closed, and its
+// last request has ended.
+func (k *sessionKeeper) endIfOverLocked(s *session) {
+	if !s.over || s.requests > 0 || k.closed || k.sessions[s.owner] != s {
+		return
+	}
+
+	delete(k.sessions, s.owner)
+	s.release()
+	k.wg.Go(func() { k.remove(s, true) })
 }
 
 // run keeps the sessions until ctx ends. Then it ends those of connections, which are closed by
@@ -285,7 +296,6 @@ func (k *sessionKeeper) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-tick.C:
-		case <-k.wake:
 		case <-ctx.Done():
 		}
 		k.check(ctx, time.Now(), interval)
@@ -301,7 +311,7 @@ func (k *sessionKeeper) run(ctx context.Context) {
 	k.wg.Wait()
 }
 
-// check renews the sessions that are due, and ends those whose connection was closed.
+// check renews the sessions that are due, and forgets those that are no longer used.
 func (k *sessionKeeper) check(ctx context.Context, now time.Time, interval time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -316,10 +326,6 @@ func (k *sessionKeeper) check(ctx context.Context, now time.Time, interval time.
 		idle := now.Sub(s.usedAt)
 		used := s.requests > 0 || s.conns > 0
 		switch {
-		case s.over && s.requests == 0:
-			delete(k.sessions, o)
-			s.release()
-			k.wg.Go(func() { k.remove(s, true) })
 		case s.kept && (used || idle < interval+interval/2): // once more after the last use
 			if !s.renewing && !now.Before(s.renewAt) {
 				s.renewing, s.renewAt = true, now.Add(interval-interval/10)

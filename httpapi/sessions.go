@@ -99,6 +99,23 @@ func (req requester) owns(session uint64, client string) bool {
 	return req.conn != nil && o.connection == req.conn.id
 }
 
+// sessions returns the IDs of the requester's sessions in m. Each agent may keep one for it.
+func (req requester) sessions(m *state.Machine) (ids []uint64) {
+	if req.session != 0 {
+		return []uint64{req.session}
+	}
+
+	if s, ok := m.ClientSession(req.id); ok {
+		ids = append(ids, s.ID)
+	}
+	for s := range m.ClientSessions(req.name() + separator) {
+		if req.owns(s.ID, s.Client) {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
 // name is the default name of the requester's slots.
 func (req requester) name() string { return cmp.Or(req.id, req.addr) }
 

@@ -54,8 +54,7 @@ func (h *Handler) watchKey(w http.ResponseWriter, r *http.Request) error {
 	return replyRevision(w, revision, waitError(ctx, err))
 }
 
-// streamChanges answers r with the changes of name, a key or a prefix. Only the last event of a
-// revision has an ID, the revision, so that no client resumes in the middle of a transaction.
+// streamChanges answers r with the changes of name, a key or a prefix.
 func (h *Handler) streamChanges(w http.ResponseWriter, r *http.Request, p *parameters, name string, watch func(context.Context, string, kv.Revision) iter.Seq2[kv.Change, error]) error {
 	after := p.number("after")
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
@@ -69,10 +68,6 @@ func (h *Handler) streamChanges(w http.ResponseWriter, r *http.Request, p *param
 		return p.err
 	}
 	return serveStream(h, w, r, func(s *eventStream, c kv.Change) error {
-		id := ""
-		if c.Last {
-			id = strconv.FormatUint(uint64(c.Revision), 10)
-		}
-		return s.send(id, c.Kind.String(), NewKeyChange(c))
+		return s.sendEncoded(h.events.change(c))
 	}, func(ctx context.Context) iter.Seq2[kv.Change, error] { return watch(ctx, name, kv.Revision(after)) })
 }
