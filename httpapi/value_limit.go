@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -12,7 +11,7 @@ import (
 
 // readValue is readInto for the value of a key or the data of a slot. Beyond MaxValue, the limit
 // value_bytes of the cluster applies. A body that announces its length is refused before it is read.
-func (h *Handler) readValue(memory *atomic.Int64, w http.ResponseWriter, r *http.Request, p *parameters) ([]byte, error) {
+func (h *Handler) readValue(memory *bodyMemory, w http.ResponseWriter, r *http.Request, p *parameters) ([]byte, error) {
 	if err := h.checkValueSize(r, p, r.ContentLength); err != nil {
 		return nil, err
 	}
