@@ -49,6 +49,8 @@
 //		}
 //	}
 //
+// [View.Follow] does this for one typed value, such as a configuration.
+//
 // # Keys that disappear
 //
 // [Ephemeral] keys are deleted when the session of the node that wrote them ends: when the node leaves or crashes, or after it

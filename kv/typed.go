@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -81,6 +82,39 @@ func (v *View[T]) Set(ctx context.Context, key string, value T, options ...SetOp
 		return 0, notDone("set", v.prefix+key, fmt.Errorf("%w: the value cannot be encoded: %w", ErrInvalid, err))
 	}
 	return v.store.Set(ctx, v.prefix+key, data, options...)
+}
+
+// Update reads the key's value, calls fn with it, and writes what fn returns, unless the key has
+// changed meanwhile. In that case it repeats all three steps, so fn must have no side effects. fn
+// gets the zero value if the key does not exist. If fn returns an error, or the old value cannot
+// be decoded, Update returns that error and writes nothing.
+//
+// The options are those of Set: with [IfHeld] only the holder of a lock or shard can write, and
+// without a [Lifetime] the key becomes permanent. Update returns the written value and its revision.
+func (v *View[T]) Update(ctx context.Context, key string, fn func(old T) (T, error), options ...SetOption) (T, Revision, error) {
+	var none T
+	for {
+		old, err := v.Get(ctx, key)
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return none, 0, err
+		}
+
+		value, err := fn(old.Value)
+		if err != nil {
+			return none, 0, err
+		}
+
+		revision, err := v.Set(ctx, key, value, append([]SetOption{IfRevision(old.Revision)}, options...)...)
+		if err == nil {
+			return value, revision, nil
+		}
+
+		// Another conflict is with a condition of the caller, and would occur again.
+		conflict, ok := errors.AsType[*ConflictError](err)
+		if !ok || conflict.Key != v.prefix+key || conflict.Actual == old.Revision {
+			return none, 0, err
+		}
+	}
 }
 
 // Delete deletes the key: see [Store.Delete].
