@@ -77,8 +77,8 @@ func checkPeers(peers []*statepb.Peer) error {
 	return nil
 }
 
-// findMember returns the member with the Raft ID, nil if there is none.
-func findMember(c *statepb.Cluster, raftID uint64) *statepb.Member {
+// FindMember returns the member with the Raft ID, nil if there is none.
+func FindMember(c *statepb.Cluster, raftID uint64) *statepb.Member {
 	i, ok := slices.BinarySearchFunc(c.Members, raftID, func(m *statepb.Member, id uint64) int {
 		return cmp.Compare(m.RaftId, id)
 	})
@@ -88,7 +88,7 @@ func findMember(c *statepb.Cluster, raftID uint64) *statepb.Member {
 	return c.Members[i]
 }
 
-func (m *Machine) member(raftID uint64) *statepb.Member { return findMember(m.cluster, raftID) }
+func (m *Machine) member(raftID uint64) *statepb.Member { return FindMember(m.cluster, raftID) }
 
 // SessionOwner returns the name of the node that owns a session or opened it for a remote client, and the client's
 // ID, "" for the node's own. Both are "" if the session has ended, and the name is if the node is no longer a member.
@@ -97,7 +97,7 @@ func (m *Machine) SessionOwner(session uint64) (node, client string) {
 	if !ok {
 		return "", ""
 	}
-	return m.member(s.Member).GetName(), s.Client
+	return m.NodeName(s.Member), s.Client
 }
 
 // admit makes a listed node a member, or finds the member that it is already, by its name and state directory (S3).

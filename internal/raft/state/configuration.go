@@ -89,7 +89,7 @@ func checkConfiguration(c *statepb.Cluster) error {
 	for _, ids := range [][]uint64{conf.Voters, conf.Learners, conf.Outgoing, conf.NextLearners} {
 		previous := uint64(0)
 		for _, id := range ids {
-			if id <= previous || findMember(c, id) == nil {
+			if id <= previous || FindMember(c, id) == nil {
 				return fmt.Errorf("member %d in the configuration: duplicate, out of order or unknown", id)
 			}
 			previous = id

@@ -51,7 +51,7 @@ func SlotName(member string) string {
 
 // sessionEvent returns the event of a session that ends.
 func (m *Machine) sessionEvent(s Session, end SessionEnd) Event {
-	return Event{Index: m.index, Session: s.ID, Node: m.member(s.Member).GetName(), Client: s.Client != "", End: end}
+	return Event{Index: m.index, Session: s.ID, Node: m.NodeName(s.Member), Client: s.Client != "", End: end}
 }
 
 // loss completes e for a queue that is about to lose the slots that match. It returns false if none of them holds.

@@ -27,6 +27,8 @@ type Machine struct {
 	cluster *statepb.Cluster // replaced, never modified: snapshots share it
 	limits  *statepb.Limits  // with defaults filled in
 
+	observers []*statepb.Observer // by ID; replaced, never modified
+
 	copying          sync.Mutex // taken to copy items, which concurrent readers may do
 	items            btree.Map[string, *Item]
 	expiring         *btree.BTreeG[*Item] // by time of expiry
@@ -63,6 +65,8 @@ type Outcome struct {
 	// Imported means that the entry was a statepb.Import. Anything may have changed, and Changes
 	// does not say what.
 	Imported bool
+	// Observers means that an observer was added or removed.
+	Observers bool
 }
 
 // Answer is the result of a command or of a registration.
@@ -140,10 +144,13 @@ func (m *Machine) applyEntry(e *statepb.Entry) {
 		}
 	}
 	for _, b := range e.Batches {
-		if b.Registration != nil {
-			m.register(b.Registration)
-		} else {
+		switch {
+		case b.Registration == nil:
 			m.applyBatch(b)
+		case b.Registration.Observer != nil:
+			m.registerObserver(b.Registration)
+		default:
+			m.register(b.Registration)
 		}
 	}
 	m.history.trim(m.limits)
@@ -181,6 +188,8 @@ func (m *Machine) execute(c *statepb.Command, maxRead int) *statepb.Result {
 		return m.setRefusalsForged(op.SetRefusalsForged)
 	case *statepb.Command_SetPeers:
 		return m.setPeers(op.SetPeers)
+	case *statepb.Command_RemoveObservers:
+		return m.removeObservers(op.RemoveObservers)
 	}
 	panic("state: a command that checkCommand does not know")
 }

@@ -51,6 +51,22 @@ func (m *Machine) Incarnation(member uint64) uint64 {
 	return 0
 }
 
+// ProposerOf returns the ID under which a node is registered as a proposer, 0 if it is not.
+func (m *Machine) ProposerOf(node uint64) uint64 {
+	if p := m.memberProposers[node]; p != nil {
+		return p.id
+	}
+	return 0
+}
+
+// ProposingNode returns the Raft ID or observer ID of a proposer, 0 if it is not registered.
+func (m *Machine) ProposingNode(proposer uint64) uint64 {
+	if p := m.proposers[proposer]; p != nil {
+		return p.member
+	}
+	return 0
+}
+
 // register registers a member as a proposer. A later incarnation replaces an earlier one and ends the member's own
 // sessions: the process that owned them has exited, because a state directory is locked while a process uses it. The
 // state machine does this, and not the leader, so that it cannot be lost with the leader, and so that a member's
@@ -101,7 +117,7 @@ func (m *Machine) renameMember(r *statepb.Registration) {
 		return
 	}
 	m.updateCluster(func(c *statepb.Cluster) {
-		member := findMember(c, r.Member)
+		member := FindMember(c, r.Member)
 		member.Name, member.Pid = r.Name, r.Pid
 	})
 }

@@ -79,6 +79,8 @@ func (s *restorer) next() error {
 		stage, err = 1, s.restoreHeader(p.Header)
 	case *statepb.Snapshot_Cluster:
 		stage, err = 2, s.restoreCluster(p.Cluster)
+	case *statepb.Snapshot_Observer:
+		stage, err = 3, s.restoreObserver(p.Observer)
 	case *statepb.Snapshot_Session:
 		stage, err = 3, s.restoreSession(p.Session)
 	case *statepb.Snapshot_Item:
@@ -133,6 +135,14 @@ func (s *restorer) checkRevision(what any, revision uint64) error {
 		return fmt.Errorf("%v: revision %d is not between 1 and %d", what, revision, s.revision)
 	}
 	return nil
+}
+
+func (s *restorer) restoreObserver(o *statepb.Observer) error {
+	if n := len(s.observers); n >= MaxObservers || n > 0 && o.Id <= s.observers[n-1].Id {
+		return fmt.Errorf("observer %d is out of order, or one too many", o.Id)
+	}
+	s.observers = append(s.observers, o)
+	return CheckObserver(o)
 }
 
 func (s *restorer) restoreSession(p *statepb.Session) error {
@@ -210,10 +220,14 @@ func (s *restorer) restoreEvent(p *statepb.Event) error {
 }
 
 func (s *restorer) restoreProposer(p *statepb.Proposer) error {
-	if s.proposer != nil && p.Id <= s.proposer.id || p.Id == 0 || p.Id > s.index {
+	highest := s.index
+	if IsObserverID(p.Member) {
+		highest = ObserverID(s.revision)
+	}
+	if s.proposer != nil && p.Id <= s.proposer.id || p.Id == 0 || p.Id > highest || IsObserverID(p.Id) != IsObserverID(p.Member) {
 		return fmt.Errorf("proposer %d is out of order", p.Id)
 	}
-	if s.member(p.Member) == nil || s.memberProposers[p.Member] != nil {
+	if !s.hasNode(p.Member) || s.memberProposers[p.Member] != nil {
 		return fmt.Errorf("proposer %d: member %d does not exist or has another one", p.Id, p.Member)
 	}
 	s.proposer = &proposer{id: p.Id, member: p.Member, incarnation: p.Incarnation, low: p.Low}

@@ -13,7 +13,7 @@ import (
 // Session owns ephemeral keys and slots in queues, which are deleted when it ends.
 type Session struct {
 	ID     uint64 // the revision that opened it
-	Member uint64 // Raft ID of the node that owns it, or that opened it for the client
+	Member uint64 // Raft ID or observer ID of the node that owns it, or that opened it for the client
 	Client string // a remote client's ID, "" for the node's own; a client has one session at most
 	TTL    uint64 // milliseconds
 }
@@ -111,7 +111,7 @@ func (m *Machine) noSession(id uint64) *statepb.Result {
 
 func (m *Machine) openSession(o *statepb.OpenSession) *statepb.Result {
 	l := m.limits
-	if m.member(o.Member) == nil {
+	if !m.hasNode(o.Member) {
 		return m.refuse(statepb.Result_NO_MEMBER, "member %d", o.Member)
 	}
 	if refused := m.checkText("client", o.Client); refused != nil {
@@ -183,6 +183,9 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 	} else {
 		own := m.nodeSessions[s.Member]
 		m.nodeSessions[s.Member] = slices.DeleteFunc(own, func(other uint64) bool { return other == id })
+		if len(m.nodeSessions[s.Member]) == 0 {
+			delete(m.nodeSessions, s.Member)
+		}
 	}
 	m.out.Ended = append(m.out.Ended, id)
 	return true

@@ -22,6 +22,7 @@ const format = 1
 type Snapshot struct {
 	header    statepb.Header
 	cluster   *statepb.Cluster
+	observers []*statepb.Observer
 	sessions  *btree.Map[uint64, *session]
 	items     *btree.Map[string, *Item]
 	queues    [queueKinds]*btree.Map[string, *queue]
@@ -35,11 +36,12 @@ type Snapshot struct {
 func (m *Machine) Snapshot() *Snapshot {
 	m.epoch++ // the snapshot shares all queues of earlier epochs
 	s := &Snapshot{
-		cluster:  m.cluster,
-		sessions: m.sessions.Copy(),
-		items:    m.items.Copy(),
-		events:   m.events.Copy(),
-		changes:  m.history.changes,
+		cluster:   m.cluster,
+		observers: m.observers,
+		sessions:  m.sessions.Copy(),
+		items:     m.items.Copy(),
+		events:    m.events.Copy(),
+		changes:   m.history.changes,
 	}
 	s.header.Format = format
 	s.header.Index, s.header.Term = m.index, m.term
@@ -77,6 +79,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	p := &partWriter{w: bufio.NewWriterSize(w, 64<<10)}
 	p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Header{Header: &s.header}})
 	p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Cluster{Cluster: s.cluster}})
+	for _, o := range s.observers {
+		p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Observer{Observer: o}})
+	}
 	s.sessions.Scan(func(_ uint64, s *session) bool {
 		return p.write(&statepb.Snapshot{Part: &statepb.Snapshot_Session{Session: &statepb.Session{
 			Id: s.ID, Member: s.Member, Client: s.Client, TtlMs: s.TTL,

@@ -29,6 +29,7 @@ func (m *Machine) StartCluster(c *statepb.Cluster, revision uint64) error {
 	}
 	m.revision, m.out = revision, Outcome{}
 	m.history = history{compacted: revision, last: make(map[string]uint64)}
+	m.observers = nil
 	clear(m.proposers)
 	clear(m.memberProposers)
 	m.index++ // members that join begin with the entry of the bootstrap, and must receive this state instead

@@ -76,7 +76,7 @@ func (x Condition_Test) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Condition_Test.Descriptor instead.
 func (Condition_Test) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{6, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type Op_Kind int32
@@ -128,7 +128,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{7, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type QueueName_Kind int32
@@ -174,7 +174,7 @@ func (x QueueName_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QueueName_Kind.Descriptor instead.
 func (QueueName_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{11, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type Result_Code int32
@@ -265,7 +265,7 @@ func (x Result_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Result_Code.Descriptor instead.
 func (Result_Code) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type Change_Kind int32
@@ -320,7 +320,7 @@ func (x Change_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Kind.Descriptor instead.
 func (Change_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{40, 0}
 }
 
 // Entry is the data of one Raft entry. The leader builds it from the batches that
@@ -588,8 +588,11 @@ type Registration struct {
 	Member      uint64                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`           // Raft ID
 	Incarnation uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // grows with each start; a lower one is refused
 	// The member's name in the peers list since this start; "" changes nothing.
-	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Pid           uint32 `protobuf:"varint,4,opt,name=pid,proto3" json:"pid,omitempty"`
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Pid  uint32 `protobuf:"varint,4,opt,name=pid,proto3" json:"pid,omitempty"`
+	// From feature level 2 on: the node is an observer, and the fields above are ignored. Its
+	// proposer's ID is a revision with the bit 1<<62, so an entry may register any number of them.
+	Observer      *Observer `protobuf:"bytes,5,opt,name=observer,proto3" json:"observer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -652,6 +655,136 @@ func (x *Registration) GetPid() uint32 {
 	return 0
 }
 
+func (x *Registration) GetObserver() *Observer {
+	if x != nil {
+		return x.Observer
+	}
+	return nil
+}
+
+// Observer is a node that follows the log without being a member.
+type Observer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // random, with the bit 1<<62; it stands where members have their Raft ID
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Incarnation   uint64                 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Addr          string                 `protobuf:"bytes,4,opt,name=addr,proto3" json:"addr,omitempty"` // of its control port, IP:PORT
+	MessagePort   uint32                 `protobuf:"varint,5,opt,name=message_port,json=messagePort,proto3" json:"message_port,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Observer) Reset() {
+	*x = Observer{}
+	mi := &file_kith_state_v1_state_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Observer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Observer) ProtoMessage() {}
+
+func (x *Observer) ProtoReflect() protoreflect.Message {
+	mi := &file_kith_state_v1_state_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Observer.ProtoReflect.Descriptor instead.
+func (*Observer) Descriptor() ([]byte, []int) {
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Observer) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Observer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Observer) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *Observer) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
+func (x *Observer) GetMessagePort() uint32 {
+	if x != nil {
+		return x.MessagePort
+	}
+	return 0
+}
+
+// RemoveObservers removes those of the observers that have no session of their own, with their
+// proposers. It needs feature level 2.
+type RemoveObservers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []uint64               `protobuf:"varint,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveObservers) Reset() {
+	*x = RemoveObservers{}
+	mi := &file_kith_state_v1_state_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveObservers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveObservers) ProtoMessage() {}
+
+func (x *RemoveObservers) ProtoReflect() protoreflect.Message {
+	mi := &file_kith_state_v1_state_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveObservers.ProtoReflect.Descriptor instead.
+func (*RemoveObservers) Descriptor() ([]byte, []int) {
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RemoveObservers) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Seq   uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -670,6 +803,7 @@ type Command struct {
 	//	*Command_RaiseFeature
 	//	*Command_SetRefusalsForged
 	//	*Command_SetPeers
+	//	*Command_RemoveObservers
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -677,7 +811,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[4]
+	mi := &file_kith_state_v1_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +823,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[4]
+	mi := &file_kith_state_v1_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +836,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{4}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Command) GetSeq() uint64 {
@@ -836,6 +970,15 @@ func (x *Command) GetSetPeers() *SetPeers {
 	return nil
 }
 
+func (x *Command) GetRemoveObservers() *RemoveObservers {
+	if x != nil {
+		if x, ok := x.Op.(*Command_RemoveObservers); ok {
+			return x.RemoveObservers
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -892,6 +1035,10 @@ type Command_SetPeers struct {
 	SetPeers *SetPeers `protobuf:"bytes,14,opt,name=set_peers,json=setPeers,proto3,oneof"`
 }
 
+type Command_RemoveObservers struct {
+	RemoveObservers *RemoveObservers `protobuf:"bytes,15,opt,name=remove_observers,json=removeObservers,proto3,oneof"`
+}
+
 func (*Command_Txn) isCommand_Op() {}
 
 func (*Command_Fire) isCommand_Op() {}
@@ -918,6 +1065,8 @@ func (*Command_SetRefusalsForged) isCommand_Op() {}
 
 func (*Command_SetPeers) isCommand_Op() {}
 
+func (*Command_RemoveObservers) isCommand_Op() {}
+
 // Txn executes then if all conditions hold, else otherwise. Either is one change with
 // one revision.
 type Txn struct {
@@ -931,7 +1080,7 @@ type Txn struct {
 
 func (x *Txn) Reset() {
 	*x = Txn{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[5]
+	mi := &file_kith_state_v1_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1092,7 @@ func (x *Txn) String() string {
 func (*Txn) ProtoMessage() {}
 
 func (x *Txn) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[5]
+	mi := &file_kith_state_v1_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1105,7 @@ func (x *Txn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Txn.ProtoReflect.Descriptor instead.
 func (*Txn) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{5}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Txn) GetConditions() []*Condition {
@@ -995,7 +1144,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[6]
+	mi := &file_kith_state_v1_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1156,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[6]
+	mi := &file_kith_state_v1_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1169,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{6}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Condition) GetTest() Condition_Test {
@@ -1085,7 +1234,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[7]
+	mi := &file_kith_state_v1_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1246,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[7]
+	mi := &file_kith_state_v1_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1259,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{7}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -1159,7 +1308,7 @@ type Fire struct {
 
 func (x *Fire) Reset() {
 	*x = Fire{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[8]
+	mi := &file_kith_state_v1_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1320,7 @@ func (x *Fire) String() string {
 func (*Fire) ProtoMessage() {}
 
 func (x *Fire) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[8]
+	mi := &file_kith_state_v1_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1333,7 @@ func (x *Fire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fire.ProtoReflect.Descriptor instead.
 func (*Fire) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{8}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Fire) GetName() string {
@@ -1214,7 +1363,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[9]
+	mi := &file_kith_state_v1_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1375,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[9]
+	mi := &file_kith_state_v1_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1388,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{9}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenSession) GetMember() uint64 {
@@ -1272,7 +1421,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[10]
+	mi := &file_kith_state_v1_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1433,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[10]
+	mi := &file_kith_state_v1_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1446,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{10}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EndSession) GetSession() uint64 {
@@ -1317,7 +1466,7 @@ type QueueName struct {
 
 func (x *QueueName) Reset() {
 	*x = QueueName{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[11]
+	mi := &file_kith_state_v1_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1329,7 +1478,7 @@ func (x *QueueName) String() string {
 func (*QueueName) ProtoMessage() {}
 
 func (x *QueueName) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[11]
+	mi := &file_kith_state_v1_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1342,7 +1491,7 @@ func (x *QueueName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueName.ProtoReflect.Descriptor instead.
 func (*QueueName) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{11}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *QueueName) GetKind() QueueName_Kind {
@@ -1376,7 +1525,7 @@ type Enter struct {
 
 func (x *Enter) Reset() {
 	*x = Enter{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[12]
+	mi := &file_kith_state_v1_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1537,7 @@ func (x *Enter) String() string {
 func (*Enter) ProtoMessage() {}
 
 func (x *Enter) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[12]
+	mi := &file_kith_state_v1_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1550,7 @@ func (x *Enter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enter.ProtoReflect.Descriptor instead.
 func (*Enter) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{12}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Enter) GetQueue() *QueueName {
@@ -1467,7 +1616,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	mi := &file_kith_state_v1_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1628,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	mi := &file_kith_state_v1_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1641,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Leave) GetQueue() *QueueName {
@@ -1534,7 +1683,7 @@ type UpdateSlot struct {
 
 func (x *UpdateSlot) Reset() {
 	*x = UpdateSlot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[14]
+	mi := &file_kith_state_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1695,7 @@ func (x *UpdateSlot) String() string {
 func (*UpdateSlot) ProtoMessage() {}
 
 func (x *UpdateSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[14]
+	mi := &file_kith_state_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1708,7 @@ func (x *UpdateSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSlot.ProtoReflect.Descriptor instead.
 func (*UpdateSlot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpdateSlot) GetQueue() *QueueName {
@@ -1595,7 +1744,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[15]
+	mi := &file_kith_state_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1756,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[15]
+	mi := &file_kith_state_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1769,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Revoke) GetQueue() *QueueName {
@@ -1651,7 +1800,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[16]
+	mi := &file_kith_state_v1_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1812,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[16]
+	mi := &file_kith_state_v1_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1825,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Admit) GetName() string {
@@ -1712,7 +1861,7 @@ type SetPeers struct {
 
 func (x *SetPeers) Reset() {
 	*x = SetPeers{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[17]
+	mi := &file_kith_state_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1724,7 +1873,7 @@ func (x *SetPeers) String() string {
 func (*SetPeers) ProtoMessage() {}
 
 func (x *SetPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[17]
+	mi := &file_kith_state_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1737,7 +1886,7 @@ func (x *SetPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPeers.ProtoReflect.Descriptor instead.
 func (*SetPeers) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetPeers) GetPeersRevision() uint64 {
@@ -1773,7 +1922,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[18]
+	mi := &file_kith_state_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1934,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[18]
+	mi := &file_kith_state_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1947,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Peer) GetName() string {
@@ -1831,7 +1980,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[19]
+	mi := &file_kith_state_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1992,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[19]
+	mi := &file_kith_state_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +2005,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetLimits) GetLimits() *Limits {
@@ -1875,7 +2024,7 @@ type RaiseFeature struct {
 
 func (x *RaiseFeature) Reset() {
 	*x = RaiseFeature{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[20]
+	mi := &file_kith_state_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +2036,7 @@ func (x *RaiseFeature) String() string {
 func (*RaiseFeature) ProtoMessage() {}
 
 func (x *RaiseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[20]
+	mi := &file_kith_state_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,7 +2049,7 @@ func (x *RaiseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeature.ProtoReflect.Descriptor instead.
 func (*RaiseFeature) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RaiseFeature) GetLevel() uint64 {
@@ -1922,7 +2071,7 @@ type SetRefusalsForged struct {
 
 func (x *SetRefusalsForged) Reset() {
 	*x = SetRefusalsForged{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[21]
+	mi := &file_kith_state_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2083,7 @@ func (x *SetRefusalsForged) String() string {
 func (*SetRefusalsForged) ProtoMessage() {}
 
 func (x *SetRefusalsForged) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[21]
+	mi := &file_kith_state_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2096,7 @@ func (x *SetRefusalsForged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRefusalsForged.ProtoReflect.Descriptor instead.
 func (*SetRefusalsForged) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetRefusalsForged) GetForged() bool {
@@ -1979,7 +2128,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[22]
+	mi := &file_kith_state_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +2140,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[22]
+	mi := &file_kith_state_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +2153,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Limits) GetKeyBytes() uint64 {
@@ -2111,7 +2260,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[23]
+	mi := &file_kith_state_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2272,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[23]
+	mi := &file_kith_state_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2285,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Result) GetCode() Result_Code {
@@ -2231,7 +2380,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[24]
+	mi := &file_kith_state_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2392,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[24]
+	mi := &file_kith_state_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2405,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *OpResult) GetPrevious() uint64 {
@@ -2311,6 +2460,7 @@ type Snapshot struct {
 	//
 	//	*Snapshot_Header
 	//	*Snapshot_Cluster
+	//	*Snapshot_Observer
 	//	*Snapshot_Session
 	//	*Snapshot_Item
 	//	*Snapshot_Queue
@@ -2327,7 +2477,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[25]
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2489,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[25]
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2502,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Snapshot) GetPart() isSnapshot_Part {
@@ -2375,6 +2525,15 @@ func (x *Snapshot) GetCluster() *Cluster {
 	if x != nil {
 		if x, ok := x.Part.(*Snapshot_Cluster); ok {
 			return x.Cluster
+		}
+	}
+	return nil
+}
+
+func (x *Snapshot) GetObserver() *Observer {
+	if x != nil {
+		if x, ok := x.Part.(*Snapshot_Observer); ok {
+			return x.Observer
 		}
 	}
 	return nil
@@ -2473,6 +2632,10 @@ type Snapshot_Cluster struct {
 	Cluster *Cluster `protobuf:"bytes,2,opt,name=cluster,proto3,oneof"`
 }
 
+type Snapshot_Observer struct {
+	Observer *Observer `protobuf:"bytes,12,opt,name=observer,proto3,oneof"` // by ID
+}
+
 type Snapshot_Session struct {
 	Session *Session `protobuf:"bytes,3,opt,name=session,proto3,oneof"` // by ID
 }
@@ -2513,6 +2676,8 @@ func (*Snapshot_Header) isSnapshot_Part() {}
 
 func (*Snapshot_Cluster) isSnapshot_Part() {}
 
+func (*Snapshot_Observer) isSnapshot_Part() {}
+
 func (*Snapshot_Session) isSnapshot_Part() {}
 
 func (*Snapshot_Item) isSnapshot_Part() {}
@@ -2545,7 +2710,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[26]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2722,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[26]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2735,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Header) GetFormat() uint64 {
@@ -2624,7 +2789,7 @@ type Trailer struct {
 
 func (x *Trailer) Reset() {
 	*x = Trailer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2636,7 +2801,7 @@ func (x *Trailer) String() string {
 func (*Trailer) ProtoMessage() {}
 
 func (x *Trailer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2649,7 +2814,7 @@ func (x *Trailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trailer.ProtoReflect.Descriptor instead.
 func (*Trailer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Trailer) GetParts() uint64 {
@@ -2679,7 +2844,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +2856,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +2869,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Cluster) GetId() string {
@@ -2793,7 +2958,7 @@ type Configuration struct {
 
 func (x *Configuration) Reset() {
 	*x = Configuration{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2970,7 @@ func (x *Configuration) String() string {
 func (*Configuration) ProtoMessage() {}
 
 func (x *Configuration) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2983,7 @@ func (x *Configuration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
 func (*Configuration) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Configuration) GetIndex() uint64 {
@@ -2868,7 +3033,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2880,7 +3045,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2893,7 +3058,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Member) GetRaftId() uint64 {
@@ -2938,7 +3103,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3115,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3128,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Item) GetKey() string {
@@ -3018,7 +3183,7 @@ type Queue struct {
 
 func (x *Queue) Reset() {
 	*x = Queue{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3195,7 @@ func (x *Queue) String() string {
 func (*Queue) ProtoMessage() {}
 
 func (x *Queue) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3208,7 @@ func (x *Queue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queue.ProtoReflect.Descriptor instead.
 func (*Queue) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Queue) GetName() *QueueName {
@@ -3077,7 +3242,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3254,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3267,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Slot) GetToken() uint64 {
@@ -3180,7 +3345,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3192,7 +3357,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3205,7 +3370,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Session) GetId() uint64 {
@@ -3246,7 +3411,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3258,7 +3423,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3271,7 +3436,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Event) GetName() string {
@@ -3300,7 +3465,7 @@ type Proposer struct {
 
 func (x *Proposer) Reset() {
 	*x = Proposer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3312,7 +3477,7 @@ func (x *Proposer) String() string {
 func (*Proposer) ProtoMessage() {}
 
 func (x *Proposer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3325,7 +3490,7 @@ func (x *Proposer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposer.ProtoReflect.Descriptor instead.
 func (*Proposer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Proposer) GetId() uint64 {
@@ -3366,7 +3531,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3543,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3556,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Answer) GetSeq() uint64 {
@@ -3426,7 +3591,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[38]
+	mi := &file_kith_state_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3603,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[38]
+	mi := &file_kith_state_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3616,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Change) GetRevision() uint64 {
@@ -3541,12 +3706,21 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\x04R\x03low\x122\n" +
 	"\bcommands\x18\x03 \x03(\v2\x16.kith.state.v1.CommandR\bcommands\x12?\n" +
-	"\fregistration\x18\x04 \x01(\v2\x1b.kith.state.v1.RegistrationR\fregistration\"n\n" +
+	"\fregistration\x18\x04 \x01(\v2\x1b.kith.state.v1.RegistrationR\fregistration\"\xa3\x01\n" +
 	"\fRegistration\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x04R\x06member\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x10\n" +
-	"\x03pid\x18\x04 \x01(\rR\x03pid\"\xf7\x05\n" +
+	"\x03pid\x18\x04 \x01(\rR\x03pid\x123\n" +
+	"\bobserver\x18\x05 \x01(\v2\x17.kith.state.v1.ObserverR\bobserver\"\x87\x01\n" +
+	"\bObserver\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
+	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x12\n" +
+	"\x04addr\x18\x04 \x01(\tR\x04addr\x12!\n" +
+	"\fmessage_port\x18\x05 \x01(\rR\vmessagePort\"#\n" +
+	"\x0fRemoveObservers\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\x04R\x03ids\"\xc4\x06\n" +
 	"\aCommand\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12&\n" +
 	"\x03txn\x18\x02 \x01(\v2\x12.kith.state.v1.TxnH\x00R\x03txn\x12)\n" +
@@ -3565,7 +3739,8 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"set_limits\x18\v \x01(\v2\x18.kith.state.v1.SetLimitsH\x00R\tsetLimits\x12B\n" +
 	"\rraise_feature\x18\f \x01(\v2\x1b.kith.state.v1.RaiseFeatureH\x00R\fraiseFeature\x12R\n" +
 	"\x13set_refusals_forged\x18\r \x01(\v2 .kith.state.v1.SetRefusalsForgedH\x00R\x11setRefusalsForged\x126\n" +
-	"\tset_peers\x18\x0e \x01(\v2\x17.kith.state.v1.SetPeersH\x00R\bsetPeersB\x04\n" +
+	"\tset_peers\x18\x0e \x01(\v2\x17.kith.state.v1.SetPeersH\x00R\bsetPeers\x12K\n" +
+	"\x10remove_observers\x18\x0f \x01(\v2\x1e.kith.state.v1.RemoveObserversH\x00R\x0fremoveObserversB\x04\n" +
 	"\x02op\"\x97\x01\n" +
 	"\x03Txn\x128\n" +
 	"\n" +
@@ -3720,10 +3895,11 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\x05found\x18\x03 \x01(\bR\x05found\x12\x14\n" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x18\n" +
-	"\acreated\x18\x06 \x01(\x04R\acreated\"\xaa\x04\n" +
+	"\acreated\x18\x06 \x01(\x04R\acreated\"\xe1\x04\n" +
 	"\bSnapshot\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x15.kith.state.v1.HeaderH\x00R\x06header\x122\n" +
-	"\acluster\x18\x02 \x01(\v2\x16.kith.state.v1.ClusterH\x00R\acluster\x122\n" +
+	"\acluster\x18\x02 \x01(\v2\x16.kith.state.v1.ClusterH\x00R\acluster\x125\n" +
+	"\bobserver\x18\f \x01(\v2\x17.kith.state.v1.ObserverH\x00R\bobserver\x122\n" +
 	"\asession\x18\x03 \x01(\v2\x16.kith.state.v1.SessionH\x00R\asession\x12)\n" +
 	"\x04item\x18\x04 \x01(\v2\x13.kith.state.v1.ItemH\x00R\x04item\x12,\n" +
 	"\x05queue\x18\x05 \x01(\v2\x14.kith.state.v1.QueueH\x00R\x05queue\x12)\n" +
@@ -3838,7 +4014,7 @@ func file_kith_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_kith_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_kith_state_v1_state_proto_goTypes = []any{
 	(Condition_Test)(0),       // 0: kith.state.v1.Condition.Test
 	(Op_Kind)(0),              // 1: kith.state.v1.Op.Kind
@@ -3849,103 +4025,108 @@ var file_kith_state_v1_state_proto_goTypes = []any{
 	(*Import)(nil),            // 6: kith.state.v1.Import
 	(*Batch)(nil),             // 7: kith.state.v1.Batch
 	(*Registration)(nil),      // 8: kith.state.v1.Registration
-	(*Command)(nil),           // 9: kith.state.v1.Command
-	(*Txn)(nil),               // 10: kith.state.v1.Txn
-	(*Condition)(nil),         // 11: kith.state.v1.Condition
-	(*Op)(nil),                // 12: kith.state.v1.Op
-	(*Fire)(nil),              // 13: kith.state.v1.Fire
-	(*OpenSession)(nil),       // 14: kith.state.v1.OpenSession
-	(*EndSession)(nil),        // 15: kith.state.v1.EndSession
-	(*QueueName)(nil),         // 16: kith.state.v1.QueueName
-	(*Enter)(nil),             // 17: kith.state.v1.Enter
-	(*Leave)(nil),             // 18: kith.state.v1.Leave
-	(*UpdateSlot)(nil),        // 19: kith.state.v1.UpdateSlot
-	(*Revoke)(nil),            // 20: kith.state.v1.Revoke
-	(*Admit)(nil),             // 21: kith.state.v1.Admit
-	(*SetPeers)(nil),          // 22: kith.state.v1.SetPeers
-	(*Peer)(nil),              // 23: kith.state.v1.Peer
-	(*SetLimits)(nil),         // 24: kith.state.v1.SetLimits
-	(*RaiseFeature)(nil),      // 25: kith.state.v1.RaiseFeature
-	(*SetRefusalsForged)(nil), // 26: kith.state.v1.SetRefusalsForged
-	(*Limits)(nil),            // 27: kith.state.v1.Limits
-	(*Result)(nil),            // 28: kith.state.v1.Result
-	(*OpResult)(nil),          // 29: kith.state.v1.OpResult
-	(*Snapshot)(nil),          // 30: kith.state.v1.Snapshot
-	(*Header)(nil),            // 31: kith.state.v1.Header
-	(*Trailer)(nil),           // 32: kith.state.v1.Trailer
-	(*Cluster)(nil),           // 33: kith.state.v1.Cluster
-	(*Configuration)(nil),     // 34: kith.state.v1.Configuration
-	(*Member)(nil),            // 35: kith.state.v1.Member
-	(*Item)(nil),              // 36: kith.state.v1.Item
-	(*Queue)(nil),             // 37: kith.state.v1.Queue
-	(*Slot)(nil),              // 38: kith.state.v1.Slot
-	(*Session)(nil),           // 39: kith.state.v1.Session
-	(*Event)(nil),             // 40: kith.state.v1.Event
-	(*Proposer)(nil),          // 41: kith.state.v1.Proposer
-	(*Answer)(nil),            // 42: kith.state.v1.Answer
-	(*Change)(nil),            // 43: kith.state.v1.Change
+	(*Observer)(nil),          // 9: kith.state.v1.Observer
+	(*RemoveObservers)(nil),   // 10: kith.state.v1.RemoveObservers
+	(*Command)(nil),           // 11: kith.state.v1.Command
+	(*Txn)(nil),               // 12: kith.state.v1.Txn
+	(*Condition)(nil),         // 13: kith.state.v1.Condition
+	(*Op)(nil),                // 14: kith.state.v1.Op
+	(*Fire)(nil),              // 15: kith.state.v1.Fire
+	(*OpenSession)(nil),       // 16: kith.state.v1.OpenSession
+	(*EndSession)(nil),        // 17: kith.state.v1.EndSession
+	(*QueueName)(nil),         // 18: kith.state.v1.QueueName
+	(*Enter)(nil),             // 19: kith.state.v1.Enter
+	(*Leave)(nil),             // 20: kith.state.v1.Leave
+	(*UpdateSlot)(nil),        // 21: kith.state.v1.UpdateSlot
+	(*Revoke)(nil),            // 22: kith.state.v1.Revoke
+	(*Admit)(nil),             // 23: kith.state.v1.Admit
+	(*SetPeers)(nil),          // 24: kith.state.v1.SetPeers
+	(*Peer)(nil),              // 25: kith.state.v1.Peer
+	(*SetLimits)(nil),         // 26: kith.state.v1.SetLimits
+	(*RaiseFeature)(nil),      // 27: kith.state.v1.RaiseFeature
+	(*SetRefusalsForged)(nil), // 28: kith.state.v1.SetRefusalsForged
+	(*Limits)(nil),            // 29: kith.state.v1.Limits
+	(*Result)(nil),            // 30: kith.state.v1.Result
+	(*OpResult)(nil),          // 31: kith.state.v1.OpResult
+	(*Snapshot)(nil),          // 32: kith.state.v1.Snapshot
+	(*Header)(nil),            // 33: kith.state.v1.Header
+	(*Trailer)(nil),           // 34: kith.state.v1.Trailer
+	(*Cluster)(nil),           // 35: kith.state.v1.Cluster
+	(*Configuration)(nil),     // 36: kith.state.v1.Configuration
+	(*Member)(nil),            // 37: kith.state.v1.Member
+	(*Item)(nil),              // 38: kith.state.v1.Item
+	(*Queue)(nil),             // 39: kith.state.v1.Queue
+	(*Slot)(nil),              // 40: kith.state.v1.Slot
+	(*Session)(nil),           // 41: kith.state.v1.Session
+	(*Event)(nil),             // 42: kith.state.v1.Event
+	(*Proposer)(nil),          // 43: kith.state.v1.Proposer
+	(*Answer)(nil),            // 44: kith.state.v1.Answer
+	(*Change)(nil),            // 45: kith.state.v1.Change
 }
 var file_kith_state_v1_state_proto_depIdxs = []int32{
 	7,  // 0: kith.state.v1.Entry.batches:type_name -> kith.state.v1.Batch
 	6,  // 1: kith.state.v1.Entry.import:type_name -> kith.state.v1.Import
-	27, // 2: kith.state.v1.Import.limits:type_name -> kith.state.v1.Limits
-	36, // 3: kith.state.v1.Import.items:type_name -> kith.state.v1.Item
-	40, // 4: kith.state.v1.Import.events:type_name -> kith.state.v1.Event
-	9,  // 5: kith.state.v1.Batch.commands:type_name -> kith.state.v1.Command
+	29, // 2: kith.state.v1.Import.limits:type_name -> kith.state.v1.Limits
+	38, // 3: kith.state.v1.Import.items:type_name -> kith.state.v1.Item
+	42, // 4: kith.state.v1.Import.events:type_name -> kith.state.v1.Event
+	11, // 5: kith.state.v1.Batch.commands:type_name -> kith.state.v1.Command
 	8,  // 6: kith.state.v1.Batch.registration:type_name -> kith.state.v1.Registration
-	10, // 7: kith.state.v1.Command.txn:type_name -> kith.state.v1.Txn
-	13, // 8: kith.state.v1.Command.fire:type_name -> kith.state.v1.Fire
-	14, // 9: kith.state.v1.Command.open_session:type_name -> kith.state.v1.OpenSession
-	15, // 10: kith.state.v1.Command.end_session:type_name -> kith.state.v1.EndSession
-	17, // 11: kith.state.v1.Command.enter:type_name -> kith.state.v1.Enter
-	18, // 12: kith.state.v1.Command.leave:type_name -> kith.state.v1.Leave
-	19, // 13: kith.state.v1.Command.update_slot:type_name -> kith.state.v1.UpdateSlot
-	20, // 14: kith.state.v1.Command.revoke:type_name -> kith.state.v1.Revoke
-	21, // 15: kith.state.v1.Command.admit:type_name -> kith.state.v1.Admit
-	24, // 16: kith.state.v1.Command.set_limits:type_name -> kith.state.v1.SetLimits
-	25, // 17: kith.state.v1.Command.raise_feature:type_name -> kith.state.v1.RaiseFeature
-	26, // 18: kith.state.v1.Command.set_refusals_forged:type_name -> kith.state.v1.SetRefusalsForged
-	22, // 19: kith.state.v1.Command.set_peers:type_name -> kith.state.v1.SetPeers
-	11, // 20: kith.state.v1.Txn.conditions:type_name -> kith.state.v1.Condition
-	12, // 21: kith.state.v1.Txn.then:type_name -> kith.state.v1.Op
-	12, // 22: kith.state.v1.Txn.otherwise:type_name -> kith.state.v1.Op
-	0,  // 23: kith.state.v1.Condition.test:type_name -> kith.state.v1.Condition.Test
-	2,  // 24: kith.state.v1.Condition.queue:type_name -> kith.state.v1.QueueName.Kind
-	1,  // 25: kith.state.v1.Op.kind:type_name -> kith.state.v1.Op.Kind
-	2,  // 26: kith.state.v1.QueueName.kind:type_name -> kith.state.v1.QueueName.Kind
-	16, // 27: kith.state.v1.Enter.queue:type_name -> kith.state.v1.QueueName
-	16, // 28: kith.state.v1.Leave.queue:type_name -> kith.state.v1.QueueName
-	16, // 29: kith.state.v1.UpdateSlot.queue:type_name -> kith.state.v1.QueueName
-	16, // 30: kith.state.v1.Revoke.queue:type_name -> kith.state.v1.QueueName
-	23, // 31: kith.state.v1.SetPeers.peers:type_name -> kith.state.v1.Peer
-	27, // 32: kith.state.v1.SetLimits.limits:type_name -> kith.state.v1.Limits
-	3,  // 33: kith.state.v1.Result.code:type_name -> kith.state.v1.Result.Code
-	29, // 34: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
-	38, // 35: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
-	31, // 36: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
-	33, // 37: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
-	39, // 38: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
-	36, // 39: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
-	37, // 40: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
-	38, // 41: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
-	40, // 42: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
-	41, // 43: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
-	42, // 44: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
-	43, // 45: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
-	32, // 46: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
-	35, // 47: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
-	27, // 48: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
-	34, // 49: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
-	23, // 50: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
-	16, // 51: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
-	28, // 52: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
-	4,  // 53: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
-	2,  // 54: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	9,  // 7: kith.state.v1.Registration.observer:type_name -> kith.state.v1.Observer
+	12, // 8: kith.state.v1.Command.txn:type_name -> kith.state.v1.Txn
+	15, // 9: kith.state.v1.Command.fire:type_name -> kith.state.v1.Fire
+	16, // 10: kith.state.v1.Command.open_session:type_name -> kith.state.v1.OpenSession
+	17, // 11: kith.state.v1.Command.end_session:type_name -> kith.state.v1.EndSession
+	19, // 12: kith.state.v1.Command.enter:type_name -> kith.state.v1.Enter
+	20, // 13: kith.state.v1.Command.leave:type_name -> kith.state.v1.Leave
+	21, // 14: kith.state.v1.Command.update_slot:type_name -> kith.state.v1.UpdateSlot
+	22, // 15: kith.state.v1.Command.revoke:type_name -> kith.state.v1.Revoke
+	23, // 16: kith.state.v1.Command.admit:type_name -> kith.state.v1.Admit
+	26, // 17: kith.state.v1.Command.set_limits:type_name -> kith.state.v1.SetLimits
+	27, // 18: kith.state.v1.Command.raise_feature:type_name -> kith.state.v1.RaiseFeature
+	28, // 19: kith.state.v1.Command.set_refusals_forged:type_name -> kith.state.v1.SetRefusalsForged
+	24, // 20: kith.state.v1.Command.set_peers:type_name -> kith.state.v1.SetPeers
+	10, // 21: kith.state.v1.Command.remove_observers:type_name -> kith.state.v1.RemoveObservers
+	13, // 22: kith.state.v1.Txn.conditions:type_name -> kith.state.v1.Condition
+	14, // 23: kith.state.v1.Txn.then:type_name -> kith.state.v1.Op
+	14, // 24: kith.state.v1.Txn.otherwise:type_name -> kith.state.v1.Op
+	0,  // 25: kith.state.v1.Condition.test:type_name -> kith.state.v1.Condition.Test
+	2,  // 26: kith.state.v1.Condition.queue:type_name -> kith.state.v1.QueueName.Kind
+	1,  // 27: kith.state.v1.Op.kind:type_name -> kith.state.v1.Op.Kind
+	2,  // 28: kith.state.v1.QueueName.kind:type_name -> kith.state.v1.QueueName.Kind
+	18, // 29: kith.state.v1.Enter.queue:type_name -> kith.state.v1.QueueName
+	18, // 30: kith.state.v1.Leave.queue:type_name -> kith.state.v1.QueueName
+	18, // 31: kith.state.v1.UpdateSlot.queue:type_name -> kith.state.v1.QueueName
+	18, // 32: kith.state.v1.Revoke.queue:type_name -> kith.state.v1.QueueName
+	25, // 33: kith.state.v1.SetPeers.peers:type_name -> kith.state.v1.Peer
+	29, // 34: kith.state.v1.SetLimits.limits:type_name -> kith.state.v1.Limits
+	3,  // 35: kith.state.v1.Result.code:type_name -> kith.state.v1.Result.Code
+	31, // 36: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
+	40, // 37: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
+	33, // 38: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
+	35, // 39: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
+	9,  // 40: kith.state.v1.Snapshot.observer:type_name -> kith.state.v1.Observer
+	41, // 41: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
+	38, // 42: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
+	39, // 43: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
+	40, // 44: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
+	42, // 45: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
+	43, // 46: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
+	44, // 47: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
+	45, // 48: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
+	34, // 49: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
+	37, // 50: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
+	29, // 51: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
+	36, // 52: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
+	25, // 53: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
+	18, // 54: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
+	30, // 55: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
+	4,  // 56: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
+	2,  // 57: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_kith_state_v1_state_proto_init() }
@@ -3953,7 +4134,7 @@ func file_kith_state_v1_state_proto_init() {
 	if File_kith_state_v1_state_proto != nil {
 		return
 	}
-	file_kith_state_v1_state_proto_msgTypes[4].OneofWrappers = []any{
+	file_kith_state_v1_state_proto_msgTypes[6].OneofWrappers = []any{
 		(*Command_Txn)(nil),
 		(*Command_Fire)(nil),
 		(*Command_OpenSession)(nil),
@@ -3967,10 +4148,12 @@ func file_kith_state_v1_state_proto_init() {
 		(*Command_RaiseFeature)(nil),
 		(*Command_SetRefusalsForged)(nil),
 		(*Command_SetPeers)(nil),
+		(*Command_RemoveObservers)(nil),
 	}
-	file_kith_state_v1_state_proto_msgTypes[25].OneofWrappers = []any{
+	file_kith_state_v1_state_proto_msgTypes[27].OneofWrappers = []any{
 		(*Snapshot_Header)(nil),
 		(*Snapshot_Cluster)(nil),
+		(*Snapshot_Observer)(nil),
 		(*Snapshot_Session)(nil),
 		(*Snapshot_Item)(nil),
 		(*Snapshot_Queue)(nil),
@@ -3987,7 +4170,7 @@ func file_kith_state_v1_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kith_state_v1_state_proto_rawDesc), len(file_kith_state_v1_state_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   39,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
