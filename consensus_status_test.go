@@ -16,16 +16,17 @@ import (
 // TestStructsMatchKithtype checks that a field is never added to only one of the two packages.
 func TestStructsMatchKithtype(t *testing.T) {
 	for own, shared := range map[reflect.Type]reflect.Type{
-		reflect.TypeFor[Status]():          reflect.TypeFor[kithtype.Status](),
-		reflect.TypeFor[MissingPeer]():     reflect.TypeFor[kithtype.MissingPeer](),
-		reflect.TypeFor[ConsensusStatus](): reflect.TypeFor[kithtype.ConsensusStatus](),
-		reflect.TypeFor[ConsensusMember](): reflect.TypeFor[kithtype.ConsensusMember](),
-		reflect.TypeFor[Counts]():          reflect.TypeFor[kithtype.Counts](),
-		reflect.TypeFor[Checkup]():         reflect.TypeFor[kithtype.Checkup](),
-		reflect.TypeFor[PeerCheckup]():     reflect.TypeFor[kithtype.PeerCheckup](),
-		reflect.TypeFor[PortCheckup]():     reflect.TypeFor[kithtype.PortCheckup](),
-		reflect.TypeFor[TimelineEvent]():   reflect.TypeFor[kithtype.TimelineEvent](),
-		reflect.TypeFor[Limits]():          reflect.TypeFor[kithtype.Limits](),
+		reflect.TypeFor[Status]():            reflect.TypeFor[kithtype.Status](),
+		reflect.TypeFor[MissingPeer]():       reflect.TypeFor[kithtype.MissingPeer](),
+		reflect.TypeFor[ConsensusStatus]():   reflect.TypeFor[kithtype.ConsensusStatus](),
+		reflect.TypeFor[ConsensusMember]():   reflect.TypeFor[kithtype.ConsensusMember](),
+		reflect.TypeFor[ConsensusObserver](): reflect.TypeFor[kithtype.ConsensusObserver](),
+		reflect.TypeFor[Counts]():            reflect.TypeFor[kithtype.Counts](),
+		reflect.TypeFor[Checkup]():           reflect.TypeFor[kithtype.Checkup](),
+		reflect.TypeFor[PeerCheckup]():       reflect.TypeFor[kithtype.PeerCheckup](),
+		reflect.TypeFor[PortCheckup]():       reflect.TypeFor[kithtype.PortCheckup](),
+		reflect.TypeFor[TimelineEvent]():     reflect.TypeFor[kithtype.TimelineEvent](),
+		reflect.TypeFor[Limits]():            reflect.TypeFor[kithtype.Limits](),
 	} {
 		if a, b := encodedFields(own), encodedFields(shared); a != b {
 			t.Errorf("%v has\n%s\n%v has\n%s", own, a, shared, b)

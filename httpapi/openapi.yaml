@@ -1069,7 +1069,7 @@ components:
         state:
           type: string
           description: |
-            `bootstrapping` or `joining` before the node has a replica; `leader`, `follower`, `candidate` or `learner` with one; `not a member`, `lost` or `halted` if
+            `bootstrapping` or `joining` before the node has a replica; `leader`, `follower`, `candidate`, `learner` or `observer` with one; `not a member`, `lost` or `halted` if
             it takes no part
         waiting: {type: array, items: {type: string}, description: 'The peers that the bootstrap waits for, with the reasons'}
         term: {type: integer, format: int64}
@@ -1096,6 +1096,17 @@ components:
         refusals_forged: {type: boolean, description: 'Connections to a live node were refused, so the sessions of crashed nodes end by time-out only.'}
         feature_level: {type: integer, format: int64, description: 'The feature level of the cluster. Releases that do not support it cannot be members.'}
         problem: {type: string, description: What keeps the node from working}
+        observer: {type: boolean, description: Whether the node is an observer}
+        feeder: {type: string, description: The voter that sends this observer the log}
+        observers: {type: array, items: {$ref: '#/components/schemas/ConsensusObserver'}, description: 'The observers that the cluster has registered, by name'}
+    ConsensusObserver:
+      type: object
+      required: [name, addr, incarnation]
+      properties:
+        name: {type: string}
+        addr: {type: string, description: 'Its control address, IP:PORT'}
+        message_port: {type: integer, description: Where it receives messages}
+        incarnation: {type: string, description: Identifies its start}
     ConsensusMember:
       type: object
       required: [name, raft_id, pid, voter, learner, connected]

@@ -9,7 +9,7 @@ type ConsensusStatus struct {
 	// ClusterID identifies the Raft group. It is "" before the bootstrap.
 	ClusterID string `json:"cluster_id"`
 	// State is "bootstrapping" or "joining" before the node has a replica; "leader", "follower",
-	// "candidate" or "learner" with one; and "not a member", "lost" or "halted" if it takes no part.
+	// "candidate", "learner" or "observer" with one; and "not a member", "lost" or "halted" if it takes no part.
 	State string `json:"state"`
 	// Waiting names the peers that the bootstrap waits for, each with the reason.
 	Waiting []string `json:"waiting,omitempty"`
@@ -21,6 +21,12 @@ type ConsensusStatus struct {
 	RaftID uint64 `json:"raft_id"`
 	// Members are the members of the Raft group, sorted by Raft ID.
 	Members []ConsensusMember `json:"members"`
+	// Observer reports whether this node is an observer. Its RaftID is 0.
+	Observer bool `json:"observer,omitempty"`
+	// Feeder is the name of the voter that sends this observer the log, "" while none does.
+	Feeder string `json:"feeder,omitempty"`
+	// Observers are the observers that the cluster has registered, sorted by name.
+	Observers []ConsensusObserver `json:"observers,omitempty"`
 
 	// Applied is the index of the last log entry that this node has applied.
 	Applied uint64 `json:"applied"`
@@ -84,6 +90,19 @@ type Counts struct {
 	Groups int `json:"groups"`
 }
 
+// ConsensusObserver is an observer that the cluster has registered. For a few seconds after one was
+// replaced, two can have the same name.
+type ConsensusObserver struct {
+	// Name is the observer's name.
+	Name string `json:"name"`
+	// Addr is its control address, IP:PORT.
+	Addr string `json:"addr"`
+	// MessagePort is where it receives messages, 0 if it does not.
+	MessagePort uint16 `json:"message_port,omitzero"`
+	// Incarnation identifies its start.
+	Incarnation Incarnation `json:"incarnation"`
+}
+
 // ConsensusMember is one member of the Raft group, as the reporting node sees it. A member that is
 // neither a voter nor a learner was admitted and does not take part yet.
 type ConsensusMember struct {
@@ -98,7 +117,8 @@ type ConsensusMember struct {
 	// Learner reports whether the member has a full copy of the state and no vote.
 	Learner bool `json:"learner"`
 	// Connected reports whether this node has a connection to the member and, while there is no
-	// leader, whether it has heard from the member since the last leader was lost.
+	// leader, whether it has heard from the member since the last leader was lost. Two nodes that
+	// do not vote have none.
 	Connected bool `json:"connected"`
 	// FeatureLevel is the highest level that the member supports, 0 without a connection to it.
 	FeatureLevel uint64 `json:"feature_level,omitzero"`

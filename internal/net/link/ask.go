@@ -48,7 +48,7 @@ func AskToJoin(ctx context.Context, cfg Config, former netip.AddrPort, addr stri
 
 // exchange sends a question over conn, which it closes, and returns the answer.
 func exchange(ctx context.Context, conn net.Conn, question []byte) ([]byte, error) {
-	defer hangUp(conn)
+	defer HangUp(conn)
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	_, err := conn.Write(AppendFrame(nil, Route{}, KindQuestion, question))

@@ -107,7 +107,7 @@ func TestUnsentBytes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer hangUp(conn)
+			defer HangUp(conn)
 			ask := unsent(conn)
 			if ask == nil {
 				t.Fatal("no socket was found")
@@ -118,7 +118,7 @@ func TestUnsentBytes(t *testing.T) {
 				}
 				conn.Write(make([]byte, 1<<20))
 			}
-			hangUp(conn)
+			HangUp(conn)
 			if _, err := ask(); err == nil {
 				t.Error("no error for a closed socket")
 			}

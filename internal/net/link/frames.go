@@ -36,6 +36,23 @@ const (
 	KindSettled // see KindRole
 	// KindStopped names voters that have announced an orderly stop.
 	KindStopped
+	// KindSeek, KindAttach and KindFeed are the first frame of an observer's connection: it asks who
+	// the voters are, stays connected to a voter, or asks for the log.
+	KindSeek
+	KindAttach // see KindSeek
+	KindFeed   // see KindSeek
+	// KindView names the voters and the leader to an observer.
+	KindView
+	// KindEntries has committed entries for an observer.
+	KindEntries
+	// KindRead asks the leader for a read index, and is its answer.
+	KindRead
+	// KindPing is answered with KindBeat.
+	KindPing
+	// KindInterests names the changes that callers on the sender wait for.
+	KindInterests
+	// KindRaise asks the leader to raise the feature level now.
+	KindRaise
 
 	// KindBeat has no body and keeps a connection from being idle. Readers skip it.
 	KindBeat Kind = 255
@@ -120,6 +137,11 @@ const (
 // NewFrameReader returns a reader of frames that must have the given route.
 func NewFrameReader(r io.Reader, route Route) *FrameReader {
 	return &FrameReader{bufio.NewReaderSize(r, readBuffer), route.append(nil)}
+}
+
+// NewSmallFrameReader is NewFrameReader with little memory, for connections of which there are many.
+func NewSmallFrameReader(r io.Reader, route Route) *FrameReader {
+	return &FrameReader{bufio.NewReaderSize(r, readBuffer/32), route.append(nil)}
 }
 
 // Read returns the next frame. It blocks until the whole frame has arrived or the

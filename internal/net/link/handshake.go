@@ -42,13 +42,15 @@ const (
 	Raft Purpose = "raft"
 	// Snapshot carries one snapshot in frames from the dialler to the listener, which answers at the end.
 	Snapshot Purpose = "snapshot"
+	// Observe carries frames in both directions between an observer, which dials, and a member.
+	Observe Purpose = "observe"
 )
 
 // forConsensus reports whether both sides must be members of the same cluster, and mean each other (S2).
 func (p Purpose) forConsensus() bool { return p == Raft || p == Snapshot }
 
 func (p Purpose) known() bool {
-	return p == Probe || p == Gossip || p == Bootstrap || p == Join || p.forConsensus()
+	return p == Probe || p == Gossip || p == Bootstrap || p == Join || p == Observe || p.forConsensus()
 }
 
 // Identity describes a node in a handshake.
@@ -59,6 +61,7 @@ type Identity struct {
 	// Addr is the control address it advertises.
 	Addr netip.AddrPort `json:"addr,omitzero"`
 	// ClusterID has 32 hexadecimal digits and RaftID is above 0; they are "" and 0 until the node belongs to a cluster.
+	// An observer has no RaftID.
 	ClusterID string `json:"cluster_id,omitempty"`
 	RaftID    uint64 `json:"raft_id,omitempty"`
 	// Feature is the highest feature level that the node supports (S9). Release 0.3.0, which supports level 1, sends none.

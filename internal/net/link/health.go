@@ -15,6 +15,8 @@ import (
 const (
 	// beatInterval is how often an idle connection carries a frame, and how often all are checked.
 	beatInterval = 250 * time.Millisecond
+	// relaxedInterval replaces it while PipeConfig.Relaxed returns true.
+	relaxedInterval = 2 * time.Second
 	// silentAfter is how long data may be unacknowledged, beside two round trips, before a second connection is tried.
 	silentAfter = 500 * time.Millisecond
 	// slowDial is how long a dial takes before a Nudge restarts it.
@@ -35,7 +37,8 @@ func (h health) silent() bool { return h.unacked && h.heard > silentAfter+2*h.ro
 // watchHealth calls beat while a connection is idle. It returns another connection as soon as that
 // answers and the first one does not, and nil when ctx ends.
 func (p *Pipe) watchHealth(ctx context.Context, check func() (health, error), beat func()) net.Conn {
-	ticker := time.NewTicker(beatInterval)
+	interval := beatInterval
+	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -51,10 +54,22 @@ func (p *Pipe) watchHealth(ctx context.Context, check func() (health, error), be
 			if other := p.tryAnother(ctx, check, slowDial+4*h.roundTrip); other != nil {
 				return other
 			}
-		case !h.unacked && h.sent >= beatInterval/2:
+		case !h.unacked && h.sent >= interval/2:
 			beat()
 		}
+
+		if next := p.healthInterval(); next != interval {
+			interval = next
+			ticker.Reset(interval)
+		}
 	}
+}
+
+func (p *Pipe) healthInterval() time.Duration {
+	if p.cfg.Relaxed != nil && p.cfg.Relaxed() {
+		return relaxedInterval
+	}
+	return beatInterval
 }
 
 // tryAnother dials a second connection, and returns it if the first one is still silent then.
@@ -66,7 +81,7 @@ func (p *Pipe) tryAnother(ctx context.Context, check func() (health, error), tim
 		return nil
 	}
 	if h, err := check(); err != nil || !h.silent() || ctx.Err() != nil {
-		hangUp(other)
+		HangUp(other)
 		return nil
 	}
 	return other

@@ -35,6 +35,9 @@ type PipeConfig struct {
 	// The pipe's goroutine calls them, without locks held. Neither may call Close. Either may be nil.
 	OnUp   func()
 	OnDown func(err error)
+	// Relaxed, if not nil, reports whether a dead connection may go unnoticed for a few seconds.
+	// Then it is checked less often. It must not block.
+	Relaxed func() bool
 	// MaxQueue limits the bytes that are queued or being written; 0 means
 	// DefaultMaxQueue. A single frame may exceed it when nothing else is queued.
 	MaxQueue int
@@ -136,7 +139,7 @@ func (p *Pipe) Renew() {
 	p.Nudge()
 	if w != nil {
 		w.fail(errReplaced)
-		hangUp(w.conn) // ends a write that is blocked
+		HangUp(w.conn) // ends a write that is blocked
 	}
 }
 
@@ -148,7 +151,7 @@ func (p *Pipe) run() {
 	var next net.Conn // replaces a dead connection
 	defer func() {
 		if next != nil {
-			hangUp(next)
+			HangUp(next)
 		}
 	}()
 	for p.ctx.Err() == nil {
@@ -199,7 +202,7 @@ func (p *Pipe) rest(delay time.Duration) (nudged bool) {
 func (p *Pipe) carry(conn net.Conn) (next net.Conn, err error) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
-	stop := context.AfterFunc(p.ctx, func() { hangUp(conn) })
+	stop := context.AfterFunc(p.ctx, func() { HangUp(conn) })
 	w := newFrameWriter(p, conn)
 	var watchers sync.WaitGroup
 	watchers.Go(func() { w.fail(readEnd(conn)) })
@@ -217,14 +220,14 @@ func (p *Pipe) carry(conn net.Conn) (next net.Conn, err error) {
 	if check := healthOf(conn); check != nil {
 		watchers.Go(func() {
 			if next = p.watchHealth(ctx, check, w.beat); next != nil {
-				hangUp(conn)
+				HangUp(conn)
 			}
 		})
 	}
 	err = p.pump(w)
 	stop()
 	cancel()
-	hangUp(conn)
+	HangUp(conn)
 	w.mu.Lock() // a sender may be writing
 	p.setWriter(nil)
 	w.mu.Unlock()
@@ -244,8 +247,8 @@ func readEnd(conn net.Conn) error {
 	return err
 }
 
-// hangUp closes conn at once. The Close of a TLS connection can take seconds.
-func hangUp(conn net.Conn) {
+// HangUp closes conn at once. The Close of a TLS connection can take seconds.
+func HangUp(conn net.Conn) {
 	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		secured.NetConn().Close()
 	}

@@ -96,7 +96,7 @@ func (r *Replica) warnNoLeader() {
 	}
 	var missing []string
 	for id, m := range *r.members.Load() {
-		if !m.pipe.Up() && !m.removed {
+		if r.needsPipes(id) && !m.pipes.Load().up() {
 			missing = append(missing, r.name(id))
 		}
 	}

@@ -97,7 +97,11 @@ func (r *Replica) applyConfChange(e *pb.Entry) error {
 		return err
 	}
 	refused, err := r.machine.Reconfigure(e.GetIndex(), e.GetTerm(), change.Reconfiguration, func() *statepb.Configuration {
-		r.conf = r.node.ApplyConfChange(change.raft)
+		if r.observing != nil {
+			r.conf = nextConfState(r.conf, change.raft)
+		} else {
+			r.conf = r.node.ApplyConfChange(change.raft)
+		}
 		return configuration(r.conf)
 	})
 	switch {

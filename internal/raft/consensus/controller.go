@@ -32,6 +32,7 @@ func (r *Replica) controlMembers() {
 	if r.tick%controlTicks != 0 {
 		return
 	}
+	r.choosePaced()
 	if joint { // raft ends a joint change when it applies an entry
 		if r.inFlight == 0 {
 			r.proposeEntry(nil)

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -60,6 +61,14 @@ type contact struct {
 	probed              uint64 // tick of the last probe
 }
 
+// other returns the member or the attached observer with this ID, nil if there is none.
+func (r *Replica) other(id uint64) *member {
+	if a := r.audience.attached[id]; a != nil {
+		return &a.member
+	}
+	return r.member(id)
+}
+
 // connected is called when there is a connection to a member.
 func (r *Replica) connected(id uint64, addr string, incarnation uint64) {
 	m := r.member(id)
@@ -92,7 +101,11 @@ func (r *Replica) disconnected(id uint64, err error) {
 // connectionLost is called when the connection to a member has ended, or the one from it. A time-out is no evidence of a crash:
 // the host may have left the address, and another one may refuse connections there.
 func (r *Replica) connectionLost(id uint64, err error) {
-	if c := &r.member(id).contact; !c.connected && c.addr != "" && !link.TimedOut(err) {
+	m := r.other(id)
+	if m == nil || m.pipes.Load() == nil && m.contact.addr == "" {
+		return // this node keeps no connection to it
+	}
+	if c := &m.contact; !c.connected && c.addr != "" && !link.TimedOut(err) {
 		c.lost = true
 	}
 	r.probe(id)
@@ -101,7 +114,7 @@ func (r *Replica) connectionLost(id uint64, err error) {
 // heardOf is called whenever a member has proved that it is alive. It refutes crash reports: the member lives, or it has restarted and
 // will register. A newer incarnation proves that the old one has ended.
 func (r *Replica) heardOf(id, incarnation uint64) {
-	m := r.member(id)
+	m := r.other(id)
 	c := &m.contact
 	c.lost, c.answered = false, false
 	maps.DeleteFunc(r.crashes, func(report crashReport, _ map[uint64]uint64) bool { return report.Member == id })
@@ -113,18 +126,20 @@ func (r *Replica) heardOf(id, incarnation uint64) {
 	if before == 0 || incarnation <= before {
 		return
 	}
-	if c.incarnation != incarnation {
-		m.pipe.Renew() // it may lead to an address that the host has left
-	}
-	if m.bulkIncarnation != incarnation {
-		m.bulk.Renew()
+	if p := m.pipes.Load(); p != nil {
+		if c.incarnation != incarnation {
+			p.fast.Renew() // it may lead to an address that the host has left
+		}
+		if m.bulkIncarnation != incarnation {
+			p.bulk.Renew()
+		}
 	}
 	r.memberCrashed(id, "it has restarted")
 }
 
 // probe dials the address of a member's last connection. During a probe another call starts one more after it.
 func (r *Replica) probe(id uint64) {
-	m := r.member(id)
+	m := r.other(id)
 	if m == nil {
 		return
 	}
@@ -140,7 +155,11 @@ func (r *Replica) probe(id uint64) {
 		incarnation, refused := r.dialIncarnation(m, before.addr)
 		r.inbox.do(func() {
 			c.probing = false
-			if refused {
+			if r.other(id) != m {
+				return // it has left the cluster
+			}
+			// An observer has one incarnation. Another one at its address has taken over its port.
+			if refused || state.IsObserverID(id) && incarnation != 0 && incarnation != before.incarnation {
 				r.probeRefused(id, before)
 			} else if incarnation != 0 {
 				if incarnation == c.reported {
@@ -181,7 +200,7 @@ func (r *Replica) dialIncarnation(m *member, addr string) (incarnation uint64, r
 // probeRefused reports a crash to the leader if the connection had been lost before the probe and nothing was heard since.
 func (r *Replica) probeRefused(id uint64, before contact) {
 	r.memberCrashed(id, "it refuses connections")
-	c := &r.member(id).contact
+	c := &r.other(id).contact
 	if !before.lost || !c.lost || c.addr != before.addr || c.incarnation != before.incarnation || r.ignoresRefusals() {
 		return
 	}
@@ -199,16 +218,19 @@ func (r *Replica) probeRefused(id uint64, before contact) {
 // probeLost probes members whose connection was lost, so that the leader receives reports. Unless all is set it leaves out those
 // without a session, and those that were probed within a second.
 func (r *Replica) probeLost(all bool) {
+	if r.isLearner() && r.manyLearners.Load() && !all {
+		return // its reports do not count
+	}
 	for id, m := range *r.members.Load() {
-		if !m.contact.lost {
-			continue
+		if m.contact.lost && (all || r.machine.HasSession(id) && r.tick-m.contact.probed >= retryTicks) {
+			r.probe(id)
 		}
-		hasSession := false
-		for range r.machine.SessionsOf(id) {
-			hasSession = true
-			break
-		}
-		if all || hasSession && r.tick-m.contact.probed >= retryTicks {
+	}
+	if !all {
+		return // see tendObservers
+	}
+	for id, a := range r.audience.attached {
+		if a.contact.lost {
 			r.probe(id)
 		}
 	}
@@ -260,7 +282,7 @@ func (r *Replica) endCrashedSessions(id uint64) {
 	ended := false
 	for s := range r.machine.SessionsOf(id) {
 		if r.leases.end(s.ID) {
-			r.log.Info("session of a crashed node ended", "node", r.name(id), "session", s.ID, "reports", len(by))
+			r.log.Info("session of a crashed node ended", "node", r.machine.NodeName(id), "session", s.ID, "reports", len(by))
 			r.leases.sessions[s.ID].why = "its process has died: connections to it are refused"
 			ended = true
 		}
@@ -281,9 +303,9 @@ func (r *Replica) reportRefuted(id uint64) {
 		return
 	}
 	r.log.Warn("a node that was reported as crashed is alive: something refuses connections in its name; sessions of crashed nodes now end by time-out",
-		"node", r.name(id))
+		"node", r.machine.NodeName(id))
 	r.cfg.Timeline.Add(timeline.Event{
-		Kind: timeline.Node, Text: "sessions of crashed nodes now end by time-out", Cause: r.name(id) + " was reported as crashed and is alive: something refuses connections in its name",
+		Kind: timeline.Node, Text: "sessions of crashed nodes now end by time-out", Cause: r.machine.NodeName(id) + " was reported as crashed and is alive: something refuses connections in its name",
 	})
 	r.wg.Go(func() { _ = r.setRefusalsForged(r.ctx, true) }) // if it fails, the next wrong report leads here again
 }

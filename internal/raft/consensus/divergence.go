@@ -120,6 +120,11 @@ var errDiverged = errors.New("its state has diverged from that of the leader")
 // snapshot next time, in which the contradiction cannot be seen any more.
 func (r *Replica) diverge(leader uint64, what string) {
 	what = fmt.Sprintf("%s: %s", r.name(leader), what)
+	if r.observing != nil {
+		r.fail(&HaltError{fmt.Errorf("%w (%s), most likely because the disk of a voter was rolled back to an earlier copy; "+
+			"restart this observer to continue with the leader's state", errDiverged, what)})
+		return
+	}
 	if err := disk.WriteFile(r.cfg.FS, filepath.Join(r.cfg.Dir, divergedFile), []byte(what)); err != nil {
 		r.log.Error("cannot record the divergence in the state directory", "dir", r.cfg.Dir, "error", err)
 	}

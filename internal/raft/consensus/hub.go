@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"maps"
 	"slices"
 	"sync"
 
@@ -15,10 +16,14 @@ type Hub struct {
 	// lengths counts the keys of subscribers by length, so that a change needs as many lookups as there are lengths.
 	lengths map[int]int
 	calls   uint64 // of notify
+	newName func(string)
 }
 
 // ClusterKey is the name under which the hub reports changes of the members, the limits and the agreed peers list.
 const ClusterKey = "\x00cluster"
+
+// ObserversKey is the name under which it reports that observers were added or removed.
+const ObserversKey = "\x00observers"
 
 type subscriber struct {
 	key    string
@@ -50,13 +55,39 @@ func (h *Hub) Listen(name string, fn func()) (cancel func()) {
 
 func (h *Hub) add(s *subscriber) (cancel func()) {
 	h.mu.Lock()
-	defer h.mu.Unlock()
 	if h.subscribers == nil {
 		h.subscribers, h.lengths = make(map[string][]*subscriber), make(map[int]int)
 	}
 	h.subscribers[s.key] = append(h.subscribers[s.key], s)
 	h.lengths[len(s.key)]++
+	first, newName := len(h.subscribers[s.key]) == 1, h.newName
+	h.mu.Unlock()
+
+	if first && newName != nil {
+		newName(s.key)
+	}
 	return sync.OnceFunc(func() { h.remove(s) })
+}
+
+// onNewName sets a function that is called for each name that gets its first subscriber.
+func (h *Hub) onNewName(fn func(name string)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.newName = fn
+}
+
+// names returns the names that have subscribers.
+func (h *Hub) names() []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Collect(maps.Keys(h.subscribers))
+}
+
+// count returns how many those are.
+func (h *Hub) count() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.subscribers)
 }
 
 func (h *Hub) remove(s *subscriber) {

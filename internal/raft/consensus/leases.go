@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // clockError is how wrong the rate of a clock may be: ρ in the safety rules (S11).
@@ -30,6 +31,15 @@ type leases struct {
 	next time.Duration
 	// ending are the sessions that the next entry of this term ends.
 	ending []uint64
+	// deferred are the renewals that wait for the next tick.
+	deferred []renewals
+}
+
+// renewals are the requests of one node, and when the leader has received them.
+type renewals struct {
+	from     uint64
+	received time.Duration
+	requests []renewal
 }
 
 type lease struct {
@@ -142,10 +152,39 @@ func (r *Replica) renew(from uint64, received time.Duration, requests []renewal)
 		r.confirmRenewals(from, received, requests)
 		return
 	}
+	if r.mayDefer(from, requests) {
+		r.leases.deferred = append(r.leases.deferred, renewals{from, received, requests})
+		return
+	}
+	r.confirmAfterRound(renewals{from, received, requests})
+}
+
+// mayDefer reports whether no caller waits for the renewals: they are of the own session of a paced
+// node. Those of all such nodes share one round in each tick.
+func (r *Replica) mayDefer(from uint64, requests []renewal) bool {
+	if m := r.member(from); len(requests) != 1 || !state.IsObserverID(from) && (m == nil || !m.paced.Load()) {
+		return false
+	}
+	s, ok := r.machine.Session(requests[0].Session)
+	return ok && s.Client == ""
+}
+
+// renewDeferred is called on each tick.
+func (r *Replica) renewDeferred() {
+	if deferred := r.leases.deferred; len(deferred) > 0 {
+		r.leases.deferred = nil
+		r.confirmAfterRound(deferred...)
+	}
+}
+
+func (r *Replica) confirmAfterRound(all ...renewals) {
 	term := r.term
 	_ = r.reads.add(&read{done: func(_ uint64, err error) { // fails only when the replica ends
-		if err == nil && r.lead == r.id && r.term == term {
-			r.confirmRenewals(from, received, requests)
+		if err != nil || r.lead != r.id || r.term != term {
+			return
+		}
+		for _, n := range all {
+			r.confirmRenewals(n.from, n.received, n.requests)
 		}
 	}})
 }

@@ -14,7 +14,7 @@ func (r *Replica) HasState() bool { return r.hasState.Load() }
 // updateHasState is called after each change of the state. A new member was admitted after
 // everything that it has applied as a former one.
 func (r *Replica) updateHasState() {
-	if !r.hasState.Load() && r.applied >= r.committedAtStart && r.id < r.machine.Cluster().GetNextMember() {
+	if !r.hasState.Load() && r.applied >= r.committedAtStart && (r.observing != nil || r.id < r.machine.Cluster().GetNextMember()) {
 		r.hasState.Store(true)
 		r.cfg.Hub.WakeAll()
 	}

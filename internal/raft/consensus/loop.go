@@ -68,6 +68,10 @@ func (r *Replica) process(tick bool) {
 			r.fail(fmt.Errorf("panic: %v", p))
 		}
 	}()
+	if r.observing != nil {
+		r.processObserver(tick)
+		return
+	}
 	if tick {
 		r.onTick()
 	}
@@ -78,6 +82,7 @@ func (r *Replica) process(tick bool) {
 	for _, m := range w.messages {
 		r.step(m)
 	}
+	r.announceInterests()
 	r.proposeBatches(w.batches)
 	for r.startReads(); r.ctx.Err() == nil && r.node.HasReady(); r.startReads() {
 		if err := r.handle(r.node.Ready()); err != nil {
@@ -113,8 +118,12 @@ func (r *Replica) onTick() {
 		r.probeLost(false)
 	}
 	r.forgetCrashReports()
+	r.renewDeferred()
 	r.expireSessions()
 	r.controlMembers()
+	r.tendPipes()
+	r.tendObservers()
+	r.sendPaced()
 	r.raiseFeature()
 	r.saveHardState()
 	r.publish()
@@ -123,6 +132,9 @@ func (r *Replica) onTick() {
 // step passes a message of another member to raft.
 func (r *Replica) step(m *pb.Message) {
 	from := r.member(m.GetFrom())
+	if from == nil {
+		return // it has left the cluster since
+	}
 	from.heard = r.tick
 	if index := r.contradicts(m); index != 0 {
 		r.diverge(m.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
@@ -215,8 +227,12 @@ func (r *Replica) followLeader(rd raft.Ready) {
 	r.termCommitted, r.leases, r.crashes = false, leases{}, nil
 	r.queue, r.batchDelay, r.uncommitted, r.inFlight, r.registered = batchQueue{}, batchDelay{}, 0, 0, 0
 	for _, m := range *r.members.Load() {
-		m.unanswered = unanswered{}
+		m.unanswered, m.pace = unanswered{}, pace{}
 	}
+	r.announced, r.memberList = announced{}, nil
+	r.setPaced(nil)
+	r.markUrgent()
+	r.tellObservers()
 	if lead == raft.None {
 		r.log.Info("no leader", "term", term)
 		r.recordLoss()
@@ -307,14 +323,18 @@ func (r *Replica) apply(entries []*pb.Entry) error {
 		}
 	}
 	before := r.machine.Cluster()
-	out, err := r.applyEntries(entries)
+	out, proposing, err := r.applyEntries(entries)
 	if err != nil {
 		return err
 	}
 	last := entries[len(entries)-1]
 	r.applied = last.GetIndex()
+	r.feedable.Store(r.applied)
 	if r.machine.Cluster() != before {
 		r.updateMembers()
+	}
+	if out.Observers {
+		r.updateObservers()
 	}
 	r.updateHasState()
 	r.updateAgreedTime()
@@ -324,6 +344,9 @@ func (r *Replica) apply(entries []*pb.Entry) error {
 	r.answerCallers(out.Answers)
 	if len(out.Changes) > 0 {
 		r.cfg.Hub.notify(out.Changes)
+	}
+	if r.pacedLearners+len(r.audience.feeds) > 0 {
+		r.hurryCallers(out, proposing)
 	}
 	if out.Imported {
 		r.cfg.Hub.WakeAll()
@@ -335,20 +358,21 @@ func (r *Replica) apply(entries []*pb.Entry) error {
 	return nil
 }
 
-// applyEntries returns the output of all entries, with the answers for this node only.
-func (r *Replica) applyEntries(entries []*pb.Entry) (all state.Outcome, err error) {
+// applyEntries returns the output of all entries, with the answers for this node only. If it paces other
+// nodes, it also returns those whose proposals were applied.
+func (r *Replica) applyEntries(entries []*pb.Entry) (all state.Outcome, proposing []uint64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, e := range entries {
 		if isConfChange(e) {
 			if err := r.applyConfChange(e); err != nil {
-				return all, err
+				return all, nil, err
 			}
 			continue
 		}
 		out, err := r.machine.Apply(e.GetIndex(), e.GetTerm(), e.GetData())
 		if err != nil {
-			return all, err
+			return all, nil, err
 		}
 		r.rememberPeers()
 		for _, a := range out.Answers {
@@ -356,16 +380,19 @@ func (r *Replica) applyEntries(entries []*pb.Entry) (all state.Outcome, err erro
 				all.Answers = append(all.Answers, a)
 			}
 		}
+		if r.pacedLearners+len(r.audience.feeds) > 0 {
+			proposing = r.appendProposing(proposing, out.Answers)
+		}
 		all.Changes = append(all.Changes, out.Changes...)
 		all.Ended = append(all.Ended, out.Ended...)
 		all.Events = append(all.Events, out.Events...)
-		all.Imported = all.Imported || out.Imported
+		all.Imported, all.Observers = all.Imported || out.Imported, all.Observers || out.Observers
 		if e.GetTerm() == r.term {
 			r.entryApplied(e)
 		}
 		r.snapshots.logBytes += entrySize(e)
 	}
-	return all, nil
+	return all, proposing, nil
 }
 
 // isOwn reports whether an answer is for this node. Incarnations are not unique, so a registration is identified by its
@@ -378,6 +405,10 @@ func (r *Replica) isOwn(a state.Answer) bool {
 }
 
 func (r *Replica) answerCallers(answers []state.Answer) {
+	if r.observing != nil {
+		r.followRegistration(answers)
+		return
+	}
 	if len(answers) == 0 {
 		return
 	}

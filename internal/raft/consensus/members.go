@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -18,13 +19,14 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// member is another member and the connections to it. Only the connections may be used without raftMu.
+// member is another member and the connections to it. Only its atomic fields and gone may be used without raftMu.
 type member struct {
 	*statepb.Member
-	// pipe carries what must not wait: heartbeats, votes, reads, renewals. bulk carries entries and proposals, which can
-	// occupy a slow link for seconds.
-	pipe, bulk *link.Pipe
-	// bulkIncarnation is the one that bulk was connected to last, newest the highest that this node has heard of.
+	pipes atomic.Pointer[pipes] // nil while this node keeps no connections to it
+	used  uint64                // the tick at which they were needed last
+	// urgent: see markUrgent. paced: see pacing.go.
+	urgent, paced atomic.Bool
+	// bulkIncarnation is the one that the bulk pipe was connected to last, newest the highest that this node has heard of.
 	bulkIncarnation, newest uint64
 	heard                   uint64 // tick of its last message
 	contact                 contact
@@ -36,8 +38,11 @@ type member struct {
 	measured   uint64        // tick of the last heartbeat that was timed
 	unanswered unanswered
 
-	removed bool          // from the cluster
-	gone    chan struct{} // closed when it has left
+	pid       uint32 // its present one, as far as choosePaced has needed it
+	pace      pace
+	interests interests
+
+	gone chan struct{} // closed when it has left the cluster
 
 	transfer      *transfer // of a snapshot, nil if there is none
 	snapshotIndex uint64    // of the last snapshot that it has installed
@@ -45,75 +50,64 @@ type member struct {
 	snapshotFailures int
 }
 
-// member returns another member, nil if this node has not heard of it. Those that have left the cluster remain, without
-// connections.
+// member returns another member, nil if this node has not heard of it or it has left the cluster.
 func (r *Replica) member(id uint64) *member { return (*r.members.Load())[id] }
 
 // IsRemoved reports whether the member with this Raft ID was removed from the cluster, as far as this node knows.
 func (r *Replica) IsRemoved(id uint64) bool {
 	c := r.cluster.Load()
-	return id < c.GetNextMember() && !slices.Contains(c.GetConfiguration().GetOutgoing(), id) && // a joint change still needs its vote
-		!slices.ContainsFunc(c.GetMembers(), func(m *statepb.Member) bool { return m.GetRaftId() == id })
+	return id < c.GetNextMember() && state.FindMember(c, id) == nil &&
+		!slices.Contains(c.GetConfiguration().GetOutgoing(), id) // a joint change still needs its vote
 }
 
 // updateMembers connects to new members, and closes the connections to those that have left the cluster. If this node has, it
 // stops.
 func (r *Replica) updateMembers() {
 	r.cluster.Store(r.machine.Cluster())
+	r.memberList = nil
 	r.cfg.Hub.notify([]state.Change{{Name: ClusterKey}}) // without a revision, which watches of keys would take for that of a key
+	if r.observing != nil {
+		return
+	}
 	if r.IsRemoved(r.id) {
 		r.cancel(outcome.ErrRemoved)
 		return
 	}
-	for _, m := range r.machine.Cluster().GetMembers() {
-		if id := m.GetRaftId(); id != r.id && r.member(id) == nil {
-			r.addMember(m)
-		}
-	}
-	for id, m := range *r.members.Load() {
-		if !m.removed && r.IsRemoved(id) {
-			m.removed = true
-			close(m.gone)
-			r.wg.Go(m.close)
-		}
-	}
-}
 
-func (r *Replica) addMember(mb *statepb.Member) {
-	m := &member{Member: mb, gone: make(chan struct{})}
-	id := mb.GetRaftId()
-	m.pipe = r.newPipe(mb, func(addr string, other link.Identity) {
-		m.feature = other.Feature
-		r.connected(id, addr, other.Incarnation)
-		r.sendStops(id)
-	}, func(err error) { r.disconnected(id, err) })
-	m.bulk = r.newPipe(mb, func(_ string, other link.Identity) {
-		m.bulkIncarnation, m.unanswered = other.Incarnation, unanswered{}
-		if id == r.lead {
-			r.proposals.retry(r.tick)
-		}
-	}, func(error) { r.node.ReportUnreachable(id) })
 	all := maps.Clone(*r.members.Load())
-	all[id] = m
+	for _, m := range r.machine.Cluster().GetMembers() {
+		if id := m.GetRaftId(); id != r.id && all[id] == nil {
+			all[id] = newMember(m)
+		}
+	}
+	for id, m := range all {
+		switch {
+		case r.IsRemoved(id):
+			delete(all, id)
+			close(m.gone)
+			m.interests.clear()
+			r.disconnect(m)
+		case r.needsPipes(id):
+			r.connect(m)
+		}
+	}
 	r.members.Store(&all)
+	r.markUrgent()
 }
 
-func (m *member) close() {
-	m.pipe.Close()
-	m.bulk.Close()
-}
+func newMember(mb *statepb.Member) *member { return &member{Member: mb, gone: make(chan struct{})} }
 
 // maxStrangers is how many members a node accepts that its copy of the state does not have yet.
 const maxStrangers = 64
 
-// meet makes sure that this node knows the member that has connected. While this node catches up with the log, that
-// can be one that was added later. It returns false if the member has left the cluster.
-func (r *Replica) meet(hello link.Hello) bool {
-	if r.IsRemoved(hello.RaftID) {
-		return false
+// meet returns the member that has connected. While this node catches up with the log, that can be
+// one that was added later. It returns nil if the member has left the cluster.
+func (r *Replica) meet(hello link.Hello) *member {
+	if r.IsRemoved(hello.RaftID) || r.observing != nil {
+		return nil
 	}
-	if r.member(hello.RaftID) != nil {
-		return true
+	if m := r.member(hello.RaftID); m != nil {
+		return m
 	}
 	next, strangers := r.cluster.Load().GetNextMember(), 0
 	for id := range *r.members.Load() {
@@ -122,78 +116,39 @@ func (r *Replica) meet(hello link.Hello) bool {
 		}
 	}
 	if strangers >= maxStrangers {
-		return false
+		return nil
 	}
-	met := make(chan struct{})
-	r.inbox.do(func() {
-		defer close(met)
-		if r.member(hello.RaftID) == nil {
-			r.addMember(&statepb.Member{RaftId: hello.RaftID, Name: hello.Name})
+
+	err := r.call(r.ctx, func() {
+		if r.member(hello.RaftID) == nil && !r.IsRemoved(hello.RaftID) {
+			all := maps.Clone(*r.members.Load())
+			all[hello.RaftID] = newMember(&statepb.Member{RaftId: hello.RaftID, Name: hello.Name})
+			r.members.Store(&all)
 		}
 	})
-	select {
-	case <-met:
-		return true
-	case <-r.ctx.Done():
-		return false
+	if err != nil {
+		return nil
 	}
+	return r.member(hello.RaftID)
 }
 
-// newPipe keeps a connection to a member. up and down run in the Raft loop.
-func (r *Replica) newPipe(to *statepb.Member, up func(addr string, other link.Identity), down func(error)) *link.Pipe {
-	var addr string // of the latest connection
-	var other link.Identity
-	return link.NewPipe(link.PipeConfig{
-		Dial: func(ctx context.Context) (net.Conn, error) {
-			conn, id, err := r.cfg.Dial(ctx, to, "", link.Raft)
-			if err == nil {
-				addr, other = conn.RemoteAddr().String(), id
-			}
-			return conn, err
-		},
-		Route: r.route(to.GetRaftId()),
-		OnUp: func() {
-			addr, other := addr, other
-			r.inbox.do(func() { up(addr, other) })
-		},
-		OnDown: func(err error) { r.inbox.do(func() { down(err) }) },
-		Log:    r.log,
-	})
-}
-
-func (r *Replica) route(to uint64) link.Route {
-	return link.Route{Tag: link.TagOf(r.cfg.Cluster.GetId()), From: r.id, To: to}
-}
-
-// send sends a frame to another member. It returns false if the frame was not queued.
+// send sends a frame to another member or, on the Raft loop, to an observer. It returns false if the
+// frame was not queued.
 func (r *Replica) send(to uint64, kind link.Kind, body []byte) bool {
-	m := r.member(to)
-	switch {
-	case m == nil:
-		return false
-	case kind == link.KindPropose:
-		return m.bulk.Send(kind, body)
+	switch m := r.member(to); {
+	case m != nil:
+		return m.pipes.Load().send(kind, body)
+	case r.observing != nil:
+		return r.observing.sendToLeader(kind, body)
+	case state.IsObserverID(to):
+		a := r.audience.attached[to]
+		return a != nil && a.conn.send(kind, body)
 	}
-	return m.pipe.Send(kind, body)
+	return false
 }
 
 // name returns the present name of a member, "" for raft.None.
-func (r *Replica) name(id uint64) string {
-	for _, m := range r.cluster.Load().GetMembers() {
-		if m.GetRaftId() == id {
-			return m.GetName()
-		}
-	}
-	return ""
-}
-
-// Nudge dials a member now, without waiting for the next retry.
-func (r *Replica) Nudge(raftID uint64) {
-	if m := r.member(raftID); m != nil {
-		m.pipe.Nudge()
-		m.bulk.Nudge()
-	}
-}
+func (r *Replica) name(id uint64) string { return state.FindMember(r.cluster.Load(), id).GetName() }
 
 // Serve receives what another member sends on an accepted connection with the purpose link.Raft or link.Snapshot, whose
 // handshake was checked (S2). It blocks until the connection or the replica ends, and closes conn.
@@ -201,7 +156,8 @@ func (r *Replica) Serve(conn net.Conn, hello link.Hello) {
 	defer conn.Close()
 	stop := context.AfterFunc(r.ctx, func() { conn.Close() })
 	defer stop()
-	if !r.meet(hello) {
+	m := r.meet(hello)
+	if m == nil {
 		return
 	}
 	if hello.Purpose == link.Snapshot {
@@ -215,7 +171,7 @@ func (r *Replica) Serve(conn net.Conn, hello link.Hello) {
 	select {
 	case <-done:
 	case <-link.HungUp(conn): // the reader may be processing the inbox and wait for the disk
-	case <-r.member(hello.RaftID).gone: // the member learns of its removal when it connects again
+	case <-m.gone: // the member learns of its removal when it connects again
 	}
 }
 
@@ -223,8 +179,12 @@ func (r *Replica) Serve(conn net.Conn, hello link.Hello) {
 func (r *Replica) receive(conn net.Conn, hello link.Hello) {
 	from := hello.RaftID
 	r.inbox.do(func() {
-		r.Nudge(from)
-		r.heardOf(from, hello.Incarnation)
+		if m := r.member(from); m != nil {
+			m.feature = hello.Feature
+			r.Nudge(from)
+			r.connect(m)
+			r.heardOf(from, hello.Incarnation)
+		}
 	})
 	frames := link.NewFrameReader(conn, hello.Route())
 	for {
@@ -300,6 +260,14 @@ func (r *Replica) accept(kind link.Kind, body []byte, from uint64) error {
 			return err
 		}
 		put(func(w *work) { w.calls = append(w.calls, func() { r.addStops(stops...) }) })
+	case link.KindInterests:
+		replace, names, err := decodeInterests(body)
+		if err != nil {
+			return err
+		}
+		put(func(w *work) { w.calls = append(w.calls, func() { r.takeInterests(from, replace, names) }) })
+	case link.KindRaise:
+		put(func(w *work) { w.calls = append(w.calls, r.raiseForObservers) })
 	case link.KindCrashed:
 		reports, err := decodeValues[crashReport](body)
 		if err != nil {

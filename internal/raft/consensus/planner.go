@@ -125,15 +125,15 @@ func (p *planner) remainingVoter(next *state.Reconfiguration) uint64 {
 // divide returns the members that stay and those that leave: they are not listed, or their node has returned with another state
 // directory and is another member now.
 func (p *planner) divide() (stay, leave []candidate) {
-	current := make(map[string]candidate) // by name
-	for _, m := range p.members {
-		name := p.listedName(m)
-		if before, ok := current[name]; name != "" && (!ok || m.active && !before.active || m.active == before.active && m.id > before.id) {
-			current[name] = m
+	names := p.listedNames()
+	current := make(map[string]candidate, len(p.members)) // by name
+	for i, m := range p.members {
+		if before, ok := current[names[i]]; names[i] != "" && (!ok || m.active && !before.active || m.active == before.active && m.id > before.id) {
+			current[names[i]] = m
 		}
 	}
-	for _, m := range p.members {
-		if current[p.listedName(m)].id == m.id {
+	for i, m := range p.members {
+		if current[names[i]].id == m.id {
 			stay = append(stay, m)
 		} else {
 			leave = append(leave, m)
@@ -142,19 +142,28 @@ func (p *planner) divide() (stay, leave []candidate) {
 	return stay, leave
 }
 
-// listedName returns the name of a member in the peers list, "" if it is not listed. A member that was renamed in the list, and
+// listedNames returns the name of each member in the peers list, "" if it is not listed. A member that was renamed in the list, and
 // has not restarted since, is recognised by its PID.
-func (p *planner) listedName(m candidate) string {
-	renamed := ""
+func (p *planner) listedNames() []string {
+	taken := make(map[string]bool, len(p.members))
+	for _, m := range p.members {
+		taken[m.name] = true
+	}
+	listed, renamed := make(map[string]bool, len(p.peers)), make(map[uint32]string)
 	for _, peer := range p.peers {
-		if peer.GetName() == m.name {
-			return m.name
-		}
-		if peer.GetPid() == m.pid && !slices.ContainsFunc(p.members, func(o candidate) bool { return o.name == peer.GetName() }) {
-			renamed = peer.GetName()
+		listed[peer.GetName()] = true
+		if !taken[peer.GetName()] {
+			renamed[peer.GetPid()] = peer.GetName()
 		}
 	}
-	return renamed
+
+	names := make([]string, len(p.members))
+	for i, m := range p.members {
+		if names[i] = m.name; !listed[m.name] {
+			names[i] = renamed[m.pid]
+		}
+	}
+	return names
 }
 
 // roster sorts the members that stay by what they can do for the quorum.

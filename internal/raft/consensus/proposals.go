@@ -36,6 +36,8 @@ type call struct {
 	firstSent, lastSent uint64
 	tries               int
 	queued              bool
+	// skipped: its result may be in entries that this observer has not seen.
+	skipped bool
 }
 
 // proposals are the pending proposals of this node (S8). Callers add them, the Raft loop sends them and delivers the results.
@@ -46,6 +48,7 @@ type proposals struct {
 	incarnation uint64
 	name        string
 	pid         uint32
+	observer    *statepb.Observer // nil on a member
 
 	calls  map[uint64]*call // by sequence number
 	low    uint64           // the lowest sequence number without a result
@@ -206,6 +209,9 @@ func (p *proposals) registration(member uint64) []byte {
 		return nil
 	}
 	b := &statepb.Batch{Registration: &statepb.Registration{Member: member, Incarnation: p.incarnation, Name: p.name, Pid: p.pid}}
+	if p.observer != nil {
+		b.Proposer, b.Registration = member, &statepb.Registration{Member: member, Observer: p.observer} // see isRegistration
+	}
 	encoded, _ := b.MarshalVT() // cannot fail
 	return encoded
 }
@@ -233,6 +239,40 @@ func (p *proposals) unregister() {
 	p.proposer = 0
 	p.incarnation++
 	p.fail(fmt.Errorf("%w: another process has registered as this node", outcome.ErrUnknown), func(c *call) bool { return c.tries > 0 })
+}
+
+func (p *proposals) isRegistered() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.proposer != 0
+}
+
+// waiting reports whether a call or the registration has no result yet.
+func (p *proposals) waiting() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.proposer == 0 || len(p.calls) > 0
+}
+
+// skipped is called when an observer installs a snapshot.
+func (p *proposals) skipped() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.calls {
+		c.skipped = c.tries > 0
+	}
+}
+
+// replaceRegistration gives an observer another proposer, 0 for none. The former one was removed with
+// its results (S8): calls whose result the observer would have seen are sent again, the others fail
+// with ErrUnknown.
+func (p *proposals) replaceRegistration(proposer, tick uint64) {
+	p.mu.Lock()
+	p.proposer = proposer
+	p.fail(fmt.Errorf("%w: this observer was cut off for so long that the cluster has forgotten the result", outcome.ErrUnknown),
+		func(c *call) bool { return c.skipped })
+	p.mu.Unlock()
+	p.retry(tick)
 }
 
 // close fails all calls, and all later ones.

@@ -22,6 +22,10 @@ func (r *Replica) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.R
 	if err := r.checkFeature(cmd); err != nil {
 		return nil, r.failed(err, outcome.NotDone)
 	}
+	return r.propose(ctx, cmd)
+}
+
+func (r *Replica) propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
 	size := cmd.SizeVT()
 	if size > maxCommandBytes {
 		return nil, r.failed(fmt.Errorf("%w: the command has %d bytes, the limit is %d", outcome.ErrTooLarge, size, maxCommandBytes), outcome.NotDone)

@@ -96,7 +96,7 @@ func (r *Replica) schedulePropose() {
 
 // registration returns the batch that registers this node as a proposer if it is due: once a second until it succeeds.
 func (r *Replica) registration() []byte {
-	if r.registered != 0 && r.tick-r.registered < retryTicks {
+	if r.registered != 0 && r.tick < r.registered+retryTicks || r.observing != nil && r.observing.leaving.Load() {
 		return nil
 	}
 	batch := r.proposals.registration(r.id)
@@ -125,7 +125,8 @@ func (r *Replica) nextEntry() (batches [][]byte) {
 	return batches
 }
 
-// isRegistration looks at the first bytes: batches with commands begin with the ID of a proposer.
+// isRegistration looks at the first bytes: batches with commands begin with the ID of a proposer. So does
+// the registration of an observer, which needs no entry of its own.
 func isRegistration(batch []byte) bool { return len(batch) == 0 || batch[0] != 1<<3 }
 
 // proposeEntry proposes an entry with the given batches, the agreed time, and the sessions that end, which only a leader may

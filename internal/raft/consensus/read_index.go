@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
@@ -130,15 +131,24 @@ func (r *Replica) startRound() {
 	if !mutation.Bug(mutation.ReuseReadContext) {
 		q.counter++
 	}
-	key := binary.BigEndian.AppendUint64(nil, r.id)
-	key = binary.BigEndian.AppendUint64(key, r.cfg.Incarnation)
-	key = binary.BigEndian.AppendUint64(key, q.counter)
+	key := r.readKey(q.counter)
 	q.urgent = false
 	if len(q.rounds) >= maxRounds {
 		q.removeUnneeded()
 	}
 	q.rounds = append(q.rounds, &readRound{key: string(key), reads: q.take(), started: r.tick, applied: r.applied})
-	r.node.ReadIndex(key)
+	if r.observing != nil {
+		r.send(r.lead, link.KindRead, encodeValues(readRequest{Round: q.counter}))
+	} else {
+		r.node.ReadIndex(key)
+	}
+}
+
+// readKey returns the context of this node's round with this number.
+func (r *Replica) readKey(round uint64) []byte {
+	key := binary.BigEndian.AppendUint64(make([]byte, 0, 24), r.id)
+	key = binary.BigEndian.AppendUint64(key, r.cfg.Incarnation)
+	return binary.BigEndian.AppendUint64(key, round)
 }
 
 // removeUnneeded removes canceled reads, and the rounds before the first that is needed.

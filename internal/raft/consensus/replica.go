@@ -101,9 +101,16 @@ type Replica struct {
 	leader    atomic.Uint64 // a copy of lead
 	cluster   atomic.Pointer[statepb.Cluster]
 	limits    messageLimits
-	// members has all other members that this node has known, by Raft ID. The Raft loop replaces it, never modifies it.
+	// members has the other members, by Raft ID. The Raft loop replaces it, never modifies it.
 	members   atomic.Pointer[map[uint64]*member]
 	receiving chan struct{} // a mutex: contains a token while no snapshot is received
+	transfers chan struct{} // contains a token for each turn to send a snapshot
+
+	observing *observing // nil on a member
+	observers atomic.Pointer[observerList]
+	feedable  atomic.Uint64 // a copy of applied, for feeds
+	// manyLearners: the leader paces some learners. announces: this node may be paced.
+	manyLearners, announces atomic.Bool
 
 	// logProblem and snapshotProblem say what this node lacks to write its log and its snapshots.
 	logProblem, snapshotProblem diskProblem
@@ -163,11 +170,19 @@ type Replica struct {
 	crashes    crashReports
 	lostClaims lostClaims
 	history    history
+
+	audience      audience
+	pacedLearners int
+	interested    Hub // has the interests of other nodes
+	announced     announced
+	raising       bool // the feature level, for observers
+
+	// memberList is that of the last Status, nil if it is outdated.
+	memberList []MemberStatus
 }
 
-// Start opens the state of the replica and takes part in Raft. It blocks while it reads the state. Damaged or lost state
-// is outcome.ErrStateLost, intact state that it must not use a *HaltError; other errors are those of the disk.
-func Start(cfg Config) (*Replica, error) {
+// newReplica returns a replica without a state.
+func newReplica(cfg Config) *Replica {
 	r := &Replica{
 		cfg: cfg, id: cfg.Self, log: cfg.Log, clock: cfg.Clock,
 		inbox:     newInbox(),
@@ -176,11 +191,23 @@ func Start(cfg Config) (*Replica, error) {
 		snapshots: snapshots{notBefore: 2 * retryTicks}, // at the start, elections and calls are more urgent
 		renewals:  newPendingRenewals(),
 		receiving: make(chan struct{}, 1),
+		transfers: make(chan struct{}, maxTransfers),
 		raftMu:    make(chan struct{}, 1),
+		audience:  audience{attached: make(map[uint64]*attachment), feeds: make(map[uint64]*feed)},
 	}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	r.sessions.opening <- struct{}{}
 	r.receiving <- struct{}{}
+	r.members.Store(new(make(map[uint64]*member)))
+	r.observers.Store(&observerList{})
+	cfg.Hub.onNewName(r.subscribed)
+	return r
+}
+
+// Start opens the state of the replica and takes part in Raft. It blocks while it reads the state. Damaged or lost state
+// is outcome.ErrStateLost, intact state that it must not use a *HaltError; other errors are those of the disk.
+func Start(cfg Config) (*Replica, error) {
+	r := newReplica(cfg)
 	if r.cfg.SnapshotBytes == 0 {
 		r.cfg.SnapshotBytes, r.cfg.TrailBytes = 64<<20, 16<<20
 	}
@@ -196,9 +223,10 @@ func Start(cfg Config) (*Replica, error) {
 	if err := r.startRaft(); err != nil {
 		return nil, errors.Join(err, r.closeLog())
 	}
-	r.members.Store(new(make(map[uint64]*member)))
+	r.feedable.Store(r.applied)
 	r.limits.update(r.term, raft.None, r.lastIndex(), raft.Ready{})
 	r.updateMembers()
+	r.updateObservers()
 	r.updateHasState()
 	r.publish()
 	r.proposeNext = time.NewTimer(maxEntryDelay)
@@ -267,11 +295,11 @@ func (r *Replica) Close() error {
 	r.closed = true
 	r.closeMu.Unlock()
 	for _, m := range *r.members.Load() {
-		m.close()
+		m.pipes.Load().close()
 	}
 	r.wg.Wait()
-	for _, m := range *r.members.Load() { // the loop may have added some
-		m.close()
+	for _, m := range *r.members.Load() { // the loop may have opened some
+		m.pipes.Load().close()
 	}
 	return r.closeLog()
 }
@@ -358,6 +386,9 @@ func (r *Replica) hint(err error) string {
 		if m.Voter && !m.Connected {
 			missing = append(missing, m.Name)
 		}
+	}
+	if s.Observer && len(s.Members) == 0 {
+		return "this observer has not reached a leader yet"
 	}
 	if len(missing) == 0 {
 		return "the voters answer and have not elected a leader yet"

@@ -73,6 +73,9 @@ func (r *Replica) Ready(ctx context.Context) error {
 	if err := r.Barrier(ctx); err != nil || hasSettledVote(r.cluster.Load(), r.id) {
 		return err
 	}
+	if r.observing != nil {
+		return r.awaitRegistration(ctx)
+	}
 
 	if err := r.awaitRole(ctx); err != nil {
 		return err
@@ -89,6 +92,9 @@ func hasSettledVote(c *statepb.Cluster, id uint64) bool {
 // has given its vote to another member or has none to give it to, until a majority of the voters is
 // missing, or until ctx ends. It may be called again, after a change of the peers list.
 func (r *Replica) Handover(ctx context.Context) error {
+	if r.observing != nil {
+		return nil
+	}
 	if err := r.call(ctx, func() { r.roles.stopping = true }); err != nil {
 		return err
 	}

@@ -46,13 +46,25 @@ func (r *Replica) sendMessage(m *pb.Message) {
 	if to == nil {
 		return
 	}
-	r.addFingerprint(m)
-	if m.GetType() != pb.MsgApp {
+	switch kind := m.GetType(); {
+	case kind == pb.MsgApp && to.paced.Load():
+		r.hold(to, m)
+	case kind == pb.MsgApp:
+		r.sendAppend(to, m)
+	case kind == pb.MsgHeartbeat && r.skipsHeartbeat(to):
+	default:
+		if kind == pb.MsgReadIndexResp {
+			r.hurry(m.GetTo(), m.GetIndex())
+		}
+		r.addFingerprint(m)
 		r.addTiming(m, to)
-		to.pipe.Send(link.KindRaft, encodeMessage(m)) // raft repeats all of these
-		return
+		r.connect(to).fast.Send(link.KindRaft, encodeMessage(m)) // raft repeats all of these
 	}
-	if !to.unanswered.isRepeated(m, r.tick) && !to.bulk.Send(link.KindRaft, encodeMessage(m)) {
+}
+
+func (r *Replica) sendAppend(to *member, m *pb.Message) {
+	r.addFingerprint(m)
+	if !to.unanswered.isRepeated(m, r.tick) && !r.connect(to).bulk.Send(link.KindRaft, encodeMessage(m)) {
 		to.unanswered = unanswered{}
 		r.node.ReportUnreachable(m.GetTo())
 	}

@@ -62,7 +62,7 @@ func (r *Replica) maybeSnapshot() {
 	}
 	s.logBytes, s.wanted = 0, false
 	if r.snaps == nil {
-		_ = r.storage.Compact(r.applied) // fails only if there is nothing to discard
+		_ = r.storage.Compact(r.neededByOthers(r.applied)) // fails only if there is nothing to discard
 		return
 	}
 	copied := r.copyState()
@@ -157,7 +157,7 @@ func (r *Replica) compact() error {
 		}
 		upTo--
 	}
-	upTo = r.neededByMembers(upTo)
+	upTo = r.neededByOthers(upTo)
 	if upTo < first {
 		return nil
 	}
@@ -171,41 +171,54 @@ func (r *Replica) compact() error {
 	return r.writeLog(func() error { return r.wal.Compact(upTo, term) })
 }
 
-// neededByMembers returns the index, at most upTo, up to which the leader can discard its log without another snapshot for an active
-// member. A member that has fallen behind gets a snapshot, and then the entries that were committed meanwhile. The leader keeps these
-// up to the size of the newest snapshot: so one snapshot is enough as long as the member receives faster than others write.
-func (r *Replica) neededByMembers(upTo uint64) uint64 {
+// neededByOthers returns the index, at most upTo, up to which the leader can discard its log without another snapshot for an active
+// member or an observer. One that has fallen behind gets a snapshot, and then the entries that were committed meanwhile. The leader keeps
+// these up to the size of the newest snapshot: so one snapshot is enough as long as the other node receives faster than others write.
+func (r *Replica) neededByOthers(upTo uint64) uint64 {
 	if r.lead != r.id {
 		return upTo
 	}
-	limit := r.cfg.SnapshotBytes
-	if meta, any := r.snaps.Latest(); any {
-		limit = max(limit, meta.Size)
+
+	oldest := r.oldestKeepable()
+	keep := func(has uint64) {
+		if has >= oldest {
+			upTo = min(upTo, has)
+		}
+	}
+	for _, f := range r.audience.feeds {
+		keep(f.has.Load())
 	}
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		m := r.member(id)
-		if m == nil {
-			return
-		}
-		has := max(p.Match, m.snapshotIndex)
-		if m.transfer != nil {
-			has = max(has, m.transfer.index)
-		} else if !m.contact.connected || !r.isActive(m) {
-			return // it may never return
-		}
-		if has >= upTo {
-			return
-		}
-		entries, err := r.storage.Entries(has+1, r.lastIndex()+1, math.MaxUint64) // fails if they are gone already
-		var size int64
-		for _, e := range entries {
-			size += entrySize(e)
-		}
-		if err == nil && size <= limit {
-			upTo = has
+		switch m := r.member(id); {
+		case m == nil:
+		case m.transfer != nil:
+			keep(max(p.Match, m.snapshotIndex, m.transfer.index))
+		case m.contact.connected && r.isActive(m): // else it may never return
+			keep(max(p.Match, m.snapshotIndex))
 		}
 	})
 	return upTo
+}
+
+// oldestKeepable returns the lowest index after which the log is complete and small enough to be kept for others.
+func (r *Replica) oldestKeepable() uint64 {
+	room := r.cfg.SnapshotBytes
+	if r.snaps != nil {
+		if meta, any := r.snaps.Latest(); any {
+			room = max(room, meta.Size)
+		}
+	}
+
+	first, _ := r.storage.FirstIndex()
+	oldest := r.lastIndex()
+	entries, _ := r.storage.Entries(first, oldest+1, math.MaxUint64) // fails if there are none
+	for _, e := range slices.Backward(entries) {
+		if room -= entrySize(e); room < 0 {
+			break
+		}
+		oldest--
+	}
+	return oldest
 }
 
 // restore reads the state from a snapshot on disk.
@@ -248,18 +261,26 @@ func (r *Replica) installSnapshot(rd raft.Ready) error {
 	if err := r.storage.ApplySnapshot(rd.Snapshot); err != nil {
 		return err
 	}
+	r.snapshots.index, r.snapshots.logBytes = index, 0
+	r.replaceState(machine)
+	r.removeOldSnapshots()
+	return nil
+}
+
+// replaceState continues with the state from a snapshot.
+func (r *Replica) replaceState(machine *state.Machine) {
 	r.mu.Lock()
 	r.machine = machine
 	r.rememberPeers()
 	r.mu.Unlock()
-	r.conf, r.applied, r.snapshots.index, r.snapshots.logBytes = confState(machine.Cluster()), index, index, 0
+	r.conf, r.applied = confState(machine.Cluster()), machine.Index()
+	r.feedable.Store(r.applied)
 	r.updateMembers()
+	r.updateObservers()
 	r.updateHasState()
 	r.updateAgreedTime()
 	r.proposals.retry(r.tick) // their results may be in the snapshot (S8)
 	r.sessions.endMissing(machine)
 	r.cfg.Hub.WakeAll()
-	r.removeOldSnapshots()
-	r.log.Info("installed a snapshot", "index", index, "keys", machine.Len())
-	return nil
+	r.log.Info("installed a snapshot", "index", r.applied, "keys", machine.Len())
 }

@@ -36,6 +36,7 @@ type transfer struct {
 	sent, total atomic.Int64
 	// unreachable is set if the transfer has failed before the file was read.
 	unreachable bool
+	turn        *turn
 }
 
 // sendSnapshot sends the newest snapshot to a member that lacks entries which the log does not have any more.
@@ -53,9 +54,9 @@ func (r *Replica) sendSnapshot(msg *pb.Message) {
 	}
 	t := &transfer{index: index}
 	to.transfer = t
-	failures := to.snapshotFailures
+	failures, waits := to.snapshotFailures, to.paced.Load()
 	r.wg.Go(func() {
-		err := r.transferSnapshot(to, t, msg)
+		err := r.transferSnapshot(to, t, msg, waits)
 		if err != nil {
 			r.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
 			r.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
@@ -100,12 +101,19 @@ func (r *Replica) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 	})
 }
 
-func (r *Replica) transferSnapshot(to *member, t *transfer, msg *pb.Message) error {
+// transferSnapshot waits for its turn if it is told to. It opens the file first, which may be removed meanwhile.
+func (r *Replica) transferSnapshot(to *member, t *transfer, msg *pb.Message, waits bool) error {
 	file, size, err := r.snaps.Raw(snapshot.Meta{Index: t.index, Term: msg.GetSnapshot().GetMetadata().GetTerm()})
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+	if waits {
+		if t.turn, err = r.awaitTurn(r.ctx, nil); err != nil {
+			return err
+		}
+		defer t.turn.end()
+	}
 	ctx, cancel := context.WithTimeout(r.ctx, chunkTimeout)
 	conn, _, err := r.cfg.Dial(ctx, to.Member, "", link.Snapshot)
 	cancel()
@@ -143,6 +151,7 @@ func (r *Replica) sendChunks(conn net.Conn, t *transfer, msg *pb.Message, file i
 			err = send(chunk)
 		}
 		t.sent.Add(int64(len(chunk)))
+		t.turn.progress()
 	}
 	if err != nil {
 		return err

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtype"
 )
 
@@ -22,7 +24,10 @@ type MemberStatus = kithtype.ConsensusMember
 // Status does not block.
 func (r *Replica) Status() Status {
 	s := *r.status.Load()
-	s.Members = slices.Clone(s.Members)
+	s.Members, s.Observers = slices.Clone(s.Members), r.Observers()
+	if s.Observer { // its ticks are rare
+		s.AgreedTime += uint64(time.Since(s.Ticked) / time.Millisecond)
+	}
 	s.Problem = cmp.Or(s.Problem, r.logProblem.String(), r.snapshotProblem.String())
 	if r.wal != nil {
 		stats := r.wal.Stats()
@@ -37,14 +42,20 @@ func (r *Replica) Status() Status {
 
 // publish updates what Status and others read without raftMu.
 func (r *Replica) publish() {
-	basic := r.node.BasicStatus()
+	var basic raft.BasicStatus
+	if r.observing == nil {
+		basic = r.node.BasicStatus()
+	}
+	if r.memberList == nil || r.observing != nil || !r.manyLearners.Load() || r.tick%electionTicks == 0 {
+		r.memberList = r.memberStatus(basic.RaftState == raft.StateLeader)
+	}
 	s := &Status{
 		ClusterID:      r.cfg.Cluster.GetId(),
 		State:          "follower",
 		RaftID:         r.id,
 		Term:           r.term,
 		Leader:         r.name(r.lead),
-		Members:        r.memberStatus(basic.RaftState == raft.StateLeader),
+		Members:        r.memberList,
 		Applied:        r.applied,
 		Committed:      basic.GetCommit(),
 		Revision:       r.machine.Revision(),
@@ -59,9 +70,13 @@ func (r *Replica) publish() {
 		FeatureLevel:   r.machine.Cluster().GetFeature(),
 		RefusalsForged: r.machine.Cluster().GetRefusalsForged(),
 	}
+	if r.observing != nil {
+		r.observerStatus(s)
+	}
 	switch {
 	case r.ctx.Err() != nil:
 		s.State, s.Leader, s.Problem = "halted", "", context.Cause(r.ctx).Error()
+	case r.observing != nil:
 	case basic.RaftState == raft.StateLeader:
 		s.State = "leader"
 	case basic.RaftState != raft.StateFollower:
@@ -74,7 +89,12 @@ func (r *Replica) publish() {
 	r.status.Store(s)
 }
 
-func (r *Replica) isLearner() bool { return slices.Contains(r.conf.GetLearners(), r.id) }
+func (r *Replica) isLearner() bool { return r.learns(r.id) }
+
+func (r *Replica) learns(id uint64) bool {
+	_, found := slices.BinarySearch(r.machine.Cluster().GetConfiguration().GetLearners(), id)
+	return found
+}
 
 func (r *Replica) memberStatus(leads bool) []MemberStatus {
 	progress := make(map[uint64]tracker.Progress)
@@ -84,7 +104,7 @@ func (r *Replica) memberStatus(leads bool) []MemberStatus {
 	var all []MemberStatus
 	for _, m := range r.machine.Cluster().GetMembers() {
 		s := MemberStatus{Name: m.GetName(), RaftID: m.GetRaftId(), PID: m.GetPid(), Connected: true,
-			Voter: slices.Contains(r.conf.GetVoters(), m.GetRaftId()), Learner: slices.Contains(r.conf.GetLearners(), m.GetRaftId())}
+			Voter: slices.Contains(r.conf.GetVoters(), m.GetRaftId()), Learner: r.learns(m.GetRaftId())}
 		other := r.member(s.RaftID)
 		if other == nil {
 			s.FeatureLevel = state.Feature
@@ -92,7 +112,7 @@ func (r *Replica) memberStatus(leads bool) []MemberStatus {
 			if other.contact.connected {
 				s.FeatureLevel = max(other.feature, 1)
 			}
-			s.Connected = other.pipe.Up() && (r.lead != raft.None || other.heard > r.leaderLost)
+			s.Connected = other.pipes.Load().up() && (r.lead != raft.None || other.heard > r.leaderLost)
 			if t := other.transfer; t != nil {
 				s.SnapshotSent, s.SnapshotTotal = t.sent.Load(), t.total.Load()
 			}
@@ -103,6 +123,40 @@ func (r *Replica) memberStatus(leads bool) []MemberStatus {
 		}
 		all = append(all, s)
 	}
-	slices.SortFunc(all, func(a, b MemberStatus) int { return cmp.Compare(a.RaftID, b.RaftID) })
 	return all
+}
+
+// ObserverStatus is an observer that the replicated state has.
+type ObserverStatus = kithtype.ConsensusObserver
+
+// observerList is the observers at one time. Most lists are never asked for.
+type observerList struct {
+	registered []*statepb.Observer
+	describe   sync.Once
+	described  []ObserverStatus
+}
+
+func (r *Replica) updateObservers() {
+	r.observers.Store(&observerList{registered: r.machine.Observers()})
+	r.cfg.Hub.notify([]state.Change{{Name: ObserversKey}})
+}
+
+// Observers returns the observers in the local state, sorted by name and incarnation. It does not block.
+// The slice is shared and must not be changed.
+func (r *Replica) Observers() []ObserverStatus {
+	l := r.observers.Load()
+	l.describe.Do(func() {
+		for _, o := range l.registered {
+			l.described = append(l.described, ObserverStatus{
+				Name:        o.GetName(),
+				Addr:        o.GetAddr(),
+				MessagePort: uint16(o.GetMessagePort()),
+				Incarnation: kithtype.Incarnation(o.GetIncarnation()),
+			})
+		}
+		slices.SortFunc(l.described, func(a, b ObserverStatus) int {
+			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Incarnation, b.Incarnation))
+		})
+	})
+	return l.described
 }

@@ -79,7 +79,7 @@ func (r *Replica) measure(m *pb.Message) {
 			t.leader, t.heartbeat = m.GetFrom(), m.GetIndex()
 		}
 		t.response = min(time.Duration(m.GetRejectHint())*time.Microsecond, maxTickRatio*slowResponse)
-	case m.GetType() == pb.MsgHeartbeatResp && r.lead == r.id:
+	case m.GetType() == pb.MsgHeartbeatResp && r.lead == r.id && !r.member(m.GetFrom()).paced.Load():
 		if took := r.clock() - time.Duration(m.GetIndex()-1)*time.Microsecond; took >= 0 {
 			from := r.member(m.GetFrom())
 			from.response = slowest(from.response, took)
@@ -118,4 +118,11 @@ func (r *Replica) tickRaft() {
 }
 
 // isActive reports whether a member was heard of within the election timeout.
-func (r *Replica) isActive(m *member) bool { return m.heard+electionTicks*r.tickRatio() > r.tick }
+// A paced learner has the time between two of its heartbeats, twice, on top.
+func (r *Replica) isActive(m *member) bool {
+	patience := electionTicks * r.tickRatio()
+	if m.paced.Load() {
+		patience += 2 * pacedHeartbeatTicks
+	}
+	return m.heard+patience > r.tick
+}

@@ -183,7 +183,7 @@ func (n *Node) waitReason() string {
 	n.mu.Lock()
 	problem := n.problem
 	n.mu.Unlock()
-	if problem != "" {
+	if problem != "" || n.cfg.Observer {
 		return problem
 	}
 	s := n.bootstrap.State()

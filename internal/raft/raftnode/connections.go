@@ -38,6 +38,9 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 	if purpose == link.Probe {
 		name = cmp.Or(name, to.GetName()) // another node at that address says nothing about this member
 	}
+	if purpose == link.Observe && addr != "" {
+		name = "" // it may have been renamed; the observer checks the Raft ID
+	}
 	if addr == "" {
 		var err error
 		if addr, err = n.locate(name); err != nil {
@@ -137,14 +140,14 @@ func (n *Node) raftID(name string) uint64 {
 // Met records which cluster another node belongs to, and as which member. A node that presents
 // this node's own Raft ID has a copy of its state directory: the one that started later must not use it (S3).
 func (n *Node) Met(id link.Identity) {
-	if id.ClusterID == "" {
+	if id.ClusterID == "" || id.RaftID == 0 || n.cfg.Observer {
 		return
 	}
 	member := n.membership()
 	n.bootstrap.Met(id.Name, id.ClusterID)
 	n.addCaller(id.Name, id.Addr.String())
 	own := n.bootstrap.Identity()
-	if own.Record == nil || own.Record.ClusterID != id.ClusterID || id.RaftID == 0 {
+	if own.Record == nil || own.Record.ClusterID != id.ClusterID {
 		return
 	}
 	if id.RaftID == own.RaftID {
@@ -174,7 +177,7 @@ func (n *Node) Reconnect(name string) {
 func (n *Node) HandleConn(conn net.Conn, hello link.Hello) {
 	replica := n.current()
 	switch {
-	case hello.Purpose == link.Bootstrap:
+	case hello.Purpose == link.Bootstrap && !n.cfg.Observer:
 		err := link.Answer(n.running, conn, func(ctx context.Context, question []byte) []byte {
 			return n.bootstrap.Answer(ctx, hello.Name, question)
 		})
@@ -188,6 +191,8 @@ func (n *Node) HandleConn(conn net.Conn, hello link.Hello) {
 		if err != nil && n.running.Err() == nil {
 			n.log.Warn("a node that wants to join has not received the answer", "from", hello.Name, "error", err)
 		}
+	case replica != nil && hello.Purpose == link.Observe:
+		replica.ServeObserver(conn, hello)
 	case replica != nil:
 		replica.Serve(conn, hello)
 	default:

@@ -124,6 +124,12 @@ func (n *Node) locate(name string) (string, error) {
 // Heard takes each hello that is meant for this node, also if it is refused afterwards. It does not block.
 func (n *Node) Heard(hello link.Hello) {
 	own := n.bootstrap.Identity()
+	if hello.Purpose == link.Observe && hello.ToID != 0 && own.Record == nil && n.cfg.Dir != "" {
+		n.addStranger(hello) // the observer has outlived this node's state
+	}
+	if hello.RaftID == 0 || n.cfg.Observer {
+		return
+	}
 	if hello.ClusterID == "" || hello.To == "" || own.Record != nil && (own.Record.ClusterID == hello.ClusterID || !own.Alone) {
 		return
 	}
@@ -132,6 +138,10 @@ func (n *Node) Heard(hello link.Hello) {
 	if hello.Purpose == link.Bootstrap {
 		return // it may be another node's yieldTo, and asking back would never end
 	}
+	n.addStranger(hello)
+}
+
+func (n *Node) addStranger(hello link.Hello) {
 	select {
 	case n.strangers <- hello:
 	default: // it will dial again
@@ -144,10 +154,12 @@ func (n *Node) followStrangers() {
 	for {
 		select {
 		case hello := <-n.strangers:
-			if hello.Purpose == link.Raft {
+			if hello.Purpose == link.Raft || hello.Purpose == link.Observe {
 				n.bootstrap.See(n.running, hello.ClusterID)
 			}
-			n.yieldTo(hello)
+			if hello.Purpose != link.Observe {
+				n.yieldTo(hello)
+			}
 		case <-n.running.Done():
 			return
 		}

@@ -22,11 +22,19 @@ const (
 func (n *Node) Leave(ctx context.Context) {
 	n.handOver(ctx)
 	n.leaveStep(ctx, drainTimeout, n.calls.drain, "leaving with calls under way")
+	if replica := n.current(); replica != nil {
+		n.leaveStep(ctx, drainTimeout, replica.Unregister, "leaving without notice: the cluster forgets this observer in a few seconds")
+	}
 }
 
 // Retire is Leave, and also removes this node from the agreed peers list, which takes up to five
 // seconds more. It returns why the node may still be listed.
 func (n *Node) Retire(ctx context.Context) error {
+	if n.cfg.Observer { // it has no entry
+		n.Leave(ctx)
+		return nil
+	}
+
 	n.handOver(ctx)
 	err := n.removeSelf(ctx)
 	n.leaveStep(ctx, drainTimeout, n.calls.drain, "leaving with calls under way")

@@ -5,6 +5,8 @@
 // A node that cannot continue as the member that it is, because its disk failed or its state is
 // damaged, because another node has a copy of it, or because the cluster has removed the member,
 // stops its replica and asks the others to admit it as a new member. Until they do, its calls fail.
+//
+// An observer has no bootstrap: it finds its cluster, and runs a replica that follows it.
 package raftnode
 
 import (
@@ -22,6 +24,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/peers"
 )
@@ -46,6 +49,10 @@ type Config struct {
 	BootstrapVoters []string
 	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.
 	Join, NoBootstrap, Unknown bool
+	// Observer makes the node follow the cluster without being a member. MessagePort returns the port
+	// that it registers; it is called after Start.
+	Observer    bool
+	MessagePort func() uint16
 
 	FS    disk.FS
 	Dir   string
@@ -132,6 +139,9 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		Admit:       n.admit,
 		Log:         cfg.Log,
 	}
+	if cfg.Observer { // its bootstrap never runs
+		b.Peers, b.NoBootstrap = []bootstrap.Peer{{PID: 1, Name: cfg.Name}}, true
+	}
 	if cfg.listens() {
 		b.Listen = listenTime
 	}
@@ -155,6 +165,11 @@ func (n *Node) Attach(l *link.Link) {
 
 // Start begins the bootstrap, or the replica of a node that is a member already, after Attach. It does not block.
 func (n *Node) Start() {
+	if n.cfg.Observer {
+		n.done.Go(n.runObserver)
+		return
+	}
+
 	n.done.Go(n.run)
 	n.done.Go(n.followStrangers)
 	n.done.Go(n.announce)
@@ -168,6 +183,9 @@ func (n *Node) Close() {
 
 // SetPeers passes a new peers list to a bootstrap that still waits for voters.
 func (n *Node) SetPeers(list *peers.Peers) {
+	if n.cfg.Observer {
+		return
+	}
 	if err := n.bootstrap.SetPeers(bootstrapPeers(list)); err != nil {
 		n.log.Debug("bootstrap continues with an earlier peers list", "error", err)
 	}
@@ -257,6 +275,11 @@ func (n *Node) runMember() error {
 	if len(n.cfg.Peers().Peers) == 2 {
 		n.log.Warn("a cluster of two peers has one voter: while it is down, nothing can be written")
 	}
+	return n.serve(member, replica)
+}
+
+// serve passes calls to a replica until it or the membership ends, closes it, and returns the reason.
+func (n *Node) serve(member membership, replica *consensus.Replica) (err error) {
 	n.set(func() { n.replica = replica })
 	n.hub.WakeAll()
 	select {
@@ -309,7 +332,7 @@ func (n *Node) set(edit func()) {
 // startReplica retries while the disk is full or the process lacks file descriptors or memory.
 func (n *Node) startReplica(ctx context.Context, id bootstrap.Identity) (*consensus.Replica, error) {
 	for logged := false; ; logged = true {
-		replica, err := consensus.Start(n.replicaConfig(id))
+		replica, err := consensus.Start(n.replicaConfig(InitialState(id.Record), id.RaftID))
 		if !disk.IsTemporary(err) || errors.Is(err, outcome.ErrStateLost) {
 			n.set(func() { n.problem = "" })
 			return replica, err
@@ -329,10 +352,10 @@ func (n *Node) startReplica(ctx context.Context, id bootstrap.Identity) (*consen
 	}
 }
 
-func (n *Node) replicaConfig(id bootstrap.Identity) consensus.Config {
+func (n *Node) replicaConfig(cluster *statepb.Cluster, self uint64) consensus.Config {
 	cfg := n.cfg
 	return consensus.Config{
-		Cluster: InitialState(id.Record), Self: id.RaftID, Name: cfg.Name, PID: cfg.PID, Incarnation: cfg.Incarnation,
+		Cluster: cluster, Self: self, Name: cfg.Name, PID: cfg.PID, Incarnation: cfg.Incarnation,
 		FS: cfg.FS, Dir: cfg.Dir, Dial: n.dial, Hub: &n.hub, Clock: cfg.Clock, Log: cfg.Log, Timeline: cfg.Timeline,
 		SessionTTL: cfg.SessionTTL, SessionGrace: cfg.SessionGrace, NoCrashDetection: cfg.NoCrashDetection,
 		ReplaceAfter: cfg.ReplaceAfter,

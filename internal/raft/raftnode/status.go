@@ -23,6 +23,9 @@ func (n *Node) Status() consensus.Status {
 	}
 	b := n.bootstrap.State()
 	s := consensus.Status{State: "bootstrapping", ClusterID: b.ClusterID, Waiting: waitingFor(b), Problem: problem}
+	if n.cfg.Observer {
+		b, s = bootstrap.State{}, consensus.Status{State: "joining", Observer: true, Problem: problem}
+	}
 	switch b.Phase {
 	case bootstrap.Joining, bootstrap.NotMember, bootstrap.Lost:
 		s.State = string(b.Phase)

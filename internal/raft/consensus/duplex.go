@@ -1,0 +1,146 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+const (
+	// pingInterval is the longest time without a frame on a connection that an observer reads, and
+	// observerSilence how long the observer waits for one before it dials again.
+	pingInterval    = time.Second
+	observerSilence = 2500 * time.Millisecond
+	// memberPatience is how long a member waits for an observer to send or to read something.
+	memberPatience = 30 * time.Second
+
+	// maxDuplexQueue limits the bytes that wait to be written.
+	maxDuplexQueue = 64 << 20
+	// keptBuffer is the size of the largest buffer that an idle connection keeps.
+	keptBuffer = 4 << 10
+)
+
+// errHungUp means that this side has ended a connection.
+var errHungUp = errors.New("this node has closed the connection")
+
+// duplex is a connection between an observer and a member. One goroutine reads it. It is written
+// either with send, by any number of goroutines while pump runs, or with write, by one.
+type duplex struct {
+	conn   net.Conn
+	route  link.Route // of the frames that are sent
+	frames *link.FrameReader
+	// silence is how long a read may wait for the next byte, 0 for no limit. It belongs to the reader.
+	silence time.Duration
+
+	ctx  context.Context // ends with the connection; the cause is the first error
+	fail context.CancelCauseFunc
+	wake chan struct{}
+
+	mu    sync.Mutex // guards queue
+	queue []byte     // encoded frames
+}
+
+// newDuplex takes over conn, which is closed when ctx ends or after fail.
+func newDuplex(ctx context.Context, conn net.Conn, route link.Route, silence time.Duration) *duplex {
+	d := &duplex{conn: conn, route: route, silence: silence, wake: make(chan struct{}, 1)}
+	d.frames = link.NewSmallFrameReader(patientReader{d}, route.Back())
+	d.ctx, d.fail = context.WithCancelCause(ctx)
+	context.AfterFunc(d.ctx, func() { link.HangUp(conn) })
+	return d
+}
+
+// patientReader limits the time between two bytes, and not that of a frame, which may be large.
+type patientReader struct{ *duplex }
+
+func (r patientReader) Read(p []byte) (int, error) {
+	var deadline time.Time
+	if r.silence > 0 {
+		deadline = time.Now().Add(r.silence)
+	}
+	r.conn.SetReadDeadline(deadline)
+	return r.conn.Read(p)
+}
+
+// readAll passes frames to accept until the connection ends or accept returns an error, which ends
+// it. It returns the reason.
+func (d *duplex) readAll(accept func(kind link.Kind, body []byte) error) error {
+	for {
+		kind, body, err := d.frames.Read()
+		if err == nil {
+			if err = accept(kind, body); err != nil {
+				err = fmt.Errorf("%w: %w", errHungUp, err)
+			}
+		}
+		if err != nil {
+			d.fail(err)
+			return context.Cause(d.ctx)
+		}
+	}
+}
+
+// send queues a frame. It does not block, and returns false if d is nil, has ended, or has no room.
+func (d *duplex) send(kind link.Kind, body []byte) bool {
+	if d == nil || d.ctx.Err() != nil {
+		return false
+	}
+
+	d.mu.Lock()
+	room := len(d.queue) < maxDuplexQueue
+	if room {
+		d.queue = link.AppendFrame(d.queue, d.route, kind, body)
+	}
+	d.mu.Unlock()
+
+	wakeup.Signal(d.wake)
+	return room
+}
+
+// pump writes what send has queued, until the connection ends.
+func (d *duplex) pump() {
+	var frames []byte
+	for {
+		select {
+		case <-d.wake:
+		case <-d.ctx.Done():
+			return
+		}
+
+		d.mu.Lock()
+		frames, d.queue = d.queue, frames
+		d.mu.Unlock()
+
+		if d.write(frames) != nil {
+			return
+		}
+		frames = reuse(frames)
+	}
+}
+
+// write blocks until encoded frames are written. A slow reader is fine; one that reads nothing ends
+// the connection.
+func (d *duplex) write(frames []byte) error {
+	for len(frames) > 0 {
+		d.conn.SetWriteDeadline(time.Now().Add(memberPatience))
+		n, err := d.conn.Write(frames[:min(len(frames), chunkBytes)])
+		if err != nil {
+			d.fail(err)
+			return err
+		}
+		frames = frames[n:]
+	}
+	return nil
+}
+
+// reuse empties a buffer, and lets go of a large one.
+func reuse(buffer []byte) []byte {
+	if cap(buffer) > keptBuffer {
+		return nil
+	}
+	return buffer[:0]
+}

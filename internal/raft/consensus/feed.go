@@ -1,0 +1,189 @@
+package consensus
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// An observer gets the committed entries from the leader, on a second connection, and a snapshot if
+// the log does not go back far enough. It sends its proposals and interests there. Each feed has a
+// goroutine that reads the log at the observer's speed: nothing is queued for it, and the Raft loop
+// never waits for it. Committed entries are the same on all members, so a feed that outlasts the
+// leader's term does no harm.
+
+// feed is the sending side of such a connection.
+type feed struct {
+	conn *duplex
+	wake chan struct{}
+	has  atomic.Uint64 // the index that the observer has, or is about to receive in a snapshot
+
+	// The fields below belong to the Raft loop.
+	interests interests
+	offered   uint64 // the applied index at the last wake-up
+
+	// body and frame belong to the feed's goroutine.
+	body, frame []byte
+}
+
+// serveFeed returns when the connection has ended.
+func (r *Replica) serveFeed(d *duplex, request feedRequest) error {
+	if r.Feature() < state.ObserverFeature {
+		return ErrNoObservers // its registration would halt members (S9)
+	}
+
+	f := &feed{conn: d, wake: make(chan struct{}, 1)}
+	f.has.Store(request.Index)
+	r.inbox.do(func() { r.addFeed(request.Observer, f) })
+	defer r.inbox.do(func() { r.removeFeed(request.Observer, f) })
+	r.wg.Go(func() { d.fail(r.runFeed(f, request)) })
+
+	d.silence = 0 // the connection by which it is attached shows whether it lives
+	return d.readAll(func(kind link.Kind, body []byte) error {
+		if kind != link.KindPropose && kind != link.KindInterests {
+			return nil
+		}
+		if err := r.accept(kind, body, request.Observer); err != nil {
+			return fmt.Errorf("%w: %w", errFrame, err)
+		}
+		r.tryProcess()
+		return nil
+	})
+}
+
+func (r *Replica) addFeed(observer uint64, f *feed) {
+	if former := r.audience.feeds[observer]; former != nil {
+		former.conn.fail(errHungUp)
+	}
+	r.audience.feeds[observer] = f
+}
+
+func (r *Replica) removeFeed(observer uint64, f *feed) {
+	f.interests.clear()
+	if r.audience.feeds[observer] == f {
+		delete(r.audience.feeds, observer)
+	}
+}
+
+// offer wakes the feed if the observer lacks something. It belongs to the Raft loop.
+func (f *feed) offer(applied uint64) {
+	if f.offered < applied {
+		f.offered = applied
+		wakeup.Signal(f.wake)
+	}
+}
+
+// runFeed writes to the connection until that fails.
+func (r *Replica) runFeed(f *feed, request feedRequest) error {
+	idle := time.NewTimer(pingInterval)
+	defer idle.Stop()
+
+	for continues := false; ; {
+		var err error
+		switch applied := r.feedable.Load(); {
+		case continues:
+			err = r.feedEntries(f, applied)
+		case request.Index <= applied:
+			continues = true
+			if term, _ := r.storage.Term(request.Index); request.Index == 0 || term != request.Term {
+				err = r.feedSnapshot(f)
+			} else {
+				err = r.feedEntries(f, applied)
+			}
+		}
+		if err != nil {
+			return err
+		}
+
+		idle.Reset(pingInterval)
+		select {
+		case <-f.wake:
+		case <-idle.C:
+			err = f.write(link.KindBeat, nil)
+		case <-f.conn.ctx.Done():
+			err = context.Cause(f.conn.ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (f *feed) write(kind link.Kind, body []byte) error {
+	f.frame = link.AppendFrame(f.frame[:0], f.conn.route, kind, body)
+	return f.conn.write(f.frame)
+}
+
+// feedEntries sends what the observer lacks up to an index.
+func (r *Replica) feedEntries(f *feed, upTo uint64) error {
+	defer func() { f.body, f.frame = reuse(f.body), reuse(f.frame) }()
+
+	for f.has.Load() < upTo {
+		entries, err := r.storage.Entries(f.has.Load()+1, upTo+1, chunkBytes)
+		switch {
+		case errors.Is(err, raft.ErrCompacted):
+			err = r.feedSnapshot(f)
+		case err == nil:
+			f.body = appendEntries(f.body[:0], entries)
+			f.has.Add(uint64(len(entries)))
+			err = f.write(link.KindEntries, f.body)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// feedSnapshot sends the state in memory, in chunks and then an empty frame.
+func (r *Replica) feedSnapshot(f *feed) error {
+	defer func() { f.frame = nil }()
+
+	turn, err := r.awaitTurn(f.conn.ctx, func() error { return f.write(link.KindBeat, nil) })
+	if err != nil {
+		return err
+	}
+	defer turn.end()
+
+	copied, err := r.Snapshot(f.conn.ctx)
+	if err != nil {
+		return err
+	}
+	f.has.Store(copied.Index())
+
+	chunks := bufio.NewWriterSize(chunkWriter{f, turn}, chunkBytes/4)
+	if _, err := copied.WriteTo(chunks); err != nil {
+		return err
+	}
+	if err := chunks.Flush(); err != nil {
+		return err
+	}
+	return f.write(link.KindSnapshot, nil)
+}
+
+// chunkWriter writes parts of a snapshot as frames.
+type chunkWriter struct {
+	feed *feed
+	turn *turn
+}
+
+func (w chunkWriter) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		chunk := rest[:min(len(rest), chunkBytes)]
+		if err := w.feed.write(link.KindSnapshot, chunk); err != nil {
+			return len(p) - len(rest), err
+		}
+		w.turn.progress()
+		rest = rest[len(chunk):]
+	}
+	return len(p), nil
+}

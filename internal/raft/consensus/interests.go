@@ -1,0 +1,168 @@
+package consensus
+
+import (
+	"slices"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// A node whose entries are paced tells the leader which names its callers wait for: the keys of its
+// hub. Changes below them reach it at once. It announces a new name immediately, and withdraws names
+// only now and then, so that taking the same lock again costs no frame.
+
+const (
+	// maxInterests is the number of names beyond which a node is interested in everything.
+	maxInterests = 1 << 15
+	// withdrawTicks is the time between two looks for names that no caller waits for any more.
+	withdrawTicks = 5 * retryTicks
+)
+
+// announced is what this node has told the leader. It belongs to the Raft loop.
+type announced struct {
+	names   map[string]bool // nil if the leader has to be told all of them
+	pending []string        // not sent yet
+	checked uint64          // tick
+}
+
+// subscribed is called by the hub for a name that had no subscriber.
+func (r *Replica) subscribed(name string) {
+	if !r.announces.Load() {
+		return
+	}
+
+	r.inbox.do(func() {
+		if a := &r.announced; a.names != nil && !a.names[name] && !a.names[""] {
+			a.names[name] = true
+			a.pending = append(a.pending, name)
+		}
+	})
+}
+
+// announceInterests sends what the leader does not know yet.
+func (r *Replica) announceInterests() {
+	a := &r.announced
+	if !r.announces.Load() {
+		*a = announced{}
+		return
+	}
+
+	if a.names != nil && r.tick-a.checked >= withdrawTicks {
+		a.checked = r.tick
+		if a.names[""] || len(a.names) != r.cfg.Hub.count() {
+			a.names = nil
+		}
+	}
+
+	replace := a.names == nil || len(a.names) > maxInterests
+	if !replace && len(a.pending) == 0 || !r.canPropose() {
+		return
+	}
+	if replace {
+		*a = announced{names: make(map[string]bool), pending: r.cfg.Hub.names(), checked: r.tick}
+		if len(a.pending) > maxInterests {
+			a.pending = []string{""}
+		}
+		for _, name := range a.pending {
+			a.names[name] = true
+		}
+	}
+
+	if !r.send(r.lead, link.KindInterests, encodeInterests(replace, a.pending)) {
+		a.names = nil
+	}
+	a.pending = nil
+}
+
+// canPropose reports whether there is a connection for proposals to another node that leads.
+func (r *Replica) canPropose() bool {
+	if r.observing != nil {
+		return r.observing.feed.Load() != nil
+	}
+	leader := r.member(r.lead)
+	return leader != nil && leader.pipes.Load() != nil && leader.pipes.Load().bulk.Up()
+}
+
+// encodeInterests returns the body of a frame: whether the names replace the former ones, and the names.
+func encodeInterests(replace bool, names []string) []byte {
+	body := []byte{0}
+	if replace {
+		body[0] = 1
+	}
+	for _, name := range names {
+		body = appendSized(body, name)
+	}
+	return body
+}
+
+func decodeInterests(body []byte) (replace bool, names []string, err error) {
+	f := fields{rest: body}
+	replace = f.number() != 0
+	for f.err == nil && len(f.rest) > 0 {
+		names = append(names, string(f.sized()))
+	}
+	if len(names) > maxInterests {
+		return false, nil, errFrame
+	}
+	return replace, names, f.err
+}
+
+// interests are those of another node, as subscriptions to Replica.interested.
+type interests []func()
+
+func (i *interests) clear() {
+	for _, cancel := range *i {
+		cancel()
+	}
+	*i = nil
+}
+
+// takeInterests records the interests of a member or an observer.
+func (r *Replica) takeInterests(from uint64, replace bool, names []string) {
+	var all *interests
+	if f := r.audience.feeds[from]; f != nil {
+		all = &f.interests
+	} else if m := r.member(from); m != nil {
+		all = &m.interests
+	} else {
+		return
+	}
+
+	if len(*all)+len(names) > 2*maxInterests {
+		replace, names = true, []string{""}
+	}
+	if replace {
+		all.clear()
+	}
+
+	hurry := func(uint64) { r.hurry(from, r.applied) }
+	for _, name := range slices.DeleteFunc(names, isInternalKey) {
+		*all = append(*all, r.interested.add(&subscriber{key: name, notify: hurry}))
+	}
+	hurry(0) // the change may have come first
+}
+
+func isInternalKey(name string) bool { return name == ClusterKey || name == ObserversKey }
+
+// hurryCallers sends the applied entries at once to the nodes whose callers wait for them.
+func (r *Replica) hurryCallers(out state.Outcome, proposing []uint64) {
+	for _, node := range proposing {
+		r.hurry(node, r.applied)
+	}
+	if len(out.Changes) > 0 {
+		r.interested.notify(out.Changes)
+	}
+}
+
+// appendProposing appends the nodes that wait for these answers.
+func (r *Replica) appendProposing(nodes []uint64, answers []state.Answer) []uint64 {
+	for i, a := range answers {
+		switch {
+		case a.Registration != nil:
+			nodes = append(nodes, a.Registration.GetMember())
+		case i == 0 || a.Proposer != answers[i-1].Proposer:
+			nodes = append(nodes, r.machine.ProposingNode(a.Proposer))
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,172 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
+)
+
+// chooseFeeder has the leader feed this observer. While there is none, the last one goes on.
+func (r *Replica) chooseFeeder() {
+	o := r.observing
+	if r.lead == raft.None || r.lead == o.feeder {
+		return
+	}
+	if o.endFeed != nil {
+		o.endFeed()
+	}
+
+	ctx, end := context.WithCancel(r.ctx)
+	from := r.lead
+	o.feeder, o.endFeed = from, end
+	o.feed.Store(nil)
+	r.wg.Go(func() {
+		backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
+		for ctx.Err() == nil {
+			began := time.Now()
+			err := r.receiveFeed(ctx, from)
+			r.log.Debug("no entries from the leader", "error", err)
+			if time.Since(began) >= backoff.Max {
+				backoff.Reset()
+			}
+			backoff.Sleep(ctx)
+		}
+	})
+}
+
+// receiveFeed dials a voter and applies what it sends, until the connection ends.
+func (r *Replica) receiveFeed(ctx context.Context, from uint64) error {
+	o := r.observing
+	attached := make(chan viewVoter, 1)
+	err := r.call(ctx, func() {
+		if v := o.voters[from]; v != nil && v.conn != nil {
+			attached <- viewVoter{Name: v.Name, Addr: v.addr}
+		}
+	})
+	if err != nil || len(attached) == 0 {
+		return errors.Join(err, errors.New("this node is not attached to it"))
+	}
+
+	to := <-attached
+	conn, other, err := r.cfg.Dial(ctx, &statepb.Member{RaftId: from, Name: to.Name}, to.Addr, link.Observe)
+	if err != nil {
+		return err
+	}
+	request := feedRequest{Observer: r.id}
+	r.View(func(m *state.Machine) { request.Index, request.Term = m.Index(), m.Term() })
+	d, err := r.openDuplex(ctx, conn, other, from, link.KindFeed, encodeValues(request))
+	if err != nil {
+		return err
+	}
+
+	r.wg.Go(d.pump)
+	r.inbox.do(func() {
+		if ctx.Err() == nil {
+			o.feed.Store(d)
+			r.announced, r.registered = announced{}, 0
+			r.proposals.retry(r.tick)
+		}
+	})
+	defer r.inbox.do(func() { o.feed.CompareAndSwap(d, nil) })
+	return d.readAll(func(kind link.Kind, body []byte) error { return r.acceptFed(d, from, kind, body) })
+}
+
+func (r *Replica) acceptFed(d *duplex, from uint64, kind link.Kind, body []byte) error {
+	switch kind {
+	case link.KindEntries:
+		entries, err := decodeEntries(body)
+		if err != nil {
+			return err
+		}
+		r.inbox.put(r.ctx.Done(), len(body), func(w *work) {
+			w.calls = append(w.calls, func() { r.applyFed(d, entries) })
+		})
+		r.tryProcess()
+	case link.KindSnapshot:
+		return r.receiveFedSnapshot(&chunkReader{frames: d.frames, rest: body, ended: len(body) == 0}, from)
+	}
+	return nil
+}
+
+// applyFed applies the entries that are new: a former feed may have brought some of them.
+func (r *Replica) applyFed(d *duplex, entries []*pb.Entry) {
+	for len(entries) > 0 && entries[0].GetIndex() <= r.applied {
+		entries = entries[1:]
+	}
+	if len(entries) == 0 || r.ctx.Err() != nil {
+		return
+	}
+
+	if !r.HasState() || entries[0].GetIndex() != r.applied+1 {
+		d.fail(errFrame)
+	} else if err := r.apply(entries); err != nil {
+		r.fail(err)
+	}
+}
+
+func (r *Replica) receiveFedSnapshot(chunks io.Reader, from uint64) error {
+	machine, err := state.Restore(chunks)
+	if errors.Is(err, state.ErrNewer) {
+		r.fail(err)
+	}
+	if err != nil {
+		return err
+	}
+	if id := machine.Cluster().GetId(); id != r.cfg.Cluster.GetId() {
+		return fmt.Errorf("%w: the state of cluster %s", errFrame, id)
+	}
+	if err := r.compare(machine, from); err != nil {
+		return err
+	}
+
+	return r.call(r.ctx, func() {
+		if machine.Index() <= r.applied {
+			return
+		}
+		r.proposals.skipped()
+		r.replaceState(machine)
+		r.followRegistration(nil)
+		r.history.live = true
+		r.publish()
+	})
+}
+
+// chunkReader reads a snapshot from frames, up to an empty one.
+type chunkReader struct {
+	frames *link.FrameReader
+	rest   []byte
+	ended  bool
+}
+
+func (c *chunkReader) Read(p []byte) (int, error) {
+	for len(c.rest) == 0 {
+		if c.ended {
+			return 0, io.EOF
+		}
+
+		kind, chunk, err := c.frames.Read()
+		switch {
+		case errors.Is(err, io.EOF):
+			return 0, io.ErrUnexpectedEOF
+		case err != nil:
+			return 0, err
+		case kind != link.KindSnapshot:
+			return 0, errFrame
+		}
+		c.rest, c.ended = chunk, len(chunk) == 0
+	}
+
+	n := copy(p, c.rest)
+	c.rest = c.rest[n:]
+	return n, nil
+}

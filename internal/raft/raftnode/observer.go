@@ -1,0 +1,166 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
+)
+
+// runObserver is run for an observer. It follows the first cluster that it finds, and no other: one
+// that was formed anew would issue the same fencing tokens again.
+func (n *Node) runObserver() {
+	clusterID, err := n.findCluster()
+	if err != nil {
+		return
+	}
+	n.link.Bind(clusterID, 0)
+
+	cfg := n.replicaConfig(&statepb.Cluster{Id: clusterID}, 0)
+	replica := consensus.Observe(cfg, consensus.ObserverConfig{
+		Addr:        n.link.Addr().String(),
+		MessagePort: n.cfg.MessagePort(),
+		Seek:        func(ctx context.Context) (net.Conn, link.Identity, error) { return n.dialAnyMember(ctx, link.Observe) },
+	})
+	n.log.Info("observer of the cluster", "cluster_id", clusterID)
+
+	if err := n.serve(n.membership(), replica); n.running.Err() == nil {
+		n.log.Error("this observer has stopped following the cluster", "error", err)
+		n.cfg.Timeline.Add(timeline.Event{Kind: timeline.Node, Text: "it has stopped following the cluster", Cause: err.Error()})
+		n.endMembership(err, true)
+	}
+}
+
+// findCluster blocks until a member has named its cluster, or the node is closed.
+func (n *Node) findCluster() (string, error) {
+	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
+	for {
+		_, other, err := n.dialAnyMember(n.running, link.Probe)
+		if err == nil && other.ClusterID != "" {
+			n.set(func() { n.problem = "" })
+			return other.ClusterID, nil
+		}
+		if err == nil {
+			err = fmt.Errorf("%s belongs to no cluster yet", other.Name)
+		}
+
+		n.set(func() { n.problem = "this observer looks for its cluster: " + err.Error() })
+		if !backoff.Sleep(n.running) {
+			return "", context.Cause(n.running)
+		}
+	}
+}
+
+const (
+	// seekWidth is how many nodes dialAnyMember tries, seekStagger how long each has before the next
+	// one is dialled too.
+	seekWidth   = 8
+	seekStagger = 200 * time.Millisecond
+)
+
+// dialAnyMember connects to a node that may be a member: a listed peer, a node that gossip knows, or
+// one at an address to join. It tries several in random order, and returns the first that answers.
+func (n *Node) dialAnyMember(ctx context.Context, purpose link.Purpose) (net.Conn, link.Identity, error) {
+	addrs := n.possibleMembers()
+	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	addrs = addrs[:min(len(addrs), seekWidth)]
+
+	type answer struct {
+		conn  net.Conn
+		other link.Identity
+		err   error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	answers := make(chan answer)
+	best := answer{err: errors.New("it knows no other node")}
+	for pending := 0; pending > 0 || len(addrs) > 0; {
+		if len(addrs) > 0 {
+			call := link.Call{Addr: addrs[0], Purpose: purpose}
+			addrs, pending = addrs[1:], pending+1
+			go func() {
+				conn, other, err := n.link.Dial(ctx, call)
+				answers <- answer{conn, other, err}
+			}()
+		}
+
+		var next <-chan time.Time
+		if len(addrs) > 0 {
+			next = time.After(seekStagger)
+		}
+		select {
+		case <-next:
+		case a := <-answers:
+			pending--
+			if best.err != nil || best.other.RaftID == 0 && a.other.RaftID != 0 {
+				a, best = best, a
+			}
+			if a.conn != nil {
+				link.HangUp(a.conn)
+			}
+			if best.other.RaftID != 0 {
+				addrs = nil
+				cancel()
+			}
+		}
+	}
+	return best.conn, best.other, best.err
+}
+
+func (n *Node) possibleMembers() []string {
+	addrs := slices.Clone(n.cfg.JoinAddrs)
+	for _, p := range n.others() {
+		addrs = append(addrs, p.ControlEndpoint())
+	}
+	for name, addr := range n.cfg.Contacts() {
+		if name != n.cfg.Name {
+			addrs = append(addrs, addr)
+		}
+	}
+
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// Observer is an observer that the replicated state has.
+type Observer struct {
+	Name        string
+	Addr        netip.AddrPort // of its control port
+	MessagePort uint16
+	Incarnation uint64
+}
+
+// Observers returns the observers in this node's copy of the state, sorted by name; of several with one
+// name, the latest. It does not block.
+func (n *Node) Observers() []Observer {
+	replica := n.current()
+	if replica == nil {
+		return nil
+	}
+
+	var all []Observer
+	for _, o := range replica.Observers() {
+		if last := len(all) - 1; last >= 0 && all[last].Name == o.Name {
+			all = all[:last]
+		}
+		addr, _ := netip.ParseAddrPort(o.Addr) // the state machine has checked it
+		all = append(all, Observer{o.Name, addr, o.MessagePort, uint64(o.Incarnation)})
+	}
+	return all
+}
+
+// WatchObservers returns a channel that receives a value after observers were added or removed.
+func (n *Node) WatchObservers() (changed <-chan uint64, cancel func()) {
+	return n.hub.Subscribe(consensus.ObserversKey)
+}
