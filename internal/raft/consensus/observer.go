@@ -77,6 +77,7 @@ func Observe(cfg Config, observer ObserverConfig) *Replica {
 	r.machine = state.New()
 	r.agreedTime = agreedClock{at: r.clock()}
 	r.announces.Store(true)
+	cfg.Hub.onNewName(r.subscribed)
 	r.seek()
 	r.publish()
 	r.wg.Go(r.observe)

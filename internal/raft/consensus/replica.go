@@ -200,7 +200,6 @@ func newReplica(cfg Config) *Replica {
 	r.receiving <- struct{}{}
 	r.members.Store(new(make(map[uint64]*member)))
 	r.observers.Store(&observerList{})
-	cfg.Hub.onNewName(r.subscribed)
 	return r
 }
 
@@ -224,6 +223,7 @@ func Start(cfg Config) (*Replica, error) {
 		return nil, errors.Join(err, r.closeLog())
 	}
 	r.feedable.Store(r.applied)
+	cfg.Hub.onNewName(r.subscribed)
 	r.limits.update(r.term, raft.None, r.lastIndex(), raft.Ready{})
 	r.updateMembers()
 	r.updateObservers()

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,10 +120,10 @@ func TestGolden(t *testing.T) {
 // somewhere.
 func TestGoldenIsComplete(t *testing.T) {
 	set := map[protoreflect.FullName]bool{}
-	for _, e := range append(goldenEntries(), goldenImport()) {
+	for _, e := range slices.Concat(goldenEntries(), goldenObservers(), []*statepb.Entry{goldenImport()}) {
 		note(e.ProtoReflect(), set)
 	}
-	for _, part := range split(t, storedOne(t, goldenSnapshot)) {
+	for _, part := range append(split(t, storedOne(t, goldenSnapshot)), split(t, storedOne(t, goldenObserverSnapshot))...) {
 		note(part.ProtoReflect(), set)
 	}
 	messages := (&statepb.Entry{}).ProtoReflect().Descriptor().ParentFile().Messages()

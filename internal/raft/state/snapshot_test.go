@@ -260,7 +260,7 @@ func TestRestoreRefuses(t *testing.T) {
 		}
 	}
 	// An unknown part, and an unknown field of a known part.
-	for _, unknown := range [][]byte{{2, 12<<3 | 2, 0}, {5, 3<<3 | 2, 3, 0x98, 0x06, 1}} {
+	for _, unknown := range [][]byte{{2, 15<<3 | 2, 0}, {5, 3<<3 | 2, 3, 0x98, 0x06, 1}} {
 		cluster := len(join(t, split(t, whole)[:2]))
 		stream := append(append(whole[:cluster:cluster], unknown...), whole[cluster:]...)
 		_, err := Restore(bytes.NewReader(stream))
