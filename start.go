@@ -290,6 +290,7 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		PID:         e.Self.PID,
 		Incarnation: e.ID,
 		Version:     Version,
+		Feature:     state.Feature,
 		Tags:        n.cfg.Tags,
 		MessagePort: n.messages.Port(),
 	}

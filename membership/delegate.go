@@ -18,6 +18,7 @@ type meta struct {
 	Leaving     bool              `json:"l,omitempty"`
 	Tags        map[string]string `json:"t,omitempty"`
 	Observer    bool              `json:"o,omitempty"`
+	Feature     uint64            `json:"f,omitempty"`
 }
 
 func (g *Gossip) encodeMeta() []byte {
@@ -29,6 +30,7 @@ func (g *Gossip) encodeMeta() []byte {
 		Leaving:     g.leaving.Load(),
 		Tags:        g.self.Tags,
 		Observer:    g.self.Observer,
+		Feature:     g.self.Feature,
 	}) // cannot fail
 	return text
 }
@@ -43,7 +45,7 @@ func decodeMember(n *memberlist.Node) Member {
 	m := Member{
 		Name: n.Name, Addr: addrOf(n), Status: StatusAlive,
 		Incarnation: extra.Incarnation, PID: extra.PID, MessagePort: extra.MessagePort,
-		Version: extra.Version, Tags: extra.Tags, Observer: extra.Observer,
+		Version: extra.Version, Tags: extra.Tags, Observer: extra.Observer, Feature: extra.Feature,
 	}
 	if extra.Leaving {
 		m.Status = StatusLeaving

@@ -95,6 +95,8 @@ type Self struct {
 	Tags map[string]string
 	// Observer announces that this node is in no peers list and never votes.
 	Observer bool
+	// Feature is the highest feature level that this node supports.
+	Feature uint64
 }
 
 const maxCluster = 128

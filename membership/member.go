@@ -67,6 +67,9 @@ type Member struct {
 	Local bool
 	// Observer marks a node that is in no peers list and never votes; see kith's Config.Observer.
 	Observer bool
+	// Feature is the highest feature level that the member supports. It is 0 if unknown, and for
+	// release 0.3.0, which does not announce it.
+	Feature uint64
 }
 
 // clone returns a copy of m that shares nothing with it.
