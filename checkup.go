@@ -89,6 +89,10 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 		}
 	}
 
+	c.Warnings = append(c.Warnings, doctor.KeyRotation(n.endpoint.Key)...)
+	c.Warnings = append(c.Warnings, doctor.KeyFile(n.endpoint.KeyFile(), n.endpoint.Key)...)
+	c.Warnings = append(c.Warnings, n.warnings.report()...)
+
 	c.OpenFiles, c.MaxFiles = host.Descriptors()
 	if status.Dir != "" {
 		if free, ok := host.FreeSpace(status.Dir); ok {

@@ -58,6 +58,8 @@ type Node struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup // goroutines of the node; they end with running
 
+	problems, warnings reporters // of other parts of the program
+
 	applying  sync.Mutex // serialises new peers lists and addresses
 	closeOnce sync.Once
 	closeErr  error

@@ -215,5 +215,5 @@ func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus) doctor.Problems 
 	if n.cfg.Problems != nil {
 		found = append(found, n.cfg.Problems()...)
 	}
-	return found
+	return append(found, n.problems.report()...)
 }

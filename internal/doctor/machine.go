@@ -79,6 +79,9 @@ func ExamineMachine(ctx context.Context, files Files) []kithtype.Finding {
 
 	remote := slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() })
 	key, usable := found.keyFile(files, remote)
+	for _, warning := range KeyRotation(key) {
+		found.add(kithtype.LevelWarning, aboutKey, "%s", warning)
+	}
 	found.freeSpace()
 	if !usable {
 		return found

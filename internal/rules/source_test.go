@@ -122,6 +122,7 @@ var environment = map[string]bool{
 	"peers/path.go":                      true, // $PEERS_PATH
 	"peers/sync.go":                      true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY
 	"internal/node/endpoint/endpoint.go": true, // $KITH_KEY_FILE
+	"internal/node/endpoint/key_file.go": true, // the same
 
 	"internal/storage/statedir/parent.go":   true, // $STATE_DIRECTORY, $XDG_STATE_HOME
 	"internal/storage/statedir/evidence.go": true, // whether $PEERS_PATH and $KITH_KEY_FILE are set
