@@ -11,8 +11,6 @@ import (
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/membership"
@@ -31,8 +29,4 @@ type Node interface {
 func New(node Node) prometheus.Collector { return collector{node} }
 
 // Handler returns a handler that serves the metrics of the node and those of the process and the Go runtime.
-func Handler(node Node) http.Handler {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(New(node), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{CoalesceGather: true})
-}
+func Handler(node Node) http.Handler { return HandlerWith(node, nil) }
