@@ -42,20 +42,21 @@ const (
 type Client struct {
 	bases   []string      // scheme://host:port[/path], without a slash at the end, or unix:PATH
 	current *atomic.Int32 // index of the address in use
-	token   string
+	token   *bearer
 	id      string // X-Client-Id, "" for none
 	session uint64 // X-Session, 0 for none
 	stale   bool   // reads are answered from the agent's own copy
 	http    *http.Client
 	clock   func() time.Duration // measures the deadlines of sessions
 	silence time.Duration        // after which a stream without events or heartbeats is considered dead
+	setup   setup
 }
 
 // Option configures a [Client].
 type Option func(*Client)
 
-// WithTransport makes the client send its requests with t, for example to trust a private
-// certificate authority. Addresses of unix sockets need the default transport.
+// WithTransport makes the client send its requests with t. Addresses of unix sockets need the
+// default transport. For a private certificate authority, see [WithCAFile].
 func WithTransport(t http.RoundTripper) Option {
 	return func(c *Client) { c.http.Transport = t }
 }
@@ -75,47 +76,55 @@ func WithStreamTimeout(d time.Duration) Option {
 // address is one of:
 //
 //   - "host:port", or "host" with the port of [DefaultAddr]
-//   - a URL, whose path is put before every route
+//   - a URL with http or https, whose path is put before every route
 //   - "unix:" and the path of a socket
 //
 // The token is sent with every request; "" sends none. New opens no connection.
 func New(addresses, token string, options ...Option) (*Client, error) {
-	bases, err := parseAddresses(addresses)
-	if err != nil {
-		return nil, fmt.Errorf("httpapi: invalid address of an API (want host:port or a URL, such as %s): %w",
-			DefaultAddr, err)
-	}
-
-	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil, errors.New("httpapi: the token contains white space or characters that are not ASCII")
-	}
-
+	transport := newTransport()
 	c := &Client{
-		bases:   bases,
 		current: new(atomic.Int32),
-		token:   token,
 		clock:   boottime.Clock(),
 		silence: 3 * httpwire.HeartbeatInterval,
 		http: &http.Client{
-			Transport: newTransport(),
+			Transport: transport,
 			// The API never redirects, and the token must not go to another server.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
-
 	for _, option := range options {
 		option(c)
+	}
+
+	var err error
+	if c.bases, err = parseAddresses(addresses, c.setup.wantsTLS()); err != nil {
+		return nil, fmt.Errorf("httpapi: invalid address of an API (want host:port or a URL, such as %s): %w",
+			DefaultAddr, err)
+	}
+	if c.token, err = newBearer(token, c.setup.tokenFile); err != nil {
+		return nil, err
+	}
+
+	if c.setup.wantsTLS() && c.http.Transport != transport {
+		return nil, errors.New("httpapi: WithTransport excludes WithTLS and WithCAFile: configure TLS in the transport")
+	}
+	if err := c.setup.configureTLS(transport); err != nil {
+		return nil, err
 	}
 	return c, nil
 }
 
-// parseAddresses returns the base of each address in a list.
-func parseAddresses(list string) (bases []string, err error) {
+// parseAddresses returns the base of each address in a list. With secure, the default scheme is
+// https.
+func parseAddresses(list string, secure bool) (bases []string, err error) {
 	for address := range strings.SplitSeq(list, ",") {
 		base := strings.TrimSpace(address)
 		if !strings.HasPrefix(base, socketScheme) {
 			if base, err = httpwire.ParseBase(base); err != nil {
 				return nil, err
+			}
+			if secure && !strings.Contains(address, "://") {
+				base = "https" + strings.TrimPrefix(base, "http")
 			}
 		}
 		bases = append(bases, base)
@@ -132,7 +141,7 @@ func newTransport() *http.Transport {
 			return dialSocket(ctx, dialer, network, addr)
 		},
 		ForceAttemptHTTP2:   true,
-		TLSHandshakeTimeout: 10 * time.Second,
+		TLSHandshakeTimeout: handshakeTimeout,
 		IdleConnTimeout:     90 * time.Second,
 		MaxIdleConnsPerHost: 64,
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
@@ -61,7 +62,8 @@ var ErrStreamEnded = errors.New("ended the stream")
 // [kithtype.Unknown] for errors that contain none.
 func OutcomeOf(err error) kithtype.Outcome { return outcome.Of(err) }
 
-// UnreachableError means that no agent replied at an address.
+// UnreachableError means that no agent replied at an address. It matches [ErrTLS] or
+// [fs.ErrPermission] if one of them is the reason.
 type UnreachableError struct {
 	// URL is the address of the API.
 	URL string
@@ -71,11 +73,23 @@ type UnreachableError struct {
 
 // Error returns the address and the cause.
 func (e *UnreachableError) Error() string {
+	if what, _ := tlsFailure(e.Err); what != "" {
+		return fmt.Sprintf("httpapi: a server answers at %s, but %s: %v", e.URL, what, e.Err)
+	}
+	if errors.Is(e.Err, fs.ErrPermission) {
+		return fmt.Sprintf("httpapi: no permission to connect to %s: %v", e.URL, e.Err)
+	}
 	return fmt.Sprintf("httpapi: no agent answers at %s: %v", e.URL, e.Err)
 }
 
 // Unwrap returns e.Err.
 func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// Is reports whether target is [ErrTLS], and TLS has failed.
+func (e *UnreachableError) Is(target error) bool {
+	what, _ := tlsFailure(e.Err)
+	return target == ErrTLS && what != ""
+}
 
 // ReplyError is a reply with a status other than 200.
 type ReplyError struct {

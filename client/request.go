@@ -123,7 +123,11 @@ func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
 	maybeDone := false
 	for left := len(c.bases); ; left-- {
 		current := c.current.Load()
+		token := c.token.get()
 		resp, err := c.send(ctx, c.bases[current], r, left)
+		if err != nil && c.token.renew(token, err) {
+			resp, err = c.send(ctx, c.bases[current], r, left)
+		}
 		if err == nil {
 			return resp, nil
 		}
@@ -186,8 +190,8 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 		query.Set("timeout", strconv.FormatInt(max(1, timeout.Milliseconds()), 10))
 	}
 
-	if c.token != "" {
-		header.Set("Authorization", "Bearer "+c.token)
+	if token := c.token.get(); token != "" {
+		header.Set("Authorization", "Bearer "+token)
 	}
 	if c.id != "" {
 		header.Set(httpwire.ClientHeader, c.id)
@@ -250,7 +254,7 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 		err = e.Err // without the address
 	}
 	failed.Err = &UnreachableError{URL: base, Err: causeOr(replyCtx, err)}
-	failed.Hint = "is the agent running? start it with: kith agent, or name another one with --api or $KITH_API"
+	failed.Hint = remedyFor(base, err)
 	return nil, failed
 }
 
@@ -286,6 +290,9 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 	var p problem
 	if json.Unmarshal(text, &p) != nil || p.Error == "" { // not of this API
 		p.Error, _, _ = strings.Cut(strings.TrimSpace(string(text)), "\n")
+	}
+	if resp.StatusCode == http.StatusBadRequest && strings.Contains(p.Error, "to an HTTPS server") { // of package http
+		failed.Hint = "the server requires TLS: use an address with https://"
 	}
 
 	for o := outcome.NotDone; o <= outcome.Done; o++ {

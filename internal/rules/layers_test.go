@@ -14,6 +14,7 @@ var layers = map[string][]string{
 		"lock", "membership", "peers", "transport", "transport/zmtp",
 	},
 	"client": {
+		"internal/net/secret",
 		"internal/net/httpwire", "internal/node/boottime", "internal/outcome", "kv", "lock",
 		"peers", "transport",
 	},
@@ -36,6 +37,7 @@ var layers = map[string][]string{
 		"internal/raft/queue", "internal/raft/remote", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock", "membership", "metrics",
 		"peers", "transport",
+		"internal/filewatch", "internal/net/secret", "internal/storage/apidir",
 	},
 	"kithtest": {
 		".", "internal/node/host", "internal/testutil/bubble", "kithtest/memdisk",
@@ -122,6 +124,9 @@ var layers = map[string][]string{
 	"internal/raft/state/statepb": {},
 
 	// Files.
+	"internal/storage/apidir": {
+		"internal/storage/disk", "internal/storage/safefile", "internal/storage/statedir",
+	},
 	"internal/storage/disk": {},
 	"internal/storage/migrate": {
 		"internal/raft/bootstrap", "internal/raft/consensus", "internal/raft/state",
@@ -166,6 +171,7 @@ var layers = map[string][]string{
 
 	// The command and the examples.
 	"cmd/kith": {
+		"client", "internal/outcome", "internal/storage/apidir",
 		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
 		"internal/filewatch", "internal/net/connlimit", "internal/net/httpwire", "internal/net/secret",
 		"internal/storage/disk", "internal/storage/recovery", "internal/storage/safefile",

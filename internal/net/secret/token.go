@@ -25,6 +25,18 @@ func LoadToken(path string) (string, error) {
 	return l.Text, err
 }
 
+// LoadTokenFile is [LoadToken] for the token of the HTTP API. Its errors say what the file is for.
+func LoadTokenFile(path string) (string, error) {
+	token, err := LoadToken(path)
+	if errors.Is(err, ErrEmpty) {
+		return "", fmt.Errorf("token file %w; fill it with a long random word, such as: kith keygen --force --output %s", err, path)
+	}
+	if err != nil {
+		return "", fmt.Errorf("token file: %w", err)
+	}
+	return token, nil
+}
+
 // LoadLine reads a file with one secret for an HTTP header, in any form that package textfile
 // accepts. It ignores blank lines, lines that begin with "#", and space around the secret. On a
 // pipe it blocks until the writer has finished.
