@@ -59,8 +59,8 @@ type Node interface {
 	Subscribe(prefix string, opts ...transport.SubscribeOption) (*transport.Subscription, error)
 }
 
-// Options configure a [Handler]. With the zero value it serves only this machine, without a token,
-// and logs nothing.
+// Options configure a [Handler]. With the zero value it serves only this machine, without a token:
+// every user of the machine has all rights.
 type Options struct {
 	// Token, if not empty, must come with every request, as "Authorization: Bearer TOKEN".
 	// It must not contain white space.
@@ -116,7 +116,8 @@ type Handler struct {
 	idle         time.Duration // after which an unused connection is closed
 	sessionTTL   time.Duration // of sessions that the agent keeps for clients
 
-	metrics http.Handler
+	metrics     http.Handler
+	unprotected *unprotected // nil unless the node warns about this handler
 }
 
 // route is the first segment of a path, alone or with everything that follows it.
@@ -133,8 +134,18 @@ const (
 	maxWaits   = 4096
 )
 
-// New returns a handler for node.
+// New returns a handler for node. Most programs should call [Start], which serves one safely.
+//
+// If the node has a cluster key and opts has no token, every user of the machine who reaches the
+// handler has all rights. Then New logs a warning, and `kith doctor` shows it unless the handler is
+// served only on a socket of [ListenSocket].
 func New(node Node, opts Options) *Handler {
+	h := newHandler(node, opts)
+	h.unprotected = warnIfUnprotected(node, opts)
+	return h
+}
+
+func newHandler(node Node, opts Options) *Handler {
 	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	h := &Handler{
 		node:     node,

@@ -32,8 +32,10 @@ var healthPaths = []string{"/livez", "/readyz", "/metrics"}
 // Health returns a handler for GET /livez, /readyz and /metrics alone, the same as those of the
 // whole API. Everyone who reaches it can use it without a token: orchestrators and Prometheus on
 // other machines.
-func Health(node Node) http.Handler {
-	h, mux := New(node, Options{}), http.NewServeMux()
+func Health(node Node) http.Handler { return newHandler(node, Options{}).health() }
+
+func (h *Handler) health() http.Handler {
+	mux := http.NewServeMux()
 	for _, rt := range h.routes {
 		if !slices.Contains(healthPaths, rt.Path) {
 			continue

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -34,6 +35,11 @@ var ErrExposed = errors.New("httpapi: refusing to serve other machines without a
 // Listen opens a TCP listener for the API at addr, "host:port"; port 0 chooses a free one. Without
 // a token the address must be on the loopback interface, otherwise the error is [ErrExposed].
 func Listen(ctx context.Context, addr, token string) (net.Listener, error) {
+	return listenTCP(ctx, addr, token == "")
+}
+
+// listenTCP is [Listen] for an API that serves only this machine, if local is set.
+func listenTCP(ctx context.Context, addr string, local bool) (net.Listener, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		err = fmt.Errorf("httpapi: %q is not an address to listen on (want host:port, such as %s): %w", addr, DefaultAddr, err)
@@ -51,7 +57,7 @@ func Listen(ctx context.Context, addr, token string) (net.Listener, error) {
 		return nil, redact.Input(fmt.Errorf("httpapi: cannot listen on %s: %w", addr, err), addr)
 	}
 
-	if err := checkExposed(ln, token == ""); err != nil {
+	if err := checkExposed(ln, local); err != nil {
 		return nil, err
 	}
 	return ln, nil
@@ -65,7 +71,7 @@ func checkExposed(ln net.Listener, local bool) error {
 		return nil
 	}
 	ln.Close()
-	return fmt.Errorf("%w at %s; listen on %s, or set a token (kith agent: --http-token-file)", ErrExposed, addr, DefaultAddr)
+	return fmt.Errorf("%w at %s; listen on %s, or set a token (Config.TokenFile, kith agent --http-token-file)", ErrExposed, addr, DefaultAddr)
 }
 
 // Serve serves h on ln until ctx ends. It then withdraws the functions that clients serve, and
@@ -89,6 +95,8 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 		}
 	}
 
+	defer h.unprotected.serve(all)()
+
 	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer endRequests(errShutdown)
 	open, shutDown := context.WithCancelCause(requests)
@@ -107,7 +115,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 
 	var track func(net.Conn, http.ConnState)
 	track = func(nc net.Conn, state http.ConnState) {
-		c := nc.(*conn)
+		c := plainConn(nc)
 		c.setState(state)
 		switch state {
 		case http.StateNew:
@@ -124,7 +132,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	srv := &http.Server{
 		Handler:           h,
 		BaseContext:       func(net.Listener) context.Context { return base },
-		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		ConnContext:       withConn,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       h.timeout,
 		WriteTimeout:      h.timeout,
@@ -137,7 +145,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	served := make(chan error, len(all))
 	for _, ln := range all {
 		go func() {
-			served <- fmt.Errorf("httpapi: serving %s: %w", ln.Addr(), srv.Serve(listener{ln, sessions, h.conns}))
+			served <- fmt.Errorf("httpapi: serving %s: %w", ln.Addr(), srv.Serve(accepting(ln, sessions, h.conns)))
 		}()
 	}
 	defer conns.Wait()
@@ -172,6 +180,28 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 		<-served
 	}
 	return nil
+}
+
+// accepting returns the listener that package http serves. TLS is outermost, so that package http
+// limits the time of the handshake, and tells clients without TLS what is wrong.
+func accepting(ln net.Listener, sessions *sessionKeeper, conns *places) net.Listener {
+	limited := listener{ln, sessions, conns}
+	if secure, ok := ln.(tlsListener); ok {
+		return tls.NewListener(limited, secure.config)
+	}
+	return limited
+}
+
+// plainConn returns the connection of a listener of [accepting], below TLS.
+func plainConn(c net.Conn) *conn {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	return c.(*conn)
+}
+
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, plainConn(c))
 }
 
 // openKey is the key of the context, in that of each request, that ends when the server begins

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -35,17 +36,22 @@ func ListenSocket(ctx context.Context, path string) (net.Listener, error) {
 	if err = os.Chmod(created, 0o600); err == nil {
 		err = os.Rename(created, path)
 	}
+	var file fs.FileInfo
+	if err == nil {
+		file, err = os.Lstat(path)
+	}
 	if err != nil {
 		unix.Close()
 		return fail(err)
 	}
-	return &socket{unix, path}, nil
+	return &socket{unix, path, file}, nil
 }
 
 // socket is a listener of ListenSocket.
 type socket struct {
 	*net.UnixListener
 	path string
+	file fs.FileInfo
 }
 
 // Addr implements net.Listener.
@@ -53,8 +59,9 @@ func (s *socket) Addr() net.Addr { return &net.UnixAddr{Name: s.path, Net: "unix
 
 // Close implements net.Listener.
 func (s *socket) Close() error {
+	now, missing := os.Lstat(s.path)
 	err := s.UnixListener.Close()
-	if err == nil {
+	if err == nil && missing == nil && os.SameFile(now, s.file) { // a successor may have replaced it
 		os.Remove(s.path)
 	}
 	return err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"slices"
 	"sync"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/statedir"
@@ -27,21 +27,15 @@ const leaveTimeout = 8 * time.Second
 
 // agentOptions are the flags of kith agent.
 type agentOptions struct {
-	config        kith.Config
-	keyFile       string
-	http          string
-	httpTokenFile string
-	httpReadToken string      // a file
-	tokens        *tokenFiles // follows both files
-	httpOpen      bool
-	logLevel      string
-	logFormat     string
-	api           httpapi.Options
-	crontab       string
-	redis         redisOptions
-	sockets       socketOptions
-	health        string
-	retire        bool
+	config    kith.Config
+	keyFile   string
+	logLevel  string
+	logFormat string
+	api       httpapi.Config
+	crontab   string
+	redis     redisOptions
+	sockets   socketOptions
+	retire    bool
 }
 
 func (a *app) agentCommand() *cobra.Command {
@@ -69,6 +63,7 @@ command work even if that member is gone.
 The command line of the same user reaches the agent at a unix socket, http.sock in the
 state directory. Other programs use --http: without a cluster key, every user of this
 machine has all rights there. With one, requests need a token, see --http-token-file.
+--http-cert-file adds TLS.
 
 Logs go to standard error. When the node is ready, the agent prints one line with its
 addresses on standard output. If the node ends by itself, for example because another
@@ -101,11 +96,8 @@ node has taken its name, the agent fails with the reason.`,
 	f.BoolVar(&o.config.Insecure, "insecure", false, "accept other machines without a cluster key")
 	f.StringVar(&o.config.Cluster, "cluster", "", "`label` of the cluster; nodes with another label are refused (default: \"cluster\" in the file's info, else \"kith\")")
 	pairsFlag(f, &o.config.Tags, "tag", "a tag of this node, `key=value`; may be repeated")
-	f.StringVar(&o.http, "http", httpapi.DefaultAddr, `serve the HTTP API at `+"`host:port`"+`; port 0 chooses one, "off" leaves only the unix socket`)
-	f.StringVar(&o.httpTokenFile, "http-token-file", "", "`file` with the token that HTTP clients must send; required except on the loopback interface (default with a cluster key: a new one in http.token in the state directory)")
-	f.StringVar(&o.httpReadToken, "http-read-token-file", "", "`file` with another token, which allows only to read")
-	f.BoolVar(&o.httpOpen, "http-open", false, "with a cluster key, give all rights to every user of this machine")
-	proxyFlags(f, &o.api)
+	apiFlags(f, &o.api)
+	proxyFlags(f, &o.api.Options)
 	f.StringVar(&o.logLevel, "log-level", "info", "`level` to log: debug, info, warn or error")
 	f.StringVar(&o.logFormat, "log-format", "text", "`format` of the log: text or json")
 	crontabFlag(f, &o.crontab)
@@ -113,7 +105,6 @@ node has taken its name, the agent fails with the reason.`,
 	f.StringSliceVar(&o.config.Messages.Clients, "message-client", nil, "accept programs with these `names`, which are not peers, on the message port; kith keygen curve NAME prints their keys")
 	redisFlags(f, &o.redis)
 	o.sockets.addFlags(f)
-	f.StringVar(&o.health, "health", "", "serve /livez, /readyz and /metrics, and nothing else, at `host:port` to everyone, without a token")
 	a.addFoundersFlag(cmd)
 	return cmd
 }
@@ -136,48 +127,33 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		return usageError(err)
 	}
 	o.config.Logger = log
+	var keyWarnings func() []string // the node knows only the key files that it reads itself
 	if o.keyFile != "" {
 		key, err := secret.Load(o.keyFile)
 		if err != nil {
 			return fmt.Errorf("--key-file: %w", err)
 		}
 		o.config.Key = key.Text()
+		keyWarnings = func() []string { return doctor.KeyFile(o.keyFile, key) }
 	}
 	if onlyNamed(o.config) {
 		o.config.Standalone = true
-	}
-	o.api.Logger = log
-	o.api.Token, o.api.ReadToken, err = agentTokens(o.httpTokenFile, o.httpReadToken, log)
-	token := cmp.Or(o.api.Token, o.api.ReadToken)
-	if err == nil && o.httpOpen && token != "" {
-		err = usageError(errors.New("--http-open and tokens exclude each other"))
-	}
-	if err != nil {
-		return err
 	}
 	gateway, err := a.newRedisGateway(o.redis, log)
 	if err != nil {
 		return err
 	}
 	var crontab agentCrontab
-	o.tokens = new(tokenFiles)
-	o.config.Problems = func() []string { return slices.Concat(crontab.problems(), redisProblems(gateway), o.tokens.problems()) }
+	o.config.Problems = func() []string { return slices.Concat(crontab.problems(), redisProblems(gateway)) }
+
 	// Listen first: a node should not join only to leave because the port is in use.
-	var ln net.Listener
-	if o.http == "" || o.http == "off" {
-		if len(o.api.Proxies) > 0 {
-			return usageError(errors.New("--proxy needs the HTTP API, which --http off disables"))
-		}
-	} else {
-		if ln, err = httpapi.Listen(ctx, o.http, token); err != nil {
-			err = fmt.Errorf("--http: %w", err)
-			if _, _, malformed := net.SplitHostPort(o.http); malformed != nil {
-				return usageError(err)
-			}
-			return err
-		}
-		defer ln.Close()
+	if err := listenForAPI(ctx, &o.api); err != nil {
+		return err
 	}
+	if o.api.Listener != nil {
+		defer o.api.Listener.Close()
+	}
+
 	node, err := kith.Start(ctx, o.config)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -186,16 +162,14 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		return err
 	}
 	defer node.Close()
+	if keyWarnings != nil {
+		node.AddWarnings(keyWarnings)
+	}
 	stopCrontab, err := crontab.follow(ctx, node, o.crontab, log)
 	if err != nil {
 		return err
 	}
 	defer stopCrontab()
-	stopHealth, err := serveHealth(ctx, node, o.health, log)
-	if err != nil {
-		return err
-	}
-	defer stopHealth()
 	var services sync.WaitGroup
 	defer services.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -204,7 +178,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		services.Go(func() { _ = gateway.Serve(ctx, node) }) // its error is that of the node
 	}
 	ctx, waitForSockets := o.sockets.serve(ctx, node, log)
-	err = a.serveNode(ctx, node, &services, ln, o)
+	err = a.serveNode(ctx, node, &services, o)
 	return errors.Join(err, waitForSockets())
 }
 
@@ -215,37 +189,26 @@ func onlyNamed(c kith.Config) bool {
 		!c.NoBootstrap && statedir.Evidence(disk.System{}, c.Name, peers.SearchPaths()) == ""
 }
 
-// serveNode serves node on ln, if there is one, and on a unix socket in its state directory, until ctx is done or one of them ends.
-// Before the node leaves, it waits for the services that ctx ends.
-func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.WaitGroup, ln net.Listener, o agentOptions) error {
-	address, opts := "", o.api
-	if ln != nil {
-		address = "http://" + ln.Addr().String()
+// serveNode serves the API of node until ctx is done or one of them ends. Before the node leaves,
+// it waits for the services that ctx ends.
+func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.WaitGroup, o agentOptions) error {
+	if !node.Status().Encrypted && !hasTokenFile(o.api) {
+		o.api.Open = true // a cluster without a key is for development
 	}
-	access, err := openAccess(ctx, node.Status(), address, o.httpOpen, &opts)
+	api, err := httpapi.Start(context.WithoutCancel(ctx), node, o.api)
 	if err != nil {
-		return err
+		return withAPIFlag(err)
 	}
-	defer access.close()
-	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
-	served := make(chan error, 1)
-	if all := access.listeners(ln); len(all) == 0 {
-		context.AfterFunc(serving, func() { served <- nil })
-	} else {
-		api := httpapi.New(node, opts)
-		defer o.tokens.follow(serving, api, opts, o)()
-		go func() { served <- httpapi.Serve(serving, all[0], api, all[1:]...) }()
+	defer api.Close()
+
+	if err := a.printReady(node.Status(), api.URL()); err != nil {
+		return errors.Join(fmt.Errorf("writing the ready line: %w", err), api.Close())
 	}
-	if err := a.printReady(node.Status(), address); err != nil {
-		stop()
-		return errors.Join(fmt.Errorf("writing the ready line: %w", err), <-served)
-	}
+
 	select {
 	case <-ctx.Done():
-		opts.Logger.Info("leaving", "node", node.Name())
-		stop() // before Leave, so that requests in progress are finished
-		err = <-served
+		node.Logger().Info("leaving", "node", node.Name())
+		err = api.Drain() // before Leave, so that requests in progress are finished
 		services.Wait()
 		leave, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DrainTimeout()+leaveTimeout)
 		defer cancel()
@@ -253,14 +216,14 @@ func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.Wai
 			return errors.Join(err, node.Retire(leave))
 		}
 		if err := node.Leave(leave); err != nil {
-			opts.Logger.Warn("leaving took too long; the other nodes will detect the end of this one", "error", err)
+			node.Logger().Warn("leaving took too long; the other nodes will detect the end of this one", "error", err)
 		}
 		return err
-	case <-node.Context().Done():
-		stop()
-		return errors.Join(fmt.Errorf("the node has ended: %w", context.Cause(node.Context())), <-served)
-	case err = <-served:
-		return err
+	case <-api.Done():
+		if ended := node.Context(); ended.Err() != nil {
+			return errors.Join(fmt.Errorf("the node has ended: %w", context.Cause(ended)), api.Close())
+		}
+		return api.Close()
 	}
 }
 

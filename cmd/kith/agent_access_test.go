@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/storage/apidir"
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
@@ -97,32 +98,50 @@ func get(t *testing.T, url, token string) int {
 
 // TestChooseAgent: a command without an address asks the agent at the default address, else the only one.
 func TestChooseAgent(t *testing.T) {
-	agents := make([]ownAgent, 3)
-	for i, url := range []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://" + httpapi.DefaultAddr} {
+	other, err := net.Listen("tcp", "127.0.0.1:0") // stands for the default address
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	defaultAddr := other.Addr().String()
+
+	node := func(url string) ownNode {
 		dir := t.TempDir()
-		ln, err := httpapi.ListenSocket(t.Context(), filepath.Join(dir, socketFile))
+		return ownNode{Home: dir, Socket: filepath.Join(dir, apidir.SocketFile), URL: url}
+	}
+	agents := make([]ownNode, 3)
+	for i, url := range []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://" + defaultAddr} {
+		agents[i] = node(url)
+		ln, err := httpapi.ListenSocket(t.Context(), agents[i].Socket)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer ln.Close()
-		agents[i] = ownAgent{dir: dir, url: url}
 	}
-	gone := ownAgent{dir: t.TempDir(), url: "http://127.0.0.1:3"}
-	keyed := ownAgent{t.TempDir(), "http://127.0.0.1:4", true}
+	gone, keyed := node("http://127.0.0.1:3"), node("http://127.0.0.1:4")
+	keyed.SocketOnly = true
+	sibling := func(o ownNode) ownNode { o.Peers = "/etc/kith/peers.json"; return o }
+	secondary := func(o ownNode) ownNode { o.Secondary = true; return o }
+
 	for name, tt := range map[string]struct {
-		all  []ownAgent
+		all  []ownNode
 		want string
 		err  bool
 	}{
-		"one":             {[]ownAgent{agents[0], gone}, agents[0].dir, false},
-		"default address": {agents, agents[2].dir, false},
+		"one":             {[]ownNode{agents[0], gone}, agents[0].Home, false},
+		"default address": {agents, agents[2].Home, false},
 		"several":         {agents[:2], "", true},
 		"none":            {nil, "", false},
-		"none runs":       {[]ownAgent{keyed}, keyed.dir, false}, // even if another program listens at the default address
-		"several, gone":   {[]ownAgent{keyed, gone}, "", true},
+		"none runs":       {[]ownNode{keyed}, keyed.Home, false}, // even if another program listens at the default address
+		"several, gone":   {[]ownNode{keyed, gone}, "", true},
+
+		"several of one cluster":         {[]ownNode{sibling(agents[0]), sibling(agents[1])}, agents[0].Home, false},
+		"beside a secondary one":         {[]ownNode{secondary(agents[0]), agents[1]}, agents[1].Home, false},
+		"secondary, default answers":     {[]ownNode{secondary(agents[0])}, "", false},
+		"secondary, a keyed one is down": {[]ownNode{secondary(agents[0]), keyed}, agents[0].Home, false},
 	} {
-		chosen, ok, err := chooseAgent(tt.all)
-		if chosen.dir != tt.want || ok != (tt.want != "") || (err != nil) != tt.err {
+		chosen, ok, err := chooseNode(tt.all, defaultAddr)
+		if chosen.Home != tt.want || ok != (tt.want != "") || (err != nil) != tt.err {
 			t.Errorf("%s: %+v, %v, %v", name, chosen, ok, err)
 		}
 	}

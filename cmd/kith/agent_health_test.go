@@ -35,7 +35,7 @@ func TestAgentHealth(t *testing.T) {
 		}
 	}
 	if runtime.GOOS == "linux" { // elsewhere 127.0.0.2 is not an address of this machine
-		for range maxHealthConns { // of a stranger
+		for range 256 { // of a stranger: as many as the port accepts in all
 			conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", health)
 			if err != nil {
 				t.Fatal(err)

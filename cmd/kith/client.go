@@ -14,72 +14,154 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/storage/apidir"
 )
 
 // agentFlags adds the flags that say which agent a command asks.
 func (a *app) agentFlags(f *pflag.FlagSet) {
-	f.StringVar(&a.api, "api", "", "the agent to ask, `host:port`, a URL or unix:PATH, or several with commas (default $KITH_API, else this user's agent on this machine, else "+httpapi.DefaultAddr+")")
+	f.StringVar(&a.api, "api", "", "the agent to ask, `host:port`, a URL or unix:PATH, or several with commas (default $KITH_API, else this user's node on this machine, else "+httpapi.DefaultAddr+")")
+	f.StringVar(&a.node, "node", "", "instead of --api, the `name` of one of this user's nodes on this machine (default $KITH_NODE)")
 	f.StringVar(&a.tokenFile, "token-file", "", "`file` with the token for it (default $KITH_TOKEN_FILE)")
+	f.StringVar(&a.caFile, "ca-file", "", "use TLS, and trust the certificates in this PEM `file` (default $KITH_CA_FILE)")
 }
 
 // agentAddress is where a command reaches the agent that it asks.
 type agentAddress struct {
-	dial, token string // for [httpapi.NewClient]
-	// api and tokenFile are for programs that the command starts, which may not know unix sockets. tokenFile is "" if no token is known.
+	dial, token string // for [client.New]; the token is "" or was read from tokenFile
+	caFile      string
+
+	// api and tokenFile are also for programs that the command starts, which may not know unix
+	// sockets. tokenFile is "" if no token is known.
 	api, tokenFile string
+
+	own ownNode // zero unless the command has found the node by itself
 }
 
 // env returns the environment variables for programs that ask the same agent.
 func (a agentAddress) env() []string {
-	env := []string{"KITH_API=" + a.api}
+	api := a.api
+	if strings.HasPrefix(api, "https:") && strings.HasPrefix(a.dial, "unix:") {
+		api = a.dial // they may not trust the certificate
+	}
+
+	env := []string{"KITH_API=" + api}
 	if a.tokenFile != "" {
 		env = append(env, "KITH_TOKEN_FILE="+a.tokenFile)
+	}
+	if a.caFile != "" {
+		env = append(env, "KITH_CA_FILE="+a.caFile)
 	}
 	return env
 }
 
-// agentAddress returns the address of the agent, from the flags, else the environment, else the agents of this user. Those are reached at
-// their unix sockets, also if their addresses are given: another program may use the address when the agent has ended.
-func (a *app) agentAddress() (found agentAddress, err error) {
-	found.api = cmp.Or(a.api, a.getenv("KITH_API"))
-	found.tokenFile = cmp.Or(a.tokenFile, a.getenv("KITH_TOKEN_FILE"))
-	own := a.ownAgents()
-	if found.api == "" && found.tokenFile == "" {
-		chosen, ok, err := chooseAgent(own)
+// namesAgent reports whether the user has said which agent to ask.
+func (a *app) namesAgent() bool {
+	return cmp.Or(a.api, a.node, a.getenv("KITH_API"), a.getenv("KITH_NODE")) != ""
+}
+
+// agentAddress returns the address of the agent, from the flags, else the environment, else the
+// nodes of this user.
+func (a *app) agentAddress() (agentAddress, error) {
+	if a.api != "" && a.node != "" {
+		return agentAddress{}, usageError(errors.New("--api and --node exclude each other"))
+	}
+
+	found := agentAddress{
+		api:       cmp.Or(a.api, a.getenv("KITH_API")),
+		tokenFile: cmp.Or(a.tokenFile, a.getenv("KITH_TOKEN_FILE")),
+		caFile:    cmp.Or(a.caFile, a.getenv("KITH_CA_FILE")),
+	}
+	own := a.ownNodes()
+
+	if name := cmp.Or(a.node, a.getenv("KITH_NODE")); a.node != "" || name != "" && found.api == "" {
+		node, err := a.nodeNamed(own, name)
+		if err != nil {
+			return found, err
+		}
+		return found.at(node)
+	}
+
+	if found.api == "" {
+		node, ok, err := chooseNode(own, a.defaults.addr)
+		if found.tokenFile != "" && (!ok || !node.runs() || node.URL == "" || answers("tcp", a.defaults.addr)) {
+			ok, err = false, nil // the token is for the agent at the default address
+		}
 		if err != nil {
 			return found, err
 		}
 		if ok {
-			found.dial = "unix:" + chosen.socket()
-			found.api = cmp.Or(chosen.url, found.dial)
-			found.tokenFile, err = existing(filepath.Join(chosen.dir, tokenFile))
-			return found, err
+			return found.at(node)
+		}
+		found.api = a.defaults.addr
+	}
+	return found.throughSockets(filter(own, isPrimary))
+}
+
+// at completes the address for a node of this user. A token of the user's choice is sent over TCP,
+// where it has an effect.
+func (a agentAddress) at(node ownNode) (_ agentAddress, err error) {
+	a.own, a.dial = node, "unix:"+node.Socket
+	a.api = cmp.Or(node.URL, a.dial)
+
+	ownToken := filepath.Join(node.Home, apidir.TokenFile)
+	chosenToken := a.tokenFile != "" && a.tokenFile != ownToken
+	if !chosenToken {
+		a.tokenFile, err = existing(ownToken)
+	}
+
+	// A node that could not create its socket is reached over TCP, too.
+	if node.URL != "" && (chosenToken && node.runs() || node.Socket == "") {
+		a.dial = node.URL
+		if err == nil && a.tokenFile != "" {
+			a.token, err = readToken(a.tokenFile)
 		}
 	}
-	found.api = cmp.Or(found.api, httpapi.DefaultAddr)
-	addresses := strings.Split(found.api, ",")
+	return a, err
+}
+
+// throughSockets completes an address that the user has given. The nodes of this user are reached
+// at their unix sockets: another program may use the address when the node has ended.
+func (a agentAddress) throughSockets(own []ownNode) (_ agentAddress, err error) {
+	addresses := strings.Split(a.api, ",")
 	sockets, ownToken := 0, ""
 	for i, address := range addresses {
-		host := strings.TrimRight(strings.TrimPrefix(strings.TrimSpace(address), "http://"), "/")
-		j := slices.IndexFunc(own, func(o ownAgent) bool { return o.url == "http://"+host })
-		if j < 0 || !own[j].socketOnly && !own[j].runs() && answers("tcp", host) {
+		node, ok := nodeAt(own, address)
+		if !ok {
 			continue
 		}
-		if token := filepath.Join(own[j].dir, tokenFile); found.tokenFile == "" || found.tokenFile == token {
-			addresses[i], ownToken = "unix:"+own[j].socket(), token
+		if token := filepath.Join(node.Home, apidir.TokenFile); a.tokenFile == "" || a.tokenFile == token {
+			addresses[i], ownToken = "unix:"+node.Socket, token
 			sockets++
 		}
 	}
-	found.dial = strings.Join(addresses, ",")
+
+	a.dial = strings.Join(addresses, ",")
 	switch {
-	case sockets < len(addresses) && found.tokenFile != "":
-		found.token, err = readToken(found.tokenFile)
+	case sockets < len(addresses) && a.tokenFile != "":
+		a.token, err = readToken(a.tokenFile)
 	case sockets == 1 && len(addresses) == 1:
-		found.tokenFile, err = existing(ownToken)
+		a.tokenFile, err = existing(ownToken)
 	}
-	return found, err
+	return a, err
+}
+
+// nodeAt returns the node whose socket stands for an address.
+func nodeAt(own []ownNode, address string) (ownNode, bool) {
+	found := filter(own, func(o ownNode) bool { return o.listensAt(address) && o.Socket != "" })
+	if i := slices.IndexFunc(found, ownNode.runs); i >= 0 {
+		return found[i], true
+	}
+	if len(found) == 0 {
+		return ownNode{}, false
+	}
+
+	_, host, _ := strings.Cut(found[0].URL, "://")
+	return found[0], found[0].SocketOnly || !answers("tcp", host)
 }
 
 // existing returns path if there is such a file, else "".
@@ -102,11 +184,31 @@ func (a *app) client() (*httpapi.Client, error) {
 }
 
 func (a *app) clientAt(address agentAddress) (*httpapi.Client, error) {
-	c, err := httpapi.NewClient(address.dial, address.token)
-	if err != nil {
+	if _, err := client.New(address.dial, address.token); err != nil {
 		return nil, usageError(fmt.Errorf("%s: %w", either(a.api != "", "--api", "$KITH_API"), err))
 	}
+
+	c, err := address.newClient()
+	if err != nil {
+		return nil, err
+	}
 	return c.As(a.getenv("KITH_CLIENT_ID")), nil
+}
+
+func (a agentAddress) newClient() (*httpapi.Client, error) {
+	var options []client.Option
+	if a.token != "" {
+		options = append(options, client.WithTokenFile(a.tokenFile))
+	}
+	if a.caFile != "" {
+		options = append(options, client.WithCAFile(a.caFile))
+	}
+
+	c, err := client.New(a.dial, a.token, options...)
+	if err != nil {
+		return nil, err
+	}
+	return &httpapi.Client{Client: c}, nil
 }
 
 // asksAgent completes a command that asks an agent: do runs with a client for it.
@@ -123,14 +225,31 @@ func (a *app) asksAgent(cmd *cobra.Command, do func(context.Context, *httpapi.Cl
 	return cmd
 }
 
-// readToken reads a token file.
-func readToken(path string) (string, error) {
-	token, err := secret.LoadToken(path)
-	if errors.Is(err, secret.ErrEmpty) {
-		return "", fmt.Errorf("token file %w; fill it with a long random word, such as: kith keygen --force --output %s", err, path)
-	}
-	if err != nil {
-		return "", fmt.Errorf("token file: %w", err)
-	}
-	return token, nil
+// noAgent reports whether err means that nothing answers, as opposed to an agent that this user
+// cannot use for lack of a permission or of trust in its certificate.
+func noAgent(err error) bool {
+	_, unreachable := errors.AsType[*httpapi.UnreachableError](err)
+	return unreachable && !errors.Is(err, client.ErrTLS) && !errors.Is(err, fs.ErrPermission)
 }
+
+// localRemedy says why a command has found no node on this machine, "" if that is not known.
+func (a *app) localRemedy() string {
+	if cmp.Or(a.api, a.getenv("KITH_API")) != "" && a.node == "" {
+		return ""
+	}
+	return cmp.Or(a.withoutAPI(cmp.Or(a.node, a.getenv("KITH_NODE"))), a.unreadable())
+}
+
+// explainNoAgent returns the text of an error. If nothing has answered and this machine shows why,
+// that replaces the advice to start an agent.
+func (a *app) explainNoAgent(err error) string {
+	text := phrase.Error(err)
+	failed, ok := errors.AsType[*outcome.Error](err)
+	if !ok || !noAgent(err) || failed.Hint == "" {
+		return text
+	}
+	return strings.Replace(text, failed.Hint, cmp.Or(a.localRemedy(), failed.Hint), 1)
+}
+
+// readToken reads a token file.
+func readToken(path string) (string, error) { return secret.LoadTokenFile(path) }

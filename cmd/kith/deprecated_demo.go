@@ -24,6 +24,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/storage/apidir"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
@@ -262,7 +263,7 @@ func demoClient(out io.Reader, stateDir string) (*httpapi.Client, error) {
 		return nil, err
 	}
 
-	token, err := readToken(filepath.Join(stateDir, tokenFile))
+	token, err := readToken(filepath.Join(stateDir, apidir.TokenFile))
 	if err != nil {
 		return nil, err
 	}

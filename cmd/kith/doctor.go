@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -41,10 +40,12 @@ Warnings are about what works now and may fail soon.`,
 	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, _ []string) error {
 		files.Key = cmp.Or(files.Key, a.getenv("KITH_KEY_FILE"))
 		d, err := c.Diagnose(ctx)
-		_, alone := errors.AsType[*httpapi.UnreachableError](err)
 		switch {
-		case alone && ctx.Err() == nil:
+		case noAgent(err) && ctx.Err() == nil:
 			a.note("no agent answers at %s: examining only this machine, and the control ports of the peers", c.URL())
+			if remedy := a.localRemedy(); remedy != "" {
+				a.note("%s", remedy)
+			}
 			d = httpapi.Diagnosis{Findings: doctor.ExamineMachine(ctx, files), Checkups: []kith.Checkup{}}
 		case err != nil:
 			return err

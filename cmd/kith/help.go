@@ -60,7 +60,9 @@ func environmentTopic() *cobra.Command {
   KITH_KEY_FILE      the file with the cluster key, instead of "key" beside the peers file
   KITH_API           the agent that commands ask, host:port, a URL or unix:PATH; several
                      with commas: if one cannot be reached, the next one is asked.
-                     Default: this user's agent on this machine, else 127.0.0.1:2033
+                     Default: this user's node on this machine, else 127.0.0.1:2033
+  KITH_NODE          without KITH_API, the name of this user's node that commands ask
+  KITH_CA_FILE       the certificates to trust for an agent that uses TLS
   KITH_TOKEN_FILE    the file with the token for the agent; not needed for this user's own
   KITH_NAME          the name of holders and members that "lock", "run" and "join" use,
                      default the host's name

@@ -28,7 +28,8 @@ func (a *app) runHolder() (done bool, err error) {
 // closeSession ends the session of a holder that was killed, so that others need not wait until
 // it expires.
 func closeSession(session supervise.Session) {
-	c, err := httpapi.NewClient(session.API, session.Token)
+	agent := agentAddress{dial: session.API, token: session.Token, tokenFile: session.TokenFile, caFile: session.CAFile}
+	c, err := agent.newClient()
 	if err != nil {
 		return
 	}
@@ -56,6 +57,9 @@ func (a *app) supervisor(s *session, held context.Context) *supervise.Supervisor
 			Token: s.agent.token,
 			Left:  s.Left,
 			Grace: s.grace,
+
+			TokenFile: s.agent.tokenFile,
+			CAFile:    s.agent.caFile,
 		},
 	}
 }

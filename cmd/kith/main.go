@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/supervise"
 )
 
@@ -28,7 +27,9 @@ func runProcess() int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	context.AfterFunc(ctx, stop) // so that a second signal ends the process at once
-	return run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, os.Getenv)
+
+	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv, defaults: systemDefaults()}
+	return a.execute(ctx, os.Args[1:])
 }
 
 // app is what the commands of one command line share.
@@ -36,20 +37,22 @@ type app struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(string) string
+	defaults       defaults
 	terminal       bool              // standard output is one
 	running        bool              // the command line was accepted
 	holder         *supervise.Holder // of this process, if it is a holder
 	inputs         []string          // flags and variables that may be secrets in the wrong place
 
 	// Flags that several commands have.
-	asJSON         bool
-	api, tokenFile string
+	asJSON            bool
+	api, node         string
+	tokenFile, caFile string
 }
 
-// run executes one command line and returns its exit code. The end of ctx interrupts it.
-func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
-	out := &output{w: stdout}
-	a := &app{stdin: stdin, stdout: out, stderr: stderr, getenv: getenv, terminal: isTerminal(stdout)}
+// execute runs one command line and returns its exit code. The end of ctx interrupts it.
+func (a *app) execute(ctx context.Context, args []string) int {
+	out := &output{w: a.stdout}
+	a.stdout, a.terminal = out, isTerminal(a.stdout)
 	if len(args) > 0 && args[0] == supervise.HolderArg {
 		a.holder, args = supervise.ConnectWatchdog(), args[1:]
 	}
@@ -82,7 +85,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}
 	if e.err != nil {
 		a.suspectArguments(e.err, args)
-		a.note("kith: %s", phrase.Error(e.err))
+		a.note("kith: %s", a.explainNoAgent(e.err))
 	}
 	if _, ok := errors.AsType[wrongUsage](e.err); ok {
 		a.note("run '%s --help' for usage", cmd.CommandPath())
@@ -139,6 +142,7 @@ keys, call functions on any node, and run other programs on as many replicas as 
 		a.getCommand(), a.setCommand(), a.rmCommand(), a.lsCommand(), a.clearCommand(),
 		a.watchCommand(), a.fireCommand(), a.txnCommand(), a.syncCommand(),
 		a.lockCommand(), a.runCommand(), a.joinCommand(),
+		a.locksCommand(), a.groupsCommand(),
 		a.ownersCommand(), a.membersCommand(), a.explainCommand(), a.revokeCommand(),
 		a.callCommand(), a.functionsCommand(), a.serveCommand(), a.publishCommand(), a.subscribeCommand(), a.pingCommand(), a.rttCommand(), a.infoCommand(),
 		a.doctorCommand(), a.eventsCommand(), a.uiCommand(),

@@ -43,6 +43,14 @@ func TestMain(m *testing.M) {
 	leak.Main(m)
 }
 
+// run executes a command line in this process. It finds no node in the default directories of this
+// machine, or at the default address.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
+	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv}
+	a.defaults.addr = "unix:" + filepath.Join(os.DevNull, "no-agent")
+	return a.execute(ctx, args)
+}
+
 // result is the exit code and the output of a command line.
 type result struct {
 	code     int

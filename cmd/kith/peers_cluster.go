@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -37,25 +40,46 @@ const agentTimeout = 2 * time.Second
 type localAgent struct {
 	client *httpapi.Client
 	status httpapi.Status
+	peers  string // the path of its peers file, "" if it has none
 }
 
-// localAgent looks for the agent. It fails only for a wrong command line.
-func (a *app) localAgent(ctx context.Context) (*localAgent, error) {
-	c, err := a.client()
+// localAgent looks for the agent. Unless the user names one, it prefers a node that uses the peers
+// file at path. It fails only for a wrong command line, and for an agent that a flag names.
+func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) {
+	address, err := a.agentAddressFor(path)
+	if errors.Is(err, errSeveralNodes) && (path != "" || !slices.ContainsFunc(a.ownNodes(), ownNode.runs)) {
+		return nil, nil // none of them uses the file, or runs
+	}
 	if err != nil {
 		return nil, err
 	}
+	c, err := a.clientAt(address)
+	if err != nil {
+		return nil, err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	status, err := c.Status(ctx)
 	if err != nil {
 		c.Close()
-		if a.api != "" { // the user means this one
+		if a.api != "" || a.node != "" { // the user means this one
 			return nil, err
 		}
 		return nil, nil
 	}
-	return &localAgent{c, status}, nil
+	return &localAgent{c, status, cmp.Or(address.own.Peers, status.PeersPath)}, nil
+}
+
+func (a *app) agentAddressFor(path string) (agentAddress, error) {
+	if !a.namesAgent() {
+		for _, node := range a.ownNodes() {
+			if sameFile(path, node.Peers) && node.runs() {
+				return agentAddress{}.at(node)
+			}
+		}
+	}
+	return a.agentAddress()
 }
 
 func (l *localAgent) close() {
@@ -65,22 +89,52 @@ func (l *localAgent) close() {
 }
 
 // uses reports whether the agent follows the peers file at path.
-func (l *localAgent) uses(path string) bool {
-	if l == nil || l.status.PeersPath == "" {
+func (l *localAgent) uses(path string) bool { return l != nil && sameFile(path, l.peers) }
+
+// sameFile reports whether path names the peers file of a node, which is "" if it has none.
+func sameFile(path, used string) bool {
+	if path == "" || used == "" {
 		return false
 	}
+
 	mine, err := os.Stat(path)
-	theirs, err2 := os.Stat(l.status.PeersPath)
+	theirs, err2 := os.Stat(used)
 	if err == nil && err2 == nil {
 		return os.SameFile(mine, theirs)
 	}
 	abs, _ := filepath.Abs(path)
-	return abs == l.status.PeersPath
+	return abs == used
 }
 
-// hasNoFile reports whether the agent belongs to a cluster and has no peers file.
-func (l *localAgent) hasNoFile() bool {
-	return l != nil && l.status.PeersPath == "" && !l.status.PeersLoaded.IsZero()
+// meansCluster reports whether a command without --file edits the list of the agent's cluster, and
+// no file. path is the peers file that a node here would use, "" if there is none.
+func (a *app) meansCluster(agent *localAgent, path string) bool {
+	switch {
+	case agent == nil || agent.status.PeersLoaded.IsZero() || agent.uses(path): // zero: standalone
+		return false
+	case a.api != "" || a.node != "":
+		return true
+	}
+	return path == "" && (a.namesAgent() || agent.status.PeersPath == "")
+}
+
+// whoApplies says when an edit of a file takes effect that no agent has confirmed. Nodes without an
+// API are found only in the default directories, so it does not say that there are none.
+func (a *app) whoApplies(path string) string {
+	var names []string
+	for _, node := range a.runningNodes() {
+		if sameFile(path, node.Peers) {
+			names = append(names, node.Name)
+		}
+	}
+	if len(names) == 0 {
+		return "a node that uses this file applies the edit to the cluster, now or when it starts"
+	}
+
+	slices.Sort(names)
+	names = slices.Compact(names)
+	return fmt.Sprintf("%s on this machine %s this file and will apply the edit to the cluster",
+		phrase.List(names), either(len(names) == 1, "uses", "use"))
 }
 
 // check returns why the list of the cluster does not allow an edit.

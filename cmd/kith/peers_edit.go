@@ -47,10 +47,13 @@ uses the file, the whole cluster has the peer when the command returns: start it
 then. Otherwise the next node that uses the file applies the edit. A list with faults is
 refused, unless --force is given.
 
-Without --file it edits the file that a node would use. If there is none, it edits the
-list of the cluster that the agent here has joined with --join or, without such an agent,
-creates peers.json in the working directory (or $PEERS_PATH). Without --pid the peer gets
-the next number after the largest. A host name given as --ip is used as --hostname.
+With --api or --node and without --file, it edits the list of that node's cluster, and
+needs no file. Otherwise it edits the file that a node would use. If there is none, it
+edits the list of the cluster of $KITH_API, or of a node here that has joined with --join.
+Without such a node it creates peers.json in the working directory (or $PEERS_PATH).
+
+Without --pid the peer gets the next number after the largest. A host name given as --ip
+is used as --hostname.
 
 A new machine can also add itself, with kith agent --join.`,
 		Example: `  kith peers add alpha --ip 10.0.0.1 --port 6000
@@ -178,11 +181,14 @@ func (a *app) peersRemoveCommand() *cobra.Command {
 		Short:   "remove a peer from the list of the cluster",
 		Long: `Removes a peer from the peers file, which is replaced atomically, and from the list of
 the whole cluster, if an agent on this machine uses the file or has joined without one.
-The node of that peer hands over what it leads and takes part no more: stop it afterwards.
+With --api or --node and without --file, it edits the list of that node's cluster, and
+needs no file. The node of that peer hands over what it leads and takes part no more: stop
+it afterwards.
 
 A list with faults is refused, unless --force is given. The last peer cannot be removed,
 because an empty list is a fault.`,
 		Example: `  kith peers remove bravo
+  kith peers remove bravo --api 10.0.0.1:2033 --token-file token
   kith peers remove bravo --file test/peers.json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -217,12 +223,20 @@ func peerNames(list *peers.Peers) string {
 
 // editPeers changes the list of peers with edit, in the file and in the cluster of an agent that uses it, and prints the changes.
 func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit func(*peers.Peers) error) error {
-	agent, err := a.localAgent(ctx)
+	found := ef.file
+	if found == "" {
+		var err error
+		if found, err = peers.Find(); err != nil && !errors.Is(err, fs.ErrNotExist) && a.api == "" && a.node == "" {
+			return withHint(err)
+		}
+	}
+
+	agent, err := a.localAgent(ctx, found)
 	if err != nil {
 		return err
 	}
 	defer agent.close()
-	if _, err := peers.Find(); ef.file == "" && errors.Is(err, fs.ErrNotExist) && agent.hasNoFile() {
+	if ef.file == "" && a.meansCluster(agent, found) {
 		return a.editCluster(ctx, agent, edit)
 	}
 	path, err := editPath(ef.file, create)
@@ -254,7 +268,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 		case done.Cluster != nil:
 			a.note("%s", done.Cluster)
 		default:
-			a.note("no agent on this machine uses this file; the edit applies to the cluster when one starts")
+			a.note("%s", a.whoApplies(path))
 		}
 	})
 	if err == nil && later != nil {

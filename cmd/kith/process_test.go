@@ -42,7 +42,7 @@ func launchWith(t *testing.T, dir string, prepare func(*exec.Cmd), args ...strin
 	}
 	p := &program{cmd: exec.Command(self, args...), ended: make(chan struct{})}
 	p.cmd.Dir = dir
-	p.cmd.Env = []string{beKith + "=1", "HOME=" + dir, "TMPDIR=" + dir, "PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + t.TempDir()}
+	p.cmd.Env = []string{beKith + "=1", "HOME=" + dir, "TMPDIR=" + dir, "STATE_DIRECTORY=" + filepath.Join(dir, ".state"), "PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + t.TempDir()}
 	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.err
 	supervise.OwnGroup(p.cmd) // also if the test is killed
 	prepare(p.cmd)

@@ -17,13 +17,13 @@ import (
 // cobra quote what they were given. This file keeps such input off standard error.
 
 // locationVariables are the environment variables that hold a path or an address.
-var locationVariables = []string{"KITH_API", "KITH_KEY_FILE", "KITH_TOKEN_FILE", "PEERS_PATH", "PEERS_SYNC_URL"}
+var locationVariables = []string{"KITH_API", "KITH_CA_FILE", "KITH_KEY_FILE", "KITH_TOKEN_FILE", "PEERS_PATH", "PEERS_SYNC_URL"}
 
 // dataFlags hold the user's data, in which random text is normal.
 var dataFlags = []string{"data", "description", "exec", "header", "prefix", "start", "stop"}
 
 // nameFlags hold public names, which are often the IDs of machines. Messages must show them.
-var nameFlags = []string{"bootstrap-voters", "cluster", "founders", "hostname", "leader-of", "name", "peer"}
+var nameFlags = []string{"bootstrap-voters", "cluster", "founders", "hostname", "leader-of", "name", "node", "peer"}
 
 // urlFlags hold a URL with credentials, which may have been made by "kith keygen".
 var urlFlags = []string{"redis", "url"}

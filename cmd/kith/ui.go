@@ -56,11 +56,12 @@ ssh -L 2033:127.0.0.1:2033 HOST`,
 func pageAddress(agent agentAddress) (string, error) {
 	base, _, _ := strings.Cut(agent.api, ",")
 	if strings.HasPrefix(base, "unix:") {
-		return "", errors.New("the agent serves browsers only over TCP: start it with --http 127.0.0.1:2033")
+		return "", errors.New("the agent serves browsers only over TCP: omit --api, or start it with --http 127.0.0.1:2033 (httpapi.Config.Addr)")
 	}
 	if !strings.Contains(base, "://") {
-		base = "http://" + base
+		base = either(agent.caFile != "", "https://", "http://") + base
 	}
+	base = strings.NewReplacer("//0.0.0.0:", "//localhost:", "//[::]:", "//localhost:").Replace(base) // it listens on all addresses
 	if !isThisMachine(base) {
 		return "", fmt.Errorf("%s is not a loopback address, and the status page is only for browsers on the machine of the agent: see kith ui --help", base)
 	}

@@ -36,6 +36,9 @@ type Session struct {
 	Left func() time.Duration
 	// Grace is the time from the deadline until the cluster ends the session.
 	Grace time.Duration
+
+	// TokenFile is where a newer Token may be, and CAFile has the certificates to trust. Each may be "".
+	TokenFile, CAFile string
 }
 
 // Supervisor runs jobs while a lock or a position in a group is held, and ends them before anyone
@@ -359,14 +362,16 @@ func (s *Supervisor) report() {
 	}
 
 	s.Holder.report(report{
-		Groups: s.alive(),
-		Left:   s.Session.Left(),
-		Grace:  s.Session.Grace,
-		Stop:   s.Stop,
-		Env:    s.Env(s.Position),
-		API:    s.Session.API,
-		Token:  s.Session.Token,
-		Client: s.Session.ID,
+		Groups:    s.alive(),
+		Left:      s.Session.Left(),
+		Grace:     s.Session.Grace,
+		Stop:      s.Stop,
+		Env:       s.Env(s.Position),
+		API:       s.Session.API,
+		Token:     s.Session.Token,
+		TokenFile: s.Session.TokenFile,
+		CAFile:    s.Session.CAFile,
+		Client:    s.Session.ID,
 	})
 }
 

@@ -16,7 +16,7 @@ type Watchdog struct {
 	// Note prints a warning.
 	Note func(format string, args ...any)
 	// CloseSession closes the session of a holder that was killed, after its jobs have ended. Only
-	// ID, API and Token are set.
+	// ID, API, Token and the files are set.
 	CloseSession func(Session)
 	// LostCode is the exit code that means a lost session. The watchdog returns it for a holder that
 	// was killed, and then resets the terminal, as it does when the holder ends with that code.
@@ -46,6 +46,9 @@ type report struct {
 	Stop   string        `json:"stop"`   // the stop script, "" for none
 	Env    []string      `json:"env"`    // for the stop script
 
+	// TokenFile and CAFile are those of the Session.
+	TokenFile string `json:"token_file"`
+	CAFile    string `json:"ca_file"`
 	// API, Token and Client are the address and the token of the agent, and the ID of the session.
 	// Client is "" without a session, and while nothing runs under it.
 	API    string `json:"api"`

@@ -211,7 +211,7 @@ func (w *watcher) ended() (int, error) {
 		runStopScript(r.Stop, r.Env, os.Stdout, os.Stderr)
 	}
 	if ended {
-		w.CloseSession(Session{ID: r.Client, API: r.API, Token: r.Token})
+		w.CloseSession(Session{ID: r.Client, API: r.API, Token: r.Token, TokenFile: r.TokenFile, CAFile: r.CAFile})
 	}
 	return w.LostCode, errHolderKilled
 }

@@ -77,6 +77,7 @@ func (s *shell) command(ctx context.Context, program string, args ...string) *ex
 	cmd.Dir = s.dir
 	cmd.Env = []string{
 		"HOME=" + s.dir,
+		"STATE_DIRECTORY=" + filepath.Join(s.dir, ".state"),
 		"PATH=" + binDir + ":" + os.Getenv("PATH"),
 		"KITH_API=" + s.api("alpha"),
 	}

@@ -121,7 +121,7 @@ func main() {
 	}
 	slices.Sort(needed)
 	program := build(t, "package main\n\n"+strings.Join(needed, "")+body)
-	out := run(t, t.TempDir(), []string{"PEERS_PATH="}, program)
+	out := run(t, t.TempDir(), []string{"PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}, program)
 	if strings.Contains(out, "returned") {
 		t.Errorf("fragments failed:\n%s", out)
 	}
@@ -176,7 +176,7 @@ func TestCommands(t *testing.T) {
 	bin := t.TempDir()
 	run(t, root, nil, "go", "build", "-o", filepath.Join(bin, "kith"), "./cmd/kith")
 	port := freePort(t)
-	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "KITH_API=http://127.0.0.1:" + port, "PEERS_PATH="}
+	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
 	agent := start(t, t.TempDir(), env, filepath.Join(bin, "kith"), "agent", "--standalone", "--http", "127.0.0.1:"+port)
 	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
 	dirs := make(map[string]string)

@@ -24,7 +24,7 @@ func TestPythonFunction(t *testing.T) {
 	if err := os.WriteFile(script, []byte(blocks(t, "python")[0].text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH="}
+	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
 	agent := start(t, dir, env, kith, "agent", "--standalone", "--http", "127.0.0.1:"+port)
 	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
 	start(t, dir, env, "python3", script)
@@ -52,7 +52,7 @@ func TestPythonSocketClient(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	port, kith := freePort(t), filepath.Join(dir, "kith")
 	run(t, root, nil, "go", "build", "-o", kith, "./cmd/kith")
-	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH="}
+	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
 	agent := start(t, dir, env, kith, "agent", "--standalone", "--name", "alpha", "--http", "127.0.0.1:"+port, "--socket-dir", dir+"/run")
 	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
 	start(t, dir, env, kith, "serve", "CPUInfo", "echo", `[{"processor": 0, "mhz": 2600}]`)

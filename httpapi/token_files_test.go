@@ -1,4 +1,4 @@
-package main
+package httpapi
 
 import (
 	"log/slog"
@@ -10,28 +10,26 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/filewatch"
-	"github.com/kith-go/kith/internal/storage/safefile"
-	"github.com/kith-go/kith/internal/testutil/bubble"
+	virtual "github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestTokenFilesInPlace writes the token file in place, and checks which token is valid afterwards.
 func TestTokenFilesInPlace(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		o := agentOptions{httpTokenFile: filepath.Join(dir, "token"), httpReadToken: filepath.Join(dir, "read")}
+		o := Config{TokenFile: filepath.Join(dir, "token"), ReadTokenFile: filepath.Join(dir, "read")}
 		save := func(path, text string) {
 			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		save(o.httpTokenFile, "first-token")
-		save(o.httpReadToken, "read-token\n")
+		save(o.TokenFile, "first-token")
+		save(o.ReadTokenFile, "read-token\n")
 
-		opts := httpapi.Options{Token: "first-token", ReadToken: "read-token", Logger: slog.New(slog.DiscardHandler)}
-		api := httpapi.New(newFakeNode(), opts)
+		opts := Options{Token: "first-token", ReadToken: "read-token", Logger: slog.New(slog.DiscardHandler)}
+		api := New(newFake(t), opts)
 		var files tokenFiles
 		defer files.follow(t.Context(), api, opts, o)()
 
@@ -44,7 +42,7 @@ func TestTokenFilesInPlace(t *testing.T) {
 			{"read-token\n", "second-token", "", "equal"},
 			{"# new\r\nshort\r\n", "short", "second-token", ""},
 		} {
-			save(o.httpTokenFile, step.text)
+			save(o.TokenFile, step.text)
 			time.Sleep(10 * time.Second)
 
 			if status("GET", step.valid) != http.StatusOK || status("GET", step.invalid) != http.StatusUnauthorized {
@@ -74,7 +72,7 @@ func TestRefusedTokenStaysRefused(t *testing.T) {
 		{"the full token in the file of the read token", false, "other-token", "read-token", "full-token"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			api := httpapi.New(newFakeNode(), httpapi.Options{Token: "full-token", ReadToken: "read-token"})
+			api := New(newFake(t), Options{Token: "full-token", ReadToken: "read-token"})
 			var files tokenFiles
 			files.full, files.read = newFollowedToken("full-token"), newFollowedToken("read-token")
 			source, target := &files.full, &files.read
@@ -106,36 +104,16 @@ func statusWithToken(api http.Handler, method, token string) int {
 	return w.Code
 }
 
-// TestAgentFollowsTokenFile replaces the token of a real agent.
-func TestAgentFollowsTokenFile(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, "token")
-	replace := func(token string) {
-		if err := safefile.Replace(path, []byte(token+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	replace("first-token")
-	writePeers(t, dir, "alpha")
-	url := launch(t, dir, "agent", "--json", "--http", "127.0.0.1:0", "--http-token-file", path).ready(t).HTTP
-
-	replace("second-token")
-	wait.Until(t, "the new token is valid", func() bool { return get(t, url+"/status", "second-token") == http.StatusOK })
-	if code := get(t, url+"/status", "first-token"); code != http.StatusUnauthorized {
-		t.Errorf("with the former token: %d", code)
-	}
-}
-
 // The file can be missing for a moment between the start of the agent and that of its API.
 func TestTokenFileMissingAtFirst(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		o := agentOptions{httpTokenFile: filepath.Join(t.TempDir(), "token")}
-		opts := httpapi.Options{Token: "first-token", Logger: slog.New(slog.DiscardHandler)}
-		api := httpapi.New(newFakeNode(), opts)
+	virtual.Test(t, func(t *testing.T) {
+		o := Config{TokenFile: filepath.Join(t.TempDir(), "token")}
+		opts := Options{Token: "first-token", Logger: slog.New(slog.DiscardHandler)}
+		api := New(newFake(t), opts)
 		var files tokenFiles
 		defer files.follow(t.Context(), api, opts, o)()
 
-		if err := os.WriteFile(o.httpTokenFile, []byte("second-token\n"), 0o600); err != nil {
+		if err := os.WriteFile(o.TokenFile, []byte("second-token\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		wait.Until(t, "the new token is valid", func() bool {

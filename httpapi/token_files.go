@@ -1,18 +1,21 @@
-package main
+package httpapi
 
 import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/filewatch"
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
@@ -24,7 +27,51 @@ const (
 	maxTokenFileSize = 64 << 10
 )
 
-// tokenFiles keeps the tokens of an agent's API up to date. The zero value follows no file.
+// readTokens returns the tokens of c, from its files or its options. Errors are of type *ConfigError.
+func (c Config) readTokens() (token, readToken string, err error) {
+	token, readToken = c.Options.Token, c.Options.ReadToken
+	if c.TokenFile != "" {
+		if token, err = secret.LoadTokenFile(c.TokenFile); err != nil {
+			return "", "", &ConfigError{"TokenFile", err}
+		}
+	}
+	if c.ReadTokenFile != "" {
+		if readToken, err = secret.LoadTokenFile(c.ReadTokenFile); err != nil {
+			return "", "", &ConfigError{"ReadTokenFile", err}
+		}
+	}
+
+	if token != "" && token == readToken {
+		err := errors.New("all rights and reading alone have the same token, so readers could write: give each its own, or omit the read token")
+		return "", "", &ConfigError{"ReadTokenFile", err}
+	}
+	return token, readToken, nil
+}
+
+// warnAboutTokenFile logs what is doubtful about the file that a token came from, if there is one.
+func warnAboutTokenFile(log *slog.Logger, path, token string) {
+	if path == "" {
+		return
+	}
+
+	if mode, ok := modeOf(path); ok && mode&0o077 != 0 {
+		log.Warn("other users can read the token file; use chmod 600", "file", path, "mode", mode.String())
+	}
+	if quote := token[0]; (quote == '"' || quote == '\'') && token[len(token)-1] == quote {
+		log.Warn("the quotes in the token file are part of the token", "file", path)
+	}
+}
+
+// modeOf returns the permissions of a file, if they say who may read it.
+func modeOf(path string) (mode fs.FileMode, ok bool) {
+	info, err := os.Stat(path)
+	if err != nil || runtime.GOOS == "windows" {
+		return 0, false
+	}
+	return info.Mode().Perm(), true
+}
+
+// tokenFiles keeps the tokens of a server up to date. The zero value follows no file.
 type tokenFiles struct {
 	mu         sync.Mutex // guards the fields below
 	full, read followedToken
@@ -40,9 +87,9 @@ type followedToken struct {
 
 func newFollowedToken(token string) followedToken { return followedToken{valid: token, wanted: token} }
 
-// follow passes new tokens in the files of o to api, which was made with opts. stop ends that, and
+// follow passes new tokens in the files of cfg to api, which was made with opts. stop ends that, and
 // waits for it.
-func (f *tokenFiles) follow(ctx context.Context, api *httpapi.Handler, opts httpapi.Options, o agentOptions) (stop func()) {
+func (f *tokenFiles) follow(ctx context.Context, api *Handler, opts Options, cfg Config) (stop func()) {
 	f.mu.Lock()
 	f.full, f.read = newFollowedToken(opts.Token), newFollowedToken(opts.ReadToken)
 	f.mu.Unlock()
@@ -50,18 +97,21 @@ func (f *tokenFiles) follow(ctx context.Context, api *httpapi.Handler, opts http
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	watch := func(path, token string, state *followedToken) {
-		if info, err := os.Stat(path); path == "" || err == nil && !info.Mode().IsRegular() {
+		if path == "" || isPipe(path) {
 			return // there is none, or a pipe that was read once
 		}
 		running.Go(func() {
 			for content := range filewatch.Follow(ctx, watchedTokenFile(path, token)) {
 				changed, err := f.update(api, state, content)
 				logTokenChange(opts.Logger, path, changed, err)
+				if changed && err == nil {
+					warnAboutTokenFile(opts.Logger, path, strings.TrimSuffix(string(content.Data), "\n"))
+				}
 			}
 		})
 	}
-	watch(o.httpTokenFile, opts.Token, &f.full)
-	watch(o.httpReadToken, opts.ReadToken, &f.read)
+	watch(cfg.TokenFile, opts.Token, &f.full)
+	watch(cfg.ReadTokenFile, opts.ReadToken, &f.read)
 
 	return func() {
 		cancel()
@@ -76,7 +126,7 @@ func watchedTokenFile(path, token string) filewatch.File {
 		if err := filewatch.CheckRegular(path); err != nil {
 			return filewatch.Content{Path: path, Err: err}
 		}
-		token, err := readToken(path)
+		token, err := secret.LoadTokenFile(path)
 		if err != nil {
 			return filewatch.Content{Path: path, Err: err}
 		}
@@ -98,7 +148,7 @@ func watchedTokenFile(path, token string) filewatch.File {
 
 // update takes new content of one file. It returns whether that has another token, and why the API
 // does not use it.
-func (f *tokenFiles) update(api *httpapi.Handler, state *followedToken, content filewatch.Content) (changed bool, err error) {
+func (f *tokenFiles) update(api *Handler, state *followedToken, content filewatch.Content) (changed bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 

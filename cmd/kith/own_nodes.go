@@ -1,0 +1,219 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/storage/apidir"
+)
+
+// This file finds the nodes of this user on this machine: agents, and programs that call
+// httpapi.Start.
+
+// defaults are where commands look if the environment names nothing.
+type defaults struct {
+	stateDir string // has the state directories of root's nodes
+	tempDir  string
+	addr     string // of an agent of any user
+}
+
+func systemDefaults() defaults {
+	return defaults{stateDir: "/var/lib/kith", tempDir: os.TempDir(), addr: httpapi.DefaultAddr}
+}
+
+// ownNode is a node of this user that runs, or has run, on this machine.
+type ownNode apidir.Entry
+
+// runs reports whether the node accepts connections.
+func (o ownNode) runs() bool { return answers("unix", o.Socket) }
+
+// String returns its name and its address.
+func (o ownNode) String() string {
+	return fmt.Sprintf("%s (%s)", cmp.Or(o.Name, "unnamed"), cmp.Or(o.URL, "unix:"+o.Socket))
+}
+
+func answers(network, address string) bool {
+	conn, err := net.Dial(network, address)
+	if err != nil {
+		return false
+	}
+	conn.Close()
+	return true
+}
+
+// stateParents returns the directories that may have the state directories of this user's nodes.
+func (a *app) stateParents() []string {
+	parents := append(filepath.SplitList(a.getenv("STATE_DIRECTORY")), a.defaults.stateDir)
+	if state := a.getenv("XDG_STATE_HOME"); state != "" && os.Geteuid() != 0 {
+		parents = append(parents, filepath.Join(state, "kith"))
+	} else if home := a.getenv("HOME"); home != "" && os.Geteuid() != 0 {
+		parents = append(parents, filepath.Join(home, ".local", "state", "kith"))
+	}
+
+	if temp := apidir.TempParent(a.defaults.tempDir); a.defaults.tempDir != "" && apidir.CheckPrivate(temp) == nil {
+		parents = append(parents, temp)
+	}
+	return slices.DeleteFunc(parents, func(parent string) bool { return parent == "" })
+}
+
+// ownNodes returns the nodes that have an API, sorted by name. The first directory that has a node
+// of its own ends the search.
+func (a *app) ownNodes() (all []ownNode) {
+	for _, parent := range a.stateParents() {
+		for _, e := range apidir.Scan(parent) {
+			all = append(all, ownNode(e))
+		}
+		if len(filter(all, isPrimary)) > 0 {
+			break
+		}
+	}
+
+	slices.SortStableFunc(all, func(x, y ownNode) int { return cmp.Compare(x.Name, y.Name) })
+	return slices.CompactFunc(all, func(x, y ownNode) bool { return x.Socket == y.Socket })
+}
+
+func isPrimary(o ownNode) bool { return !o.Secondary }
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })
+}
+
+// chooseNode returns the node that a command asks if the user names none. Nodes in the default
+// directories come first, then an agent of any user at the default address, then secondary nodes.
+// ok is false if the command should use the default address.
+func chooseNode(all []ownNode, defaultAddr string) (chosen ownNode, ok bool, err error) {
+	primary := filter(all, isPrimary)
+	if running := filter(primary, ownNode.runs); len(running) > 0 {
+		return chooseAmong(running, defaultAddr)
+	}
+
+	// While a node with a token is down, any user can answer at the default address.
+	socketOnly := slices.ContainsFunc(primary, func(o ownNode) bool { return o.SocketOnly })
+	running := filter(all, func(o ownNode) bool { return o.Secondary && o.runs() })
+	hasDefault := slices.ContainsFunc(running, func(o ownNode) bool { return o.SocketOnly && o.listensAt(defaultAddr) })
+	if !socketOnly && !hasDefault && (len(all) == 0 || answers("tcp", defaultAddr)) {
+		return chosen, false, nil
+	}
+	if len(running) > 0 {
+		return chooseAmong(running, defaultAddr)
+	}
+
+	chosen, ok, err = chooseAmong(primary, defaultAddr) // one may start soon
+	if err != nil && !socketOnly {
+		return chosen, false, nil
+	}
+	return chosen, ok, err
+}
+
+// listensAt reports whether address, a URL or host:port, is that of the node.
+func (o ownNode) listensAt(address string) bool {
+	address = strings.TrimRight(strings.TrimSpace(address), "/")
+	return o.URL != "" && (o.URL == address || o.URL == "http://"+address)
+}
+
+// errSeveralNodes means that the user must say which node a command asks.
+var errSeveralNodes = errors.New("this user has several nodes on this machine")
+
+// chooseAmong returns the node at the default address, else the first one if all are of one cluster.
+func chooseAmong(nodes []ownNode, defaultAddr string) (chosen ownNode, ok bool, err error) {
+	if len(nodes) == 0 {
+		return chosen, false, nil
+	}
+	if i := slices.IndexFunc(nodes, func(o ownNode) bool { return o.listensAt(defaultAddr) }); i >= 0 {
+		return nodes[i], true, nil
+	}
+
+	foreign := func(o ownNode) bool { return !apidir.Entry(o).SameCluster(apidir.Entry(nodes[0])) }
+	if slices.ContainsFunc(nodes[1:], foreign) {
+		return chosen, false, usageError(fmt.Errorf("%w: choose one with --node, $KITH_NODE or --api: %s", errSeveralNodes, listNodes(nodes)))
+	}
+	return nodes[0], true, nil
+}
+
+// nodeNamed returns the node with a name, or with CLUSTER/NAME. One that runs is preferred.
+func (a *app) nodeNamed(all []ownNode, name string) (ownNode, error) {
+	found := filter(all, func(o ownNode) bool { return name == o.Name || name == o.Cluster+"/"+o.Name })
+	if running := filter(found, ownNode.runs); len(running) > 0 {
+		found = running
+	}
+
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return ownNode{}, &exitError{exitUnreachable, a.unknownNode(all, name)}
+	}
+	return ownNode{}, usageError(fmt.Errorf("several nodes on this machine are named %s: choose one with --node CLUSTER/NAME or --api: %s", name, listNodes(found)))
+}
+
+func (a *app) unknownNode(all []ownNode, name string) error {
+	if hint := a.withoutAPI(name); hint != "" {
+		return errors.New(hint)
+	}
+
+	hint := cmp.Or(a.unreadable(), "for a node on another machine, use --api")
+	if len(all) > 0 {
+		hint = "it has " + listNodes(all) + "; " + hint
+	}
+	return fmt.Errorf("this user has no node named %s on this machine: %s", name, hint)
+}
+
+func listNodes(nodes []ownNode) string {
+	texts := make([]string, len(nodes))
+	for i, o := range nodes {
+		texts[i] = o.String()
+	}
+	return strings.Join(texts, ", ")
+}
+
+// runningNodes returns the nodes that run in the default directories, with or without an API.
+func (a *app) runningNodes() (all []apidir.Running) {
+	for _, parent := range a.stateParents() {
+		all = append(all, apidir.ScanRunning(parent)...)
+	}
+	return all
+}
+
+// withoutAPI says what to add to the programs whose nodes run without an API, "" if there are none.
+// With a name, it considers only that node.
+func (a *app) withoutAPI(name string) string {
+	own := a.ownNodes()
+
+	var found []string
+	for _, r := range a.runningNodes() {
+		served := slices.ContainsFunc(own, func(o ownNode) bool { return o.Home == r.Dir && o.runs() })
+		if !served && (name == "" || name == r.Name) {
+			found = append(found, fmt.Sprintf("%s (process %d)", r.Name, r.Process))
+		}
+	}
+	if len(found) == 0 {
+		return ""
+	}
+
+	slices.Sort(found)
+	found = slices.Compact(found)
+	return fmt.Sprintf("%s %s on this machine without an API: add this to the program, after kith.Start: %s",
+		phrase.List(found), either(len(found) == 1, "runs", "run"), startCall)
+}
+
+// startCall is the line that gives a program an API.
+const startCall = "httpapi.Start(ctx, node, httpapi.Config{})"
+
+// unreadable says which default directory this user may not read, "" if there is none.
+func (a *app) unreadable() string {
+	for _, parent := range a.stateParents() {
+		if _, err := os.ReadDir(parent); errors.Is(err, fs.ErrPermission) {
+			return fmt.Sprintf("this user has no permission to read %s, which may have the socket of a node: run kith as the user of that node, or as root", parent)
+		}
+	}
+	return ""
+}

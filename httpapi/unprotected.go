@@ -1,0 +1,71 @@
+package httpapi
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/kith-go/kith"
+)
+
+const unprotectedWarning = "the node has a cluster key, and its HTTP API requires no token: every user of this machine can read and change everything; " +
+	"serve it with httpapi.Start, or set Options.Token"
+
+// unprotected is the warning of a node about a handler that undoes the protection of its key. The
+// methods of a nil one do nothing.
+type unprotected struct {
+	node *kith.Node
+
+	mu      sync.Mutex // guards the fields below
+	served  bool       // the handler was passed to Serve, so it is not in a server of the program
+	servers int        // calls of Serve in progress that have more than sockets of ListenSocket
+	remove  func()     // takes the warning from the node; nil while it has none
+}
+
+// warnIfUnprotected logs the warning and adds it to the node, if it applies. Otherwise it returns nil.
+func warnIfUnprotected(node Node, opts Options) *unprotected {
+	n, ok := node.(*kith.Node)
+	if !ok || opts.Token != "" || opts.ReadToken != "" || !n.Status().Encrypted {
+		return nil
+	}
+
+	cmp.Or(opts.Logger, n.Logger()).Warn(unprotectedWarning)
+	u := &unprotected{node: n}
+	u.count(false, 0)
+	return u
+}
+
+// serve notes that the handler is served on these listeners, until end is called.
+func (u *unprotected) serve(listeners []net.Listener) (end func()) {
+	if u == nil {
+		return func() {}
+	}
+
+	exposed := 0
+	if slices.ContainsFunc(listeners, func(ln net.Listener) bool { return !isSocket(ln) }) {
+		exposed = 1
+	}
+	u.count(true, exposed)
+	return func() { u.count(true, -exposed) }
+}
+
+// count changes the number of servers, and adds or removes the warning.
+func (u *unprotected) count(served bool, servers int) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+
+	u.served, u.servers = served, u.servers+servers
+	switch applies := !u.served || u.servers > 0; {
+	case applies && u.remove == nil:
+		u.remove = u.node.AddWarnings(func() []string { return []string{unprotectedWarning} })
+	case !applies && u.remove != nil:
+		u.remove()
+		u.remove = nil
+	}
+}
+
+func isSocket(ln net.Listener) bool {
+	_, ok := ln.(*socket)
+	return ok
+}
