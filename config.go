@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"
@@ -34,18 +35,41 @@ type Config struct {
 	Peers *peers.Peers
 
 	// Join is the address of the control port of any member, HOST:PORT, or several with commas, for
-	// a new machine that has no peers file. The member adds this node to the list of the whole
-	// cluster, under Name (by default the host's name) and with the address from which it connects,
-	// and the node takes part like every other one. Later starts need no answer from there, nor
-	// Join: the node remembers the list. A node that was removed from the cluster is added again
-	// when it starts.
+	// a new machine that has no peers file. All addresses of a host name are tried, and one answer
+	// is enough. The member adds this node to the list of the whole cluster, under Name and with the
+	// address from which it connects, and the node takes part like every other one. Without Name it
+	// gets the host's name, and keeps that as long as it has its state directory. Later starts need
+	// no answer from there, nor Join: the node remembers the list. A node that was removed from the
+	// cluster is added again when it starts. A list grows to [MaxPeers] nodes in this way.
 	//
 	// A node that has a list, and no state, also looks for its cluster at these addresses: a
 	// cluster that it finds there wins over the list. If none answers, the list applies.
 	Join string
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
 	// the ports of the member that it asks or, on the same machine, the next free ones of the list.
+	// For an observer, 0 means ports that the system chooses.
 	JoinPort uint16
+	// Advertise is the IP address or host name at which other nodes reach this one, for NAT, load
+	// balancers and pods. The node listens on all addresses in any case. HOST:PORT also names the
+	// control port, in place of JoinPort; forwarded ports must keep their numbers.
+	//
+	// If it is empty, a node that joins has the address that the member sees, and an observer the
+	// one from which it has connected. A node that has its entry from a peers list needs no
+	// Advertise. There it identifies the entry, or says what the entry's host name stands for, and
+	// Start fails if it contradicts the entry.
+	//
+	// [Status].Problems reports an address that members cannot reach.
+	Advertise string
+	// Observer makes this node an observer: it has the whole API and a copy of the state in memory,
+	// but is in no peers list and never votes. It needs no disk and no stable name, only the key and
+	// a contact: Join, or the voters' list in Peers or a peers file. Edits of that list do not apply
+	// to the cluster. Without Name it is named after the host, with a random suffix. PID only orders
+	// it in groups.
+	//
+	// Start waits until the cluster exists, as long as its context allows. It fails if a member's
+	// release is too old for observers, which need feature level 2. Dir, BootstrapVoters, WritePeers
+	// and Standalone must not be set, and Name must not be in the list.
+	Observer bool
 	// WritePeers makes the node write the list that the cluster has agreed on to its peers file
 	// whenever that changes. Unknown keys stay, and edits of the file still apply to the whole
 	// cluster. A node that joins creates the file if PeersPath is set. It has no effect with Peers,
@@ -198,6 +222,10 @@ const (
 	MaxSessionTTL = 24 * time.Hour
 	// DefaultReplaceAfter is used if Config.ReplaceAfter is 0.
 	DefaultReplaceAfter = 10 * time.Minute
+
+	// MaxPeers is the number of voters and learners up to which a cluster grows by Config.Join.
+	// Observers do not count.
+	MaxPeers = peerlist.MaxPeers
 	// DefaultDrainTimeout, two seconds, is used if Config.DrainTimeout is 0.
 	DefaultDrainTimeout = drain.DefaultTimeout
 

@@ -13,8 +13,10 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
 )
 
 // validate returns all faults of c.
@@ -33,6 +35,7 @@ func (c Config) validate() error {
 		"Dir":       c.Dir,
 		"PeersPath": c.PeersPath,
 		"Join":      c.Join,
+		"Advertise": c.Advertise,
 		"Tags":      fmt.Sprint(c.Tags),
 	} {
 		if redact.HasKey(value) {
@@ -53,6 +56,14 @@ func (c Config) validate() error {
 	if c.Join != "" && c.Standalone {
 		check("Standalone", errors.New("must not be set if Join is"))
 	}
+	check("Advertise", c.checkAdvertise())
+	if c.JoinPort > 65535-endpoint.ControlOffset {
+		check("JoinPort", fmt.Errorf("%d leaves no room for the control port, which is 1000 above it", c.JoinPort))
+	}
+	if c.Observer {
+		c.checkObserver(check)
+	}
+
 	check("Founders", c.checkFounders())
 	if c.NoBootstrap && (c.Standalone || len(c.BootstrapVoters) > 0) {
 		check("NoBootstrap", errors.New("must not be set if Standalone or BootstrapVoters is"))
@@ -83,6 +94,45 @@ func (c Config) validate() error {
 	return nil
 }
 
+func (c Config) checkAdvertise() error {
+	if c.Advertise == "" {
+		return nil
+	}
+	if c.Standalone {
+		return errors.New("must be empty if Standalone is set")
+	}
+
+	_, port, err := endpoint.ParseAdvertise(c.Advertise)
+	switch {
+	case err != nil || port == 0:
+		return err
+	case c.Join == "" && !c.Observer:
+		return errors.New("must have no port without Join or Observer: the peers list has the ports")
+	case c.JoinPort != 0 && c.JoinPort != port:
+		return fmt.Errorf("has the control port %d, and JoinPort (--port) makes that %d: forwarded ports must keep their numbers",
+			port+endpoint.ControlOffset, int(c.JoinPort)+endpoint.ControlOffset)
+	}
+	return nil
+}
+
+// checkObserver passes the fields that contradict Observer to check.
+func (c Config) checkObserver(check func(field string, err error)) {
+	forbid := func(set bool, field, flag, reason string) {
+		if set {
+			check(field, fmt.Errorf("must not be set if Observer is (%s with --observer): %s", flag, reason))
+		}
+	}
+	forbid(c.Dir != "", "Dir", "--dir", "an observer keeps nothing on disk")
+	forbid(len(c.BootstrapVoters)+len(c.Founders) > 0, "BootstrapVoters", "--bootstrap-voters", "an observer never forms a cluster")
+	forbid(c.WritePeers, "WritePeers", "--write-peers", "an observer writes no files")
+	forbid(c.Standalone, "Standalone", "--standalone", "an observer needs a cluster of voters")
+
+	if c.Name != "" {
+		entry := &peers.Peer{PID: 1, Name: c.Name, IPAddr: "127.0.0.1", Port: 1}
+		check("Name", (&peers.Peers{Peers: []*peers.Peer{entry}}).Validate())
+	}
+}
+
 // withDefaults returns a copy of c that shares nothing with the caller's.
 func (c Config) withDefaults() Config {
 	c.Peers, c.Tags = c.Peers.Clone(), maps.Clone(c.Tags)
@@ -94,6 +144,11 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Network == nil {
 		c.Network = link.System{}
+	}
+
+	if c.Advertise != "" {
+		host, port, _ := endpoint.ParseAdvertise(c.Advertise) // validate has checked it
+		c.Advertise, c.JoinPort = host, cmp.Or(c.JoinPort, port)
 	}
 
 	c.resolveDeprecated()
@@ -114,6 +169,10 @@ func (c Config) clusterSign() string {
 	switch {
 	case c.Join != "":
 		return "Config.Join (--join) is set"
+	case c.Observer:
+		return "Config.Observer (--observer) is set"
+	case c.Advertise != "":
+		return "Config.Advertise (--advertise) is set"
 	case c.PeersPath != "":
 		return "Config.PeersPath (--peers) is set"
 	case c.Name != "":

@@ -27,17 +27,17 @@ func (n *Node) openList(ctx context.Context, self *endpoint.Config) (list *peers
 		Log:         n.log,
 		Members:     func(current *peers.Peers) *peers.Peers { return n.memberPeers(self, current) },
 	})
+	if n.cfg.Observer {
+		return n.observe(ctx, self, list, err)
+	}
 	if !errors.Is(err, ErrNoPeers) {
 		return list, err
 	}
 
-	files := peers.SearchPaths()
-	if n.cfg.PeersPath != "" {
-		files = []string{n.cfg.PeersPath}
-	}
+	files := n.peersFiles()
 	switch {
 	case n.cfg.Join != "":
-		list, err = self.Join(ctx, n.cfg.Join, n.cfg.JoinPort, files)
+		list, err = self.Join(ctx, n.cfg.joinAddrs(), n.cfg.JoinPort, files)
 	case n.cfg.PeersPath == "":
 		list = self.Resume(files)
 	}
@@ -52,11 +52,22 @@ func (n *Node) openList(ctx context.Context, self *endpoint.Config) (list *peers
 	return list, nil
 }
 
+// peersFiles returns the paths where the peers file is searched for.
+func (n *Node) peersFiles() []string {
+	if n.cfg.PeersPath != "" {
+		return []string{n.cfg.PeersPath}
+	}
+	return peers.SearchPaths()
+}
+
 // startList returns the list in which this node finds its entry: its own, unless only the list that
 // the cluster had last has it. The cluster may need its vote to agree on its removal, or the own
 // list may be that of another cluster.
 func (n *Node) startList(own *peers.Peers, self *endpoint.Config) *peers.Peers {
-	if n.source.Standalone || self.IsListed(own) {
+	if n.source.Standalone {
+		return own
+	}
+	if self.Recognise(own, n.source.Path); self.IsListed(own) {
 		return own
 	}
 
@@ -154,7 +165,8 @@ func (n *Node) apply(list *peers.Peers) error {
 // SetPeers does not block: the edit applies on this node at once, and elsewhere when a majority
 // of the voters has agreed. An edit of an entry that was changed elsewhere meanwhile does not
 // apply, nor does a list that has too few of the present members to be this cluster's (see
-// [peers.Peers.CheckOverlap]); [Status].PeersConflicts reports both.
+// [peers.Peers.CheckOverlap]); [Status].PeersConflicts reports both. On an observer, whose own list
+// only provides contacts, SetPeers changes nothing.
 //
 // Errors, after which the list is unchanged: [ErrPeersFromFile] if the node follows a file
 // or a server, [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the
@@ -168,6 +180,9 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if n.cfg.Observer {
+		return nil
 	}
 	return n.edits.Edit(list.Clone())
 }

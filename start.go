@@ -27,7 +27,8 @@ import (
 // Start starts a node: it reads the peers list, opens the control port and the message port, and
 // contacts the other peers. Without a peers file, and with nothing in cfg that asks for a cluster,
 // the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
-// member has added it to the cluster's list, ten seconds at most.
+// member has added it to the cluster's list: ten seconds at most, or a minute if the members are
+// busy. An observer waits for its cluster as long as ctx allows.
 //
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
@@ -73,7 +74,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	list := n.startList(own, &self)
 
-	self.Standalone = n.source.Standalone
+	self.Standalone, self.OwnsEntry = n.source.Standalone, n.joined || n.cfg.Join != ""
 	if n.endpoint, err = endpoint.Find(ctx, self, list, n.source.Path); err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 
 	n.run()
-	if len(list.Peers) == 1 {
+	if len(list.Peers) == 1 && !n.cfg.Observer {
 		n.awaitSingle(ctx)
 	}
 	return nil
@@ -109,17 +110,19 @@ func (n *Node) start(ctx context.Context) error {
 
 func (n *Node) endpointConfig() endpoint.Config {
 	return endpoint.Config{
-		Name:     n.cfg.Name,
-		PID:      n.cfg.PID,
-		Cluster:  n.cfg.Cluster,
-		Dir:      n.cfg.Dir,
-		Key:      n.cfg.Key,
-		Insecure: n.cfg.Insecure,
-		Durable:  n.cfg.Join != "" || n.cfg.NoBootstrap,
-		Feature:  state.Feature,
-		Network:  n.cfg.Network,
-		Host:     n.host,
-		Log:      n.log,
+		Name:      n.cfg.Name,
+		PID:       n.cfg.PID,
+		Cluster:   n.cfg.Cluster,
+		Dir:       n.cfg.Dir,
+		Key:       n.cfg.Key,
+		Insecure:  n.cfg.Insecure,
+		Advertise: n.cfg.Advertise,
+		Named:     n.cfg.Name != "" || n.cfg.PID != 0,
+		Durable:   n.cfg.Join != "" || n.cfg.NoBootstrap,
+		Feature:   state.Feature,
+		Network:   n.cfg.Network,
+		Host:      n.host,
+		Log:       n.log,
 	}
 }
 
@@ -156,6 +159,9 @@ func (n *Node) raftConfig() raftnode.Config {
 		Locate:           func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
 		Contacts:         n.contacts,
 		JoinAddrs:        n.cfg.joinAddrs(),
+		Advertise:        n.cfg.Advertise,
+		Observer:         n.cfg.Observer,
+		MessagePort:      func() uint16 { return n.messages.Port() },
 		BootstrapVoters:  n.cfg.BootstrapVoters,
 		Join:             n.joined,
 		NoBootstrap:      n.cfg.NoBootstrap,
@@ -188,7 +194,7 @@ func (n *Node) listen(ctx context.Context) error {
 		return err
 	}
 
-	// The system has chosen the ports of a standalone node.
+	// The system has chosen the ports of a standalone node, and perhaps of an observer.
 	e := n.endpoint
 	if e.Self.Control() == 0 {
 		e.Self.ControlPort = n.link.Addr().Port()
@@ -293,6 +299,7 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		Feature:     state.Feature,
 		Tags:        n.cfg.Tags,
 		MessagePort: n.messages.Port(),
+		Observer:    n.cfg.Observer,
 	}
 	if !e.Key.IsZero() {
 		keys := e.Key.All()

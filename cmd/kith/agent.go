@@ -81,6 +81,8 @@ node has taken its name, the agent fails with the reason.`,
 	f.StringVar(&o.config.Name, "name", "", "`name` of this node in the list of peers")
 	f.StringVar(&o.config.Join, "join", "", "join the cluster of the member whose control port is `host:port`; several with commas")
 	numberFlag(f, &o.config.JoinPort, "port", "with --join, the message `port` of this node; the control port is 1000 above it (default: as that member)")
+	f.StringVar(&o.config.Advertise, "advertise", "", "IP address or name of the `host` at which other nodes reach this one, behind NAT (default: found out)")
+	f.BoolVar(&o.config.Observer, "observer", false, "run without a disk and a vote, outside the peers list; needs the key, and --join or the voters' peers file")
 	f.BoolVar(&o.config.WritePeers, "write-peers", false, "write the list that the cluster has agreed on to the peers file")
 	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list (default: never)")
 	f.BoolVar(&o.retire, "retire-on-stop", false, "remove this node from the peers list when the agent is stopped, for machines that do not return")
@@ -186,7 +188,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 // node of that name: the user tries kith and wants a cluster of one node.
 func onlyNamed(c kith.Config) bool {
 	return c.Name != "" && c.PID == 0 && c.Join == "" && c.Dir == "" && c.Key == "" && c.PeersPath == "" && len(c.BootstrapVoters) == 0 &&
-		!c.NoBootstrap && statedir.Evidence(disk.System{}, c.Name, peers.SearchPaths()) == ""
+		!c.NoBootstrap && !c.Observer && c.Advertise == "" && statedir.Evidence(disk.System{}, c.Name, peers.SearchPaths()) == ""
 }
 
 // serveNode serves the API of node until ctx is done or one of them ends. Before the node leaves,

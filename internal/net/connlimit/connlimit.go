@@ -27,6 +27,7 @@ type Limiter struct {
 	hosts      map[netip.Addr]int
 	unreserved int // connections from addresses that are not reserved
 	reserved   map[netip.Addr]bool
+	raised     map[netip.Addr]int // limits above perHost
 }
 
 // New returns a limiter that admits up to perHost connections from each address, and up to
@@ -41,7 +42,7 @@ func (l *Limiter) Enter(host netip.Addr) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.hosts[host] >= l.perHost:
+	case l.hosts[host] >= max(l.perHost, l.raised[host]):
 		return ErrHost
 	case !l.reserved[host] && l.unreserved >= l.total:
 		return ErrTotal
@@ -74,6 +75,18 @@ func (l *Limiter) Reserve(host netip.Addr) {
 	}
 	l.reserved[host] = true
 	l.unreserved -= l.hosts[host]
+}
+
+// Raise admits up to limit connections from host. They still count in the total. When too many
+// addresses have a raised limit, the earlier ones lose it.
+func (l *Limiter) Raise(host netip.Addr, limit int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if l.raised == nil || len(l.raised) >= maxReserved {
+		l.raised = make(map[netip.Addr]int)
+	}
+	l.raised[host] = limit
 }
 
 // Len returns the number of open connections.

@@ -70,6 +70,8 @@ func (l *Link) serve(raw net.Conn, host netip.Addr) {
 		}
 		return
 	}
+	l.handshakes.Raise(host, maxPerKnownHost)
+
 	if hello.Purpose == Probe {
 		conn.Close()
 		return

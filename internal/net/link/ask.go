@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"time"
 )
 
@@ -15,39 +14,21 @@ func (l *Link) Ask(ctx context.Context, call Call, question []byte) ([]byte, Ide
 	if call.Purpose != Join {
 		call.Purpose = Bootstrap
 	}
-	return l.ask(ctx, call, question)
-}
 
-func (l *Link) ask(ctx context.Context, call Call, question []byte) ([]byte, Identity, error) {
 	conn, id, err := l.Dial(ctx, call)
 	if err != nil {
 		return nil, id, err
 	}
-	answer, err := exchange(ctx, conn, question)
+	answer, err := Exchange(ctx, conn, question)
 	if err != nil {
 		return nil, id, &PeerError{Name: id.Name, Addr: call.Addr, Err: err}
 	}
 	return answer, id, nil
 }
 
-// AskToJoin sends a question to the control port at addr, for a node that has none itself; former is the one that it had in an earlier
-// run, if any. Of cfg it uses Network, Name, Incarnation, Feature, Key and Cluster, which may be "". It returns the answer and the identity of the node there, and blocks until the answer arrives or
-// ctx ends. The errors are those of Dial.
-func AskToJoin(ctx context.Context, cfg Config, former netip.AddrPort, addr string, question []byte) ([]byte, Identity, error) {
-	l, err := newLink(cfg)
-	if err != nil {
-		return nil, Identity{}, err
-	}
-	defer l.cancel(ErrClosed)
-	if !former.IsValid() {
-		former = netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
-	}
-	l.self = Identity{Cluster: cfg.Cluster, Name: cfg.Name, Incarnation: cfg.Incarnation, Addr: former, Feature: cfg.Feature}
-	return l.ask(ctx, Call{Addr: addr, Purpose: Join}, question)
-}
-
-// exchange sends a question over conn, which it closes, and returns the answer.
-func exchange(ctx context.Context, conn net.Conn, question []byte) ([]byte, error) {
+// Exchange sends a question over conn, which it closes, and returns the answer. It blocks until that
+// arrives or ctx ends.
+func Exchange(ctx context.Context, conn net.Conn, question []byte) ([]byte, error) {
 	defer HangUp(conn)
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()

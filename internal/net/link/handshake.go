@@ -35,7 +35,7 @@ const (
 	Gossip Purpose = "gossip"
 	// Bootstrap carries one question of a bootstrap and its answer; see [Link.Ask].
 	Bootstrap Purpose = "bootstrap"
-	// Join carries one question of a node that has no peers list yet, and its answer; see [AskToJoin]. The node may not
+	// Join carries one question of a node that has no peers list yet, and its answer; see [Joiner]. The node may not
 	// know the cluster's name either.
 	Join Purpose = "join"
 	// Raft carries frames from the dialler to the listener.

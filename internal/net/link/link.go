@@ -36,6 +36,9 @@ const (
 	// maxHandshaking. connlimit.Budget limits all connections in the same way.
 	maxHandshaking = 512
 	maxPerHost     = 16
+	// maxPerKnownHost replaces maxPerHost once a handshake from the address has succeeded. It can
+	// stand for a fleet, on one host or behind NAT, that starts at once.
+	maxPerKnownHost = 256
 	// portAttempts is how many random ports are tried to find one that is free for both TCP and UDP.
 	portAttempts = 32
 )

@@ -21,6 +21,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -36,9 +37,13 @@ type Config struct {
 	Dir        string
 	Key        string
 	Insecure   bool
-	Standalone bool   // the list was made for this node alone
-	Durable    bool   // the node needs a state directory even if it is the only peer
-	Feature    uint64 // see link.Identity
+	Advertise  string      // the host alone
+	Named      bool        // Name or PID is configured, not found out
+	OwnsEntry  bool        // the node has joined, so it may change the address in its entry
+	Observer   *peers.Peer // the entry that an observer runs with, which is in no list; set by Observe
+	Standalone bool        // the list was made for this node alone
+	Durable    bool        // the node needs a state directory even if it is the only peer
+	Feature    uint64      // see link.Identity
 	Network    link.Network
 	Host       host.Host
 	Log        *slog.Logger
@@ -53,6 +58,7 @@ type Endpoint struct {
 	Bind      string         // of the control port
 	Advertise netip.Addr     // what other nodes dial
 	ID        membership.Incarnation
+	Moved     bool // Self has the configured address, and the list another one
 
 	cfg Config
 }
@@ -64,11 +70,13 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 	if e.Cluster, err = ClusterName(cfg.Cluster, list); err != nil {
 		return nil, err
 	}
-	if cfg.Standalone {
-		e.Self = list.Peers[0].Clone()
-	} else if e.Self, err = self(list, cfg.Name, cfg.PID, cfg.Host.Addresses); err != nil {
+	if e.Self, err = cfg.self(list); err != nil {
 		return nil, err
 	}
+	if err := e.applyAdvertise(); err != nil {
+		return nil, err
+	}
+
 	if e.Key, err = findKey(cfg.Key, path); err != nil {
 		return nil, err
 	}
@@ -136,6 +144,10 @@ func findKey(configured, peersPath string) (clusterkey.Key, error) {
 // resolve returns the IP address that other nodes dial. In some networks a name resolves only once its
 // node runs: then one of this machine's addresses must do.
 func (e *Endpoint) resolve(ctx context.Context) (netip.Addr, error) {
+	if ip := e.cfg.advertised(); ip.IsValid() {
+		return ip, nil
+	}
+
 	resolving, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	ips, err := e.cfg.Network.Resolve(resolving, e.Self.Host())
@@ -174,7 +186,7 @@ func (e *Endpoint) warn(list *peers.Peers) {
 	case e.Advertise.IsLoopback() && remote && len(list.Peers) > 1:
 		e.cfg.Log.Warn("this node's address is on loopback, where the peers on other hosts cannot reach it; give it an ip_address",
 			"name", e.Self.Name, "host", e.Self.Host(), "resolves_to", e.Advertise)
-	case !e.Advertise.IsLoopback() && !e.cfg.Host.Simulated && !slices.Contains(e.cfg.Host.Addresses, e.Advertise):
+	case !e.Advertise.IsLoopback() && !e.cfg.Host.Simulated && e.cfg.Advertise == "" && !slices.Contains(e.cfg.Host.Addresses, e.Advertise):
 		e.cfg.Log.Warn("this node's address is not one of this machine's: listening on all of them, as behind NAT; check the name",
 			"name", e.Self.Name, "addr", e.Advertise)
 	}
@@ -199,6 +211,13 @@ func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
 	if cluster, _ := ClusterName(e.cfg.Cluster, list); cluster != e.Cluster {
 		return fmt.Sprintf("the peers list now names cluster %q, this node runs in %q", cluster, e.Cluster) + remedy
 	}
+	if e.cfg.Observer != nil {
+		if err := peerlist.CheckObserver(list, e.Self.Name); err != nil {
+			return err.Error()
+		}
+		return ""
+	}
+
 	now, err := list.Get(e.Self.Name)
 	if err != nil {
 		i := slices.IndexFunc(list.Peers, func(p *peers.Peer) bool { return p.ControlEndpoint() == e.Self.ControlEndpoint() })

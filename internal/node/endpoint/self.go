@@ -7,21 +7,33 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/peers"
 )
 
 // ErrNoMatchingPeer means that it is not clear which peer of the list this node is.
 var ErrNoMatchingPeer = errors.New("kith: which peer is this node?")
 
-// self finds this node in the list: by name, by PID, else by this machine's host name or addresses.
-func self(list *peers.Peers, name string, pid uint32, addresses []netip.Addr) (*peers.Peer, error) {
-	if name != "" || pid != 0 {
-		return named(list, name, pid)
+// self finds this node in the list: by name, by PID, by the address that it advertises, else by this
+// machine's host name or addresses.
+func (c *Config) self(list *peers.Peers) (*peers.Peer, error) {
+	switch {
+	case c.Observer != nil:
+		return c.Observer, nil
+	case c.Standalone:
+		return list.Peers[0].Clone(), nil
+	case c.Name != "" || c.PID != 0:
+		return named(list, c.Name, c.PID)
 	}
-	candidates, match := list.Local(""), "have this host's name"
+
+	candidates, match := byHost(list, c.Advertise), "have the address of Config.Advertise"
 	if len(candidates) == 0 {
-		candidates, match = byAddress(list, addresses), "have an address of this host"
+		candidates, match = list.Local(c.Host.Name), "have this host's name"
 	}
+	if len(candidates) == 0 {
+		candidates, match = byAddress(list, c.Host.Addresses), "have an address of this host"
+	}
+
 	switch len(candidates) {
 	case 1:
 		return candidates[0].Clone(), nil
@@ -50,6 +62,15 @@ func named(list *peers.Peers, name string, pid uint32) (*peers.Peer, error) {
 	return nil, fmt.Errorf("%w no peer %s; the list has: %s", ErrNoMatchingPeer, strings.Join(wanted, " and "), describe(list.Peers))
 }
 
+func byHost(list *peers.Peers, host string) (found []*peers.Peer) {
+	for _, p := range list.Peers {
+		if peerlist.HasHost(p, host) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
 func byAddress(list *peers.Peers, addresses []netip.Addr) (found []*peers.Peer) {
 	for _, p := range list.Peers {
 		ip, err := netip.ParseAddr(p.IPAddr)
@@ -74,6 +95,6 @@ func describe(list []*peers.Peer) string {
 
 // IsListed reports whether Find would find this node in the list.
 func (c *Config) IsListed(list *peers.Peers) bool {
-	_, err := self(list, c.Name, c.PID, c.Host.Addresses)
+	_, err := c.self(list)
 	return err == nil
 }

@@ -15,14 +15,18 @@ import (
 )
 
 // OpenStateDir finds, creates and locks the state directory, and migrates the state of release 0.2.0.
-// A cluster of one without a configured directory has none, unless it had one before or may join a
-// cluster: then dir is "" and lock nil. The caller closes lock.
+// An observer has none, nor has a cluster of one without a configured directory, unless it had one
+// before or may join a cluster: then dir is "" and lock nil. The caller closes lock.
 func (e *Endpoint) OpenStateDir(list *peers.Peers) (dir string, lock io.Closer, err error) {
+	if e.cfg.Observer != nil {
+		return "", nil, nil
+	}
 	if e.cfg.Dir == "" && len(list.Peers) < 2 && (e.cfg.Standalone || !e.cfg.Durable && !e.mayHaveState(list)) {
 		return "", nil, nil
 	}
 	const remedy = "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
 	fs, self := e.cfg.Host.FS, e.dirOwner(e.Self, list)
+	self.Named = e.cfg.Named
 	if dir, err = e.findDir(list, self); err != nil {
 		return "", nil, err
 	}

@@ -5,6 +5,8 @@ package host
 import (
 	"net"
 	"net/netip"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -16,7 +18,9 @@ import (
 
 // Host is a real or simulated machine.
 type Host struct {
-	FS disk.FS
+	// Name is the host name up to its first dot, "" if the system does not report it.
+	Name string
+	FS   disk.FS
 	// Clock measures leases. It must count while the machine is suspended.
 	Clock func() time.Duration
 	// Now is the wall clock, for timestamps only.
@@ -37,7 +41,7 @@ type Host struct {
 
 // Real returns the operating system, for a node that opens its sockets with network.
 func Real(network link.Network) Host {
-	h := Host{FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now, Engine: newEngine}
+	h := Host{Name: systemName(), FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now, Engine: newEngine}
 
 	// The documentation of kith.Network describes this optional method.
 	if virtual, ok := network.(interface{ Addr() netip.Addr }); ok {
@@ -53,6 +57,7 @@ func Real(network link.Network) Host {
 func Simulate(files disk.FS, addr netip.Addr) Host {
 	start := time.Now()
 	return Host{
+		Name:      systemName(),
 		FS:        files,
 		Clock:     func() time.Duration { return time.Since(start) },
 		Now:       time.Now,
@@ -63,6 +68,12 @@ func Simulate(files disk.FS, addr netip.Addr) Host {
 }
 
 func newEngine(cfg zmtp.Config) transport.Engine { return zmtp.New(cfg) }
+
+func systemName() string {
+	host, _ := os.Hostname()
+	name, _, _ := strings.Cut(host, ".")
+	return name
+}
 
 func systemAddresses() (addresses []netip.Addr) {
 	interfaces, _ := net.InterfaceAddrs()

@@ -2,11 +2,21 @@ package peerlist
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/kith-go/kith/peers"
 )
+
+// MaxPeers is the size up to which a list grows by joins. The replicated state has the same limit
+// for members.
+const MaxPeers = 1024
+
+// joinFeature is the feature level of the releases that know all fields of a JoinRequest. Earlier
+// ones ignore Advertise, Rename, Observer and DialBack, and add the caller to the list.
+const joinFeature = 2
 
 // JoinRequest is what a node without a peers list asks a member: to add the node to the agreed list.
 type JoinRequest struct {
@@ -16,6 +26,16 @@ type JoinRequest struct {
 	ControlPort uint16 `json:"control_port,omitempty"`
 	// Addresses are those of the node's machine.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// Advertise is the IP address or host name for the entry; "" means the address from which the
+	// node connects.
+	Advertise string `json:"advertise,omitempty"`
+	// Rename is the new name of a node that makes the request under its former one.
+	Rename string `json:"rename,omitempty"`
+
+	// Observer asks for the list and leaves it unchanged.
+	Observer bool `json:"observer,omitempty"`
+	// DialBack asks only whether the member reaches the control port of the node, which runs.
+	DialBack bool `json:"dial_back,omitempty"`
 }
 
 // JoinReply is the answer: the agreed list with the node, or the reason why it was not added.
@@ -23,71 +43,190 @@ type JoinReply struct {
 	Peers *peers.Peers `json:"peers,omitempty"`
 	Error string       `json:"error,omitempty"`
 	Later bool         `json:"later,omitempty"` // the reason will probably pass
+	// Everywhere means that all members would give this reason.
+	Everywhere bool `json:"everywhere,omitempty"`
 }
 
-// Join returns the list with the node called name, which has connected to the member via from the address from. It returns list itself if that
-// has the node already, with a present address.
-func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) (*peers.Peers, error) {
-	joined := list.Clone()
-	if _, err := list.Get(name); err == nil {
-		update := func(p *peers.Peer) { r.update(p, via, from) }
-		if err := joined.Update(name, update); err != nil {
-			return nil, err
-		}
-		if list.Diff(joined).Empty() {
-			return list, nil
-		}
-		return joined, nil
+// CheckMember returns an error if the request must not be sent to the member with this name and
+// feature level, because that would misread it.
+func (r JoinRequest) CheckMember(name string, feature uint64) error {
+	const remedy = "update it, or join through a member that runs a later release"
+
+	switch {
+	case feature >= joinFeature:
+		return nil
+	case r.Observer:
+		return fmt.Errorf("observers need feature level %d, and %s supports level %d: "+
+			"update all nodes of the cluster, then start the observers", joinFeature, name, max(feature, 1))
+	case r.Advertise != "":
+		return fmt.Errorf("the release of %s ignores Config.Advertise (--advertise): %s", name, remedy)
+	case r.Rename != "":
+		return fmt.Errorf("the release of %s cannot rename a node that joins: %s", name, remedy)
+	case r.DialBack:
+		return fmt.Errorf("the release of %s does not dial back", name)
 	}
+	return nil
+}
+
+// CheckObserver returns an error if an observer cannot have this name. list may be nil.
+func CheckObserver(list *peers.Peers, name string) error {
+	if _, err := list.Get(name); err == nil {
+		return fmt.Errorf("%s is in the peers list, and an observer must not be: give it another name or none "+
+			"(Config.Name, kith agent --name), or start it without Config.Observer (--observer)", name)
+	}
+	return nil
+}
+
+// Join returns the list with the node called name, which has connected to the member via from the
+// address from. It returns list itself if that has the node already, with a present address. The
+// two lists share the entries that do not change.
+func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) (*peers.Peers, error) {
+	former := name
+	if r.Rename != "" {
+		name = r.Rename
+	}
+
+	// The new name is there already if the answer to an earlier request was lost.
+	for _, known := range []string{name, former} {
+		if before, err := list.Get(known); err == nil {
+			return r.rejoin(list, before, via, name, from)
+		}
+	}
+
+	if len(list.Peers) >= MaxPeers {
+		return nil, fmt.Errorf("the peers list has %d nodes, and the limit is %d: remove those that are gone (kith peers remove), "+
+			"or start this one as an observer (Config.Observer, kith agent --observer)", len(list.Peers), MaxPeers)
+	}
+
+	joined := shallowCopy(list)
+	if err := joined.Add(r.entry(list, via, name, from)); err != nil {
+		return nil, err
+	}
+	return joined, nil
+}
+
+// entry returns the entry of a new node.
+func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) *peers.Peer {
 	p := &peers.Peer{Name: name, PID: r.PID, Port: r.Port, ControlPort: r.ControlPort}
 	if p.PID == 0 {
 		for _, other := range list.Peers {
 			p.PID = max(p.PID, other.PID+1)
 		}
 	}
-	setHost(p, via, from)
-	if p.Port == 0 {
-		p.Port, p.ControlPort = via.Port, via.ControlPort
-		for slices.ContainsFunc(list.Peers, func(other *peers.Peer) bool { return overlap(p, other) }) {
-			if p.Port++; p.ControlPort > 0 {
-				p.ControlPort++
-			}
+
+	r.setHost(p, via, from)
+	if p.Port != 0 {
+		return p
+	}
+
+	taken := make(map[uint16]bool)
+	for _, other := range list.Peers {
+		if HasHost(other, p.Host()) {
+			taken[other.Port], taken[other.Control()] = true, true
 		}
 	}
-	if err := joined.Add(p); err != nil {
-		return nil, err
+
+	p.Port, p.ControlPort = via.Port, via.ControlPort
+	for taken[p.Port] || taken[p.Control()] {
+		if p.Port++; p.ControlPort > 0 {
+			p.ControlPort++
+		}
 	}
-	return joined, joined.Validate()
+	return p
 }
 
-// update changes the entry of a node that has returned, if its machine has another address now. Host names stay.
-func (r JoinRequest) update(p, via *peers.Peer, from netip.Addr) {
+// rejoin changes the entry of a node that has returned, if it has another name, PID, port or
+// address now. Host names stay, unless the node advertises another one.
+func (r JoinRequest) rejoin(list *peers.Peers, before, via *peers.Peer, name string, from netip.Addr) (*peers.Peers, error) {
+	p := before.Clone()
+	p.Name = name
 	if r.PID != 0 {
 		p.PID = r.PID
 	}
 	if r.Port != 0 && r.Port != p.Port {
 		p.Port, p.ControlPort = r.Port, 0
 	}
-	if ip, err := netip.ParseAddr(p.IPAddr); err == nil && !slices.Contains(r.Addresses, ip.Unmap()) {
-		setHost(p, via, from)
+	if r.moves(p) {
+		r.setHost(p, via, from)
 	}
+
+	if Same(&peers.Peers{Peers: []*peers.Peer{before}}, &peers.Peers{Peers: []*peers.Peer{p}}) {
+		return list, nil
+	}
+	joined := shallowCopy(list)
+	if err := joined.Update(before.Name, func(entry *peers.Peer) { *entry = *p }); err != nil {
+		return nil, err
+	}
+	return joined, nil
 }
 
-// setHost gives p the address from which it has connected. Over loopback that is the member's own one: both are on one machine.
-func setHost(p, via *peers.Peer, from netip.Addr) {
-	p.IPAddr = from.Unmap().WithZone("").String()
-	if from.IsLoopback() {
+// moves reports whether the address of an existing entry is outdated.
+func (r JoinRequest) moves(p *peers.Peer) bool {
+	if r.Advertise != "" {
+		return Contradicts(p, r.Advertise)
+	}
+
+	ip, err := netip.ParseAddr(p.IPAddr)
+	return err == nil && !slices.Contains(r.Addresses, ip.Unmap())
+}
+
+// setHost gives p the address that it advertises, else the one from which it has connected. Over
+// loopback that is the member's own one: both are on one machine.
+func (r JoinRequest) setHost(p, via *peers.Peer, from netip.Addr) {
+	switch {
+	case r.Advertise != "":
+		SetHost(p, r.Advertise)
+	case from.IsLoopback():
 		p.IPAddr, p.Domain, p.Hostname = via.IPAddr, via.Domain, via.Hostname
+	default:
+		p.IPAddr = from.Unmap().WithZone("").String()
 	}
 }
 
-// overlap reports whether two peers have the same address and a port in common.
-func overlap(p, q *peers.Peer) bool {
-	ports := []uint16{q.Port, q.Control()}
-	return p.Host() == q.Host() && (slices.Contains(ports, p.Port) || slices.Contains(ports, p.Control()))
+// SetHost makes host, an IP address or a host name, the address at which p is dialled.
+func SetHost(p *peers.Peer, host string) {
+	if _, err := netip.ParseAddr(host); err == nil {
+		p.IPAddr = host
+	} else {
+		p.IPAddr, p.Domain = "", host
+	}
+}
+
+// HasHost reports whether p is dialled at host, in any spelling. Nothing is resolved.
+func HasHost(p *peers.Peer, host string) bool { return canonical(p.Host()) == canonical(host) }
+
+// Contradicts reports whether a node that advertises host needs another entry than p. An IP address
+// does not contradict a host name: it says what the name stands for.
+func Contradicts(p *peers.Peer, host string) bool {
+	_, notIP := netip.ParseAddr(host)
+	_, listedByName := netip.ParseAddr(p.Host())
+	return !HasHost(p, host) && (notIP != nil || listedByName == nil || p.IsLoopback())
+}
+
+func canonical(host string) string {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip.Unmap().String()
+	}
+
+	if host = strings.ToLower(strings.TrimSuffix(host, ".")); host == "localhost" {
+		return "127.0.0.1"
+	}
+	return host
+}
+
+// shallowCopy returns a list that can be edited with its methods while the original stays the same.
+func shallowCopy(list *peers.Peers) *peers.Peers {
+	c := *list
+	c.Info, c.Peers = maps.Clone(list.Info), slices.Clone(list.Peers)
+	return &c
 }
 
 // Reject returns a reply with a reason. later means that it will probably pass.
 func Reject(later bool, format string, args ...any) JoinReply {
 	return JoinReply{Error: fmt.Sprintf(format, args...), Later: later}
+}
+
+// RejectEverywhere returns a reply with a reason that all members would give.
+func RejectEverywhere(reason error) JoinReply {
+	return JoinReply{Error: reason.Error(), Everywhere: true}
 }

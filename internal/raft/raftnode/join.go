@@ -10,53 +10,93 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/peerlist"
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/peers"
 )
 
-// joinTimeout is how long a node that joins waits, at most.
+// joinTimeout is how long a member works on a request to join, at most.
 const joinTimeout = 10 * time.Second
 
-// answerJoin adds a node that has no peers list to the agreed one, and returns that. It blocks until a majority has agreed, or ctx ends.
+// answerJoin serves a request to join. It blocks until a majority has agreed, or the time is over.
 func (n *Node) answerJoin(ctx context.Context, hello link.Hello, from net.Addr, question []byte) []byte {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
+
 	var request peerlist.JoinRequest
 	reply := peerlist.Reject(false, "malformed request to join")
 	if address, err := netip.ParseAddrPort(from.String()); err == nil && json.Unmarshal(question, &request) == nil {
-		reply = n.join(ctx, hello.Name, address.Addr(), request)
+		reply = n.join(ctx, hello, address.Addr(), request)
 	}
+
 	answer, _ := json.Marshal(reply) // the list came from JSON
 	return answer
 }
 
-func (n *Node) join(ctx context.Context, name string, from netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {
-	replica := n.current()
-	via, err := n.cfg.Peers().Get(n.cfg.Name)
+func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {
+	if request.DialBack {
+		return n.dialBack(ctx, hello)
+	}
+
+	replica, via := n.current(), n.template()
 	switch {
-	case n.cfg.Dir == "": // the cluster would end with this process (S6)
+	case n.cfg.Dir == "" && !n.cfg.Observer: // the cluster would end with this process (S6)
 		return peerlist.Reject(false, "%s keeps its state in memory, and a cluster must survive its restart: "+
 			"start it with a state directory (Config.Dir, kith agent --dir), then join", n.cfg.Name)
-	case err != nil:
+	case via == nil:
 		return peerlist.Reject(false, "%s was removed from the cluster: join through another member", n.cfg.Name)
 	case replica == nil:
 		return peerlist.Reject(true, "%s is not a member of a cluster yet", n.cfg.Name)
 	case replica.Status().Leader == "":
 		return peerlist.Reject(true, "the cluster of %s has no leader", n.cfg.Name)
+	case request.Observer:
+		return n.listForObserver(ctx, replica, hello.Name)
 	}
-	added := false
-	list, err := n.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
-		list, err := request.Join(agreed, via, name, from)
-		added = list != agreed
-		return list, err
-	})
-	if err != nil {
-		return peerlist.Reject(outcome.Of(err) == outcome.Unknown || errors.Is(err, outcome.ErrNoQuorum), "%v", err)
+	return n.addToList(&pendingJoin{JoinRequest: request, name: hello.Name, from: from, via: via})
+}
+
+// template returns the entry from which a new one gets its ports and, on the same machine, its
+// address: this node's, nil if it was removed. The ports of an observer are arbitrary, so it offers
+// those of a peer.
+func (n *Node) template() *peers.Peer {
+	list := n.cfg.Peers()
+	if !n.cfg.Observer {
+		self, _ := list.Get(n.cfg.Name)
+		return self
 	}
-	if added {
-		n.log.Info("added a node to the peers list, at its own request", "name", name, "addr", from)
+
+	self := n.cfg.Self.Clone()
+	self.Port, self.ControlPort = list.Peers[0].Port, list.Peers[0].ControlPort
+	return self
+}
+
+// listForObserver returns the agreed list, if the cluster takes an observer of this name.
+func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, name string) peerlist.JoinReply {
+	list, revision := n.AgreedPeers()
+	if revision == 0 {
+		return peerlist.Reject(true, "the members have not agreed on the peers list yet")
+	}
+	if err := peerlist.CheckObserver(list, name); err != nil {
+		return peerlist.RejectEverywhere(err)
+	}
+
+	switch err := replica.AdmitObserver(ctx); {
+	case errors.Is(err, consensus.ErrNoObservers):
+		return peerlist.RejectEverywhere(err)
+	case err != nil:
+		return peerlist.Reject(true, "%v", err)
 	}
 	return peerlist.JoinReply{Peers: list}
+}
+
+// dialBack tries the control address that the caller advertises.
+func (n *Node) dialBack(ctx context.Context, hello link.Hello) peerlist.JoinReply {
+	_, _, err := n.link.Dial(ctx, link.Call{Name: hello.Name, Addr: hello.Addr.String(), Purpose: link.Probe})
+	if err == nil {
+		return peerlist.JoinReply{}
+	}
+
+	cause, _ := link.DescribeDialError(err)
+	return peerlist.Reject(ctx.Err() != nil || errors.Is(err, link.ErrClosed), "%s", cause)
 }
 
 // enlist asks a member to add this node to the agreed list, if it has addresses to join. A node that
@@ -69,7 +109,13 @@ func (n *Node) enlist(ctx context.Context, via string) (asked bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	for _, pid := range []uint32{n.cfg.PID, 0} { // another peer may have the PID by now
-		if err = n.askToJoin(ctx, via, peerlist.JoinRequest{PID: pid, Port: n.cfg.Self.Port, ControlPort: n.cfg.Self.ControlPort}); err == nil {
+		request := peerlist.JoinRequest{
+			PID:         pid,
+			Port:        n.cfg.Self.Port,
+			ControlPort: n.cfg.Self.ControlPort,
+			Advertise:   n.cfg.Advertise,
+		}
+		if err = n.askToJoin(ctx, via, request); err == nil {
 			break
 		}
 	}
@@ -82,18 +128,30 @@ func (n *Node) askToJoin(ctx context.Context, via string, request peerlist.JoinR
 		return err
 	}
 
-	question, _ := json.Marshal(request) // numbers
-	answer, _, err := n.link.Ask(ctx, link.Call{Name: via, Addr: addr, Purpose: link.Join}, question)
+	reply, err := n.request(ctx, link.Call{Name: via, Addr: addr, Purpose: link.Join}, request)
+	if err == nil && reply.Error != "" {
+		err = errors.New(reply.Error)
+	}
+	return err
+}
+
+// request sends a request to a member that understands it, and returns the reply.
+func (n *Node) request(ctx context.Context, call link.Call, request peerlist.JoinRequest) (reply peerlist.JoinReply, err error) {
+	conn, id, err := n.link.Dial(ctx, call)
 	if err != nil {
-		return err
+		return reply, err
+	}
+	defer conn.Close()
+
+	if err := request.CheckMember(id.Name, id.Feature); err != nil {
+		return reply, err
 	}
 
-	var reply peerlist.JoinReply
-	if err := json.Unmarshal(answer, &reply); err != nil {
-		return err
+	question, _ := json.Marshal(request) // numbers and text
+	answer, err := link.Exchange(ctx, conn, question)
+	if err != nil {
+		return reply, &link.PeerError{Name: call.Name, Addr: call.Addr, Err: err}
 	}
-	if reply.Error != "" {
-		return errors.New(reply.Error)
-	}
-	return nil
+	err = json.Unmarshal(answer, &reply)
+	return reply, err
 }

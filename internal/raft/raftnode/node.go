@@ -45,6 +45,8 @@ type Config struct {
 	Contacts func() map[string]string
 	// JoinAddrs are control addresses of possible members. A node that has them asks to be added if it is not listed.
 	JoinAddrs []string
+	// Advertise is the address that it then asks for, "" for the one from which it connects.
+	Advertise string
 	// BootstrapVoters overrides which voters must be present for the bootstrap (S1).
 	BootstrapVoters []string
 	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.
@@ -76,6 +78,7 @@ type Node struct {
 	link  *link.Link // set by Attach
 	hub   consensus.Hub
 	calls callGate
+	joins joinBatch
 
 	leaving atomic.Bool // Leave or Retire was called
 

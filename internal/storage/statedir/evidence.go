@@ -48,6 +48,29 @@ func Former(fs disk.FS, parent, name, key string) string {
 	return all[0].dir
 }
 
+// Unnamed returns the directory below parent of a node that may have had another host name: it was
+// started without a name and with this fingerprint of its key, and does not run. cluster may be "".
+// The result is "" if there is none or several.
+func Unnamed(fs disk.FS, parent, cluster, key string) string {
+	all, err := candidates(fs, parent)
+	if err != nil {
+		return ""
+	}
+	all = slices.DeleteFunc(all, func(c candidate) bool {
+		return c.node.Named || c.node.Key != key || !c.node.sameCluster(Node{Cluster: cluster, Key: key})
+	})
+	if len(all) != 1 {
+		return ""
+	}
+
+	lock, err := fs.Lock(filepath.Join(all[0].dir, "lock"))
+	if err != nil {
+		return ""
+	}
+	lock.Close()
+	return all[0].dir
+}
+
 // Owner returns the node that has used the directory last.
 func Owner(fs disk.FS, dir string) (Node, error) { return read(fs, dir) }
 

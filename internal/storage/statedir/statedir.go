@@ -38,6 +38,8 @@ type Node struct {
 	// Address is host:port of the control port.
 	Name    string `json:"name"`
 	Address string `json:"address"`
+	// Named means that the node was started with a name or a PID.
+	Named bool `json:"named,omitempty"`
 
 	// Home is the name of a directory that is called after a former name of the node. [Claim] sets it.
 	Home string `json:"home,omitempty"`

@@ -1,0 +1,71 @@
+package endpoint
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/peers"
+)
+
+// Observe asks a member for the agreed list, without being added to it. The contacts are addrs and
+// the peers of own, which may be nil. files are the paths beside which the cluster key can be. It
+// sets Name, Cluster, Key and Observer in c.
+//
+// It blocks until a member answers, the cluster refuses, or ctx ends.
+func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, port uint16, files []string) (*peers.Peers, error) {
+	c.Name = cmp.Or(c.Name, observerName(c.Host.Name))
+	self := &peers.Peer{Name: c.Name, PID: c.PID, Port: port}
+	if err := peerlist.CheckObserver(own, c.Name); err != nil {
+		return nil, fmt.Errorf("kith: %w", err)
+	}
+
+	key, err := c.loadKey(files)
+	if err != nil {
+		return nil, err
+	}
+
+	// Random order spreads a fleet over the members.
+	contacts := slices.Clone(addrs)
+	if own != nil {
+		c.Cluster = givenName(c.Cluster, own)
+		for _, i := range rand.Perm(len(own.Peers)) {
+			contacts = append(contacts, own.Peers[i].ControlEndpoint())
+		}
+	}
+	rand.Shuffle(len(addrs), func(i, j int) { contacts[i], contacts[j] = contacts[j], contacts[i] })
+
+	a, err := c.send(ctx, request{JoinRequest: peerlist.JoinRequest{Observer: true}, name: c.Name, key: key}, contacts)
+	if err != nil {
+		return nil, fmt.Errorf("kith: the observer %s cannot join: %w", c.Name, err)
+	}
+
+	// Over loopback both nodes are on one machine, and others reach it where they reach the member.
+	addr := a.local
+	if !addr.IsValid() || addr.IsLoopback() {
+		addr = a.member.Addr.Addr()
+	}
+	peerlist.SetHost(self, cmp.Or(c.Advertise, addr.String()))
+
+	c.Observer = self
+	return a.list, nil
+}
+
+// observerName returns a name that no other observer has, on this host or on one of the same name.
+func observerName(host string) string {
+	const maxHost = 48
+
+	host = strings.Map(func(r rune) rune {
+		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '_' {
+			return r
+		}
+		return '-'
+	}, host)
+	host = strings.Trim(host[:min(len(host), maxHost)], "-")
+
+	return fmt.Sprintf("%s-%08x", cmp.Or(host, "observer"), rand.Uint32())
+}
