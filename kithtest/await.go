@@ -25,8 +25,8 @@ func (c *Cluster) AwaitAlive() {
 	c.t.Helper()
 	c.Await("all running nodes see each other as alive", func() bool {
 		nodes := c.Nodes()
-		for _, observer := range nodes {
-			view := membership.View{Members: observer.Members()}
+		for _, viewer := range nodes {
+			view := membership.View{Members: viewer.Members()}
 			for _, node := range nodes {
 				m, _ := view.Find(node.Name())
 				if m.Status != membership.StatusAlive || m.Unreachable || m.Incarnation != node.Status().Incarnation {
@@ -43,8 +43,8 @@ func (c *Cluster) AwaitAlive() {
 func (c *Cluster) AwaitSeen(name string, want membership.Status) {
 	c.t.Helper()
 	c.Await(fmt.Sprintf("all nodes see %s as %s", name, want), func() bool {
-		for _, observer := range c.Nodes() {
-			if observer.Name() != name && status(observer, name) != want {
+		for _, viewer := range c.Nodes() {
+			if viewer.Name() != name && status(viewer, name) != want {
 				return false
 			}
 		}
@@ -55,15 +55,15 @@ func (c *Cluster) AwaitSeen(name string, want membership.Status) {
 // Table returns what each running node sees, for error messages.
 func (c *Cluster) Table() string {
 	var b strings.Builder
-	for _, observer := range c.Nodes() {
-		fmt.Fprintf(&b, "%s sees:", observer.Name())
-		for _, m := range observer.Members() {
+	for _, viewer := range c.Nodes() {
+		fmt.Fprintf(&b, "%s sees:", viewer.Name())
+		for _, m := range viewer.Members() {
 			fmt.Fprintf(&b, " %s=%s", m.Name, m.Status)
 			if m.Unreachable {
 				fmt.Fprintf(&b, "(unreachable: %s)", m.Reason)
 			}
 		}
-		for _, p := range observer.Status().Problems {
+		for _, p := range viewer.Status().Problems {
 			fmt.Fprintf(&b, "\n\tproblem: %s", p)
 		}
 		b.WriteByte('\n')

@@ -1,6 +1,7 @@
 package kithtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -29,7 +30,7 @@ type Options struct {
 	Seed       uint64
 	Conditions memnet.Conditions
 	// Configure changes the configuration of the node called name before each of its starts.
-	// Network, Peers, Name, Key and Dir are set already. It may be called concurrently.
+	// Network, Peers, Name, Key, and Dir or Observer, are set already. It may be called concurrently.
 	Configure func(name string, cfg *kith.Config)
 	// Patience is how long the Await methods wait: by default 60 s, in virtual time ten minutes.
 	Patience time.Duration
@@ -63,6 +64,9 @@ type Cluster struct {
 	crashes uint64                   // number of power losses
 	ahead   map[string]time.Duration // see SetWallClock
 	nodes   map[string]*kith.Node    // that were not stopped by the test
+
+	observers map[string]netip.Addr // by name, also those that were stopped
+	lastAddr  netip.Addr            // of the newest virtual node
 }
 
 // Names returns the names of the first n nodes of a cluster: alpha, bravo … zulu, alpha2, bravo2 and so on.
@@ -110,11 +114,9 @@ func Virtual(t *testing.T, n int, opts Options, fn func(t *testing.T, c *Cluster
 		c.network.SetDefault(opts.Conditions)
 		c.patience, c.poll = 10*time.Minute, 20*time.Millisecond
 		for i, name := range Names(n) {
-			addr := netip.AddrFrom4([4]byte{10, 0, byte((i + 1) >> 8), byte(i + 1)})
 			c.list.Peers = append(c.list.Peers, &peers.Peer{
-				PID: uint32(i + 1), Name: name, IPAddr: addr.String(), Port: 7318,
+				PID: uint32(i + 1), Name: name, IPAddr: c.newAddr(name).String(), Port: virtualPort,
 			})
-			c.network.AddName(name, addr)
 		}
 		c.startAll()
 		fn(t, c)
@@ -122,7 +124,16 @@ func Virtual(t *testing.T, n int, opts Options, fn func(t *testing.T, c *Cluster
 }
 
 func newCluster(t testing.TB, opts Options) *Cluster {
-	c := &Cluster{t: t, opts: opts, key: kith.NewKey(), list: &peers.Peers{}, disks: make(map[string]*memdisk.Disk), nodes: make(map[string]*kith.Node)}
+	c := &Cluster{
+		t:         t,
+		opts:      opts,
+		key:       kith.NewKey(),
+		list:      &peers.Peers{},
+		disks:     make(map[string]*memdisk.Disk),
+		nodes:     make(map[string]*kith.Node),
+		observers: make(map[string]netip.Addr),
+		lastAddr:  netip.AddrFrom4([4]byte{10, 0, 0, 0}),
+	}
 	if c.opts.Logger == nil {
 		c.opts.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
@@ -199,6 +210,12 @@ func (c *Cluster) config(name string) kith.Config {
 		cfg.Network = c.network.Host(c.Addr(name))
 		cfg.Simulation = c.simulate(name)
 	}
+	if c.isObserver(name) {
+		cfg.Observer, cfg.Dir = true, ""
+		if c.network != nil {
+			cfg.JoinPort = virtualPort
+		}
+	}
 	if c.opts.Configure != nil {
 		c.opts.Configure(name, &cfg)
 	}
@@ -274,13 +291,15 @@ func (c *Cluster) node(name string) *kith.Node {
 	return nil
 }
 
-// Nodes returns the running nodes, sorted by PID.
+// Nodes returns the running nodes, sorted by PID; observers follow, sorted by name.
 func (c *Cluster) Nodes() []*kith.Node {
 	c.mu.Lock()
 	running := slices.Collect(maps.Values(c.nodes))
 	c.mu.Unlock()
 	running = slices.DeleteFunc(running, func(n *kith.Node) bool { return n.Context().Err() != nil })
-	slices.SortFunc(running, func(a, b *kith.Node) int { return int(a.Self().PID) - int(b.Self().PID) })
+	slices.SortFunc(running, func(a, b *kith.Node) int {
+		return cmp.Or(cmp.Compare(a.Self().PID-1, b.Self().PID-1), cmp.Compare(a.Name(), b.Name())) // PID 0 is last
+	})
 	return running
 }
 
@@ -320,16 +339,12 @@ func (c *Cluster) Network() *memnet.Network {
 // Addr returns the IP address of the node called name.
 func (c *Cluster) Addr(name string) netip.Addr {
 	c.t.Helper()
-	list := c.Peers()
-	p, err := list.Get(name)
-	if err != nil {
-		var names []string
-		for _, p := range list.Peers {
-			names = append(names, p.Name)
-		}
-		c.t.Fatalf("kithtest: no node %s; there are %s", name, strings.Join(names, ", "))
+	all := c.addrs()
+	addr, known := all[name]
+	if !known {
+		c.t.Fatalf("kithtest: no node %s; there are %s", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 	}
-	return netip.MustParseAddr(p.IPAddr)
+	return addr
 }
 
 // take removes a running node from c.nodes.
@@ -342,13 +357,13 @@ func (c *Cluster) take(name string) *kith.Node {
 	return node
 }
 
-// Sees returns with which status the running node called observer sees name, 0 if name is unknown to it.
-func (c *Cluster) Sees(observer, name string) membership.Status {
+// Sees returns with which status the running node called viewer sees name, 0 if name is unknown to it.
+func (c *Cluster) Sees(viewer, name string) membership.Status {
 	c.t.Helper()
-	return status(c.Node(observer), name)
+	return status(c.Node(viewer), name)
 }
 
-func status(observer *kith.Node, name string) membership.Status {
-	m, _ := membership.View{Members: observer.Members()}.Find(name)
+func status(viewer *kith.Node, name string) membership.Status {
+	m, _ := membership.View{Members: viewer.Members()}.Find(name)
 	return m.Status
 }

@@ -88,9 +88,9 @@ func (c *Cluster) Partition(groups ...[]string) {
 		}
 		split = append(split, addrs)
 	}
-	for _, p := range c.Peers().Peers {
-		if !slices.Contains(named, p.Name) {
-			rest = append(rest, c.Addr(p.Name))
+	for name, addr := range c.addrs() {
+		if !slices.Contains(named, name) {
+			rest = append(rest, addr)
 		}
 	}
 	c.Network().Partition(append(split, rest)...)
@@ -154,7 +154,7 @@ func (c *Cluster) freePorts() (message, control uint16) {
 
 // unused reports whether no other node of the cluster was given the port.
 func (c *Cluster) unused(port uint16) bool {
-	return !slices.ContainsFunc(c.list.Peers, func(p *peers.Peer) bool { return p.Port == port || p.ControlPort == port })
+	return !slices.ContainsFunc(c.Peers().Peers, func(p *peers.Peer) bool { return p.Port == port || p.ControlPort == port })
 }
 
 // Wipe replaces the disk of a stopped virtual node with an empty one.

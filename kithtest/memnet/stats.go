@@ -21,6 +21,7 @@ type Stats struct {
 	// StreamBytesSent and StreamBytesDelivered count the bytes of connections.
 	StreamBytesSent      uint64
 	StreamBytesDelivered uint64
+	StreamWrites         uint64 // writes to connections; a large one counts several times
 	Retransmissions      uint64 // of stream segments
 
 	// Dials that are neither established nor refused have failed otherwise, or still wait.
