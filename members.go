@@ -54,7 +54,7 @@ func (n *Node) watchGossip() {
 		}
 
 		n.applying.Lock()
-		n.messages.SetPeers(n.list.Get(), view.Members)
+		n.routeMessages(n.list.Get(), view.Members)
 		n.applying.Unlock()
 
 		for _, c := range view.Changes {

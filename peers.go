@@ -79,8 +79,8 @@ func (n *Node) startList(own *peers.Peers, self *endpoint.Config) *peers.Peers {
 	return agreed
 }
 
-// contacts returns the control addresses of all nodes that this one knows, by name: those of the
-// last agreed list, also from an earlier run, and those that gossip sees alive.
+// contacts returns the control addresses of all possible members that this node knows, by name: those
+// of the last agreed list, also from an earlier run, and those that gossip sees alive.
 func (n *Node) contacts() map[string]string {
 	all := make(map[string]string)
 	for _, p := range n.edits.LastAgreed().Sorted() {
@@ -88,7 +88,7 @@ func (n *Node) contacts() map[string]string {
 	}
 
 	for _, m := range n.Members() {
-		if m.Status == membership.StatusAlive {
+		if m.Status == membership.StatusAlive && !m.Observer {
 			all[m.Name] = m.Addr.String()
 		}
 	}
@@ -145,7 +145,7 @@ func (n *Node) apply(list *peers.Peers) error {
 	pending := n.endpoint.Pending(list, n.dir == "")
 	diff, pendingChanged := n.list.Set(list, pending)
 	n.gossip.SetSeedPeers(gossip.SeedPeers(list, n.Name()))
-	n.messages.SetPeers(list, n.Members())
+	n.routeMessages(list, n.Members())
 	n.raft.SetPeers(list)
 
 	if !diff.Empty() {

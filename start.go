@@ -324,6 +324,7 @@ func (n *Node) run() {
 	n.wg.Go(func() { n.edits.Run(n.running) })
 	n.wg.Go(func() { n.source.Follow(n.running, n.list, n.log, n.edits.Edit) })
 	n.wg.Go(n.watchGossip)
+	n.wg.Go(n.watchObservers)
 	n.wg.Go(n.awaitConflict)
 	if n.cfg.ForgetAfter > 0 {
 		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter, n.alive) })

@@ -79,7 +79,7 @@ func checkPeers(peers []*statepb.Peer) error {
 
 // FindMember returns the member with the Raft ID, nil if there is none.
 func FindMember(c *statepb.Cluster, raftID uint64) *statepb.Member {
-	i, ok := slices.BinarySearchFunc(c.Members, raftID, func(m *statepb.Member, id uint64) int {
+	i, ok := slices.BinarySearchFunc(c.GetMembers(), raftID, func(m *statepb.Member, id uint64) int {
 		return cmp.Compare(m.RaftId, id)
 	})
 	if !ok {

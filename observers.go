@@ -1,0 +1,61 @@
+package kith
+
+import (
+	"slices"
+
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+)
+
+// routeMessages tells the messenger where the other nodes are. n.applying is held.
+//
+// An observer can take a lock before gossip has reported it. So that its holder can be called, the
+// observers of the replicated state count too.
+func (n *Node) routeMessages(list *peers.Peers, members []membership.Member) {
+	registered := n.raft.Observers()
+	if len(registered) == 0 {
+		n.messages.SetPeers(list, members)
+		return
+	}
+
+	members = slices.Clone(members)
+	known := make(map[string]int, len(members))
+	for i, m := range members {
+		known[m.Name] = i
+	}
+
+	for _, o := range registered {
+		m := membership.Member{
+			Name:        o.Name,
+			Addr:        o.Addr,
+			MessagePort: o.MessagePort,
+			Status:      membership.StatusAlive,
+			Incarnation: membership.Incarnation(o.Incarnation),
+			Observer:    true,
+		}
+		if i, ok := known[o.Name]; !ok {
+			members = append(members, m)
+		} else if members[i].Observer && !members[i].Local && members[i].Incarnation < m.Incarnation {
+			members[i] = m
+		}
+	}
+	n.messages.SetPeers(list, members)
+}
+
+// watchObservers follows the observers of the replicated state.
+func (n *Node) watchObservers() {
+	changed, cancel := n.raft.WatchObservers()
+	defer cancel()
+
+	for {
+		n.applying.Lock()
+		n.routeMessages(n.list.Get(), n.Members())
+		n.applying.Unlock()
+
+		select {
+		case <-changed:
+		case <-n.running.Done():
+			return
+		}
+	}
+}
