@@ -1,0 +1,356 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kv"
+)
+
+// withObservers runs fn with three voters and the observers web-1, web-2 and so on, all ready.
+func withObservers(t *testing.T, n int, opts kithtest.Options, fn func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node)) {
+	t.Helper()
+	opts.Conditions = lan
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		observers := addObservers(c, n)
+		awaitReady(t, c)
+		fn(t, c, observers)
+	})
+}
+
+func addObservers(c *kithtest.Cluster, n int) (observers []*kith.Node) {
+	for i := range n {
+		observers = append(observers, c.AddObserver(fmt.Sprint("web-", i+1)))
+	}
+	return observers
+}
+
+// registered returns the names of the observers in the state of n.
+func registered(n *kith.Node) (names []string) {
+	for _, o := range n.Status().Consensus.Observers {
+		names = append(names, o.Name)
+	}
+	return names
+}
+
+func quietly() kithtest.Options { return kithtest.Options{Logger: slog.New(slog.DiscardHandler)} }
+
+func TestObserverHasTheWholeAPI(t *testing.T) {
+	withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		checkCluster(t, c)
+
+		one, other := observers[0], observers[1]
+		held := mustAcquire(t, one, "db")
+		next := acquireAsync(t, t.Context(), other, "db")
+		if queue := lockQueue(t, c.Node("alpha"), "db"); queue[0].Node != "web-1" || queue[1].Node != "web-2" {
+			t.Errorf("the queue is %+v", queue)
+		}
+
+		released := time.Now()
+		mustRelease(t, held)
+		if got := <-next; got.err != nil || got.held.Token() <= held.Token() || got.at.Sub(released) > 5*time.Millisecond {
+			t.Errorf("the waiter: %+v after %v", got, got.at.Sub(released))
+		}
+
+		s := one.Status().Consensus
+		if s.State != "observer" || s.Leader != awaitLeader(t, c).Name() || s.Feeder != s.Leader || len(s.Members) != 3 || len(one.Peers().Peers) != 3 {
+			t.Errorf("status: %+v; peers: %v", s, one.Peers())
+		}
+	})
+}
+
+func TestObserverOnRealSockets(t *testing.T) {
+	c := kithtest.Start(t, 3, kithtest.Options{})
+	awaitReady(t, c)
+	observer := c.AddObserver("web")
+	checkCluster(t, c)
+
+	mustAcquire(t, observer, "db")
+	c.Retire("web")
+	mustAcquire(t, c.Node("alpha"), "db")
+	if names := registered(c.Node("alpha")); len(names) > 0 {
+		t.Errorf("observers after Retire: %v", names)
+	}
+}
+
+// A change that a caller waits for is not paced; the others arrive within a tick or two.
+func TestObserverGetsWhatItWaitsForAtOnce(t *testing.T) {
+	withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		checkPacing(t, awaitLeader(t, c), observers[0], observers[1])
+	})
+}
+
+// checkPacing checks two paced nodes, of which only the first has a watch.
+func checkPacing(t *testing.T, leader, watching, idle *kith.Node) {
+	t.Helper()
+	var slowest time.Duration
+	for round := range 10 {
+		key := fmt.Sprint("key", round)
+		mustSet(t, leader, key, "v")
+		mustGet(t, watching, key)
+		mustGet(t, idle, key)
+		deleted := watchDeletion(t, watching, key)
+		time.Sleep(7 * time.Millisecond)
+
+		began := time.Now()
+		if _, err := leader.KV().Delete(t.Context(), key); err != nil {
+			t.Fatal(err)
+		}
+		if took, ok := deleted(began, time.Second); !ok || took > 3*time.Millisecond {
+			t.Errorf("round %d: the watch saw the change after %v", round, took)
+		}
+		for len(localKeys(t, idle, key)) > 0 && time.Since(began) < time.Second {
+			time.Sleep(time.Millisecond)
+		}
+		slowest = max(slowest, time.Since(began))
+
+		if took := writeLatency(t, idle); took > 4*time.Millisecond {
+			t.Errorf("round %d: a write on %s took %v", round, idle.Name(), took)
+		}
+		mustSet(t, leader, "read", key)
+		if began = time.Now(); mustGet(t, idle, "read") != key || time.Since(began) > 4*time.Millisecond {
+			t.Errorf("round %d: a read on %s is stale, or took %v", round, idle.Name(), time.Since(began))
+		}
+	}
+
+	if slowest < 10*time.Millisecond || slowest > 110*time.Millisecond {
+		t.Errorf("changes without a caller took up to %v", slowest)
+	}
+}
+
+func TestObserverCrashIsDetected(t *testing.T) {
+	for _, victims := range [][]string{{"web-1"}, {"web-1", "leader"}} {
+		t.Run(strings.Join(victims, " and "), func(t *testing.T) {
+			withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+				mustAcquire(t, observers[0], "db")
+				next := acquireAsync(t, t.Context(), observers[1], "db")
+				time.Sleep(time.Minute)
+
+				leader, killed := awaitLeader(t, c).Name(), time.Now()
+				for _, name := range victims {
+					c.Kill(strings.Replace(name, "leader", leader, 1))
+				}
+				limit := time.Duration(len(victims)*len(victims)) * 20 * time.Millisecond
+				if got := <-next; got.err != nil || got.at.Sub(killed) > limit {
+					t.Errorf("the lock passed on after %v, want %v: %v", got.at.Sub(killed), limit, got.err)
+				}
+
+				time.Sleep(time.Second)
+				if names := registered(observers[1]); !slices.Equal(names, []string{"web-2"}) {
+					t.Errorf("observers: %v", names)
+				}
+			})
+		})
+	}
+}
+
+// A silent observer keeps its lock for the TTL, and gives it up first (S11).
+func TestSilentObserver(t *testing.T) {
+	withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		lost := recordEnd(mustAcquire(t, observers[0], "db").Context())
+		next := acquireAsync(t, t.Context(), observers[1], "db")
+
+		cut := time.Now()
+		c.Partition([]string{"web-1"})
+		got := <-next
+		if got.err != nil || !lost().Before(got.at) || got.at.Sub(cut) < kith.DefaultSessionTTL-time.Second {
+			t.Errorf("lost after %v, passed on after %v: %v", lost().Sub(cut), got.at.Sub(cut), got.err)
+		}
+
+		time.Sleep(2 * time.Second)
+		if names := registered(observers[1]); !slices.Equal(names, []string{"web-2"}) {
+			t.Errorf("observers after the end of the session: %v", names)
+		}
+
+		c.Heal()
+		checkCluster(t, c)
+		mustAcquire(t, observers[0], "again")
+	})
+}
+
+// A write whose result was on its way when the cluster forgot the observer takes effect once (S8).
+func TestWriteOfForgottenObserver(t *testing.T) {
+	for name, snapshotBytes := range map[string]int64{"it reads the log": 0, "it needs a snapshot": 2 << 10} {
+		t.Run(name, func(t *testing.T) {
+			withObservers(t, 1, kithtest.Options{SnapshotBytes: snapshotBytes}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+				leader := awaitLeader(t, c)
+				for _, voter := range kithtest.Names(3) {
+					c.Cut(voter, "web-1")
+				}
+				result := make(chan error, 1)
+				go func() {
+					_, err := observers[0].KV().Set(t.Context(), "once", []byte("first"))
+					result <- err
+				}()
+
+				c.Await("the write", func() bool { return keyExists(t, leader, "once") })
+				mustSet(t, leader, "once", "second")
+				c.Await("the removal", func() bool { return len(registered(leader)) == 0 })
+				time.Sleep(time.Minute)
+				for range 100 {
+					mustSet(t, leader, "filler", strings.Repeat("x", 200))
+				}
+
+				c.Heal()
+				err := <-result
+				if snapshotBytes == 0 && err != nil {
+					t.Errorf("the log has the result: %v", err)
+				} else if snapshotBytes > 0 {
+					checkError(t, "write", err, kith.Unknown, kith.ErrUnknown, "forgotten the result")
+				}
+				if value := mustGet(t, observers[0], "once"); value != "second" {
+					t.Errorf("the write was repeated: %q", value)
+				}
+			})
+		})
+	}
+}
+
+func TestPausedObserverSlowsNoOtherNode(t *testing.T) {
+	withObservers(t, 4, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		leader := awaitLeader(t, c)
+		before := writeLatency(t, observers[0])
+		for _, paused := range observers[1:] {
+			c.Pause(paused.Name())
+		}
+
+		value := string(randomBytes(256 << 10))
+		for i := range 48 {
+			mustSet(t, leader, fmt.Sprint("large", i%4), value)
+		}
+		mustGet(t, observers[0], "large0")
+		if took := writeLatency(t, observers[0]); took > before+time.Millisecond {
+			t.Errorf("a write took %v, and %v before the pause", took, before)
+		}
+
+		began := time.Now()
+		if err := c.AddObserver("late").Ready(t.Context()); err != nil || time.Since(began) > 4*time.Second {
+			t.Errorf("a new observer was ready after %v: %v", time.Since(began), err)
+		}
+
+		for _, paused := range observers[1:] {
+			c.Resume(paused.Name())
+		}
+		checkCluster(t, c)
+	})
+}
+
+func TestKillingHalfOfTheObservers(t *testing.T) {
+	withObservers(t, 12, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		held := make(map[string]context.Context)
+		for _, n := range c.Nodes() {
+			held[n.Name()] = mustAcquire(t, n, "lock-"+n.Name()).Context()
+		}
+
+		killed := time.Now()
+		for _, n := range observers[:6] {
+			c.Kill(n.Name())
+		}
+		for _, n := range observers[:6] {
+			mustAcquire(t, observers[6], "lock-"+n.Name())
+		}
+		if took := time.Since(killed); took > 50*time.Millisecond {
+			t.Errorf("their locks passed on after %v", took)
+		}
+
+		time.Sleep(3 * kith.DefaultSessionTTL)
+		for _, n := range c.Nodes() {
+			if err := context.Cause(held[n.Name()]); err != nil {
+				t.Errorf("%s has lost its lock: %v", n.Name(), err)
+			}
+		}
+	})
+}
+
+func TestObserverOutlivesAllVoters(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		t.Run(fmt.Sprint("paused=", paused), func(t *testing.T) {
+			opts := quietly()
+			opts.Configure = func(_ string, cfg *kith.Config) {
+				if cfg.Observer {
+					cfg.Join = "voters:8318"
+				}
+			}
+			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+				awaitReady(t, c)
+				c.Network().SetName("voters", c.Addr("alpha"))
+				observer := c.AddObserver("web")
+				held := mustAcquire(t, observer, "db")
+				if paused {
+					c.Pause("web")
+				}
+
+				for _, name := range kithtest.Names(3) {
+					if err := c.Add("new-" + name).Ready(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+					c.Retire(name)
+				}
+				c.Network().SetName("voters", c.Addr("new-bravo"))
+				c.Resume("web")
+
+				checkCluster(t, c)
+				c.Await("the new list", func() bool { _, err := observer.Peers().Get("alpha"); return err != nil })
+				if err := context.Cause(held.Context()); err != nil && !paused {
+					t.Errorf("it has lost its lock: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// Voters that have all lost their disks do not form the cluster again beside its observers: tokens would
+// begin again.
+func TestObserversPreventAnotherBootstrap(t *testing.T) {
+	withObservers(t, 1, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		for _, name := range kithtest.Names(3) {
+			c.Kill(name)
+			c.Wipe(name)
+		}
+		for _, name := range kithtest.Names(3) {
+			c.Restart(name)
+		}
+
+		time.Sleep(time.Minute)
+		for _, n := range c.Nodes() {
+			if _, err := n.KV().Set(withTimeout(t, time.Second), "k", nil); err == nil {
+				t.Errorf("%s serves", n.Name())
+			}
+		}
+	})
+}
+
+func TestObserverHaltsBesideAnotherCluster(t *testing.T) {
+	withObservers(t, 1, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		mustSet(t, observers[0], "k", "of the first cluster")
+		c.Partition([]string{"web-1"})
+		for _, name := range kithtest.Names(3) {
+			c.Kill(name)
+			c.Wipe(name)
+		}
+		for _, name := range kithtest.Names(3) {
+			c.Restart(name)
+		}
+		mustSet(t, c.Node("alpha"), "k", "of the second cluster")
+
+		c.Heal()
+		awaitProblem(t, c, observers[0], "restart this observer")
+		if _, err := observers[0].KV().Get(t.Context(), "k"); !errors.Is(err, kith.ErrStateLost) || errors.Is(err, kv.ErrNotFound) {
+			t.Errorf("a read: %v", err)
+		}
+
+		c.Kill("web-1")
+		if value := mustGet(t, c.Restart("web-1"), "k"); value != "of the second cluster" {
+			t.Errorf("after its restart it reads %q", value)
+		}
+	})
+}
