@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/retry"
 )
 
@@ -48,7 +48,7 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 	backoff := retry.Backoff{Min: minPause, Max: maxPause}
 	for {
 		member, err := g.Join(ctx, options...)
-		if err != nil && (ctx.Err() != nil || !temporary(err)) {
+		if err != nil && (ctx.Err() != nil || !queue.Temporary(err)) {
 			return fail(err)
 		}
 		if err == nil {
@@ -113,11 +113,4 @@ type memberKey struct{}
 func MemberOf(ctx context.Context) *Member {
 	m, _ := ctx.Value(memberKey{}).(*Member)
 	return m
-}
-
-// temporary reports whether joining may succeed later.
-func temporary(err error) bool {
-	return slices.ContainsFunc([]error{
-		outcome.ErrSessionEnded, outcome.ErrNoQuorum, outcome.ErrOverloaded, outcome.ErrStateLost, outcome.ErrRemoved,
-	}, func(target error) bool { return errors.Is(err, target) })
 }

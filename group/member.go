@@ -104,20 +104,7 @@ func (m *Member) Wait(ctx context.Context, n int) error {
 // Update replaces the member's data. It blocks until that is committed, or until ctx or the node ends. Errors are ErrTooLarge,
 // ErrQuota, those of all calls to the cluster, and if the member is not in the group any more, the cause of that.
 func (m *Member) Update(ctx context.Context, data []byte) error {
-	const op = "update"
-	g := m.group
-	r, err := g.replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_UpdateSlot{
-		UpdateSlot: &statepb.UpdateSlot{Queue: g.queue(), Token: m.Token(), Data: data},
-	}})
-	switch {
-	case err != nil:
-		return outcome.With(op, g.name, err, outcome.Unknown)
-	case r.Code == statepb.Result_NO_SLOT && m.Context().Err() != nil:
-		return notDone(op, g.name, context.Cause(m.Context()))
-	case r.Code != statepb.Result_OK:
-		return queue.Refused(op, g.name, r, 0)
-	}
-	return nil
+	return m.slot.Update(ctx, data)
 }
 
 // Leave ends the member's context and removes the member from the group. It blocks until that is committed, or until ctx or the

@@ -3,6 +3,7 @@ package queue
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -63,4 +64,11 @@ func Refused(op, name string, r *statepb.Result, wanted uint64) error {
 		return NotDone(op, name, &HeldError{Holder: state.DecodeSlot(r.Holder)}, "")
 	}
 	return replica.Refused(op, name, r)
+}
+
+// Temporary reports whether entering a queue may succeed later.
+func Temporary(err error) bool {
+	return slices.ContainsFunc([]error{
+		outcome.ErrSessionEnded, outcome.ErrNoQuorum, outcome.ErrOverloaded, outcome.ErrStateLost, outcome.ErrRemoved,
+	}, func(target error) bool { return errors.Is(err, target) })
 }

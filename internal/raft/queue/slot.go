@@ -114,6 +114,25 @@ func (s *Slot) Await(ctx context.Context, n int) error {
 	return context.Cause(s.ctx)
 }
 
+// Update replaces the slot's data. It blocks until that is committed, or until ctx or the node ends.
+// If the slot is not in the queue any more, the error is the cause of that.
+func (s *Slot) Update(ctx context.Context, data []byte) error {
+	const op = "update"
+	r, err := s.manager.propose(ctx, &statepb.Command{Op: &statepb.Command_UpdateSlot{
+		UpdateSlot: &statepb.UpdateSlot{Queue: s.queue(), Token: s.token, Data: data},
+	}})
+
+	switch {
+	case err != nil:
+		return outcome.With(op, s.name.name, err, outcome.Unknown)
+	case r.Code == statepb.Result_NO_SLOT && s.ctx.Err() != nil:
+		return NotDone(op, s.name.name, context.Cause(s.ctx), "")
+	case r.Code != statepb.Result_OK:
+		return Refused(op, s.name.name, r, 0)
+	}
+	return nil
+}
+
 // Leave ends the slot's context and then removes the slot from the queue. It blocks until that is done, or until ctx or
 // the node ends. If ctx ends first, the outcome is Unknown and leaving continues in the background. If the slot was lost
 // before, the error is the cause, with the outcome NotDone. Further calls return the same.
