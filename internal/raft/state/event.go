@@ -76,6 +76,10 @@ func (e Event) loss(q Queue, gone func(*Slot) bool) (Event, bool) {
 
 // recordLoss records e after the slots were removed.
 func (m *Machine) recordLoss(e Event) {
+	if isShardQueue(e.Queue) { // the workers record one event for each rebalance
+		return
+	}
+
 	q, _ := m.Queue(e.Kind, e.Queue)
 	next := e.kept // the first that did not hold the lock before, or the first of the group
 	if next < q.Holding() && (e.first || e.Kind == statepb.QueueName_LOCK) {

@@ -33,7 +33,8 @@ type Machine struct {
 	items            btree.Map[string, *Item]
 	expiring         *btree.BTreeG[*Item] // by time of expiry
 	queues           [queueKinds]btree.Map[string, *queue]
-	waiting          [queueKinds]int // slots that do not hold
+	waiting          [queueKinds]int // slots that do not hold, except those of shards
+	shardQueues      [queueKinds]int // how many of queues belong to shards
 	sessions         btree.Map[uint64, *session]
 	events           btree.Map[string, uint64] // name to revision
 	eventsByRevision btree.Map[uint64, string]
@@ -236,10 +237,15 @@ type Counts struct {
 	Groups      int `json:"groups"`       // that have members
 }
 
-// Counts counts sessions, locks and groups. It takes the same time however many there are.
+// Counts counts sessions, locks and groups, without those of shards. It takes the same time however many there are.
 func (m *Machine) Counts() Counts {
 	const lock, group = statepb.QueueName_LOCK, statepb.QueueName_GROUP
-	return Counts{Sessions: m.sessions.Len(), Locks: m.queues[lock].Len(), LockWaiters: m.waiting[lock], Groups: m.queues[group].Len()}
+	return Counts{
+		Sessions:    m.sessions.Len(),
+		Locks:       m.queues[lock].Len() - m.shardQueues[lock],
+		LockWaiters: m.waiting[lock],
+		Groups:      m.queues[group].Len() - m.shardQueues[group],
+	}
 }
 
 // Memory estimates how many bytes the state and its history take in memory. A snapshot has about the same size.

@@ -123,14 +123,18 @@ func (m *Machine) Queue(kind statepb.QueueName_Kind, name string) (Queue, bool) 
 	return Queue{}, false
 }
 
-// Queues iterates over the queues whose names begin with prefix and are greater than after, by name. It is valid until the next Apply.
+// Queues iterates over the queues whose names begin with prefix and are greater than after, by name.
+// It skips those of shards, unless prefix begins with ShardPrefix. It is valid until the next Apply.
 func (m *Machine) Queues(kind statepb.QueueName_Kind, prefix, after string) iter.Seq[Queue] {
 	return func(yield func(Queue) bool) {
 		m.queues[kind].Ascend(max(prefix, after), func(name string, q *queue) bool {
 			if name == after && after != "" {
 				return true
 			}
-			return strings.HasPrefix(name, prefix) && yield(q.Queue)
+			if !strings.HasPrefix(name, prefix) {
+				return false
+			}
+			return isShardQueue(name) && !isShardQueue(prefix) || yield(q.Queue)
 		})
 	}
 }
@@ -148,6 +152,9 @@ func (m *Machine) mutableQueue(kind statepb.QueueName_Kind, name string) *queue 
 	} else {
 		q = &queue{Queue: Queue{Kind: kind, Name: name}, epoch: m.epoch}
 		m.otherBytes += queueSize(name)
+		if isShardQueue(name) {
+			m.shardQueues[kind]++
+		}
 	}
 	m.queues[kind].Set(name, q)
 	return q
@@ -196,12 +203,21 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 	if len(q.Slots) == 0 {
 		m.queues[q.Kind].Delete(q.Name)
 		m.otherBytes -= queueSize(q.Name)
+		if isShardQueue(q.Name) {
+			m.shardQueues[q.Kind]--
+		}
 	}
 }
 
 // recordQueue records a change of q in the current revision.
 func (m *Machine) recordQueue(q *queue) {
-	m.record(Change{Revision: m.revision, Kind: statepb.Change_QUEUE, Queue: q.Kind, Name: q.Name, Previous: q.Revision})
+	c := Change{Revision: m.revision, Kind: statepb.Change_QUEUE, Queue: q.Kind, Name: q.Name, Previous: q.Revision}
+	if isShardQueue(q.Name) && m.cluster.Feature >= shardHistoryFeature {
+		m.out.Changes = append(m.out.Changes, c) // a rebalance must not displace the changes of keys
+	} else {
+		m.record(c)
+	}
+
 	q.withdrawals.since = cmp.Or(q.withdrawals.since, q.Revision, m.revision)
 	q.Revision = m.revision
 	m.countWaiting(q)
@@ -209,6 +225,10 @@ func (m *Machine) recordQueue(q *queue) {
 
 // countWaiting updates the number of waiting slots after a change of q.
 func (m *Machine) countWaiting(q *queue) {
+	if isShardQueue(q.Name) {
+		return
+	}
+
 	now := len(q.Slots) - q.Holding()
 	m.waiting[q.Kind] += now - q.waiting
 	q.waiting = now
