@@ -22,6 +22,7 @@ import (
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/shard"
 )
 
 // Version is the version of this library.
@@ -49,6 +50,7 @@ type Node struct {
 	hub      *broadcast.Hub // of Broadcast and Query
 	kv       *kv.Store
 	queues   *queue.Manager // of locks and groups
+	shards   *shard.Manager
 	timeline *timeline.Log
 	started  chan struct{} // closed when all of these are set
 

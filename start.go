@@ -193,6 +193,7 @@ func (n *Node) listen(ctx context.Context) error {
 	if err := n.listenForMessages(); err != nil {
 		return err
 	}
+	n.shards = n.newShards()
 
 	// The system has chosen the ports of a standalone node, and perhaps of an observer.
 	e := n.endpoint

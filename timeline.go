@@ -44,6 +44,8 @@ const (
 	TimelineLock TimelineKind = kithtype.TimelineLock
 	// TimelineGroup means that a member of a group is gone, perhaps its leader.
 	TimelineGroup TimelineKind = kithtype.TimelineGroup
+	// TimelineShards means that the shards of a set get new owners.
+	TimelineShards TimelineKind = kithtype.TimelineShards
 	// TimelineDisk means that a node cannot write its log or a snapshot, or can do so again.
 	TimelineDisk TimelineKind = kithtype.TimelineDisk
 	// TimelinePeer means that gossip reports that a node is gone, is unreachable, or is back.

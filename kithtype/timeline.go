@@ -37,6 +37,8 @@ const (
 	TimelineLock TimelineKind = "lock"
 	// TimelineGroup means that a member of a group is gone, perhaps its leader.
 	TimelineGroup TimelineKind = "group"
+	// TimelineShards means that the shards of a set get new owners.
+	TimelineShards TimelineKind = "shards"
 	// TimelineDisk means that a node cannot write its log or a snapshot, or can do so again.
 	TimelineDisk TimelineKind = "disk"
 	// TimelinePeer means that gossip reports that a node is gone, is unreachable, or is back.

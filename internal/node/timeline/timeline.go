@@ -23,6 +23,7 @@ const (
 	Session  = kithtype.TimelineSession
 	Lock     = kithtype.TimelineLock
 	Group    = kithtype.TimelineGroup
+	Shards   = kithtype.TimelineShards
 	Disk     = kithtype.TimelineDisk
 	Peer     = kithtype.TimelinePeer
 	Node     = kithtype.TimelineNode

@@ -1,0 +1,161 @@
+package shard
+
+import (
+	"cmp"
+	"slices"
+)
+
+// none is the index of no worker.
+const none = -1
+
+// assignment has the index of a worker, or none, for each shard.
+type assignment struct {
+	owners, successors []int
+}
+
+// assign distributes shards over workers with these weights, of which there is at least one. It is
+// a pure function.
+//
+// Each worker gets its exact share, rounded up or down, and as few shards as possible change their
+// owner. A shard that moves goes to its current successor if that has room. The successors of each
+// worker's shards are chosen so that the shards are balanced again when that worker is gone.
+func assign(weights []int, current assignment) assignment {
+	owners := assignOwners(weights, current)
+	return assignment{owners: owners, successors: assignSuccessors(weights, owners, current.successors)}
+}
+
+func assignOwners(weights []int, current assignment) []int {
+	owners := slices.Clone(current.owners)
+	counts := countOwned(len(weights), owners)
+
+	// room is negative for workers that have too many.
+	room := shares(len(owners), weights, counts)
+	for w := range room {
+		room[w] -= counts[w]
+	}
+
+	mustMove := func(i int) bool { return owners[i] == none || room[owners[i]] < 0 }
+	move := func(i, to int) {
+		if from := owners[i]; from != none {
+			room[from]++
+		}
+		owners[i] = to
+		room[to]--
+	}
+
+	for i, successor := range current.successors {
+		if successor != none && room[successor] > 0 && mustMove(i) {
+			move(i, successor)
+		}
+	}
+
+	next := roundRobin(room)
+	for i := range owners {
+		if mustMove(i) {
+			move(i, next())
+		}
+	}
+	return owners
+}
+
+func assignSuccessors(weights, owners, current []int) []int {
+	successors := slices.Repeat([]int{none}, len(owners))
+	if len(weights) == 1 {
+		return successors
+	}
+
+	counts := countOwned(len(weights), owners)
+	owned := make([][]int, len(weights))
+	for i, owner := range owners {
+		owned[owner] = append(owned[owner], i)
+	}
+
+	for owner, shards := range owned {
+		if len(shards) == 0 {
+			continue
+		}
+
+		// What each of the others would gain without this owner.
+		others := slices.Clone(weights)
+		others[owner] = 0
+		room := shares(len(owners), others, counts)
+		for w := range room {
+			room[w] -= counts[w]
+		}
+
+		for _, i := range shards {
+			if w := current[i]; w != none && room[w] > 0 {
+				successors[i] = w
+				room[w]--
+			}
+		}
+
+		next := roundRobin(room)
+		for _, i := range shards {
+			if successors[i] == none {
+				successors[i] = next()
+				room[successors[i]]--
+			}
+		}
+	}
+	return successors
+}
+
+func countOwned(workers int, owners []int) []int {
+	counts := make([]int, workers)
+	for _, w := range owners {
+		if w != none {
+			counts[w]++
+		}
+	}
+	return counts
+}
+
+// shares returns how many of total shards each worker gets. Shares are rounded up first for workers
+// that have so many shards already, since that saves a move.
+func shares(total int, weights, counts []int) []int {
+	sum := 0
+	for _, weight := range weights {
+		sum += weight
+	}
+
+	type fraction struct{ worker, saved, remainder int }
+	var fractions []fraction
+	result, left := make([]int, len(weights)), total
+	for w, weight := range weights {
+		result[w] = total * weight / sum
+		left -= result[w]
+
+		if remainder := total * weight % sum; remainder > 0 {
+			saved := min(max(counts[w]-result[w], 0), 1)
+			fractions = append(fractions, fraction{w, saved, remainder})
+		}
+	}
+
+	slices.SortFunc(fractions, func(a, b fraction) int {
+		return cmp.Or(b.saved-a.saved, b.remainder-a.remainder, counts[b.worker]-counts[a.worker], a.worker-b.worker)
+	})
+	for _, f := range fractions[:left] {
+		result[f.worker]++
+	}
+	return result
+}
+
+// roundRobin returns a function that returns the workers with room in turn. The caller reduces the
+// room, and calls the function only while some is left.
+func roundRobin(room []int) (next func() int) {
+	turn := make([]int, len(room))
+	for w := range turn {
+		turn[w] = w
+	}
+
+	return func() int {
+		for room[turn[0]] <= 0 {
+			turn = turn[1:]
+		}
+
+		w := turn[0]
+		turn = append(turn[1:], w)
+		return w
+	}
+}

@@ -1,0 +1,188 @@
+package shard
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/transport"
+)
+
+// The pauses of a call that an owner has refused. A change of the owner ends them.
+const minCallPause, maxCallPause = time.Millisecond, 100 * time.Millisecond
+
+// Call sends a request to the owner of the key's shard and returns the reply of its handler; see
+// [Shard.Handle]. The reply's Peer is the owner. Any node can call, with or without a worker.
+//
+// Call blocks until the reply arrives, or until ctx or the node ends. While the shard moves, has no
+// owner, or its owner cannot be reached, it waits, also with transport.FailFast. It sends a request
+// again only if it certainly did not run, so a handler runs at most once. If an owner fails after
+// the request was sent, the outcome is Unknown.
+//
+// Errors: [ErrNoOwner] or [ErrNoWorkers] together with the cause of ctx, if ctx ends while the call
+// waits; [ErrCount]; [ErrInvalid]; and those of kith's Node.Request.
+func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
+	const op = "call shard"
+	if s.invalid != nil {
+		return transport.Message{}, notDone(op, s.name, s.invalid)
+	}
+
+	index := s.Of(key)
+	c := call{
+		set:     s,
+		lock:    s.lock(index),
+		request: encodeCall(address{s.count, index}, key, body),
+		options: append(slices.Clip(opts), transport.FailFast()), // a dead owner must not hold the call
+	}
+
+	reply, err := c.send(ctx)
+	if mayRetry(err) {
+		reply, err = c.retry(ctx)
+	}
+	if err != nil {
+		return reply, notDone(op, c.lock[len(state.ShardPrefix):], err)
+	}
+
+	reply.Subject = key
+	return reply, nil
+}
+
+// call is a call by key.
+type call struct {
+	set     *Set
+	lock    string
+	request []byte
+	options []transport.CallOption
+
+	owner string // of the last attempt, "" if there was none
+}
+
+// errNoState means that this node has no copy of the state to look the owner up in.
+var errNoState = errors.New("shard: no state")
+
+// send makes one attempt.
+func (c *call) send(ctx context.Context) (transport.Message, error) {
+	m, lock := c.set.manager, c.lock
+
+	var holder *state.Slot
+	err := m.replica.View(func(machine *state.Machine) { holder = head(machine, statepb.QueueName_LOCK, lock) })
+
+	c.owner = ""
+	switch {
+	case err != nil:
+		return transport.Message{}, errNoState
+	case holder == nil:
+		return transport.Message{}, ErrNoOwner
+	}
+
+	c.owner = queue.Name(holder.Member)
+	return m.messages.Request(ctx, c.owner, c.set.group, c.request, c.options...)
+}
+
+// mayRetry reports whether the request certainly did not run, and a later attempt may succeed.
+func mayRetry(err error) bool {
+	switch {
+	case err == nil:
+		return false
+	case err == errNoState || err == ErrNoOwner:
+		return true
+	case outcome.Of(err) != outcome.NotDone && !mutation.Bug(mutation.ShardCallRepeated):
+		return false
+	}
+	return errors.Is(err, transport.ErrNoHandler) || errors.Is(err, transport.ErrUnreachable) || errors.Is(err, transport.ErrNoPeer)
+}
+
+// retry makes attempts until one is final, or ctx ends.
+func (c *call) retry(ctx context.Context) (transport.Message, error) {
+	m := c.set.manager
+
+	changed := make(chan struct{}, 1)
+	defer m.replica.Listen(c.lock, func() { wakeup.Signal(changed) })()
+
+	backoff := retry.Backoff{Min: minCallPause, Max: maxCallPause}
+	var waiting error // why the call has waited last
+	for {
+		reply, err := c.send(ctx)
+		if waiting != nil && ctx.Err() != nil && outcome.Of(err) == outcome.NotDone {
+			return transport.Message{}, expired(ctx, waiting)
+		}
+		if !mayRetry(err) {
+			return reply, err
+		}
+
+		if err == errNoState {
+			if err := m.replica.Barrier(ctx); err != nil {
+				return transport.Message{}, err
+			}
+		}
+		if waiting = c.explain(err); !errors.Is(waiting, ErrNoOwner) {
+			return transport.Message{}, waiting
+		}
+
+		select {
+		case <-changed:
+			backoff.Reset()
+		case <-time.After(retry.Jitter(backoff.Next())):
+		case <-ctx.Done():
+			return transport.Message{}, expired(ctx, waiting)
+		}
+	}
+}
+
+// explain returns why an attempt has failed with err: an error that matches ErrNoOwner, or a
+// *CountError.
+func (c *call) explain(err error) error {
+	var first *state.Slot
+	read := c.set.manager.replica.View(func(m *state.Machine) { first = head(m, statepb.QueueName_GROUP, c.set.group) })
+	if read == nil {
+		if err := c.set.checkWorkers(first); err != nil {
+			return err
+		}
+	}
+
+	refusal, ok := errors.AsType[*outcome.Error](err)
+	switch {
+	case !ok:
+		return ErrNoOwner
+	case errors.Is(err, transport.ErrNoHandler) && refusal.Hint != "":
+		return fmt.Errorf("%w accepts the call: %s holds the lock, but %s", ErrNoOwner, c.owner, refusal.Hint)
+	}
+	return fmt.Errorf("%w accepts the call: %s holds the lock: %w", ErrNoOwner, c.owner, refusal.Err)
+}
+
+// expired returns the error of a call whose context has ended while it waited.
+func expired(ctx context.Context, waiting error) error {
+	return &outcome.Error{Err: fmt.Errorf("%w: %w", waiting, context.Cause(ctx)), Outcome: outcome.NotDone}
+}
+
+// callHead is the size of the beginning of a request: the count and the index in two bytes each,
+// and the length of the key in four, all big-endian. The key and the body follow.
+const callHead = 8
+
+func encodeCall(to address, key string, body []byte) []byte {
+	request := make([]byte, 0, callHead+len(key)+len(body))
+	request = binary.BigEndian.AppendUint16(request, uint16(to.count))
+	request = binary.BigEndian.AppendUint16(request, uint16(to.index))
+	request = binary.BigEndian.AppendUint32(request, uint32(len(key)))
+	return append(append(request, key...), body...)
+}
+
+func decodeCall(request []byte) (to address, key string, body []byte, err error) {
+	if len(request) < callHead || uint64(binary.BigEndian.Uint32(request[4:])) > uint64(len(request)-callHead) {
+		return address{}, "", nil, fmt.Errorf("%w: not a call by key; use Set.Call", ErrInvalid)
+	}
+
+	to = address{count: int(binary.BigEndian.Uint16(request)), index: int(binary.BigEndian.Uint16(request[2:]))}
+	end := callHead + int(binary.BigEndian.Uint32(request[4:]))
+	return to, string(request[callHead:end]), request[end:], nil
+}

@@ -1,0 +1,52 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/kith-go/kith/internal/outcome"
+)
+
+// Errors of this package. Calls also return those that package kith defines for all calls to the
+// cluster.
+var (
+	// ErrInvalid is returned for an invalid name, count or option.
+	ErrInvalid = outcome.ErrInvalid
+	// ErrCount means that the workers use another number of shards. The error contains a
+	// *CountError.
+	ErrCount = errors.New("shard: the counts differ")
+	// ErrNoOwner means that the shard has no owner or, for [Set.Call], none that accepts calls.
+	ErrNoOwner = errors.New("shard: no owner")
+	// ErrNoWorkers means that no node runs the set. It also matches ErrNoOwner.
+	ErrNoWorkers = fmt.Errorf("%w: the set has no workers", ErrNoOwner)
+	// ErrStuck is returned by [Set.Run] if functions have not returned after their contexts ended.
+	ErrStuck = errors.New("shard: a function does not return")
+	// ErrDrainTimeout is the cause with which the context of a shard, or of a call that it handles,
+	// ends if draining takes too long. See [DrainTimeout].
+	ErrDrainTimeout = errors.New("shard: draining took too long")
+)
+
+// CountError contains the two counts of an [ErrCount].
+type CountError struct {
+	// Count is the count of this call, and Actual that of the workers.
+	Count, Actual int
+	// Node runs a worker that uses Actual.
+	Node string
+}
+
+// Error implements error.
+func (e *CountError) Error() string {
+	return fmt.Sprintf("shard: this node uses %d shards, but %s uses %d", e.Count, e.Node, e.Actual)
+}
+
+// Is reports whether target is ErrCount.
+func (e *CountError) Is(target error) bool { return target == ErrCount }
+
+// notDone returns the error of a call that had no effect.
+func notDone(op, name string, err error) error {
+	if _, ok := errors.AsType[*CountError](err); ok {
+		const hint = "to change the count, stop all workers first or use another name"
+		return &outcome.Error{Op: op, Name: name, Err: err, Outcome: outcome.NotDone, Hint: hint}
+	}
+	return outcome.With(op, name, err, outcome.NotDone)
+}

@@ -1,0 +1,38 @@
+package shard
+
+import (
+	"maps"
+	"time"
+
+	"github.com/kith-go/kith/internal/retry"
+)
+
+const (
+	// flapMemory is how long after its last loss a node is forgiven.
+	flapMemory = 5 * time.Minute
+	// The delays of a node that returns after its second and further losses.
+	minFlapDelay, maxFlapDelay = 2 * time.Second, time.Minute
+)
+
+// flaps counts, by node, the workers that were lost without leaving. Every worker counts, so that a
+// new planner knows them too.
+type flaps map[string]flap
+
+type flap struct {
+	losses int
+	last   time.Time
+}
+
+func (f flaps) add(node string, now time.Time) {
+	maps.DeleteFunc(f, func(_ string, old flap) bool { return now.Sub(old.last) > flapMemory })
+	f[node] = flap{losses: f[node].losses + 1, last: now}
+}
+
+// delay returns how long a worker that joins on a node at this time must stay before it gets shards.
+func (f flaps) delay(node string, joined time.Time) time.Duration {
+	known := f[node]
+	if known.losses < 2 || joined.Sub(known.last) > flapMemory {
+		return 0
+	}
+	return retry.Backoff{Min: minFlapDelay, Max: maxFlapDelay}.After(known.losses - 1)
+}

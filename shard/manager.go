@@ -1,0 +1,146 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/transport"
+)
+
+// Manager has the shards of one node. Only kith itself has one: applications call Node.Shards. It
+// is safe for concurrent use.
+type Manager struct {
+	queues     *queue.Manager
+	replica    replica.Replica
+	messages   *transport.Messenger
+	timeline   *timeline.Log
+	agreedTime func() uint64
+	log        *slog.Logger
+
+	mu       sync.Mutex // guards the fields below
+	draining bool
+	workers  map[*worker]bool
+	servers  map[string]*server // by name of the set; they stay, for their counters
+}
+
+// NewManager returns the manager of a node with these parts. agreedTime returns the cluster's time
+// in milliseconds. Only kith itself has the parts: applications call Node.Shards.
+func NewManager(queues *queue.Manager, messages *transport.Messenger, events *timeline.Log, agreedTime func() uint64, log *slog.Logger) *Manager {
+	return &Manager{
+		queues:     queues,
+		replica:    queues.Replica(),
+		messages:   messages,
+		timeline:   events,
+		agreedTime: agreedTime,
+		log:        log,
+		workers:    make(map[*worker]bool),
+		servers:    make(map[string]*server),
+	}
+}
+
+// Find returns the set with this name and the count that its workers use. Applications call
+// Node.FindShards.
+func (m *Manager) Find(ctx context.Context, name string) (*Set, error) {
+	const op = "find shards"
+	if err := checkName(name); err != nil {
+		return nil, notDone(op, name, err)
+	}
+
+	count, err := m.countOf(name)
+	if err != nil { // this node's copy may be old
+		if err = m.replica.Barrier(ctx); err == nil {
+			count, err = m.countOf(name)
+		}
+	}
+
+	if err != nil {
+		return nil, notDone(op, name, err)
+	}
+	return m.Set(name, count), nil
+}
+
+// countOf returns the count that the workers of a set use, according to this node's copy.
+func (m *Manager) countOf(name string) (int, error) {
+	var first *state.Slot
+	err := m.replica.View(func(machine *state.Machine) {
+		first = head(machine, statepb.QueueName_GROUP, state.ShardPrefix+name)
+	})
+	if err != nil {
+		return 0, err
+	}
+
+	if first != nil {
+		if count := decodeWorker(first).Count; count > 0 {
+			return count, nil
+		}
+	}
+	return 0, ErrNoWorkers
+}
+
+// Drain stops all workers, and refuses new ones. It blocks until their calls of [Set.Run] have
+// returned, or until ctx ends. Node.Leave calls it.
+func (m *Manager) Drain(ctx context.Context) {
+	m.mu.Lock()
+	m.draining = true
+	workers := slices.Collect(maps.Keys(m.workers))
+	m.mu.Unlock()
+
+	for _, w := range workers {
+		w.stop()
+	}
+	for _, w := range workers {
+		select {
+		case <-w.returned:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// add registers a worker, and the handler of its set if it is the first one.
+func (m *Manager) add(w *worker) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if m.draining {
+		return &outcome.Error{Err: outcome.ErrClosed, Hint: "this node is leaving"}
+	}
+
+	s := m.servers[w.set.name]
+	if s == nil {
+		s = newServer()
+	}
+	if s.workers == 0 {
+		err := m.messages.Handle(w.set.group, s.serve, w.set.handlerOptions...)
+		if err != nil && !errors.Is(err, outcome.ErrNoMessages) { // shards work without calls
+			return err
+		}
+		s.count = w.set.count
+	}
+
+	s.workers++
+	m.servers[w.set.name], m.workers[w] = s, true
+	w.server = s
+	return nil
+}
+
+// remove ends what add began.
+func (m *Manager) remove(w *worker) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	delete(m.workers, w)
+	if w.server.workers--; w.server.workers == 0 {
+		m.messages.Unhandle(w.set.group)
+	}
+}

@@ -1,0 +1,272 @@
+package shard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+const (
+	// A successor enters a queue behind the planned owner. If that is missing, it enters anyway when
+	// its shards have not changed for ownerPatience, or maxOwnerPatience after the plan.
+	ownerPatience, maxOwnerPatience = time.Second, 10 * time.Second
+
+	// successorPatience is how long a worker that stops waits for a shard to get a successor.
+	successorPatience = 2 * time.Second
+)
+
+// membership is a worker from joining the group to leaving it, within one session. One goroutine
+// runs it, and never waits for the cluster or for a function: commands run in the background and
+// report to the mailbox. Without changes it sleeps.
+type membership struct {
+	*worker
+	session replica.Session
+	slot    *queue.Slot     // in the group
+	id      uint64          // the slot's token
+	ctx     context.Context // ends with the membership, not when the worker is to stop
+
+	// The group as it was last read.
+	groupRevision uint64
+	members       []member
+	planRevision  uint64 // of the slot that was last searched for a plan
+	plan          *plan  // the last one seen; it stays when its planner has gone
+
+	parts    map[int]*part // shards that this worker has, waits for, or is planned for
+	moving   int           // parts that count towards MaxMoves
+	deferred []int         // parts that wait until fewer are moving
+
+	planned   time.Time // when the plan arrived
+	changed   time.Time // when a part last changed
+	impatient bool      // see ownerPatience
+
+	leaving time.Time // since when; zero before
+	hurry   bool      // shards are drained also without a successor
+
+	planner planner
+	next    time.Time // when to wake without a signal; zero for never
+}
+
+// member is a worker in the group.
+type member struct {
+	workerRecord
+	id, session uint64
+	node        string
+	revision    uint64    // of its slot
+	seen        time.Time // first
+}
+
+func newMembership(w *worker, session replica.Session, slot *queue.Slot) *membership {
+	return &membership{worker: w, session: session, slot: slot, id: slot.Token(), parts: make(map[int]*part)}
+}
+
+// run works until the session ends, or until the worker has handed over all its shards. It does
+// that when it is to stop, or its slot in the group was revoked.
+func (m *membership) run() {
+	var cancel context.CancelFunc
+	m.ctx, cancel = context.WithCancel(context.WithoutCancel(m.worker.ctx))
+	defer cancel()
+
+	defer m.end()
+	defer m.replica.Listen(m.set.group, m.mailbox.signal)()
+	defer context.AfterFunc(m.worker.ctx, m.mailbox.signal)()
+	defer context.AfterFunc(m.slot.Context(), m.mailbox.signal)()
+
+	for m.session.Context.Err() == nil {
+		m.next = time.Time{}
+		m.work()
+		if m.isLeaving() && len(m.parts) == 0 && m.planner.writing == nil {
+			return
+		}
+
+		var timer <-chan time.Time
+		if !m.next.IsZero() {
+			timer = time.After(time.Until(m.next))
+		}
+
+		select {
+		case <-m.mailbox.wake:
+		case <-timer:
+		case <-m.session.Context.Done():
+		}
+	}
+}
+
+// work does what is due. Shards come before planning, since callers wait for them.
+func (m *membership) work() {
+	m.readGroup()
+	m.checkLeaving()
+
+	for _, index := range m.mailbox.take() {
+		m.step(index)
+		m.changed = time.Now()
+	}
+
+	for len(m.deferred) > 0 && m.moving < m.maxMoves() {
+		index := m.deferred[0]
+		m.deferred = m.deferred[1:]
+		if p := m.parts[index]; p != nil {
+			p.deferred = false
+			m.step(index)
+		}
+	}
+
+	if m.plan != nil && !m.impatient && (m.due(m.changed.Add(ownerPatience)) || m.due(m.planned.Add(maxOwnerPatience))) {
+		m.impatient = true
+		m.markParts()
+	}
+
+	m.publish()
+}
+
+// end gives up what is left. Parts are left only if the session has ended.
+func (m *membership) end() {
+	for _, p := range m.parts {
+		m.abandon(p)
+	}
+	_ = m.slot.Leave(m.ctx) // fails only if the slot is gone already
+}
+
+// due reports whether t has come. If not, the membership wakes then.
+func (m *membership) due(t time.Time) bool {
+	if !time.Now().Before(t) {
+		return true
+	}
+
+	if m.next.IsZero() || t.Before(m.next) {
+		m.next = t
+	}
+	return false
+}
+
+func (m *membership) isLeaving() bool { return !m.leaving.IsZero() }
+
+func (m *membership) checkLeaving() {
+	if !m.isLeaving() && (m.worker.ctx.Err() != nil || m.slot.Context().Err() != nil) {
+		m.leaving = time.Now()
+		m.markParts()
+	}
+
+	if m.isLeaving() && !m.hurry {
+		stays := func(other member) bool { return other.id != m.id && m.wantsShards(other) }
+		if !slices.ContainsFunc(m.members, stays) || m.due(m.leaving.Add(successorPatience)) {
+			m.hurry = true
+			m.markParts()
+		}
+	}
+}
+
+func (m *membership) wantsShards(w member) bool { return w.Count == m.set.count && !w.Leaving }
+
+func (m *membership) maxMoves() int {
+	if m.set.maxMoves > 0 {
+		return m.set.maxMoves
+	}
+	return max(m.set.count/max(len(m.members), 1)/16, 1)
+}
+
+func (m *membership) markParts() {
+	for index := range m.parts {
+		m.mailbox.mark(index)
+	}
+}
+
+// readGroup brings the members and the plan up to date.
+func (m *membership) readGroup() {
+	var slots []*state.Slot
+	var lost []string
+	m.replica.View(func(machine *state.Machine) {
+		q, _ := machine.Queue(statepb.QueueName_GROUP, m.set.group)
+		if q.Revision == m.groupRevision {
+			return
+		}
+
+		m.groupRevision, slots = q.Revision, slices.Clone(q.Slots)
+		for _, w := range m.members {
+			if _, open := machine.Session(w.session); !open && !w.Leaving {
+				lost = append(lost, w.node)
+			}
+		}
+	})
+	if len(slots) == 0 {
+		return
+	}
+
+	for _, node := range lost {
+		m.flaps.add(node, time.Now())
+	}
+	m.setMembers(slots)
+
+	if first := slots[0]; first.Revision != m.planRevision {
+		m.planRevision = first.Revision
+		if p := decodePlan(first, m.set.count); p != nil && (m.plan == nil || p.Revision != m.plan.Revision) {
+			m.adopt(p)
+		}
+	}
+}
+
+func (m *membership) setMembers(slots []*state.Slot) {
+	before := make(map[uint64]member, len(m.members))
+	for _, w := range m.members {
+		before[w.id] = w
+	}
+
+	m.members = nil
+	for _, slot := range slots {
+		w, known := before[slot.Token]
+		if !known {
+			w = member{id: slot.Token, session: slot.Session, node: queue.Name(slot.Member), seen: time.Now()}
+		}
+		if w.revision != slot.Revision {
+			w.workerRecord, w.revision = decodeWorker(slot), slot.Revision
+			w.Leaving = w.Leaving || slot.Revoked
+		}
+		m.members = append(m.members, w)
+	}
+	m.planner.settled = false
+}
+
+// adopt makes p the plan that this worker follows.
+func (m *membership) adopt(p *plan) {
+	m.plan, m.planned, m.changed, m.impatient = p, time.Now(), time.Now(), false
+
+	for index := range m.set.count {
+		if owner, successor := p.of(index); owner == m.id || successor == m.id || m.parts[index] != nil {
+			m.mailbox.mark(index)
+		}
+	}
+
+	if p.Revision >= m.id && p.Moves > 0 { // otherwise it is older than this worker, or changes no owner
+		m.set.manager.timeline.Add(timeline.Event{
+			Kind:  timeline.Shards,
+			Text:  fmt.Sprintf("shards %s: new owners for %d of %d, on %s", m.set.name, p.Moves, m.set.count, phrase.Count(len(p.Workers), "worker")),
+			Cause: p.Cause,
+			ID:    fmt.Sprint("plan ", p.Revision),
+		})
+	}
+}
+
+// command is a call to the cluster that runs in the background.
+type command struct {
+	done chan struct{} // closed when the next fields are set
+	slot *queue.Slot   // of entering
+	err  error
+}
+
+// background runs fn as a command, and then calls wake.
+func (m *membership) background(wake func(), fn func() (*queue.Slot, error)) *command {
+	c := &command{done: make(chan struct{})}
+	m.wg.Go(func() {
+		c.slot, c.err = fn()
+		close(c.done)
+		wake()
+	})
+	return c
+}

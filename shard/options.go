@@ -1,0 +1,69 @@
+package shard
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/transport"
+)
+
+const (
+	// MaxCount is the highest number of shards in a set.
+	MaxCount = 16384
+	// MaxWeight is the highest [Weight].
+	MaxWeight = 1000
+
+	maxNameBytes        = 128
+	defaultDrainTimeout = 10 * time.Second
+	maxDrainTimeout     = 24 * time.Hour
+)
+
+// Option is an option of kith's Node.Shards. Options concern [Set.Run] on this node only.
+type Option func(*Set)
+
+// Weight sets the share of this worker, from 1 to [MaxWeight]; the default is 1. A worker gets
+// count × weight / sum of all weights shards, rounded up or down.
+func Weight(n int) Option {
+	return func(s *Set) {
+		s.weight = n
+		if n < 1 || n > MaxWeight {
+			s.invalid = fmt.Errorf("%w: a weight of %d; want 1 to %d", ErrInvalid, n, MaxWeight)
+		}
+	}
+}
+
+// DrainTimeout limits how long a shard drains, up to 24 hours; the default is 10 seconds. The
+// contexts of its running calls end after half of d, and its own context ends after d, both with
+// [ErrDrainTimeout].
+func DrainTimeout(d time.Duration) Option {
+	return func(s *Set) {
+		s.drainTimeout = d
+		if d <= 0 || d > maxDrainTimeout {
+			s.invalid = fmt.Errorf("%w: a drain timeout of %v; want more than 0 and at most %v", ErrInvalid, d, maxDrainTimeout)
+		}
+	}
+}
+
+// MaxMoves limits how many shards this worker hands over at a time. A move lasts until the new
+// owner has called [Shard.Handle] or [Shard.Draining]. The default is count / workers / 16, and at
+// least 1. A worker that stops drains all its shards at once.
+func MaxMoves(n int) Option {
+	return func(s *Set) {
+		s.maxMoves = n
+		if n < 1 {
+			s.invalid = fmt.Errorf("%w: %d moves at a time; want at least 1", ErrInvalid, n)
+		}
+	}
+}
+
+// HandlerOptions applies options such as transport.Concurrency to the calls of all shards of the
+// set on this node together. If the node has several workers of the set, those of the first apply.
+func HandlerOptions(options ...transport.HandleOption) Option {
+	return func(s *Set) {
+		s.handlerOptions = slices.Clone(options)
+		if slices.ContainsFunc(options, func(o transport.HandleOption) bool { return o == nil }) {
+			s.invalid = fmt.Errorf("%w: a handler option is nil", ErrInvalid)
+		}
+	}
+}

@@ -1,0 +1,362 @@
+package shard
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
+)
+
+const (
+	// The pauses after failures of a shard. A function that has run for maxFailurePause resets them.
+	minFailurePause, maxFailurePause = 100 * time.Millisecond, 30 * time.Second
+
+	// slowDrain is when a shard that drains says so in its slot. Most are gone by then, and save
+	// the write.
+	slowDrain = time.Second
+)
+
+// part is what a membership knows about one shard.
+type part struct {
+	index    int
+	lock     string
+	wake     func()
+	unlisten func()
+
+	command *command    // entering or leaving, nil if there is none
+	slot    *queue.Slot // nil if it is not in the queue, or is leaving
+
+	shard     *Shard    // nil unless the slot holds and the function was started
+	started   time.Time // by this node's clock
+	since     uint64    // the same in agreed time
+	announced bool      // the slot's data is written, or being written
+	draining  bool
+
+	moving   *time.Timer // not nil while the part counts towards MaxMoves
+	moveEnd  time.Time   // when it does not count any more
+	deferred bool        // it is in membership.deferred
+
+	failures int
+	pauseEnd time.Time // it does not enter the queue before
+}
+
+// lockView is the queue of a shard's lock, as one worker sees it. Positions are none for slots that
+// are not in the queue.
+type lockView struct {
+	self, owner, successor int // positions of this worker's slot, and of the planned workers'
+	length                 int
+	revoked                bool   // this worker's slot
+	holderStarted          bool   // the first slot has data
+	time                   uint64 // agreed time of the last change in the cluster
+}
+
+// step takes the next step that brings a shard's queue closer to the plan: first the owner, then the
+// successor. Slots never change their order, so a worker that is in the way leaves and enters again.
+func (m *membership) step(index int) {
+	p := m.parts[index]
+	if p == nil {
+		if !m.isPlanned(index) {
+			return
+		}
+		p = m.addPart(index)
+	}
+
+	if !m.collect(p) {
+		return
+	}
+
+	lock, ok := m.viewLock(p)
+	if !ok {
+		return // the session ends, too
+	}
+	m.checkMove(p, lock)
+
+	switch {
+	case p.shard != nil:
+		m.stepOwned(p, lock)
+	case p.slot != nil:
+		m.stepQueued(p, lock)
+	default:
+		m.stepAbsent(p, lock)
+	}
+}
+
+// isPlanned reports whether this worker belongs into the queue of a shard.
+func (m *membership) isPlanned(index int) bool {
+	owner, successor := m.plan.of(index)
+	return !m.isLeaving() && (owner == m.id || successor == m.id)
+}
+
+func (m *membership) addPart(index int) *part {
+	mailbox := m.mailbox
+	p := &part{index: index, lock: m.set.lock(index), wake: func() { mailbox.mark(index) }}
+	p.unlisten = m.replica.Listen(p.lock, p.wake)
+	m.parts[index] = p
+	return p
+}
+
+// collect takes the results of the part's command and function. It returns false while a command is
+// in progress.
+func (m *membership) collect(p *part) bool {
+	if c := p.command; c != nil {
+		if !isClosed(c.done) {
+			return false
+		}
+
+		p.command, p.slot = nil, c.slot
+		if c.err != nil {
+			if !queue.Temporary(c.err) && m.replica.Context().Err() == nil {
+				m.log.Error("cannot wait for a shard", "shard", p.index, "error", c.err)
+			}
+			p.pause()
+		}
+	}
+
+	if p.shard == nil || !isClosed(p.shard.done) {
+		return true
+	}
+
+	if time.Since(p.started) >= maxFailurePause {
+		p.failures = 0
+	}
+	if p.shard.failed {
+		p.pause()
+	}
+
+	m.disown(p)
+	m.leave(p)
+	return false
+}
+
+// pause keeps the part out of the queue for a while.
+func (p *part) pause() {
+	p.failures++
+	delay := retry.Jitter(retry.Backoff{Min: minFailurePause, Max: maxFailurePause}.After(p.failures))
+	p.pauseEnd = time.Now().Add(delay)
+	time.AfterFunc(delay, p.wake)
+}
+
+// viewLock reads the queue of a shard, together with the plan of the same revision.
+func (m *membership) viewLock(p *part) (v lockView, ok bool) {
+	for {
+		owner, successor := m.plan.of(p.index)
+		current := false
+		err := m.replica.View(func(machine *state.Machine) {
+			group, _ := machine.Queue(statepb.QueueName_GROUP, m.set.group)
+			current = group.Revision == m.groupRevision
+
+			q, _ := machine.Queue(statepb.QueueName_LOCK, p.lock)
+			find := func(id uint64) int {
+				return slices.IndexFunc(q.Slots, func(s *state.Slot) bool { return id != 0 && workerOf(s) == id })
+			}
+			v = lockView{self: none, owner: find(owner), successor: find(successor), length: len(q.Slots), time: machine.Time()}
+			v.holderStarted = v.length > 0 && len(q.Slots[0].Data) > 0
+
+			if p.slot != nil {
+				v.self, _ = q.Find(p.slot.Token())
+				v.revoked = v.self != none && q.Slots[v.self].Revoked
+			}
+		})
+
+		if err != nil || current {
+			return v, err == nil
+		}
+		m.readGroup()
+	}
+}
+
+// stepAbsent is the step of a worker that is not in the queue.
+func (m *membership) stepAbsent(p *part, lock lockView) {
+	owner, _ := m.plan.of(p.index)
+
+	switch {
+	case !m.isPlanned(p.index):
+		if p.moving == nil || m.isLeaving() {
+			m.removePart(p)
+		}
+	case time.Now().Before(p.pauseEnd):
+	case m.isRunning(p.index): // the function of an earlier session has not returned
+	case owner == m.id || lock.owner != none || m.impatient:
+		m.enter(p)
+	}
+}
+
+// stepQueued is the step of a worker that has a slot and has not started the function.
+func (m *membership) stepQueued(p *part, lock lockView) {
+	owner, successor := m.plan.of(p.index)
+
+	holds := lock.self == 0 || owner == m.id && mutation.Bug(mutation.ShardTrustPlan)
+	inTheWay := lock.owner > lock.self && (lock.self > 0 || lock.owner == 1)
+	replaced := !m.isPlanned(p.index) && lock.owner != none && (successor == 0 || lock.successor != none)
+
+	switch {
+	case lock.self == none || lock.revoked || p.slot.Context().Err() != nil || m.isLeaving() || inTheWay:
+		m.leave(p)
+	case holds:
+		m.own(p, lock)
+	case replaced:
+		m.leave(p)
+	}
+}
+
+// stepOwned is the step of a worker that runs the function.
+func (m *membership) stepOwned(p *part, lock lockView) {
+	switch {
+	case p.draining:
+	case lock.revoked || p.shard.ctx.Err() != nil: // so that it is reported if it does not return
+		m.drain(p, lock)
+	case m.isLeaving():
+		if lock.length > 1 || m.hurry {
+			m.drain(p, lock)
+		}
+	case lock.owner != 1: // the planned owner is not next
+	case m.moving < m.maxMoves():
+		m.beginMove(p)
+		m.drain(p, lock)
+	case !p.deferred:
+		p.deferred = true
+		m.deferred = append(m.deferred, p.index)
+	}
+
+	if !p.draining && !p.announced && p.shard.started.Load() {
+		p.announced = true
+		slot, data := p.slot, encode(ownerRecord{Since: p.since})
+		m.wg.Go(func() { _ = slot.Update(m.ctx, data) }) // see checkMove for the effect of a failure
+	}
+}
+
+func (m *membership) enter(p *part) {
+	request := queue.Request{
+		Kind:   statepb.QueueName_LOCK,
+		Queue:  p.lock,
+		Member: queue.MemberName(m.set.manager.queues.Name(), m.id),
+		Limit:  1,
+	}
+
+	p.command = m.background(p.wake, func() (*queue.Slot, error) {
+		slot, err := m.set.manager.queues.Enter(m.ctx, "enter", request)
+		if err == nil && m.session.Context.Err() != nil { // the slot may belong to the next session
+			slot.Abandon()
+			return nil, outcome.ErrSessionEnded
+		}
+		return slot, err
+	})
+}
+
+func (m *membership) leave(p *part) {
+	slot := p.slot
+	p.slot = nil
+	p.command = m.background(p.wake, func() (*queue.Slot, error) {
+		_ = slot.Leave(m.ctx) // fails only if the slot is gone already
+		return nil, nil
+	})
+}
+
+// own starts the function of a shard whose slot holds.
+func (m *membership) own(p *part, lock lockView) {
+	parent := p.slot.Context() // ends before another slot holds (S11)
+	if mutation.Bug(mutation.ShardOutlivesSession) {
+		parent = m.worker.ctx
+	}
+
+	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
+	p.started, p.since = time.Now(), lock.time
+	m.server.owned.Add(1)
+	m.server.acquired.Add(1)
+	m.start(p.shard)
+}
+
+// disown counts the end of an ownership.
+func (m *membership) disown(p *part) {
+	m.server.owned.Add(-1)
+	if p.draining {
+		m.server.draining.Add(-1)
+	}
+
+	switch {
+	case p.slot.Context().Err() != nil:
+		m.server.lost.Add(1)
+	case p.draining && !p.shard.failed:
+		m.server.moves.Add(1)
+	}
+	p.shard, p.draining, p.announced = nil, false, false
+}
+
+// drain asks the function of a shard to finish, and ends its contexts if that takes too long. The
+// lock stays held until the function has returned.
+func (m *membership) drain(p *part, lock lockView) {
+	p.draining = true
+	m.server.draining.Add(1)
+
+	s := p.shard
+	data := encode(ownerRecord{Since: p.since, Draining: max(lock.time, m.set.manager.agreedTime(), 1)})
+	s.refuseCalls()
+
+	timeout := m.set.drainTimeout
+	slow, half, full := time.After(slowDrain), time.After(timeout/2), time.After(timeout)
+	m.wg.Go(func() {
+		for {
+			select {
+			case <-s.done:
+				return
+			case <-slow:
+				m.wg.Go(func() { _ = s.slot.Update(m.ctx, data) }) // only for Status
+			case <-half:
+				s.endCalls(ErrDrainTimeout)
+			case <-full:
+				m.log.Warn("a shard does not drain: its function must return when Draining is closed", "shard", s.index, "timeout", timeout)
+				s.cancel(ErrDrainTimeout)
+			}
+		}
+	})
+}
+
+// beginMove counts a part towards MaxMoves.
+func (m *membership) beginMove(p *part) {
+	m.endMove(p)
+
+	limit := 2 * m.set.drainTimeout // to drain here, and to start there
+	p.moveEnd, p.moving = time.Now().Add(limit), time.AfterFunc(limit, p.wake)
+	m.moving++
+}
+
+// checkMove ends a move when the next owner has started, or when that takes too long.
+func (m *membership) checkMove(p *part, lock lockView) {
+	arrived := p.shard == nil && (lock.owner != 0 || lock.holderStarted)
+	if arrived || !time.Now().Before(p.moveEnd) {
+		m.endMove(p)
+	}
+}
+
+func (m *membership) endMove(p *part) {
+	if p.moving != nil {
+		p.moving.Stop()
+		p.moving = nil
+		m.moving--
+	}
+}
+
+func (m *membership) removePart(p *part) {
+	m.endMove(p)
+	p.unlisten()
+	delete(m.parts, p.index)
+}
+
+// abandon removes a part after the session has ended.
+func (m *membership) abandon(p *part) {
+	if p.shard != nil {
+		m.disown(p)
+	}
+	if p.command != nil && isClosed(p.command.done) {
+		p.slot = p.command.slot
+	}
+	if p.slot != nil {
+		p.slot.Abandon()
+	}
+	m.removePart(p)
+}

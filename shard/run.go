@@ -1,0 +1,318 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
+)
+
+const (
+	minJoinPause, maxJoinPause = 50 * time.Millisecond, 5 * time.Second
+
+	// returnGrace is how long Run waits for a function whose context has ended.
+	returnGrace = 2 * time.Second
+)
+
+// Run makes this node a worker of the set. It calls fn, each time in a goroutine of its own, for
+// every shard that the worker gets. Each call of Run is a separate worker.
+//
+// fn should return when [Shard.Draining] is closed. Its context has the values of ctx. It ends when
+// the shard is lost, before another owner starts, with the causes of a lock's context or with
+// [ErrDrainTimeout]. The next owner starts only after fn has returned, or after the node's session
+// has ended. A worker never runs fn twice at the same time for one shard.
+//
+// If fn returns nil earlier, the worker keeps the shard, and its handler keeps serving. If fn
+// returns an error or panics, Run logs that and passes the shard to its successor. It takes the
+// shard back after a pause, which grows from 100 ms to 30 s. If the node loses its session, Run
+// joins again.
+//
+// Run blocks until ctx ends or the node leaves. Then it drains all its shards, and returns nil. It
+// waits for that up to four seconds longer than [DrainTimeout]. If functions are still running
+// then, the error is [ErrStuck], and their shards stay owned until they return or the session ends.
+//
+// Other errors: [ErrCount], [ErrInvalid], kith.ErrClosed, and the errors of joining a group that
+// are not temporary.
+func (s *Set) Run(ctx context.Context, fn func(ctx context.Context, s *Shard) error) error {
+	const op = "run shards"
+	if s.invalid != nil {
+		return notDone(op, s.name, s.invalid)
+	}
+	if fn == nil {
+		return notDone(op, s.name, fmt.Errorf("%w: the function is nil", ErrInvalid))
+	}
+
+	w := newWorker(ctx, s, fn)
+	defer w.stop()
+	defer close(w.returned)
+
+	if err := s.manager.add(w); err != nil {
+		return notDone(op, s.name, err)
+	}
+	defer s.manager.remove(w)
+
+	err := notDone(op, s.name, w.run())
+	if w.hasRun() {
+		return outcome.AtLeast(err, outcome.Unknown)
+	}
+	return err
+}
+
+// worker is a call of Run. It has one membership after another, one for each session.
+type worker struct {
+	set     *Set
+	fn      func(context.Context, *Shard) error
+	server  *server
+	replica replica.Replica
+	log     *slog.Logger
+
+	ctx      context.Context // ends when the worker is to stop
+	stop     context.CancelFunc
+	returned chan struct{}  // closed when Run returns
+	wg       sync.WaitGroup // of functions and commands
+
+	mailbox *mailbox
+	flaps   flaps // belongs to the current membership
+
+	mu      sync.Mutex   // guards the fields below
+	running map[int]bool // shards whose function or handlers have not returned
+	ran     bool
+}
+
+func newWorker(ctx context.Context, s *Set, fn func(context.Context, *Shard) error) *worker {
+	w := &worker{
+		set:      s,
+		fn:       fn,
+		replica:  s.manager.replica,
+		log:      s.manager.log.With("shards", s.name),
+		returned: make(chan struct{}),
+		mailbox:  newMailbox(),
+		flaps:    make(flaps),
+		running:  make(map[int]bool),
+	}
+	w.ctx, w.stop = context.WithCancel(ctx)
+	return w
+}
+
+// run serves until the worker has stopped. It leaves a goroutine behind only if functions are stuck
+// or the cluster does not answer; that one releases their shards and leaves the group later.
+func (w *worker) run() error {
+	defer context.AfterFunc(w.replica.Context(), w.stop)()
+
+	result, finished := make(chan error, 1), make(chan struct{})
+	go func() {
+		defer close(finished)
+		result <- w.serve()
+		w.stop()
+		w.wg.Wait()
+	}()
+
+	<-w.ctx.Done()
+	select {
+	case <-finished:
+	case <-time.After(successorPatience + w.set.drainTimeout + returnGrace):
+	}
+
+	err := context.Cause(w.replica.Context())
+	if err == nil && len(result) > 0 {
+		err = <-result
+	}
+	if stuck := w.stuck(); stuck != nil {
+		return errors.Join(stuck, err)
+	}
+	return err
+}
+
+// serve joins the group and works, again after each loss, until the worker is to stop.
+func (w *worker) serve() error {
+	backoff := retry.Backoff{Min: minJoinPause, Max: maxJoinPause}
+	for w.ctx.Err() == nil {
+		m, err := w.join()
+		switch {
+		case err == nil:
+			m.run()
+			backoff.Reset()
+		case w.ctx.Err() == nil && !queue.Temporary(err):
+			return err
+		}
+
+		backoff.Sleep(w.ctx)
+	}
+	return nil
+}
+
+// join enters the group of workers.
+func (w *worker) join() (*membership, error) {
+	s := w.set
+	session, err := w.replica.Session(w.ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.checkLimits(); err != nil {
+		return nil, err
+	}
+
+	slot, err := s.manager.queues.Enter(w.ctx, "join", queue.Request{
+		Kind:  statepb.QueueName_GROUP,
+		Queue: s.group,
+		Data:  encodeWorker(workerRecord{Count: s.count, Weight: s.weight}, nil),
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	err = outcome.ErrSessionEnded
+	if slot.Session() == session.ID {
+		err = w.agreeOnCount(slot)
+	}
+	if err != nil {
+		_ = slot.Leave(w.ctx) // continues in the background if it fails
+		return nil, err
+	}
+	return newMembership(w, session, slot), nil
+}
+
+// checkLimits returns an error if the plan does not fit into the data of a slot.
+func (w *worker) checkLimits() (err error) {
+	w.replica.View(func(m *state.Machine) {
+		if size, limit := planBytes(w.set.count), m.Limits().GetValueBytes(); uint64(size) > limit {
+			err = fmt.Errorf("%w: the plan for %d shards needs %d bytes, the limit value_bytes is %d", outcome.ErrTooLarge, w.set.count, size, limit)
+		}
+	})
+	return err
+}
+
+// agreeOnCount waits until all workers ahead of slot use this worker's count. So two workers with
+// different counts never both start. It fails if the first worker uses another count; others with
+// another count fail in the same way, and leave.
+func (w *worker) agreeOnCount(slot *queue.Slot) error {
+	defer w.replica.Listen(w.set.group, w.mailbox.signal)()
+
+	for {
+		var ahead []*state.Slot
+		found := false
+		w.replica.View(func(m *state.Machine) {
+			q, _ := m.Queue(statepb.QueueName_GROUP, w.set.group)
+			if i, ok := q.Find(slot.Token()); ok {
+				ahead, found = slices.Clone(q.Slots[:i]), true
+			}
+		})
+
+		differs := slices.IndexFunc(ahead, func(s *state.Slot) bool { return w.set.checkWorkers(s) != nil })
+		if differs == 0 {
+			return w.set.checkWorkers(ahead[0])
+		}
+		if differs < 0 && found {
+			return nil
+		}
+
+		select {
+		case <-w.mailbox.wake:
+		case <-slot.Context().Done():
+			return outcome.ErrSessionEnded // join again
+		case <-w.ctx.Done():
+			return context.Cause(w.ctx)
+		}
+	}
+}
+
+// start runs the function for a shard, and serves its calls.
+func (w *worker) start(s *Shard) {
+	at := address{w.set.count, s.index}
+	w.server.add(at, s)
+	w.setRunning(s.index, true)
+
+	finish := func(err error) {
+		if err != nil {
+			w.fail(s, err)
+		}
+
+		s.setStarted()
+		<-s.idle
+		s.cancel(queue.ErrLeft)
+
+		w.server.remove(at, s)
+		w.setRunning(s.index, false)
+		close(s.done)
+		s.wake()
+	}
+
+	w.wg.Go(func() {
+		var err error = panicError("the function called runtime.Goexit") // unless it returns
+		defer func() {
+			if value := recover(); value != nil {
+				err = panicError(fmt.Sprintf("the function panicked: %v\n%s", value, debug.Stack()))
+			}
+			finish(err)
+		}()
+
+		err = w.fn(s.ctx, s)
+	})
+}
+
+// panicError is the error of a function that did not return.
+type panicError string
+
+func (e panicError) Error() string { return string(e) }
+
+// fail ends a shard whose function has returned an error. Errors are expected once its context has
+// ended.
+func (w *worker) fail(s *Shard, err error) {
+	if _, panicked := err.(panicError); panicked || s.ctx.Err() == nil {
+		s.failed = true
+		w.server.failures.Add(1)
+		w.log.Error("the function of a shard has failed", "shard", s.index, "error", err)
+	}
+	s.cancel(queue.ErrLeft)
+}
+
+func (w *worker) setRunning(index int, running bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if running {
+		w.running[index], w.ran = true, true
+	} else {
+		delete(w.running, index)
+	}
+}
+
+func (w *worker) isRunning(index int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	return w.running[index]
+}
+
+func (w *worker) hasRun() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	return w.ran
+}
+
+// stuck returns an error that names the shards that are still running, nil if there are none.
+func (w *worker) stuck() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if len(w.running) == 0 {
+		return nil
+	}
+
+	first := slices.Min(slices.Collect(maps.Keys(w.running)))
+	return fmt.Errorf("%w: %s still running, the first is %d", ErrStuck, phrase.Count(len(w.running), "shard"), first)
+}

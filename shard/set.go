@@ -1,0 +1,153 @@
+package shard
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/transport"
+)
+
+// Set is a fixed number of shards with a name, shared by the whole cluster. kith's Node.Shards
+// returns one. It is safe for concurrent use.
+type Set struct {
+	manager *Manager
+	name    string
+	count   int
+	group   string // of the workers; also the subject of calls
+	invalid error  // calls return it
+
+	weight         int
+	drainTimeout   time.Duration
+	maxMoves       int // 0: the default
+	handlerOptions []transport.HandleOption
+}
+
+// Set returns the set with this name and count. Applications call Node.Shards.
+func (m *Manager) Set(name string, count int, options ...Option) *Set {
+	s := &Set{
+		manager:      m,
+		name:         name,
+		count:        count,
+		group:        state.ShardPrefix + name,
+		weight:       1,
+		drainTimeout: defaultDrainTimeout,
+	}
+
+	for _, o := range options {
+		if o == nil {
+			s.invalid = fmt.Errorf("%w: an option is nil", ErrInvalid)
+			continue
+		}
+		o(s)
+	}
+
+	s.invalid = cmp.Or(checkName(name), checkCount(count), s.invalid)
+	return s
+}
+
+func checkName(name string) error {
+	if name == "" || len(name) > maxNameBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("%w: the name must be 1 to %d bytes of UTF-8 without control characters", ErrInvalid, maxNameBytes)
+	}
+	return nil
+}
+
+func checkCount(count int) error {
+	if count < 1 || count > MaxCount {
+		return fmt.Errorf("%w: %d shards; want 1 to %d", ErrInvalid, count, MaxCount)
+	}
+	return nil
+}
+
+// Name returns the name of the set.
+func (s *Set) Name() string { return s.name }
+
+// Count returns the number of shards.
+func (s *Set) Count() int { return s.count }
+
+// Of returns the index of the shard that a key belongs to. See the function [Of].
+func (s *Set) Of(key string) int { return Of(key, s.count) }
+
+// Of returns the index of the shard that a key belongs to, from 0 to count-1: the first eight bytes
+// of the key's SHA-256, as an unsigned big-endian number, modulo count. This never changes, so you
+// can store the result or compute it in another language. Of returns 0 if count is below 1.
+func Of(key string, count int) int {
+	var short [128]byte // avoids an allocation
+	sum := sha256.Sum256(append(short[:0], key...))
+	return int(binary.BigEndian.Uint64(sum[:]) % uint64(max(count, 1)))
+}
+
+// Owner is the owner of a shard.
+type Owner struct {
+	// Index is the index of the shard.
+	Index int
+	// Node is the name of the node that owns it.
+	Node string
+	// Token is the owner's fencing token.
+	Token uint64
+}
+
+// Owner returns the owner of the shard that a key belongs to. It does not block: it reads this
+// node's copy of the state, which can be old on a node that is cut off.
+//
+// Errors: [ErrNoOwner], [ErrNoWorkers], [ErrCount], [ErrInvalid], and why the node has no state.
+// The result has the index in any case.
+func (s *Set) Owner(key string) (Owner, error) {
+	const op = "find the owner in shards"
+	index := s.Of(key)
+	if s.invalid != nil {
+		return Owner{Index: index}, notDone(op, s.name, s.invalid)
+	}
+
+	var first, holder *state.Slot
+	err := s.manager.replica.View(func(m *state.Machine) {
+		first = head(m, statepb.QueueName_GROUP, s.group)
+		holder = head(m, statepb.QueueName_LOCK, s.lock(index))
+	})
+	if err == nil {
+		err = s.checkWorkers(first)
+	}
+	if err == nil && holder == nil {
+		err = ErrNoOwner
+	}
+
+	if err != nil {
+		return Owner{Index: index}, notDone(op, s.name, err)
+	}
+	return Owner{Index: index, Node: queue.Name(holder.Member), Token: holder.Token}, nil
+}
+
+// checkWorkers returns an error unless there is a first worker, and it uses the count of s.
+func (s *Set) checkWorkers(first *state.Slot) error {
+	if first == nil {
+		return ErrNoWorkers
+	}
+	if actual := decodeWorker(first).Count; actual != s.count {
+		return &CountError{Count: s.count, Actual: actual, Node: queue.Name(first.Member)}
+	}
+	return nil
+}
+
+// lock returns the name of a shard's lock.
+func (s *Set) lock(index int) string {
+	var name [len(state.ShardPrefix) + maxNameBytes + 8]byte
+	return string(strconv.AppendInt(append(append(name[:0], s.group...), '/'), int64(index), 10))
+}
+
+// head returns the first slot of a queue, nil if there is none. Slots stay valid after the View.
+func head(m *state.Machine, kind statepb.QueueName_Kind, name string) *state.Slot {
+	if q, ok := m.Queue(kind, name); ok {
+		return q.Slots[0]
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package shard
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/transport"
+)
+
+// Shard is a shard that this node owns, for one call of the function of [Set.Run]. Its methods are
+// safe for concurrent use, and do not block.
+type Shard struct {
+	index int
+	lock  string
+	slot  *queue.Slot
+	wake  func() // makes the worker look at this shard
+
+	ctx      context.Context // a child of the slot's
+	cancel   context.CancelCauseFunc
+	calls    context.Context // a child of ctx, for handlers
+	endCalls context.CancelCauseFunc
+
+	started        atomic.Bool // the function has called Handle or Draining, or has returned
+	draining       chan struct{}
+	signalDraining func()
+	idle           chan struct{} // closed when calls are refused and none is running
+
+	// done is closed when the function has returned and the shard is idle. failed is set before.
+	done   chan struct{}
+	failed bool
+
+	mu      sync.Mutex // guards the fields below
+	handler transport.Handler
+	running int  // calls
+	closed  bool // new calls are refused
+}
+
+// newShard returns a shard whose context is a child of parent.
+func newShard(parent context.Context, index int, lock string, slot *queue.Slot, wake func()) *Shard {
+	s := &Shard{
+		index:    index,
+		lock:     lock,
+		slot:     slot,
+		wake:     wake,
+		draining: make(chan struct{}),
+		idle:     make(chan struct{}),
+		done:     make(chan struct{}),
+	}
+	s.ctx, s.cancel = context.WithCancelCause(parent)
+	s.calls, s.endCalls = context.WithCancelCause(s.ctx)
+	s.signalDraining = sync.OnceFunc(func() { close(s.draining) })
+
+	context.AfterFunc(s.ctx, func() {
+		s.refuseCalls()
+		s.signalDraining()
+	})
+	return s
+}
+
+// Index returns the number of the shard, from 0 to count-1.
+func (s *Shard) Index() int { return s.index }
+
+// Token returns the fencing token. It is higher than that of every earlier owner of this shard.
+func (s *Shard) Token() uint64 { return s.slot.Token() }
+
+// Fence identifies the shard for kv.IfHeld.
+func (s *Shard) Fence() (kind, name string, token, first uint64) {
+	return "lock", s.lock, s.slot.Token(), 0
+}
+
+// Draining returns a channel that is closed when the function should finish and return. By then
+// new calls are refused, and running ones have returned. The shard stays owned until the function
+// has returned or its context has ended, so a last write under kv.IfHeld works.
+//
+// The channel is also closed when the shard is lost. Then the context has ended before, and
+// handlers may still be running.
+func (s *Shard) Draining() <-chan struct{} {
+	s.setStarted()
+	return s.draining
+}
+
+// Handle sets the handler of [Set.Call] for the keys of this shard. Calls wait until there is one.
+// The subject of a request is its key. Calls run concurrently. Their contexts end as those of other
+// handlers do, and also when the shard is lost. A second Handle replaces the handler.
+func (s *Shard) Handle(h transport.Handler) {
+	s.mu.Lock()
+	s.handler = h
+	s.mu.Unlock()
+
+	s.setStarted()
+}
+
+func (s *Shard) setStarted() {
+	if !s.started.Load() && s.started.CompareAndSwap(false, true) {
+		s.wake()
+	}
+}
+
+// beginCall returns the handler for a call, after which the caller must call endCall, or the reason
+// why the shard refuses it.
+func (s *Shard) beginCall() (transport.Handler, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	switch {
+	case s.ctx.Err() != nil && !s.closed:
+		return nil, errNotOwned
+	case s.closed:
+		return nil, errDraining
+	case s.handler == nil:
+		return nil, errNotHandled
+	}
+
+	s.running++
+	return s.handler, nil
+}
+
+func (s *Shard) endCall() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.running--
+	s.checkIdle()
+}
+
+// refuseCalls begins to drain.
+func (s *Shard) refuseCalls() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if !s.closed {
+		s.closed = true
+		s.checkIdle()
+	}
+}
+
+// checkIdle signals the end of the last call. mu is held.
+func (s *Shard) checkIdle() {
+	if s.closed && s.running == 0 {
+		close(s.idle)
+		s.signalDraining()
+	}
+}
+
+// isClosed reports whether a channel that is only ever closed has been.
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

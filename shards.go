@@ -1,0 +1,35 @@
+package kith
+
+import (
+	"context"
+
+	"github.com/kith-go/kith/shard"
+)
+
+// Shards returns the set of count shards with this name, from 1 to [shard.MaxCount]. It is shared by
+// the whole cluster: the nodes that call its Run divide the shards among themselves, and any node
+// can call the owner of a key. All of them must use the same count. If the name, the count or an
+// option is invalid, the methods of the set return [shard.ErrInvalid].
+func (n *Node) Shards(name string, count int, options ...shard.Option) *shard.Set {
+	return n.shards.Set(name, count, options...)
+}
+
+// FindShards returns the set with this name and the count that its workers use, for callers that do
+// not know the count. If this node's copy of the state has no such set, it blocks until a majority
+// has confirmed that, or until ctx or the node ends; the error is [shard.ErrNoWorkers] then.
+func (n *Node) FindShards(ctx context.Context, name string) (*shard.Set, error) {
+	return n.shards.Find(ctx, name)
+}
+
+// ShardSets describes all sets of shards that have workers, on any node, sorted by name. It does not
+// block: it reads this node's copy of the state, and fails while there is none.
+func (n *Node) ShardSets() ([]shard.Status, error) { return n.shards.Sets() }
+
+// ShardStats returns the counters of each set of shards that this node has run, sorted by name.
+func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
+
+// newShards returns the manager of this node's shards.
+func (n *Node) newShards() *shard.Manager {
+	agreedTime := func() uint64 { return n.raft.Status().AgreedTime }
+	return shard.NewManager(n.queues, n.messages.Messenger, n.timeline, agreedTime, n.log)
+}
