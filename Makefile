@@ -100,12 +100,14 @@ check: lint test
 faults: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 40m -run 'TestRandomFaults$$' -faults.seeds 150
+	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 20m -run TestRandomFaultsWithShards -faults.seeds 30
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 40m -run 'TestOperator$$' -operator.seeds 100
 
 # Takes an hour or two. A failed test prints the command that repeats its seed.
 soak: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run 'TestRandomFaults$$' -faults.seeds $(SEEDS) -faults.from $(FROM)
+	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run TestRandomFaultsWithShards -faults.seeds $(SEEDS) -faults.from $(FROM)
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 4h -run 'TestOperator$$' -operator.seeds $(SEEDS) -operator.from $(FROM)
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50
 	$(GO) test -count=1 -timeout 1h ./internal/storage/wal -seeds 500

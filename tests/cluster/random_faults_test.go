@@ -35,14 +35,13 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-func randomFaults(t *testing.T, seed uint64) {
-	chance := rand.New(rand.NewPCG(seed, 0))
-	size := []int{3, 3, 3, 5}[chance.IntN(4)]
-	opts := kithtest.Options{Seed: seed, Drift: make(map[string]float64), Conditions: memnet.Conditions{
+// randomCluster chooses the size of a cluster, its network and clocks, and how long an fsync takes.
+func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts kithtest.Options, slowDisk time.Duration) {
+	size = []int{3, 3, 3, 5}[chance.IntN(4)]
+	opts = kithtest.Options{Seed: seed, Drift: make(map[string]float64), Conditions: memnet.Conditions{
 		Loss: []float64{0, 0.01, 0.1}[chance.IntN(3)], Delay: time.Millisecond, Jitter: 3 * time.Millisecond, Duplicate: 0.01,
 	}}
 	// Every other seed has a slow network, slow disks or both.
-	slowDisk := time.Duration(0)
 	if slow := chance.IntN(6); slow < 3 {
 		opts.Conditions.Loss = min(opts.Conditions.Loss, 0.01)
 		if slow != 0 {
@@ -69,6 +68,12 @@ func randomFaults(t *testing.T, seed uint64) {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	t.Logf("%d nodes, %+v, syncs take %v", size, opts.Conditions, slowDisk)
+	return size, opts, slowDisk
+}
+
+func randomFaults(t *testing.T, seed uint64) {
+	chance := rand.New(rand.NewPCG(seed, 0))
+	size, opts, slowDisk := randomCluster(t, seed, chance)
 	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		h := check.NewRecorder()

@@ -1,0 +1,249 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/check"
+	"github.com/kith-go/kith/transport"
+)
+
+// TestRandomFaultsWithShards runs workers and callers of shards under the faults of TestRandomFaults.
+// The workers also stop and start, and their functions fail, panic and drain slowly. Afterwards all
+// shards must serve and be balanced.
+func TestRandomFaultsWithShards(t *testing.T) {
+	long.Test(t)
+	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomShardFaults(t, seed) })
+	}
+}
+
+func randomShardFaults(t *testing.T, seed uint64) {
+	chance := rand.New(rand.NewPCG(seed, 1))
+	size, opts, slowDisk := randomCluster(t, seed, chance)
+
+	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		names := kithtest.Names(size)
+		slowSyncs(c, names, slowDisk)
+
+		faults, endFaults := context.WithTimeout(t.Context(), 25*time.Second)
+		defer endFaults()
+		s := &shardService{
+			t:       t,
+			c:       c,
+			count:   []int{2, 7, 12}[chance.IntN(3)],
+			faults:  faults,
+			chance:  rand.New(rand.NewPCG(seed, 2)),
+			stopped: make(map[*kith.Node]bool),
+		}
+
+		var wg sync.WaitGroup
+		working, stopWorking := context.WithCancel(t.Context())
+		defer wg.Wait()
+		defer stopWorking()
+		for _, name := range names {
+			wg.Go(func() { s.work(working, name) })
+			wg.Go(func() { s.call(name) })
+		}
+
+		(&nemesis{c: c, names: names, chance: chance, onStop: s.nodeStopped}).run(faults)
+		healAll(t, c, names)
+		s.awaitBalance(len(names))
+
+		stopWorking()
+		wg.Wait()
+		c.Await("the set to be gone", func() bool {
+			sets, err := c.Nodes()[0].ShardSets()
+			return err == nil && len(sets) == 0
+		})
+
+		t.Log(s.history.Summary())
+		if err := s.history.Check(); err != nil {
+			t.Errorf("%v\nrepeat: go test ./tests/cluster -run TestRandomFaultsWithShards -faults.from %d -faults.seeds 1 -faults.log", err, seed)
+		}
+	})
+}
+
+// shardService has a worker and a caller on each node.
+type shardService struct {
+	t       *testing.T
+	c       *kithtest.Cluster
+	count   int
+	faults  context.Context // workers and functions misbehave until it ends
+	history check.Shards
+
+	mu      sync.Mutex // guards the fields below
+	chance  *rand.Rand
+	stopped map[*kith.Node]bool // processes that have ended
+}
+
+func (s *shardService) random(n int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.chance.IntN(n)
+}
+
+// randomTime returns up to so many milliseconds.
+func (s *shardService) randomTime(milliseconds int) time.Duration {
+	return time.Duration(1+s.random(milliseconds)) * time.Millisecond
+}
+
+// node returns the node with this name, nil while it does not run.
+func (s *shardService) node(name string) *kith.Node {
+	for _, n := range s.c.Nodes() {
+		if n.Name() == name {
+			return n
+		}
+	}
+	return nil
+}
+
+// nodeStopped records that a process ends. In a test its goroutines continue for a moment.
+func (s *shardService) nodeStopped(name string) {
+	node := s.node(name)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopped[node] = true
+}
+
+func (s *shardService) isStopped(node *kith.Node) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.stopped[node]
+}
+
+func (s *shardService) set(node *kith.Node) *shard.Set {
+	return node.Shards("random", s.count, shard.DrainTimeout(2*time.Second))
+}
+
+// work runs one worker after another on a node, until ctx ends.
+func (s *shardService) work(ctx context.Context, name string) {
+	for ; ctx.Err() == nil; pause(ctx) {
+		node := s.node(name)
+		if node == nil {
+			continue
+		}
+
+		running, stop := context.WithCancel(ctx)
+		timer := time.AfterFunc(s.randomTime(30_000), func() {
+			if s.faults.Err() == nil {
+				stop()
+			}
+		})
+
+		err := s.set(node).Run(running, func(ctx context.Context, owned *shard.Shard) error { return s.own(ctx, node, owned) })
+		if errors.Is(err, shard.ErrStuck) || errors.Is(err, shard.ErrCount) {
+			s.t.Errorf("%s: %v", name, err)
+		}
+		timer.Stop()
+		stop()
+	}
+}
+
+// own is the function of a shard.
+func (s *shardService) own(ctx context.Context, node *kith.Node, owned *shard.Shard) error {
+	owner := s.history.Own(owned.Index(), node.Name(), owned.Token(), func() bool { return ctx.Err() == nil && !s.isStopped(node) })
+
+	// It ignores the end of ctx, as a paused process does.
+	write := func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+
+		accepted := owner.Write()
+		if revision, err := node.KV().Set(ctx, fmt.Sprint("shard/", owned.Index()), nil, kv.IfHeld(owned)); err == nil {
+			accepted(uint64(revision))
+		}
+	}
+
+	owned.Handle(func(ctx context.Context, r transport.Message) (transport.Message, error) {
+		owner.Handle(r.Subject, shard.Of(r.Subject, s.count))
+		wakeup.Sleep(ctx, s.randomTime(300))
+		return transport.Message{}, nil
+	})
+	write()
+
+	if s.faults.Err() == nil && s.random(8) == 0 {
+		wakeup.Sleep(ctx, s.randomTime(1000))
+		if s.random(2) == 0 {
+			panic("on purpose")
+		}
+		return errors.New("on purpose")
+	}
+
+	<-owned.Draining()
+	if s.random(8) == 0 { // perhaps longer than the drain timeout
+		wakeup.Sleep(ctx, s.randomTime(3000))
+	}
+	if ctx.Err() != nil {
+		time.Sleep(s.randomTime(900))
+	}
+	write()
+	return nil
+}
+
+// call calls shards from a node while there are faults. Each call has a key of its own.
+func (s *shardService) call(name string) {
+	for i := 0; s.faults.Err() == nil; i++ {
+		if node := s.node(name); node != nil {
+			key := fmt.Sprint(name, "-", i)
+			ctx, cancel := context.WithTimeout(context.Background(), s.randomTime(3000))
+			_, err := s.set(node).Call(ctx, key, nil)
+			cancel()
+			s.history.Return(key, err)
+		}
+		time.Sleep(s.randomTime(50))
+	}
+}
+
+// awaitBalance waits until all shards are balanced, have a successor, and answer calls.
+func (s *shardService) awaitBalance(workers int) {
+	s.t.Helper()
+
+	unbalanced := func(w shard.Worker) bool { return w.Owned < s.count/workers || w.Owned > (s.count+workers-1)/workers }
+	unsettled := func(i shard.Info) bool { return i.Owner != i.Planned || i.Successor == "" }
+
+	set := s.set(s.c.Nodes()[0])
+	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
+		status, err := set.Status()
+		if len(status.Workers) == workers && !slices.ContainsFunc(status.Workers, unbalanced) && !slices.ContainsFunc(status.Shards, unsettled) {
+			break
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("no balance three minutes after the faults: %+v, error %v", status, err)
+		}
+	}
+
+	var wg sync.WaitGroup
+	for i, called := 0, make(map[int]bool); len(called) < s.count; i++ {
+		key := fmt.Sprint("last-", i)
+		if called[set.Of(key)] {
+			continue
+		}
+
+		called[set.Of(key)] = true
+		wg.Go(func() {
+			_, err := set.Call(withTimeout(s.t, time.Minute), key, nil)
+			s.history.Return(key, err)
+			if err != nil {
+				s.t.Errorf("after the faults: %v", err)
+			}
+		})
+	}
+	wg.Wait()
+}
