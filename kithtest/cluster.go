@@ -242,7 +242,10 @@ func (c *Cluster) TryStart(name string) (*kith.Node, error) {
 	if old != nil && old.Context().Err() != nil {
 		old.Close()
 	}
-	node, err := kith.Start(context.Background(), c.config(name))
+
+	ctx, cancel := context.WithTimeout(context.Background(), max(c.patience, time.Minute)) // an observer waits for its cluster
+	defer cancel()
+	node, err := kith.Start(ctx, c.config(name))
 	if err != nil {
 		return nil, err
 	}

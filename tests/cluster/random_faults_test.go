@@ -27,7 +27,8 @@ var (
 )
 
 // TestRandomFaults runs clients that write, read and hold locks, while nodes are killed, lose power, are paused and
-// partitioned, lose their disks, leave the peers list for a while and have wrong clocks, and checks the results. make soak runs thousands of seeds.
+// partitioned, lose their disks, leave the peers list for a while and have wrong clocks, and checks the results.
+// Every other seed has observers, and a few have so many learners that some are paced. make soak runs thousands of seeds.
 func TestRandomFaults(t *testing.T) {
 	long.Test(t)
 	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
@@ -38,6 +39,9 @@ func TestRandomFaults(t *testing.T) {
 // randomCluster chooses the size of a cluster, its network and clocks, and how long an fsync takes.
 func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts kithtest.Options, slowDisk time.Duration) {
 	size = []int{3, 3, 3, 5}[chance.IntN(4)]
+	if seed%50 == 25 {
+		size = 11
+	}
 	opts = kithtest.Options{Seed: seed, Drift: make(map[string]float64), Conditions: memnet.Conditions{
 		Loss: []float64{0, 0.01, 0.1}[chance.IntN(3)], Delay: time.Millisecond, Jitter: 3 * time.Millisecond, Duplicate: 0.01,
 	}}
@@ -78,6 +82,11 @@ func randomFaults(t *testing.T, seed uint64) {
 		awaitReady(t, c)
 		h := check.NewRecorder()
 		names := kithtest.Names(size)
+		if seed%2 == 0 {
+			for _, observer := range addObservers(c, 2) {
+				names = append(names, observer.Name())
+			}
+		}
 		slowSyncs(c, names, slowDisk)
 		running := func(name string) func() *kith.Node {
 			return func() *kith.Node {
@@ -194,10 +203,20 @@ func (m *nemesis) injectFault() {
 		m.removePeer(name)
 	}
 	for _, n := range m.names {
-		if !m.running(n) && m.chance.IntN(2) == 0 {
+		if !m.running(n) && m.chance.IntN(2) == 0 && (!isObserver(m.c, n) || m.hasLeader()) { // else its Start would wait
 			m.c.Restart(n)
 		}
 	}
+}
+
+func isObserver(c *kithtest.Cluster, name string) bool {
+	_, err := c.Peers().Get(name)
+	return err != nil
+}
+
+func (m *nemesis) hasLeader() bool {
+	time.Sleep(100 * time.Millisecond) // for Status
+	return slices.ContainsFunc(m.c.Nodes(), func(n *kith.Node) bool { return n.Status().Consensus.State == "leader" })
 }
 
 func (m *nemesis) stop(name string, how func(string)) {
@@ -215,7 +234,9 @@ func (m *nemesis) loseDisk(name string) {
 	var voters, own []uint64
 	for _, n := range m.c.Nodes() {
 		s := n.Status().Consensus
-		own = append(own, s.RaftID)
+		if !s.Observer {
+			own = append(own, s.RaftID)
+		}
 		if s.State == "leader" {
 			if voters = nil; len(s.Pending) > 0 { // a majority of the former voters may be needed
 				return
@@ -228,7 +249,7 @@ func (m *nemesis) loseDisk(name string) {
 		}
 	}
 	slices.Sort(own)
-	if len(own) == len(m.names) && slices.Equal(own, voters) {
+	if len(own) == len(m.c.Peers().Peers) && slices.Equal(own, voters) {
 		m.stop(name, m.c.Kill)
 		m.c.Wipe(name)
 	}
@@ -264,7 +285,7 @@ func healAll(t *testing.T, c *kithtest.Cluster, names []string) {
 	for _, name := range names {
 		c.Resume(name)
 		if !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Name() == name }) {
-			c.Restart(name)
+			c.Restart(name) // observers are last
 		}
 	}
 	add := func(list *peers.Peers) error { // a node that loses its disk forgets what it was about to edit
@@ -281,7 +302,7 @@ func healAll(t *testing.T, c *kithtest.Cluster, names []string) {
 	})
 	c.Await("all nodes to be members", func() bool {
 		return !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
-			return len(n.Peers().Peers) < len(names) || n.Ready(withTimeout(t, 10*time.Second)) != nil
+			return len(n.Peers().Peers) < len(c.Peers().Peers) || n.Ready(withTimeout(t, 10*time.Second)) != nil
 		})
 	})
 	awaitReady(t, c)

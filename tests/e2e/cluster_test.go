@@ -29,7 +29,9 @@ type cluster struct {
 	T        *testing.T
 	Recorder *check.Recorder
 	Names    []string // of the nodes
-	Dir      string   // has the peers file, the key, and a directory for each node
+	// Observers are those of Names that are not in the peers file.
+	Observers []string
+	Dir       string // has the peers file, the key, and a directory for each node
 	// Command returns the first words of a node's command line, such as "nice". Nil means none.
 	Command func(name string) []string
 	// Programs has the test binaries of nodes that do not run this one. It must not change while a node starts.
@@ -80,6 +82,9 @@ func (c *cluster) Config(name string) Config {
 	path := filepath.Join(c.Dir, name+".json")
 	if _, err := os.Stat(path); err != nil {
 		path = filepath.Join(c.Dir, "peers.json")
+	}
+	if slices.Contains(c.Observers, name) {
+		return Config{Name: name, PeersPath: path, Observer: true}
 	}
 	return Config{Name: name, PeersPath: path, Dir: c.NodeDir(name)}
 }

@@ -40,6 +40,13 @@ var faults = []fault{
 	{"minority killed", func(c *hosts, rng *rand.Rand) string { return c.kill(c.minority(rng)...) }},
 	{"leader killed", func(c *hosts, rng *rand.Rand) string { return c.kill(c.leader()) }},
 	{"holder killed", func(c *hosts, rng *rand.Rand) string { return c.kill(c.holder(rng)) }},
+	{"observer killed", func(c *hosts, rng *rand.Rand) string { return c.kill(c.Observers[rng.IntN(2)]) }},
+	{"observers paused", func(c *hosts, rng *rand.Rand) string { return c.pause(c.Observers...) }},
+	{"observers cut off", func(c *hosts, rng *rand.Rand) string { return c.cut("drop", c.Observers...) }},
+	{"observer cut off from the leader", func(c *hosts, rng *rand.Rand) string {
+		c.blocked[[2]string{c.leader(), c.Observers[0]}] = "drop"
+		return c.Observers[0]
+	}},
 	{"all killed", func(c *hosts, rng *rand.Rand) string { return c.kill(c.Names...) }},
 	{"disks of a minority full", func(c *hosts, rng *rand.Rand) string { return c.fill(c.minority(rng)...) }},
 	{"all disks full", func(c *hosts, rng *rand.Rand) string { return c.fill(c.Names...) }},
@@ -48,10 +55,10 @@ var faults = []fault{
 	{"address changed", func(c *hosts, rng *rand.Rand) string { return c.move(c.minority(rng)[0]) }},
 }
 
-// minority returns less than half of the hosts.
+// minority returns less than half of the voters.
 func (c *hosts) minority(rng *rand.Rand) (names []string) {
-	for _, i := range rng.Perm(len(c.Names))[:1+rng.IntN((len(c.Names)-1)/2)] {
-		names = append(names, c.Names[i])
+	for _, i := range rng.Perm(len(c.voters))[:1+rng.IntN((len(c.voters)-1)/2)] {
+		names = append(names, c.voters[i])
 	}
 	return names
 }
@@ -103,9 +110,9 @@ func (c *hosts) cutOneWay(rng *rand.Rand) string {
 	return name + []string{" cannot receive", " cannot send"}[side]
 }
 
-// cutRing leaves each host connected to two others; of five hosts, no two see the same majority.
+// cutRing leaves each voter connected to two others; of five, no two see the same majority.
 func (c *hosts) cutRing(rng *rand.Rand) string {
-	order := rng.Perm(len(c.Names))
+	order := rng.Perm(len(c.voters))
 	for i := range order {
 		a, b := c.Names[order[i]], c.Names[order[(i+2)%len(order)]]
 		if len(order) > 3 || i == 0 {

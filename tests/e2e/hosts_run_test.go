@@ -169,7 +169,7 @@ func (r *run) inject(f fault) {
 		p.heal()
 	}
 	r.recovered(name, hosts)
-	r.awaitVoters(r.Names...) // before another one is lost
+	r.awaitVoters(r.voters...) // before another one is lost
 }
 
 // recovered waits until all hosts serve, and prints how long that took.

@@ -19,13 +19,15 @@ import (
 type hosts struct {
 	*cluster
 	list    *peers.Peers
+	voters  []string
+	all     []*peers.Peer        // the entries of list, and the names and addresses of the observers
 	blocked map[[2]string]string // drop or reject what one host sends to another
 	loss    int                  // per cent of all packets
 	heals   []func()             // end faults
 	clients sync.WaitGroup
 }
 
-// newHosts creates the hosts, which end with the test, and starts no node.
+// newHosts creates the hosts of n voters and two observers, which end with the test, and starts no node.
 func newHosts(t *testing.T, n int) *hosts {
 	t.Helper()
 	list := &peers.Peers{}
@@ -33,6 +35,10 @@ func newHosts(t *testing.T, n int) *hosts {
 		list.Peers = append(list.Peers, &peers.Peer{PID: uint32(i + 1), Name: name, IPAddr: fmt.Sprint("10.77.0.", i+1), Port: 6001})
 	}
 	c := &hosts{cluster: clusterOf(t, list), list: list, blocked: make(map[[2]string]string)}
+	c.voters, c.all, c.Observers = slices.Clone(c.Names), slices.Clone(list.Peers), []string{"web-1", "web-2"}
+	for i, name := range c.Observers {
+		c.Names, c.all = append(c.Names, name), append(c.all, &peers.Peer{Name: name, IPAddr: fmt.Sprint("10.77.0.", 101+i)})
+	}
 	c.Command = func(name string) []string {
 		return []string{"ip", "netns", "exec", name, "env", clock + "=" + c.clockPath(name)}
 	}
@@ -42,7 +48,7 @@ func newHosts(t *testing.T, n int) *hosts {
 			c.sh("ip link del %[1]s; ip netns del %[1]s; umount %[2]s", name, c.NodeDir(name)) // without the first the link would go later
 		}
 	})
-	for _, p := range list.Peers {
+	for _, p := range c.all {
 		c.sh(`ip netns add %[1]s
 			ip link add %[1]s type veth peer name eth0 netns %[1]s
 			ip link set %[1]s master bridge up
@@ -75,8 +81,8 @@ func (c *hosts) sh(format string, args ...any) {
 }
 
 func (c *hosts) peer(name string) *peers.Peer {
-	i := slices.IndexFunc(c.list.Peers, func(p *peers.Peer) bool { return p.Name == name })
-	return c.list.Peers[i]
+	i := slices.IndexFunc(c.all, func(p *peers.Peer) bool { return p.Name == name })
+	return c.all[i]
 }
 
 // cut separates hosts from the others. How is "drop" or "reject".

@@ -22,6 +22,7 @@ type Config struct {
 
 	// For a node without a peers file. Nodes of 0.3.0 ignore these fields.
 	Join, Key string
+	Observer  bool
 }
 
 // request is a line to a node. Exactly one of the fields below Millis is set, except that a

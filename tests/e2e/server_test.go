@@ -100,6 +100,7 @@ func start(ctx context.Context, config string) (*kith.Node, error) {
 		Dir:       c.Dir,
 		Join:      c.Join,
 		Key:       c.Key,
+		Observer:  c.Observer,
 		Logger:    log,
 	})
 }

@@ -167,10 +167,11 @@ func (o *operator) settle() {
 		if err := settled(); err != nil {
 			return err
 		}
-		return o.compareReplicas()
+		return o.compareReplicas(o.machines)
 	})
 
 	o.formed = true
+	o.settleObservers()
 	o.journal.step("settled: machines %v, voters %v, list %v", o.machines, o.voters, names(o.list))
 }
 
@@ -208,7 +209,7 @@ func (o *operator) checkVoters() error {
 
 // compareReplicas fails the test if a machine lacks a receipt, or differs from another one. It
 // returns an error if a machine does not answer.
-func (o *operator) compareReplicas() error {
+func (o *operator) compareReplicas(machines []*machine) error {
 	receipts := o.cluster.receiptsSoFar()
 
 	type version struct {
@@ -218,7 +219,7 @@ func (o *operator) compareReplicas() error {
 	var first map[string]version
 	var firstNewest kv.Revision
 
-	for _, m := range o.machines {
+	for _, m := range machines {
 		keys := make(map[string]version)
 		var newest kv.Revision
 		err := o.ask(m, func(ctx context.Context, node *kith.Node) error {
@@ -247,7 +248,7 @@ func (o *operator) compareReplicas() error {
 		}
 		for _, key := range slices.Concat(slices.Collect(maps.Keys(first)), slices.Collect(maps.Keys(keys))) {
 			if keys[key] != first[key] && keys[key].revision <= firstNewest {
-				o.t.Fatalf("replicas differ: %s is %v on %s and %v on %s", key, first[key], o.machines[0], keys[key], m)
+				o.t.Fatalf("replicas differ: %s is %v on %s and %v on %s", key, first[key], machines[0], keys[key], m)
 			}
 		}
 	}

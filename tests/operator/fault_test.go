@@ -50,6 +50,8 @@ func (o *operator) disturb(busy ...*machine) {
 				victim = pick(d, busy)
 			case n == 1 && leader != nil:
 				victim = leader
+			case n == 2 && len(o.observers) > 0 && d.oneIn(2):
+				victim = pick(d, o.observers)
 			}
 			o.fault(victim, d.upTo(6*time.Second))
 		})

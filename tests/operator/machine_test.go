@@ -35,6 +35,7 @@ type machine struct {
 	original   *peers.Peers // the file that a rebuilt machine gets, nil if it gets none
 	join       string
 	writePeers bool
+	observer   bool
 
 	enabled   bool      // the service manager starts the process when it does not run
 	notBefore time.Time // of the next start
@@ -118,6 +119,7 @@ func (o *operator) startOneByOne(machines []*machine) {
 
 // supervise does the work of the service managers.
 func (o *operator) supervise() {
+	o.publishService()
 	for _, m := range o.all {
 		if p := m.process; p != nil && isClosed(p.done) {
 			m.process, m.lastError, m.notBefore = nil, p.err, time.Now().Add(restartDelay)
@@ -148,7 +150,9 @@ func (o *operator) spawn(m *machine) {
 		Simulation:   o.simulate(m),
 		Logger:       o.journal.logger(m.name),
 	}
-	if o.noBootstrap && o.formed {
+	if m.observer {
+		cfg.Observer, cfg.Dir, cfg.WritePeers, cfg.JoinPort = true, "", false, messagePort
+	} else if o.noBootstrap && o.formed {
 		forbidBootstrap(&cfg)
 	}
 
@@ -250,6 +254,7 @@ func (o *operator) stopSomehow(m *machine) {
 
 // stopAll ends all processes.
 func (o *operator) stopAll() {
+	defer o.stopObservers()
 	if o.dice.oneIn(2) {
 		o.halt(o.machines...)
 		return
@@ -273,7 +278,7 @@ func (o *operator) switchOff(m *machine) {
 // describe returns what kith status shows on each machine.
 func (o *operator) describe() string {
 	var text string
-	for _, m := range o.machines {
+	for _, m := range slices.Concat(o.machines, o.observers) {
 		node := m.node()
 		if node == nil {
 			text += fmt.Sprintf("%s does not run: %v\n", m, m.lastError)

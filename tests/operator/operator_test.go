@@ -70,6 +70,7 @@ type setup struct {
 	snapshotBytes int64
 	loss          float64
 	encrypted     bool // rarely: handshakes double the cost of a seed
+	observerCount int
 }
 
 func newSetup(seed uint64) setup {
@@ -85,13 +86,14 @@ func newSetup(seed uint64) setup {
 		snapshotBytes: pick(d, []int64{0, 2 << 10, 8 << 10}),
 		loss:          pick(d, []float64{0, 0, 0.01}),
 		encrypted:     d.oneIn(10),
+		observerCount: pick(d, []int{0, 0, 1, 2}),
 	}
 }
 
 func (s setup) String() string {
 	return fmt.Sprintf("%d machines by %s, WritePeers %v, NoBootstrap %v, ReplaceAfter %v, ForgetAfter %v, "+
-		"snapshots after %d bytes, packet loss %v, encrypted %v",
-		s.size, s.source, s.writePeers, s.noBootstrap, s.replaceAfter, s.forgetAfter, s.snapshotBytes, s.loss, s.encrypted)
+		"snapshots after %d bytes, packet loss %v, encrypted %v, %d observers",
+		s.size, s.source, s.writePeers, s.noBootstrap, s.replaceAfter, s.forgetAfter, s.snapshotBytes, s.loss, s.encrypted, s.observerCount)
 }
 
 // operator runs the machines of one cluster. Only the test's goroutine uses it.
@@ -110,10 +112,11 @@ type operator struct {
 	disturbed bool    // faults accompany this procedure
 	events    []event // faults and their ends that are still to come
 
-	all      []*machine // every machine that has existed
-	machines []*machine // those that should serve
-	retired  []*machine // those that were switched off for good, with their disks
-	hosts    int        // the number of names and addresses that were given out
+	all       []*machine // every machine that has existed
+	machines  []*machine // those that should serve
+	retired   []*machine // those that were switched off for good, with their disks
+	observers []*machine // those that should serve without being listed
+	hosts     int        // the number of names and addresses that were given out
 
 	formed   bool
 	cluster  *cluster
@@ -171,6 +174,7 @@ var procedures = []procedure{
 	{"back up", 1, (*operator).backUp},
 	{"restore", 1, (*operator).restore},
 	{"majority lost", 2, (*operator).majorityLost},
+	{"replace an observer", 2, (*operator).replaceObserver},
 }
 
 func (o *operator) run() {
