@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/shard"
 )
 
 // Client acts in the cluster for a program that is not a node, as the HTTP API does for its callers.
@@ -26,6 +27,7 @@ type Client struct {
 	ttl     time.Duration
 	replica remote.Replica
 	remote  *remote.Client
+	shards  *shard.Manager
 }
 
 // Client returns the client with this ID. It does not block; call [Client.Close] when you no longer
@@ -33,7 +35,7 @@ type Client struct {
 // ttl of 0 the client uses only a session that is open already, and with an empty ID none.
 func (n *Node) Client(id string, ttl time.Duration) *Client {
 	ttl = max(ttl, 0)
-	return &Client{id: id, ttl: ttl, replica: n.raft, remote: remote.NewClient(n.raft, id, ttl)}
+	return &Client{id: id, ttl: ttl, replica: n.raft, remote: remote.NewClient(n.raft, id, ttl), shards: n.shards}
 }
 
 // ID returns the client's ID.

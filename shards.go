@@ -14,6 +14,13 @@ func (n *Node) Shards(name string, count int, options ...shard.Option) *shard.Se
 	return n.shards.Set(name, count, options...)
 }
 
+// Shards is [Node.Shards] for the client: its workers and their shards belong to its session, and
+// calls reach them through this node. Run returns [ErrSessionEnded] when the session has ended. After
+// [Client.Close] it returns [ErrClosed], and its shards stay owned until the session ends.
+func (c *Client) Shards(name string, count int, options ...shard.Option) *shard.Set {
+	return c.shards.ClientSet(c.remote.Queues(), name, count, options...)
+}
+
 // FindShards returns the set with this name and the count that its workers use, for callers that do
 // not know the count. If this node's copy of the state has no such set, it blocks until a majority
 // has confirmed that, or until ctx or the node ends; the error is [shard.ErrNoWorkers] then.
@@ -31,5 +38,5 @@ func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 // newShards returns the manager of this node's shards.
 func (n *Node) newShards() *shard.Manager {
 	agreedTime := func() uint64 { return n.raft.Status().AgreedTime }
-	return shard.NewManager(n.queues, n.messages.Messenger, n.timeline, agreedTime, n.log)
+	return shard.NewManager(n.queues, n.messages.Messenger, n.timeline, agreedTime, n.cfg.DrainTimeout, n.log)
 }

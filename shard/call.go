@@ -85,6 +85,7 @@ func (c *call) send(ctx context.Context) (transport.Message, error) {
 		return transport.Message{}, ErrNoOwner
 	}
 
+	c.set.follow()
 	c.owner = queue.Name(holder.Member)
 	return m.messages.Request(ctx, c.owner, c.set.group, c.request, c.options...)
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/outcome"
@@ -27,6 +28,9 @@ type Manager struct {
 	agreedTime func() uint64
 	log        *slog.Logger
 
+	drainTimeout time.Duration // the default
+	followed     sync.Map      // has the names of sets as keys; see Set.follow
+
 	mu       sync.Mutex // guards the fields below
 	draining bool
 	workers  map[*worker]bool
@@ -34,17 +38,22 @@ type Manager struct {
 }
 
 // NewManager returns the manager of a node with these parts. agreedTime returns the cluster's time
-// in milliseconds. Only kith itself has the parts: applications call Node.Shards.
-func NewManager(queues *queue.Manager, messages *transport.Messenger, events *timeline.Log, agreedTime func() uint64, log *slog.Logger) *Manager {
+// in milliseconds, and handlerTime is how long the node waits for its handlers when it leaves. Only
+// kith itself has the parts: applications call Node.Shards.
+func NewManager(
+	queues *queue.Manager, messages *transport.Messenger, events *timeline.Log,
+	agreedTime func() uint64, handlerTime time.Duration, log *slog.Logger,
+) *Manager {
 	return &Manager{
-		queues:     queues,
-		replica:    queues.Replica(),
-		messages:   messages,
-		timeline:   events,
-		agreedTime: agreedTime,
-		log:        log,
-		workers:    make(map[*worker]bool),
-		servers:    make(map[string]*server),
+		queues:       queues,
+		replica:      queues.Replica(),
+		messages:     messages,
+		timeline:     events,
+		agreedTime:   agreedTime,
+		log:          log,
+		drainTimeout: max(defaultDrainTimeout, 2*min(handlerTime, maxDrainTimeout/2)),
+		workers:      make(map[*worker]bool),
+		servers:      make(map[string]*server),
 	}
 }
 

@@ -58,7 +58,6 @@ type membership struct {
 type member struct {
 	workerRecord
 	id, session uint64
-	node        string
 	revision    uint64    // of its slot
 	seen        time.Time // first
 }
@@ -79,7 +78,7 @@ func (m *membership) run() {
 	defer context.AfterFunc(m.worker.ctx, m.mailbox.signal)()
 	defer context.AfterFunc(m.slot.Context(), m.mailbox.signal)()
 
-	for m.session.Context.Err() == nil {
+	for m.hasSession() {
 		m.next = time.Time{}
 		m.work()
 		if m.isLeaving() && len(m.parts) == 0 && m.planner.writing == nil {
@@ -126,12 +125,24 @@ func (m *membership) work() {
 	m.publish()
 }
 
-// end gives up what is left. Parts are left only if the session has ended.
+// hasSession reports whether this worker can still use its session. After that it gives up no slot:
+// the session of a client outlasts the client, whose program may still be working.
+func (m *membership) hasSession() bool {
+	return m.session.Context.Err() == nil && m.replica.Context().Err() == nil
+}
+
+// end leaves the group. Parts are left only if the session has ended, which removes their slots.
 func (m *membership) end() {
 	for _, p := range m.parts {
-		m.abandon(p)
+		if p.shard != nil {
+			m.disown(p)
+		}
+		m.removePart(p)
 	}
-	_ = m.slot.Leave(m.ctx) // fails only if the slot is gone already
+
+	if m.hasSession() {
+		_ = m.slot.Leave(m.ctx) // fails only if the slot is gone already
+	}
 }
 
 // due reports whether t has come. If not, the membership wakes then.
@@ -191,7 +202,7 @@ func (m *membership) readGroup() {
 		m.groupRevision, slots = q.Revision, slices.Clone(q.Slots)
 		for _, w := range m.members {
 			if _, open := machine.Session(w.session); !open && !w.Leaving {
-				lost = append(lost, w.node)
+				lost = append(lost, w.Node)
 			}
 		}
 	})
@@ -222,7 +233,7 @@ func (m *membership) setMembers(slots []*state.Slot) {
 	for _, slot := range slots {
 		w, known := before[slot.Token]
 		if !known {
-			w = member{id: slot.Token, session: slot.Session, node: queue.Name(slot.Member), seen: time.Now()}
+			w = member{id: slot.Token, session: slot.Session, seen: time.Now()}
 		}
 		if w.revision != slot.Revision {
 			w.workerRecord, w.revision = decodeWorker(slot), slot.Revision

@@ -33,9 +33,9 @@ func Weight(n int) Option {
 	}
 }
 
-// DrainTimeout limits how long a shard drains, up to 24 hours; the default is 10 seconds. The
-// contexts of its running calls end after half of d, and its own context ends after d, both with
-// [ErrDrainTimeout].
+// DrainTimeout limits how long a shard drains, up to 24 hours. The contexts of its running calls end
+// after half of d, and its own context ends after d, both with [ErrDrainTimeout]. The default is 10
+// seconds, or twice kith's Config.DrainTimeout if that is more.
 func DrainTimeout(d time.Duration) Option {
 	return func(s *Set) {
 		s.drainTimeout = d

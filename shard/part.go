@@ -234,12 +234,12 @@ func (m *membership) enter(p *part) {
 	request := queue.Request{
 		Kind:   statepb.QueueName_LOCK,
 		Queue:  p.lock,
-		Member: queue.MemberName(m.set.manager.queues.Name(), m.id),
+		Member: queue.MemberName(m.set.manager.queues.Name(), m.id), // callers find the node here
 		Limit:  1,
 	}
 
 	p.command = m.background(p.wake, func() (*queue.Slot, error) {
-		slot, err := m.set.manager.queues.Enter(m.ctx, "enter", request)
+		slot, err := m.set.queues.Enter(m.ctx, "enter", request)
 		if err == nil && m.session.Context.Err() != nil { // the slot may belong to the next session
 			slot.Abandon()
 			return nil, outcome.ErrSessionEnded
@@ -252,7 +252,9 @@ func (m *membership) leave(p *part) {
 	slot := p.slot
 	p.slot = nil
 	p.command = m.background(p.wake, func() (*queue.Slot, error) {
-		_ = slot.Leave(m.ctx) // fails only if the slot is gone already
+		if m.hasSession() {
+			_ = slot.Leave(m.ctx) // fails only if the slot is gone already
+		}
 		return nil, nil
 	})
 }
@@ -279,7 +281,7 @@ func (m *membership) disown(p *part) {
 	}
 
 	switch {
-	case p.slot.Context().Err() != nil:
+	case p.slot.Context().Err() != nil || !m.hasSession():
 		m.server.lost.Add(1)
 	case p.draining && !p.shard.failed:
 		m.server.moves.Add(1)
@@ -345,18 +347,4 @@ func (m *membership) removePart(p *part) {
 	m.endMove(p)
 	p.unlisten()
 	delete(m.parts, p.index)
-}
-
-// abandon removes a part after the session has ended.
-func (m *membership) abandon(p *part) {
-	if p.shard != nil {
-		m.disown(p)
-	}
-	if p.command != nil && isClosed(p.command.done) {
-		p.slot = p.command.slot
-	}
-	if p.slot != nil {
-		p.slot.Abandon()
-	}
-	m.removePart(p)
 }

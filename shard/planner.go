@@ -57,7 +57,7 @@ func (m *membership) publish() {
 	}
 
 	w.plan, w.leaving = p, m.isLeaving()
-	data := encodeWorker(workerRecord{Count: m.set.count, Weight: m.set.weight, Leaving: w.leaving}, p)
+	data := encodeWorker(m.set.record(w.leaving), p)
 	w.writing = m.background(m.mailbox.signal, func() (*queue.Slot, error) { return nil, m.slot.Update(m.ctx, data) })
 }
 
@@ -92,7 +92,7 @@ func (m *membership) nextPlan() (p *plan, settled bool) {
 		case planned[w.id]:
 			workers = append(workers, w)
 			kept++
-		case m.due(w.seen.Add(m.flaps.delay(w.node, w.seen))):
+		case m.due(w.seen.Add(m.flaps.delay(w.Node, w.seen))):
 			workers = append(workers, w)
 		default:
 			flapping = append(flapping, w)
@@ -125,7 +125,7 @@ func makePlan(c content, workers []member, before *plan) *plan {
 	p := &plan{Revision: c.revision, Time: c.time}
 	weights, indexOf := make([]int, len(workers)), make(map[uint64]int, len(workers))
 	for i, w := range workers {
-		p.Workers = append(p.Workers, planWorker{ID: w.id, Node: w.node})
+		p.Workers = append(p.Workers, planWorker{ID: w.id, Node: w.Node})
 		weights[i], indexOf[w.id] = w.Weight, i
 	}
 

@@ -17,9 +17,11 @@ import (
 // workerRecord is the first line of a slot in the group of workers. The slot's token is the ID of
 // the worker.
 type workerRecord struct {
-	Count   int  `json:"count"`
-	Weight  int  `json:"weight"`
-	Leaving bool `json:"leaving,omitempty"`
+	Node    string `json:"node"`
+	Client  string `json:"client,omitempty"`
+	Count   int    `json:"count"`
+	Weight  int    `json:"weight"`
+	Leaving bool   `json:"leaving,omitempty"`
 }
 
 // plan is the second line of the group's first slot. It is never modified.
@@ -46,6 +48,15 @@ type planWorker struct {
 type ownerRecord struct {
 	Since    uint64 `json:"since"`              // agreed time
 	Draining uint64 `json:"draining,omitempty"` // since this agreed time
+}
+
+// record returns the record of a worker of s.
+func (s *Set) record(leaving bool) workerRecord {
+	w := workerRecord{Node: s.manager.queues.Name(), Count: s.count, Weight: s.weight, Leaving: leaving}
+	if s.client {
+		w.Client = s.queues.Name()
+	}
+	return w
 }
 
 // planBytes returns about how large the plan for so many shards can be.

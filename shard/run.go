@@ -96,7 +96,7 @@ func newWorker(ctx context.Context, s *Set, fn func(context.Context, *Shard) err
 	w := &worker{
 		set:      s,
 		fn:       fn,
-		replica:  s.manager.replica,
+		replica:  s.queues.Replica(),
 		log:      s.manager.log.With("shards", s.name),
 		returned: make(chan struct{}),
 		mailbox:  newMailbox(),
@@ -141,11 +141,17 @@ func (w *worker) serve() error {
 	backoff := retry.Backoff{Min: minJoinPause, Max: maxJoinPause}
 	for w.ctx.Err() == nil {
 		m, err := w.join()
-		switch {
-		case err == nil:
+		if err == nil {
 			m.run()
 			backoff.Reset()
-		case w.ctx.Err() == nil && !queue.Temporary(err):
+			err = context.Cause(m.session.Context)
+		}
+
+		switch {
+		case err == nil || w.ctx.Err() != nil:
+		case w.set.client && (m != nil || errors.Is(err, outcome.ErrSessionEnded)): // only its program can renew it
+			return err
+		case m == nil && !queue.Temporary(err):
 			return err
 		}
 
@@ -165,10 +171,10 @@ func (w *worker) join() (*membership, error) {
 		return nil, err
 	}
 
-	slot, err := s.manager.queues.Enter(w.ctx, "join", queue.Request{
+	slot, err := s.queues.Enter(w.ctx, "join", queue.Request{
 		Kind:  statepb.QueueName_GROUP,
 		Queue: s.group,
-		Data:  encodeWorker(workerRecord{Count: s.count, Weight: s.weight}, nil),
+		Data:  encodeWorker(s.record(false), nil),
 	})
 	if err != nil {
 		return nil, err

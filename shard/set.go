@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -21,10 +22,14 @@ import (
 // returns one. It is safe for concurrent use.
 type Set struct {
 	manager *Manager
+	queues  *queue.Manager // of the node or the client that works
+	client  bool
 	name    string
 	count   int
 	group   string // of the workers; also the subject of calls
 	invalid error  // calls return it
+
+	followed atomic.Bool // see follow
 
 	weight         int
 	drainTimeout   time.Duration
@@ -36,11 +41,12 @@ type Set struct {
 func (m *Manager) Set(name string, count int, options ...Option) *Set {
 	s := &Set{
 		manager:      m,
+		queues:       m.queues,
 		name:         name,
 		count:        count,
 		group:        state.ShardPrefix + name,
 		weight:       1,
-		drainTimeout: defaultDrainTimeout,
+		drainTimeout: m.drainTimeout,
 	}
 
 	for _, o := range options {
@@ -52,6 +58,14 @@ func (m *Manager) Set(name string, count int, options ...Option) *Set {
 	}
 
 	s.invalid = cmp.Or(checkName(name), checkCount(count), s.invalid)
+	return s
+}
+
+// ClientSet is Set for a client of this node, whose workers take their slots in queues.
+// Applications call Client.Shards.
+func (m *Manager) ClientSet(queues *queue.Manager, name string, count int, options ...Option) *Set {
+	s := m.Set(name, count, options...)
+	s.queues, s.client = queues, true
 	return s
 }
 
@@ -117,6 +131,9 @@ func (s *Set) Owner(key string) (Owner, error) {
 	if err == nil {
 		err = s.checkWorkers(first)
 	}
+	if err == nil {
+		s.follow()
+	}
 	if err == nil && holder == nil {
 		err = ErrNoOwner
 	}
@@ -132,10 +149,23 @@ func (s *Set) checkWorkers(first *state.Slot) error {
 	if first == nil {
 		return ErrNoWorkers
 	}
-	if actual := decodeWorker(first).Count; actual != s.count {
-		return &CountError{Count: s.count, Actual: actual, Node: queue.Name(first.Member)}
+	if record := decodeWorker(first); record.Count != s.count {
+		return &CountError{Count: s.count, Actual: record.Count, Node: record.Node}
 	}
 	return nil
+}
+
+// follow makes this node learn of new owners without delay from now on. Nodes without a vote get
+// other changes in batches. Call it only for a set that exists: the subscription stays.
+func (s *Set) follow() {
+	if s.followed.Load() {
+		return
+	}
+	s.followed.Store(true)
+
+	if _, known := s.manager.followed.LoadOrStore(s.name, nil); !known {
+		s.manager.replica.Subscribe(s.group)
+	}
 }
 
 // lock returns the name of a shard's lock.

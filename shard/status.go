@@ -27,6 +27,7 @@ type Status struct {
 // Worker describes one call of [Set.Run].
 type Worker struct {
 	Node   string // that it runs on
+	Client string // the ID of the client that the node runs it for, "" for the node itself
 	Token  uint64 // in the group of workers; it identifies the worker
 	Weight int    // see [Weight]
 	// Owned is the number of shards that it has, and Planned the number that the plan gives it.
@@ -147,7 +148,8 @@ func (s *Set) describe(c content) Status {
 	for _, slot := range c.workers {
 		if record := decodeWorker(slot); record.Count == s.count { // others are about to fail
 			status.Workers = append(status.Workers, Worker{
-				Node:    queue.Name(slot.Member),
+				Node:    record.Node,
+				Client:  record.Client,
 				Token:   slot.Token,
 				Weight:  record.Weight,
 				Owned:   owned[slot.Token],

@@ -1,0 +1,54 @@
+package shard_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+)
+
+func TestClientWorks(t *testing.T) {
+	withService(t, 2, 4, func(t *testing.T, s *service) {
+		result := make(chan error, 1)
+		work := func(id string) *kith.Client {
+			client := s.Node("alpha").Client(id, time.Minute)
+			t.Cleanup(client.Close)
+
+			s.wg.Go(func() { result <- client.Shards(setName, s.count).Run(t.Context(), echo) })
+			s.Await("the client to own half", func() bool { return len(ownedBy(s.status(), "alpha")) == 2 })
+			return client
+		}
+
+		s.run("bravo", echo)
+		s.awaitBalanced(1)
+		client := work("first")
+		if w := s.status().Workers[1]; w.Node != "alpha" || w.Client != "first" {
+			t.Errorf("worker: %+v", w)
+		}
+
+		reply, err := s.set("bravo").Call(t.Context(), s.keyOf(ownedBy(s.status(), "alpha")[0]), nil)
+		if err != nil || reply.Peer != "alpha" {
+			t.Errorf("reply of %q, error %v", reply.Peer, err)
+		}
+
+		if err := client.End(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-result; !errors.Is(err, kith.ErrSessionEnded) {
+			t.Errorf("after End, Run returned %v", err)
+		}
+		s.awaitBalanced(1)
+
+		work("second").Close()
+		if err := <-result; !errors.Is(err, kith.ErrClosed) {
+			t.Errorf("after Close, Run returned %v", err)
+		}
+
+		time.Sleep(30 * time.Second)
+		if kept := ownedBy(s.status(), "alpha"); len(kept) != 2 {
+			t.Errorf("while its session lasts, the client has the shards %v", kept)
+		}
+		s.awaitBalanced(1)
+	})
+}
