@@ -327,6 +327,7 @@ func (n *Node) run() {
 	n.wg.Go(n.watchGossip)
 	n.wg.Go(n.watchObservers)
 	n.wg.Go(n.awaitConflict)
+	n.maintainAddress()
 	if n.cfg.ForgetAfter > 0 {
 		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter, n.alive) })
 	}

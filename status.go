@@ -201,6 +201,10 @@ func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus) doctor.Problems 
 			"give it an ip_address in the peers file", s.ControlAddr)
 	}
 
+	if problem := n.raft.AddressProblem(); problem != "" {
+		found.Add("%s", problem)
+	}
+
 	if _, err := n.Peers().Cluster(); err != nil && n.cfg.Cluster == "" {
 		found.Add("the peers list: %v", err)
 	}

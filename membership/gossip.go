@@ -165,7 +165,7 @@ type Gossip struct {
 
 	self      Self
 	transport Transport
-	list      *memberlist.Memberlist
+	list      *replaceableList
 }
 
 // New returns a Gossip that is not started. It validates cfg.
@@ -221,7 +221,7 @@ func (g *Gossip) start(ctx context.Context, t Transport, self Self) error {
 		cfg.Keyring, err = memberlist.NewKeyring(self.OtherKeys, self.Key)
 	}
 	if err == nil {
-		g.list, err = memberlist.Create(cfg)
+		g.list, err = newReplaceableList(cfg)
 	}
 	if err != nil {
 		return fmt.Errorf("membership: starting gossip: %w", err)

@@ -3,7 +3,6 @@ package peers
 import (
 	"errors"
 	"fmt"
-	"slices"
 )
 
 // ErrForeign is matched by the error about a list that has too little in common with the members of a cluster.
@@ -23,14 +22,19 @@ func (p *Peers) CheckOverlap(members *Peers) error {
 
 // overlap counts the members whose name or control address the list has, and those with both in one entry.
 func (p *Peers) overlap(members *Peers) (kept, unchanged int) {
-	for _, m := range members.entries() {
-		name := func(q *Peer) bool { return q.Name == m.Name }
-		address := func(q *Peer) bool { return q.ControlEndpoint() == m.ControlEndpoint() }
+	type entry struct{ name, address string }
+	names, addresses, both := make(map[string]bool), make(map[string]bool), make(map[entry]bool)
+	for _, q := range p.entries() {
+		address := q.ControlEndpoint()
+		names[q.Name], addresses[address], both[entry{q.Name, address}] = true, true, true
+	}
 
-		if slices.ContainsFunc(p.entries(), func(q *Peer) bool { return name(q) || address(q) }) {
+	for _, m := range members.entries() {
+		address := m.ControlEndpoint()
+		if names[m.Name] || addresses[address] {
 			kept++
 		}
-		if slices.ContainsFunc(p.entries(), func(q *Peer) bool { return name(q) && address(q) }) {
+		if both[entry{m.Name, address}] {
 			unchanged++
 		}
 	}

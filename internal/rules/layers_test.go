@@ -80,7 +80,8 @@ var layers = map[string][]string{
 	"internal/node/boottime":  {},
 	"internal/node/broadcast": {"internal/node/messaging", "membership", "transport"},
 	"internal/node/endpoint": {
-		"internal/net/link", "internal/net/secret", "internal/node/host", "internal/node/peerlist",
+		"internal/net/connlimit", "internal/net/link", "internal/net/secret",
+		"internal/node/host", "internal/node/peerlist",
 		"internal/storage/disk", "internal/storage/migrate", "internal/storage/safefile",
 		"internal/storage/statedir", "membership", "peers",
 	},

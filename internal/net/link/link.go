@@ -74,7 +74,8 @@ type Config struct {
 // Link is an open control port. Its methods are safe for concurrent use.
 type Link struct {
 	cfg     Config
-	self    Identity // without ClusterID and RaftID
+	self    Identity                       // without ClusterID and RaftID
+	moved   atomic.Pointer[netip.AddrPort] // replaces self.Addr; see Advertise
 	bound   atomic.Pointer[binding]
 	server  *tls.Config // nil without a key
 	client  *tls.Config
@@ -109,6 +110,7 @@ func (l *Link) Bind(clusterID string, raftID uint64) {
 // identity returns this node's identity for handshakes.
 func (l *Link) identity() Identity {
 	id := l.self
+	id.Addr = l.Addr()
 	if b := l.bound.Load(); b != nil {
 		id.ClusterID, id.RaftID = b.clusterID, b.raftID
 	}
@@ -199,7 +201,17 @@ func (l *Link) openOnce(ctx context.Context, host string) error {
 }
 
 // Addr returns the advertised control address.
-func (l *Link) Addr() netip.AddrPort { return l.self.Addr }
+func (l *Link) Addr() netip.AddrPort {
+	if addr := l.moved.Load(); addr != nil {
+		return *addr
+	}
+	return l.self.Addr
+}
+
+// Advertise changes the IP address that handshakes name from now on.
+func (l *Link) Advertise(ip netip.Addr) {
+	l.moved.Store(new(netip.AddrPortFrom(ip.Unmap(), l.self.Addr.Port())))
+}
 
 // Close closes the port and every connection made through it, and waits for the
 // link's goroutines. Handlers must return for it to do so.

@@ -59,7 +59,7 @@ func (e *Endpoint) applyAdvertise() error {
 			c.Advertise, e.Self.Name, e.Self.Host())
 	}
 
+	e.FormerHost = e.Self.Host()
 	peerlist.SetHost(e.Self, c.Advertise)
-	e.Moved = true
 	return nil
 }

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -27,8 +25,6 @@ const (
 	roundTime    = time.Second
 	// answerDelay replaces contactDelay once a member has received the request.
 	answerDelay = 3 * time.Second
-	// resolveTimeout limits one DNS lookup.
-	resolveTimeout = 5 * time.Second
 
 	// joinTimeout is how long a new node looks for a member that adds it. That becomes busyTimeout
 	// once a member has asked for patience. formerTimeout applies to a node that can start with the
@@ -65,7 +61,7 @@ type attempt struct {
 // slow one keeps its chance: attempts overlap, one at a time for each address.
 type search struct {
 	contacts []string // HOST:PORT
-	resolve  func(ctx context.Context, host string) ([]netip.Addr, error)
+	network  link.Network
 	// ask asks the node at one address. It calls connected when that has received the request.
 	ask func(ctx context.Context, addr string, connected func()) attempt
 	log *slog.Logger
@@ -207,7 +203,7 @@ func (s *search) try(ctx context.Context, contact string, connected chan<- struc
 			defer s.answering.Add(-1)
 		}
 	} else {
-		a.records, a.err = Records(ctx, s.resolve, contact)
+		a.records, a.err = link.Records(ctx, s.network, contact)
 	}
 
 	a.contact = contact
@@ -217,31 +213,6 @@ func (s *search) try(ctx context.Context, contact string, connected chan<- struc
 		case <-ctx.Done():
 		}
 	}
-}
-
-// Records returns HOST:PORT for each address that the host of contact resolves to, in random order.
-// It blocks for five seconds at most.
-func Records(ctx context.Context, resolve func(context.Context, string) ([]netip.Addr, error), contact string) ([]string, error) {
-	host, port, err := net.SplitHostPort(contact)
-	if err != nil {
-		return nil, err
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	ips, err := resolve(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	if len(ips) == 0 {
-		return nil, fmt.Errorf("%s has no address", host)
-	}
-
-	var records []string
-	for _, i := range rand.Perm(len(ips)) {
-		records = append(records, net.JoinHostPort(ips[i].Unmap().String(), port))
-	}
-	return records, nil
 }
 
 // record takes the result of an attempt that has not ended the search.

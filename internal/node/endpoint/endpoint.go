@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
@@ -58,9 +57,11 @@ type Endpoint struct {
 	Bind      string         // of the control port
 	Advertise netip.Addr     // what other nodes dial
 	ID        membership.Incarnation
-	Moved     bool // Self has the configured address, and the list another one
+	// FormerHost is the address that the list had for this node if Self has the configured one instead.
+	FormerHost string
 
-	cfg Config
+	cfg         Config
+	provisional bool // Advertise is not known to be right; see FollowName
 }
 
 // Find determines the endpoint from the list. It waits for DNS, three seconds at most.
@@ -148,23 +149,22 @@ func (e *Endpoint) resolve(ctx context.Context) (netip.Addr, error) {
 		return ip, nil
 	}
 
-	resolving, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	ips, err := e.cfg.Network.Resolve(resolving, e.Self.Host())
+	ips, err := e.lookUp(ctx)
 	if ctx.Err() != nil {
 		return netip.Addr{}, context.Cause(ctx)
 	}
 	if err != nil || len(ips) == 0 {
+		e.provisional = !e.Self.IsLoopback()
 		addr := likelyAddress(e.cfg.Host.Addresses)
 		e.cfg.Log.Warn("this node's own name does not resolve: advertising an address of this machine; set ip_address in the peers file if it is the wrong one",
 			"host", e.Self.Host(), "addr", addr, "error", err)
 		return addr, nil
 	}
-	// IPv4 first, so that all nodes choose the same address.
-	if i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }); i >= 0 {
-		return ips[i].Unmap(), nil
-	}
-	return ips[0], nil
+
+	addr := e.choose(ips)
+	_, notIP := netip.ParseAddr(e.Self.Host())
+	e.provisional = notIP != nil && !e.isOwn(addr)
+	return addr, nil
 }
 
 // likelyAddress returns the address that other machines are most likely to reach.
@@ -226,6 +226,11 @@ func (e *Endpoint) Pending(list *peers.Peers, inMemory bool) string {
 		}
 		return fmt.Sprintf("%s is now named %s in the peers list", e.Self.Name, list.Peers[i].Name) + remedy
 	}
+	if e.FormerHost != "" && peerlist.HasHost(now, e.FormerHost) { // this node is changing that
+		now = now.Clone()
+		peerlist.SetHost(now, e.Self.Host())
+	}
+
 	describe := func(p *peers.Peer) string {
 		return fmt.Sprintf("(pid %d, %s, control port %d)", p.PID, p.Endpoint(false), p.Control())
 	}

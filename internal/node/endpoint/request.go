@@ -66,7 +66,7 @@ func (c *Config) send(ctx context.Context, r request, contacts []string) (answer
 
 	s := search{
 		contacts: contacts,
-		resolve:  c.Network.Resolve,
+		network:  c.Network,
 		ask: func(ctx context.Context, addr string, connected func()) attempt {
 			return r.ask(ctx, joiner, addr, connected)
 		},

@@ -68,6 +68,15 @@ func (b Base) Save(fs disk.FS, dir string) error {
 // Same reports whether two lists have the same entries.
 func Same(a, b *peers.Peers) bool { return a.Diff(b).Empty() && sameInfo(a, b) }
 
+// ByName returns the entries of a list, not copies, for many look-ups.
+func ByName(list *peers.Peers) map[string]*peers.Peer {
+	named := make(map[string]*peers.Peer, len(list.Peers))
+	for _, p := range list.Peers {
+		named[p.Name] = p
+	}
+	return named
+}
+
 func sameInfo(a, b *peers.Peers) bool {
 	if len(a.Info) == 0 && len(b.Info) == 0 {
 		return true

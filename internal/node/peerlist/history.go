@@ -3,6 +3,7 @@ package peerlist
 import (
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/kith-go/kith/peers"
 )
@@ -14,12 +15,26 @@ type history struct {
 	lists    map[uint64]*peers.Peers // by revision; some may be missing
 }
 
-// changed reports whether an entry has gone from one value to another, and else whether that is certain.
-func (h history) changed(name, before, after string) (found, certain bool) {
-	previous, known := before, uint64(0)
+// version is the agreed list at one revision, as entries returns it.
+type version struct {
+	revision uint64
+	entries  map[string]string
+}
+
+// versions returns the lists, the oldest first.
+func (h history) versions() (all []version) {
 	for _, revision := range slices.Sorted(maps.Keys(h.lists)) {
-		value := entries(h.lists[revision])[name]
-		if revision > h.from && revision <= h.to {
+		all = append(all, version{revision, entries(h.lists[revision])})
+	}
+	return all
+}
+
+// changed reports whether an entry has gone from one value to another, and else whether that is certain.
+func (h history) changed(versions []version, name, before, after string) (found, certain bool) {
+	previous, known := before, uint64(0)
+	for _, v := range versions {
+		value := v.entries[name]
+		if v.revision > h.from && v.revision <= h.to {
 			found = found || previous == before && value == after
 			known++
 		}
@@ -39,7 +54,7 @@ func (h history) withoutUndone(base, proposed, edited, agreed *peers.Peers) (*pe
 	}
 
 	before, sent, mine, now := entries(base), entries(proposed), entries(edited), entries(agreed)
-	next := maps.Clone(before)
+	next, versions := maps.Clone(before), sync.OnceValue(h.versions)
 	var doubtful []Conflict
 	for _, name := range allNames(before, mine) {
 		if derived(name) || before[name] == mine[name] || before[name] != now[name] {
@@ -47,7 +62,7 @@ func (h history) withoutUndone(base, proposed, edited, agreed *peers.Peers) (*pe
 		}
 
 		own := proposed != nil && sent[name] == mine[name]
-		found, certain := h.changed(name, before[name], mine[name])
+		found, certain := h.changed(versions(), name, before[name], mine[name])
 		if !found && (certain || name == h.self && mine[name] != "") {
 			continue
 		}

@@ -1,6 +1,7 @@
 package peerlist
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -15,8 +16,11 @@ import (
 const MaxPeers = 1024
 
 // joinFeature is the feature level of the releases that know all fields of a JoinRequest. Earlier
-// ones ignore Advertise, Rename, Observer and DialBack, and add the caller to the list.
+// ones ignore those from Advertise on, and add the caller to the list.
 const joinFeature = 2
+
+// ErrNoDialBack means that the release of a member does not know JoinRequest.DialBack.
+var ErrNoDialBack = errors.New("the member's release does not dial back")
 
 // JoinRequest is what a node without a peers list asks a member: to add the node to the agreed list.
 type JoinRequest struct {
@@ -31,6 +35,8 @@ type JoinRequest struct {
 	Advertise string `json:"advertise,omitempty"`
 	// Rename is the new name of a node that makes the request under its former one.
 	Rename string `json:"rename,omitempty"`
+	// IfListed updates the node's entry, and adds none if it was removed.
+	IfListed bool `json:"if_listed,omitempty"`
 
 	// Observer asks for the list and leaves it unchanged.
 	Observer bool `json:"observer,omitempty"`
@@ -63,7 +69,7 @@ func (r JoinRequest) CheckMember(name string, feature uint64) error {
 	case r.Rename != "":
 		return fmt.Errorf("the release of %s cannot rename a node that joins: %s", name, remedy)
 	case r.DialBack:
-		return fmt.Errorf("the release of %s does not dial back", name)
+		return ErrNoDialBack
 	}
 	return nil
 }
@@ -93,6 +99,9 @@ func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from 
 		}
 	}
 
+	if r.IfListed {
+		return list, nil
+	}
 	if len(list.Peers) >= MaxPeers {
 		return nil, fmt.Errorf("the peers list has %d nodes, and the limit is %d: remove those that are gone (kith peers remove), "+
 			"or start this one as an observer (Config.Observer, kith agent --observer)", len(list.Peers), MaxPeers)

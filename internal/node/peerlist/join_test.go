@@ -58,3 +58,60 @@ func TestJoinRequest(t *testing.T) {
 		t.Error("the list was changed")
 	}
 }
+
+func TestJoinWithAdvertiseAndRename(t *testing.T) {
+	list := &peers.Peers{Peers: []*peers.Peer{
+		{PID: 1, Name: "a", IPAddr: "10.0.0.1", Port: 6000},
+		{PID: 2, Name: "b", Domain: "b.test", Port: 6000},
+	}}
+	gateway := netip.MustParseAddr("172.30.0.1")
+	own := []netip.Addr{netip.MustParseAddr("10.0.0.1")}
+
+	for _, tc := range []struct {
+		node    string
+		request JoinRequest
+		want    string
+	}{
+		{"c", JoinRequest{Advertise: "10.0.0.3"}, "[a 10.0.0.1:7000 b b.test:7000 c 10.0.0.3:7000]"},
+		{"c", JoinRequest{Advertise: "B.test."}, "[a 10.0.0.1:7000 b b.test:7000 c B.test.:7001]"},
+		{"a", JoinRequest{Advertise: "10.0.0.1"}, "[a 10.0.0.1:7000 b b.test:7000]"},
+		{"a", JoinRequest{Advertise: "a.test"}, "[a a.test:7000 b b.test:7000]"},
+		{"b", JoinRequest{Advertise: "10.0.0.2"}, "[a 10.0.0.1:7000 b b.test:7000]"},
+		{"a", JoinRequest{Rename: "z", Addresses: own}, "[z 10.0.0.1:7000 b b.test:7000]"},
+		{"former", JoinRequest{Rename: "a", Addresses: own}, "[a 10.0.0.1:7000 b b.test:7000]"},
+		{"removed", JoinRequest{Rename: "z"}, "[a 10.0.0.1:7000 b b.test:7000 z 172.30.0.1:7000]"},
+	} {
+		joined, err := tc.request.Join(list, list.Peers[0], tc.node, gateway)
+		if err != nil {
+			t.Fatalf("%s, %+v: %v", tc.node, tc.request, err)
+		}
+
+		var got []string
+		for _, p := range joined.Peers {
+			got = append(got, p.Name, p.ControlEndpoint())
+		}
+		if fmt.Sprint(got) != tc.want {
+			t.Errorf("%s, %+v: %v, want %s", tc.node, tc.request, got, tc.want)
+		}
+	}
+}
+
+// A full list refuses new nodes, and still takes those that it has.
+func TestJoinLimit(t *testing.T) {
+	list := new(peers.Peers)
+	for i := range MaxPeers - 1 {
+		list.Peers = append(list.Peers, &peers.Peer{PID: uint32(i + 1), Name: fmt.Sprint("n", i), IPAddr: "10.0.0.1", Port: uint16(2000 + 3*i)})
+	}
+	via, from := list.Peers[0], netip.MustParseAddr("10.0.0.2")
+
+	list, err := JoinRequest{}.Join(list, via, "last", from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := (JoinRequest{}).Join(list, via, "more", from); err == nil || !strings.Contains(err.Error(), "the limit is 1024") {
+		t.Errorf("beyond the limit: %v", err)
+	}
+	if _, err := (JoinRequest{}).Join(list, via, "last", from); err != nil {
+		t.Errorf("a node that returns: %v", err)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
@@ -101,14 +102,12 @@ func rewrite(file, list *peers.Peers) *peers.Peers {
 	if !sameInfo(file, list) {
 		next.Info = list.Clone().Info
 	}
-	for _, p := range file.Peers {
-		if now, err := list.Get(p.Name); err == nil {
+
+	unplaced := ByName(list)
+	for _, p := range slices.Concat(file.Peers, list.Sorted()) {
+		if now := unplaced[p.Name]; now != nil {
 			next.Peers = append(next.Peers, now.Clone())
-		}
-	}
-	for _, p := range list.Sorted() {
-		if _, err := file.Get(p.Name); err != nil {
-			next.Peers = append(next.Peers, p)
+			delete(unplaced, p.Name)
 		}
 	}
 	return next

@@ -44,9 +44,12 @@ func (n *Node) announce() {
 
 // unconnected returns the peers that are not connected members, a random choice if there are too many.
 func unconnected(list []*peers.Peer, s consensus.Status) []*peers.Peer {
-	list = slices.DeleteFunc(list, func(p *peers.Peer) bool {
-		return slices.ContainsFunc(s.Members, func(m consensus.MemberStatus) bool { return m.Name == p.Name && m.Connected })
-	})
+	connected := make(map[string]bool, len(s.Members))
+	for _, m := range s.Members {
+		connected[m.Name] = connected[m.Name] || m.Connected
+	}
+
+	list = slices.DeleteFunc(list, func(p *peers.Peer) bool { return connected[p.Name] })
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list[:min(len(list), maxAnnouncements)]
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -59,12 +58,7 @@ func (n *Node) membersAtJoinAddrs(ctx context.Context) []link.Identity {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
-	found := make([]link.Identity, len(n.cfg.JoinAddrs))
-	var wg sync.WaitGroup
-	for i, addr := range n.cfg.JoinAddrs {
-		wg.Go(func() { _, found[i], _ = n.link.Dial(ctx, link.Call{Addr: addr, Purpose: link.Probe}) })
-	}
-	wg.Wait()
+	found := slices.Collect(maps.Values(n.link.ProbeAll(ctx, n.cfg.JoinAddrs)))
 	return slices.DeleteFunc(found, func(id link.Identity) bool { return id.ClusterID == "" })
 }
 

@@ -88,17 +88,6 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 	return peerlist.JoinReply{Peers: list}
 }
 
-// dialBack tries the control address that the caller advertises.
-func (n *Node) dialBack(ctx context.Context, hello link.Hello) peerlist.JoinReply {
-	_, _, err := n.link.Dial(ctx, link.Call{Name: hello.Name, Addr: hello.Addr.String(), Purpose: link.Probe})
-	if err == nil {
-		return peerlist.JoinReply{}
-	}
-
-	cause, _ := link.DescribeDialError(err)
-	return peerlist.Reject(ctx.Err() != nil || errors.Is(err, link.ErrClosed), "%s", cause)
-}
-
 // enlist asks a member to add this node to the agreed list, if it has addresses to join. A node that
 // is removed while it runs stays removed.
 func (n *Node) enlist(ctx context.Context, via string) (asked bool, err error) {

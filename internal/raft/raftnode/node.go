@@ -80,7 +80,8 @@ type Node struct {
 	calls callGate
 	joins joinBatch
 
-	leaving atomic.Bool // Leave or Retire was called
+	leaving     atomic.Bool            // Leave or Retire was called
+	unreachable atomic.Pointer[string] // see AddressProblem
 
 	parent  context.Context // ends with the process's node
 	running context.Context // ends with Close
@@ -276,7 +277,11 @@ func (n *Node) runMember() error {
 	}
 	n.log.Info("member of the cluster", "cluster_id", id.Record.ClusterID, "raft_id", id.RaftID)
 	if len(n.cfg.Peers().Peers) == 2 {
-		n.log.Warn("a cluster of two peers has one voter: while it is down, nothing can be written")
+		level := slog.LevelWarn
+		if n.cfg.Join { // every cluster that grows by joins passes through this size
+			level = slog.LevelInfo
+		}
+		n.log.Log(n.running, level, "a cluster of two peers has one voter: while it is down, nothing can be written")
 	}
 	return n.serve(member, replica)
 }

@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -95,13 +97,14 @@ func (n *Node) MemberPeers() *peers.Peers {
 		return nil
 	}
 
-	agreed := PeersOf(c)
-	self, _ := agreed.Get(n.cfg.Name)
-	members := &peers.Peers{Peers: []*peers.Peer{cmp.Or(self, n.cfg.Self)}}
+	agreed := peerlist.ByName(PeersOf(c))
+	members := &peers.Peers{Peers: []*peers.Peer{cmp.Or(agreed[n.cfg.Name], n.cfg.Self)}}
+	delete(agreed, n.cfg.Name)
+
 	for _, m := range c.GetMembers() {
-		entry, err := agreed.Get(m.GetName())
-		if _, missing := members.Get(m.GetName()); err == nil && missing != nil {
+		if entry := agreed[m.GetName()]; entry != nil {
 			members.Peers = append(members.Peers, entry)
+			delete(agreed, m.GetName())
 		}
 	}
 	return members
@@ -110,10 +113,16 @@ func (n *Node) MemberPeers() *peers.Peers {
 // EditPeers replaces the agreed list by the one that edit returns for it, and returns that. edit is called again if the list changes
 // meanwhile; it may change nothing. EditPeers blocks until a majority has agreed, or ctx ends.
 func (n *Node) EditPeers(ctx context.Context, edit func(agreed *peers.Peers) (*peers.Peers, error)) (*peers.Peers, error) {
+	backoff := retry.Backoff{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond}
 	for {
 		list, err := n.tryEditPeers(ctx, edit)
 		if !errors.Is(err, peerlist.ErrListChanged) {
 			return list, outcome.With("edit peers", "", err, outcome.NotDone)
+		}
+
+		// Each attempt puts a whole list into the log, so competing nodes must spread out.
+		if !backoff.Sleep(ctx) {
+			return nil, outcome.With("edit peers", "", context.Cause(ctx), outcome.NotDone)
 		}
 	}
 }

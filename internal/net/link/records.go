@@ -1,0 +1,70 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+)
+
+const (
+	// resolveTimeout limits one DNS lookup.
+	resolveTimeout = 5 * time.Second
+	// maxProbedRecords bounds the addresses of one name that ProbeAll dials.
+	maxProbedRecords = 32
+)
+
+// Records returns IP:PORT for each address that the host of HOST:PORT resolves to, in random order.
+// It blocks for five seconds at most.
+func Records(ctx context.Context, network Network, address string) ([]string, error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	ips, err := network.Resolve(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	if len(ips) == 0 {
+		return nil, fmt.Errorf("%s has no address", host)
+	}
+
+	var records []string
+	for _, i := range rand.Perm(len(ips)) {
+		records = append(records, net.JoinHostPort(ips[i].Unmap().String(), port))
+	}
+	return records, nil
+}
+
+// ProbeAll probes the addresses concurrently, each record of a host name separately, and returns the
+// nodes that answer, by name. It blocks until all have answered or failed, or ctx ends.
+func (l *Link) ProbeAll(ctx context.Context, addresses []string) map[string]Identity {
+	var (
+		wg    sync.WaitGroup
+		mu    sync.Mutex // guards found
+		found = make(map[string]Identity)
+	)
+	probe := func(record string) {
+		if _, id, err := l.Dial(ctx, Call{Addr: record, Purpose: Probe}); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			found[id.Name] = id
+		}
+	}
+
+	for _, address := range addresses {
+		wg.Go(func() {
+			records, _ := Records(ctx, l.cfg.Network, address)
+			for _, record := range records[:min(len(records), maxProbedRecords)] {
+				wg.Go(func() { probe(record) })
+			}
+		})
+	}
+	wg.Wait()
+	return found
+}

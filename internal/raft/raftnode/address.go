@@ -1,0 +1,127 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/peers"
+)
+
+// PublishAddress asks peers to put Config.Advertise into this node's entry, until one has done so or
+// ctx ends. It is for a node that has started with a list that has its former address. The node
+// cannot edit the list itself, because the voters do not reach it.
+func (n *Node) PublishAddress(ctx context.Context) {
+	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 10 * time.Second}
+	request := peerlist.JoinRequest{Advertise: n.cfg.Advertise, IfListed: true}
+
+	for failures := 1; ; failures++ {
+		err := n.editAddress(ctx, request)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+
+		if failures >= 4 && failures&(failures-1) == 0 {
+			n.log.Warn("cannot change this node's address in the peers list yet", "addr", n.cfg.Advertise, "error", err)
+		}
+		if !backoff.Sleep(ctx) {
+			return
+		}
+	}
+}
+
+func (n *Node) editAddress(ctx context.Context, request peerlist.JoinRequest) error {
+	var reply peerlist.JoinReply
+	var err error
+	if others := n.others(); len(others) > 0 {
+		reply, err = n.askPeer(ctx, others[rand.IntN(len(others))], request)
+	} else {
+		reply = n.addToList(&pendingJoin{JoinRequest: request, name: n.cfg.Name})
+	}
+
+	if err == nil && reply.Error != "" {
+		err = errors.New(reply.Error)
+	}
+	return err
+}
+
+// CheckAddress asks peers to dial this node's control address until one succeeds, or ctx ends.
+// Meanwhile AddressProblem reports their failures. The node would not notice them otherwise, because
+// its own connections work.
+func (n *Node) CheckAddress(ctx context.Context) {
+	backoff := retry.Backoff{Min: time.Second, Max: 10 * time.Second}
+	tooOld := make(map[string]bool)
+	silent := false
+
+	for backoff.Sleep(ctx) {
+		others := slices.DeleteFunc(n.others(), func(p *peers.Peer) bool { return tooOld[p.Name] })
+		if len(others) == 0 {
+			continue
+		}
+
+		peer := others[rand.IntN(len(others))]
+		reply, err := n.askPeer(ctx, peer, peerlist.JoinRequest{DialBack: true})
+		switch {
+		case errors.Is(err, peerlist.ErrNoDialBack):
+			tooOld[peer.Name] = true
+		case err != nil: // that says nothing about this node's address
+		case reply.Error == "":
+			if n.unreachable.Swap(nil) != nil {
+				n.log.Info("members reach this node now", "addr", n.link.Addr())
+			}
+			return
+		case reply.Later && !silent: // one timeout can be due to load
+			silent = true
+		default:
+			n.reportAddress(peer.Name, reply.Error)
+		}
+	}
+}
+
+func (n *Node) askPeer(ctx context.Context, peer *peers.Peer, request peerlist.JoinRequest) (peerlist.JoinReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*joinTimeout)
+	defer cancel()
+
+	call := link.Call{Name: peer.Name, Addr: peer.ControlEndpoint(), Purpose: link.Join}
+	return n.request(ctx, call, request)
+}
+
+func (n *Node) reportAddress(peer, cause string) {
+	const remedy = "set Config.Advertise (kith agent --advertise) to an address that members reach, or open the port"
+
+	problem := fmt.Sprintf("%s cannot reach this node at %s: %s; %s", peer, n.link.Addr(), cause, remedy)
+	if n.unreachable.Swap(&problem) == nil {
+		n.log.Warn("members cannot reach this node", "addr", n.link.Addr(), "member", peer, "error", cause, "remedy", remedy)
+	}
+}
+
+// AddressProblem describes why members do not reach this node, "" if they do or if that is unknown.
+// It does not block.
+func (n *Node) AddressProblem() string {
+	if problem := n.unreachable.Load(); problem != nil {
+		return *problem
+	}
+	return ""
+}
+
+// dialBack tries the control address that the caller advertises. Later in the reply means that
+// nothing has answered there.
+func (n *Node) dialBack(ctx context.Context, hello link.Hello) peerlist.JoinReply {
+	_, _, err := n.link.Dial(ctx, link.Call{Name: hello.Name, Addr: hello.Addr.String(), Purpose: link.Probe})
+
+	// A refusal that is not about the name or the cluster comes from the caller itself.
+	refusal, refused := errors.AsType[*link.Refusal](err)
+	if err == nil || refused && refusal.Code != link.CodeWrongName && refusal.Code != link.CodeCluster {
+		return peerlist.JoinReply{}
+	}
+
+	cause, _ := link.DescribeDialError(err)
+	certain := refused || link.FailureOf(err) != link.FailureSilent && link.FailureOf(err) != link.FailureOther
+	return peerlist.Reject(!certain, "%s", cause)
+}

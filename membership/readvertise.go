@@ -1,0 +1,141 @@
+package membership
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// maxRejoins is how many members Readvertise tries.
+const maxRejoins = 3
+
+// Readvertise announces the address that the Transport returns now, in place of the one at Start.
+// Other nodes accept it when they have found the former one dead. It blocks until it has exchanged
+// all members with another node, or three have failed to answer. After Leave or Close it returns
+// [ErrClosed].
+func (g *Gossip) Readvertise() error {
+	if !g.started.Load() {
+		return ErrClosed
+	}
+	select {
+	case g.joining <- struct{}{}:
+		defer func() { <-g.joining }()
+	case <-g.ctx.Done():
+		return ErrClosed
+	}
+
+	known := g.members.snapshot()
+	if err := g.replaceList(); err != nil {
+		return err
+	}
+
+	tried := 0
+	for _, i := range rand.Perm(len(known)) {
+		if m := known[i]; !m.Local && m.Status == StatusAlive && tried < maxRejoins {
+			if _, err := g.list.Join([]string{m.Name + "/" + m.Addr.String()}); err == nil {
+				break
+			}
+			tried++
+		}
+	}
+
+	g.failUnknown(known)
+	return nil
+}
+
+func (g *Gossip) replaceList() error {
+	g.ending <- struct{}{}
+	defer func() { <-g.ending }()
+
+	if g.ctx.Err() != nil || g.leaving.Load() {
+		return ErrClosed
+	}
+	if err := g.list.replace(); err != nil {
+		return fmt.Errorf("membership: restarting gossip: %w", err)
+	}
+	return nil
+}
+
+// failUnknown marks those of the members as failed that the new list has not heard of, because it
+// would never report their end. Seed peers among them are dialled again.
+func (g *Gossip) failUnknown(members []Member) {
+	heard := make(map[string]bool)
+	for _, n := range g.list.current.Load().Members() {
+		heard[n.Name] = true
+	}
+
+	for _, m := range members {
+		if now, _ := g.members.get(m.Name); !heard[m.Name] && now.isRunning() {
+			now.Status = StatusFailed
+			g.members.update(now, time.Now())
+		}
+	}
+}
+
+// replaceableList is a memberlist that can be replaced by a new one, which is the only way to change
+// its address. Its methods are those of the current one.
+type replaceableList struct {
+	config  memberlist.Config
+	current atomic.Pointer[listInstance]
+}
+
+// listInstance is one memberlist. It passes events on until it is replaced: the timers of a
+// memberlist outlive its shutdown.
+type listInstance struct {
+	*memberlist.Memberlist
+	events   memberlist.EventDelegate
+	replaced atomic.Bool
+}
+
+func newReplaceableList(config *memberlist.Config) (*replaceableList, error) {
+	l := &replaceableList{config: *config}
+	if err := l.replace(); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// replace must not overlap with itself, Leave or Shutdown.
+func (l *replaceableList) replace() error {
+	next, config := &listInstance{events: l.config.Events}, l.config
+	config.Events = next
+
+	var err error
+	if next.Memberlist, err = memberlist.Create(&config); err != nil {
+		return err
+	}
+
+	if former := l.current.Swap(next); former != nil {
+		former.replaced.Store(true)
+		return former.Shutdown()
+	}
+	return nil
+}
+
+func (l *replaceableList) Join(addrs []string) (int, error) { return l.current.Load().Join(addrs) }
+
+func (l *replaceableList) Ping(name string, addr net.Addr) (time.Duration, error) {
+	return l.current.Load().Ping(name, addr)
+}
+
+func (l *replaceableList) UpdateNode(timeout time.Duration) error {
+	return l.current.Load().UpdateNode(timeout)
+}
+
+func (l *replaceableList) Leave(timeout time.Duration) error { return l.current.Load().Leave(timeout) }
+
+func (l *replaceableList) Shutdown() error { return l.current.Load().Shutdown() }
+
+func (i *listInstance) NotifyJoin(n *memberlist.Node)   { i.pass(i.events.NotifyJoin, n) }
+func (i *listInstance) NotifyUpdate(n *memberlist.Node) { i.pass(i.events.NotifyUpdate, n) }
+func (i *listInstance) NotifyLeave(n *memberlist.Node)  { i.pass(i.events.NotifyLeave, n) }
+
+func (i *listInstance) pass(notify func(*memberlist.Node), n *memberlist.Node) {
+	if !i.replaced.Load() {
+		notify(n)
+	}
+}

@@ -1,0 +1,143 @@
+package cluster_test
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/peers"
+)
+
+// One member that answers is enough, wherever it is among the contacts or the records of a name.
+func TestJoinWithSilentContacts(t *testing.T) {
+	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+		var records []netip.Addr
+		var silent string
+		for i := range 40 {
+			records = append(records, silentAddr(c, i+1))
+			silent += fmt.Sprintf("%s:8318,", records[i])
+		}
+		c.Network().SetName("all.test", append(records, c.Addr("alpha"))...)
+
+		for i, join := range []string{silent + "alpha:8318", "all.test:8318", "missing.test:8318,no-port,10.0.0.1:1,alpha:8318"} {
+			for _, m := range []*newcomer{newNewcomer(t, c, i+1), newNewcomer(t, c, i+11).asObserver()} {
+				m.cfg.Join = join
+				began := time.Now()
+				if _, err := m.tryStart(t.Context(), t); err != nil || time.Since(began) > 3*time.Second {
+					t.Fatalf("%s after %v: %v", m.hostName, time.Since(began), err)
+				}
+			}
+		}
+	})
+}
+
+// A node that has a list which is outdated, and no state, finds its cluster at any record of a name.
+func TestListedNodeLooksAtAllRecords(t *testing.T) {
+	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		mustSet(t, c.Node("alpha"), "k", "v")
+		records := []netip.Addr{silentAddr(c, 1), silentAddr(c, 2), silentAddr(c, 3), c.Addr("alpha")}
+		c.Network().SetName("all.test", records...)
+
+		m := newNewcomer(t, c, 1)
+		m.cfg.Join, m.cfg.PeersPath = "all.test:8318", ""
+		m.cfg.Peers = &peers.Peers{Peers: []*peers.Peer{{PID: 9, Name: "delta", IPAddr: "10.0.1.1", Port: 7318}}}
+		if got := mustGet(t, m.start(t), "k"); got != "v" {
+			t.Errorf("it reads %q", got)
+		}
+	})
+}
+
+// A member that asks for patience gets more than ten seconds, and the node says why it waits.
+func TestJoinWhileClusterIsBusy(t *testing.T) {
+	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		c.Partition([]string{"alpha"}, []string{"bravo"}, []string{"charlie"})
+		time.AfterFunc(30*time.Second, c.Heal)
+
+		m := newNewcomer(t, c, 1)
+		m.start(t)
+		if !strings.Contains(m.log.String(), "cannot join yet") {
+			t.Errorf("the log is: %s", m.log)
+		}
+	})
+}
+
+func TestCorrectJoinLogsNoWarning(t *testing.T) {
+	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		machines := []*newcomer{newNewcomer(t, c, 1), newNewcomer(t, c, 2).asObserver()}
+		nodes := startTogether(t, machines)
+		time.Sleep(20 * time.Second)
+
+		for i, m := range machines {
+			if problems := nodes[i].Status().Problems; m.log.String() != "" || len(problems) > 0 {
+				t.Errorf("%s has the problems %q and the log: %s", m.hostName, problems, m.log)
+			}
+		}
+	})
+}
+
+// Learners and observers add a node to the list, and let an observer in.
+func TestJoinThroughNodesThatDoNotVote(t *testing.T) {
+	withVoters(t, 4, func(t *testing.T, c *kithtest.Cluster) {
+		observer := newNewcomer(t, c, 9).asObserver().start(t)
+
+		for i, contact := range []*kith.Node{nodeByRole(t, c, "learner"), observer} {
+			for _, m := range []*newcomer{newNewcomer(t, c, i+1), newNewcomer(t, c, i+11).asObserver()} {
+				m.cfg.Join = contact.Status().ControlAddr.String()
+				m.start(t)
+			}
+		}
+		awaitEntries(t, c, 4, "host1 10.0.1.1:8318", "host2 10.0.1.2:8318")
+	})
+}
+
+// Nodes that join at once, through all voters, are added in a few writes.
+func TestManyJoinAtOnce(t *testing.T) {
+	long.Test(t)
+	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		revision := func() (r uint64) {
+			if err := c.Node("alpha").Sys().View(func(m *state.Machine) { r = m.Cluster().GetPeersRevision() }); err != nil {
+				t.Fatal(err)
+			}
+			return r
+		}
+
+		var machines []*newcomer
+		for i := range 50 {
+			m := newNewcomer(t, c, i+1)
+			m.cfg.Join = fmt.Sprintf("10.0.0.%d:8318", i%3+1)
+			machines = append(machines, m)
+		}
+
+		before := revision()
+		startTogether(t, machines)
+		if list := c.Node("alpha").Peers(); len(list.Peers) != 53 || list.Validate() != nil {
+			t.Errorf("the list has %d peers: %v", len(list.Peers), list.Validate())
+		}
+		if writes := revision() - before; writes > 9 {
+			t.Errorf("the list was written %d times", writes)
+		}
+	})
+}
+
+// A request that the list cannot take does not fail the others of its batch.
+func TestInvalidJoinInBatch(t *testing.T) {
+	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+		machines := []*newcomer{newNewcomer(t, c, 1), newNewcomer(t, c, 2), newNewcomer(t, c, 3)}
+		invalid := newNewcomer(t, c, 4)
+		invalid.cfg.PID = 1
+
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			invalid.fails(t, `also the pid of "alpha"`)
+		}()
+		startTogether(t, machines)
+		<-done
+	})
+}
