@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -352,5 +353,48 @@ func TestObserverHaltsBesideAnotherCluster(t *testing.T) {
 		if value := mustGet(t, c.Restart("web-1"), "k"); value != "of the second cluster" {
 			t.Errorf("after its restart it reads %q", value)
 		}
+	})
+}
+
+// An observer that gives up silent connections has not crashed, even if a firewall refuses the probes.
+func TestObserverBehindOneWayFirewall(t *testing.T) {
+	opts, networks := refusingNetworks(func(*kith.Config) {})
+	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		lost := recordEnd(mustAcquire(t, observers[0], "db").Context())
+		next := acquireAsync(t, t.Context(), c.Node("alpha"), "db")
+		time.Sleep(1900 * time.Millisecond)
+
+		for _, voter := range kithtest.Names(3) {
+			networks(voter).refuse(observers[0].Self().ControlEndpoint(), syscall.ECONNREFUSED)
+			c.Cut(voter, "web-1")
+		}
+		if got := <-next; got.err != nil || !lost().Before(got.at) {
+			t.Errorf("the lock passed on %v before its holder stopped: %v", lost().Sub(got.at), got.err)
+		}
+	})
+}
+
+// The cluster forgets an observer that seems to have crashed, but not that it has said so (S12).
+func TestForgedRefusalsOfObserverAreRecorded(t *testing.T) {
+	opts, networks := refusingNetworks(func(*kith.Config) {})
+	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		mustAcquire(t, observers[0], "db")
+		time.Sleep(time.Second)
+		for _, voter := range kithtest.Names(3) {
+			networks(voter).refuse(observers[0].Self().ControlEndpoint(), syscall.ECONNREFUSED)
+			networks("web-1").refuse(c.Node(voter).Self().ControlEndpoint(), syscall.ECONNREFUSED)
+		}
+
+		time.Sleep(time.Second)
+		if names := registered(c.Node("alpha")); len(names) > 0 {
+			t.Fatalf("it was not taken for crashed: %v", names)
+		}
+
+		time.Sleep(5 * time.Minute)
+		for _, voter := range kithtest.Names(3) {
+			networks(voter).accept(observers[0].Self().ControlEndpoint())
+			networks("web-1").accept(c.Node(voter).Self().ControlEndpoint())
+		}
+		c.Await("the record", func() bool { return c.Node("alpha").Status().Consensus.RefusalsForged })
 	})
 }

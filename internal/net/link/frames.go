@@ -53,6 +53,8 @@ const (
 	KindInterests
 	// KindRaise asks the leader to raise the feature level now.
 	KindRaise
+	// KindSilence is the last frame of a sender that closes the connection because it hears nothing.
+	KindSilence
 
 	// KindBeat has no body and keeps a connection from being idle. Readers skip it.
 	KindBeat Kind = 255

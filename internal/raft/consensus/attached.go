@@ -28,6 +28,8 @@ const (
 	verifyTicks = 10 * retryTicks
 	// maxObserverReads limits the requests of one observer that wait for a read index.
 	maxObserverReads = 64
+	// keptReports is how many crash reports a voter remembers of observers that it has forgotten.
+	keptReports = 64
 )
 
 // audience is what a member knows about observers. It belongs to the Raft loop.
@@ -35,6 +37,7 @@ type audience struct {
 	attached map[uint64]*attachment // by the observer's ID
 	feeds    map[uint64]*feed       // likewise
 	told     view                   // what they were told last, without the voters
+	reported []*attachment          // forgotten after a crash report, which they may still refute
 	removing bool                   // a proposal to remove some is pending
 }
 
@@ -125,6 +128,8 @@ func (r *Replica) acceptFromObserver(a *attachment, d *duplex, kind link.Kind, b
 	switch kind {
 	case link.KindPing:
 		d.send(link.KindBeat, nil)
+	case link.KindSilence:
+		return errors.New("the observer hears nothing")
 	case link.KindRead:
 		requests, err := decodeValues[readRequest](body)
 		if err != nil || len(requests) != 1 {
@@ -145,6 +150,10 @@ func (r *Replica) acceptFromObserver(a *attachment, d *duplex, kind link.Kind, b
 
 func (r *Replica) attach(d *duplex, id uint64, hello link.Hello) *attachment {
 	a := r.audience.attached[id]
+	if i := slices.IndexFunc(r.audience.reported, func(a *attachment) bool { return a.GetRaftId() == id }); i >= 0 {
+		a, r.audience.attached[id] = r.audience.reported[i], r.audience.reported[i]
+		r.audience.reported = slices.Delete(r.audience.reported, i, i+1)
+	}
 	if a == nil {
 		a = &attachment{addr: hello.Addr.String()}
 		a.Member = &statepb.Member{RaftId: id, Name: hello.Name}
@@ -271,6 +280,9 @@ func (r *Replica) tendObservers() {
 }
 
 func (r *Replica) forgetObserver(id uint64) {
+	if a, reported := r.audience.attached[id], r.audience.reported; a.contact.reported != 0 {
+		r.audience.reported = append(slices.Delete(reported, 0, max(0, len(reported)+1-keptReports)), a)
+	}
 	delete(r.audience.attached, id)
 	if f := r.audience.feeds[id]; f != nil {
 		f.conn.fail(errHungUp)

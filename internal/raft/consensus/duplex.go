@@ -68,7 +68,8 @@ func (r patientReader) Read(p []byte) (int, error) {
 }
 
 // readAll passes frames to accept until the connection ends or accept returns an error, which ends
-// it. It returns the reason.
+// it. It returns the reason. If that is silence it says so: the other side must not take the end of the
+// connection for a sign of a crash (S12).
 func (d *duplex) readAll(accept func(kind link.Kind, body []byte) error) error {
 	for {
 		kind, body, err := d.frames.Read()
@@ -76,6 +77,10 @@ func (d *duplex) readAll(accept func(kind link.Kind, body []byte) error) error {
 			if err = accept(kind, body); err != nil {
 				err = fmt.Errorf("%w: %w", errHungUp, err)
 			}
+		}
+		if link.TimedOut(err) {
+			d.conn.SetWriteDeadline(time.Now().Add(tickInterval))
+			_, _ = d.conn.Write(link.AppendFrame(nil, d.route, link.KindSilence, nil)) // without room, the end does not arrive either
 		}
 		if err != nil {
 			d.fail(err)
