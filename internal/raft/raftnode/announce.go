@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -17,6 +18,8 @@ const (
 	announcePause = time.Second
 	// maxAnnouncements bounds the peers that are dialled at once.
 	maxAnnouncements = 64
+	// learnerAnnouncements is the number of voters that a bootstrap has at most.
+	learnerAnnouncements = 5
 )
 
 // announce dials the listed peers that have no connection to this node, until it is closed. One that
@@ -37,9 +40,21 @@ func (n *Node) announce() {
 			continue
 		}
 		if s := replica.Status(); s.State == "leader" || s.Leader == "" {
-			n.dialAll(unconnected(n.others(), s))
+			n.dialAll(unconnected(n.announcesTo(s), s))
 		}
 	}
+}
+
+// announcesTo returns the peers that this node may dial. Learners have no connections to each other, so
+// they keep to the peers that could form a cluster.
+func (n *Node) announcesTo(s consensus.Status) []*peers.Peer {
+	others := n.others()
+	if s.State != "learner" {
+		return others
+	}
+
+	slices.SortFunc(others, func(a, b *peers.Peer) int { return cmp.Compare(a.PID, b.PID) })
+	return others[:min(len(others), learnerAnnouncements)]
 }
 
 // unconnected returns the peers that are not connected members, a random choice if there are too many.
