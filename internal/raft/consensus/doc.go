@@ -42,6 +42,11 @@
 // milliseconds (S15, campaign.go), and the leader ends the sessions of a crashed node at once (S12, crash_detection.go). Silence waits for
 // time-outs.
 //
+// # Nodes that do not vote
+//
+// Members are connected only if one of them votes (pipes.go). An observer is no member: its replica applies what the leader feeds it
+// (observer.go, feed.go). Observers and most learners get entries in batches (pacing.go).
+//
 // # Failures
 //
 // A failed write or sync, a damaged file, an entry that cannot be decoded, or a panic in Raft stops the replica, not the process: calls

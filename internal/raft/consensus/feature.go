@@ -16,7 +16,8 @@ import (
 
 // Members report the highest feature level that they support in their handshakes, where earlier
 // releases ignore it. The leader raises the level of the cluster when all members have supported a
-// higher one for raiseAfter. Until then any node can return to the former release (S9).
+// higher one for raiseAfter. Until then any node can return to the former release (S9). The first
+// observer or shard ends that wait: its program cannot return to release 0.3.0 anyway.
 const raiseAfter = 10 * time.Minute
 
 // supportedFeature returns the highest level that all members are known to support. One without a
@@ -31,6 +32,10 @@ func supportedFeature(s *Status) uint64 {
 
 // raiseFeature raises the feature level when that is due. It is called on each tick.
 func (r *Replica) raiseFeature() {
+	if r.machine.WantsShardFeature() {
+		r.raiseNow()
+	}
+
 	s := r.status.Load()
 	if r.lead != r.id || s.FeatureLevel == state.Feature || supportedFeature(s) <= s.FeatureLevel {
 		r.featureSince = r.tick
@@ -94,7 +99,7 @@ func (r *Replica) askToRaise() error {
 	switch {
 	case errors.Is(err, ErrNoObservers):
 	case r.lead == r.id:
-		r.raiseForObservers()
+		r.raiseNow()
 	default:
 		r.send(r.lead, link.KindRaise, nil)
 	}
@@ -117,7 +122,9 @@ func (r *Replica) obstacleToObservers() (unknown error) {
 	return unknown
 }
 
-func (r *Replica) raiseForObservers() {
+// raiseNow raises the level to that of observers and shards, if this node leads and all members supported
+// it when they were last met.
+func (r *Replica) raiseNow() {
 	if r.lead != r.id || !r.termCommitted || r.raising || r.Feature() >= state.ObserverFeature || r.obstacleToObservers() != nil {
 		return
 	}

@@ -267,7 +267,7 @@ func (r *Replica) accept(kind link.Kind, body []byte, from uint64) error {
 		}
 		put(func(w *work) { w.calls = append(w.calls, func() { r.takeInterests(from, replace, names) }) })
 	case link.KindRaise:
-		put(func(w *work) { w.calls = append(w.calls, r.raiseForObservers) })
+		put(func(w *work) { w.calls = append(w.calls, r.raiseNow) })
 	case link.KindCrashed:
 		reports, err := decodeValues[crashReport](body)
 		if err != nil {

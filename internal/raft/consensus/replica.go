@@ -175,7 +175,7 @@ type Replica struct {
 	pacedLearners int
 	interested    Hub // has the interests of other nodes
 	announced     announced
-	raising       bool // the feature level, for observers
+	raising       bool // the feature level; see raiseNow
 
 	// memberList is that of the last Status, nil if it is outdated.
 	memberList []MemberStatus
