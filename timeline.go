@@ -40,9 +40,10 @@ const (
 	TimelineMembers TimelineKind = kithtype.TimelineMembers
 	// TimelineSession means that a session has ended, with everything that belonged to it.
 	TimelineSession TimelineKind = kithtype.TimelineSession
-	// TimelineLock means that a holder has lost a lock, or was asked to release it.
+	// TimelineLock means that a holder has lost one or several locks, or was asked to release one.
 	TimelineLock TimelineKind = kithtype.TimelineLock
-	// TimelineGroup means that a member of a group is gone, perhaps its leader.
+	// TimelineGroup means that a member of a group is gone, perhaps its leader, or that an empty
+	// group has a leader. One event has all groups and locks that were lost with a session.
 	TimelineGroup TimelineKind = kithtype.TimelineGroup
 	// TimelineShards means that the shards of a set get new owners.
 	TimelineShards TimelineKind = kithtype.TimelineShards

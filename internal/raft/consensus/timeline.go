@@ -59,9 +59,11 @@ func (r *Replica) recordEvents(events []state.Event, before *statepb.Cluster) {
 	if !r.history.live {
 		return
 	}
-	for _, e := range events {
-		kind, text, cause := describeEvent(e)
-		r.cfg.Timeline.Add(timeline.Event{Kind: kind, Text: text, Cause: cmp.Or(r.endCause(e), cause), ID: fmt.Sprint("entry ", e.Index)})
+	for len(events) > 0 {
+		e, covered := nextEvent(events)
+		e.Cause = cmp.Or(r.endCause(events[0]), e.Cause)
+		r.cfg.Timeline.Add(e)
+		events = events[covered:]
 	}
 	if now := r.machine.Cluster(); now.GetPeersRevision() != before.GetPeersRevision() {
 		r.cfg.Timeline.Add(timeline.Event{
@@ -79,11 +81,16 @@ func (r *Replica) endCause(e state.Event) string {
 	return ""
 }
 
-func describeEvent(e state.Event) (kind timeline.Kind, text, cause string) {
-	owner := e.Node
+// sessionOwner returns whose session an event is about.
+func sessionOwner(e state.Event) string {
 	if e.Client {
-		owner = "a client of " + e.Node
+		return "a client of " + e.Node
 	}
+	return e.Node
+}
+
+func describeEvent(e state.Event) (kind timeline.Kind, text, cause string) {
+	owner := sessionOwner(e)
 	ended := map[state.SessionEnd]string{
 		state.SessionClosed:   owner + " has ended its session",
 		state.SessionLost:     "the session of " + owner + " was lost",
@@ -101,6 +108,8 @@ func describeEvent(e state.Event) (kind timeline.Kind, text, cause string) {
 	}
 	text = fmt.Sprintf("%s %s: ", kind, e.Queue)
 	switch {
+	case e.Joined:
+		return kind, text + member + " leads", "it is the first member"
 	case e.Revoked:
 		return kind, text + member + " was asked to release it", ""
 	case e.Next != "" && kind == timeline.Lock:

@@ -22,7 +22,7 @@ const (
 )
 
 // Event is a loss that people ask about later. It is about a session if Queue.Name is empty. Otherwise a holder has lost a lock, a
-// member has left a group, or a holder was asked to release its slot.
+// member has left a group, a holder was asked to release its slot, or an empty group has a leader.
 type Event struct {
 	Index   uint64 // of the entry
 	Session uint64
@@ -35,6 +35,7 @@ type Event struct {
 	// Member is who held the slot, and Next who holds the lock or leads the group instead, "" if nobody does.
 	Member, Next string
 	Revoked      bool // the holder was asked to release the slot
+	Joined       bool // Member has joined a group that was empty, and leads it
 
 	first bool // the slot was the first one
 	kept  int  // how many of the slots that held a lock are left
@@ -85,5 +86,16 @@ func (m *Machine) recordLoss(e Event) {
 	if next < q.Holding() && (e.first || e.Kind == statepb.QueueName_LOCK) {
 		e.Next = SlotName(q.Slots[next].Member)
 	}
+	m.out.Events = append(m.out.Events, e)
+}
+
+// recordJoin records a new slot of q if that is the only member of a group.
+func (m *Machine) recordJoin(q Queue, s Session) {
+	if q.Kind != statepb.QueueName_GROUP || len(q.Slots) != 1 || isShardQueue(q.Name) {
+		return
+	}
+
+	e := m.sessionEvent(s, SessionOpen)
+	e.Kind, e.Queue, e.Member, e.Joined = q.Kind, q.Name, SlotName(q.Slots[0].Member), true
 	m.out.Events = append(m.out.Events, e)
 }

@@ -284,6 +284,7 @@ func (m *Machine) enter(e *statepb.Enter) *statepb.Result {
 	changed := m.mutableQueue(kind, name)
 	m.insertSlot(changed, i, slot)
 	m.recordQueue(changed)
+	m.recordJoin(changed.Queue, s.Session)
 	return &statepb.Result{Revision: m.revision, Token: slot.Token, Position: uint64(i), Limit: changed.Limit()}
 }
 

@@ -1,0 +1,60 @@
+package consensus
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// namedLosses is how many locks and groups of one session an event describes.
+const namedLosses = 10
+
+// nextEvent describes the first of the events, and returns how many of them that covers. The locks
+// and groups that end with one session are one event, so that they do not displace all others.
+func nextEvent(events []state.Event) (e timeline.Event, covered int) {
+	first := events[0]
+	e.Kind, e.Text, e.Cause = describeEvent(first)
+	e.ID = fmt.Sprint("entry ", first.Index)
+
+	sameEnd := func(other state.Event) bool {
+		return other.Queue != "" && other.End != state.SessionOpen && other.Index == first.Index && other.Session == first.Session
+	}
+	for covered < len(events) && sameEnd(events[covered]) {
+		covered++
+	}
+	if covered > 1 {
+		e.Kind, e.Text = describeLosses(events[:covered])
+	}
+	return e, max(covered, 1)
+}
+
+// describeLosses describes several locks and groups that one session has lost, the groups first.
+func describeLosses(losses []state.Event) (timeline.Kind, string) {
+	isGroup := func(e state.Event) bool { return e.Kind == statepb.QueueName_GROUP }
+	locks := slices.DeleteFunc(slices.Clone(losses), isGroup)
+	groups := slices.DeleteFunc(slices.Clone(losses), func(e state.Event) bool { return !isGroup(e) })
+
+	kind, counts := timeline.Lock, []string{}
+	if len(groups) > 0 {
+		kind, counts = timeline.Group, append(counts, phrase.Count(len(groups), "group"))
+	}
+	if len(locks) > 0 {
+		counts = append(counts, phrase.Count(len(locks), "lock"))
+	}
+
+	var parts []string
+	for _, e := range append(groups, locks...)[:min(len(losses), namedLosses)] {
+		_, text, _ := describeEvent(e)
+		parts = append(parts, text)
+	}
+	if more := len(losses) - len(parts); more > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", more))
+	}
+
+	return kind, fmt.Sprintf("%s has lost %s (%s)", sessionOwner(losses[0]), strings.Join(counts, " and "), strings.Join(parts, "; "))
+}
