@@ -58,12 +58,17 @@ func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) 
 		return nil, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
-	defer cancel()
+	named := a.api != "" || a.node != "" // then the user means this one, however long it takes
+	if !named {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, agentTimeout)
+		defer cancel()
+	}
+
 	status, err := c.Status(ctx)
 	if err != nil {
 		c.Close()
-		if a.api != "" || a.node != "" { // the user means this one
+		if named {
 			return nil, err
 		}
 		return nil, nil
