@@ -200,6 +200,7 @@ var layers = map[string][]string{
 	"internal/mutation":        {},
 	"internal/rules":           {},
 	"internal/testutil/bubble": {},
+	"internal/testutil/certs":  {},
 	"internal/testutil/leak":   {},
 	"internal/testutil/long":   {},
 	"internal/testutil/need":   {},
