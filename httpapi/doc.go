@@ -1,11 +1,14 @@
 // Package httpapi serves the HTTP API of a node. Package [client] is the Go client for it; this
 // package has aliases for its names.
 //
-// A server is a handler on a listener:
+// [Start] serves a node as an agent does, with a unix socket, a token and the status page:
 //
-//	ln, err := httpapi.Listen(ctx, httpapi.DefaultAddr, "")
+//	api, err := httpapi.Start(ctx, node, httpapi.Config{})
 //	if err != nil { … }
-//	err = httpapi.Serve(ctx, ln, httpapi.New(node, httpapi.Options{}))
+//	defer api.Close()
+//
+// Its parts are for programs with a server of their own: [New] returns the handler, and [Serve]
+// serves it on listeners of [Listen] and [ListenSocket].
 //
 // # Routes
 //
@@ -192,7 +195,7 @@
 // can use [New] in its own server, too, which listens elsewhere. A reverse proxy on the same machine hides its clients, though: set a token.
 //
 // With [Options].Token, every request needs the header "Authorization: Bearer TOKEN". Options.ReadToken is a second token, which allows only GET and
-// HEAD, except for GET /serve: with others, the status is 403. The API does not encrypt: use a TLS proxy on networks that others can read.
+// HEAD, except for GET /serve: with others, the status is 403. On networks that others can read, set [Config].CertFile for TLS.
 //
 // A unix socket of [ListenSocket] grants all rights to the user that runs the server, without a token. An agent has one, http.sock, in its state
 // directory. If its node has a cluster key, other programs of this machine need a token: the agent writes a new one to http.token there

@@ -135,8 +135,21 @@ func main() {
 // TestReadme runs the program of the README with its peers file, on free ports.
 func TestReadme(t *testing.T) {
 	long.Test(t)
+	dir := t.TempDir()
+	logs := startReadme(t, dir, []string{"STATE_DIRECTORY=" + filepath.Join(dir, "state"), "PEERS_PATH="})
+	leader := awaitLeader(t, logs, "")
+	for name, l := range logs {
+		wait.Until(t, name+" is a member of the cluster", func() bool { return l.contains("member of the cluster") })
+	}
+	logs[leader].cmd.Process.Kill()
+	awaitLeader(t, logs, leader)
+}
+
+// startReadme starts the three replicas of the README in dir.
+func startReadme(t *testing.T, dir string, env []string) map[string]*log {
+	t.Helper()
 	programs, lists := blocks(t, "go"), blocks(t, "json")
-	program, dir := build(t, programs[0].text), t.TempDir()
+	program := build(t, programs[0].text)
 	list := lists[0].text
 	for _, port := range []string{"6001", "6002", "6003"} {
 		list = strings.Replace(list, port, freePort(t), 1)
@@ -146,14 +159,9 @@ func TestReadme(t *testing.T) {
 	}
 	logs := make(map[string]*log)
 	for _, name := range []string{"alpha", "bravo", "charlie"} {
-		logs[name] = start(t, dir, []string{"STATE_DIRECTORY=" + filepath.Join(dir, "state"), "PEERS_PATH="}, program, name)
+		logs[name] = start(t, dir, env, program, name)
 	}
-	leader := awaitLeader(t, logs, "")
-	for name, l := range logs {
-		wait.Until(t, name+" is a member of the cluster", func() bool { return l.contains("member of the cluster") })
-	}
-	logs[leader].cmd.Process.Kill()
-	awaitLeader(t, logs, leader)
+	return logs
 }
 
 // awaitLeader waits until a replica other than the former leader says that it leads.

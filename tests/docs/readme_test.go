@@ -1,0 +1,130 @@
+package docs
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/peers"
+)
+
+// TestReadmeIsOperable runs the commands of an operator, without flags, beside the three replicas
+// of the README's program.
+func TestReadmeIsOperable(t *testing.T) {
+	long.Test(t)
+	dir, elsewhere := t.TempDir(), t.TempDir()
+	command := filepath.Join(t.TempDir(), "kith")
+	run(t, root, nil, "go", "build", "-o", command, "./cmd/kith")
+
+	// With nodes in $STATE_DIRECTORY, commands look nowhere else.
+	env := []string{
+		"STATE_DIRECTORY=" + t.TempDir(), "TMPDIR=" + t.TempDir(), "HOME=" + elsewhere,
+		"PEERS_PATH=", "KITH_KEY_FILE=", "KITH_API=", "KITH_NODE=", "KITH_TOKEN_FILE=", "KITH_CA_FILE=",
+	}
+	logs := startReadme(t, dir, env)
+	leader := awaitLeader(t, logs, "")
+	for name, l := range logs {
+		wait.Until(t, name+" serves the API", func() bool { return l.contains("serving the HTTP API") })
+	}
+
+	// Commands are repeated until the cluster has settled. Doctor may warn about a slow disk.
+	kith := func(want string, args ...string) (out string) {
+		t.Helper()
+		matches := wait.Within(wait.Patience, func() bool {
+			cmd := exec.CommandContext(t.Context(), command, args...)
+			cmd.Dir, cmd.Env = elsewhere, append(os.Environ(), env...)
+			text, err := cmd.CombinedOutput()
+			out = string(text)
+			return regexp.MustCompile(want).MatchString(out) && (err == nil || args[0] == "doctor" && !strings.Contains("\n"+out, "\nproblem"))
+		})
+		if !matches {
+			t.Fatalf("kith %s fails, or does not print %q:\n%s", strings.Join(args, " "), want, out)
+		}
+		return out
+	}
+
+	kith("alpha", "status")
+	kith("(?m)^ok +nodes +alpha, bravo and charlie: no problems(?s:.*)all nodes reach each other", "doctor")
+	kith("wrote backup", "backup", "backup")
+	kith("revision", "backup", "--verify", "backup")
+	kith("service +"+leader+" +3 ", "groups")
+	kith("group service: "+leader+" leads", "events")
+
+	page, token, _ := strings.Cut(strings.TrimSpace(kith("/ui#token=", "ui", "--node", "bravo")), "#token=")
+	status := strings.TrimSuffix(page, "/ui") + "/status"
+	if code, body := get(t, page, ""); code != http.StatusOK || !strings.Contains(body, "<html") {
+		t.Errorf("the page: %d %s", code, body)
+	}
+	if code, body := get(t, status, token); code != http.StatusOK || !strings.Contains(body, `"name": "bravo"`) {
+		t.Errorf("with the token of the page: %d %s", code, body)
+	}
+	if code, _ := get(t, status, ""); code != http.StatusUnauthorized {
+		t.Errorf("without the token: %d", code)
+	}
+
+	file := filepath.Join(dir, "peers.json")
+	list, err := peers.LoadFrom(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kith("the cluster will have 3 peers", "peers", "replace", "charlie", "--file", file,
+		"--ip", "127.0.0.1", "--port", fmt.Sprint(list.Peers[2].Port), "--description", "edited")
+}
+
+func get(t *testing.T, url, token string) (code int, body string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Authorization", "Bearer "+token)
+
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+
+	text, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(text)
+}
+
+// TestEmbeddingProgram runs the program of docs/embedding.md as a cluster of one, and stops it.
+func TestEmbeddingProgram(t *testing.T) {
+	long.Test(t)
+	all := blocks(t, "go")
+	i := slices.IndexFunc(all, func(b block) bool {
+		return strings.HasPrefix(b.name, "embedding.md:") && strings.HasPrefix(b.text, "package ")
+	})
+	program, dir, health := build(t, all[i].text), t.TempDir(), "127.0.0.1:"+freePort(t)
+
+	list := `{"replicas": [{"pid": 1, "name": "alpha", "ip_address": "127.0.0.1", "port": ` + freePort(t) + `}]}`
+	if err := os.WriteFile(filepath.Join(dir, "peers.json"), []byte(list), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	env := []string{"STATE_DIRECTORY=" + t.TempDir(), "KITH_KEY_FILE="}
+	l := start(t, dir, env, program, "-peers", "peers.json", "-dir", "state", "-health", health)
+	wait.Until(t, "the program leads", func() bool { return l.contains("INFO leading") })
+
+	for _, path := range []string{"/livez", "/readyz", "/metrics"} {
+		wait.Until(t, path+" replies 200", func() bool {
+			code, _ := get(t, "http://"+health+path, "")
+			return code == http.StatusOK
+		})
+	}
+
+	l.cmd.Process.Signal(syscall.SIGTERM)
+	if err := l.cmd.Wait(); err != nil {
+		t.Errorf("after SIGTERM: %v", err)
+	}
+}
