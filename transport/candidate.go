@@ -22,6 +22,7 @@ type candidate struct {
 	priority int
 	load     int           // requests of this node in progress there, or ownLoad
 	rtt      time.Duration // set by nearestOf
+	state    State         // only in a fleet
 }
 
 func withLowestPriority(all []candidate) []candidate {

@@ -38,6 +38,23 @@ type Engine interface {
 	Close() error
 }
 
+// OnDemandEngine is an Engine that can leave peers unconnected, which a fleet needs; see
+// [Messenger.SetRoutes]. Other engines work in a fleet, too, but connect every pair of nodes.
+//
+// The messenger calls these methods and SetPeers one at a time, after Start. They do not block.
+type OnDemandEngine interface {
+	Engine
+	// DialOnDemand is called once, before SetPeers. From then on the engine accepts connections
+	// from all peers, but dials only those that Dial names.
+	DialOnDemand()
+	// Dial makes the engine dial a listed peer, again and again and also at a new endpoint, until
+	// HangUp or until the peer is no longer listed. It has no effect if the engine does that already.
+	Dial(peer string)
+	// HangUp undoes Dial, and closes the connection that this node has dialed. A connection that
+	// the peer has dialed stays open.
+	HangUp(peer string)
+}
+
 // Setup holds what an engine needs to know and the callbacks it reports to. The engine must not hold locks during a
 // callback, since a callback may call Conn.Send. Callbacks do not block.
 type Setup struct {
@@ -55,6 +72,7 @@ type Setup struct {
 	// closes the connection with ErrPeerRestarted and opens a new one.
 	OnOpen func(Conn, Remote) Receiver
 	// OnDialError is called when an attempt to connect to a peer fails. The engine keeps trying.
+	// The error matches ErrNotAdmitted if the peer does not know this node.
 	OnDialError func(peer string, err error)
 
 	// Events reports to the same receiver as the two callbacks. If a program replaces it, kith's
@@ -111,6 +129,10 @@ type Packet struct {
 
 // Size returns the number of bytes of head and body.
 func (p Packet) Size() int { return len(p.Head) + len(p.Body) }
+
+// ErrNotAdmitted is matched by the error of an attempt to connect that the peer has refused because
+// this node is not in its list. That is normal for a moment after this node has joined.
+var ErrNotAdmitted = errors.New("refused by the peer")
 
 // ErrFull is returned by Conn.Send when the connection's queue is full. Callers of a
 // Messenger see ErrOverloaded instead.

@@ -30,3 +30,6 @@ func (q *fifo[T]) pop() (v T, ok bool) {
 	}
 	return v, true
 }
+
+// peek returns the first element of a queue that is not empty.
+func (q *fifo[T]) peek() T { return q.ring[q.first] }

@@ -49,6 +49,10 @@ func (m *Messenger) Call(ctx context.Context, subject string, body []byte, opts 
 
 // callAny sends a request to one handler after the other until one has run it.
 func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions) (Message, error) {
+	if m.inFleet() {
+		return m.callInFleet(ctx, request, o)
+	}
+
 	peer, err := m.chooseHandler(ctx, request.Subject, o)
 	if err != nil {
 		return Message{}, err
@@ -132,7 +136,7 @@ func (m *Messenger) chooseHandler(ctx context.Context, subject string, o callOpt
 		switch {
 		case peer != "":
 			return peer, nil
-		case complete || o.failFast || time.Since(begun) > unknownHandlers:
+		case complete || o.failFast || time.Since(begun) > unknownHandlers && !m.isJoining():
 			return "", notDone(ErrNoHandler, "no node handles it")
 		case m.isShut():
 			return "", ErrClosed
@@ -196,7 +200,9 @@ func (m *Messenger) followHandlers() {
 	}
 	m.mu.Lock()
 	m.followsHandlers.Store(true)
-	dialed := m.connsLocked(func(c *peerConn) bool { return c.remote.Dialed && c.peer != nil && c.remote.Name != m.self.Name })
+	dialed := m.connsLocked(func(c *peerConn) bool {
+		return c.remote.Dialed && c.peer != nil && !c.peer.onDemand.Load() && c.remote.Name != m.self.Name
+	})
 	m.mu.Unlock()
 	for _, c := range dialed {
 		c.followHandlers()

@@ -24,7 +24,8 @@ func (m *Messenger) connectToSelf() {
 	dialed := newPeerConn(m, there, Remote{Identity: m.self, Dialed: true}, p)
 	accepted := newPeerConn(m, back, Remote{Identity: m.self}, p)
 	there.other, back.other = accepted, dialed
-	p.list("")
+	m.loopback = dialed
+	p.list(Route{})
 	p.connOpened(dialed)
 	m.subs.connOpened(dialed)
 }

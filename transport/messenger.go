@@ -102,6 +102,8 @@ type Messenger struct {
 	self   Identity
 	log    *slog.Logger
 
+	loopback *peerConn // dialed, to this node itself
+
 	started  time.Time
 	lastID   atomic.Uint64 // of requests, streams and subscriptions: no ID is used twice
 	inbound  atomic.Int64  // bytes of requests that wait for handlers or are processed
@@ -112,6 +114,12 @@ type Messenger struct {
 	workers     workerPool
 	subscribers subscribers   // connections that subscribe to this node's publications
 	subs        subscriptions // of this node
+
+	layout    atomic.Pointer[layout] // never nil; replaced while listMu is held
+	demand    demand                 // connections that close when they are idle
+	relay     relay                  // passes this node's publications to a hub
+	registry  registry               // as a hub: the handlers of the fleet
+	directory directory              // the handlers that the hubs have reported
 
 	followsHandlers atomic.Bool // see followHandlers; set while mu is held
 
@@ -125,11 +133,13 @@ type Messenger struct {
 	err     error         // result of Close; valid once closed
 
 	work      sync.WaitGroup // all goroutines of the messenger
-	listMu    sync.Mutex     // serializes SetPeers
+	listMu    sync.Mutex     // serializes SetRoutes and other calls of the engine
 	peers     sync.Map       // name to *Peer
+	departed  departedPeers
 	mu        sync.Mutex
 	isClosing bool // guarded by mu; no goroutine starts any more
 	conns     map[*peerConn]struct{}
+	opened    uint64 // connections so far
 }
 
 // New starts the engine and returns a messenger without peers. It handles the subjects kith.ping and kith.info.
@@ -171,6 +181,10 @@ func newMessenger(c Config) (*Messenger, error) {
 	m.workers.goroutines = &m.work
 	m.subscribers.init()
 	m.subs.init()
+	m.registry.init()
+	m.directory.init(m)
+	m.relay.m = m
+	m.layout.Store(&layout{isHub: true})
 	m.handleBuiltin()
 	m.connectToSelf()
 	if c.Disabled != nil {
@@ -189,6 +203,11 @@ func newMessenger(c Config) (*Messenger, error) {
 		_ = m.close(false)
 		return nil, err
 	}
+
+	if engine, ok := c.Engine.(OnDemandEngine); ok {
+		engine.DialOnDemand()
+		m.demand.engine = engine
+	}
 	return m, nil
 }
 
@@ -205,37 +224,14 @@ func (m *Messenger) Self() Identity { return m.self }
 
 // SetPeers replaces the list of peers. This node may be part of it. Calls to peers that are no longer listed fail
 // with ErrNoPeer; their handles stay valid and work again when the peer is listed again. It does not block.
+//
+// This node stays connected to all of them. Large clusters use SetRoutes instead.
 func (m *Messenger) SetPeers(list []Address) {
-	m.listMu.Lock()
-	defer m.listMu.Unlock()
-	endpoints := make(map[string]string, len(list))
-	for _, a := range list {
-		if a.Name != m.self.Name {
-			endpoints[a.Name] = a.Endpoint
-		}
+	routes := make([]Route, len(list))
+	for i, a := range list {
+		routes[i].Address = a
 	}
-	if m.isShut() {
-		return
-	}
-	for _, p := range m.allPeers() {
-		if _, listed := endpoints[p.name]; !listed && p.name != m.self.Name {
-			p.unlist()
-		}
-	}
-	others := make([]Address, 0, len(endpoints))
-	for name, endpoint := range endpoints {
-		m.Peer(name).list(endpoint)
-		others = append(others, Address{name, endpoint})
-	}
-	slices.SortFunc(others, func(a, b Address) int { return cmp.Compare(a.Name, b.Name) })
-	if m.config.Disabled == nil {
-		m.config.Engine.SetPeers(others)
-	} else {
-		for _, a := range others {
-			m.dialFailed(a.Name, m.config.Disabled)
-		}
-	}
-	m.subs.notify()
+	m.SetRoutes(routes)
 }
 
 // Peer returns the handle of the peer with this name, which need not be listed yet. The
@@ -245,8 +241,7 @@ func (m *Messenger) Peer(name string) *Peer {
 	if p := m.findPeer(name); p != nil {
 		return p
 	}
-	p, _ := m.peers.LoadOrStore(name, newPeer(m, name))
-	return p.(*Peer)
+	return m.departed.revive(m, name)
 }
 
 // uptime is a clock that is cheaper than time.Now.
@@ -269,7 +264,7 @@ func (m *Messenger) allPeers() (peers []*Peer) {
 	return peers
 }
 
-// Peers returns the handles of all listed peers except this node, sorted by name.
+// Peers returns the handles of all listed peers except this node, connected or not, sorted by name.
 func (m *Messenger) Peers() []*Peer {
 	return slices.DeleteFunc(m.allPeers(), func(p *Peer) bool {
 		return p.name == m.self.Name || p.Status().State == Unknown

@@ -23,11 +23,14 @@ const (
 	Up
 	// Down means that the connection broke or could not be made. The engine keeps trying.
 	Down
+	// Idle means that there is no connection because none is needed: the next call opens one. Only
+	// peers with [Route.OnDemand] have this state.
+	Idle
 )
 
 // String returns the state in lower case, such as "up".
 func (s State) String() string {
-	if names := [...]string{"unknown", "connecting", "up", "down"}; int(s) < len(names) {
+	if names := [...]string{"unknown", "connecting", "up", "down", "idle"}; int(s) < len(names) {
 		return names[s]
 	}
 	return fmt.Sprintf("State(%d)", uint8(s))
@@ -56,10 +59,19 @@ type Peer struct {
 	conn  atomic.Pointer[peerConn] // for calls; nil if there is none
 	stats peerCounters
 
+	onDemand atomic.Bool // see Route.OnDemand
+
 	mu      sync.Mutex
 	status  PeerStatus
 	changed chan struct{} // closed and replaced when status changes or the messenger closes
+	gone    bool          // see Route.Gone
+	dialing bool          // the engine dials the peer
+	waiters int           // calls that wait for a connection
+	wanted  bool          // a call has asked for a connection since the last sweep
 }
+
+// admissionTime is how long a peer may refuse this node as unknown before it counts as Down.
+const admissionTime = 5 * time.Second
 
 func newPeer(m *Messenger, name string) *Peer {
 	return &Peer{m: m, name: name, status: PeerStatus{Name: name, Since: time.Now()}, changed: make(chan struct{})}
@@ -104,20 +116,45 @@ func (p *Peer) setLocked(s State, c *peerConn) {
 	p.notifyLocked()
 }
 
-func (p *Peer) list(endpoint string) {
+// list takes the peer's route, and reports whether the engine must begin to dial it. If the engine
+// cannot dial on demand, it dials every peer.
+func (p *Peer) list(r Route) (dial bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	moved := p.status.Endpoint != endpoint
-	p.status.Endpoint = endpoint
-	if p.status.State == Unknown || p.status.State == Down && moved {
+
+	moved := p.status.Endpoint != r.Endpoint
+	p.status.Endpoint, p.gone = r.Endpoint, r.Gone
+	p.onDemand.Store(r.OnDemand)
+
+	switch {
+	case !p.dialing && r.OnDemand && p.m.demand.engine != nil:
+		p.restLocked()
+	case !p.dialing:
+		p.dialing, dial = true, true
 		p.setLocked(Connecting, nil)
+	case p.status.State == Down && moved:
+		p.setLocked(Connecting, nil)
+	}
+	return dial
+}
+
+// restLocked sets the state of a peer that the engine does not dial.
+func (p *Peer) restLocked() {
+	state := Idle
+	if p.gone {
+		state = Down
+	}
+
+	p.dialing = false
+	if p.status.State != state {
+		p.setLocked(state, nil)
 	}
 }
 
 func (p *Peer) unlist() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.status.Endpoint = ""
+	p.status.Endpoint, p.dialing = "", false
 	if p.status.State != Unknown {
 		p.setLocked(Unknown, nil) // the engine closes the connection
 	}
@@ -128,7 +165,7 @@ func (p *Peer) connOpened(c *peerConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.status.Incarnation = c.remote.Incarnation
-	if p.status.State != Unknown {
+	if p.dialing { // otherwise the engine is about to close it
 		p.setLocked(Up, c)
 	}
 }
@@ -145,24 +182,38 @@ func (p *Peer) connClosed(c *peerConn, err error) {
 func (p *Peer) dialFailed(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.conn.Load() == nil {
-		p.status.Err = err
-		if p.status.State == Connecting {
-			p.setLocked(Down, nil)
-		}
+	if p.conn.Load() != nil {
+		return
+	}
+
+	p.status.Err = err
+	joining := errors.Is(err, ErrNotAdmitted) && time.Since(p.status.Since) < admissionTime
+	if p.status.State == Connecting && !joining {
+		p.setLocked(Down, nil)
 	}
 }
 
-// connected returns the connection to the peer. Without one it waits until ctx ends, or
-// fails at once if failFast is set.
+// isAboutToConnect reports whether even a call that fails fast waits for the attempt to connect:
+// it has caused that attempt, or this node has just joined.
+func (p *Peer) isAboutToConnect(s PeerStatus) bool {
+	return s.State == Connecting && (p.m.inFleet() || errors.Is(s.Err, ErrNotAdmitted))
+}
+
+// connected returns the connection to the peer, and has it dialed if necessary. Without one it
+// waits until ctx ends. If failFast is set it waits only while the peer is about to connect.
 func (p *Peer) connected(ctx context.Context, failFast bool) (*peerConn, error) {
+	if c := p.conn.Load(); c != nil {
+		return c, nil
+	}
+
+	p.addWaiters(1)
+	defer p.addWaiters(-1)
 	for {
-		if c := p.conn.Load(); c != nil {
-			return c, nil
-		}
+		p.want()
 		p.mu.Lock()
-		c, status, changed := p.conn.Load(), p.status, p.changed
+		c, status, changed, dialing := p.conn.Load(), p.status, p.changed, p.dialing
 		p.mu.Unlock()
+
 		switch {
 		case p.m.isShut():
 			return nil, ErrClosed
@@ -170,15 +221,24 @@ func (p *Peer) connected(ctx context.Context, failFast bool) (*peerConn, error) 
 			return c, nil
 		case status.State == Unknown:
 			return nil, ErrNoPeer
-		case failFast:
+		case !dialing: // it was listed again, or hung up on, after want
+			continue
+		case failFast && !p.isAboutToConnect(status):
 			return nil, status.unreachable(ErrUnreachable)
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return nil, status.unreachable(fmt.Errorf("%w: %w", ErrUnreachable, context.Cause(ctx)))
 		}
 	}
+}
+
+func (p *Peer) addWaiters(n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiters += n
 }
 
 func (s PeerStatus) unreachable(err error) error {
@@ -204,7 +264,12 @@ func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try fu
 		if err != nil {
 			return err
 		}
+		if !c.uses.begin() { // it was idle, and is being closed
+			<-c.closed
+			continue
+		}
 		sent, err := try(c)
+		c.uses.end()
 		if sent || failFast || !errors.Is(err, ErrUnreachable) {
 			return err
 		}

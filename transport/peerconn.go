@@ -15,16 +15,21 @@ type peerConn struct {
 	m      *Messenger
 	conn   Conn
 	remote Remote
-	peer   *Peer // nil for a client that is not a peer
+	peer   *Peer  // nil for a client that is not a peer
+	serial uint64 // grows with each connection of the messenger
 
-	pending   inProgress[chan answer]        // dialed: requests that wait for replies
-	announced announcements                  // dialed: subscriptions that the peer was sent
-	serving   inProgress[*call]              // accepted: requests that wait for handlers or are processed
-	lastTopic atomic.Pointer[string]         // dialed: see topicOf
-	dropped   atomic.Uint64                  // accepted: see publish
-	following atomic.Bool                    // dialed: a goroutine keeps handles up to date
-	handles   atomic.Pointer[map[string]int] // dialed: priorities of the subjects that the peer handles; nil: unknown
-	streams   inProgress[*Stream]            // both
+	pending      inProgress[chan answer]        // dialed: requests that wait for replies
+	announced    announcements                  // dialed: subscriptions that the peer was sent
+	serving      inProgress[*call]              // accepted: requests that wait for handlers or are processed
+	lastTopic    atomic.Pointer[string]         // dialed: see topicOf
+	dropped      atomic.Uint64                  // accepted: see publish
+	following    atomic.Bool                    // dialed: a goroutine keeps handles up to date
+	handles      atomic.Pointer[map[string]int] // dialed: priorities of the subjects that the peer handles; nil: unknown
+	streams      inProgress[*Stream]            // both
+	uses         useCount                       // dialed: calls, so that an idle connection can be closed
+	offering     atomic.Bool                    // dialed: a goroutine tells the hub of this node's handlers
+	takesRelayed atomic.Bool                    // accepted: the subscriber understands kindRelay
+	hasRelayed   atomic.Bool                    // accepted: the peer has sent publications to be passed on
 
 	delayed   atomic.Int32 // answers that wait for room outside of handlers
 	closeOnce sync.Once
@@ -37,6 +42,8 @@ func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
 	conn.announced.init()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.opened++
+	conn.serial = m.opened
 	m.conns[conn] = struct{}{}
 	return conn
 }
@@ -66,10 +73,25 @@ func (m *Messenger) open(conn Conn, r Remote) *peerConn {
 	}
 	if r.Dialed {
 		p.connOpened(c)
-		m.subs.connOpened(c)
-		c.followHandlers()
+		if !p.onDemand.Load() {
+			c.attach()
+		}
 	}
 	return c
+}
+
+// attach makes a dialed connection to a hub carry announcements: subscriptions and handlers. In a
+// small cluster every peer is a hub. Further calls add what a change of the layout requires.
+func (c *peerConn) attach() {
+	c.m.subs.connOpened(c)
+	if !c.m.inFleet() {
+		c.followHandlers()
+		return
+	}
+
+	c.offerHandlers()
+	c.m.directory.hubOpened(c)
+	c.m.relay.wake()
 }
 
 // dialFailed handles a failed attempt to connect to a peer.
@@ -106,6 +128,9 @@ func (c *peerConn) Closed(err error) {
 		}
 		c.m.subscribers.remove(c)
 		c.m.subs.connClosed(c)
+		c.m.registry.connClosed(c)
+		c.m.directory.hubClosed(c)
+		c.m.relay.connClosed(c)
 	})
 }
 
@@ -130,7 +155,7 @@ func (c *peerConn) Receive(rawHead, body []byte) {
 		if c.peer != nil {
 			c.peer.stats.in.add(len(rawHead) + len(body))
 		}
-		err = c.dispatch(h, body)
+		err = c.dispatch(h, rawHead, body)
 	}
 	if err != nil {
 		c.m.rejected.Add(1)
@@ -140,14 +165,16 @@ func (c *peerConn) Receive(rawHead, body []byte) {
 
 var errDirection = errors.New("kith: packet kind not allowed in this direction")
 
-func (c *peerConn) dispatch(h head, body []byte) error {
+func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 	switch h.kind {
 	case kindData, kindEnd, kindReset, kindCredit:
 		if s, ok := c.streams.find(h.id); ok { // otherwise it has ended
 			return s.receive(h, body)
 		}
 		return nil
-	case kindReply, kindError, kindPublish, kindSubscribed, kindLag:
+	case kindRelay, kindGap:
+		return c.receiveRelayed(h, rawHead, body)
+	case kindReply, kindError, kindPublish, kindSubscribed, kindLag, kindProviders:
 		if !c.remote.Dialed {
 			return errDirection
 		}
@@ -162,11 +189,11 @@ func (c *peerConn) dispatch(h head, body []byte) error {
 	case kindError:
 		c.deliver(h.id, answer{err: decodeError(h, body)})
 	case kindPublish:
-		c.m.subs.deliver(c, h, body)
+		c.m.subs.deliver(c, c.remote.Name, h, body)
 	case kindSubscribed:
-		c.m.subs.confirm(c, h.id)
+		c.m.subs.confirm(c, h)
 	case kindLag:
-		c.m.subs.deliverLag(c, h.id)
+		c.m.subs.deliverLag(c.remote.Name, h.id)
 	case kindRequest, kindSend:
 		return c.serveRequest(h, body)
 	case kindOpen:
@@ -179,6 +206,14 @@ func (c *peerConn) dispatch(h head, body []byte) error {
 		return c.m.subscribers.subscribe(c, h)
 	case kindUnsubscribe:
 		c.m.subscribers.unsubscribe(c, string(h.subject))
+	case kindOffer:
+		return c.m.registry.offer(c, h)
+	case kindWatch:
+		return c.m.registry.watch(c, h)
+	case kindUnwatch:
+		c.m.registry.unwatch(c, h.id)
+	case kindProviders:
+		return c.m.directory.update(c, h)
 	default:
 		return errMalformed
 	}

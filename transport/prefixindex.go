@@ -47,10 +47,27 @@ func (x *prefixIndex[V]) match(dst []V, topic string) []V {
 		if x.ofLength[n] == 0 {
 			continue
 		}
-		for _, v := range x.byPrefix[topic[:n]] {
-			if !slices.Contains(dst, v) {
-				dst = append(dst, v)
-			}
+		dst = appendMissing(dst, x.byPrefix[topic[:n]])
+	}
+	return dst
+}
+
+// appendMissing appends those of values, which differ from each other, that dst does not have.
+func appendMissing[V comparable](dst, values []V) []V {
+	const searchable = 32 // a map is slower for fewer values
+
+	before := dst
+	var present map[V]bool
+	if len(before) > searchable && len(values) > searchable {
+		present = make(map[V]bool, len(before))
+		for _, v := range before {
+			present[v] = true
+		}
+	}
+
+	for _, v := range values {
+		if present != nil && !present[v] || present == nil && !slices.Contains(before, v) {
+			dst = append(dst, v)
 		}
 	}
 	return dst

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/outcome"
 )
@@ -13,6 +14,10 @@ import (
 // number of connections it was sent along. It does not block and stores nothing for later subscribers. Connections
 // with Limits.PublishBacklog bytes waiting are skipped, and their subscribers receive a LagError. Ctx supplies only
 // the trace context. The error is ErrSubject, ErrTooLarge or ErrClosed, and nothing was sent then.
+//
+// In a fleet, a node that is not a hub sends the message to one hub, which passes it on. That counts as one
+// connection, whether there are subscribers or not. Without a connection to a hub, the message waits for one for
+// up to ten seconds.
 func (m *Messenger) Publish(ctx context.Context, topic string, body []byte, opts ...CallOption) (reached int, err error) {
 	msg := Message{Subject: topic, Header: withTrace(ctx, applyOptions(opts).header), Body: body}
 	if err = m.checkMessage(msg); err == nil && m.isShut() {
@@ -22,15 +27,30 @@ func (m *Messenger) Publish(ctx context.Context, topic string, body []byte, opts
 	if err == nil {
 		head, err = packet{kind: kindPublish, subject: topic, header: msg.Header}.appendHead(make([]byte, 0, 128))
 	}
+	layout := m.layout.Load()
+	var relayed []byte
+	if err == nil && !layout.isHub {
+		relayed, err = relayHead(head, m.self.Name)
+	}
 	if err != nil {
 		return 0, outcome.With("publish", topic, err, outcome.NotDone)
+	}
+
+	if layout.isFleet && layout.isHub {
+		m.subscribers.noteCarried()
 	}
 	packets := []Packet{{head, body}}
 	var buffer [16]*peerConn
 	for _, c := range m.subscribers.match(buffer[:0], topic) {
+		if relayed != nil && c.takesRelayed.Load() && c.remote.Name != m.self.Name {
+			continue // it gets the message from the hub
+		}
 		if c.publish(packets) {
 			reached++
 		}
+	}
+	if relayed != nil && m.relay.send(Packet{relayed, body}) {
+		reached++
 	}
 	return reached, nil
 }
@@ -40,6 +60,26 @@ type subscribers struct {
 	mu       sync.RWMutex
 	index    prefixIndex[*peerConn]
 	prefixes map[*peerConn]map[string]struct{}
+	carried  atomic.Bool // see hasCarried
+}
+
+// noteCarried must precede match: a subscriber that match does not return is told of the gap.
+func (s *subscribers) noteCarried() {
+	if !s.carried.Load() {
+		s.carried.Store(true)
+	}
+}
+
+// all returns the connections that have subscriptions.
+func (s *subscribers) all() (conns []*peerConn) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for c, prefixes := range s.prefixes {
+		if len(prefixes) > 0 {
+			conns = append(conns, c)
+		}
+	}
+	return conns
 }
 
 func (s *subscribers) init() { s.prefixes = map[*peerConn]map[string]struct{}{} }
@@ -56,10 +96,18 @@ func (s *subscribers) subscribe(c *peerConn, h head) error {
 	if err := checkSubject(prefix, true); err != nil {
 		return err
 	}
+	if h.value == wantsRelayed && c.remote.Name != "" {
+		c.takesRelayed.Store(true)
+	}
 	if err := s.add(c, prefix); err != nil {
 		return err
 	}
-	c.sendFromReceiver(packet{kind: kindSubscribed, id: h.id})
+
+	confirmation := packet{kind: kindSubscribed, id: h.id}
+	if c.takesRelayed.Load() && s.carried.Load() {
+		confirmation.value = hasCarried
+	}
+	c.sendFromReceiver(confirmation)
 	return nil
 }
 

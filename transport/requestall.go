@@ -11,7 +11,7 @@ var errEnough = errors.New("kith: enough peers have replied")
 
 // RequestAll sends a request to all listed peers and this node, or to those given with To, and yields one element for
 // each in the order in which they arrive: a reply, or an error like that of Request. Message.Peer is set in both
-// cases. Peers without a connection yield ErrUnreachable at once. With First(n) the sequence ends after the n-th
+// cases. Peers without a connection yield ErrUnreachable at once, as with FailFast. With First(n) the sequence ends after the n-th
 // reply. When it ends, or the loop is left, the remaining requests are canceled; their handlers may have run. Each
 // loop over the sequence sends new requests.
 func (m *Messenger) RequestAll(ctx context.Context, subject string, body []byte, opts ...CallOption) iter.Seq2[Message, error] {

@@ -9,7 +9,7 @@ import (
 
 // Stats holds counters since the messenger started.
 type Stats struct {
-	Peers    []PeerStats    // every peer that was ever listed or looked up, by name
+	Peers    []PeerStats    // listed peers, and 64 other names that were listed or looked up last, by name
 	Subjects []SubjectStats // every subject that has a handler, by name
 	// Refused counts packets that were malformed or not allowed.
 	Refused uint64

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 )
 
 // LagError reports that publications are missing at this point of a subscription, which continues.
 type LagError struct {
 	// Peer is the node whose publications are missing. It is empty if the subscription was not read fast enough.
+	// In a fleet it may be a hub, and then those of any node that it passes on may be missing.
 	Peer string
 	// Lost is the number of missing publications; 0 means unknown, because the connection to the peer broke. If a
 	// peer was too slow to send, some of them may have been for other subscriptions of this node.
@@ -43,6 +45,8 @@ type Subscription struct {
 	m      *Messenger
 	prefix string
 	limit  int
+
+	established atomic.Bool // the reader relies on getting all publications or a LagError
 
 	mu      sync.Mutex
 	closed  bool
@@ -87,10 +91,11 @@ func (s *Subscription) Waiting() int {
 }
 
 // Ready waits until all peers that are up or connecting, and this node, know of the
-// subscription. Peers that are down are informed when they connect.
+// subscription. Peers that are down are informed when they connect. In a fleet it waits for the
+// hubs, through which the other nodes publish.
 func (s *Subscription) Ready(ctx context.Context) error {
 	for {
-		ready, changed, err := s.m.subs.ready(s.prefix, append(s.m.Peers(), s.m.Peer(s.m.self.Name)))
+		ready, changed, err := s.m.subs.ready(s)
 		if s.isClosed() {
 			err = ErrClosed
 		}

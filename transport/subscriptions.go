@@ -2,7 +2,7 @@ package transport
 
 import "sync"
 
-// subscriptions are those of this node. Their prefixes are announced to every peer along
+// subscriptions are those of this node. Their prefixes are announced to every hub along
 // the connection that this node dialed.
 type subscriptions struct {
 	mu      sync.RWMutex
@@ -86,7 +86,7 @@ func (t *subscriptions) nextAnnouncement(c *peerConn) (packet, bool) {
 		case wanted && !sent:
 			id = c.m.lastID.Add(1)
 			a.sent[prefix], a.unconfirmed[id] = id, prefix
-			return packet{kind: kindSubscribe, id: id, subject: prefix}, true
+			return packet{kind: kindSubscribe, id: id, value: wantsRelayed, subject: prefix}, true
 		case sent && !wanted:
 			delete(a.sent, prefix)
 			delete(a.unconfirmed, id)
@@ -101,7 +101,7 @@ func (t *subscriptions) nextAnnouncement(c *peerConn) (packet, bool) {
 func (t *subscriptions) connOpened(c *peerConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || c.isClosed() { // connClosed is called after that
+	if _, known := t.conns[c]; known || t.closed || c.isClosed() { // connClosed is called after that
 		return
 	}
 	t.conns[c] = struct{}{}
@@ -121,8 +121,9 @@ func (t *subscriptions) connClosed(c *peerConn) {
 	}
 	delete(t.conns, c)
 	for prefix := range c.announced.sent {
-		if c.announced.confirmed(prefix) {
+		if c.announced.confirmed(prefix) && !c.uses.isRetired() {
 			for _, s := range t.index.byPrefix[prefix] {
+				s.established.Store(true)
 				s.push(delivery{lag: &LagError{Peer: c.remote.Name}})
 			}
 		}
@@ -130,16 +131,26 @@ func (t *subscriptions) connClosed(c *peerConn) {
 	t.notifyLocked()
 }
 
-func (t *subscriptions) confirm(c *peerConn, id uint64) {
+// confirm takes a peer's confirmation. If a hub confirms an established subscription late, it may
+// have passed on publications of nodes that were up all the time, so the subscription has a gap.
+func (t *subscriptions) confirm(c *peerConn, h head) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(c.announced.unconfirmed, id)
+
+	if prefix, ok := c.announced.unconfirmed[h.id]; ok && h.value == hasCarried {
+		for _, s := range t.index.byPrefix[prefix] {
+			if s.established.Load() {
+				s.push(delivery{lag: &LagError{Peer: c.remote.Name}})
+			}
+		}
+	}
+	delete(c.announced.unconfirmed, h.id)
 	t.notifyLocked()
 }
 
-// ready reports whether all peers that are up or connecting, and this node, have confirmed
-// a prefix. If not, changed is closed when that may be different.
-func (t *subscriptions) ready(prefix string, peers []*Peer) (ready bool, changed <-chan struct{}, err error) {
+// ready reports whether all hubs that are up or connecting, and this node, have confirmed
+// a subscription. If not, changed is closed when that may be different.
+func (t *subscriptions) ready(s *Subscription) (ready bool, changed <-chan struct{}, err error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	if t.closed {
@@ -147,15 +158,20 @@ func (t *subscriptions) ready(prefix string, peers []*Peer) (ready bool, changed
 	}
 	confirmed := map[string]bool{}
 	for c := range t.conns {
-		if c.announced.confirmed(prefix) {
+		if c.announced.confirmed(s.prefix) {
 			confirmed[c.remote.Name] = true
 		}
 	}
-	for _, p := range peers {
-		if s := p.Status().State; !confirmed[p.name] && (s == Up || s == Connecting) {
+	if !confirmed[s.m.self.Name] {
+		return false, t.changed, nil
+	}
+	for _, p := range s.m.layout.Load().hubs {
+		if state := p.Status().State; !confirmed[p.name] && (state == Up || state == Connecting) {
 			return false, t.changed, nil
 		}
 	}
+
+	s.established.Store(true)
 	return true, nil, nil
 }
 
@@ -182,25 +198,29 @@ func (c *peerConn) topicOf(h head) string {
 }
 
 // deliver passes a publication to the subscriptions that match.
-func (t *subscriptions) deliver(c *peerConn, h head, body []byte) {
+func (t *subscriptions) deliver(c *peerConn, publisher string, h head, body []byte) {
+	if c.peer != nil && c.peer.onDemand.Load() { // a former hub that others still use
+		c.uses.touch()
+	}
+
 	topic := c.topicOf(h)
 	var buffer [4]*Subscription
 	t.mu.RLock()
 	matching := t.index.match(buffer[:0], topic)
 	t.mu.RUnlock()
-	d := delivery{message: Message{Peer: c.remote.Name, Subject: topic, Header: h.header(), Body: body}}
+	d := delivery{message: Message{Peer: publisher, Subject: topic, Header: h.header(), Body: body}}
 	for _, s := range matching {
 		s.push(d)
 	}
 }
 
 // deliverLag reports to all subscriptions that a peer dropped publications.
-func (t *subscriptions) deliverLag(c *peerConn, dropped uint64) {
+func (t *subscriptions) deliverLag(peer string, dropped uint64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for _, subs := range t.index.byPrefix {
 		for _, s := range subs {
-			s.push(delivery{lag: &LagError{Peer: c.remote.Name, Lost: dropped}})
+			s.push(delivery{lag: &LagError{Peer: peer, Lost: dropped}})
 		}
 	}
 }

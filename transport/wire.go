@@ -47,6 +47,23 @@ const (
 	kindEnd                         // id: this side sends no more data
 	kindReset                       // id, value = status, subject = code, body = text
 	kindCredit                      // id, value = additional bytes that may be sent
+
+	// Only between the nodes of a fleet: see relay.go, registry.go and directory.go.
+	kindRelay     // subject = topic, the publisher's name as the first header, headers, body
+	kindGap       // id = number of missing publications (0: unknown), subject = publisher
+	kindOffer     // headers = changes of the sender's handlers, by subject
+	kindWatch     // id, subject: the sender wants to know which nodes handle it
+	kindUnwatch   // id
+	kindProviders // id, value = lastPart or 0, headers = changes, by node
+)
+
+const (
+	// wantsRelayed is the value of kindSubscribe from nodes that understand kindRelay.
+	wantsRelayed = 1
+	// hasCarried is the value of kindSubscribed from a hub that has carried publications of a fleet.
+	hasCarried = 1
+	// lastPart is the value of the kindProviders that completes a report.
+	lastPart = 1
 )
 
 // status says why a request or stream failed at the peer, and so whether the handler ran.

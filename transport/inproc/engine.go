@@ -3,6 +3,7 @@ package inproc
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,14 +23,16 @@ type Engine struct {
 
 	dead, off, frozen bool // faults; guarded by Network.mu
 
-	mu    sync.Mutex // after Network.mu
-	dials map[transport.Address]context.CancelFunc
-	conns map[*conn]struct{}
+	mu        sync.Mutex                    // after Network.mu
+	onDemand  bool                          // see DialOnDemand
+	endpoints map[string]string             // of the peers, by name
+	dials     map[string]context.CancelFunc // by name
+	conns     map[*conn]struct{}
 }
 
 // Engine returns an engine that will listen at the endpoint, which may be any text.
 func (n *Network) Engine(endpoint string) *Engine {
-	e := &Engine{net: n, endpoint: endpoint, dials: map[transport.Address]context.CancelFunc{}, conns: map[*conn]struct{}{}}
+	e := &Engine{net: n, endpoint: endpoint, dials: map[string]context.CancelFunc{}, conns: map[*conn]struct{}{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
 }
@@ -44,18 +47,63 @@ func (e *Engine) Start(s transport.Setup) error {
 func (e *Engine) SetPeers(peers []transport.Address) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for address, cancel := range e.dials {
-		if !slices.Contains(peers, address) {
-			cancel()
-			delete(e.dials, address)
+
+	before := e.endpoints
+	e.endpoints = make(map[string]string, len(peers))
+	for _, p := range peers {
+		e.endpoints[p.Name] = p.Endpoint
+	}
+
+	for _, name := range slices.Collect(maps.Keys(e.dials)) {
+		if endpoint, listed := e.endpoints[name]; !listed || endpoint != before[name] {
+			e.hangUpLocked(name)
+			e.dialLocked(name)
 		}
 	}
-	for _, address := range peers {
-		if e.dials[address] == nil && e.ctx.Err() == nil {
-			ctx, cancel := context.WithCancel(e.ctx)
-			e.dials[address] = cancel
-			e.work.Go(func() { e.keepConnected(ctx, address) })
+	if !e.onDemand {
+		for _, p := range peers {
+			e.dialLocked(p.Name)
 		}
+	}
+}
+
+// DialOnDemand implements transport.OnDemandEngine.
+func (e *Engine) DialOnDemand() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.onDemand = true
+}
+
+// Dial implements transport.OnDemandEngine.
+func (e *Engine) Dial(peer string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.dialLocked(peer)
+}
+
+// HangUp implements transport.OnDemandEngine.
+func (e *Engine) HangUp(peer string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.hangUpLocked(peer)
+}
+
+// dialLocked keeps this node connected to a listed peer, unless it does that already.
+func (e *Engine) dialLocked(peer string) {
+	endpoint, listed := e.endpoints[peer]
+	if !listed || e.dials[peer] != nil || e.ctx.Err() != nil {
+		return
+	}
+
+	ctx, cancel := context.WithCancel(e.ctx)
+	e.dials[peer] = cancel
+	e.work.Go(func() { e.keepConnected(ctx, transport.Address{Name: peer, Endpoint: endpoint}) })
+}
+
+func (e *Engine) hangUpLocked(peer string) {
+	if cancel := e.dials[peer]; cancel != nil {
+		cancel()
+		delete(e.dials, peer)
 	}
 }
 

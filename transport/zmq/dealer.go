@@ -120,7 +120,8 @@ func eventError(event libzmq.Event, value int) error {
 	case libzmq.EVENT_CLOSED:
 		return errors.New("connection refused")
 	case libzmq.EVENT_HANDSHAKE_FAILED_AUTH:
-		return fmt.Errorf("the peer rejected this node's key: the cluster keys differ, or this node is not in its list of peers (%d)", value)
+		return fmt.Errorf("%w: it rejected this node's key: the cluster keys differ, or this node is not in its list of peers (%d)",
+			transport.ErrNotAdmitted, value)
 	case libzmq.EVENT_HANDSHAKE_FAILED_PROTOCOL:
 		return fmt.Errorf("the program at this address does not speak ZeroMQ, or the cluster keys differ (%#x)", value)
 	case libzmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL:

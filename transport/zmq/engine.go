@@ -31,9 +31,8 @@ type Engine struct {
 	endpoint string
 
 	// The loop's goroutine owns what follows.
-	router     *libzmq.Socket
-	routes     map[string]*route // accepted connections, by routing ID
-	quietUntil time.Time         // no log messages about unknown keys until then
+	router *libzmq.Socket
+	routes map[string]*route // accepted connections, by routing ID
 }
 
 // New returns an engine over libzmq, whose Start fails if libzmq was built without CURVE and there is a key.
@@ -109,6 +108,15 @@ func (e *Engine) Endpoint() string { return e.endpoint }
 
 // SetPeers implements transport.Engine.
 func (e *Engine) SetPeers(peers []transport.Address) { e.node.SetPeers(peers) }
+
+// DialOnDemand implements transport.OnDemandEngine.
+func (e *Engine) DialOnDemand() { e.node.DialOnDemand() }
+
+// Dial implements transport.OnDemandEngine.
+func (e *Engine) Dial(peer string) { e.node.Dial(peer) }
+
+// HangUp implements transport.OnDemandEngine.
+func (e *Engine) HangUp(peer string) { e.node.HangUp(peer) }
 
 // Close implements transport.Engine.
 func (e *Engine) Close() error {

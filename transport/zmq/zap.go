@@ -4,7 +4,6 @@ package zmq
 
 import (
 	"encoding/hex"
-	"time"
 
 	libzmq "github.com/pebbe/zmq4"
 )
@@ -38,10 +37,7 @@ func (e *Engine) answer(request [][]byte) []any {
 		if e.node.User(request[6]) != "" {
 			return []any{zapVersion, id, "200", "OK", hex.EncodeToString(request[6]), ""}
 		}
-		if now := time.Now(); now.After(e.quietUntil) {
-			e.quietUntil = now.Add(time.Minute)
-			e.log.Warn("rejected unknown key on the message port", "from", string(request[3]), "note", "suppressing repeats for 1m")
-		}
+		e.node.Rejected(request[6], string(request[3]))
 	}
 	return []any{zapVersion, id, "400", "unknown key", "", ""}
 }

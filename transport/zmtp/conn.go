@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/transport/internal/peering"
 )
@@ -85,6 +86,10 @@ func (c *conn) Run(s *peering.Session) error {
 	if !c.setDeadline(time.Time{}) {
 		return s.Cause()
 	}
+	if s.IsNode() { // its entry may have a host name, which this node resolves only to dial
+		c.engine.limit.Reserve(connlimit.Host(c.tcp.RemoteAddr().String()))
+	}
+
 	c.out = writer{tcp: c.tcp, session: s, cipher: c.cipher}
 	if c.cipher != nil {
 		c.in.limit = maxSealedBuffer

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"golang.org/x/crypto/nacl/box"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/transport"
 )
 
 // CURVE is specified in ZeroMQ RFC 26. Names there: C and S are the long-term keys of client and server,
@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	errRejected = errors.New("the peer rejected this node's key: the cluster keys differ, or this node is not in its list of peers")
+	errRejected = fmt.Errorf("%w: it rejected this node's key: the cluster keys differ, or this node is not in its list of peers", transport.ErrNotAdmitted)
 	errBox      = fmt.Errorf("%w: a command cannot be decrypted, as when the cluster keys differ", errProtocol)
 )
 

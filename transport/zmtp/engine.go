@@ -46,11 +46,9 @@ type Engine struct {
 	node     *peering.Node
 	listener net.Listener
 	limit    *connlimit.Limiter // of accepted connections
+	reserved reservations
 	work     sync.WaitGroup
 	closed   atomic.Bool
-
-	mu         sync.Mutex
-	quietUntil time.Time // no log messages about unknown keys until then; guarded by mu
 }
 
 // New returns an engine. It does nothing before Start.
@@ -97,7 +95,19 @@ func (e *Engine) Start(setup transport.Setup) error {
 func (e *Engine) Endpoint() string { return "tcp://" + e.listener.Addr().String() }
 
 // SetPeers implements transport.Engine.
-func (e *Engine) SetPeers(peers []transport.Address) { e.node.SetPeers(peers) }
+func (e *Engine) SetPeers(peers []transport.Address) {
+	e.reserved.update(e.limit, peers)
+	e.node.SetPeers(peers)
+}
+
+// DialOnDemand implements transport.OnDemandEngine.
+func (e *Engine) DialOnDemand() { e.node.DialOnDemand() }
+
+// Dial implements transport.OnDemandEngine.
+func (e *Engine) Dial(peer string) { e.node.Dial(peer) }
+
+// HangUp implements transport.OnDemandEngine.
+func (e *Engine) HangUp(peer string) { e.node.HangUp(peer) }
 
 // Close ends all connections and waits for all goroutines.
 func (e *Engine) Close() error {
@@ -154,18 +164,4 @@ func (e *Engine) dial(ctx context.Context, address string) (peering.Connection, 
 	return e.newConn(c, true), nil
 }
 
-// rejected logs that a client with an unknown key was rejected, once a minute at most.
-func (e *Engine) rejected(from net.Addr) {
-	e.mu.Lock()
-	now := time.Now()
-	quiet := now.Before(e.quietUntil)
-	if !quiet {
-		e.quietUntil = now.Add(time.Minute)
-	}
-	e.mu.Unlock()
-	if !quiet {
-		e.log.Warn("rejected unknown key on the message port", "from", from.String(), "note", "suppressing repeats for 1m")
-	}
-}
-
-var _ transport.Engine = (*Engine)(nil)
+var _ transport.OnDemandEngine = (*Engine)(nil)

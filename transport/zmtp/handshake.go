@@ -143,7 +143,7 @@ func (c *conn) curveServer() (metadata []byte, err error) {
 		return nil, err
 	}
 	if !c.session.Authenticate(client) {
-		c.engine.rejected(c.tcp.RemoteAddr())
+		c.engine.node.Rejected(client, c.tcp.RemoteAddr().String())
 		c.tcp.Write(appendCommand(nil, "ERROR", []byte("\x03400"))) // a status of ZAP (RFC 27)
 		return nil, errUnknownKey
 	}

@@ -89,6 +89,16 @@ func (l *Limiter) Raise(host netip.Addr, limit int) {
 	l.raised[host] = limit
 }
 
+// Release undoes Reserve: connections from host count in the total again.
+func (l *Limiter) Release(host netip.Addr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reserved[host] {
+		delete(l.reserved, host)
+		l.unreserved += l.hosts[host]
+	}
+}
+
 // Len returns the number of open connections.
 func (l *Limiter) Len() (n int) {
 	l.mu.Lock()

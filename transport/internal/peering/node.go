@@ -19,6 +19,7 @@ const probeClients = 10 * time.Second
 var (
 	errRemoved  = fmt.Errorf("%w: removed from the list of peers", transport.ErrUnreachable)
 	errMoved    = fmt.Errorf("%w: its address has changed", transport.ErrUnreachable)
+	errHungUp   = fmt.Errorf("%w: the connection is not needed any more", transport.ErrUnreachable)
 	errReplaced = fmt.Errorf("%w: the peer opened another connection", transport.ErrUnreachable)
 )
 
@@ -39,7 +40,7 @@ type Config struct {
 	Dial func(ctx context.Context, address string) (Connection, error)
 }
 
-// Node is the part of an engine that knows the peers. It dials each of them again and again, and decides
+// Node is the part of an engine that knows the peers. It dials them again and again, and decides
 // which connections it accepts. Its methods may be called by any number of goroutines.
 type Node struct {
 	cfg       Config
@@ -47,6 +48,7 @@ type Node struct {
 	heartbeat time.Duration
 	started   time.Time
 	bundles   sync.Pool // see queue
+	keys      *keyring
 
 	closing context.Context // ends with Close
 	stop    context.CancelFunc
@@ -55,8 +57,7 @@ type Node struct {
 	mu       sync.Mutex // guards the fields below
 	peers    map[string]*peer
 	sessions map[*Session]struct{} // those that have not ended
-	users    map[string]string     // names of peers and clients, by public key
-	keys     []map[string]string   // for each cluster key, the public keys by user, once derived
+	onDemand bool                  // see DialOnDemand
 }
 
 // NewNode returns a node without peers. It fails if this node's name does not fit into a greeting.
@@ -66,17 +67,13 @@ func NewNode(cfg Config, setup transport.Setup) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, setup: events.Resolve(setup), heartbeat: cfg.Heartbeat, started: time.Now(),
-		peers: map[string]*peer{}, sessions: map[*Session]struct{}{},
-	}
-	for range cfg.Key.All() {
-		n.keys = append(n.keys, map[string]string{})
+		peers: map[string]*peer{}, sessions: map[*Session]struct{}{}, keys: newKeyring(cfg.Key, cfg.Clients),
 	}
 	if n.heartbeat <= 0 {
 		n.heartbeat = time.Second
 	}
 	n.bundles.New = newBundle
 	n.closing, n.stop = context.WithCancel(context.Background())
-	n.updateKeysLocked()
 	n.work.Go(n.pulse)
 	return n, nil
 }
@@ -166,7 +163,6 @@ func (n *Node) checkHelloLocked(s *Session, g Greeting) (map[*Session]error, err
 func (n *Node) SetPeers(list []transport.Address) {
 	n.mu.Lock()
 	ended := n.setPeersLocked(list)
-	n.updateKeysLocked()
 	n.mu.Unlock()
 	for s, cause := range ended {
 		s.End(cause)
@@ -184,14 +180,25 @@ func (n *Node) setPeersLocked(list []transport.Address) map[*Session]error {
 			endpoints[a.Name] = a.Endpoint
 		}
 	}
+
 	ended := map[*Session]error{}
 	for name, p := range n.peers {
 		endpoint, listed := endpoints[name]
 		if listed && endpoint == p.endpoint {
 			continue
 		}
-		p.stop()
-		delete(n.peers, name)
+
+		wasDialed := n.stopDialingLocked(name)
+		if listed {
+			n.peers[name].endpoint = endpoint
+		} else {
+			delete(n.peers, name)
+			n.keys.remove(nodeUser + name)
+		}
+		if listed && wasDialed {
+			n.startDialingLocked(name)
+		}
+
 		for s := range n.sessions {
 			remote, _ := s.Remote()
 			switch {
@@ -202,15 +209,69 @@ func (n *Node) setPeersLocked(list []transport.Address) map[*Session]error {
 			}
 		}
 	}
+
 	for name, endpoint := range endpoints {
-		if n.peers[name] == nil {
-			p := &peer{node: n, name: name, endpoint: endpoint}
-			p.ctx, p.stop = context.WithCancel(n.closing)
-			n.peers[name] = p
-			n.work.Go(p.keepConnected)
+		if n.peers[name] != nil {
+			continue
+		}
+		n.peers[name] = &peer{node: n, name: name, endpoint: endpoint}
+		n.keys.add(nodeUser + name)
+		if !n.onDemand {
+			n.startDialingLocked(name)
 		}
 	}
 	return ended
+}
+
+// DialOnDemand implements transport.OnDemandEngine.
+func (n *Node) DialOnDemand() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.onDemand = true
+}
+
+// Dial implements transport.OnDemandEngine.
+func (n *Node) Dial(name string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.startDialingLocked(name)
+}
+
+// HangUp implements transport.OnDemandEngine.
+func (n *Node) HangUp(name string) {
+	var dialed []*Session
+	n.mu.Lock()
+	n.stopDialingLocked(name)
+	for s := range n.sessions {
+		if s.dialed == name {
+			dialed = append(dialed, s)
+		}
+	}
+	n.mu.Unlock()
+
+	for _, s := range dialed {
+		s.End(errHungUp)
+	}
+}
+
+// startDialingLocked keeps this node connected to a listed peer, unless it does that already.
+func (n *Node) startDialingLocked(name string) {
+	if p := n.peers[name]; p != nil && p.ctx == nil && n.closing.Err() == nil {
+		p.ctx, p.stop = context.WithCancel(n.closing)
+		n.work.Go(p.keepConnected)
+	}
+}
+
+// stopDialingLocked reports whether the peer was dialed. The caller ends its sessions.
+func (n *Node) stopDialingLocked(name string) bool {
+	p := n.peers[name]
+	if p == nil || p.ctx == nil {
+		return false
+	}
+
+	p.stop()
+	n.peers[name] = &peer{node: n, name: name, endpoint: p.endpoint} // the goroutine still reads p
+	return true
 }
 
 // EndAccepted ends the accepted sessions to the peer of a dialed session whose connection has
@@ -274,49 +335,17 @@ func (n *Node) pulse() {
 		for _, s := range n.allSessions() {
 			s.pulse(paused, probe)
 		}
+		n.keys.warn(n.setup.Log)
 	}
 }
 
-const (
-	nodeUser   = "node/"
-	clientUser = "client/"
-)
-
 // User returns the owner of a public key of 32 bytes, or "" if connections with that key must be rejected.
-func (n *Node) User(key []byte) string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.users[string(key)]
-}
+func (n *Node) User(key []byte) string { return n.keys.user(key) }
+
+// Rejected notes that a connection from an address was rejected for its key. The node logs that
+// later, unless the key turns out to belong to a peer that was joining or leaving.
+func (n *Node) Rejected(key []byte, from string) { n.keys.reject(key, from) }
 
 func (n *Node) isClient(user string) bool {
 	return n.cfg.Key.IsZero() || strings.HasPrefix(user, clientUser)
-}
-
-// updateKeysLocked updates the public keys of peers and clients.
-func (n *Node) updateKeysLocked() {
-	if n.cfg.Key.IsZero() {
-		return
-	}
-	n.users = make(map[string]string, len(n.peers)+len(n.cfg.Clients))
-	for i, key := range n.cfg.Key.All() {
-		for name := range n.peers {
-			n.users[publicKey(n.keys[i], nodeUser+name, func() clusterkey.CurvePair { return key.CurveNode(name) })] = nodeUser + name
-		}
-		for _, name := range n.cfg.Clients {
-			n.users[publicKey(n.keys[i], clientUser+name, func() clusterkey.CurvePair { return key.CurveClient(name) })] = clientUser + name
-		}
-	}
-}
-
-// publicKey returns the public key of a user, from derived if it is there.
-func publicKey(derived map[string]string, user string, derive func() clusterkey.CurvePair) string {
-	if derived[user] == "" {
-		key, err := clusterkey.CurveBytes(derive().Public)
-		if err != nil {
-			panic("peering: " + err.Error()) // clusterkey derives only valid keys
-		}
-		derived[user] = string(key)
-	}
-	return derived[user]
 }

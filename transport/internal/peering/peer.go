@@ -34,11 +34,11 @@ type Connection interface {
 	Run(s *Session) error
 }
 
-// peer keeps this node connected to a peer's endpoint.
+// peer is a listed peer. While it has a context, a goroutine keeps this node connected to it.
 type peer struct {
 	node           *Node
 	name, endpoint string
-	ctx            context.Context // ends when the peer is not listed any more, or has another endpoint
+	ctx            context.Context // ends when this endpoint is not to be dialed any more
 	stop           context.CancelFunc
 }
 

@@ -3,6 +3,7 @@ package peering
 import (
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -198,6 +199,9 @@ func (s *Session) Authenticate(key []byte) bool {
 	return s.user != ""
 }
 
+// IsNode reports whether the key that Authenticate has accepted belongs to a peer.
+func (s *Session) IsNode() bool { return strings.HasPrefix(s.user, nodeUser) }
+
 // Heard notes that something has arrived.
 func (s *Session) Heard() { s.heard.Store(int64(time.Since(s.node.started))) }
 
@@ -330,6 +334,9 @@ func refused(frame []byte) error {
 	refusal, err := ParseRefusal(frame)
 	if err != nil {
 		return err
+	}
+	if refusal.Reason == RefusedUnlisted {
+		return fmt.Errorf("%w: %w: %s", transport.ErrUnreachable, transport.ErrNotAdmitted, refusal.Text)
 	}
 	return fmt.Errorf("%w: refused by the peer: %s", transport.ErrUnreachable, refusal.Text)
 }

@@ -1,0 +1,261 @@
+package transport
+
+import (
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// directory knows which nodes of a fleet handle the subjects that this node calls. It watches a
+// subject at all hubs, from the first call until there has been none for a while.
+type directory struct {
+	m *Messenger
+
+	mu        sync.RWMutex
+	hubs      map[*peerConn]struct{} // dialed and open
+	bySubject map[string]*lookup
+	byID      map[uint64]*lookup
+	sweeping  bool
+}
+
+// lookup is what the hubs have reported about one subject.
+type lookup struct {
+	id      uint64
+	subject string
+	begun   time.Duration // uptime
+
+	used   atomic.Bool               // since the last sweep
+	merged atomic.Pointer[providers] // nil after a change
+
+	// Guarded by directory.mu.
+	reports    map[*peerConn]*hubReport
+	last       map[string]int // the report of the last hub that was lost, until others have caught up
+	lastSweeps int            // since another hub has reported
+	idleSweeps int
+}
+
+// hubReport is what one hub has reported about a subject.
+type hubReport struct {
+	priorities map[string]int // by node
+	complete   bool           // its first report has arrived whole
+}
+
+// providers are the nodes that handle a subject according to any hub.
+type providers struct {
+	nodes    []provider
+	answered int // hubs whose reports are complete
+	awaited  int // connected hubs whose reports are not
+}
+
+// provider is a node that handles a subject.
+type provider struct {
+	name     string
+	priority int
+}
+
+func (d *directory) init(m *Messenger) {
+	d.m = m
+	d.hubs = map[*peerConn]struct{}{}
+	d.bySubject, d.byID = map[string]*lookup{}, map[uint64]*lookup{}
+}
+
+// find returns the lookup of a subject, which it begins if necessary, and its present result.
+func (d *directory) find(subject string) (*lookup, *providers) {
+	d.mu.RLock()
+	l := d.bySubject[subject]
+	if l != nil && !l.used.Load() {
+		l.used.Store(true)
+	}
+	d.mu.RUnlock()
+	if l == nil {
+		l = d.begin(subject)
+	}
+
+	if merged := l.merged.Load(); merged != nil {
+		return l, merged
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return l, l.mergeLocked()
+}
+
+// begin watches a subject at all hubs, unless another call has just done so.
+func (d *directory) begin(subject string) *lookup {
+	d.mu.Lock()
+	if l := d.bySubject[subject]; l != nil {
+		d.mu.Unlock()
+		return l
+	}
+
+	l := &lookup{id: d.m.lastID.Add(1), subject: subject, begun: d.m.uptime(), reports: map[*peerConn]*hubReport{}}
+	l.used.Store(true)
+	d.bySubject[subject], d.byID[l.id] = l, l
+	if !d.sweeping {
+		d.sweeping = d.m.spawn(func() { d.m.repeat(d.sweep) })
+	}
+
+	var hubs []*peerConn
+	for c := range d.hubs {
+		if d.isHub(c) {
+			l.reports[c] = &hubReport{priorities: map[string]int{}}
+			hubs = append(hubs, c)
+		}
+	}
+	d.mu.Unlock()
+
+	for _, c := range hubs {
+		c.sendFromReceiver(l.watchPacket())
+	}
+	return l
+}
+
+// isHub reports whether the other end of c is a hub now. A former one loses its offers.
+func (d *directory) isHub(c *peerConn) bool {
+	if c == d.m.loopback {
+		return d.m.layout.Load().isHub
+	}
+	return !c.peer.onDemand.Load()
+}
+
+func (l *lookup) watchPacket() packet { return packet{kind: kindWatch, id: l.id, subject: l.subject} }
+
+// mergeLocked returns the union of the reports.
+func (l *lookup) mergeLocked() *providers {
+	if merged := l.merged.Load(); merged != nil {
+		return merged
+	}
+
+	merged, priorities := new(providers), map[string]int{}
+	maps.Copy(priorities, l.last)
+	for _, report := range l.reports {
+		maps.Copy(priorities, report.priorities)
+		if report.complete {
+			merged.answered++
+		} else {
+			merged.awaited++
+		}
+	}
+
+	for name, priority := range priorities {
+		merged.nodes = append(merged.nodes, provider{name, priority})
+	}
+	l.merged.Store(merged)
+	return merged
+}
+
+// hubOpened watches all subjects at a hub, as far as that has not happened.
+func (d *directory) hubOpened(c *peerConn) {
+	var watches []packet
+	d.mu.Lock()
+	if !c.isClosed() { // hubClosed is called after that
+		d.hubs[c] = struct{}{}
+		for _, l := range d.byID {
+			if l.reports[c] == nil {
+				l.reports[c] = &hubReport{priorities: map[string]int{}}
+				l.merged.Store(nil)
+				watches = append(watches, l.watchPacket())
+			}
+		}
+	}
+	d.mu.Unlock()
+
+	for _, p := range watches {
+		c.sendFromReceiver(p)
+	}
+}
+
+// hubClosed drops the reports of a hub. That of the last one is kept: calls do not need a hub.
+func (d *directory) hubClosed(c *peerConn) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, ok := d.hubs[c]; !ok {
+		return
+	}
+
+	delete(d.hubs, c)
+	for _, l := range d.byID {
+		report := l.reports[c]
+		delete(l.reports, c)
+		if report != nil && report.complete && !l.isAnsweredLocked() {
+			l.last, l.lastSweeps = report.priorities, 0
+		}
+		l.merged.Store(nil)
+	}
+}
+
+// isAnsweredLocked reports whether some hub's report is complete.
+func (l *lookup) isAnsweredLocked() bool {
+	for _, report := range l.reports {
+		if report.complete {
+			return true
+		}
+	}
+	return false
+}
+
+// update takes a kindProviders.
+func (d *directory) update(c *peerConn, h head) error {
+	changes, err := parseChanges(h)
+	if err != nil {
+		return err
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	l := d.byID[h.id]
+	if l == nil || l.reports[c] == nil { // the lookup has ended
+		return nil
+	}
+
+	report := l.reports[c]
+	for node, change := range changes {
+		if change.removed {
+			delete(report.priorities, node)
+		} else {
+			report.priorities[node] = change.priority
+		}
+	}
+	report.complete = report.complete || h.value == lastPart
+	l.merged.Store(nil)
+	return nil
+}
+
+// sweep ends the lookups that no call has needed for a while.
+func (d *directory) sweep() (again bool) {
+	var ended []*lookup
+	d.mu.Lock()
+	for _, l := range d.byID {
+		if l.sweepLocked() {
+			delete(d.byID, l.id)
+			delete(d.bySubject, l.subject)
+			ended = append(ended, l)
+		}
+	}
+	again = len(d.byID) > 0
+	d.sweeping = again
+	d.mu.Unlock()
+
+	for _, l := range ended { // nothing changes their reports any more
+		for c := range l.reports {
+			c.sendFromReceiver(packet{kind: kindUnwatch, id: l.id})
+		}
+	}
+	return again
+}
+
+// sweepLocked reports whether the lookup is idle.
+func (l *lookup) sweepLocked() (idle bool) {
+	// A new hub needs a moment until all nodes have offered their handlers.
+	if l.last != nil && l.isAnsweredLocked() {
+		if l.lastSweeps++; l.lastSweeps > 1 {
+			l.last = nil
+			l.merged.Store(nil)
+		}
+	}
+
+	if l.idleSweeps++; l.used.Swap(false) {
+		l.idleSweeps = 0
+	}
+	return l.idleSweeps >= idleSweeps
+}
