@@ -15,7 +15,7 @@ import (
 const (
 	// maxUnread is the number of broadcasts that a stream keeps for its reader.
 	maxUnread = 256
-	// maxWaiting is the number of messages that may wait for connections; more are dropped.
+	// maxWaiting is the number of messages that may wait for the connection to one peer; more are dropped.
 	maxWaiting = 1024
 )
 
@@ -37,8 +37,12 @@ func (h *Hub) Broadcast(m *transport.Messenger, name string, payload []byte) err
 		return err
 	}
 
+	// With a context that has ended, Send uses an open connection but does not wait for a new one.
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+
 	for _, peer := range recipients {
-		err := m.Send(context.Background(), peer, SubjectBroadcast, body, transport.FailFast())
+		err := m.Send(ended, peer, SubjectBroadcast, body, transport.FailFast())
 		switch {
 		case err != nil && peer == m.Self().Name: // the messenger is closed or disabled
 			return err
@@ -49,25 +53,48 @@ func (h *Hub) Broadcast(m *transport.Messenger, name string, payload []byte) err
 	return nil
 }
 
-// sendLater sends a message in the background, to a member that gossip has found before the
-// messenger has.
+// sendLater sends a message in the background, to a member that has no connection yet.
 func (h *Hub) sendLater(m *transport.Messenger, peer string, body []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.closed || h.waiting == maxWaiting {
+
+	waiting, sending := h.waiting[peer]
+	if h.closed || len(waiting) == maxWaiting {
 		return
 	}
+	h.waiting[peer] = append(waiting, body)
+	if !sending {
+		h.wg.Go(func() { h.sendWaiting(m, peer) })
+	}
+}
 
-	h.waiting++
-	h.wg.Go(func() {
+// sendWaiting sends the messages that wait for a peer, until there are none.
+func (h *Hub) sendWaiting(m *transport.Messenger, peer string) {
+	for {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
-		defer cancel()
-		_ = m.Send(ctx, peer, SubjectBroadcast, body) // broadcasts may be lost
+		_ = m.Peer(peer).Await(ctx) // broadcasts may be lost
+		bodies := h.takeWaiting(peer)
+		for _, body := range bodies {
+			_ = m.Send(ctx, peer, SubjectBroadcast, body)
+		}
+		cancel()
 
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.waiting--
-	})
+		if len(bodies) == 0 {
+			return
+		}
+	}
+}
+
+// takeWaiting returns the messages that wait for a peer. If there are none, sendWaiting must end.
+func (h *Hub) takeWaiting(peer string) [][]byte {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	bodies := h.waiting[peer]
+	if h.waiting[peer] = nil; len(bodies) == 0 {
+		delete(h.waiting, peer)
+	}
+	return bodies
 }
 
 // ServeBroadcast is the handler of SubjectBroadcast.

@@ -37,7 +37,7 @@ type Hub struct {
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
-	waiting  int // goroutines of wg
+	waiting  map[string][][]byte // by peer, each of which has a goroutine of wg
 	streams  map[*stream]struct{}
 	handlers map[string]membership.QueryHandler
 }
@@ -47,6 +47,7 @@ func New(members func() []membership.Member, log *slog.Logger) *Hub {
 	return &Hub{
 		log:      log,
 		members:  members,
+		waiting:  make(map[string][][]byte),
 		streams:  make(map[*stream]struct{}),
 		handlers: make(map[string]membership.QueryHandler),
 	}

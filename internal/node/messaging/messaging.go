@@ -4,13 +4,12 @@ package messaging
 import (
 	"errors"
 	"fmt"
-	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/kith-go/kith/internal/node/endpoint"
-	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -25,6 +24,7 @@ var ErrNoMessages = outcome.ErrNoMessages
 type Messenger struct {
 	*transport.Messenger
 	endpoint string // in ZeroMQ's notation
+	routes   []transport.Route
 }
 
 // Port configures the message port.
@@ -84,21 +84,11 @@ func (m *Messenger) Port() uint16 {
 	return uint16(port)
 }
 
-// SetPeers takes the addresses from the list, or from gossip for a peer that has not restarted since its entry
-// changed.
+// SetPeers makes the peers of the list and the running observers among members the peers for
+// messages. It does not block, and must not be called concurrently.
 func (m *Messenger) SetPeers(list *peers.Peers, members []membership.Member) {
-	var addresses []transport.Address
-	for _, p := range list.Peers {
-		if p.Port == 0 {
-			continue
-		}
-		addr := p.Endpoint(false)
-		member, _ := membership.View{Members: members}.Find(p.Name)
-		if member.Status == membership.StatusAlive && !member.Unreachable && member.MessagePort != 0 &&
-			(member.MessagePort != p.Port || gossip.Moved(p, member.Addr)) {
-			addr = netip.AddrPortFrom(member.Addr.Addr(), member.MessagePort).String()
-		}
-		addresses = append(addresses, transport.Address{Name: p.Name, Endpoint: "tcp://" + addr})
+	if next := routes(list, members); !slices.Equal(next, m.routes) {
+		m.routes = next
+		m.SetRoutes(next)
 	}
-	m.Messenger.SetPeers(addresses)
 }
