@@ -1,136 +1,26 @@
-//go:build cgo
+//go:build amd64 || arm64
 
 package disk
-
-/*
-#cgo LDFLAGS: -pthread
-#define _GNU_SOURCE
-#include <errno.h>
-#include <fcntl.h>
-#include <pthread.h>
-#include <signal.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <sys/eventfd.h>
-#include <sys/prctl.h>
-#include <unistd.h>
-
-// A kith_thread does one write at a time. The thread owns the request and the result from the
-// moment it reads a value from ask until it writes one to done; Go owns them otherwise.
-typedef struct {
-	int ask;     // an eventfd
-	int done[2]; // a pipe, because reading from an eventfd makes it writable, which wakes pollers
-	pthread_t id;
-	// The request.
-	int stop, fd;
-	int64_t off;
-	size_t len;
-	// The result: errno, 0 if the write succeeded, and whether fdatasync returned it.
-	int err, syncing;
-	char buffer[];
-} kith_thread;
-
-static void kith_serve(kith_thread *t) {
-	t->err = t->syncing = 0;
-	for (size_t at = 0; at < t->len;) {
-		ssize_t n = pwrite(t->fd, t->buffer + at, t->len - at, t->off + at);
-		if (n > 0) {
-			at += n;
-		} else if (n == 0 || errno != EINTR) {
-			t->err = n == 0 ? EIO : errno;
-			return;
-		}
-	}
-	t->syncing = 1;
-	while (fdatasync(t->fd) != 0)
-		if (errno != EINTR) {
-			t->err = errno;
-			return;
-		}
-}
-
-static void *kith_run(void *arg) {
-	kith_thread *t = arg;
-	prctl(PR_SET_NAME, "kith-disk");
-	for (;;) {
-		uint64_t n;
-		if (read(t->ask, &n, sizeof n) != sizeof n)
-			continue; // interrupted by a signal
-		if (t->stop)
-			return NULL;
-		kith_serve(t);
-		while (write(t->done[1], &n, 1) != 1)
-			;
-	}
-}
-
-static void kith_close(int fd) {
-	if (fd >= 0)
-		close(fd);
-}
-
-// kith_free releases everything except done[0], which Go closes.
-static void kith_free(kith_thread *t) {
-	kith_close(t->ask);
-	kith_close(t->done[1]);
-	free(t);
-}
-
-// kith_start returns NULL if a resource is exhausted. The thread blocks all signals: Go's threads handle them.
-static kith_thread *kith_start(size_t size) {
-	kith_thread *t = calloc(1, sizeof *t + size);
-	if (t == NULL)
-		return NULL;
-	t->ask = eventfd(0, EFD_CLOEXEC);
-	if (pipe2(t->done, O_CLOEXEC) != 0)
-		t->done[0] = t->done[1] = -1;
-	int ready = t->ask >= 0 && t->done[0] >= 0 && fcntl(t->done[0], F_SETFL, O_NONBLOCK) == 0;
-	if (ready) {
-		pthread_attr_t attr;
-		sigset_t all, old;
-		sigfillset(&all);
-		pthread_attr_init(&attr);
-		pthread_attr_setstacksize(&attr, 256 << 10);
-		pthread_sigmask(SIG_SETMASK, &all, &old);
-		ready = pthread_create(&t->id, &attr, kith_run, t) == 0;
-		pthread_sigmask(SIG_SETMASK, &old, NULL);
-		pthread_attr_destroy(&attr);
-	}
-	if (!ready) {
-		kith_close(t->done[0]);
-		kith_free(t);
-		return NULL;
-	}
-	return t;
-}
-
-// kith_end stops the thread and waits for its end.
-static void kith_end(kith_thread *t) {
-	uint64_t n = 1;
-	t->stop = 1;
-	while (write(t->ask, &n, sizeof n) != sizeof n)
-		;
-	pthread_join(t->id, NULL);
-	kith_free(t);
-}
-
-static char *kith_buffer(kith_thread *t) { return t->buffer; }
-*/
-import "C"
 
 import (
 	"cmp"
 	"errors"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
-// thread writes and syncs files outside of Go's scheduler. Its methods are not safe for concurrent use.
+// thread writes and syncs files, one request at a time. For Go's scheduler its whole life is one
+// system call, so a request neither occupies a processor nor wakes the runtime's monitor. The caller
+// waits in the network poller. Its methods are not safe for concurrent use.
 type thread struct {
-	c        *C.kith_thread
-	buffer   []byte   // in C's memory
+	shared *request
+	ended  chan struct{}
+
 	done     *os.File // readable when the thread has finished a request
 	wait     syscall.RawConn
 	take     func(done uintptr) bool // tryTake
@@ -138,16 +28,43 @@ type thread struct {
 	lost     bool                    // no result arrived: the state of the thread is unknown
 }
 
+// request is what the thread and its caller share. The thread owns it from the moment it reads from
+// ask until it writes to done, and the caller owns it otherwise. It contains no pointers, which the
+// thread could not use safely.
+type request struct {
+	ask  uintptr // an eventfd
+	done uintptr // a pipe, because reading from an eventfd makes it writable, which wakes pollers
+
+	stop          bool
+	fd, off, size uintptr
+
+	err     syscall.Errno // 0 if the data is durable
+	syncing bool          // err is that of fdatasync
+
+	signal uint64 // what the thread reads from ask and writes to done
+	data   [maxThreadWrite]byte
+}
+
 // startThread returns nil if a thread cannot be started.
 func startThread() *thread {
-	c := C.kith_start(maxThreadWrite)
-	if c == nil {
+	ask, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
+	if err != nil {
 		return nil
 	}
-	t := &thread{c: c, buffer: unsafe.Slice((*byte)(unsafe.Pointer(C.kith_buffer(c))), maxThreadWrite)}
-	t.done = os.NewFile(uintptr(c.done[0]), "pipe")
+	var done [2]int
+	if err := unix.Pipe2(done[:], unix.O_CLOEXEC|unix.O_NONBLOCK); err != nil {
+		unix.Close(ask)
+		return nil
+	}
+
+	t := &thread{
+		shared: &request{ask: uintptr(ask), done: uintptr(done[1])},
+		ended:  make(chan struct{}),
+		done:   os.NewFile(uintptr(done[0]), "pipe"),
+	}
 	t.take = t.tryTake
-	var err error
+	go t.run()
+
 	if t.wait, err = t.done.SyscallConn(); err == nil {
 		err = t.done.SetReadDeadline(time.Time{}) // fails if the runtime cannot poll the pipe
 	}
@@ -158,8 +75,93 @@ func startThread() *thread {
 	return t
 }
 
+func (t *thread) run() {
+	defer close(t.ended)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+
+	if unix.Gettid() != unix.Getpid() { // the name of the main thread is that of the process
+		var name [16]byte
+		copy(name[:], "kith-disk")
+		defer rename(rename(name))
+	}
+
+	q := t.shared
+	q.serveAll(uintptr(unsafe.Pointer(&q.signal)), uintptr(unsafe.Pointer(&q.data)))
+}
+
+// rename sets the name that tools such as top show for the calling thread, and returns the former
+// one. A failure does no harm.
+func rename(name [16]byte) (former [16]byte) {
+	syscall.RawSyscall(syscall.SYS_PRCTL, unix.PR_GET_NAME, uintptr(unsafe.Pointer(&former)), 0)
+	syscall.RawSyscall(syscall.SYS_PRCTL, unix.PR_SET_NAME, uintptr(unsafe.Pointer(&name)), 0)
+	return former
+}
+
+// serveAll serves requests until one says stop. signal and data are the addresses of those fields;
+// q is on the heap, so they do not change.
+//
+// Between enterKernel and exitKernel the goroutine has no processor. Its stack must not grow, and
+// it must not allocate, write a pointer, panic, or call anything that does.
+//
+//go:nosplit
+//go:norace
+//go:noinline
+func (q *request) serveAll(signal, data uintptr) {
+	enterKernel()
+	for {
+		if _, errno := kernelCall(syscall.SYS_READ, q.ask, signal, 8, 0); errno != 0 {
+			continue // interrupted by a signal
+		}
+		if q.stop {
+			break
+		}
+
+		q.serve(data)
+		for {
+			if _, errno := kernelCall(syscall.SYS_WRITE, q.done, signal, 1, 0); errno != syscall.EINTR {
+				break
+			}
+		}
+	}
+	exitKernel()
+}
+
+// serve writes and syncs, with the restrictions of serveAll.
+//
+//go:nosplit
+//go:norace
+func (q *request) serve(data uintptr) {
+	q.syncing = false
+	for at := uintptr(0); at < q.size; {
+		n, errno := kernelCall(syscall.SYS_PWRITE64, q.fd, data+at, q.size-at, q.off+at)
+		switch {
+		case errno == syscall.EINTR:
+		case errno != 0:
+			q.err = errno
+			return
+		case n == 0:
+			q.err = syscall.EIO
+			return
+		default:
+			at += n
+		}
+	}
+
+	q.syncing = true
+	for q.err = syscall.EINTR; q.err == syscall.EINTR; {
+		_, q.err = kernelCall(syscall.SYS_FDATASYNC, q.fd, 0, 0, 0)
+	}
+}
+
+// close stops the thread and waits for its end.
 func (t *thread) close() {
-	C.kith_end(t.c)
+	t.shared.stop = true
+	if t.ask() == nil {
+		<-t.ended
+		unix.Close(int(t.shared.ask))
+		unix.Close(int(t.shared.done))
+	}
 	t.done.Close()
 }
 
@@ -179,12 +181,12 @@ func (t *thread) write(f *os.File, b []byte, off int64) error {
 		return failed("write", f, os.ErrClosed) // Control has no other error
 	case unknown != nil:
 		return failed("write", f, unknown)
-	case t.c.err == 0:
+	case t.shared.err == 0:
 		return nil
-	case t.c.syncing != 0:
-		return failed("fdatasync", f, syscall.Errno(t.c.err))
+	case t.shared.syncing:
+		return failed("fdatasync", f, t.shared.err)
 	}
-	return failed("write", f, syscall.Errno(t.c.err))
+	return failed("write", f, t.shared.err)
 }
 
 // serve sends a request to the thread and waits for the result. It returns an error if the result is unknown.
@@ -192,7 +194,8 @@ func (t *thread) serve(fd uintptr, b []byte, off int64) error {
 	if t.lost {
 		return errNoAnswer
 	}
-	t.c.fd, t.c.off, t.c.len = C.int(fd), C.int64_t(off), C.size_t(copy(t.buffer, b))
+	q := t.shared
+	q.fd, q.off, q.size = fd, uintptr(off), uintptr(copy(q.data[:], b))
 	if err := t.ask(); err != nil {
 		return err
 	}
@@ -208,7 +211,7 @@ func (t *thread) serve(fd uintptr, b []byte, off int64) error {
 func (t *thread) ask() error {
 	one := uint64(1)
 	for {
-		_, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, uintptr(t.c.ask), uintptr(unsafe.Pointer(&one)), 8)
+		_, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, t.shared.ask, uintptr(unsafe.Pointer(&one)), 8)
 		switch errno {
 		case 0:
 			return nil

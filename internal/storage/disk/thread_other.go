@@ -1,10 +1,10 @@
-//go:build !linux || !cgo
+//go:build !linux || !(amd64 || arm64)
 
 package disk
 
 import "os"
 
-// thread exists on Linux only, and where there is cgo.
+// thread exists only on Linux, on amd64 and arm64.
 type thread struct{}
 
 func startThread() *thread { return nil }

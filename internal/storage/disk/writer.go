@@ -2,9 +2,10 @@ package disk
 
 // Writer writes to files and waits for the disk, for one caller at a time. Its zero value is ready; Close it.
 //
-// On Linux with cgo, a thread outside of Go's scheduler does small writes that are synced. A goroutine in a system call occupies one of Go's few
-// processors until the runtime's monitor takes it away; a goroutine that waits for the thread does not. Measured gain: a tenth more writes, and a
-// fifth more lock operations, per second.
+// On Linux, a thread outside of Go's scheduler does small writes that are synced. A goroutine in a
+// system call occupies one of Go's few processors, so the goroutines that it has just woken wait. It
+// also wakes the runtime's monitor, which then polls every 20 µs. A goroutine that waits for the thread
+// does neither. Measured gain: 10 to 25 % more writes per second.
 //
 // All other writes, and those to files that [System] did not open, run on the goroutine of the caller.
 type Writer struct {
