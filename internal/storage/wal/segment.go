@@ -65,7 +65,8 @@ const (
 	headerSum   = sectorSize - 4 // offset of the checksum
 	maxSectors  = 1 << 24        // 8 GiB
 	maxBatch    = 1 << 30
-	fillBytes   = 1 << 20 // zeros written at once
+	fillBytes   = 1 << 20  // zeros synced at once
+	fillWrite   = 16 << 10 // zeros written at once
 	minSegment  = 8 << 10
 	normalBytes = 16 << 20
 )
@@ -221,18 +222,22 @@ func (d segmentDir) prepare(seg *segment) error {
 }
 
 // fill writes zeros from one offset to another. It syncs them in small parts, so that syncs of the
-// log do not wait long.
+// log do not wait long. It writes even smaller ones, because Linux caches a file in units as large as
+// the writes that created them, and walks the whole unit for each later write and sync.
 func fill(f disk.File, from, to int64) error {
-	zeros := make([]byte, max(0, min(fillBytes, to-from)))
-	for from < to {
+	zeros := make([]byte, max(0, min(fillWrite, to-from)))
+	for synced := from; from < to; {
 		n, err := f.WriteAt(zeros[:min(int64(len(zeros)), to-from)], from)
-		if err == nil {
-			err = f.Sync()
-		}
 		if err != nil {
 			return err
 		}
-		from += int64(n)
+
+		if from += int64(n); from == to || from-synced >= fillBytes {
+			if err := f.Sync(); err != nil {
+				return err
+			}
+			synced = from
+		}
 	}
 	return nil
 }
