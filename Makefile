@@ -129,9 +129,9 @@ lint: tools
 
 # Benchmarks; docs/performance.md explains the results.
 bench: tools
-	$(GO) test -run '^$$' -bench . -benchtime 2s -timeout 60m ./peers ./kithtest/memnet . ./membership
-	cd bench && $(GO) test -v -timeout 60m ./gossip -args -big
-	cd bench && $(GO) run ./start
+	CGO_ENABLED=0 $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 60m ./peers ./kithtest/memnet . ./membership
+	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big
+	cd bench && CGO_ENABLED=0 $(GO) run ./start
 
 # Runs all benchmarks, in a quarter of an hour, and rewrites the figures of docs/performance.md and
 # README.md. ARGS=kv repeats one suite; see bench/performance.
@@ -145,27 +145,28 @@ performance: tools
 # Compares keys with etcd and NATS JetStream, on this machine's disk, in half an hour.
 # ARGS=-quick takes a minute; ARGS=-extra also measures a million keys.
 bench-kv: tools
-	cd bench && $(GO) run ./kv $(ARGS)
+	cd bench && CGO_ENABLED=0 $(GO) run ./kv $(ARGS)
 
 # Compares locks and groups with etcd and, if installed (apt-get install zookeeper), ZooKeeper,
 # in half an hour. ARGS=-quick takes a minute.
 bench-lock: tools
-	cd bench && $(GO) run ./lock $(ARGS)
+	cd bench && CGO_ENABLED=0 $(GO) run ./lock $(ARGS)
 
 # Compares messages with plain libzmq, NATS, gRPC and TCP, in twenty minutes. Needs libzmq
 # (apt-get install gcc libc6-dev pkg-config libzmq3-dev). ARGS=-quick takes a minute.
 bench-msg: tools
-	cd bench && $(GO) run ./msg $(ARGS)
+	cd bench && $(GO) build -o ../bin/bench-msg-cgo ./msg
+	cd bench && CGO_ENABLED=0 $(GO) run ./msg -cgo $(CURDIR)/bin/bench-msg-cgo $(ARGS)
 
 # Compares with etcd what users notice while the cluster changes, in a few minutes. ARGS=-quick takes a
 # minute; ARGS='-size 1024' has 1 GiB of state.
 bench-change: tools
-	cd bench && $(GO) run ./change $(ARGS)
+	cd bench && CGO_ENABLED=0 $(GO) run ./change $(ARGS)
 
 # Compares calls of functions with Celery (apt-get install python3-celery python3-redis) and NATS micro services, in
 # five minutes. ARGS=-quick takes a minute.
 bench-call: tools
-	cd bench && $(GO) run ./call $(ARGS)
+	cd bench && CGO_ENABLED=0 $(GO) run ./call $(ARGS)
 
 # Runs each fuzz target for FUZZTIME.
 fuzz: tools

@@ -231,6 +231,9 @@ func (c *Cluster) Memory() (float64, error) {
 	return float64(sum) / float64(len(c.Servers)), nil
 }
 
+// Member returns the ports and the directory of a server.
+func (c *Cluster) Member(node int) Member { return c.spec.Members[node] }
+
 // PIDs returns the process IDs of the servers.
 func (c *Cluster) PIDs() (pids []int) {
 	for _, server := range c.Servers {

@@ -3,6 +3,7 @@ package harness
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -43,6 +44,28 @@ func parseStat(stat string) (time.Duration, error) {
 		used += time.Duration(ticks) * clockTick
 	}
 	return used, nil
+}
+
+// ThreadTime returns the CPU time of the present threads of a process. It is exact, whereas CPUTime
+// counts in ticks.
+func ThreadTime(pid int) (sum time.Duration, err error) {
+	names, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	if len(names) == 0 {
+		return 0, fmt.Errorf("exact CPU times need Linux's /proc/%d/schedstat", pid)
+	}
+
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return 0, err
+		}
+		var used time.Duration
+		if _, err := fmt.Sscanf(string(text), "%d", &used); err != nil {
+			return 0, fmt.Errorf("%s: %w", name, err)
+		}
+		sum += used
+	}
+	return sum, nil
 }
 
 // IdleCPU returns the CPU usage of the processes during window, in percent of one CPU.

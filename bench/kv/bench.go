@@ -30,12 +30,16 @@ func (b *bench) run(w io.Writer) error {
 	if err := harness.Describe(w, b.Dir, software, what); err != nil {
 		return err
 	}
+	if err := harness.PrintLimit(w, b.dir); err != nil {
+		return err
+	}
+
 	// Print the results even if a later measurement has failed.
 	return errors.Join(b.measure(), b.report.Print(w))
 }
 
 func (b *bench) measure() error {
-	for _, step := range []func() error{b.startAll, b.measureGrid, b.measureKills, b.measureWatchers, b.measureExtra} {
+	for _, step := range []func() error{b.startAll, b.measureGrid, b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra} {
 		if err := step(); err != nil {
 			return err
 		}

@@ -35,6 +35,14 @@
 // For "change to 99 % of 1000 watchers", 1,000 callers in one process watch a key of the leader, which changes 20 times. The result is the
 // median of the times from the start of a put until 990 of them know of it. kith's callers use httpapi.Client, with a connection each.
 //
+// For "CPU of a handover", 200 or 2,000 HTTP clients wait for one lock of the leader, and each closes its
+// connection when it has the lock. The result is the leader's CPU time for 150 handovers, divided by 150.
+// For "paused watchers", 200 HTTP clients watch a key and do not read for a second after it has received
+// 1 MB. The result is the growth of the leader's anonymous resident memory.
+//
+// The "limit for one caller" is the median time of a write of 512 bytes with fdatasync, plus that of a
+// round trip over loopback within one process. No system that replicates durably can be faster.
+//
 // -extra also measures the CPU usage of idle servers; the memory of a million keys (anonymous resident
 // pages after a garbage collection, without etcd's mapped database); the time from the start of a killed
 // server until it has caught up; and for kith the slowest put while the leader makes a snapshot.

@@ -15,7 +15,7 @@ func TestSmoke(t *testing.T) {
 		systems, only string
 		figures       []string
 	}{
-		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|killed.*write$|memory|restart`, []string{
+		{"kith,etcd", `puts leader( over HTTP)? c=1$|^linearizable reads follower c=64|killed.*write$|memory per|restart`, []string{
 			`puts leader c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`puts leader over HTTP c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 			`linearizable reads follower c=64: kith \d+/s etcd \d+/s ratio \d+\.\d`,
@@ -23,6 +23,12 @@ func TestSmoke(t *testing.T) {
 			`leader killed to first write: kith \S+ ms etcd \S+ ms ratio \d+\.\d`,
 			`memory per million keys in one server: kith \S+ MiB etcd \S+ MiB ratio \S+`,
 			`restart of a killed server with a million keys: kith \S+ ms etcd \S+ ms ratio \d+\.\d`,
+		}},
+		{"kith", `handover|paused`, []string{
+			`limit for one caller: \d+ writes per second .*`,
+			`CPU of a handover with 2000 waiters over HTTP: kith \S+ ms`,
+			`CPU of a handover, 2000 waiters to 200, over HTTP: kith \S+`,
+			`memory of a write of 1 MB with 200 paused watchers over HTTP: kith \S+ MiB`,
 		}},
 		{"kith,nats", `puts leader c=1$|local reads .*c=1$`, []string{
 			`puts leader c=1: kith \d+/s nats \d+/s ratio \d+\.\d`,

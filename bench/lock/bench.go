@@ -32,6 +32,10 @@ func (b *bench) run(w io.Writer) error {
 	if err := b.describe(w); err != nil {
 		return err
 	}
+	if err := harness.PrintLimit(w, b.dir); err != nil {
+		return err
+	}
+
 	// Print the results even if a later measurement has failed.
 	return errors.Join(b.measure(), b.report.Print(w))
 }

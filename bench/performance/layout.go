@@ -56,7 +56,13 @@ var tables = []table{
 		{label: "CPU time of 10,000 linearizable reads at a follower", figure: "CPU per 10k linearizable reads follower c=64", without: "nats"},
 		{label: "leader killed to first write", figure: "leader killed to first write"},
 		{label: "leader killed to first write over HTTP", figure: "leader killed to first write over HTTP"},
-		{label: "change to 99 % of 1,000 watchers over HTTP", figure: "change to 99 % of 1000 watchers of its key over HTTP", without: "nats"},
+		{label: "change to 99 % of 1,000 watchers over HTTP", figure: watchersP99, without: "nats"},
+	}},
+	{"many clients", "kv", nil, []row{
+		{label: "CPU time of a handover with 200 waiters", figure: "CPU of a handover with 200 waiters over HTTP"},
+		{label: "CPU time of a handover with 2,000 waiters", figure: "CPU of a handover with 2000 waiters over HTTP"},
+		{label: "CPU time of a handover, 2,000 waiters to 200", figure: handoverGrowth},
+		{label: "memory for a write of 1 MB with 200 paused watchers", figure: watchersMemory},
 	}},
 	{"locks", "lock", []string{"etcd", "zookeeper"}, []row{
 		{label: "acquire and release, a lock for each caller", figure: "acquire+release own lock", callers: lockCallers},
@@ -124,6 +130,10 @@ var tables = []table{
 const (
 	editP50 = "edit of the peers list applied on all nodes, p50"
 	editP99 = "edit of the peers list applied on all nodes, p99"
+
+	watchersP99    = "change to 99 % of 1000 watchers of its key over HTTP"
+	watchersMemory = "memory of a write of 1 MB with 200 paused watchers over HTTP"
+	handoverGrowth = "CPU of a handover, 2000 waiters to 200, over HTTP"
 )
 
 // target is a ratio that releases keep.
@@ -137,16 +147,28 @@ type target struct {
 }
 
 var targets = []target{
-	{"etcd", "puts leader", keyCallers, []float64{2, 3, 4.5, 7}},
+	{"etcd", "puts leader", keyCallers, []float64{2, 5.5, 7, 8}},
 	{"etcd", "puts follower", keyCallers, []float64{1.6, 3, 3.5, 4.5}},
 	{"etcd", "puts leader over HTTP", []int{64}, []float64{2}},
 	{"etcd", "linearizable reads leader", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads follower", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads leader over HTTP", []int{64}, []float64{1.6}},
-	{"etcd", "acquire+release own lock", lockCallers, []float64{2, 4, 5}},
+	{"etcd", "acquire+release own lock", lockCallers, []float64{2, 4, 7}},
+	{"etcd", watchersP99, nil, []float64{0.8}},
 	{"etcd", editP50, nil, []float64{0.2}},
 	{"zookeeper", "handovers of one lock", []int{2, 16}, []float64{3, 3}},
 	{"nats", "requests", smallCallers, []float64{1.3, 3, 3}},
 	{"grpc", "requests", smallCallers, []float64{0.8, 2.5, 4}},
 	{"celery", "calls through Redis", callCallers, []float64{5, 5, 5}},
+}
+
+// ceiling is a value that a figure of kith stays below in all releases.
+type ceiling struct {
+	figure string // that of a row of the tables
+	limit  figure
+}
+
+var ceilings = []ceiling{
+	{handoverGrowth, figure{value: 2}},
+	{watchersMemory, figure{value: 40, unit: "MiB"}},
 }

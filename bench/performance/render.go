@@ -20,6 +20,8 @@ func (all results) sections() map[string]string {
 		"build":    all.build(),
 		"settings": all.settings(),
 		"targets":  all.targets(targets),
+		"ceilings": all.ceilings(ceilings),
+		"limit":    all.limit(),
 		"headline": all.headline(),
 	}
 	for _, t := range tables {
@@ -202,6 +204,31 @@ func (all results) targets(targets []target) string {
 		})
 	}
 	return markdown([]string{"to", "figure", "callers", "at least"}, lines, "---")
+}
+
+// ceilings lists the values that figures stay below, and marks those that the results miss.
+func (all results) ceilings(ceilings []ceiling) string {
+	var lines [][]string
+	for _, c := range ceilings {
+		suite, label := findRow(c.figure)
+		text := c.limit.String()
+		if f, ok := all[suite].figures[figureKey{c.figure, kith}]; !ok {
+			text += " (not measured)"
+		} else if f.value >= c.limit.value {
+			text = "**" + text + " (missed)**"
+		}
+		lines = append(lines, []string{label, text})
+	}
+	return markdown([]string{"figure", "below"}, lines, "---")
+}
+
+// limit shows what the machine allowed one caller when each suite began.
+func (all results) limit() string {
+	var lines [][]string
+	for _, suite := range []string{"kv", "lock"} {
+		lines = append(lines, []string{suite, cmp.Or(all[suite].header[limitKey], notMeasured)})
+	}
+	return markdown([]string{"suite", "the machine's limit for one caller"}, lines, "---")
 }
 
 // findRow returns the suite and the label of the row with this figure, or "" if there is none.

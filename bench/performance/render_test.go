@@ -47,6 +47,23 @@ puts leader c=16: kith 299/s etcd 100/s ratio 3.0`)}
 	}
 }
 
+func TestCeilingsAndLimit(t *testing.T) {
+	all := results{"kv": mustParse(t, limitKey+": 4000 writes per second\n"+
+		handoverGrowth+": kith 1.2\n"+watchersMemory+": kith 40 MiB")}
+
+	got := all.ceilings(ceilings) + all.limit()
+	for _, want := range []string{
+		"| CPU time of a handover, 2,000 waiters to 200 | 2 |",
+		"| memory for a write of 1 MB with 200 paused watchers | **40 MiB (missed)** |",
+		"| kv | 4000 writes per second |",
+		"| lock | – |",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+}
+
 func TestTargetsHaveRows(t *testing.T) {
 	for _, goal := range targets {
 		if suite, _ := findRow(goal.figure); suite == "" || len(goal.ratios) != max(len(goal.callers), 1) {

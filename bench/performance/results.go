@@ -19,7 +19,9 @@ type result struct {
 }
 
 // headerKeys are the keys of the lines that describe a run. The first line with a key counts.
-var headerKeys = regexp.MustCompile(`^(commit|build|machine|date|settings|status|software|spread): (.*)$`)
+var headerKeys = regexp.MustCompile(`^(commit|build|machine|date|settings|status|software|spread|` + limitKey + `): (.*)$`)
+
+const limitKey = "limit for one caller"
 
 // complete is the status of a suite that has ended without an error.
 const complete = "complete"

@@ -24,7 +24,7 @@ const longLimit = time.Hour
 var suites = []suite{
 	{
 		name:      "kv",
-		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=|killed|watchers`},
+		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=|killed|watchers|handover`},
 		short:     "-time 800ms -rounds 3 -kills 3",
 		long:      "-time 5s -rounds 3 -kills 10",
 		smoke:     "-time 50ms -rounds 1 -kills 1",
