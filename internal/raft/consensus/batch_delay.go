@@ -10,33 +10,74 @@ import (
 const (
 	// maxBatchDelay is about the time that a result takes to a node nearby, and its next command back.
 	maxBatchDelay = 200 * time.Microsecond
-	// maxExpected is the largest number of commands that a leader waits for. With more of them, some are in flight while
-	// others are prepared.
+	// maxExpected is the largest number of commands for which maxBatchDelay is enough.
 	maxExpected = 8
+
+	// A larger group of callers gets commandDelay more for each command, up to maxGroupDelay.
+	commandDelay  = 10 * time.Microsecond
+	maxGroupDelay = 2 * time.Millisecond
+	// maxMisses limits the back-off after groups that did not return, to 2^maxMisses entries.
+	maxMisses = 6
 )
 
-// batchDelay makes a leader with nothing in flight wait up to maxBatchDelay for as many commands as one of the last entries
-// had. Clients whose commands were in one entry tend to send the next ones at the same time; without the delay the first
-// command gets an entry of its own.
+// batchDelay makes a leader with nothing in flight wait for the commands that it expects. Clients whose
+// commands were in one entry tend to send the next ones at the same time; without the delay the first
+// command gets an entry of its own, and the others wait for that.
 //
-// It makes handovers of a contended lock a third faster, and changes nothing for commands that come one at a time.
+// With few callers, it expects as many commands as one of the last entries had. That makes handovers of
+// a contended lock a third faster, and changes nothing for commands that come one at a time.
+//
+// With more, it expects the callers that were just answered to join those that wait already. Otherwise
+// they form two groups that take turns, and each command waits for two syncs. That makes a fifth more
+// writes per second. If they do not return in time, as when commands arrive independently of results,
+// the leader waits less and less often.
 type batchDelay struct {
 	sizes   [3]int // commands in the last entries
 	entries int
 	idle    time.Duration // when the last entry in flight was applied
+
+	group  int // commands that were answered or waiting at that time
+	misses int // groups in a row that did not return in time
+	skips  int // entries before the leader waits for a group again
 }
 
 // remaining returns how much longer to wait, given the number of commands that can be proposed now.
 func (b *batchDelay) remaining(now time.Duration, commands int) time.Duration {
-	expected := slices.Max(b.sizes[:])
-	if commands >= expected || expected > maxExpected {
+	expected, delay := slices.Max(b.sizes[:]), maxBatchDelay
+	switch {
+	case b.awaitsGroup():
+		expected, delay = b.group, min(delay+time.Duration(b.group)*commandDelay, maxGroupDelay)
+	case expected > maxExpected:
 		return 0
 	}
-	return max(0, maxBatchDelay-(now-b.idle))
+
+	if commands >= expected {
+		return 0
+	}
+	return max(0, delay-(now-b.idle))
+}
+
+func (b *batchDelay) awaitsGroup() bool { return b.group > maxExpected && b.skips == 0 }
+
+// applied is called when the last entry in flight was applied, with the number of commands that wait.
+func (b *batchDelay) applied(now time.Duration, waiting int) {
+	b.idle = now
+	b.group = waiting + b.sizes[(b.entries+len(b.sizes)-1)%len(b.sizes)]
 }
 
 // proposed is called for each entry, with the number of its commands.
 func (b *batchDelay) proposed(commands int) {
+	switch {
+	case !b.awaitsGroup():
+		b.skips = max(0, b.skips-1)
+	case commands >= b.group:
+		b.misses = 0
+	default:
+		b.skips = 1<<b.misses - 1
+		b.misses = min(b.misses+1, maxMisses)
+	}
+	b.group = 0
+
 	b.sizes[b.entries%len(b.sizes)] = commands
 	b.entries++
 }

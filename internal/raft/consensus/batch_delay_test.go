@@ -37,6 +37,57 @@ func TestBatchDelay(t *testing.T) {
 	}
 }
 
+// TestBatchDelayJoinsGroups: the leader waits until the callers that were answered have joined those
+// that wait.
+func TestBatchDelayJoinsGroups(t *testing.T) {
+	const applied = time.Hour
+	var b batchDelay
+	b.proposed(10)
+	b.applied(applied, 6)
+
+	const delay = maxBatchDelay + 16*commandDelay
+	for _, tc := range []struct {
+		commands    int
+		since, want time.Duration
+	}{{6, 0, delay}, {15, delay / 4, delay * 3 / 4}, {16, 0, 0}, {15, delay, 0}} {
+		if got := b.remaining(applied+tc.since, tc.commands); got != tc.want {
+			t.Errorf("%d commands after %v: got %v, want %v", tc.commands, tc.since, got, tc.want)
+		}
+	}
+
+	b.proposed(maxCalls)
+	b.applied(applied, 0)
+	if got := b.remaining(applied, 1); got != maxGroupDelay {
+		t.Errorf("after a burst: got %v, want %v", got, maxGroupDelay)
+	}
+}
+
+// TestBatchDelayBacksOff: commands that arrive independently of results are seldom delayed, and the
+// leader notices when callers begin to return.
+func TestBatchDelayBacksOff(t *testing.T) {
+	var b batchDelay
+	// run returns how many of 1,000 entries were delayed, if this many callers return meanwhile.
+	run := func(returning int) (delayed int) {
+		for range 1000 {
+			commands := 20
+			b.applied(0, commands)
+			if b.remaining(0, commands) > 0 {
+				delayed++
+				commands = min(commands+returning, b.group)
+			}
+			b.proposed(commands)
+		}
+		return delayed
+	}
+
+	if delayed := run(1); delayed > 25 {
+		t.Errorf("%d entries were delayed in vain", delayed)
+	}
+	if delayed := run(maxCalls * 10); delayed < 1000-1<<maxMisses {
+		t.Errorf("only %d entries waited for callers that return", delayed)
+	}
+}
+
 func TestCountCommands(t *testing.T) {
 	p := proposals{proposer: 300}
 	for range 5 {

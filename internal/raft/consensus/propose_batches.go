@@ -161,6 +161,6 @@ func (r *Replica) proposeEntry(batches [][]byte) bool {
 func (r *Replica) entryApplied(e *pb.Entry) {
 	r.uncommitted = max(0, r.uncommitted-int64(len(e.GetData())))
 	if r.inFlight = max(0, r.inFlight-1); r.inFlight == 0 {
-		r.batchDelay.idle = r.clock()
+		r.batchDelay.applied(r.clock(), r.queue.commands+r.proposals.ready())
 	}
 }
