@@ -157,7 +157,7 @@ func (q *request) serve(data uintptr) {
 // close stops the thread and waits for its end.
 func (t *thread) close() {
 	t.shared.stop = true
-	if t.ask() == nil {
+	if t.ask() == nil { // writing to an eventfd fails only if the program has closed it
 		<-t.ended
 		unix.Close(int(t.shared.ask))
 		unix.Close(int(t.shared.done))
