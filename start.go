@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/broadcast"
+	"github.com/kith-go/kith/internal/node/detach"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/messaging"
@@ -269,10 +270,12 @@ func (n *Node) listenForMessages() error {
 		port.Network = n.cfg.Network
 	}
 
+	scheduled := &detach.Runner{Node: n.Name(), Running: n.running, Replica: n.raft, Keys: n.kv}
+
 	var err error
 	n.messages, err = messaging.Start(transport.Config{
 		Limits:   m.Limits,
-		Handlers: m.Handlers,
+		Handlers: append([]transport.Middleware{scheduled.Wrap}, m.Handlers...),
 		Callers:  m.Callers,
 		Leader:   n.leaderOf,
 		RTT:      n.gossip.RTT,

@@ -29,11 +29,19 @@ type callEnd struct {
 	canceled bool
 	// sent is set if the function may have run for this fire time.
 	sent bool
+	// remote is set if it has run on another node, where it continues after a cancellation.
+	remote bool
 }
 
 // call calls the function and returns run with the result. repeated says that a former leader has
 // begun the same call.
 func (l *leader) call(run Run, repeated bool) callEnd {
+	if repeated {
+		if end, ok := l.adopt(run); ok {
+			return end
+		}
+	}
+
 	begun := time.Now()
 	reply, err := l.attempts(run.FireTime, repeated)
 
@@ -54,6 +62,7 @@ func (l *leader) call(run Run, repeated bool) callEnd {
 		Run:      run,
 		canceled: l.calls.Err() != nil && outcome.Of(err) != outcome.Done,
 		sent:     outcome.Of(err) != outcome.NotDone,
+		remote:   run.Node != "" && run.Node != l.owner.node.Name(),
 	}
 }
 
@@ -96,10 +105,11 @@ func (l *leader) attempt(fireTime time.Time) (transport.Message, error) {
 	ctx, cancel := context.WithTimeout(l.calls, l.timeLimit)
 	defer cancel()
 
-	return l.owner.node.Call(ctx, l.function, l.args, transport.WithHeader(transport.Header{
-		transport.ContentType: "application/json",
-		FireTime:              fireTime.Format(time.RFC3339),
-	}))
+	reply, err := l.owner.node.Call(ctx, l.function, l.args, transport.WithHeader(l.header(fireTime)))
+	if isInterrupted(err) && ctx.Err() == nil && reply.Peer != l.owner.node.Name() {
+		return l.recoverReply(ctx, fireTime, reply, err)
+	}
+	return reply, err
 }
 
 // isInterrupted reports whether a call was cut short by the failure of a node, a connection, or the

@@ -42,6 +42,9 @@ type Schedule struct {
 	ctx     context.Context // ends with the node, too
 	cancel  context.CancelFunc
 	release func() bool // forgets cancel when the node ends
+
+	scheduling     context.Context // a child of ctx; no call begins after its end
+	stopScheduling context.CancelFunc
 }
 
 // maxWrites is below what a node accepts, so that thousands of jobs wait instead of failing.
@@ -50,16 +53,28 @@ const maxWrites = 1000
 func newSchedule(ctx context.Context, node Node) *Schedule {
 	s := &Schedule{node: node, writes: make(chan struct{}, maxWrites)}
 	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.scheduling, s.stopScheduling = context.WithCancel(s.ctx)
 	s.release = context.AfterFunc(node.Context(), s.cancel)
 	return s
 }
 
-// Stop ends this node's part in the jobs, cancels calls that it has in progress, and waits for them. The jobs continue on
-// other nodes that have added them. Stop takes up to five seconds if there is no majority.
+// Stop ends this node's part in the jobs, and cancels the calls that it has made and runs itself.
+// Those that other nodes run continue, and so do the jobs on other nodes that have added them. Stop
+// takes up to five seconds if there is no majority.
 func (s *Schedule) Stop() {
 	s.cancel()
 	s.release()
 	s.wg.Wait()
+}
+
+// Drain is [Schedule.Stop] after the calls that this node runs itself have ended, or ctx has. It
+// begins no new calls meanwhile. To use it, add the jobs with a context that outlasts it.
+func (s *Schedule) Drain(ctx context.Context) {
+	defer context.AfterFunc(ctx, s.cancel)()
+
+	s.stopScheduling()
+	s.wg.Wait()
+	s.Stop()
 }
 
 // Add calls a function of the cluster whenever the schedule says so, until ctx or the node ends, or until [Schedule.Stop].
@@ -81,7 +96,7 @@ func Add(ctx context.Context, node Node, schedule, function string, args any, op
 	}
 
 	s := newSchedule(ctx, node)
-	s.wg.Go(func() { s.run(s.ctx, j) })
+	s.wg.Go(func() { s.run(s.scheduling, j) })
 	return s, nil
 }
 

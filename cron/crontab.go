@@ -100,7 +100,7 @@ func (c *crontab) follow(applied []byte) {
 		Settle: settleTime,
 	}
 
-	for content := range filewatch.Follow(c.ctx, file) {
+	for content := range filewatch.Follow(c.scheduling, file) {
 		if content.Err != nil {
 			const problem = "the crontab cannot be read; its jobs stay scheduled"
 			c.log.Warn(problem, "error", content.Err)
@@ -204,7 +204,7 @@ func isClosed(c chan struct{}) bool {
 
 // start schedules a job, when the former one of that name has ended.
 func (c *crontab) start(j *job, former *entry) *entry {
-	scheduling, remove := context.WithCancel(c.ctx)
+	scheduling, remove := context.WithCancel(c.scheduling)
 	e := &entry{job: j, remove: remove, ended: make(chan struct{})}
 	c.wg.Go(func() {
 		defer close(e.ended)

@@ -30,8 +30,13 @@
 // the leader fails, the next one takes over within milliseconds, or after the session's TTL if the
 // leader is silent.
 //
+// A call that another node runs continues when the leader stops or fails, up to its time limit. The
+// next leader waits for it and records its result. For that, the node registers the call in a key
+// below "cron-call/". A call ends with its leader if there was no room for that key or for the
+// leader's slot, or if one of the two nodes runs release 0.3.0.
+//
 // A call is made at most once. If the leader fails or is stopped between recording the fire time and
-// the end of the call, or the node that runs the function does, the call is not repeated, and the
+// the call, or the node that runs the function does during it, the call is not repeated, and the
 // job's status says so. With [AtLeastOnce] it is repeated, however old its fire time is; the function
 // can recognize that by the header [FireTime]. Each repetition has the whole [TimeLimit], and waits
 // for a node with the function as long as [CatchUp] says. A leader gives up after ten repetitions.
@@ -43,7 +48,7 @@
 // because it cannot know which calls were made; only jobs with AtLeastOnce catch up there.
 //
 // If a call is still in progress at the next fire time, that one is skipped, unless [Overlap] is
-// given. This holds across nodes: the context of the call ends before another node can lead.
+// given. This holds across nodes: the next leader waits for the call, unless its context has ended.
 //
 // Clocks of nodes may differ, and may be set back, by up to the time of CatchUp. After a greater
 // correction the new time applies, and fire times may be repeated or missed.

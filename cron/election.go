@@ -18,8 +18,8 @@ const (
 	leaveTimeout = 3 * time.Second
 )
 
-// run takes part in a job until scheduling ends, which is s.ctx or a child of it. Calls in progress
-// end with s.ctx.
+// run takes part in a job until scheduling ends, which is s.scheduling or a child of it. Calls in
+// progress end with s.ctx.
 //
 // No error ends it: a node that was removed or has lost its state can return as a new member.
 func (s *Schedule) run(scheduling context.Context, j *job) {

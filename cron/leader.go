@@ -33,12 +33,13 @@ type leader struct {
 
 	// term is the context of writes, and ends before another node can lead. calls is its child.
 	term, calls context.Context
+	cancelCalls context.CancelFunc
 	resign      context.CancelFunc // ends the term
 	close       func()
 
 	record   record
-	since    time.Time // when it took over, by the job's clock
-	running  int       // number of calls
+	since    time.Time   // when it took over, by the job's clock
+	active   []time.Time // fire times of the calls in progress
 	finished chan callEnd
 	previous *Run // record.Last before the last claim
 }
@@ -53,12 +54,11 @@ func (s *Schedule) newLeader(held context.Context, j *job) *leader {
 	}
 	l.term, l.resign = context.WithCancel(held)
 
-	var cancelCalls context.CancelFunc
-	l.calls, cancelCalls = context.WithCancel(l.term)
+	l.calls, l.cancelCalls = context.WithCancel(l.term)
 	stopped := make(chan struct{})
 	forget := context.AfterFunc(s.ctx, func() {
 		defer close(stopped)
-		cancelCalls()
+		l.cancelCalls()
 		wakeup.Sleep(l.term, stopGrace)
 		l.resign()
 	})
@@ -86,7 +86,7 @@ func (l *leader) lead(scheduling context.Context) error {
 	for leading.Err() == nil && l.term.Err() == nil {
 		var pause time.Duration
 		pause, err = l.fireDue()
-		if l.isStandIn() && (err != nil || l.running == 0) {
+		if l.isStandIn() && (err != nil || len(l.active) == 0) {
 			break
 		}
 		if err != nil && l.term.Err() == nil {
@@ -94,15 +94,29 @@ func (l *leader) lead(scheduling context.Context) error {
 		}
 		l.wait(leading.Done(), pause)
 	}
-	for l.running > 0 {
-		l.wait(nil, maxSleep)
-	}
+	l.awaitCalls()
 
-	if scheduling.Err() != nil && l.owner.ctx.Err() == nil { // the job was removed from the crontab
+	if scheduling.Err() != nil && l.owner.scheduling.Err() == nil { // the job was removed from the crontab
 		l.record.Next = time.Time{}
 		l.saveResult()
 	}
 	return err
+}
+
+// awaitCalls waits for the calls in progress. While the schedule drains, it leaves detached ones to
+// the next leader.
+func (l *leader) awaitCalls() {
+	for len(l.active) > 0 {
+		if l.owner.scheduling.Err() == nil {
+			l.wait(l.owner.scheduling.Done(), maxSleep)
+			continue
+		}
+
+		if l.calls.Err() == nil && l.allDetached() {
+			l.cancelCalls()
+		}
+		l.wait(nil, retryDelay)
+	}
 }
 
 // wait returns after a pause, the end of a call, or when done is closed.
@@ -145,7 +159,10 @@ func (l *leader) takeOver(ctx context.Context) error {
 	}
 
 	interrupted := r.Last.Running() || r.Leased || len(r.Unfinished) > 0
-	repeats := l.inheritCalls()
+	repeats, err := l.inheritCalls(ctx)
+	if err != nil {
+		return err
+	}
 	r.Name, r.Schedule, r.Function, r.Leader = l.name, l.schedule, l.function, l.owner.node.Name()
 	_, r.Next = l.due(l.since)
 	if l.isStandIn() && !changed && !restored && !interrupted {
@@ -166,24 +183,31 @@ func isRestored(claimed time.Time, written, current kv.Revision) bool {
 	return current-written > leastJump && time.UnixMicro(int64(current)).After(claimed)
 }
 
-// inheritCalls deals with the calls that the last leader had in progress, and returns those to
-// repeat.
-func (l *leader) inheritCalls() (repeats []Run) {
+// inheritCalls deals with the calls that the last leader had in progress, and returns those to wait
+// for or to repeat.
+func (l *leader) inheritCalls(ctx context.Context) (runs []Run, err error) {
 	r := &l.record
+	if !l.atLeastOnce {
+		r.Unfinished = nil
+		if !r.Last.Running() {
+			return nil, nil
+		}
+
+		detached, err := l.detachable(r.Last.FireTime).Registered(ctx, l.store.keys)
+		if detached {
+			return []Run{*r.Last}, nil
+		}
+		r.Last.Error = fmt.Sprintf("unknown: %s stopped during the call", r.Leader)
+		return nil, err
+	}
+
 	if r.Last.Running() && !slices.ContainsFunc(r.Unfinished, r.Last.FireTime.Equal) {
 		r.Unfinished = append(r.Unfinished, r.Last.FireTime)
 	}
-
-	if !l.atLeastOnce {
-		if r.Last.Running() {
-			r.Last.Error = fmt.Sprintf("unknown: %s stopped during the call", r.Leader)
-		}
-		r.Unfinished = nil
-	}
 	for _, fireTime := range r.Unfinished {
-		repeats = append(repeats, Run{FireTime: fireTime, Started: l.now().UTC()})
+		runs = append(runs, Run{FireTime: fireTime, Started: l.now().UTC()})
 	}
-	return repeats
+	return runs, nil
 }
 
 // due returns the fire time to claim now, if there is one, and the next one.
@@ -197,7 +221,7 @@ func (l *leader) due(now time.Time) (due, next time.Time) {
 // fireDue deals with the fire time that is due, if there is one, and returns when to look again.
 func (l *leader) fireDue() (pause time.Duration, err error) {
 	due, next := l.due(l.clock())
-	busy := l.running > 0 && !l.overlap
+	busy := len(l.active) > 0 && !l.overlap
 	missed := due.Before(l.since) // it waits for a call that is repeated
 
 	if !due.IsZero() && (!busy || !missed) {
@@ -248,19 +272,20 @@ func (l *leader) fire(due, next time.Time, skip bool) error {
 
 // begin saves the record with these calls in progress, and then begins them.
 func (l *leader) begin(runs []Run, repeated bool) error {
+	before := len(l.active)
 	for _, run := range runs {
+		l.active = append(l.active, run.FireTime)
 		if last := l.record.Last; !repeated || last == nil || last.FireTime.Equal(run.FireTime) {
 			l.record.Last = &run
 		}
 	}
 
-	l.running += len(runs)
 	err := l.save()
 	if err == nil && len(runs) > 0 {
 		err = l.confirmClaim()
 	}
 	if err != nil {
-		l.running -= len(runs)
+		l.active = l.active[:before]
 		return err
 	}
 
@@ -272,12 +297,15 @@ func (l *leader) begin(runs []Run, repeated bool) error {
 
 // finish records the end of a call.
 func (l *leader) finish(end callEnd) {
-	l.running--
+	i := slices.IndexFunc(l.active, end.FireTime.Equal)
+	l.active = slices.Delete(l.active, i, i+1)
+
 	r := &l.record
 	latest := r.Last != nil && r.Last.FireTime.Equal(end.FireTime) // else a later one has begun
 
 	switch {
 	case end.canceled && l.atLeastOnce: // it stays in progress, so the next leader repeats it
+	case end.canceled && end.remote: // the next leader finds out whether it continues
 	case end.canceled && !end.sent && latest: // the next leader catches it up
 		r.Claimed, r.Last = end.FireTime.Add(-time.Nanosecond), l.previous
 	default:
@@ -312,7 +340,7 @@ func (l *leader) save() error {
 	if next := l.record.Next; !next.IsZero() {
 		lifetime += max(0, next.Sub(l.clock()))
 	}
-	l.record.Leased = l.isStandIn() && l.running > 0
+	l.record.Leased = l.isStandIn() && len(l.active) > 0
 
 	sent := time.Now()
 	err := l.store.write(l.term, l.record, lifetime)

@@ -37,19 +37,33 @@ type agentCrontab struct {
 	schedule atomic.Pointer[cron.Schedule] // the node may ask for problems before it is set
 }
 
-// follow schedules the calls of a crontab, if there is one. stop cancels those in progress and
-// waits for their end.
+// follow schedules the calls of a crontab, if there is one. When ctx ends, those that this node runs
+// have its drain timeout to finish. stop cancels them and waits for their end.
 func (c *agentCrontab) follow(ctx context.Context, node *kith.Node, path string, log *slog.Logger) (stop func(), err error) {
 	if path == "" {
 		return func() {}, nil
 	}
 
-	schedule, err := cron.AddFile(ctx, node, path, cron.Logger(log))
+	schedule, err := cron.AddFile(context.WithoutCancel(ctx), node, path, cron.Logger(log))
 	if err != nil {
 		return nil, err
 	}
 	c.schedule.Store(schedule)
-	return schedule.Stop, nil
+
+	drained := make(chan struct{})
+	forget := context.AfterFunc(ctx, func() {
+		defer close(drained)
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DrainTimeout())
+		defer cancel()
+		schedule.Drain(grace)
+	})
+
+	return func() {
+		schedule.Stop()
+		if !forget() {
+			<-drained
+		}
+	}, nil
 }
 
 // problems returns what the agent cannot schedule.
@@ -80,6 +94,9 @@ each call is made once, by one of them. A line has a schedule, "|", and a call i
 A call may also have "name", "delay" (after the fire time, such as "30s"), "catch_up" (how
 late a missed fire time may be caught up, by default "1h"), and "overlap" or
 "at_least_once": true.
+
+A call continues when the agent that has made it stops, unless that agent also runs the
+function: then it has the agent's --grace to finish.
 
 Changes of the file apply within seconds. "kith status" and "kith doctor" report invalid
 lines. A line that an edit makes invalid keeps its previous job.`,

@@ -6,7 +6,7 @@ var layers = map[string][]string{
 	// Public packages.
 	".": {
 		"group", "internal/doctor", "internal/net/link", "internal/net/secret",
-		"internal/node/broadcast", "internal/node/endpoint", "internal/node/gossip",
+		"internal/node/broadcast", "internal/node/detach", "internal/node/endpoint", "internal/node/gossip",
 		"internal/node/host", "internal/node/messaging", "internal/node/peerlist",
 		"internal/node/timeline", "internal/outcome", "internal/raft/queue",
 		"internal/raft/raftnode", "internal/raft/remote", "internal/raft/replica",
@@ -20,7 +20,7 @@ var layers = map[string][]string{
 	},
 	"clusterkey": {"internal/storage/textfile"},
 	"cron": {
-		"group", "internal/filewatch", "internal/outcome", "kv", "transport",
+		"group", "internal/filewatch", "internal/node/detach", "internal/outcome", "kv", "transport",
 	},
 	"gateway/redis": {"transport"},
 	"gateway/unixsocket": {
@@ -79,6 +79,7 @@ var layers = map[string][]string{
 	// This process as a node.
 	"internal/node/boottime":  {},
 	"internal/node/broadcast": {"internal/node/messaging", "membership", "transport"},
+	"internal/node/detach":    {"internal/outcome", "internal/raft/replica", "kv", "transport"},
 	"internal/node/endpoint": {
 		"internal/net/connlimit", "internal/net/link", "internal/net/secret",
 		"internal/node/host", "internal/node/peerlist",
