@@ -28,8 +28,11 @@ const (
 	maxSyncDelay = 5 * time.Second
 	// syncNotice is how long an agent may take to answer before a note is printed.
 	syncNotice = 10 * time.Second
-	// execTimeout is how long a command may take to end after SIGTERM.
-	execTimeout = 10 * time.Second
+	// execKillDelay is how long a command may take to end after SIGTERM.
+	execKillDelay = 10 * time.Second
+	// execNotice is how long a command runs before a warning is printed, and execReminder the time
+	// between further ones.
+	execNotice, execReminder = 10 * time.Second, time.Minute
 )
 
 func (a *app) syncCommand() *cobra.Command {
@@ -49,6 +52,10 @@ continues. It only runs again when the content changes, not because the agent wa
 sync was started again. A command that was interrupted or has failed runs once more at
 the next start; the file .NAME.kith-pending beside the file records that.
 
+Further changes wait while the command runs, and kith warns after ten seconds. After
+--exec-timeout the command has failed: it and everything in its process group get SIGTERM,
+and SIGKILL ten seconds later.
+
 If the agent cannot be reached, kith tries again until it can, and catches up. With
 --once it writes the file once, and errors are in the exit code.`,
 		Example: `  kith sync openstack.config --output /etc/nova/nova.conf --exec restart-nova.sh
@@ -59,6 +66,7 @@ If the agent cannot be reached, kith tries again until it can, and catches up. W
 	f := cmd.Flags()
 	f.StringVarP(&s.output, "output", "o", "", "write to this `file`, - for standard output")
 	f.StringVar(&s.exec, "exec", "", "run this shell `command` after each change, with the value on standard input")
+	timeFlag(f, &s.execTimeout, "exec-timeout", "end the command after this `time` (default: no limit)")
 	modeFlag(f, &s.mode, "mode", "`permissions` of the file, such as 0600 (default: unchanged; 0644 less the umask for a new file)")
 	f.BoolVar(&s.allowAbsent, "allow-absent", false, "treat a missing key as an empty value")
 	f.BoolVar(&s.once, "once", false, "write once and end, with code 8 if there is no such key")
@@ -66,6 +74,9 @@ If the agent cannot be reached, kith tries again until it can, and catches up. W
 		s.key = args[0]
 		if s.output == "" && s.exec == "" {
 			return usageError(errors.New("there is nothing to do: give --output, --exec, or both"))
+		}
+		if s.execTimeout != 0 && s.exec == "" {
+			return usageError(errors.New("--exec-timeout is for the command of --exec"))
 		}
 		if s.mode != 0 && !s.toFile() {
 			return usageError(errors.New("--mode is for the file of --output"))
@@ -78,8 +89,9 @@ If the agent cannot be reached, kith tries again until it can, and catches up. W
 type keySync struct {
 	*app
 	key         string
-	output      string // "" for none, "-" for standard output
-	exec        string // "" for none
+	output      string        // "" for none, "-" for standard output
+	exec        string        // "" for none
+	execTimeout time.Duration // 0 for none
 	mode        fs.FileMode
 	allowAbsent bool
 	once        bool
@@ -266,14 +278,42 @@ func (s *keySync) pendingFile() string {
 
 // runExec runs the command with the value on its standard input.
 func (s *keySync) runExec(ctx context.Context, value []byte, at kv.Revision) error {
-	cmd := supervise.ShellCommand(ctx, s.exec)
+	limited := ctx
+	if s.execTimeout > 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, s.execTimeout)
+		defer cancel()
+	}
+
+	cmd := supervise.ShellCommand(limited, s.exec)
 	cmd.Env = append(os.Environ(), "KITH_SYNC_KEY="+s.key, "KITH_SYNC_REVISION="+strconv.FormatUint(uint64(at), 10))
 	cmd.Stdin = bytes.NewReader(value)
 	cmd.Stdout, cmd.Stderr = s.childOutput(), s.stderr
-	cmd.WaitDelay = execTimeout
-	err := cmd.Run()
-	if err == nil || errors.Is(err, exec.ErrWaitDelay) { // it succeeded, and left a process running
+	cmd.WaitDelay = execKillDelay
+
+	ended := make(chan error, 1)
+	go func() { ended <- supervise.RunShell(cmd) }()
+
+	switch err := s.awaitExec(ended); {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it succeeded, and left a process running
 		return nil
+	case limited.Err() != nil && ctx.Err() == nil:
+		return fmt.Errorf("the command %q was ended after --exec-timeout %v", s.exec, s.execTimeout)
+	default:
+		return fmt.Errorf("the command %q failed: %w", s.exec, err)
 	}
-	return fmt.Errorf("the command %q failed: %w", s.exec, err)
+}
+
+// awaitExec returns the result of the command, and warns while that takes long.
+func (s *keySync) awaitExec(ended <-chan error) error {
+	began := time.Now()
+	for pause := execNotice; ; pause = execReminder {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(pause):
+			s.note("the command %q has been running for %v; changes of %q wait until it ends%s", s.exec,
+				time.Since(began).Round(time.Second), s.key, either(s.execTimeout == 0, " (--exec-timeout limits that)", ""))
+		}
+	}
 }

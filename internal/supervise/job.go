@@ -84,7 +84,7 @@ func runStopScript(line string, env []string, stdout, stderr io.Writer) int {
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.WaitDelay = endTimeout
 
-	if err := cmd.Run(); cmd.ProcessState == nil {
+	if err := RunShell(cmd); cmd.ProcessState == nil {
 		return StartFailed(err)
 	}
 	return exitStatus(cmd.ProcessState)
