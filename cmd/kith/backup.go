@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"time"
 
@@ -24,13 +26,14 @@ func (a *app) backupCommand() *cobra.Command {
 		Long: `Copies all keys, and everything else that the nodes share, to a file as of one revision.
 The cluster continues meanwhile. The file is replaced only when the copy is complete. It
 is readable by its owner only: it has all values, and is not encrypted. "-" is standard
-output.
+output. A terminal shows the progress.
 
-With --verify it reads an existing file instead, and says what is in it. No agent is
-needed for that. "kith restore" begins a new cluster with the file.`,
+With --verify it reads an existing file instead, "-" for standard input, and says what is
+in it. No agent is needed for that. "kith restore" begins a new cluster with the file.`,
 		Example: `  kith backup /var/backups/kith
   kith backup --verify /var/backups/kith
-  kith backup - | ssh vault 'cat > kith.backup'`,
+  kith backup - | gzip | ssh vault 'cat > kith.gz'
+  ssh vault cat kith.gz | gunzip | kith backup --verify -`,
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().BoolVar(&verify, "verify", false, "check an existing file completely")
@@ -38,17 +41,22 @@ needed for that. "kith restore" begins a new cluster with the file.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path := args[0]
 		if verify {
-			return a.verifyBackup(path)
+			return a.verifyBackup(cmd.Context(), path)
 		}
 		c, err := a.client()
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		if path == "-" {
-			return c.Backup(cmd.Context(), a.stdout)
+
+		if path == "-" || path == "/dev/stdout" {
+			return a.copyBackup(cmd.Context(), c, a.stdout)
 		}
-		info, err := saveBackup(cmd.Context(), c, path)
+		if stat, err := os.Stat(path); err == nil && stat.Mode()&fs.ModeNamedPipe != 0 {
+			return a.pipeBackup(cmd.Context(), c, path)
+		}
+
+		info, err := a.saveBackup(cmd.Context(), c, path)
 		if err != nil {
 			return err
 		}
@@ -57,46 +65,106 @@ needed for that. "kith restore" begins a new cluster with the file.`,
 	return cmd
 }
 
+// copyBackup writes a backup to w.
+func (a *app) copyBackup(ctx context.Context, c *httpapi.Client, w io.Writer) error {
+	progress := a.showProgress("copied", 0)
+	defer progress.end()
+
+	return c.Backup(ctx, io.MultiWriter(w, progress))
+}
+
+// pipeBackup writes a backup to a named pipe, such as that of a process substitution.
+func (a *app) pipeBackup(ctx context.Context, c *httpapi.Client, path string) error {
+	pipe, err := interruptible(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY, 0) })
+	if err != nil {
+		return err
+	}
+	return errors.Join(a.copyBackup(ctx, c, pipe), pipe.Close())
+}
+
 // saveBackup replaces the file at path by a backup that was verified.
-func saveBackup(ctx context.Context, c *httpapi.Client, path string) (info recovery.Info, err error) {
+func (a *app) saveBackup(ctx context.Context, c *httpapi.Client, path string) (info recovery.Info, err error) {
 	err = safefile.ReplaceWith(path, 0o600, func(f *os.File) error {
-		if err := c.Backup(ctx, f); err != nil {
+		if err := a.copyBackup(ctx, c, f); err != nil {
 			return err
 		}
-		b, err := openBackup(f)
-		if err == nil {
-			info = b.Info
+
+		b, err := recovery.Open(f, fileSize(f))
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
 		}
-		return err
+		info = b.Info
+		return nil
 	})
 	return info, err
 }
 
-func openBackup(f *os.File) (*recovery.Backup, error) {
-	stat, err := f.Stat()
-	if err != nil {
-		return nil, err
+// isStdin reports whether the argument for a backup means standard input.
+func isStdin(path string) bool { return path == "-" || path == "/dev/stdin" }
+
+// backupName returns the name of a backup in messages.
+func backupName(path string) string { return either(isStdin(path), stdinName, path) }
+
+// readBackup reads and verifies a backup in one pass, so path may be a pipe.
+func (a *app) readBackup(ctx context.Context, path string) (*recovery.Backup, error) {
+	source := a.stdin
+	if !isStdin(path) {
+		f, err := interruptible(ctx, func() (*os.File, error) { return os.Open(path) })
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		source = f
 	}
-	b, err := recovery.Open(f, stat.Size())
+	if isTerminal(source) {
+		return nil, usageError(fmt.Errorf("%s is a terminal: name a file, or pipe the backup into kith", backupName(path)))
+	}
+
+	progress := a.showProgress("read", fileSize(source))
+	defer progress.end()
+
+	b, err := interruptible(ctx, func() (*recovery.Backup, error) { return recovery.Read(io.TeeReader(source, progress)) })
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Name(), err)
+		return nil, fmt.Errorf("%s: %w", backupName(path), err)
 	}
 	return b, nil
 }
 
-func (a *app) verifyBackup(path string) error {
-	f, err := os.Open(path)
+// fileSize returns the size of a regular file, and 0 for anything else.
+func fileSize(r io.Reader) int64 {
+	if f, ok := r.(*os.File); ok {
+		if stat, err := f.Stat(); err == nil && stat.Mode().IsRegular() {
+			return stat.Size()
+		}
+	}
+	return 0
+}
+
+// interruptible returns the results of fn, which may block on a pipe or a terminal. If ctx ends
+// first, it abandons fn: then the process ends, too.
+func interruptible[T any](ctx context.Context, fn func() (T, error)) (T, error) {
+	var result, none T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = fn()
+		done <- err
+	}()
+
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return none, errInterrupted
+	}
+}
+
+func (a *app) verifyBackup(ctx context.Context, path string) error {
+	b, err := a.readBackup(ctx, path)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	b, err := openBackup(f)
-	if err == nil {
-		_, err = b.State()
-	}
-	if err != nil {
-		return err
-	}
+
 	return a.print(b.Info, func() {
 		t := newTable()
 		t.add("cluster ID", b.Cluster)

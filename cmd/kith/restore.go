@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -19,6 +20,7 @@ type newCluster struct {
 	*app
 	dir, name string
 	yes       bool
+	stdinUsed bool // for the backup, so an answer must come from the terminal
 }
 
 func (a *app) restoreCommand() *cobra.Command {
@@ -34,16 +36,17 @@ Keys, events, limits and the list of peers are those of the backup. Sessions hav
 with their locks and ephemeral keys. Revisions continue far above all earlier ones, so
 fencing tokens keep growing.
 
-The directory must be empty. Run this as the user that runs the agent; no agent needs to
-run.`,
+FILE may be a pipe, or "-" for standard input; no copy of it is written to a disk. The
+directory must be empty. Run this as the user that runs the agent; no agent needs to run.`,
 		Example: `  kith restore /var/backups/kith --dir /var/lib/kith/shop/alpha --name alpha
+  gunzip < kith.gz | kith restore - --dir /var/lib/kith/shop/alpha --name alpha --yes
   kith agent --name alpha --dir /var/lib/kith/shop/alpha`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if n.dir == "" || n.name == "" {
 				return usageError(errors.New("give --dir, the state directory to create, and --name, the node that it is for"))
 			}
-			return n.restore(args[0])
+			return n.restore(cmd.Context(), args[0])
 		},
 	}
 	cmd.Flags().StringVar(&n.name, "name", "", "`name` of the node in the peers file")
@@ -69,11 +72,11 @@ The former state stays in the directory, in files whose names end in ".lost-" an
 time. Run this as the user that runs the agent.`,
 		Example: `  kith recover --dir /var/lib/kith/shop/alpha`,
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if n.dir == "" {
 				return usageError(errors.New("give --dir, the state directory of the node; its log names it when the node starts"))
 			}
-			return n.recover()
+			return n.recover(cmd.Context())
 		},
 	}
 	n.add(cmd)
@@ -85,26 +88,23 @@ func (n *newCluster) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&n.yes, "yes", false, "do not ask")
 }
 
-func (n *newCluster) restore(path string) error {
-	f, err := os.Open(path)
+func (n *newCluster) restore(ctx context.Context, path string) error {
+	n.stdinUsed = isStdin(path)
+	b, err := n.readBackup(ctx, path)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	b, err := openBackup(f)
-	if err != nil {
-		return err
-	}
+
 	d, err := b.CreateDirectory(n.dir, n.name)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	n.note("%s has %s.", path, describeBackup(b.Info))
-	return n.start(d, "Changes after the backup are lost.")
+	n.note("%s has %s.", backupName(path), describeBackup(b.Info))
+	return n.start(ctx, d, "Changes after the backup are lost.")
 }
 
-func (n *newCluster) recover() error {
+func (n *newCluster) recover(ctx context.Context) error {
 	d, err := recovery.OpenDirectory(n.dir)
 	if err != nil {
 		return err
@@ -112,13 +112,13 @@ func (n *newCluster) recover() error {
 	defer d.Close()
 	n.note("%s is the state of %s in cluster %s: term %d, index %d, %s.", n.dir, d.Name, d.State.Cluster().GetId(),
 		d.State.Term(), d.State.Index(), phrase.Count(d.State.Len(), "key"))
-	return n.start(d, "Do this only if a majority of the voters is lost for good: if they return, two clusters exist.")
+	return n.start(ctx, d, "Do this only if a majority of the voters is lost for good: if they return, two clusters exist.")
 }
 
 // start begins the cluster, if the user agrees.
-func (n *newCluster) start(d *recovery.Directory, warning string) error {
+func (n *newCluster) start(ctx context.Context, d *recovery.Directory, warning string) error {
 	n.note("A new cluster will begin with it. Its first member is %s.\n%s", d.Name, warning)
-	if err := n.confirm(); err != nil {
+	if err := n.confirm(ctx); err != nil {
 		return err
 	}
 	former, err := d.StartCluster(time.Now())
@@ -143,15 +143,24 @@ func (n *newCluster) start(d *recovery.Directory, warning string) error {
 }
 
 // confirm asks the user to continue.
-func (n *newCluster) confirm() error {
+func (n *newCluster) confirm(ctx context.Context) error {
 	if n.yes {
 		return nil
 	}
-	if !isTerminal(n.stdin) {
+
+	answers := n.stdin
+	if n.stdinUsed && isTerminal(n.stderr) {
+		if tty, err := os.Open("/dev/tty"); err == nil {
+			defer tty.Close()
+			answers = tty
+		}
+	}
+	if !isTerminal(answers) {
 		return usageError(errors.New("nothing was changed: add --yes to continue"))
 	}
+
 	fmt.Fprint(n.stderr, "Continue? [y/N] ")
-	answer, _ := bufio.NewReader(n.stdin).ReadString('\n')
+	answer, _ := interruptible(ctx, func() (string, error) { return bufio.NewReader(answers).ReadString('\n') })
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return errors.New("nothing was changed")
 	}

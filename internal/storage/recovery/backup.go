@@ -23,6 +23,7 @@ import (
 const (
 	backupMagic = "kith backup "
 	format      = "1\n"
+	maxHead     = 64 // bytes of the first line, in any format
 )
 
 // ErrNotBackup means that a file is no backup.
@@ -75,20 +76,22 @@ func (w contextWriter) Write(p []byte) (int, error) {
 // Backup is a file that was verified.
 type Backup struct {
 	Info
-	state *io.SectionReader
+	state   *io.SectionReader // of Open, or
+	machine *state.Machine    // of Read
 }
 
 // Open verifies a file of the given size, which it reads completely, and returns its description. The errors are ErrNotBackup, ErrDamaged,
 // and those of reading.
 func Open(file io.ReaderAt, size int64) (*Backup, error) {
 	content := io.NewSectionReader(file, 0, max(0, size-sha256.Size))
-	head, _ := bufio.NewReader(io.NewSectionReader(file, 0, 64)).ReadString('\n')
-	if !strings.HasPrefix(head, backupMagic) {
-		return nil, ErrNotBackup
+	head, err := io.ReadAll(io.NewSectionReader(file, 0, maxHead))
+	if err == nil {
+		err = checkHead(head)
 	}
-	if head != backupMagic+format {
-		return nil, fmt.Errorf("the backup has the format %q of another release", head)
+	if err != nil {
+		return nil, err
 	}
+
 	sum, want := sha256.New(), make([]byte, sha256.Size)
 	if _, err := io.Copy(sum, content); err != nil {
 		return nil, err
@@ -100,7 +103,7 @@ func Open(file io.ReaderAt, size int64) (*Backup, error) {
 		return nil, ErrDamaged
 	}
 	b := new(Backup)
-	start := int64(len(head))
+	start := int64(len(backupMagic + format))
 	line, err := bufio.NewReader(io.NewSectionReader(file, start, content.Size()-start)).ReadBytes('\n')
 	if err == nil {
 		err = json.Unmarshal(line, &b.Info)
@@ -113,8 +116,28 @@ func Open(file io.ReaderAt, size int64) (*Backup, error) {
 	return b, nil
 }
 
-// State reads the state. It fails if a newer release has made the backup.
+// checkHead checks the first line of a backup, given its first bytes.
+func checkHead(head []byte) error {
+	switch text := string(head); {
+	case strings.HasPrefix(text, backupMagic+format):
+		return nil
+	case strings.HasPrefix(text, backupMagic):
+		line, _, _ := strings.Cut(text, "\n")
+		return fmt.Errorf("the backup has the format %q of another release", line)
+	case text == "":
+		return fmt.Errorf("%w: it is empty", ErrNotBackup)
+	case strings.HasPrefix(text, "\x1f\x8b"):
+		return fmt.Errorf("%w: it is compressed with gzip; pass it through gunzip", ErrNotBackup)
+	}
+	return ErrNotBackup
+}
+
+// State reads the state. It fails if a newer release has made the backup. After [Read], all calls
+// return the same machine.
 func (b *Backup) State() (*state.Machine, error) {
+	if b.machine != nil {
+		return b.machine, nil
+	}
 	if _, err := b.state.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
