@@ -130,6 +130,7 @@ lint: tools
 # Benchmarks; docs/performance.md explains the results.
 bench: tools
 	CGO_ENABLED=0 $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 60m ./peers ./kithtest/memnet . ./membership
+	$(GO) test -v -run 'TestIdleCostDoesNotGrow|TestMemoryIsFlatUnderChurn' ./membership -args -big
 	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big
 	cd bench && CGO_ENABLED=0 $(GO) run ./start
 

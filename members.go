@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/membership"
 )
 
 // Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
-// caller owns the slice.
+// caller owns the slice. Observers are included while they run.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows: first the current members, without changes, then a view
@@ -47,6 +48,9 @@ func (n *Node) awaitConflict() {
 // watchGossip acts on what gossip reports: addresses for messages, peers that are back, and peers
 // that are missing.
 func (n *Node) watchGossip() {
+	observers := gossip.NewObserverReport()
+	n.wg.Go(func() { observers.Run(n.running, n.timeline, n.log) })
+
 	missing := ""
 	for view := range n.gossip.Watch(n.running) {
 		if n.running.Err() != nil {
@@ -58,25 +62,31 @@ func (n *Node) watchGossip() {
 		n.applying.Unlock()
 
 		for _, c := range view.Changes {
-			gossip.Record(n.timeline, c)
-			if c.Member.Status == membership.StatusAlive && !c.Member.Local {
-				n.raft.Reconnect(c.Member.Name)
+			switch m := c.Member; {
+			case m.Local:
+			case m.Observer:
+				observers.Add(c)
+			default:
+				gossip.Record(n.timeline, c)
+				if m.Status == membership.StatusAlive {
+					n.raft.Reconnect(m.Name)
+				}
 			}
 		}
-		missing = n.logMissing(missing)
+		missing = n.logMissing(missing, view.Members)
 	}
 }
 
 // alive reports whether gossip sees the node with this name.
 func (n *Node) alive(name string) bool {
-	m, _ := membership.View{Members: n.Members()}.Find(name)
+	m, _ := n.gossip.Member(name)
 	return m.Status == membership.StatusAlive
 }
 
 // logMissing logs the names of missing peers if they have changed, and returns them.
-func (n *Node) logMissing(before string) string {
+func (n *Node) logMissing(before string, members []membership.Member) string {
 	var names []string
-	for _, m := range n.Status().Missing {
+	for _, m := range doctor.Missing(n.list.Get(), members, nil) {
 		names = append(names, m.Name)
 	}
 

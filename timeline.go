@@ -53,6 +53,8 @@ const (
 	TimelinePeer TimelineKind = kithtype.TimelinePeer
 	// TimelineNode means that a node has started, or has lost its state.
 	TimelineNode TimelineKind = kithtype.TimelineNode
+	// TimelineObservers sums up the observers that have joined, left or failed in half a minute.
+	TimelineObservers TimelineKind = kithtype.TimelineObservers
 )
 
 // Timeline returns the events after a time that this node has seen since it started, the oldest

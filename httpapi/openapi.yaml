@@ -1255,7 +1255,7 @@ components:
       required: [time, kind, text]
       properties:
         time: {type: string, format: date-time, description: 'When a node noticed it, by its own clock'}
-        kind: {type: string, description: '`election`, `members`, `session`, `lock`, `group`, `shards`, `disk`, `peer` or `node`'}
+        kind: {type: string, description: '`election`, `members`, `session`, `lock`, `group`, `shards`, `disk`, `peer`, `node` or `observers`'}
         nodes: {type: array, items: {type: string}, description: 'The nodes that noticed it, missing for what all nodes learn'}
         text: {type: string}
         cause: {type: string, description: 'Why it happened, if the node knows'}

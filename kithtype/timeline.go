@@ -45,4 +45,6 @@ const (
 	TimelinePeer TimelineKind = "peer"
 	// TimelineNode means that a node has started, or has lost its state.
 	TimelineNode TimelineKind = "node"
+	// TimelineObservers sums up the observers that have joined, left or failed in half a minute.
+	TimelineObservers TimelineKind = "observers"
 )

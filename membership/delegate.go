@@ -108,7 +108,11 @@ func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payl
 	}
 }
 
-func (d delegate) AckPayload() []byte { return d.coordinates.payload() }
+// AckPayload is called for each probe that this node answers.
+func (d delegate) AckPayload() []byte {
+	d.probed.Store(true)
+	return d.coordinates.payload()
+}
 
 func (d delegate) NodeMeta(int) []byte { return d.encodeMeta() }
 

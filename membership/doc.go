@@ -14,6 +14,8 @@
 //
 //   - Seed peers: the peers of the list are dialled until they are met, and again whenever they are
 //     lost, with backoff and without end. So partitions heal, however long they last.
+//   - Observers: members that no list has. They are forgotten as soon as they leave or fail. A node
+//     that is not probed any more introduces itself again, so they return after a partition, too.
 //   - Incarnations: every start draws a new [Incarnation], so that a node that restarts faster than
 //     gossip notices is reported as [Restarted].
 //   - One node per name: a second live node with a name in use is refused; see [NameTakenError].
@@ -22,6 +24,9 @@
 //   - Network coordinates (hashicorp/serf), which travel in the answers to probes and estimate the
 //     round trip between any two members; see [Gossip.EstimateRTT].
 //   - Streams of complete views, which slow readers cannot hold up.
+//
+// An idle node sends the same number of packets and bytes in a cluster of any size. Each change of a
+// member reaches every node, so changes cost each node in proportion to their rate.
 //
 // memberlist calls back while holding its own locks. Callbacks therefore never block: they
 // update the member table or put a value into a buffered channel.

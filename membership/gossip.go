@@ -135,6 +135,8 @@ const (
 	leaveSpread  = 500 * time.Millisecond
 	// forgetAfter is how long members that left or failed stay in the view. Seed peers are dialled beyond that.
 	forgetAfter = 6 * time.Hour
+	// maxDeparted is how many of them stay that are not seed peers.
+	maxDeparted = 64
 	// packetQueue is how many datagrams wait for memberlist; more are dropped.
 	packetQueue = 512
 )
@@ -161,6 +163,7 @@ type Gossip struct {
 	joinedOnce func()
 	settled    atomic.Bool // Start has returned
 	leaving    atomic.Bool
+	probed     atomic.Bool // a member has probed this node since syncState looked
 	started    atomic.Bool // the fields below are set
 
 	self      Self
@@ -230,6 +233,7 @@ func (g *Gossip) start(ctx context.Context, t Transport, self Self) error {
 	g.wg.Go(g.handleChanges)
 	g.wg.Go(g.forgetMembers)
 	g.wg.Go(g.resolveConflicts)
+	g.wg.Go(g.syncState)
 	return g.findMembers(ctx)
 }
 
@@ -271,7 +275,15 @@ func (g *Gossip) memberlistConfig(logger *log.Logger) *memberlist.Config {
 	cfg.SuspicionMult = g.timing.SuspicionMult
 	cfg.GossipInterval = 100 * time.Millisecond
 	cfg.RetransmitMult = 8 // a node that misses the announcement of a leaving one sees it as failed
-	cfg.PushPullInterval = 15 * time.Second
+	if g.self.Observer {
+		// The same number of packets per second, and an idle process wakes half as often.
+		cfg.GossipInterval *= 2
+		cfg.GossipNodes *= 2
+		// Repetitions are most of the cost of a change. From ten members on, this gives ten of them,
+		// with which one node in 22,000 misses it.
+		cfg.RetransmitMult = 5
+	}
+	cfg.PushPullInterval = 0 // see syncState
 	cfg.TCPTimeout = 5 * time.Second
 	// An LZW table per packet was a third of the cost of gossip, and probes do not compress.
 	cfg.EnableCompression = false
@@ -313,7 +325,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		return ErrClosed
 	}
 	if err := g.list.Leave(leaveTimeout); err != nil {
-		return fmt.Errorf("membership: leaving: %w", err)
+		// When many nodes change at once, the announcement is sent first and repeated last.
+		g.log.Debug("the announcement to leave was not repeated as often as usual", "error", err)
 	}
 	return nil
 }
@@ -362,8 +375,14 @@ func (g *Gossip) SeedPeers() []SeedPeerState { return g.seeds.states() }
 // Members returns all known members, this node included, sorted by [Compare]. The caller owns the slice.
 func (g *Gossip) Members() []Member { return g.members.snapshot() }
 
-// Watch streams views: the current one first, then one after each change or, for a slow reader, after several. The
-// stream ends when ctx does; after Close its last element is ErrClosed.
+// Member returns the member called name, without the cost of [Gossip.Members]. The caller owns its
+// tags.
+func (g *Gossip) Member(name string) (Member, bool) { return g.members.get(name) }
+
+// Watch streams views: the current one first, then one after each change or, for a slow reader,
+// after several. With more than 16 members, views are at least a millisecond apart for each further
+// member, up to half a second. The stream ends when ctx does; after Close its last element is
+// ErrClosed.
 func (g *Gossip) Watch(ctx context.Context) iter.Seq2[View, error] { return g.members.watch(ctx) }
 
 // handleChanges logs changes and has the seed peers dialled that were lost.
@@ -375,7 +394,10 @@ func (g *Gossip) handleChanges() {
 				continue
 			}
 			level := slog.LevelInfo
-			if c.Kind == Failed || c.Kind == Unreachable {
+			switch {
+			case m.Observer: // they come and go by the hundred
+				level = slog.LevelDebug
+			case c.Kind == Failed || c.Kind == Unreachable:
 				level = slog.LevelWarn
 			}
 			attrs := []any{"member", m.Name, "addr", m.Addr}
@@ -391,7 +413,8 @@ func (g *Gossip) handleChanges() {
 	}
 }
 
-// forgetMembers removes members that are gone for longer than forgetAfter.
+// forgetMembers removes members that are gone for longer than forgetAfter, and those beyond
+// maxDeparted.
 func (g *Gossip) forgetMembers() {
 	ticker := time.NewTicker(time.Minute)
 	defer ticker.Stop()
@@ -399,6 +422,7 @@ func (g *Gossip) forgetMembers() {
 		select {
 		case now := <-ticker.C:
 			g.members.forget(now.Add(-forgetAfter))
+			g.members.limitDeparted(maxDeparted, g.seeds.names())
 		case <-g.ctx.Done():
 			return
 		}

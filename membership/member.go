@@ -66,6 +66,7 @@ type Member struct {
 	// Local marks this node itself.
 	Local bool
 	// Observer marks a node that is in no peers list and never votes; see kith's Config.Observer.
+	// It is forgotten as soon as it has left or failed, and is never marked as Unreachable.
 	Observer bool
 	// Feature is the highest feature level that the member supports. It is 0 if unknown, and for
 	// release 0.3.0, which does not announce it.
@@ -110,7 +111,8 @@ const (
 	Unreachable
 	// Reachable: this node reaches it again.
 	Reachable
-	// Forgotten: a member that left or failed hours ago was removed from the view.
+	// Forgotten: a member that left or failed was removed from the view. That happens after six hours,
+	// sooner if more than 64 such members are not seed peers, and at once for an observer.
 	Forgotten
 )
 

@@ -14,10 +14,19 @@ import (
 // maxPending limits the changes kept for a reader that does not read.
 const maxPending = 1024
 
+// viewPause returns the time after a view of n members in which changes are collected for the next
+// one. A view costs time in proportion to n, so a burst of changes takes the same share of a
+// processor in a cluster of any size.
+func viewPause(n int) time.Duration {
+	const small, perMember, longest = 16, time.Millisecond, 500 * time.Millisecond
+	return min(time.Duration(max(0, n-small))*perMember, longest)
+}
+
 // memberTable holds the current view and its readers. Its methods are safe for concurrent use. Only next blocks.
 type memberTable struct {
 	mu       sync.Mutex // guards the fields below
 	members  map[string]Member
+	alive    int             // members that are alive or leaving
 	timeouts map[string]bool // members whose last probe timed out once, perhaps by chance
 	readers  map[*reader]struct{}
 	closed   bool // ends all streams
@@ -35,7 +44,7 @@ func newMemberTable() *memberTable {
 }
 
 // update stores what gossip reports about a member. Since, RTT and reachability stay the same unless
-// the status or incarnation changes.
+// the status or incarnation changes. An observer that has left or failed is forgotten at once.
 func (t *memberTable) update(m Member, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -45,9 +54,20 @@ func (t *memberTable) update(m Member, now time.Time) {
 		m.Since, m.RTT = previous.Since, previous.RTT
 		m.Unreachable, m.Reason = previous.Unreachable, previous.Reason
 	}
+
 	t.members[m.Name] = m
+	if previous.isRunning() {
+		t.alive--
+	}
+	if m.isRunning() {
+		t.alive++
+	}
+
 	if kind := kindOf(previous, m); kind != 0 {
 		t.publishLocked(Change{Kind: kind, Member: m, Previous: previous})
+	}
+	if m.Observer && !m.Local && !m.isRunning() {
+		t.forgetLocked(m)
 	}
 }
 
@@ -74,12 +94,43 @@ func kindOf(previous, next Member) ChangeKind {
 func (t *memberTable) forget(before time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for name, m := range t.members {
-		if (m.Status == StatusLeft || m.Status == StatusFailed) && m.Since.Before(before) {
-			delete(t.members, name)
-			t.publishLocked(Change{Kind: Forgotten, Member: m, Previous: m})
+	for _, m := range t.members {
+		if !m.isRunning() && m.Since.Before(before) {
+			t.forgetLocked(m)
 		}
 	}
+}
+
+// limitDeparted removes all but the latest n members that left or failed and are not listed.
+func (t *memberTable) limitDeparted(n int, listed map[string]bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	var departed []Member
+	for _, m := range t.members {
+		if !m.isRunning() && !listed[m.Name] {
+			departed = append(departed, m)
+		}
+	}
+
+	slices.SortFunc(departed, func(a, b Member) int { return b.Since.Compare(a.Since) })
+	for _, m := range departed[min(n, len(departed)):] {
+		t.forgetLocked(m)
+	}
+}
+
+// forgetLocked removes a member that does not run.
+func (t *memberTable) forgetLocked(m Member) {
+	delete(t.members, m.Name)
+	delete(t.timeouts, m.Name)
+	t.publishLocked(Change{Kind: Forgotten, Member: m, Previous: m})
+}
+
+// running returns how many members are alive or leaving.
+func (t *memberTable) running() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.alive
 }
 
 // setRTT records the round trip of a probe, unless the member has left meanwhile.
@@ -100,6 +151,9 @@ func (t *memberTable) setReachable(name string, err error, certain bool) {
 	previous, ok := t.members[name]
 	if !ok || previous.Local || previous.Status != StatusAlive && err != nil {
 		return // it is known to be dead
+	}
+	if previous.Observer {
+		return // it is not dialled again, so the mark would stay
 	}
 	second := t.timeouts[name]
 	delete(t.timeouts, name)
@@ -172,6 +226,11 @@ func (t *memberTable) watch(ctx context.Context) iter.Seq2[View, error] {
 		view := t.addReader(r)
 		defer t.removeReader(r)
 		for yield(view, nil) {
+			// The pause follows only views with changes: the first change after a start is not delayed.
+			if pause := viewPause(len(view.Members)); pause > 0 && len(view.Changes) > 0 {
+				wakeup.Sleep(ctx, pause)
+			}
+
 			var closed bool
 			if view, closed = t.next(ctx, r); ctx.Err() != nil {
 				return

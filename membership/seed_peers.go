@@ -35,6 +35,11 @@ const (
 	maxRetry     = 15 * time.Second
 	pendingRetry = time.Second
 	maxDials     = 16
+
+	// With more than sharedSearch members, a node dials one seed peer per dialSpacing at most. All
+	// members search, and gossip spreads what one of them finds.
+	sharedSearch = 8
+	dialSpacing  = time.Second
 )
 
 // retryAfter returns the delay after the n-th failure in a row, n from 1: doubling from 250 ms to 15 s,
@@ -104,6 +109,18 @@ func (s *seedPeers) states() []SeedPeerState {
 	return all
 }
 
+// names returns the set of their names.
+func (s *seedPeers) names() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	names := make(map[string]bool, len(s.entries))
+	for name := range s.entries {
+		names[name] = true
+	}
+	return names
+}
+
 // due returns at most n peers to dial now, marks them as being dialled, and returns when the next one
 // will be due (zero: none). It resets the state of peers that need no dialling.
 func (s *seedPeers) due(now time.Time, met func(name string) bool, n int) (ready []SeedPeer, next time.Time) {
@@ -166,10 +183,23 @@ func (g *Gossip) dialSeedPeers(allTried chan<- struct{}) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	ended := make(chan struct{}, maxDials)
+	var lastDial time.Time
 	for dials := 0; !g.leaving.Load(); {
-		ready, next := g.seeds.due(time.Now(), g.hasMet, maxDials-dials)
+		now, slots := time.Now(), maxDials-dials
+		shared, allowed := g.members.running() > sharedSearch, lastDial.Add(dialSpacing)
+		switch {
+		case shared && now.Before(allowed):
+			slots = 0
+		case shared:
+			slots = min(slots, 1)
+		}
+
+		ready, next := g.seeds.due(now, g.hasMet, slots)
+		if shared && now.Before(allowed) {
+			next = allowed
+		}
 		for _, peer := range ready {
-			dials++
+			dials, lastDial = dials+1, now
 			wg.Go(func() {
 				g.dialSeedPeer(peer)
 				ended <- struct{}{}

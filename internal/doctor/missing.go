@@ -20,9 +20,14 @@ type MissingPeer struct {
 
 // Missing returns the listed peers that are not alive, sorted by PID.
 func Missing(list *peers.Peers, members []membership.Member, seeds []membership.SeedPeerState) (missing []MissingPeer) {
+	byName := make(map[string]*membership.Member, len(members))
+	for i := range members {
+		byName[members[i].Name] = &members[i]
+	}
+
 	for _, p := range list.Sorted() {
-		m, known := membership.View{Members: members}.Find(p.Name)
-		if m.Status == membership.StatusAlive || m.Local {
+		m, known := byName[p.Name]
+		if known && (m.Status == membership.StatusAlive || m.Local) {
 			continue
 		}
 		out := MissingPeer{notRunning: true}

@@ -1,0 +1,256 @@
+package membership
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
+)
+
+var big = flag.Bool("big", false, "gossip with 300 nodes, and 5,000 observers that come and go; takes a minute or two")
+
+// startFleet starts three listed peers and n observers, and waits until all know each other.
+func startFleet(t *testing.T, n int) (f *fleet, listed, observers []*fleetNode) {
+	f = newFleet(t)
+	listed = f.start(listOf(3), numbered("peer", 3)...)
+	observers = f.start(listOf(3), numbered("observer", n)...)
+	f.awaitAgreement(30 * time.Second)
+	return f, listed, observers
+}
+
+// idleCost is the traffic of one node in a second.
+type idleCost struct{ packets, bytes, dials float64 }
+
+func (f *fleet) idleCost(window time.Duration) idleCost {
+	f.packets.Store(0)
+	f.bytes.Store(0)
+	f.dials.Store(0)
+	time.Sleep(window)
+
+	per := window.Seconds() * float64(len(f.running()))
+	return idleCost{float64(f.packets.Load()) / per, float64(f.bytes.Load()) / per, float64(f.dials.Load()) / per}
+}
+
+func TestIdleCostDoesNotGrow(t *testing.T) {
+	long.Test(t)
+
+	sizes := []int{30, 60}
+	if *big {
+		sizes = []int{30, 100, 300}
+	}
+
+	var small idleCost
+	for _, n := range sizes {
+		bubble.Test(t, func(t *testing.T) {
+			f, _, _ := startFleet(t, n-3)
+			time.Sleep(35 * time.Second) // the news of the start fades
+			cost := f.idleCost(syncInterval(n))
+			t.Logf("%d nodes, each per second: %.1f packets, %.0f bytes, %.3f connections", n, cost.packets, cost.bytes, cost.dials)
+
+			if n == 30 {
+				small = cost
+			}
+			if cost.packets > 1.1*small.packets || cost.bytes > 1.2*small.bytes || cost.dials > small.dials {
+				t.Errorf("%d nodes: %+v, 30 nodes: %+v", n, cost, small)
+			}
+		})
+	}
+}
+
+// TestLongListIsSearchedTogether: a node does not dial each peer of a long list, neither at the
+// start nor while many are down.
+func TestLongListIsSearchedTogether(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const listed, up = 300, 20
+		f := newFleet(t)
+		f.start(listOf(listed), numbered("peer", up)...)
+		f.awaitAgreement(10 * time.Second)
+		if cost := f.idleCost(10 * time.Second); cost.dials > 1.2 {
+			t.Errorf("each node dials %.1f times per second", cost.dials)
+		}
+	})
+
+	bubble.Test(t, func(t *testing.T) {
+		const n = 40
+		f := newFleet(t)
+		f.start(listOf(n), numbered("peer", n)...)
+		f.awaitAgreement(10 * time.Second)
+		if dials := f.dials.Load(); dials > n*n {
+			t.Errorf("%d nodes have opened %d connections to meet", n, dials)
+		}
+	})
+}
+
+func TestBurstOfChangesMakesFewViews(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		table := newMemberTable()
+		for _, name := range numbered("old", 200) {
+			table.update(member(name, StatusAlive, 1), time.Now())
+		}
+
+		go func() {
+			for _, name := range numbered("new", 100) {
+				time.Sleep(10 * time.Millisecond)
+				table.update(member(name, StatusAlive, 1), time.Now())
+			}
+			table.close()
+		}()
+
+		views, changes := 0, 0
+		for view := range table.watch(t.Context()) {
+			views++
+			changes += len(view.Changes)
+		}
+		if views > 10 || changes != 100 {
+			t.Errorf("%d views with %d changes, want at most 10 with 100", views, changes)
+		}
+	})
+}
+
+func TestObserversDisappear(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f, listed, observers := startFleet(t, 17)
+		if m, _ := listed[0].Member("observer-0"); !m.Observer {
+			t.Errorf("not an observer: %+v", m)
+		}
+
+		r := &reader{wake: make(chan struct{}, 1)}
+		listed[0].members.addReader(r)
+
+		f.leaveAll(observers[:8])
+		f.awaitAgreement(time.Second)
+		observers[8].kill()
+		f.awaitAgreement(20 * time.Second)
+
+		view, _ := listed[0].members.next(canceled(), r)
+		for name, want := range map[string][]ChangeKind{
+			"observer-0": {Leaving, Left, Forgotten},
+			"observer-8": {Failed, Forgotten},
+		} {
+			var got []ChangeKind
+			for _, c := range view.Changes {
+				if c.Member.Name == name {
+					got = append(got, c.Kind)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("changes of %s: %v, want %v", name, got, want)
+			}
+		}
+	})
+}
+
+func TestObserverNameMoves(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f, _, observers := startFleet(t, 9)
+
+		f.leaveAll(observers[:1])
+		again := f.start(listOf(3), "observer-0")
+		f.awaitAgreement(3 * time.Second)
+
+		// After a crash, the name is free as soon as the failure is detected.
+		again[0].kill()
+		f.start(listOf(3), "observer-0")
+		f.awaitAgreement(30 * time.Second)
+	})
+}
+
+// TestObserverReturns cuts an observer off until the others have forgotten it. None of them looks
+// for it, and it may not have noticed that the listed peers were out of reach.
+func TestObserverReturns(t *testing.T) {
+	for _, away := range []time.Duration{0, 2 * time.Minute} {
+		t.Run(fmt.Sprint(away), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				f, listed, observers := startFleet(t, 12)
+
+				observers[0].cut.Store(true)
+				for known := true; known; time.Sleep(100 * time.Millisecond) {
+					_, known = listed[0].Member("observer-0")
+				}
+				time.Sleep(away)
+
+				observers[0].cut.Store(false)
+				f.awaitAgreement(40 * time.Second)
+			})
+		})
+	}
+}
+
+// TestUnprobedNodeIntroducesItself: an observer that was declared failed returns long before the
+// regular exchange of a large cluster, although it believes that all is well.
+func TestUnprobedNodeIntroducesItself(t *testing.T) {
+	long.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		f, listed, observers := startFleet(t, 47)
+		time.Sleep(30 * time.Second)
+
+		for _, n := range observers[:5] {
+			n.cut.Store(true)
+		}
+		for len(listed[0].Members()) > 45 {
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.Sleep(3 * time.Second)
+
+		for _, n := range observers[:5] {
+			n.cut.Store(false)
+		}
+		f.awaitAgreement(20 * time.Second)
+	})
+}
+
+func TestMemoryIsFlatUnderChurn(t *testing.T) {
+	long.Test(t)
+	bubble.Test(t, func(t *testing.T) {
+		const batch = 5
+		f, _, _ := startFleet(t, 0)
+
+		round := 0
+		heapAfter := func(observers int) uint64 {
+			for range observers / batch {
+				round++
+				nodes := f.start(listOf(3), numbered(fmt.Sprint("round-", round), batch)...)
+				time.Sleep(time.Second)
+				nodes[0].kill()
+				f.leaveAll(nodes[1:])
+			}
+			time.Sleep(2 * time.Minute)
+			f.awaitAgreement(0)
+
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.GC() // empties the pools
+			runtime.ReadMemStats(&stats)
+			return stats.HeapAlloc
+		}
+
+		first, more := 50, 200
+		if *big {
+			first, more = 500, 4500
+		}
+
+		before, after := heapAfter(first), heapAfter(more)
+		t.Logf("heap after %d observers: %d KiB, after %d more: %d KiB", first, before>>10, more, after>>10)
+		if after > before+128<<10 { // one that three nodes keep takes more than 1 KiB
+			t.Errorf("the heap has grown from %d to %d bytes", before, after)
+		}
+	})
+}
+
+func TestDepartedMembersAreLimited(t *testing.T) {
+	table, start := newMemberTable(), time.Now()
+	for i, name := range []string{"listed", "oldest", "older", "latest"} {
+		table.update(member(name, StatusLeft, 1), start.Add(time.Duration(i)*time.Second))
+	}
+	table.update(member("alive", StatusAlive, 1), start)
+
+	table.limitDeparted(1, map[string]bool{"listed": true})
+	if got, want := (View{Members: table.snapshot()}).String(), "alive alive, latest left, listed left"; got != want {
+		t.Errorf("members: %s, want %s", got, want)
+	}
+}
