@@ -15,7 +15,7 @@ FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
 
-.PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call fuzz generate tools clean
+.PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet fuzz generate tools clean
 
 # bin/kith is linked statically, so that it runs in an empty container.
 build:
@@ -168,6 +168,11 @@ bench-change: tools
 # five minutes. ARGS=-quick takes a minute.
 bench-call: tools
 	cd bench && CGO_ENABLED=0 $(GO) run ./call $(ARGS)
+
+# Compares three voters and 97 observers with three voters alone, and with etcd and 97 watching
+# processes, in three minutes. ARGS='-observers 27' is smaller; ARGS=-h lists the flags.
+bench-fleet:
+	cd bench && CGO_ENABLED=0 $(GO) run ./fleet $(ARGS)
 
 # Runs each fuzz target for FUZZTIME.
 fuzz: tools

@@ -112,6 +112,9 @@ func (c *Cluster) launch(i int) (err error) {
 	return err
 }
 
+// Members returns the servers' names, directories and ports. The caller must not change them.
+func (c *Cluster) Members() []Member { return c.spec.Members }
+
 // Worker returns the process that runs jobs for node.
 func (c *Cluster) Worker(node int) *Child {
 	if c.config.Embedded {

@@ -62,6 +62,13 @@ var suites = []suite{
 		limit: 3 * time.Minute,
 	},
 	{
+		name:  "fleet",
+		short: "-observers 97 -rounds 1",
+		long:  "-observers 97 -rounds 3 -time 3s -idle 30s",
+		smoke: "-quick",
+		limit: 6 * time.Minute,
+	},
+	{
 		name:  "start",
 		limit: 2 * time.Minute,
 	},

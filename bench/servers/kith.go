@@ -20,13 +20,25 @@ type KithNode struct {
 // StartKith starts a node with default settings on the loopback interface. It has no key, because the
 // other systems do not encrypt either.
 func StartKith(ctx context.Context, s harness.Spec, log *slog.Logger) (*KithNode, error) {
+	cfg := KithConfig(s)
+	cfg.Logger = log
+	return StartKithWith(ctx, s, cfg)
+}
+
+// KithConfig returns the configuration of the voter s.Node.
+func KithConfig(s harness.Spec) kith.Config {
 	self := s.Members[s.Node]
 	list := new(peers.Peers)
 	for i, m := range s.Members {
 		list.Peers = append(list.Peers, &peers.Peer{PID: uint32(i + 1), Name: m.Name, IPAddr: "127.0.0.1",
 			Port: uint16(m.Client), ControlPort: uint16(m.Peer)})
 	}
-	node, err := kith.Start(ctx, kith.Config{Name: self.Name, Peers: list, Dir: self.Dir, Logger: log})
+	return kith.Config{Name: self.Name, Peers: list, Dir: self.Dir}
+}
+
+// StartKithWith starts a node with cfg in the cluster of s.Members.
+func StartKithWith(ctx context.Context, s harness.Spec, cfg kith.Config) (*KithNode, error) {
+	node, err := kith.Start(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
