@@ -233,7 +233,9 @@ func (d *directory) sweep() (again bool) {
 		}
 	}
 	again = len(d.byID) > 0
-	d.sweeping = again
+	if d.sweeping = again; !again { // maps do not shrink
+		d.bySubject, d.byID = map[string]*lookup{}, map[uint64]*lookup{}
+	}
 	d.mu.Unlock()
 
 	for _, l := range ended { // nothing changes their reports any more

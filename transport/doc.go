@@ -35,6 +35,12 @@
 // or leaves the list and returns. Calls wait for a connection as long as their context allows, or fail
 // at once with [FailFast]. [Peer.Status] returns the state of the connection.
 //
+// # Fleets
+//
+// After [Messenger.SetPeers], a node stays connected to all peers. After [Messenger.SetRoutes] it stays
+// connected to a few hubs, which report handlers and pass on publications. Other connections open when a
+// call needs them and close when they are idle. Package kith chooses the hubs by itself.
+//
 // # Publications
 //
 // [Messenger.Publish] sends to all subscribers of a prefix of the topic, and stores nothing. Queues are

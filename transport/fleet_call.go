@@ -58,7 +58,8 @@ func (f *fleetCall) next(ctx context.Context) (string, error) {
 	var wait retryDelay
 	for {
 		l, known := f.m.directory.find(f.subject)
-		overdue := f.m.uptime()-f.begun > unknownHandlers
+		waited := f.m.uptime() - f.begun
+		overdue := waited > unknownHandlers
 		isKnown := known.answered > 0 || known.awaited == 0 && !f.m.isJoining()
 		all, complete := f.candidates(known)
 
@@ -73,7 +74,7 @@ func (f *fleetCall) next(ctx context.Context) (string, error) {
 			}
 			continue
 		case len(f.asked) > 0,
-			f.options.failFast && (isKnown || overdue),
+			f.options.failFast && (isKnown && (known.awaited == 0 || waited > offerTime) || overdue),
 			complete && f.isSettled(l, known),
 			overdue && !f.m.isJoining():
 			return "", notDone(ErrNoHandler, "no node handles it")
@@ -154,7 +155,10 @@ func (f *fleetCall) connectToBest(ctx context.Context, all []candidate) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, nextDialAfter)
 	defer cancel()
-	_, _ = f.m.Peer(leastLoaded(unconnected).name).connected(ctx, true) // the next round sees the result
+	p := f.m.Peer(leastLoaded(unconnected).name)
+	if _, err := p.connected(ctx, true); err != nil && p.Status().State == Connecting {
+		<-ctx.Done() // connected does not wait if the fleet has become a small cluster
+	}
 	return ""
 }
 

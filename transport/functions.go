@@ -32,6 +32,9 @@ const unknownHandlers = time.Second
 //
 // It blocks until the reply arrives or ctx ends. If no node handles the subject, it fails with ErrNoHandler; it waits up
 // to a second for peers that are not connected. Peers learn of a new handler within about a round trip. The other errors are those of Request.
+//
+// In a fleet, the hubs report the handlers, and ErrNoHandler takes a tenth of a second at the first call of a subject. Among
+// equal handlers, Call prefers those to which it has a connection, and opens further ones in the background.
 func (m *Messenger) Call(ctx context.Context, subject string, body []byte, opts ...CallOption) (Message, error) {
 	o := applyOptions(opts)
 	request := Message{Subject: subject, Header: o.header, Body: body}

@@ -66,7 +66,8 @@ type Limits struct {
 	StreamWindow int
 	// Streams is how many streams one connection may have open: 1024.
 	Streams int
-	// Prefixes is how many prefixes one connection may subscribe to: 100,000.
+	// Prefixes is how many prefixes one connection may subscribe to: 100,000. At a hub, it also
+	// limits the handlers that a node offers and the subjects that it calls at a time.
 	Prefixes int
 }
 

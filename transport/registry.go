@@ -80,7 +80,7 @@ func (r *registry) offer(c *peerConn, h head) error {
 		switch {
 		case change.removed:
 			delete(p.offered, subject)
-		case len(p.offered) >= c.m.config.Limits.Prefixes:
+		case len(p.offered) >= c.m.config.Limits.Prefixes && c.remote.Name != c.m.self.Name:
 			err = fmt.Errorf("kith: more than %d handlers on one connection", len(p.offered))
 			continue
 		default:

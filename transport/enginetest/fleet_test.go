@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -466,6 +467,7 @@ func TestFirstCallsOfNewNode(t *testing.T) {
 }
 
 func TestWarningAboutUnknownKey(t *testing.T) {
+	long.Test(t)
 	withFleet(t, 5, func(f *fleet) {
 		removed := f.nodes[4]
 		for _, n := range f.nodes[:4] {
