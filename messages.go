@@ -42,7 +42,7 @@ func (n *Node) leaderOf(ctx context.Context, name string) (string, error) {
 
 // RequestAll sends a request to all peers and to this node, or to those that [transport.To] names,
 // and yields each reply or error as it arrives; with [transport.First] it ends after that many
-// replies. Peers without a connection yield transport.ErrUnreachable at once. See
+// replies. Observers count as peers. Peers that are down yield transport.ErrUnreachable at once. See
 // [transport.Messenger.RequestAll].
 func (n *Node) RequestAll(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) iter.Seq2[transport.Message, error] {
 	return n.messages.RequestAll(ctx, subject, body, opts...)
@@ -77,14 +77,15 @@ func (n *Node) OpenStream(ctx context.Context, peer, subject string, opts ...tra
 }
 
 // Publish sends a message to all current subscribers, on any node, to a prefix of the topic. It
-// returns the number of connections that have accepted it. It does not block, and messages are not
-// stored: slow subscribers receive a count of dropped messages. Errors, after which nothing was
-// sent: transport.ErrSubject, transport.ErrTooLarge, [ErrClosed] and [ErrNoMessages].
+// returns the number of connections that have accepted it; in a fleet, one to a hub stands for all
+// other nodes, see [transport.Messenger.Publish]. It does not block, and messages are not stored:
+// slow subscribers receive a count of dropped messages. Errors, after which nothing was sent:
+// transport.ErrSubject, transport.ErrTooLarge, [ErrClosed] and [ErrNoMessages].
 func (n *Node) Publish(ctx context.Context, topic string, body []byte, opts ...transport.CallOption) (reached int, err error) {
 	return n.messages.Publish(ctx, topic, body, opts...)
 }
 
-// Subscribe subscribes to messages that any listed node, including this one, publishes from now on
+// Subscribe subscribes to messages that any node, including this one, publishes from now on
 // under topics that begin with prefix, which may be empty. It does not block: peers learn of the
 // subscription in the background, and again after a restart; [transport.Subscription.Ready] waits
 // for those that are connected. Close the subscription when it is no longer needed.
