@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
 )
@@ -119,6 +120,7 @@ func TestBroadcastAndQueryOnObservers(t *testing.T) {
 }
 
 func TestCronOnObservers(t *testing.T) {
+	long.Test(t)
 	withObservers(t, 3, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		fired := make(chan string, 100)
 		must(t, observers[2].Handle("tick", func(_ context.Context, m transport.Message) (transport.Message, error) {
@@ -140,6 +142,7 @@ func TestCronOnObservers(t *testing.T) {
 
 // Without any voter, observers stand in as hubs.
 func TestObserversExchangeMessagesWithoutVoters(t *testing.T) {
+	long.Test(t)
 	withObservers(t, 4, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		c.AwaitAlive()
 		for _, name := range kithtest.Names(3) {
@@ -170,14 +173,39 @@ func TestFirstCallOfNewObserver(t *testing.T) {
 	first := c.AddObserver("web-1")
 	must(t, first.Handle("echo", replyWithBody))
 	awaitReady(t, c)
+	c.AwaitAlive()
 
 	second := c.AddObserver("web-2")
-	_, err := second.Request(withTimeout(t, time.Minute), "alpha", transport.SubjectPing, nil)
-	must(t, err)
+	for _, peer := range []string{"web-1", "alpha"} {
+		_, err := second.Request(withTimeout(t, time.Minute), peer, transport.SubjectPing, nil)
+		must(t, err)
+	}
 	if reply, err := second.Call(withTimeout(t, time.Minute), "echo", nil); err != nil || reply.Peer != "web-1" {
 		t.Errorf("got %+v, %v", reply, err)
 	}
 	if strings.Contains(log.String(), "unknown key") {
 		t.Errorf("the join has logged:\n%s", log.String())
 	}
+}
+
+// Peers beyond the first five are no hubs either.
+func TestMessagesOfLearners(t *testing.T) {
+	long.Test(t)
+	opts := quietly()
+	opts.Conditions = lan
+	kithtest.Virtual(t, 8, opts, func(t *testing.T, c *kithtest.Cluster) {
+		c.AwaitAlive()
+		names := kithtest.Names(8)
+		from, to := c.Node(names[6]), c.Node(names[7])
+
+		must(t, to.Handle("echo", replyWithBody))
+		_, err := from.Call(withTimeout(t, time.Minute), "echo", nil)
+		must(t, err)
+		checkPublication(t, from, to)
+
+		time.Sleep(30 * time.Second)
+		if got, want := connectedTo(from), strings.Join(names[:5], " "); got != want {
+			t.Errorf("an idle learner is connected to %s, want %s", got, want)
+		}
+	})
 }
