@@ -322,6 +322,11 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 
 // run starts the goroutines of the node. Node.end waits for them.
 func (n *Node) run() {
+	// A call right after Start must find the nodes that gossip has reported already.
+	n.applying.Lock()
+	n.routeMessages(n.list.Get(), n.Members())
+	n.applying.Unlock()
+
 	close(n.started)
 	n.raft.Start()
 
