@@ -66,15 +66,27 @@ func (l *Limiter) Leave(host netip.Addr) {
 	}
 }
 
-// Reserve excludes connections from host, current and future ones, from the total.
+// Reserve excludes connections from host, current and future ones, from the total. When too many
+// addresses are reserved, one without connections makes room.
 func (l *Limiter) Reserve(host netip.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.reserved[host] || len(l.reserved) >= maxReserved {
+	if l.reserved[host] || len(l.reserved) >= maxReserved && !l.releaseIdle() {
 		return
 	}
 	l.reserved[host] = true
 	l.unreserved -= l.hosts[host]
+}
+
+// releaseIdle releases an address that has no connections, if there is one. mu is held.
+func (l *Limiter) releaseIdle() bool {
+	for host := range l.reserved {
+		if l.hosts[host] == 0 {
+			delete(l.reserved, host)
+			return true
+		}
+	}
+	return false
 }
 
 // Raise admits up to limit connections from host. They still count in the total. When too many

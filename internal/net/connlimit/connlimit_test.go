@@ -49,3 +49,22 @@ func TestHost(t *testing.T) {
 		t.Errorf("Budget() = %d", n)
 	}
 }
+
+// The addresses of observers that have gone must not keep a new peer from being reserved.
+func TestIdleReservationsMakeRoom(t *testing.T) {
+	l := New(1, 0)
+	connected := netip.MustParseAddr("10.0.0.0")
+	l.Reserve(connected)
+	if err := l.Enter(connected); err != nil {
+		t.Fatal(err)
+	}
+
+	host := connected
+	for range 2 * maxReserved {
+		host = host.Next()
+		l.Reserve(host)
+	}
+	if err := l.Enter(host); err != nil || !l.reserved[connected] || len(l.reserved) != maxReserved {
+		t.Errorf("the newest address: %v; %d are reserved, the connected one: %v", err, len(l.reserved), l.reserved[connected])
+	}
+}
