@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/transport"
 )
 
 // Options configure a network. The zero value has no delays.
@@ -208,7 +210,12 @@ func (n *Network) listen(e *Engine) error {
 func (n *Network) leave(e *Engine) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.listeners[e.endpoint] == e && !e.off {
+
+	switch {
+	case n.listeners[e.endpoint] != e:
+	case e.off: // a stand-in, so that the memory of the node can be freed
+		n.listeners[e.endpoint] = &Engine{net: n, endpoint: e.endpoint, setup: transport.Setup{Self: e.setup.Self}, dead: true, off: true}
+	default:
 		delete(n.listeners, e.endpoint)
 	}
 }
