@@ -100,6 +100,7 @@ check: lint test
 faults: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 40m -run 'TestRandomFaults$$' -faults.seeds 150
+	$(GO) test ./tests/cluster -count=1 -timeout 40m -run 'TestFleet' -fleet.size 100
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 20m -run TestRandomFaultsWithShards -faults.seeds 30
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 40m -run 'TestOperator$$' -operator.seeds 100
 
@@ -109,6 +110,7 @@ soak: tools
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run 'TestRandomFaults$$' -faults.seeds $(SEEDS) -faults.from $(FROM)
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run TestRandomFaultsWithShards -faults.seeds $(SEEDS) -faults.from $(FROM)
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 4h -run 'TestOperator$$' -operator.seeds $(SEEDS) -operator.from $(FROM)
+	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50
 	$(GO) test -count=1 -timeout 1h ./internal/storage/wal -seeds 500
 	$(GO) test -count=1 -timeout 1h ./internal/raft/state -rapid.checks 50000

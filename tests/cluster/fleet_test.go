@@ -1,0 +1,212 @@
+package cluster_test
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/shard"
+)
+
+var (
+	fleetSize  = flag.Int("fleet.size", 30, "the largest fleet of TestFleetTrafficIsLinear has `n` nodes")
+	fleetChurn = flag.Int("fleet.churn", 90, "TestFleetForgetsDepartures has `n` joins and departures")
+)
+
+// Learners beyond the spare ones are paced like observers, and one of them still takes a free vote.
+func TestManyLearners(t *testing.T) {
+	opts := quietly()
+	opts.Conditions = lan
+	kithtest.Virtual(t, 12, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		time.Sleep(15 * time.Second)
+
+		nodes := c.Nodes()
+		for _, m := range nodes[11].Status().Consensus.Members {
+			if m.Name != nodes[11].Name() && m.Connected != m.Voter {
+				t.Errorf("a learner has this member: %+v", m)
+			}
+		}
+		checkPacing(t, awaitLeader(t, c), nodes[10], nodes[11])
+
+		held := mustAcquire(t, nodes[11], "db")
+		for _, n := range nodes[:7] {
+			c.Leave(n.Name())
+		}
+		checkCluster(t, c)
+		if s := nodes[11].Status().Consensus; s.State == "learner" || held.Context().Err() != nil {
+			t.Errorf("the last of five nodes is a %s; its lock: %v", s.State, context.Cause(held.Context()))
+		}
+	})
+}
+
+// traffic is what a fleet sends in a second on the control ports, divided by its nodes.
+type traffic struct{ writes, bytes float64 }
+
+// TestFleetTrafficIsLinear: each node holds a session, and a voter writes 20 times per second.
+func TestFleetTrafficIsLinear(t *testing.T) {
+	long.Test(t)
+	for _, role := range []string{"observers", "learners"} {
+		t.Run(role, func(t *testing.T) {
+			sizes := []int{12}
+			for _, size := range []int{30, 100, 300, 1000} {
+				if size <= *fleetSize && (role == "observers" || size <= kith.MaxPeers) {
+					sizes = append(sizes, size)
+				}
+			}
+
+			var smaller traffic
+			for i, size := range sizes {
+				each := fleetTraffic(t, role, size)
+				t.Logf("%d nodes: %.1f writes and %.0f bytes per node and second", size, each.writes, each.bytes)
+				if i > 0 && (each.writes > 1.3*smaller.writes || each.bytes > 1.3*smaller.bytes) {
+					t.Errorf("with %d nodes each causes %+v, with %d only %+v", size, each, sizes[i-1], smaller)
+				}
+				smaller = each
+			}
+		})
+	}
+}
+
+func fleetTraffic(t *testing.T, role string, size int) (each traffic) {
+	listed := size
+	if role == "observers" {
+		listed = 3
+	}
+
+	opts := quietly()
+	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true } // TLS is most of the test's time
+	kithtest.Virtual(t, listed, opts, func(t *testing.T, c *kithtest.Cluster) {
+		addObservers(c, size-listed)
+		awaitReady(t, c)
+		for _, n := range c.Nodes() {
+			sessionContext(t, n)
+		}
+		time.Sleep(20 * time.Second) // for the news of the start to spread
+
+		const seconds = 10
+		leader, before := awaitLeader(t, c), c.Network().Stats()
+		for range 20 * seconds {
+			mustSet(t, leader, "k", "v")
+			time.Sleep(time.Second / 20)
+		}
+
+		after, per := c.Network().Stats(), float64(size*seconds)
+		each.writes = float64(after.PacketsSent+after.StreamWrites-before.PacketsSent-before.StreamWrites) / per
+		each.bytes = float64(after.PacketBytesSent+after.StreamBytesSent-before.PacketBytesSent-before.StreamBytesSent) / per
+	})
+	return each
+}
+
+// profileRate is the average number of bytes between two samples of the heap profile.
+const profileRate = 16 << 10
+
+// TestFleetForgetsDepartures: observers with ever new names and addresses leave, crash or lose power.
+func TestFleetForgetsDepartures(t *testing.T) {
+	long.Test(t)
+	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
+	runtime.MemProfileRate = profileRate
+
+	opts := quietly()
+	opts.SnapshotBytes = 32 << 10
+	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
+
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		witness := c.AddObserver("witness")
+		awaitReady(t, c)
+
+		joined := 0
+		churn := func(n int) (heap uint64, snapshot int) {
+			for range n {
+				joined++
+				name := fmt.Sprint("web-", joined)
+				sessionContext(t, c.AddObserver(name))
+				[]func(string){c.Retire, c.Kill, c.PowerOff}[joined%3](name)
+			}
+			c.Await("all lists to forget them", func() bool { return len(registered(witness)) == 1 && len(witness.Members()) == 4 })
+			time.Sleep(2 * time.Minute)
+
+			var backup bytes.Buffer
+			if err := witness.Backup(t.Context(), &backup); err != nil {
+				t.Fatal(err)
+			}
+			return heapOfNodes(), backup.Len()
+		}
+
+		heapBefore, snapshotBefore := churn(*fleetChurn / 3)
+		more := *fleetChurn - joined
+		heap, snapshot := churn(more)
+		t.Logf("after %d more: heap %d to %d KiB, snapshot %d to %d bytes", more, heapBefore>>10, heap>>10, snapshotBefore, snapshot)
+
+		if limit := heapBefore + boundedGrowth; heap > limit || snapshot > snapshotBefore+64 {
+			t.Errorf("the heap may have %d KiB, and the snapshot must not grow", limit>>10)
+		}
+	})
+}
+
+// boundedGrowth is what the lists of four nodes take that fill up slowly and have a limit: their
+// timelines, and the addresses that their listeners prefer.
+const boundedGrowth = 2 << 20
+
+// heapOfNodes estimates the memory in use from the heap profile, without what the simulation has
+// allocated: it keeps a path for each pair of hosts that have ever met.
+func heapOfNodes() uint64 {
+	runtime.GC()
+	runtime.GC()
+	n, _ := runtime.MemProfile(nil, false)
+	records := make([]runtime.MemProfileRecord, n+1024)
+	n, _ = runtime.MemProfile(records, false)
+
+	var total float64
+	for _, r := range records[:n] {
+		simulated := slices.ContainsFunc(r.Stack(), func(pc uintptr) bool {
+			return strings.Contains(runtime.FuncForPC(pc).Name(), "/kithtest/mem")
+		})
+		if r.InUseObjects() > 0 && !simulated {
+			size := float64(r.InUseBytes()) / float64(r.InUseObjects())
+			total += float64(r.InUseBytes()) / (1 - math.Exp(-size/profileRate)) // the chance of being sampled
+		}
+	}
+	return uint64(total)
+}
+
+// A new cluster waits ten minutes before it raises its feature level, unless something needs that.
+func TestFeatureLevelRisesOnDemand(t *testing.T) {
+	for name, need := range map[string]func(*testing.T, *kithtest.Cluster){
+		"observer": func(t *testing.T, c *kithtest.Cluster) { c.AddObserver("web") },
+		"observer while a voter is down": func(t *testing.T, c *kithtest.Cluster) {
+			c.Kill(awaitLeader(t, c).Name())
+			c.AddObserver("web")
+		},
+		"shards": func(t *testing.T, c *kithtest.Cluster) {
+			idle := func(context.Context, *shard.Shard) error { return nil }
+			if err := c.Node("alpha").Shards("tenants", 4).Run(withTimeout(t, time.Second), idle); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			kithtest.Virtual(t, 3, quietly(), func(t *testing.T, c *kithtest.Cluster) {
+				awaitReady(t, c)
+				time.Sleep(10 * time.Second)
+				before := awaitLeader(t, c).Status().Consensus.FeatureLevel
+
+				need(t, c)
+				time.Sleep(time.Second)
+				if now := awaitLeader(t, c).Status().Consensus.FeatureLevel; before != 1 || now != 2 {
+					t.Errorf("the level was %d and is %d", before, now)
+				}
+			})
+		})
+	}
+}
