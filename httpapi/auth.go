@@ -73,7 +73,7 @@ func isOwner(r *http.Request) bool {
 // isChange reports whether r needs more than the right to read.
 func isChange(r *http.Request) bool {
 	segment, _ := cutPath(r.URL.Path)
-	return r.Method != http.MethodGet && r.Method != http.MethodHead || segment == "serve" // GET /serve offers a function
+	return r.Method != http.MethodGet && r.Method != http.MethodHead || segment == "serve" || segment == "serve-shards" // these offer work
 }
 
 // checkPlace returns nil if r comes from a program of this machine, or may come from elsewhere.

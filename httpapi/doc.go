@@ -70,6 +70,11 @@
 //	DELETE /sessions/{client} ends it
 //	GET    /sessions          the sessions of all clients
 //
+//	GET  /shards                 the sets of shards, with their workers, owners and moves
+//	GET  /shards/{name}          all shards of a set
+//	POST /shards/{name}?key=K    calls the owner of a key; the bodies of request and reply
+//	GET  /shard-of/{name}?key=K  the shard of a key, and its owner
+//	GET  /serve-shards/{name}    makes the client a worker of a set; docs/shards.md has the events
 //	GET  /functions              the functions that nodes offer: [Functions]
 //	POST /functions/{name}       calls one on any node that offers it; the bodies of request and reply
 //	                             are raw; parameters: timeout, fail-fast, idempotent, nearest, leader-of (a group)

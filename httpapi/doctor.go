@@ -58,6 +58,7 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	d.Findings = doctor.Diagnose(reports, silent)
+	d.Findings = append(d.Findings, h.shardFindings()...)
 	d.Healthy = Healthy(d.Findings)
 	return reply(w, d)
 }

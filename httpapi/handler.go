@@ -104,6 +104,8 @@ type Handler struct {
 	// their number.
 	results sync.Map
 	served  atomic.Int64
+	// shardWorkers has the shardWorkerID of each worker that runs for a client.
+	shardWorkers sync.Map
 
 	proxies    map[string]*proxyRoute // by the first segment of the path
 	proxyToken bool
@@ -211,6 +213,10 @@ func routes() []route {
 		{"/functions", read, "the functions that nodes offer, with the number and the duration of their calls", (*Handler).functions},
 		{"/functions/{name}", []string{post}, "calls a function on any node that offers it, and returns the reply", (*Handler).callFunction},
 		{servePath, []string{get, post}, "with Accept: text/event-stream, offers a function and streams its calls; POST replies to one", (*Handler).serveFunction},
+		{"/shards", read, "the sets of shards, with their workers, owners and moves", (*Handler).shardSets},
+		{"/shards/{name}", []string{get, head, post}, "all shards of a set; POST calls the owner of a key, and returns the reply", (*Handler).shardSet},
+		{"/shard-of/{name}", read, "the shard of a key in a set, and its owner", (*Handler).shardOf},
+		{"/serve-shards/{name}", []string{get}, "with Accept: text/event-stream, makes the client a worker of a set and streams its shards", (*Handler).serveShards},
 		{"/call/{peer}/{subject}", []string{post}, "sends a request to a peer and returns the reply", (*Handler).call},
 		{"/publish/{topic}", []string{post}, "publishes the body to all subscribers of the topic", (*Handler).publish},
 		{"/subscribe", []string{get}, "with Accept: text/event-stream, everything that is published", (*Handler).subscribe},

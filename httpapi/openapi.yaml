@@ -16,7 +16,7 @@ info:
     **Event streams** require the header `Accept: text/event-stream`. The schema of `text/event-stream` is that of the data of one event, in JSON. The last event
     is called `end`, and its data is a `StreamEnd`. Comments keep the connection alive.
 
-    **HEAD** returns the headers of GET. It is not supported by /backup, /watches, /serve and /subscribe.
+    **HEAD** returns the headers of GET. It is not supported by /backup, /watches, /serve, /serve-shards and /subscribe.
 
     Later releases may add fields to objects, and values of fields such as `kind`, `status` and `reason`.
 servers:
@@ -29,6 +29,7 @@ tags:
   - {name: locks, description: 'Locks and groups belong to the session of a client, and are released when it ends.'}
   - {name: messages, description: 'Requests to peers, and messages to all subscribers'}
   - {name: functions, description: Calls to any node that offers the function}
+  - {name: shards, description: 'Work that is divided among workers, so that each shard has one owner'}
   - {name: cluster, description: 'The nodes, their state, and settings of the cluster'}
   - {name: health, description: Programs of the same machine need no token for these.}
 
@@ -769,6 +770,94 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
         default: {$ref: '#/components/responses/Error'}
 
+  /shards:
+    get:
+      tags: [shards]
+      operationId: listShardSets
+      summary: The sets of shards that have workers
+      description: In this reply, `shards` has only those that move, drain or have no owner.
+      parameters:
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/Stale'
+      responses:
+        '200':
+          description: The sets
+          content: {application/json: {schema: {$ref: '#/components/schemas/ShardSets'}}}
+        default: {$ref: '#/components/responses/Error'}
+  /shards/{name}:
+    parameters:
+      - $ref: '#/components/parameters/ShardSet'
+    get:
+      tags: [shards]
+      operationId: getShardSet
+      summary: All shards of a set
+      parameters:
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/Stale'
+      responses:
+        '200':
+          description: The set
+          content: {application/json: {schema: {$ref: '#/components/schemas/ShardSet'}}}
+        '404': &noWorkers
+          description: The set has no workers.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      tags: [shards]
+      operationId: callShard
+      summary: Call the owner of a key
+      description: |
+        The call waits while the shard moves, and runs at most once. The status is 404 if the set has no workers, and 503 if the shard gets no owner in time.
+      parameters:
+        - $ref: '#/components/parameters/ShardKey'
+        - $ref: '#/components/parameters/CallTimeout'
+      requestBody: {$ref: '#/components/requestBodies/Message'}
+      responses: *reply
+  /shard-of/{name}:
+    get:
+      tags: [shards]
+      operationId: findShard
+      summary: The shard of a key, and its owner
+      parameters:
+        - $ref: '#/components/parameters/ShardSet'
+        - $ref: '#/components/parameters/ShardKey'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/Stale'
+      responses:
+        '200':
+          description: The shard
+          content: {application/json: {schema: {$ref: '#/components/schemas/ShardOwner'}}}
+        '404': *noWorkers
+        default: {$ref: '#/components/responses/Error'}
+  /serve-shards/{name}:
+    get:
+      tags: [shards]
+      operationId: serveShards
+      summary: Be a worker of a set, and receive its shards
+      description: |
+        The client needs a session that it renews with `POST /sessions/{client}`. The shards belong to that session. The events are named after the `kind` of their data.
+        Replies go to `POST /serve/{name}` of the same agent, with the ID of the event. Reply to `own` when the work on the shard has stopped: after `drain` or `stop`,
+        or earlier with an error. Reply to each `call`. Reply to `ready` to hand all shards over; then the stream ends.
+
+        If the stream breaks, or is silent for the TTL of the session, stop all work and then end the session. No other worker gets the shards until it has ended.
+      parameters:
+        - $ref: '#/components/parameters/ShardSet'
+        - {name: X-Client-Id, in: header, required: true, description: The client that has opened the session, schema: {type: string, maxLength: 256}, example: worker-1}
+        - $ref: '#/components/parameters/Session'
+        - {name: count, in: query, required: true, description: The number of shards. All workers must use the same., schema: {type: integer, minimum: 1, maximum: 16384}}
+        - {name: weight, in: query, description: The share of this worker, schema: {type: integer, minimum: 1, maximum: 1000, default: 1}}
+        - {name: drain, in: query, description: 'The time from when a shard begins to drain until `stop`. Default: 10 s', schema: {$ref: '#/components/schemas/Duration'}}
+        - {name: calls, in: query, description: The client answers calls by key. Otherwise they fail., schema: {type: boolean}}
+      responses:
+        '200':
+          description: The shards, and their calls
+          content: {text/event-stream: {schema: {$ref: '#/components/schemas/ShardEvent'}}}
+        '406': {$ref: '#/components/responses/NotAcceptable'}
+        '409':
+          description: The other workers use another count, or the session has a worker of this set already.
+          content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
+        default: {$ref: '#/components/responses/Error'}
+
   /call/{peer}/{subject}:
     post:
       tags: [messages]
@@ -824,7 +913,7 @@ components:
       scheme: bearer
       description: |
         Required over TCP if the node has a cluster key, or the agent was started with --http-token-file. Without it, the status is 401. A read-only token allows
-        GET and HEAD, except for `GET /serve/{name}`; otherwise the status is 403.
+        GET and HEAD, except for `GET /serve/{name}` and `GET /serve-shards/{name}`; otherwise the status is 403.
 
   headers:
     Revision:
@@ -837,6 +926,8 @@ components:
 
   parameters:
     Key: {name: key, in: path, required: true, description: The name of the key, schema: {type: string}, example: app/limit}
+    ShardSet: {name: name, in: path, required: true, description: The name of the set of shards, schema: {type: string}, example: tenants}
+    ShardKey: {name: key, in: query, required: true, allowEmptyValue: true, description: The key whose hash selects the shard, schema: {type: string}, example: acme}
     Timeout: {name: timeout, in: query, description: 'How long to wait for the cluster: 25 s at most. Default: 8 s', schema: {$ref: '#/components/schemas/Duration'}}
     Stale: {name: stale, in: query, description: 'Read the copy of this node, without asking the others. It can be old.', schema: {type: boolean}}
     IfRevision: {name: if-rev, in: query, description: 'Make the change only if this is the revision of the key. Otherwise the status is 412.', schema: {type: integer, format: int64}}
@@ -929,10 +1020,10 @@ components:
         |---|---|
         | 400 | invalid, invalid subject |
         | 401, 403 | the token is missing or wrong, or does not suffice; or a web page or another machine makes the request |
-        | 404 | no such path, no such peer, no handler |
+        | 404 | no such path, no such peer, no handler, no workers |
         | 405 | the path does not support this method |
         | 408 | timeout, timed out |
-        | 409 | taken, limit, revoked, not held, handled |
+        | 409 | taken, limit, revoked, not held, handled, count |
         | 412 | conflict |
         | 413 | too large |
         | 423 | held |
@@ -940,7 +1031,7 @@ components:
         | 500 | handler |
         | 501 | no messages, no sessions (this server was built without them) |
         | 502 | unreachable, peer restarted |
-        | 503 | no quorum, not a member, state lost, removed, session ended, closed, overloaded |
+        | 503 | no quorum, not a member, state lost, removed, session ended, closed, overloaded, no owner |
         | 504 | any of them, if the change may still be made |
         | 507 | quota |
       headers:
@@ -1549,6 +1640,68 @@ components:
         body: {$ref: '#/components/schemas/Value'}
         timeout_ms: {type: number, format: double, description: 'The milliseconds until the call is canceled, missing without a limit'}
       example: {kind: call, id: LK4T6Q, peer: bravo, body: 1+2, timeout_ms: 8000}
+
+    ShardSets:
+      type: object
+      required: [sets]
+      properties:
+        sets: {type: array, items: {$ref: '#/components/schemas/ShardSet'}, description: Sorted by name}
+    ShardSet:
+      type: object
+      required: [name, count, workers, owners, shards]
+      properties:
+        name: {type: string}
+        count: {type: integer, description: The number of shards}
+        workers: {type: array, items: {$ref: '#/components/schemas/ShardWorker'}, description: In the order in which they joined. The first one plans.}
+        owners: {type: object, additionalProperties: {type: array, items: {type: integer}}, description: The shards of each node that owns any}
+        shards: {type: array, items: {$ref: '#/components/schemas/ShardInfo'}, description: Sorted by index}
+    ShardWorker:
+      type: object
+      required: [node, token, weight, owned, planned, leaving, age_ms]
+      properties:
+        node: {type: string, description: 'The node that it runs on, or the agent of a client'}
+        client: {type: string, description: The ID of that client}
+        token: {type: integer, format: int64, description: Identifies the worker}
+        weight: {type: integer}
+        owned: {type: integer, description: The number of shards that it has}
+        planned: {type: integer, description: The number of shards that it is to have}
+        leaving: {type: boolean, description: It hands all its shards over.}
+        age_ms: {type: number, format: double, description: The milliseconds since it joined}
+    ShardInfo:
+      type: object
+      required: [index]
+      properties:
+        index: {type: integer, description: 'The number of the shard, from 0'}
+        owner: {type: string, description: 'The node that owns it, missing if there is none'}
+        token: {type: integer, format: int64, description: The fencing token of the owner}
+        age_ms: {type: number, format: double, description: The milliseconds for which the owner has had it}
+        successor: {type: string, description: The node that takes over if the owner fails}
+        planned: {type: string, description: 'The node that is to own it, missing while there is no plan'}
+        moving: {type: boolean, description: 'It has an owner, and is to go to another worker.'}
+        draining_ms: {type: number, format: double, description: 'The milliseconds for which it has been draining, missing in the first second'}
+    ShardOwner:
+      type: object
+      required: [index]
+      properties:
+        index: {type: integer, description: The shard that the key belongs to}
+        owner: {type: string, description: 'The node that owns it, missing if there is none'}
+        token: {type: integer, format: int64, description: The fencing token of the owner}
+    ShardEvent:
+      type: object
+      required: [kind, id, index, token]
+      properties:
+        kind:
+          type: string
+          description: '`ready`: the session is a worker; `own`: start the work on a shard; `drain`: finish it; `stop`: stop it at once; `call`: reply to it; `cancel`: no reply is needed any more'
+        id: {type: string, description: 'Identifies the worker, the ownership or the call in the reply'}
+        index: {type: integer, description: 'The number of the shard, 0 in `ready`'}
+        token: {type: integer, format: int64, description: 'The fencing token, 0 in `ready`'}
+        cause: {type: string, description: Why the work must stop}
+        key: {type: string, description: The key of a call}
+        peer: {type: string, description: The calling node}
+        header: {$ref: '#/components/schemas/MessageHeader'}
+        body: {$ref: '#/components/schemas/Value'}
+      example: {kind: own, id: LK4T6Q, index: 7, token: 1042}
 
     Published:
       type: object

@@ -37,7 +37,7 @@ var layers = map[string][]string{
 		"internal/raft/queue", "internal/raft/remote", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock", "membership", "metrics",
 		"peers", "transport",
-		"internal/filewatch", "internal/net/secret", "internal/storage/apidir",
+		"internal/filewatch", "internal/net/secret", "internal/storage/apidir", "shard",
 	},
 	"kithtest": {
 		".", "internal/node/host", "internal/testutil/bubble", "kithtest/memdisk",
@@ -55,7 +55,7 @@ var layers = map[string][]string{
 		"internal/raft/state/statepb",
 	},
 	"membership": {},
-	"metrics":    {".", "membership", "transport"},
+	"metrics":    {".", "membership", "shard", "transport"},
 	"peers":      {"internal/filewatch", "internal/storage/safefile"},
 	"shard": {
 		"internal/mutation", "internal/node/timeline", "internal/outcome", "internal/raft/queue",
@@ -155,7 +155,7 @@ var layers = map[string][]string{
 	"internal/net/acomm":     {"internal/storage/safefile"},
 	"internal/net/connlimit": {},
 	"internal/net/httpwire": {
-		"internal/outcome", "internal/raft/queue", "kv", "lock", "transport",
+		"internal/outcome", "internal/raft/queue", "kv", "lock", "shard", "transport",
 	},
 	"internal/net/link":   {"internal/net/connlimit"},
 	"internal/net/proxy":  {"internal/net/httpwire"},
@@ -164,7 +164,7 @@ var layers = map[string][]string{
 	// Other internal packages.
 	"internal/doctor": {
 		"internal/net/link", "internal/net/secret", "internal/node/gossip", "internal/node/host",
-		"internal/raft/consensus", "internal/storage/statedir", "membership", "peers",
+		"internal/raft/consensus", "internal/storage/statedir", "membership", "peers", "shard",
 	},
 	"internal/drain":     {},
 	"internal/filewatch": {},
@@ -177,7 +177,7 @@ var layers = map[string][]string{
 
 	// The command and the examples.
 	"cmd/kith": {
-		"client", "internal/outcome", "internal/storage/apidir",
+		"client", "internal/outcome", "internal/storage/apidir", "shard",
 		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
 		"internal/filewatch", "internal/net/connlimit", "internal/net/httpwire", "internal/net/secret",
 		"internal/storage/disk", "internal/storage/recovery", "internal/storage/safefile",
@@ -187,7 +187,7 @@ var layers = map[string][]string{
 	"examples/config":    {".", "kv"},
 	"examples/cron-once": {".", "cron", "transport"},
 	"examples/demo": {
-		".", "cron", "group", "httpapi", "kv", "membership", "peers", "transport",
+		".", "client", "cron", "group", "httpapi", "kv", "membership", "peers", "shard", "transport",
 	},
 	"examples/failover":      {".", "group"},
 	"examples/fenced-writer": {".", "lock"},

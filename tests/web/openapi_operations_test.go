@@ -29,6 +29,7 @@ func TestOperations(t *testing.T) {
 	c.locks()
 	c.groups()
 	c.functions()
+	c.shards()
 	c.messages()
 	c.operations()
 

@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -46,6 +47,10 @@ var ReplyErrors = []struct {
 	Reason string
 	Code   int
 }{
+	{shard.ErrNoWorkers, "no workers", http.StatusNotFound},
+	{shard.ErrNoOwner, "no owner", http.StatusServiceUnavailable},
+	{shard.ErrCount, "count", http.StatusConflict},
+
 	{transport.ErrNoPeer, "no such peer", http.StatusNotFound},
 	{transport.ErrNoHandler, "no handler", http.StatusNotFound},
 	{transport.ErrHandled, "handled", http.StatusConflict},

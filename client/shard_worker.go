@@ -1,0 +1,338 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/transport"
+)
+
+// Kinds of [ShardEvent].
+const (
+	// ShardReady: the session is a worker. A reply to this event makes it hand all shards over.
+	ShardReady = "ready"
+	// ShardOwn: the worker owns the shard. A reply to this event releases it.
+	ShardOwn = "own"
+	// ShardDrain: the worker should finish its work on the shard, and release it.
+	ShardDrain = "drain"
+	// ShardStop: the worker must stop its work on the shard at once, and release it.
+	ShardStop = "stop"
+	// ShardCall: a call by key that needs a reply.
+	ShardCall = "call"
+	// ShardCancel: a call needs no reply any more.
+	ShardCancel = "cancel"
+)
+
+// ShardEvent is one event of the stream of GET /serve-shards/{name}, which is named after its Kind.
+type ShardEvent struct {
+	// Kind is [ShardReady], [ShardOwn], [ShardDrain], [ShardStop], [ShardCall] or [ShardCancel].
+	Kind string `json:"kind"`
+	// ID identifies the worker, the ownership or the call in the reply.
+	ID string `json:"id"`
+	// Index is the number of the shard, and Token the fencing token of its owner. Both are 0 in
+	// [ShardReady].
+	Index int    `json:"index"`
+	Token uint64 `json:"token"`
+	// Cause says why the worker must stop its work.
+	Cause string `json:"cause,omitempty"`
+	// Key is the key of a call, and Peer the calling node. Header and Body are those of the request.
+	Key    string           `json:"key,omitempty"`
+	Peer   string           `json:"peer,omitempty"`
+	Header transport.Header `json:"header,omitempty"`
+	Body   *Value           `json:"body,omitempty"`
+}
+
+// ShardOptions are the options of [Client.RunShards]. For each, 0 is the default.
+type ShardOptions struct {
+	// Session configures the session that holds the shards. Its ID must not be in use.
+	Session SessionOptions
+	// Weight and DrainTimeout are the options of package shard with these names.
+	Weight       int
+	DrainTimeout time.Duration
+	// Handler answers the calls by key for a shard whose function runs, each on a goroutine of its
+	// own. The subject of a request is its key. Without a handler, such calls fail.
+	Handler func(ctx context.Context, s *Shard, request transport.Message) (transport.Message, error)
+	// Ready, if not nil, is called with the session before the worker gets any shard.
+	Ready func(*Session)
+}
+
+func (o ShardOptions) query(count int) url.Values {
+	query := url.Values{
+		"count": {strconv.Itoa(count)},
+		"calls": {strconv.FormatBool(o.Handler != nil)},
+	}
+	if o.Weight != 0 {
+		query.Set("weight", strconv.Itoa(o.Weight))
+	}
+	if o.DrainTimeout != 0 {
+		query.Set("drain", o.DrainTimeout.String())
+	}
+	return query
+}
+
+// Shard is a shard that [Client.RunShards] owns. It is safe for concurrent use.
+type Shard struct {
+	index int
+	token uint64
+
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	draining context.Context // a child of ctx
+	drain    context.CancelFunc
+
+	mu       sync.Mutex // guards finished, and calls of calls.Add
+	finished bool       // no more calls are started
+	calls    sync.WaitGroup
+}
+
+// Index returns the number of the shard, from 0 to count-1.
+func (s *Shard) Index() int { return s.index }
+
+// Token returns the fencing token. It is higher than that of every earlier owner of this shard.
+func (s *Shard) Token() uint64 { return s.token }
+
+// Draining returns a channel that is closed when the function should finish and return, and also
+// when its context ends.
+func (s *Shard) Draining() <-chan struct{} { return s.draining.Done() }
+
+// DrainContext returns a context that ends when Draining is closed.
+func (s *Shard) DrainContext() context.Context { return s.draining }
+
+// beginCall reports whether a call may run. If so, the caller must call s.calls.Done.
+func (s *Shard) beginCall() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if !s.finished {
+		s.calls.Add(1)
+	}
+	return !s.finished
+}
+
+// finish ends the contexts of the shard and its calls, and waits for the calls.
+func (s *Shard) finish() {
+	s.mu.Lock()
+	s.finished = true
+	s.mu.Unlock()
+
+	s.cancel(ErrReleased)
+	s.calls.Wait()
+}
+
+// closeShardsTimeout bounds the attempt to end the session of a worker.
+const closeShardsTimeout = 5 * time.Second
+
+// RunShards makes this program a worker of a set of shards, like shard.Set.Run, with a session of
+// its own. It calls fn, each time in a goroutine of its own, for every shard that it gets. A panic
+// ends the program.
+//
+// fn should return when [Shard.Draining] is closed. Its context ends when the session or the agent
+// is lost, or when draining takes too long. The next owner starts only after fn has returned or the
+// session has ended, also if the agent is killed. If fn returns nil earlier, the worker keeps the
+// shard. After an error the shard goes to its successor, and may come back after a pause.
+//
+// When ctx ends, RunShards hands all shards over and returns nil. Otherwise it returns why the
+// worker has ended, such as shard.ErrCount, [ErrSessionEnded] or an [*UnreachableError]; it does not
+// join again. In any case it returns when no call of fn is running, and ends the session.
+func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(context.Context, *Shard) error, o ShardOptions) error {
+	session, err := c.Session(ctx, o.Session)
+	if err != nil {
+		return err
+	}
+
+	w := &shardWorker{name: name, fn: fn, options: o, session: session, shards: make(map[uint64]*Shard)}
+	err = w.run(ctx, count)
+
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeShardsTimeout)
+	defer cancel()
+	closeErr := session.Close(closing)
+
+	if ctx.Err() != nil && (errors.Is(err, ErrStreamEnded) || errors.Is(err, context.Cause(ctx))) {
+		return closeErr
+	}
+	return err
+}
+
+// shardWorker runs the shards and the calls of one stream.
+type shardWorker struct {
+	name    string
+	fn      func(context.Context, *Shard) error
+	options ShardOptions
+	session *Session
+
+	ctx     context.Context // ends with the session or the stream
+	end     context.CancelCauseFunc
+	replies functionServer // sends replies to the agent of the stream
+	running sync.WaitGroup
+	calls   sync.Map // of context.CancelFunc, by the ID of the call
+
+	mu     sync.Mutex        // guards shards
+	shards map[uint64]*Shard // by token
+}
+
+// run handles the events of the stream, and returns why that has ended. When stop ends, it asks the
+// agent to hand all shards over.
+func (w *shardWorker) run(stop context.Context, count int) error {
+	w.ctx, w.end = context.WithCancelCause(w.session.Context())
+	defer w.running.Wait()
+
+	agent := *w.session.Client()
+	agent.current = new(atomic.Int32)
+	agent.current.Store(w.session.Client().current.Load())
+	agent.silence = w.session.ttl // other agents may keep the session alive while this one hangs
+
+	abort := context.AfterFunc(stop, func() { w.end(context.Cause(stop)) }) // until the worker is ready
+	defer abort()
+
+	r := request{op: "run shards", name: w.name, path: namePath("/serve-shards/", w.name), query: w.options.query(count)}
+	for event, err := range readStream(w.ctx, &agent, r, decodeShardEvent) {
+		switch {
+		case err != nil:
+			w.end(err)
+		case event.Kind == ShardReady:
+			abort()
+			w.ready(stop, agent, event.ID)
+		default:
+			w.handle(event)
+		}
+	}
+	return context.Cause(w.ctx)
+}
+
+func decodeShardEvent(_, data string) (event ShardEvent, known bool, err error) {
+	err = json.Unmarshal([]byte(data), &event)
+	return event, true, err
+}
+
+// ready begins the work with the agent that has opened the stream.
+func (w *shardWorker) ready(stop context.Context, agent Client, id string) {
+	agent.bases, agent.current = []string{agent.URL()}, new(atomic.Int32)
+	w.replies.c, w.replies.name = agent, w.name
+
+	if w.options.Ready != nil {
+		w.options.Ready(w.session)
+	}
+
+	w.running.Go(func() {
+		select {
+		case <-stop.Done():
+			w.release(id, nil)
+		case <-w.ctx.Done():
+		}
+	})
+}
+
+// handle starts or signals what an event is about. It does not block.
+func (w *shardWorker) handle(e ShardEvent) {
+	w.mu.Lock()
+	s := w.shards[e.Token]
+	w.mu.Unlock()
+
+	switch {
+	case e.Kind == ShardOwn:
+		w.own(e)
+	case e.Kind == ShardCall:
+		w.call(s, e)
+	case e.Kind == ShardCancel:
+		if cancel, ok := w.calls.Load(e.ID); ok {
+			cancel.(context.CancelFunc)()
+		}
+	case s == nil: // it has been released
+	case e.Kind == ShardDrain:
+		s.drain()
+	case e.Kind == ShardStop:
+		s.cancel(errors.New(e.Cause))
+	}
+}
+
+// own runs the function for a shard, and then releases it.
+func (w *shardWorker) own(e ShardEvent) {
+	s := &Shard{index: e.Index, token: e.Token}
+	s.ctx, s.cancel = context.WithCancelCause(w.ctx)
+	s.draining, s.drain = context.WithCancel(s.ctx)
+
+	w.mu.Lock()
+	w.shards[s.token] = s
+	w.mu.Unlock()
+
+	w.running.Go(func() {
+		var err error
+		if s.ctx.Err() == nil {
+			err = w.fn(s.ctx, s)
+		}
+		if err == nil {
+			<-s.Draining()
+		}
+		s.finish()
+
+		w.mu.Lock()
+		delete(w.shards, s.token)
+		w.mu.Unlock()
+
+		w.release(e.ID, err)
+	})
+}
+
+// release replies to an event. If that fails, the worker ends, because the agent would wait for
+// ever.
+func (w *shardWorker) release(id string, failure error) {
+	err := w.reply(w.ctx, id, transport.Message{}, failure)
+	if refusal, ok := errors.AsType[*ReplyError](err); ok && refusal.Code == http.StatusNotFound {
+		return // the stream is ending
+	}
+	if err != nil {
+		w.end(err)
+	}
+}
+
+// reply sends a reply or, if failure is not nil, that error.
+func (w *shardWorker) reply(ctx context.Context, id string, m transport.Message, failure error) error {
+	if failure == nil {
+		return w.replies.finish(ctx, id, m, url.Values{})
+	}
+
+	text, code := failure.Error(), ""
+	if remote, ok := errors.AsType[*transport.RemoteError](failure); ok {
+		text, code = remote.Text, remote.Code
+	}
+	return w.replies.finish(ctx, id, transport.Message{Body: []byte(text)}, url.Values{"error": {code}})
+}
+
+// call runs a call by key. s is nil if the shard has been released.
+func (w *shardWorker) call(s *Shard, e ShardEvent) {
+	if s == nil || !s.beginCall() {
+		w.running.Go(func() {
+			w.reply(w.ctx, e.ID, transport.Message{}, fmt.Errorf("the function of shard %d has ended", e.Index))
+		})
+		return
+	}
+
+	request := transport.Message{Peer: e.Peer, Subject: e.Key, Header: e.Header}
+	if e.Body != nil {
+		request.Body = *e.Body
+	}
+
+	ctx, cancel := context.WithCancel(s.ctx)
+	w.calls.Store(e.ID, cancel)
+	w.running.Go(func() {
+		defer s.calls.Done()
+		defer w.calls.Delete(e.ID)
+		defer cancel()
+
+		reply, err := w.options.Handler(ctx, s, request)
+		if err == nil {
+			err = w.reply(ctx, e.ID, reply, nil)
+		}
+		if err != nil && ctx.Err() == nil { // also if the reply is too large
+			w.reply(ctx, e.ID, transport.Message{}, err) // if this fails, too, the caller's deadline ends the call
+		}
+	})
+}

@@ -1,0 +1,294 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
+)
+
+// shardWorker is a worker of a set that this agent runs for a client.
+//
+// Its locks belong to the client's session, not to that of the node, and one is released only when
+// the client has said that its work has stopped. If the stream breaks or this agent dies, the locks
+// stay until the session ends. So the client has as much time to stop as under any other lock (S11).
+type shardWorker struct {
+	*Handler
+	client  *kith.Client
+	set     *shard.Set
+	session state.Session
+	calls   bool // the client answers calls by key
+
+	closing <-chan struct{}        // closed when the server begins to shut down; may be nil
+	events  chan client.ShardEvent // for the client
+	ended   chan struct{}          // closed when nothing receives events, and no lock can be released
+}
+
+// shardWorkerID identifies a worker among those of a handler.
+type shardWorkerID struct {
+	session uint64
+	set     string
+}
+
+// serveShards serves /serve-shards/{name}.
+func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
+	if err := requireEvents(r); err != nil {
+		return err
+	}
+
+	p := parse(r, "count", "weight", "drain", "calls")
+	count, options := shardOptions(p)
+	worker := &shardWorker{
+		Handler: h,
+		calls:   p.flag("calls"),
+		events:  make(chan client.ShardEvent),
+		ended:   make(chan struct{}),
+	}
+
+	ctx, err := p.context(r)
+	if err != nil {
+		return err
+	}
+	node, err := h.shardNode()
+	if err != nil {
+		return err
+	}
+	if worker.session, err = h.renewedSession(ctx, r); err != nil {
+		return err
+	}
+
+	worker.client = node.Client(worker.session.Client, 0)
+	defer worker.client.Close()
+	worker.set = worker.client.Shards(keyOf(r), count, options...)
+
+	id := shardWorkerID{worker.session.ID, keyOf(r)}
+	if _, exists := h.shardWorkers.LoadOrStore(id, nil); exists {
+		return errHasWorker
+	}
+	defer h.shardWorkers.Delete(id)
+	if err := worker.check(); err != nil {
+		return err
+	}
+
+	if offering, ok := r.Context().Value(offeringKey{}).(context.Context); ok {
+		if offering.Err() != nil {
+			return notDone(fmt.Errorf("%w: %w", kith.ErrClosed, errShutdown))
+		}
+		// The stream goes on until the shards have been handed over.
+		worker.closing, r = offering.Done(), r.WithContext(context.WithValue(r.Context(), openKey{}, nil))
+	}
+	return serveStream(h, w, r, sendShardEvent, worker.all)
+}
+
+var errHasWorker = notDone(fmt.Errorf("%w: the session has a worker of this set, or its locks; end the session and open another",
+	queue.ErrTaken))
+
+// shardOptions returns the count and the options that the parameters ask for. Package shard checks
+// their values.
+func shardOptions(p *parameters) (count int, options []shard.Option) {
+	number := func(name string) int { return int(min(p.number(name), 1<<30)) }
+
+	if !p.values.Has("count") {
+		p.fail("the parameter count is missing")
+	}
+	if p.values.Has("weight") {
+		options = append(options, shard.Weight(number("weight")))
+	}
+	if p.values.Has("drain") {
+		options = append(options, shard.DrainTimeout(p.duration("drain")))
+	}
+	return number("count"), options
+}
+
+// renewedSession returns the session that the client of r renews itself, from a current state.
+func (h *Handler) renewedSession(ctx context.Context, r *http.Request) (state.Session, error) {
+	req, err := newRequester(r)
+	if err != nil {
+		return state.Session{}, err
+	}
+	if req.id == "" {
+		return state.Session{}, invalid("a worker needs a session: open one with POST /sessions/ID, and send the header %s",
+			httpwire.ClientHeader)
+	}
+
+	if err := h.node.Sys().Barrier(ctx); err != nil {
+		return state.Session{}, err
+	}
+	return remote.FindSession(ctx, h.node.Sys(), req.id, req.session)
+}
+
+// check returns why the worker cannot join, while the reply can still have a status for that.
+func (w *shardWorker) check() error {
+	if _, err := w.set.Owner(""); err != nil && !errors.Is(err, shard.ErrNoOwner) {
+		return err
+	}
+
+	// A second worker of the session would take over the locks of the first.
+	joined := false
+	err := w.node.Sys().View(func(m *state.Machine) {
+		group, _ := m.Queue(statepb.QueueName_GROUP, state.ShardPrefix+w.set.Name())
+		joined = slices.ContainsFunc(group.Slots, func(s *state.Slot) bool { return s.Session == w.session.ID })
+	})
+	if joined {
+		return errHasWorker
+	}
+	return err
+}
+
+// sendShardEvent writes an event. One without a kind is a heartbeat.
+func sendShardEvent(s *eventStream, e client.ShardEvent) error {
+	if e.Kind == "" {
+		return s.write([]byte(": heartbeat\n\n"))
+	}
+	return s.send("", e.Kind, e)
+}
+
+// all runs the worker, and returns the events for the client until it has ended.
+func (w *shardWorker) all(stream context.Context) iter.Seq2[client.ShardEvent, error] {
+	return func(yield func(client.ShardEvent, error) bool) {
+		id, withdrawn := w.expectResult()
+		defer w.results.Delete(id)
+		if !yield(client.ShardEvent{Kind: client.ShardReady, ID: id}, nil) {
+			return
+		}
+
+		ctx, stop := context.WithCancel(context.WithoutCancel(stream))
+		defer stop()
+
+		var running sync.WaitGroup
+		result := make(chan error, 1)
+		running.Go(func() { result <- w.set.Run(ctx, w.own) })
+
+		defer running.Wait()
+		defer close(w.ended)
+		defer w.client.Close() // first: from now on nothing is released
+
+		heartbeat := time.NewTicker(time.Duration(w.session.TTL) * time.Millisecond / 5)
+		defer heartbeat.Stop()
+
+		reason := errors.New("the worker has handed its shards over")
+		for closing := w.closing; ; {
+			var event client.ShardEvent
+			var err error
+
+			select {
+			case event = <-w.events:
+			case <-heartbeat.C:
+				err = w.checkSession()
+			case <-withdrawn:
+				stop()
+			case <-closing:
+				closing, reason = nil, errShutdown
+				stop()
+			case err = <-result:
+				if err == nil {
+					err = reason
+				}
+			case <-stream.Done():
+				return
+			}
+
+			if !yield(event, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// checkSession returns an error if the session has ended, or if this node cannot know.
+func (w *shardWorker) checkSession() error {
+	exists := false
+	if err := w.node.Sys().View(func(m *state.Machine) { _, exists = m.Session(w.session.ID) }); err != nil {
+		return err
+	}
+	if !exists {
+		return kith.ErrSessionEnded
+	}
+	return nil
+}
+
+// send passes an event to the client. It returns false if the stream has ended.
+func (w *shardWorker) send(kind string, e client.ShardEvent) bool {
+	e.Kind = kind
+	select {
+	case w.events <- e:
+		return true
+	case <-w.ended:
+		return false
+	}
+}
+
+// own passes a shard to the client, and returns when the client has released it or is gone. The end
+// of ctx is not enough: the client may still be working.
+func (w *shardWorker) own(ctx context.Context, s *shard.Shard) error {
+	w.served.Add(1) // a server that shuts down waits for the reply
+	defer w.served.Add(-1)
+
+	id, released := w.expectResult()
+	defer w.results.Delete(id)
+
+	event := client.ShardEvent{ID: id, Index: s.Index(), Token: s.Token()}
+	w.send(client.ShardOwn, event)
+	s.Handle(func(ctx context.Context, m transport.Message) (transport.Message, error) { return w.call(ctx, s, m) })
+
+	for draining, stopped := s.Draining(), ctx.Done(); ; {
+		select {
+		case r := <-released:
+			if r.err == nil && draining != nil && stopped != nil {
+				return errors.New("the client has released the shard without being asked to")
+			}
+			return r.err
+		case <-draining:
+			draining = nil
+			w.send(client.ShardDrain, event)
+		case <-stopped:
+			stopped, event.Cause = nil, context.Cause(ctx).Error()
+			w.send(client.ShardStop, event)
+		case <-w.ended:
+			<-ctx.Done() // with the closed client's session; until then a return could release the lock
+			return nil
+		}
+	}
+}
+
+// call passes a call by key to the client, and waits for its result.
+func (w *shardWorker) call(ctx context.Context, s *shard.Shard, m transport.Message) (transport.Message, error) {
+	if !w.calls {
+		return transport.Message{}, fmt.Errorf("the owner of shard %d answers no calls (kith shards run: --on-call)", s.Index())
+	}
+
+	id, result := w.expectResult()
+	defer w.results.Delete(id)
+
+	event := client.ShardEvent{ID: id, Index: s.Index(), Token: s.Token()}
+	call := event
+	call.Key, call.Peer, call.Header, call.Body = m.Subject, m.Peer, m.Header, (*Value)(&m.Body)
+	if !w.send(client.ShardCall, call) {
+		return transport.Message{}, transport.ErrNoHandler // the client has not seen the call
+	}
+
+	select {
+	case r := <-result:
+		return r.reply, r.err
+	case <-w.ended:
+		return transport.Message{}, outcome.AsUnknown(errors.New("the owner of the shard has disconnected"))
+	case <-ctx.Done():
+		w.send(client.ShardCancel, event)
+		return transport.Message{}, ctx.Err()
+	}
+}

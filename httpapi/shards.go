@@ -1,0 +1,189 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
+)
+
+// shardNode is what the routes of shards need of a node, beside [Node].
+type shardNode interface {
+	ShardSets() ([]shard.Status, error)
+	FindShards(ctx context.Context, name string) (*shard.Set, error)
+	Client(id string, ttl time.Duration) *kith.Client
+}
+
+var _ shardNode = (*kith.Node)(nil)
+
+// shardNode returns the node, or an error if it is of a type that has no shards.
+func (h *Handler) shardNode() (shardNode, error) {
+	node, ok := h.node.(shardNode)
+	if !ok {
+		return nil, refuse(http.StatusNotImplemented, "the node of this server has no shards")
+	}
+	return node, nil
+}
+
+// readShards returns the node when its copy of the state is as current as the parameters ask for.
+func (h *Handler) readShards(r *http.Request, p *parameters) (context.Context, shardNode, error) {
+	stale := p.flag("stale")
+	ctx, err := p.context(r)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	node, err := h.shardNode()
+	if err == nil && !stale {
+		err = h.node.Sys().Barrier(ctx)
+	}
+	return ctx, node, err
+}
+
+// shardSets serves /shards.
+func (h *Handler) shardSets(w http.ResponseWriter, r *http.Request) error {
+	_, node, err := h.readShards(r, parse(r, "timeout", "stale"))
+	if err != nil {
+		return err
+	}
+	sets, err := node.ShardSets()
+	if err != nil {
+		return err
+	}
+
+	unsettled := func(s shard.Info) bool { return s.Owner == "" || s.Moving || s.Draining > 0 }
+	all := client.ShardSets{Sets: []client.ShardSet{}}
+	for _, status := range sets {
+		all.Sets = append(all.Sets, describeShards(status, unsettled))
+	}
+	return reply(w, all)
+}
+
+// shardSet serves /shards/{name}.
+func (h *Handler) shardSet(w http.ResponseWriter, r *http.Request) error {
+	if r.Method == http.MethodPost {
+		return h.callShard(w, r)
+	}
+
+	ctx, node, err := h.readShards(r, parse(r, "timeout", "stale"))
+	if err != nil {
+		return err
+	}
+	set, err := node.FindShards(ctx, keyOf(r))
+	if err != nil {
+		return err
+	}
+	status, err := set.Status()
+	if err != nil {
+		return err
+	}
+	return reply(w, describeShards(status, func(shard.Info) bool { return true }))
+}
+
+// describeShards returns a set as the API has it, with the details of the shards that are listed.
+func describeShards(status shard.Status, listed func(shard.Info) bool) client.ShardSet {
+	set := client.ShardSet{
+		Name:    status.Name,
+		Count:   status.Count,
+		Workers: []client.ShardWorker{},
+		Owners:  make(map[string][]int),
+		Shards:  []client.ShardInfo{},
+	}
+
+	for _, w := range status.Workers {
+		set.Workers = append(set.Workers, client.ShardWorker{
+			Node:    w.Node,
+			Client:  w.Client,
+			Token:   w.Token,
+			Weight:  w.Weight,
+			Owned:   w.Owned,
+			Planned: w.Planned,
+			Leaving: w.Leaving,
+			Age:     Millis(w.Age),
+		})
+	}
+
+	for _, s := range status.Shards {
+		if s.Owner != "" {
+			set.Owners[s.Owner] = append(set.Owners[s.Owner], s.Index)
+		}
+		if !listed(s) {
+			continue
+		}
+
+		set.Shards = append(set.Shards, client.ShardInfo{
+			Index:     s.Index,
+			Owner:     s.Owner,
+			Token:     s.Token,
+			Age:       Millis(s.Age),
+			Successor: s.Successor,
+			Planned:   s.Planned,
+			Moving:    s.Moving,
+			Draining:  Millis(s.Draining),
+		})
+	}
+	return set
+}
+
+// shardKey returns the parameter key, which may be empty but not missing.
+func shardKey(p *parameters) string {
+	if !p.values.Has("key") {
+		p.fail("the parameter key is missing")
+	}
+	return p.text("key")
+}
+
+// shardOf serves /shard-of/{name}.
+func (h *Handler) shardOf(w http.ResponseWriter, r *http.Request) error {
+	p := parse(r, "timeout", "stale", "key")
+	key := shardKey(p)
+	ctx, node, err := h.readShards(r, p)
+	if err != nil {
+		return err
+	}
+	set, err := node.FindShards(ctx, keyOf(r))
+	if err != nil {
+		return err
+	}
+
+	owner, err := set.Owner(key)
+	if err != nil && !errors.Is(err, shard.ErrNoOwner) {
+		return err
+	}
+	return reply(w, client.ShardOwner{Index: owner.Index, Owner: owner.Node, Token: owner.Token})
+}
+
+// callShard serves POST /shards/{name}.
+func (h *Handler) callShard(w http.ResponseWriter, r *http.Request) error {
+	p := parse(r, "timeout", "key")
+	key := shardKey(p)
+
+	return h.exchange(w, r, p, func(ctx context.Context, body []byte, options ...transport.CallOption) (transport.Message, error) {
+		node, err := h.shardNode()
+		if err != nil {
+			return transport.Message{}, err
+		}
+		set, err := node.FindShards(ctx, keyOf(r))
+		if err != nil {
+			return transport.Message{}, err
+		}
+		return set.Call(ctx, key, body, options...)
+	})
+}
+
+// shardFindings returns what /doctor says about shards. A node without state has none: other
+// findings say why.
+func (h *Handler) shardFindings() []Finding {
+	node, err := h.shardNode()
+	if err != nil {
+		return nil
+	}
+	sets, _ := node.ShardSets()
+	return doctor.DiagnoseShards(sets)
+}
