@@ -5,8 +5,9 @@ import { health, mark, nodeTable, verdict } from "./health.js";
 import { latency, observe, record } from "./latency.js";
 import { groups, locks, transfer } from "./locks.js";
 import { functions, keys, scheduled, timeline } from "./sections.js";
+import { shards } from "./shards.js";
 
-const sections = { timeline, locks, groups, keys, functions, scheduled, latency };
+const sections = { timeline, locks, groups, shards, keys, functions, scheduled, latency };
 
 const interval = 5_000; // of the requests that the agent answers alone
 const examineEvery = { ok: 60_000, otherwise: 15_000 }; // all nodes try all ports of each other
