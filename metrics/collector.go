@@ -34,6 +34,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	out.consensus(s.Consensus)
 	out.state(s.Consensus)
 	out.messages(c.node.MessageStats())
+	out.shards(c.node)
 }
 
 func (o output) gossip(s kith.Status, members []membership.Member) {

@@ -1,0 +1,59 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/shard"
+)
+
+// maxShardSets bounds the sets that have metrics: the first ones by name. Clients choose the names.
+const maxShardSets = 100
+
+// shardNode is a [Node] that has shards.
+type shardNode interface {
+	ShardSets() ([]shard.Status, error)
+	ShardStats() []shard.Stats
+}
+
+var _ shardNode = (*kith.Node)(nil)
+
+// shards sends the metrics of each set. There are none for single shards.
+func (o output) shards(n Node) {
+	node, ok := n.(shardNode)
+	if !ok {
+		return
+	}
+
+	sets, _ := node.ShardSets() // none while the node has no state
+	for _, set := range sets[:min(len(sets), maxShardSets)] {
+		o.shardSet(set)
+	}
+
+	stats := node.ShardStats()
+	for _, s := range stats[:min(len(stats), maxShardSets)] {
+		gauge(o, "kith_shards_owned", "Shards that this node owns.", s.Owned, "set", s.Name)
+		gauge(o, "kith_shards_draining", "Shards that this node drains.", s.Draining, "set", s.Name)
+		counter(o, "kith_shards_acquired_total", "Shards that this node has started.", s.Acquired, "set", s.Name)
+		counter(o, "kith_shards_handed_over_total", "Shards that this node has drained and handed over.", s.Moves, "set", s.Name)
+		counter(o, "kith_shards_lost_total", "Shards that this node has lost with its session, or that were revoked.", s.Lost, "set", s.Name)
+		counter(o, "kith_shards_failures_total", "Errors and panics of the function of a shard on this node.", s.Failures, "set", s.Name)
+	}
+}
+
+// shardSet sends the metrics of a set in the whole cluster.
+func (o output) shardSet(set shard.Status) {
+	var unowned, moving int
+	var longestDrain time.Duration
+	for _, s := range set.Shards {
+		unowned += truth(s.Owner == "")
+		moving += truth(s.Moving)
+		longestDrain = max(longestDrain, s.Draining)
+	}
+
+	gauge(o, "kith_shards", "Shards of a set.", set.Count, "set", set.Name)
+	gauge(o, "kith_shards_workers", "Workers of a set, on all nodes.", len(set.Workers), "set", set.Name)
+	gauge(o, "kith_shards_unowned", "Shards of a set that have no owner.", unowned, "set", set.Name)
+	gauge(o, "kith_shards_moving", "Shards of a set that are to go to another worker.", moving, "set", set.Name)
+	gauge(o, "kith_shards_longest_drain_seconds", "Longest time that a shard of a set has been draining.", longestDrain.Seconds(), "set", set.Name)
+}
