@@ -20,7 +20,7 @@ func normalise(root *cobra.Command, args []string) []string {
 			return append(normal, args[i:]...)
 		}
 		if len(arg) < 2 || arg[0] != '-' {
-			if len(words) == 2 && (words[0] == "lock" || words[0] == "run" || words[0] == "serve") {
+			if programFollows(words) {
 				return append(append(normal, "--"), args[i:]...)
 			}
 			words, normal = append(words, arg), append(normal, arg)
@@ -40,6 +40,14 @@ func normalise(root *cobra.Command, args []string) []string {
 		}
 	}
 	return normal
+}
+
+// programFollows reports whether the next word of a command line is a program to start.
+func programFollows(words []string) bool {
+	if len(words) == 3 {
+		return words[0] == "shards" && words[1] == "run"
+	}
+	return len(words) == 2 && (words[0] == "lock" || words[0] == "run" || words[0] == "serve")
 }
 
 // flagsFirst lets the flags of subcommands stand before their names: cobra must know which flags take a value to

@@ -89,6 +89,13 @@ commands in a script mark the script's own entries; and
   KITH_FUNCTION      the name of the function
   KITH_CALLER        the node that calls it
 
+"kith shards run" sets KITH_API, KITH_TOKEN_FILE and KITH_TOKEN, and
+
+  KITH_SHARDS        the name of the set
+  KITH_SHARD         the number of the shard, from 0
+  KITH_SHARD_COUNT   the number of shards in the set
+  KITH_SHARD_KEY     for --on-call, the key; KITH_CALLER is set, too
+
 Files: "kith peers path --verbose" lists where kith looks for the peers file. The cluster
 key is in a file named "key" beside it, which other users must not be able to read.`}
 }

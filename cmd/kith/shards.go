@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/shard"
+)
+
+// maxListedMoves is how many moves of each set the overview shows.
+const maxListedMoves = 20
+
+func (a *app) shardsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "shards [NAME]",
+		GroupID: groupLocks,
+		Short:   "list the owners of shards, and run a command for each shard",
+		Long: `A set of shards divides work among its workers, so that each shard has one owner.
+
+Without NAME, this lists the workers of all sets, and the shards that move or have no
+owner. With NAME it lists each shard of that set: its owner, the fencing token, and the
+successor, which takes over if the owner fails. The exit code is 8 if the set has no
+workers. For a set that is named like one of the commands below, write "--" first.`,
+		Example: `  kith shards
+  kith shards tenants --json | jq .owners
+  kith shards run tenants --count 64 -- ./worker.sh
+  kith shards owner tenants acme
+  kith shards call tenants acme '{"add": 5}'`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	a.asksAgent(cmd, a.listShards)
+
+	cmd.AddCommand(a.shardsRunCommand(), a.shardsOwnerCommand(), a.shardsCallCommand())
+	flagsFirst(cmd)
+	return cmd
+}
+
+// shardError gives the error for a missing set or owner its exit code.
+func shardError(err error) error {
+	if errors.Is(err, shard.ErrNoOwner) {
+		return &exitError{exitAbsent, err}
+	}
+	return err
+}
+
+func (a *app) listShards(ctx context.Context, c *httpapi.Client, args []string) error {
+	if len(args) == 1 {
+		set, err := c.ShardSet(ctx, args[0])
+		if err != nil {
+			return shardError(err)
+		}
+		return a.print(set, func() { a.printShards(set.Shards) })
+	}
+
+	sets, err := c.ShardSets(ctx)
+	if err != nil {
+		return err
+	}
+	return a.print(client.ShardSets{Sets: sets}, func() {
+		if len(sets) == 0 {
+			a.note("no set of shards has workers")
+		}
+		for i, set := range sets {
+			if i > 0 {
+				a.say("")
+			}
+			a.printShardSet(set)
+		}
+	})
+}
+
+// printShardSet prints the workers of a set, and the first shards that are not settled.
+func (a *app) printShardSet(set client.ShardSet) {
+	unowned := set.Count
+	for _, indexes := range set.Owners {
+		unowned -= len(indexes)
+	}
+	a.say("%s: %d shards, %d moving, %d without an owner", set.Name, set.Count, len(set.Shards)-unowned, unowned)
+
+	t := newTable("NODE", "OWNS", "PLANNED", "WEIGHT", "FOR", "STATE")
+	for _, w := range set.Workers {
+		state := either(w.Leaving, cell{"leaving", doubt}, cell{"working", good})
+		t.add(w.Node, w.Owned, w.Planned, w.Weight, span(time.Duration(w.Age)), state)
+	}
+	a.printTable(t)
+
+	if len(set.Shards) > 0 {
+		a.printShards(set.Shards[:min(len(set.Shards), maxListedMoves)])
+	}
+	if more := len(set.Shards) - maxListedMoves; more > 0 {
+		a.say("and %d more", more)
+	}
+}
+
+func (a *app) printShards(shards []client.ShardInfo) {
+	t := newTable("SHARD", "OWNER", "TOKEN", "FOR", "SUCCESSOR", "STATE")
+	for _, s := range shards {
+		token, age := "-", "-"
+		if s.Owner != "" {
+			token, age = strconv.FormatUint(s.Token, 10), span(time.Duration(s.Age))
+		}
+		t.add(s.Index, orDash(s.Owner), token, age, orDash(s.Successor), shardState(s))
+	}
+	a.printTable(t)
+}
+
+func shardState(s client.ShardInfo) cell {
+	draining := fmt.Sprintf("draining for %s", span(time.Duration(s.Draining)))
+	switch {
+	case s.Owner == "" && s.Planned == "":
+		return cell{"no owner", bad}
+	case s.Owner == "":
+		return cell{"no owner, planned for " + s.Planned, bad}
+	case s.Moving && s.Draining > 0:
+		return cell{"moving to " + s.Planned + ", " + draining, doubt}
+	case s.Moving:
+		return cell{"moving to " + s.Planned, doubt}
+	case s.Draining > 0:
+		return cell{draining, doubt}
+	}
+	return cell{"owned", good}
+}
+
+func (a *app) shardsOwnerCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "owner NAME KEY",
+		Short: "print the shard of a key and its owner",
+		Long: `Prints the shard of the set NAME that KEY belongs to, the node that owns it, and the
+fencing token. The exit code is 8 if the shard has no owner at the moment, or the set has
+no workers.`,
+		Example: `  kith shards owner tenants acme
+  kith shards owner tenants acme --json | jq -r .owner`,
+		Args: cobra.ExactArgs(2),
+	}
+	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, args []string) error {
+		owner, err := c.ShardOf(ctx, args[0], args[1])
+		if err != nil {
+			return shardError(err)
+		}
+		return a.printChecked(owner, owner.Owner != "", exitAbsent, func() {
+			a.say("%d %s %d", owner.Index, orDash(owner.Owner), owner.Token)
+		})
+	})
+}
+
+func (a *app) shardsCallCommand() *cobra.Command {
+	c := &caller{app: a}
+	cmd := &cobra.Command{
+		Use:   "call NAME KEY [BODY]",
+		Short: "call the owner of a key and print the reply",
+		Long: `Sends a request to the owner of the shard that KEY belongs to, and prints the reply
+exactly as it is. Without BODY, or with "-", the body is read from standard input, but
+from a terminal only with "-". While the shard moves, the call waits.
+
+A call runs at most once. An error of the handler is exit code 1. The call has not run
+after code 8 (no owner in time, or no workers), and may have run after code 9.`,
+		Example: `  kith shards call tenants acme '{"add": 5}'
+  kith shards call tenants acme --timeout 30s < order.json`,
+		Args: cobra.RangeArgs(2, 3),
+	}
+
+	f := cmd.Flags()
+	timeFlag(f, &c.options.Timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: eight seconds")
+	headerFlag(f, &c.options.Header)
+	return a.asksAgent(cmd, c.callShard)
+}
+
+// callShard sends the request for the arguments NAME KEY [BODY], and prints the reply.
+func (c *caller) callShard(ctx context.Context, agent *httpapi.Client, args []string) error {
+	name, key := args[0], args[1]
+	body, err := c.message(ctx, args, 2)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := c.withTimeout(ctx)
+	defer cancel()
+	reply, err := agent.CallShard(ctx, name, key, body, c.options)
+	if err != nil {
+		return shardError(err)
+	}
+
+	result := callReply{reply.Peer, key, reply.Header, reply.Body, client.Millis(reply.RoundTrip)}
+	return c.print(result, func() { c.stdout.Write(reply.Body) })
+}
