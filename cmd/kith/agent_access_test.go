@@ -123,6 +123,16 @@ func TestChooseAgent(t *testing.T) {
 	sibling := func(o ownNode) ownNode { o.Peers = "/etc/kith/peers.json"; return o }
 	secondary := func(o ownNode) ownNode { o.Secondary = true; return o }
 
+	withTLS := secondary(agents[0])
+	withTLS.URL = "https://" + defaultAddr
+	crashed := keyed
+	crashed.Home = filepath.Join(t.TempDir(), "run-1")
+	if err := os.Mkdir(crashed.Home, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(crashed.Home, "lock"), "")
+	write(t, filepath.Join(crashed.Home, "http.json"), "{}")
+
 	for name, tt := range map[string]struct {
 		all  []ownNode
 		want string
@@ -135,6 +145,8 @@ func TestChooseAgent(t *testing.T) {
 		"none runs":       {[]ownNode{keyed}, keyed.Home, false}, // even if another program listens at the default address
 		"several, gone":   {[]ownNode{keyed, gone}, "", true},
 
+		"TLS at the default address":     {[]ownNode{withTLS}, agents[0].Home, false},
+		"crashed without a directory":    {[]ownNode{crashed}, "", false},
 		"several of one cluster":         {[]ownNode{sibling(agents[0]), sibling(agents[1])}, agents[0].Home, false},
 		"beside a secondary one":         {[]ownNode{secondary(agents[0]), agents[1]}, agents[1].Home, false},
 		"secondary, default answers":     {[]ownNode{secondary(agents[0])}, "", false},

@@ -96,10 +96,15 @@ func chooseNode(all []ownNode, defaultAddr string) (chosen ownNode, ok bool, err
 		return chooseAmong(running, defaultAddr)
 	}
 
+	// A node that has crashed without a state directory does not return under the same entry.
+	primary = filter(primary, func(o ownNode) bool { return !apidir.Entry(o).Transient() || o.occupies(defaultAddr) })
+
 	// While a node with a token is down, any user can answer at the default address.
 	socketOnly := slices.ContainsFunc(primary, func(o ownNode) bool { return o.SocketOnly })
 	running := filter(all, func(o ownNode) bool { return o.Secondary && o.runs() })
-	hasDefault := slices.ContainsFunc(running, func(o ownNode) bool { return o.SocketOnly && o.listensAt(defaultAddr) })
+	hasDefault := slices.ContainsFunc(running, func(o ownNode) bool {
+		return o.occupies(defaultAddr) && (o.SocketOnly || strings.HasPrefix(o.URL, "https:")) // plain requests would fail
+	})
 	if !socketOnly && !hasDefault && (len(all) == 0 || answers("tcp", defaultAddr)) {
 		return chosen, false, nil
 	}
@@ -120,6 +125,13 @@ func (o ownNode) listensAt(address string) bool {
 	return o.URL != "" && (o.URL == address || o.URL == "http://"+address)
 }
 
+// occupies reports whether connections to addr, a host:port of this machine, reach the node.
+func (o ownNode) occupies(addr string) bool {
+	_, own, _ := strings.Cut(o.URL, "://")
+	_, port, _ := net.SplitHostPort(addr)
+	return slices.Contains([]string{addr, "0.0.0.0:" + port, "[::]:" + port}, own)
+}
+
 // errSeveralNodes means that the user must say which node a command asks.
 var errSeveralNodes = errors.New("this user has several nodes on this machine")
 
@@ -128,7 +140,7 @@ func chooseAmong(nodes []ownNode, defaultAddr string) (chosen ownNode, ok bool, 
 	if len(nodes) == 0 {
 		return chosen, false, nil
 	}
-	if i := slices.IndexFunc(nodes, func(o ownNode) bool { return o.listensAt(defaultAddr) }); i >= 0 {
+	if i := slices.IndexFunc(nodes, func(o ownNode) bool { return o.occupies(defaultAddr) }); i >= 0 {
 		return nodes[i], true, nil
 	}
 
@@ -212,7 +224,7 @@ const startCall = "httpapi.Start(ctx, node, httpapi.Config{})"
 func (a *app) unreadable() string {
 	for _, parent := range a.stateParents() {
 		if _, err := os.ReadDir(parent); errors.Is(err, fs.ErrPermission) {
-			return fmt.Sprintf("this user has no permission to read %s, which may have the socket of a node: run kith as the user of that node, or as root", parent)
+			return fmt.Sprintf("no permission to read %s, which may have the socket of a node: run kith as the user of that node, or as root", parent)
 		}
 	}
 	return ""

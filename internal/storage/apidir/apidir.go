@@ -64,6 +64,11 @@ type Entry struct {
 	Secondary bool `json:"-"`
 }
 
+// Transient reports whether the node's home is a run directory: after a restart it has another one.
+func (e Entry) Transient() bool {
+	return strings.HasPrefix(filepath.Base(e.Home), runPrefix) && isUsedRunDir(e.Home)
+}
+
 // SameCluster reports whether two nodes certainly are configured for the same cluster.
 func (e Entry) SameCluster(other Entry) bool {
 	return e.Cluster == other.Cluster && (e.Peers != "" && e.Peers == other.Peers || e.Key != "" && e.Key == other.Key)
