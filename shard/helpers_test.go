@@ -195,9 +195,11 @@ func ownedBy(status shard.Status, node string) (indexes []int) {
 }
 
 // keyOf returns a key that belongs to a shard.
-func (s *service) keyOf(index int) string {
+func (s *service) keyOf(index int) string { return keyOf(index, s.count) }
+
+func keyOf(index, count int) string {
 	for i := 0; ; i++ {
-		if key := strconv.Itoa(i); shard.Of(key, s.count) == index {
+		if key := strconv.Itoa(i); shard.Of(key, count) == index {
 			return key
 		}
 	}

@@ -1,0 +1,66 @@
+package shard
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// Nodes of other releases read and write these formats.
+const (
+	goldenWorker = `{"node":"alpha","client":"c1","count":2,"weight":3,"leaving":true}` + "\n" +
+		`{"revision":9,"time":1500,"workers":[{"id":4,"node":"alpha"}],"owners":[0,0],"successors":[-1,-1],"moves":2,"cause":"alpha has joined"}`
+	goldenOwner = `{"since":1500,"draining":2500}`
+	goldenCall  = "\x40\x00\x01\x02\x00\x00\x00\x03keybody"
+)
+
+func TestFormats(t *testing.T) {
+	w := workerRecord{Node: "alpha", Client: "c1", Count: 2, Weight: 3, Leaving: true}
+	p := &plan{
+		Revision:   9,
+		Time:       1500,
+		Workers:    []planWorker{{ID: 4, Node: "alpha"}},
+		Owners:     []int{0, 0},
+		Successors: []int{none, none},
+		Moves:      2,
+		Cause:      "alpha has joined",
+	}
+
+	for got, want := range map[string]string{
+		string(encodeWorker(w, p)):                                    goldenWorker,
+		string(encode(ownerRecord{Since: 1500, Draining: 2500})):      goldenOwner,
+		string(encodeCall(address{16384, 258}, "key", []byte("body"))): goldenCall,
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+
+	later := &state.Slot{Data: []byte(strings.ReplaceAll(goldenWorker, "{", `{"new":1,`))}
+	if decodeWorker(later) != w || !reflect.DeepEqual(decodePlan(later, 2), p) {
+		t.Errorf("decoded %+v and %+v", decodeWorker(later), decodePlan(later, 2))
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(goldenWorker))
+	f.Add([]byte(goldenCall))
+	f.Add([]byte(strings.Replace(goldenWorker, "[0,0]", "[0,1]", 1)))
+	f.Add([]byte(strings.Replace(goldenWorker, "[-1,-1]", "[-2,0]", 1)))
+	f.Add([]byte(strings.Replace(goldenWorker, `"weight":3`, `"weight":0`, 1)))
+
+	f.Fuzz(func(t *testing.T, data []byte) {
+		slot := &state.Slot{Data: data}
+		decodePlan(slot, 2).of(0)
+		decodePlan(slot, 2).of(1)
+
+		if w := decodeWorker(slot); w.Count != 0 && w.Weight < 1 {
+			t.Errorf("accepted %+v", w)
+		}
+		if to, key, body, err := decodeCall(data); err == nil && string(encodeCall(to, key, body)) != string(data) {
+			t.Errorf("decoded %v, %q, %q", to, key, body)
+		}
+	})
+}
