@@ -37,6 +37,21 @@ func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 
 // newShards returns the manager of this node's shards.
 func (n *Node) newShards() *shard.Manager {
-	agreedTime := func() uint64 { return n.raft.Status().AgreedTime }
-	return shard.NewManager(n.queues, n.messages.Messenger, n.timeline, agreedTime, n.cfg.DrainTimeout, n.log)
+	return shard.NewManager(shard.Parts{
+		Queues:       n.queues,
+		Messages:     n.messages.Messenger,
+		Timeline:     n.timeline,
+		Log:          n.log,
+		AgreedTime:   func() uint64 { return n.raft.Status().AgreedTime },
+		RaiseFeature: n.raiseFeature,
+		HandlerTime:  n.cfg.DrainTimeout,
+	})
+}
+
+// raiseFeature raises the feature level as an observer does when it starts. Shards also work at
+// level 1, but there their locks fill the history of changes.
+func (n *Node) raiseFeature(ctx context.Context) {
+	if replica, err := n.raft.Replica(ctx); err == nil {
+		_ = replica.AdmitObserver(ctx)
+	}
 }

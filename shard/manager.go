@@ -21,13 +21,14 @@ import (
 // Manager has the shards of one node. Only kith itself has one: applications call Node.Shards. It
 // is safe for concurrent use.
 type Manager struct {
-	queues     *queue.Manager
-	replica    replica.Replica
-	messages   *transport.Messenger
-	timeline   *timeline.Log
-	agreedTime func() uint64
-	log        *slog.Logger
+	queues   *queue.Manager
+	replica  replica.Replica
+	messages *transport.Messenger
+	timeline *timeline.Log
+	log      *slog.Logger
 
+	agreedTime   func() uint64
+	raiseFeature func(context.Context)
 	drainTimeout time.Duration // the default
 	followed     sync.Map      // has the names of sets as keys; see Set.follow
 
@@ -37,21 +38,33 @@ type Manager struct {
 	servers  map[string]*server // by name of the set; they stay, for their counters
 }
 
-// NewManager returns the manager of a node with these parts. agreedTime returns the cluster's time
-// in milliseconds, and handlerTime is how long the node waits for its handlers when it leaves. Only
-// kith itself has the parts: applications call Node.Shards.
-func NewManager(
-	queues *queue.Manager, messages *transport.Messenger, events *timeline.Log,
-	agreedTime func() uint64, handlerTime time.Duration, log *slog.Logger,
-) *Manager {
+// Parts are the parts of a node that its shards need. Only kith itself has them.
+type Parts struct {
+	Queues   *queue.Manager       // of the node's session
+	Messages *transport.Messenger // for calls
+	Timeline *timeline.Log        // gets the rebalances
+	Log      *slog.Logger         // gets failures
+
+	// AgreedTime returns the cluster's time in milliseconds.
+	AgreedTime func() uint64
+	// RaiseFeature raises the cluster's feature level if all members support that. It blocks for a
+	// few seconds at most.
+	RaiseFeature func(context.Context)
+	// HandlerTime is how long the node waits for its handlers when it leaves.
+	HandlerTime time.Duration
+}
+
+// NewManager returns the manager of a node. Applications call Node.Shards.
+func NewManager(node Parts) *Manager {
 	return &Manager{
-		queues:       queues,
-		replica:      queues.Replica(),
-		messages:     messages,
-		timeline:     events,
-		agreedTime:   agreedTime,
-		log:          log,
-		drainTimeout: max(defaultDrainTimeout, 2*min(handlerTime, maxDrainTimeout/2)),
+		queues:       node.Queues,
+		replica:      node.Queues.Replica(),
+		messages:     node.Messages,
+		timeline:     node.Timeline,
+		log:          node.Log,
+		agreedTime:   node.AgreedTime,
+		raiseFeature: node.RaiseFeature,
+		drainTimeout: max(defaultDrainTimeout, 2*min(node.HandlerTime, maxDrainTimeout/2)),
 		workers:      make(map[*worker]bool),
 		servers:      make(map[string]*server),
 	}

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/mutation"
@@ -27,6 +28,7 @@ type part struct {
 	lock     string
 	wake     func()
 	unlisten func()
+	changed  atomic.Bool // the lock has changed since the part was added
 
 	command *command    // entering or leaving, nil if there is none
 	slot    *queue.Slot // nil if it is not in the queue, or is leaving
@@ -95,7 +97,10 @@ func (m *membership) isPlanned(index int) bool {
 func (m *membership) addPart(index int) *part {
 	mailbox := m.mailbox
 	p := &part{index: index, lock: m.set.lock(index), wake: func() { mailbox.mark(index) }}
-	p.unlisten = m.replica.Listen(p.lock, p.wake)
+	p.unlisten = m.replica.Listen(p.lock, func() {
+		p.changed.Store(true)
+		p.wake()
+	})
 	m.parts[index] = p
 	return p
 }
@@ -173,6 +178,7 @@ func (m *membership) viewLock(p *part) (v lockView, ok bool) {
 // stepAbsent is the step of a worker that is not in the queue.
 func (m *membership) stepAbsent(p *part, lock lockView) {
 	owner, _ := m.plan.of(p.index)
+	givenUp := lock.length == 0 && p.changed.Load()
 
 	switch {
 	case !m.isPlanned(p.index):
@@ -181,7 +187,7 @@ func (m *membership) stepAbsent(p *part, lock lockView) {
 		}
 	case time.Now().Before(p.pauseEnd):
 	case m.isRunning(p.index): // the function of an earlier session has not returned
-	case owner == m.id || lock.owner != none || m.impatient:
+	case owner == m.id || lock.owner != none || givenUp || m.impatient:
 		m.enter(p)
 	}
 }

@@ -29,8 +29,8 @@ func TestFormats(t *testing.T) {
 	}
 
 	for got, want := range map[string]string{
-		string(encodeWorker(w, p)):                                    goldenWorker,
-		string(encode(ownerRecord{Since: 1500, Draining: 2500})):      goldenOwner,
+		string(encodeWorker(w, p)):                                     goldenWorker,
+		string(encode(ownerRecord{Since: 1500, Draining: 2500})):       goldenOwner,
 		string(encodeCall(address{16384, 258}, "key", []byte("body"))): goldenCall,
 	} {
 		if got != want {

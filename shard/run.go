@@ -171,6 +171,8 @@ func (w *worker) join() (*membership, error) {
 		return nil, err
 	}
 
+	w.wg.Go(func() { s.manager.raiseFeature(w.ctx) }) // before the first plan, if it is possible
+
 	slot, err := s.queues.Enter(w.ctx, "join", queue.Request{
 		Kind:  statepb.QueueName_GROUP,
 		Queue: s.group,

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -238,6 +240,14 @@ func TestShardsStayOutOfSight(t *testing.T) {
 		if c := node.Status().Consensus; c.Keys != 0 || c.Counts.Locks != 0 || c.Counts.LockWaiters != 0 || c.Counts.Groups != 0 {
 			t.Errorf("%d keys, %+v", c.Keys, c.Counts)
 		}
+
+		node.Sys().View(func(m *state.Machine) {
+			for prefix, want := range map[string]int{"": 0, "kith/": 0, "kith/shards/": 30} {
+				if n := len(slices.Collect(m.Queues(statepb.QueueName_LOCK, prefix, ""))); n != want {
+					t.Errorf("%d locks are listed under %q, want %d", n, prefix, want)
+				}
+			}
+		})
 
 		var events []string
 		for _, e := range node.Timeline(time.Time{}) {

@@ -195,6 +195,7 @@ var layers = map[string][]string{
 		"internal/testutil/leak", "internal/testutil/wait", "peers",
 	},
 	"examples/replica":    {"."},
+	"examples/shards":     {".", "kv", "shard", "transport"},
 	"examples/three-of-n": {".", "group"},
 
 	// Tests and their helpers.

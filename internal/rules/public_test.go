@@ -23,6 +23,9 @@ var mayExposeInternals = []string{
 	"kv.NewStore",
 	"lock.NewLock",
 	"group.NewGroup",
+	"shard.NewManager",
+	"shard.Parts",
+	"shard.Manager.ClientSet",
 	"kith.Node.Sys",
 	"httpapi.Node.Sys",
 

@@ -80,7 +80,7 @@ var imports = map[string]string{
 	"bytes": "bytes", "context": "context", "errors": "errors", "fmt": "fmt", "io": "io", "log": "log", "strconv": "strconv", "time": "time",
 	"kith": "github.com/kith-go/kith", "kv": "github.com/kith-go/kith/kv", "lock": "github.com/kith-go/kith/lock",
 	"group": "github.com/kith-go/kith/group", "transport": "github.com/kith-go/kith/transport", "httpapi": "github.com/kith-go/kith/httpapi",
-	"cron": "github.com/kith-go/kith/cron", "client": "github.com/kith-go/kith/client",
+	"cron": "github.com/kith-go/kith/cron", "client": "github.com/kith-go/kith/client", "shard": "github.com/kith-go/kith/shard",
 }
 
 // TestFragments runs all fragments of Go on a cluster of one.

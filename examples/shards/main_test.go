@@ -1,0 +1,71 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/long"
+)
+
+func TestMain(m *testing.M) { replicas.Main(m, main) }
+
+// TestCountsSurviveAStop: every replica owns keys. When one is terminated no visit fails or is
+// lost, and when one is killed the others take its keys.
+func TestCountsSurviveAStop(t *testing.T) {
+	long.Test(t)
+	c := replicas.New(t, "alpha", "bravo", "charlie")
+	start := func(name string) (*replicas.Process, string) {
+		addr := fmt.Sprint("127.0.0.1:", replicas.FreePort(t))
+		return c.Start(name, "-http", addr), addr
+	}
+	_, addr := start("alpha")
+	bravo, _ := start("bravo")
+	charlie, _ := start("charlie")
+
+	visit := func(key string) (count int, owner string, err error) {
+		response, err := http.Post("http://"+addr+"/"+key, "", nil)
+		if err != nil {
+			return 0, "", err
+		}
+		defer response.Body.Close()
+
+		body, _ := io.ReadAll(response.Body)
+		if _, err := fmt.Sscanf(string(body), "%d on %s", &count, &owner); err != nil {
+			return 0, "", fmt.Errorf("%s: %s", response.Status, body)
+		}
+		return count, owner, nil
+	}
+	replicas.Await(t, "alpha answers", func() bool { _, _, err := visit("first"); return err == nil })
+
+	// round visits 30 keys, and returns the number of their owners.
+	rounds := 0
+	round := func() int {
+		rounds++
+		owners := make(map[string]bool)
+		for i := range 30 {
+			count, owner, err := visit(fmt.Sprint("key-", i))
+			if err != nil || count != rounds {
+				t.Fatalf("visit %d of key-%d: count %d on %s, error %v", rounds, i, count, owner, err)
+			}
+			owners[owner] = true
+		}
+		return len(owners)
+	}
+
+	replicas.Await(t, "three owners", func() bool { return round() == 3 })
+	bravo.Terminate()
+	replicas.Await(t, "two owners", func() bool { return round() == 2 })
+	start("bravo")
+	replicas.Await(t, "three owners again", func() bool { return round() == 3 })
+
+	charlie.Kill()
+	for i := range 30 {
+		replicas.Await(t, "another owner", func() bool {
+			_, owner, err := visit(fmt.Sprint("key-", i))
+			return err == nil && owner != "charlie"
+		})
+	}
+}
