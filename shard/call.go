@@ -10,7 +10,6 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/retry"
@@ -40,17 +39,20 @@ func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transpo
 	index := s.Of(key)
 	c := call{
 		set:     s,
-		lock:    s.lock(index),
+		index:   index,
 		request: encodeCall(address{s.count, index}, key, body),
-		options: append(slices.Clip(opts), transport.FailFast()), // a dead owner must not hold the call
+		options: s.manager.failFast, // a dead owner must not hold the call
+	}
+	if len(opts) > 0 {
+		c.options = slices.Concat(opts, c.options)
 	}
 
-	reply, err := c.send(ctx)
+	reply, err := c.send(ctx, (*Set).cachedOwner)
 	if mayRetry(err) {
 		reply, err = c.retry(ctx)
 	}
 	if err != nil {
-		return reply, notDone(op, c.lock[len(state.ShardPrefix):], err)
+		return reply, notDone(op, fmt.Sprint(s.name, "/", index), err)
 	}
 
 	reply.Subject = key
@@ -60,7 +62,7 @@ func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transpo
 // call is a call by key.
 type call struct {
 	set     *Set
-	lock    string
+	index   int
 	request []byte
 	options []transport.CallOption
 
@@ -70,24 +72,12 @@ type call struct {
 // errNoState means that this node has no copy of the state to look the owner up in.
 var errNoState = errors.New("shard: no state")
 
-// send makes one attempt.
-func (c *call) send(ctx context.Context) (transport.Message, error) {
-	m, lock := c.set.manager, c.lock
-
-	var holder *state.Slot
-	err := m.replica.View(func(machine *state.Machine) { holder = head(machine, statepb.QueueName_LOCK, lock) })
-
-	c.owner = ""
-	switch {
-	case err != nil:
-		return transport.Message{}, errNoState
-	case holder == nil:
-		return transport.Message{}, ErrNoOwner
+// send makes one attempt, to the owner that find returns.
+func (c *call) send(ctx context.Context, find func(s *Set, index int) (string, error)) (reply transport.Message, err error) {
+	if c.owner, err = find(c.set, c.index); err != nil {
+		return reply, err
 	}
-
-	c.set.follow()
-	c.owner = queue.Name(holder.Member)
-	return m.messages.Request(ctx, c.owner, c.set.group, c.request, c.options...)
+	return c.set.manager.messages.Request(ctx, c.owner, c.set.group, c.request, c.options...)
 }
 
 // mayRetry reports whether the request certainly did not run, and a later attempt may succeed.
@@ -108,12 +98,12 @@ func (c *call) retry(ctx context.Context) (transport.Message, error) {
 	m := c.set.manager
 
 	changed := make(chan struct{}, 1)
-	defer m.replica.Listen(c.lock, func() { wakeup.Signal(changed) })()
+	defer m.replica.Listen(c.set.lock(c.index), func() { wakeup.Signal(changed) })()
 
 	backoff := retry.Backoff{Min: minCallPause, Max: maxCallPause}
 	var waiting error // why the call has waited last
 	for {
-		reply, err := c.send(ctx)
+		reply, err := c.send(ctx, (*Set).readOwner)
 		if waiting != nil && ctx.Err() != nil && outcome.Of(err) == outcome.NotDone {
 			return transport.Message{}, expired(ctx, waiting)
 		}

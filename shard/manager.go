@@ -29,13 +29,14 @@ type Manager struct {
 
 	agreedTime   func() uint64
 	raiseFeature func(context.Context)
-	drainTimeout time.Duration // the default
-	followed     sync.Map      // has the names of sets as keys; see Set.follow
+	drainTimeout time.Duration          // the default
+	failFast     []transport.CallOption // read-only
 
 	mu       sync.Mutex // guards the fields below
 	draining bool
 	workers  map[*worker]bool
 	servers  map[string]*server // by name of the set; they stay, for their counters
+	routes   map[routesKey]*routes
 }
 
 // Parts are the parts of a node that its shards need. Only kith itself has them.
@@ -65,8 +66,10 @@ func NewManager(node Parts) *Manager {
 		agreedTime:   node.AgreedTime,
 		raiseFeature: node.RaiseFeature,
 		drainTimeout: max(defaultDrainTimeout, 2*min(node.HandlerTime, maxDrainTimeout/2)),
+		failFast:     []transport.CallOption{transport.FailFast()},
 		workers:      make(map[*worker]bool),
 		servers:      make(map[string]*server),
+		routes:       make(map[routesKey]*routes),
 	}
 }
 

@@ -29,7 +29,7 @@ type Set struct {
 	group   string // of the workers; also the subject of calls
 	invalid error  // calls return it
 
-	followed atomic.Bool // see follow
+	routes atomic.Pointer[routes] // nil until the set is known to exist
 
 	weight         int
 	drainTimeout   time.Duration
@@ -153,19 +153,6 @@ func (s *Set) checkWorkers(first *state.Slot) error {
 		return &CountError{Count: s.count, Actual: record.Count, Node: record.Node}
 	}
 	return nil
-}
-
-// follow makes this node learn of new owners without delay from now on. Nodes without a vote get
-// other changes in batches. Call it only for a set that exists: the subscription stays.
-func (s *Set) follow() {
-	if s.followed.Load() {
-		return
-	}
-	s.followed.Store(true)
-
-	if _, known := s.manager.followed.LoadOrStore(s.name, nil); !known {
-		s.manager.replica.Subscribe(s.group)
-	}
 }
 
 // lock returns the name of a shard's lock.

@@ -1,0 +1,88 @@
+package shard
+
+import (
+	"sync/atomic"
+
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// routes caches the owners of a set for calls, so that a call takes no lock and allocates nothing to
+// find its owner. Any change of the set invalidates all of them. Its subscription also makes a node
+// without a vote learn of new owners at once, not with the next batch. It lasts as long as the node.
+type routes struct {
+	changed <-chan uint64
+	epoch   atomic.Uint64 // counts the changes that were taken from changed
+	owners  []atomic.Pointer[route]
+}
+
+type route struct {
+	epoch uint64
+	node  string
+}
+
+type routesKey struct {
+	name  string
+	count int
+}
+
+// follow returns the routes of the set. Call it only when the set is known to exist.
+func (s *Set) follow() *routes {
+	if r := s.routes.Load(); r != nil {
+		return r
+	}
+
+	m, key := s.manager, routesKey{s.name, s.count}
+	m.mu.Lock()
+	r := m.routes[key]
+	if r == nil {
+		r = &routes{owners: make([]atomic.Pointer[route], s.count)}
+		r.changed, _ = m.replica.Subscribe(s.group)
+		m.routes[key] = r
+	}
+	m.mu.Unlock()
+
+	s.routes.Store(r)
+	return r
+}
+
+// cachedOwner is readOwner, but may miss a change that this node is just applying.
+func (s *Set) cachedOwner(index int) (node string, err error) {
+	r := s.routes.Load()
+	if r == nil {
+		return s.readOwner(index)
+	}
+
+	select {
+	case <-r.changed:
+		r.epoch.Add(1)
+	default:
+	}
+
+	epoch := r.epoch.Load()
+	if cached := r.owners[index].Load(); cached != nil && cached.epoch == epoch {
+		return cached.node, nil
+	}
+
+	if node, err = s.readOwner(index); err == nil {
+		r.owners[index].Store(&route{epoch, node})
+	}
+	return node, err
+}
+
+// readOwner returns the node that owns a shard. The error is ErrNoOwner or errNoState.
+func (s *Set) readOwner(index int) (node string, err error) {
+	var holder *state.Slot
+	err = s.manager.replica.View(func(m *state.Machine) { holder = head(m, statepb.QueueName_LOCK, s.lock(index)) })
+
+	switch {
+	case err != nil:
+		return "", errNoState
+	case holder == nil:
+		return "", ErrNoOwner
+	}
+
+	s.follow()
+	return queue.Name(holder.Member), nil
+}
