@@ -6,10 +6,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/connlimit"
@@ -65,6 +67,8 @@ func (l *Link) serve(raw net.Conn, host netip.Addr) {
 			level := slog.LevelWarn
 			if r, ok := errors.AsType[*Refusal](err); ok && harmless(r.Code) {
 				level = slog.LevelDebug
+			} else if hungUp(err) {
+				level = slog.LevelInfo
 			}
 			l.report(level, hello.Name, "rejected connection on the control port", &PeerError{hello.Name, raw.RemoteAddr().String(), err})
 		}
@@ -84,6 +88,13 @@ func harmless(c Code) bool {
 	return c == CodeLeaving || c == CodeNamePending || c == CodeNoCluster || c == CodeRaftID || c == CodeRemoved
 }
 
+// hungUp reports whether the caller has ended the handshake. Nodes that dial several contacts do that
+// when another one has answered first.
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
 func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 	tracked, err := l.track(raw)
 	if err != nil {
@@ -96,6 +107,15 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 		return h, nil, err
 	}
 	deadline := time.Now().Add(handshakeTimeout)
+
+	waiting, cancel := context.WithTimeout(l.ctx, turnTimeout)
+	defer cancel()
+	done, err := l.turns.Take(waiting, host)
+	if err != nil {
+		return fail(Hello{}, fmt.Errorf("%w in the handshake", err))
+	}
+	defer done()
+
 	tracked.SetDeadline(time.Now().Add(firstByteTimeout))
 	if err := tracked.peek(); err != nil {
 		return fail(Hello{}, fmt.Errorf("handshake: no first byte: %w", err))

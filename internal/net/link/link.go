@@ -37,8 +37,10 @@ const (
 	maxHandshaking = 512
 	maxPerHost     = 16
 	// maxPerKnownHost replaces maxPerHost once a handshake from the address has succeeded. It can
-	// stand for a fleet, on one host or behind NAT, that starts at once.
+	// stand for a fleet, on one host or behind NAT, that starts at once. maxPerHost of them
+	// proceed at a time; the others are closed if they have waited for turnTimeout.
 	maxPerKnownHost = 256
+	turnTimeout     = 2 * time.Second
 	// portAttempts is how many random ports are tried to find one that is free for both TCP and UDP.
 	portAttempts = 32
 )
@@ -88,6 +90,7 @@ type Link struct {
 	ctx        context.Context // ends with the link, cause ErrClosed
 	cancel     context.CancelCauseFunc
 	handshakes *connlimit.Limiter // of accepted handshakes under way
+	turns      *connlimit.Turns   // of those
 	open       *connlimit.Limiter // of all accepted connections
 	wg         sync.WaitGroup
 
@@ -138,6 +141,7 @@ func newLink(cfg Config) (*Link, error) {
 		cfg:        cfg,
 		log:        cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 		handshakes: connlimit.New(maxPerHost, maxHandshaking),
+		turns:      connlimit.NewTurns(maxPerHost),
 		open:       connlimit.New(connlimit.Budget()/2, connlimit.Budget()),
 		conns:      make(map[net.Conn]struct{}),
 	}

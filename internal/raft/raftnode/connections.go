@@ -189,7 +189,7 @@ func (n *Node) HandleConn(conn net.Conn, hello link.Hello) {
 			return n.answerJoin(ctx, hello, conn.RemoteAddr(), question)
 		})
 		if err != nil && n.running.Err() == nil {
-			n.log.Warn("a node that wants to join has not received the answer", "from", hello.Name, "error", err)
+			n.log.Debug("a node that wants to join has not received the answer", "from", hello.Name, "error", err)
 		}
 	case replica != nil && hello.Purpose == link.Observe:
 		replica.ServeObserver(conn, hello)
