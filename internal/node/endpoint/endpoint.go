@@ -46,6 +46,8 @@ type Config struct {
 	Network    link.Network
 	Host       host.Host
 	Log        *slog.Logger
+
+	keyFile string // that loadKey has read Key from
 }
 
 // Endpoint is this node's identity and where it listens.

@@ -145,6 +145,9 @@ func (c *Config) loadKey(files []string) (clusterkey.Key, error) {
 
 	key, err := findKey(c.Key, beside)
 	if err == nil && !key.IsZero() {
+		if c.Key == "" {
+			c.keyFile = keyFile(beside)
+		}
 		c.Key = key.Text()
 	}
 	return key, err
