@@ -111,6 +111,13 @@ func (l *Limiter) Release(host netip.Addr) {
 	}
 }
 
+// IsRaised reports whether host has a raised limit.
+func (l *Limiter) IsRaised(host netip.Addr) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.raised[host] > 0
+}
+
 // Len returns the number of open connections.
 func (l *Limiter) Len() (n int) {
 	l.mu.Lock()

@@ -108,19 +108,24 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 	}
 	deadline := time.Now().Add(handshakeTimeout)
 
-	waiting, cancel := context.WithTimeout(l.ctx, turnTimeout)
-	defer cancel()
-	done, err := l.turns.Take(waiting, host)
-	if err != nil {
-		return fail(Hello{}, fmt.Errorf("%w in the handshake", err))
+	if l.handshakes.IsRaised(host) { // a node on an overloaded machine can be late
+		tracked.SetDeadline(deadline)
+	} else {
+		tracked.SetDeadline(time.Now().Add(firstByteTimeout))
 	}
-	defer done()
-
-	tracked.SetDeadline(time.Now().Add(firstByteTimeout))
 	if err := tracked.peek(); err != nil {
 		return fail(Hello{}, fmt.Errorf("handshake: no first byte: %w", err))
 	}
 	tracked.SetDeadline(deadline)
+
+	// The turn ends with this node's first answer, so that a slow caller does not keep it.
+	waiting, cancel := context.WithTimeout(l.ctx, turnTimeout)
+	defer cancel()
+	if tracked.endTurn, err = l.turns.Take(waiting, host); err != nil {
+		return fail(Hello{}, fmt.Errorf("%w in the handshake", err))
+	}
+	defer tracked.leaveTurn()
+
 	var secured net.Conn = tracked
 	if l.server != nil {
 		t := tls.Server(tracked, l.server)

@@ -37,8 +37,8 @@ const (
 	maxHandshaking = 512
 	maxPerHost     = 16
 	// maxPerKnownHost replaces maxPerHost once a handshake from the address has succeeded. It can
-	// stand for a fleet, on one host or behind NAT, that starts at once. maxPerHost of them
-	// proceed at a time; the others are closed if they have waited for turnTimeout.
+	// stand for a fleet, on one host or behind NAT, that starts at once. This node computes
+	// its answer to maxPerHost of them at a time, and closes those that have waited for turnTimeout.
 	maxPerKnownHost = 256
 	turnTimeout     = 2 * time.Second
 	// portAttempts is how many random ports are tried to find one that is free for both TCP and UDP.
@@ -258,6 +258,8 @@ type conn struct {
 	once   sync.Once
 	hungUp chan struct{} // closed by Close
 	ended  func()        // called by Close, once; may be nil
+
+	endTurn func() // see connlimit.Turns; nil except at the beginning of an accepted handshake
 }
 
 // HungUp returns a channel that is closed when this side closes c, for handlers that do not
@@ -289,6 +291,18 @@ func (c *conn) Read(b []byte) (int, error) {
 		return n, nil
 	}
 	return c.Conn.Read(b)
+}
+
+func (c *conn) Write(b []byte) (int, error) {
+	c.leaveTurn()
+	return c.Conn.Write(b)
+}
+
+func (c *conn) leaveTurn() {
+	if c.endTurn != nil {
+		c.endTurn()
+		c.endTurn = nil
+	}
 }
 
 func (c *conn) Close() error {
