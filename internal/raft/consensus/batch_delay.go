@@ -59,6 +59,9 @@ func (b *batchDelay) remaining(now time.Duration, commands int) time.Duration {
 
 func (b *batchDelay) awaitsGroup() bool { return b.group > maxExpected && b.skips == 0 }
 
+// oneAtATime reports whether the last entries had one command each.
+func (b *batchDelay) oneAtATime() bool { return slices.Max(b.sizes[:]) == 1 }
+
 // applied is called when the last entry in flight was applied, with the number of commands that wait.
 func (b *batchDelay) applied(now time.Duration, waiting int) {
 	b.idle = now

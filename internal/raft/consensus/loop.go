@@ -92,6 +92,7 @@ func (r *Replica) process(tick bool) {
 	}
 	r.snapshots.received = nil // raft has installed or ignored it
 	r.finishReads()
+	r.sendCommits()
 	r.schedulePropose()
 }
 
@@ -375,8 +376,9 @@ func (r *Replica) applyEntries(entries []*pb.Entry) (all state.Outcome, proposin
 			return all, nil, err
 		}
 		r.rememberPeers()
-		for _, a := range out.Answers {
+		for i, a := range out.Answers {
 			if r.isOwn(a) {
+				all.Answers = slices.Grow(all.Answers, len(out.Answers)-i)
 				all.Answers = append(all.Answers, a)
 			}
 		}

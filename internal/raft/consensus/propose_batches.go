@@ -110,6 +110,7 @@ func (r *Replica) registration() []byte {
 // registration has an entry of its own (S8).
 func (r *Replica) nextEntry() (batches [][]byte) {
 	q := &r.queue
+	r.ownEntry = len(q.batches) == 0
 	if len(q.batches) > 0 && isRegistration(q.batches[0]) {
 		return [][]byte{q.pop()}
 	}

@@ -157,6 +157,8 @@ type Replica struct {
 	uncommitted int64
 	proposedAt  time.Duration // the latest of them
 	batchDelay  batchDelay
+	commitDelay commitDelay
+	ownEntry    bool        // the latest entry has no commands of other nodes
 	proposeNext *time.Timer // when queued batches have waited long enough
 	registered  uint64      // tick of the last attempt to register as a proposer, 0 if there was none in this term
 

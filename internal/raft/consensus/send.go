@@ -20,7 +20,7 @@ func (r *Replica) sendBeforeSync(messages []*pb.Message) {
 	answered := false
 	for _, m := range messages {
 		if !needsSync(m) {
-			r.sendMessage(m)
+			r.sendOrHold(m)
 			answered = answered || m.GetType() == pb.MsgHeartbeatResp
 		}
 	}
