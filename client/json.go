@@ -27,8 +27,27 @@ func (v Value) MarshalJSON() ([]byte, error) {
 	return json.Marshal(base64Value{(*[]byte)(&v)})
 }
 
+// plainString returns the content of a JSON string that needs no decoding.
+func plainString(data []byte) (text []byte, ok bool) {
+	if len(data) < 2 || data[0] != '"' || data[len(data)-1] != '"' {
+		return nil, false
+	}
+
+	text = data[1 : len(data)-1]
+	for _, c := range text {
+		if c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' {
+			return nil, false
+		}
+	}
+	return text, true
+}
+
 // UnmarshalJSON decodes v.
 func (v *Value) UnmarshalJSON(data []byte) error {
+	if text, ok := plainString(data); ok {
+		*v = append(Value{}, text...)
+		return nil
+	}
 	if len(data) > 0 && data[0] == '"' {
 		var text string
 		err := json.Unmarshal(data, &text)

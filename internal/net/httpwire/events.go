@@ -2,6 +2,7 @@ package httpwire
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -25,12 +26,12 @@ type Ending struct {
 // does not use.
 type EventReader struct {
 	r        *bufio.Reader
-	received func() // called for every line
+	received func() // see NewEventReader
 	limit    int    // of one event, in bytes
 }
 
-// NewEventReader returns a reader of events of at most limit bytes. It calls received for each
-// line.
+// NewEventReader returns a reader of events of at most limit bytes. It calls received after each
+// line behind which nothing has arrived yet.
 func NewEventReader(r *bufio.Reader, limit int, received func()) *EventReader {
 	return &EventReader{r: r, received: received, limit: limit}
 }
@@ -38,26 +39,31 @@ func NewEventReader(r *bufio.Reader, limit int, received func()) *EventReader {
 // Next blocks until the next event is complete. At the end of the input it returns
 // [io.ErrUnexpectedEOF].
 func (e *EventReader) Next() (name, data string, err error) {
-	var lines []string
+	var text strings.Builder
+	hasData := false
 	for size := 0; ; {
 		line, err := e.line()
 		if err != nil {
 			return "", "", err
 		}
-		if line == "" && (name != "" || lines != nil) {
-			return name, strings.Join(lines, "\n"), nil
+		if len(line) == 0 && (name != "" || hasData) {
+			return name, text.String(), nil
 		}
 
 		if size += len(line); size > e.limit {
 			return "", "", e.tooLong()
 		}
-		field, value, _ := strings.Cut(line, ":")
-		value = strings.TrimPrefix(value, " ")
-		switch field {
+		field, value, _ := bytes.Cut(line, []byte(":"))
+		value = bytes.TrimPrefix(value, []byte(" "))
+		switch string(field) {
 		case "event":
-			name = value
+			name = string(value)
 		case "data":
-			lines = append(lines, value)
+			if hasData {
+				text.WriteByte('\n')
+			}
+			text.Write(value)
+			hasData = true
 		}
 	}
 }
@@ -66,22 +72,30 @@ func (e *EventReader) tooLong() error {
 	return fmt.Errorf("%w: an event is longer than %d bytes", ErrInvalidReply, e.limit)
 }
 
-func (e *EventReader) line() (string, error) {
-	var line []byte
-	for {
-		part, err := e.r.ReadSlice('\n')
-		line = append(line, part...)
-		switch {
-		case errors.Is(err, bufio.ErrBufferFull) && len(line) <= e.limit:
-			continue
-		case errors.Is(err, bufio.ErrBufferFull):
-			return "", e.tooLong()
-		case errors.Is(err, io.EOF):
-			return "", io.ErrUnexpectedEOF // a server sends an event before it closes the connection
-		case err != nil:
-			return "", err
-		}
-		e.received()
-		return strings.TrimRight(string(line), "\r\n"), nil
+// line returns the next line without its end. The result is valid until the next call.
+func (e *EventReader) line() ([]byte, error) {
+	line, err := e.r.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		line = bytes.Clone(line)
 	}
+	for errors.Is(err, bufio.ErrBufferFull) {
+		if len(line) > e.limit {
+			return nil, e.tooLong()
+		}
+		var part []byte
+		part, err = e.r.ReadSlice('\n')
+		line = append(line, part...)
+	}
+
+	if errors.Is(err, io.EOF) {
+		return nil, io.ErrUnexpectedEOF // a server sends an event before it closes the connection
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if e.r.Buffered() == 0 {
+		e.received()
+	}
+	return bytes.TrimRight(line, "\r\n"), nil
 }
