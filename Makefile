@@ -15,7 +15,7 @@ FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
 
-.PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet fuzz generate tools clean
+.PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet bench-shard fuzz generate tools clean
 
 # bin/kith is linked statically, so that it runs in an empty container.
 build:
@@ -175,6 +175,11 @@ bench-call: tools
 # processes, in three minutes. ARGS='-observers 27' is smaller; ARGS=-h lists the flags.
 bench-fleet:
 	cd bench && CGO_ENABLED=0 $(GO) run ./fleet $(ARGS)
+
+# Compares shards with mutexes in etcd and with a gossip ring (grafana/ckit), in three minutes.
+# ARGS=-quick takes a minute.
+bench-shard: tools
+	cd bench && CGO_ENABLED=0 $(GO) run ./shard $(or $(ARGS),-time 500ms)
 
 # Runs each fuzz target for FUZZTIME.
 fuzz: tools

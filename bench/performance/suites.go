@@ -69,6 +69,13 @@ var suites = []suite{
 		limit: 6 * time.Minute,
 	},
 	{
+		name:  "shard",
+		short: "-shards 1024 -rate 200 -kills 3 -time 500ms -rounds 3",
+		long:  "-shards 1024 -rate 200 -kills 5 -time 5s -rounds 3",
+		smoke: "-shards 96 -rate 20 -kills 1 -time 100ms -rounds 1",
+		limit: 6 * time.Minute,
+	},
+	{
 		name:  "start",
 		limit: 2 * time.Minute,
 	},

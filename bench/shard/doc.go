@@ -1,0 +1,46 @@
+// Command shard measures what happens to shards and their callers when workers come and go, for
+// kith, for mutexes in etcd, and for a gossip ring (grafana/ckit). It needs Linux. Run it in the
+// bench directory:
+//
+//	go run ./shard -time 500ms      (three minutes, as "make bench-shard")
+//	go run ./shard -systems kith    (without the rivals)
+//	go run ./shard -only restart    (only the rolling restart)
+//	go run ./shard -quick           (a minute; a smoke test without meaningful results)
+//
+// # Systems
+//
+// Six worker processes share the shards. Each one also calls the owners of random keys at a
+// constant rate. A call is repeated while it certainly has not run, and fails after a second.
+//
+//   - kith: each worker is a node with default settings, so its session has a TTL of five seconds.
+//   - etcd: three more processes are the servers. Workers register under a lease with the smallest
+//     TTL that etcd grants, two seconds. Rendezvous hashing over the registered workers says which
+//     one takes the mutex of a shard, so the shards are spread, and few move.
+//   - ring: ckit with 512 tokens for each worker. A worker owns the shards that its own view of the
+//     ring gives it. One that joins or leaves also tells each other worker directly. ckit probes
+//     every five seconds, which cannot be configured.
+//
+// The workers of etcd and of the ring call each other over HTTP/2. They finish their calls before
+// they exit. The servers of etcd are never killed or restarted; kith's voters are workers, so they
+// are.
+//
+// # Events
+//
+// A worker is killed, and then joins again. One is paused until the others own its shards, and
+// then continued. All are restarted in an orderly way, one after the other. The worker that is
+// killed or paused is not the Raft leader.
+//
+// Each worker writes to a journal when it starts and stops serving a shard. A killed or paused
+// worker serves nothing; after a pause it counts as an owner until it has noticed its loss. For
+// each event the report has the longest total time that a shard had two owners, or none; the calls
+// that failed, without those that the killed or paused worker made; the number of times that a
+// shard got a new owner; and the spread, which is the difference between the most and the fewest
+// shards of a worker afterwards. "owner killed" is the time until all shards are served again.
+//
+// # kith alone
+//
+// "calls by key" compares Call, for keys of other nodes, with Request to the same nodes. Memory,
+// rebalancing time and idle CPU are measured with the given number of shards and with ten times as
+// many. Memory is the growth of a worker's heap and stacks; the rebalancing time is from the start
+// of the sixth worker's Run until the last shard has moved.
+package main
