@@ -33,7 +33,7 @@ const (
 )
 
 // runReplica is the program that the demo runs several copies of: a node with its HTTP API, a
-// subscription, and work that one replica at a time does. It prints a line for each event. A
+// subscription, shards, and work that one replica at a time does. It prints a line for each event. A
 // replica that is not in the peers file joins the cluster through the address of a member. After
 // SIGTERM it leaves the cluster for good.
 func runReplica(dir, name, member string) error {
@@ -85,6 +85,7 @@ func runReplica(dir, name, member string) error {
 	signal.Notify(terminated, syscall.SIGTERM)
 	fmt.Println("ready", ln.Addr())
 
+	go serveTenants(ctx, node)
 	go func() {
 		err := node.Group(workers).Lead(ctx, 1, func(ctx context.Context) error { return lead(ctx, node) })
 		slog.Info("this replica does not lead again", "error", err)

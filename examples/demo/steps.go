@@ -28,6 +28,10 @@ var steps = []step{
 	{"kill bravo (kill -9)", killBravo},
 	{"start bravo again", restartBravo},
 	{"add delta to peers.json, and start it", addDelta},
+	// Shards: all replicas share the work, and each part has one owner.
+	{"spread 24 shards over the replicas", showShards},
+	{"kill delta, which owns a quarter of them", killShardOwner},
+	{"start it again while the shards are called", restartShardOwner},
 	// Keys: the same everywhere, and safe on the disks of a majority.
 	{"set a key on alpha, get it on charlie", setAndGet},
 	{"kill the Raft leader while keys are written", killRaftLeader},
