@@ -27,19 +27,10 @@ func (b *bench) calls(sys *harness.System) error {
 	if !b.selected(callsName) {
 		return nil
 	}
+	return b.withWorkers(sys, b.callRates)
+}
 
-	c, err := b.startCluster(sys.Name, b.shards)
-	defer c.close()
-	if err != nil {
-		return err
-	}
-	if err := c.work(allWorkers); err != nil {
-		return err
-	}
-	if err := c.settle(); err != nil {
-		return err
-	}
-
+func (b *bench) callRates(sys *harness.System, c *cluster) error {
 	request := &harness.System{Name: "request"}
 	for round := range b.Rounds {
 		harness.Progress("%s, round %d of %d", callsName, round+1, b.Rounds)

@@ -28,7 +28,8 @@
 //
 // A worker is killed, and then joins again. One is paused until the others own its shards, and
 // then continued. All are restarted in an orderly way, one after the other. The worker that is
-// killed or paused is not the Raft leader.
+// killed or paused is not the Raft leader. The ring's kill and pause, which take longest, run at the
+// same time in two rings.
 //
 // Each worker writes to a journal when it starts and stops serving a shard. A killed or paused
 // worker serves nothing; after a pause it counts as an owner until it has noticed its loss. For

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
@@ -27,15 +28,45 @@ const loadWarmup = 200 * time.Millisecond
 // events measures all events with one system.
 func (b *bench) events(sys *harness.System) error {
 	kills := b.Kills
-	if sys.Name == "ring" { // which needs half a minute for each kill and pause
+	if sys.Name == "ring" { // which needs half a minute for each
 		kills = min(kills, 1)
 	}
 	if !b.selected(ownerKilled) && !b.selected(killEvent) && !b.selected(joinEvent) {
 		kills = 0
 	}
 	pause := b.selected(pauseEvent) && !(b.Quick && sys.Name == "ring")
-	restart := b.selected(restartEvent)
-	if kills == 0 && !pause && !restart {
+
+	// The ring needs up to a minute for a pause, and mostly waits. A second ring does that during the
+	// kill of the first one.
+	var pausing sync.WaitGroup
+	var pauseErr error
+	if pause && sys.Name == "ring" {
+		pause = false
+		pausing.Go(func() { pauseErr = b.withWorkers(sys, b.pause) })
+	}
+
+	var steps []step
+	for n := range kills {
+		steps = append(steps, func(sys *harness.System, c *cluster) error { return b.killAndJoin(sys, c, n, pausing.Wait) })
+	}
+	if pause {
+		steps = append(steps, b.pause)
+	}
+	if b.selected(restartEvent) {
+		steps = append(steps, b.rollingRestart)
+	}
+
+	err := b.withWorkers(sys, steps...)
+	pausing.Wait()
+	return errors.Join(err, pauseErr)
+}
+
+// step is a measurement with a running cluster.
+type step func(*harness.System, *cluster) error
+
+// withWorkers starts a cluster, and runs the steps when its workers have their shards.
+func (b *bench) withWorkers(sys *harness.System, steps ...step) error {
+	if len(steps) == 0 {
 		return nil
 	}
 
@@ -48,22 +79,21 @@ func (b *bench) events(sys *harness.System) error {
 	if err := c.work(allWorkers); err != nil {
 		return err
 	}
+	if err := c.settle(); err != nil {
+		return err
+	}
 
-	err = c.settle()
-	for n := 0; err == nil && n < kills; n++ {
-		err = b.killAndJoin(sys, c, n)
+	for _, measure := range steps {
+		if err := measure(sys, c); err != nil {
+			return err
+		}
 	}
-	if err == nil && pause {
-		err = b.pause(sys, c)
-	}
-	if err == nil && restart {
-		err = b.rollingRestart(sys, c)
-	}
-	return err
+	return nil
 }
 
-// killAndJoin kills the n-th victim, and starts it again when the others have its shards.
-func (b *bench) killAndJoin(sys *harness.System, c *cluster, n int) error {
+// killAndJoin kills the n-th victim, and starts it again when the others have its shards and
+// awaitQuiet has returned.
+func (b *bench) killAndJoin(sys *harness.System, c *cluster, n int, awaitQuiet func()) error {
 	victim, err := c.victim(n)
 	if err != nil {
 		return err
@@ -82,6 +112,7 @@ func (b *bench) killAndJoin(sys *harness.System, c *cluster, n int) error {
 		b.addMetric(name, "ms", sys, harness.Milliseconds(s.served.Sub(at)))
 	}
 
+	awaitQuiet()
 	_, err = b.observe(sys, c, joinEvent, 0, func() error { return c.restart(victim) })
 	return err
 }
