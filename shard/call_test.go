@@ -203,3 +203,64 @@ func TestHandlerOptions(t *testing.T) {
 		}
 	})
 }
+
+func TestCallAllocatesLittleMoreThanRequest(t *testing.T) {
+	withService(t, 1, 4, func(t *testing.T, s *service) {
+		empty := func(context.Context, transport.Message) (transport.Message, error) { return transport.Message{}, nil }
+		node, set := s.Node("alpha"), s.set("alpha")
+		if err := node.Handle("empty", empty); err != nil {
+			t.Fatal(err)
+		}
+		s.runAll(handling(empty))
+
+		request := testing.AllocsPerRun(200, func() { node.Request(t.Context(), "alpha", "empty", nil) })
+		call := testing.AllocsPerRun(200, func() { set.Call(t.Context(), "acme", nil) })
+		if call > request+6 {
+			t.Errorf("a call allocates %v times, a request %v times", call, request)
+		}
+	})
+}
+
+func TestLossEndsRunningCalls(t *testing.T) {
+	withService(t, 3, 1, func(t *testing.T, s *service) {
+		var cause error
+		s.run("alpha", handling(func(ctx context.Context, _ transport.Message) (transport.Message, error) {
+			for ctx.Err() == nil {
+				time.Sleep(10 * time.Millisecond)
+			}
+			cause = context.Cause(ctx)
+			return transport.Message{}, cause
+		}))
+		s.awaitBalanced(1)
+
+		time.AfterFunc(time.Second, func() { s.Partition([]string{"alpha"}) })
+		_, err := s.set("alpha").Call(t.Context(), "key", nil)
+		if kith.OutcomeOf(err) != kith.Unknown || !errors.Is(cause, kith.ErrSessionEnded) {
+			t.Errorf("error %v; the call ended with %v", err, cause)
+		}
+	})
+}
+
+func TestObserverCallsSuccessorAtOnce(t *testing.T) {
+	withService(t, 3, 6, func(t *testing.T, s *service) {
+		s.run("bravo", echo)
+		s.runOn(s.AddObserver("worker"), echo)
+		set := s.AddObserver("caller").Shards(setName, s.count)
+		key := s.keyOf(ownedBy(s.awaitBalanced(2), "worker")[0])
+		if _, err := set.Call(t.Context(), key, nil); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+
+		s.Kill("worker")
+		s.Await("alpha to see the successor", func() bool {
+			owner, _ := s.set("alpha").Owner(key)
+			return owner.Node == "bravo"
+		})
+
+		began := time.Now()
+		if reply, err := set.Call(t.Context(), key, nil); err != nil || reply.Peer != "bravo" || time.Since(began) > 20*time.Millisecond {
+			t.Errorf("reply of %q after %v, error %v", reply.Peer, time.Since(began), err)
+		}
+	})
+}

@@ -143,7 +143,7 @@ func (m *Manager) add(w *worker) error {
 
 	s := m.servers[w.set.name]
 	if s == nil {
-		s = newServer()
+		s = new(server)
 	}
 	if s.workers == 0 {
 		err := m.messages.Handle(w.set.group, s.serve, w.set.handlerOptions...)

@@ -31,6 +31,7 @@ type membership struct {
 	session replica.Session
 	slot    *queue.Slot     // in the group
 	id      uint64          // the slot's token
+	table   table           // of the server
 	ctx     context.Context // ends with the membership, not when the worker is to stop
 
 	// The group as it was last read.
@@ -63,7 +64,14 @@ type member struct {
 }
 
 func newMembership(w *worker, session replica.Session, slot *queue.Slot) *membership {
-	return &membership{worker: w, session: session, slot: slot, id: slot.Token(), parts: make(map[int]*part)}
+	return &membership{
+		worker:  w,
+		session: session,
+		slot:    slot,
+		id:      slot.Token(),
+		table:   w.server.tableFor(w.set.count),
+		parts:   make(map[int]*part),
+	}
 }
 
 // run works until the session ends, or until the worker has handed over all its shards. It does

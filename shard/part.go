@@ -276,7 +276,7 @@ func (m *membership) own(p *part, lock lockView) {
 	p.started, p.since = time.Now(), lock.time
 	m.server.owned.Add(1)
 	m.server.acquired.Add(1)
-	m.start(p.shard)
+	m.start(p.shard, &m.table[p.index])
 }
 
 // disown counts the end of an ownership.

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"maps"
+	"sync"
 	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -15,8 +17,12 @@ type routes struct {
 	changed <-chan uint64
 	epoch   atomic.Uint64 // counts the changes that were taken from changed
 	owners  []atomic.Pointer[route]
+
+	mu     sync.Mutex       // guards shared
+	shared map[route]*route // of one epoch
 }
 
+// route is shared by the shards of a node, so that it stays in the processor's cache.
 type route struct {
 	epoch uint64
 	node  string
@@ -37,7 +43,7 @@ func (s *Set) follow() *routes {
 	m.mu.Lock()
 	r := m.routes[key]
 	if r == nil {
-		r = &routes{owners: make([]atomic.Pointer[route], s.count)}
+		r = &routes{owners: make([]atomic.Pointer[route], s.count), shared: make(map[route]*route)}
 		r.changed, _ = m.replica.Subscribe(s.group)
 		m.routes[key] = r
 	}
@@ -66,9 +72,20 @@ func (s *Set) cachedOwner(index int) (node string, err error) {
 	}
 
 	if node, err = s.readOwner(index); err == nil {
-		r.owners[index].Store(&route{epoch, node})
+		r.owners[index].Store(r.share(route{epoch, node}))
 	}
 	return node, err
+}
+
+func (r *routes) share(wanted route) *route {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if r.shared[wanted] == nil {
+		maps.DeleteFunc(r.shared, func(other route, _ *route) bool { return other.epoch < wanted.epoch })
+		r.shared[wanted] = &wanted
+	}
+	return r.shared[wanted]
 }
 
 // readOwner returns the node that owns a shard. The error is ErrNoOwner or errNoState.

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
@@ -237,10 +238,9 @@ func (w *worker) agreeOnCount(slot *queue.Slot) error {
 	}
 }
 
-// start runs the function for a shard, and serves its calls.
-func (w *worker) start(s *Shard) {
-	at := address{w.set.count, s.index}
-	w.server.add(at, s)
+// start runs the function for a shard, and serves its calls through an entry of the server's table.
+func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
+	entry.Store(s)
 	w.setRunning(s.index, true)
 
 	finish := func(err error) {
@@ -252,7 +252,7 @@ func (w *worker) start(s *Shard) {
 		<-s.idle
 		s.cancel(queue.ErrLeft)
 
-		w.server.remove(at, s)
+		entry.CompareAndSwap(s, nil) // unless it was lost, and another worker of this node has it
 		w.setRunning(s.index, false)
 		close(s.done)
 		s.wake()

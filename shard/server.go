@@ -25,29 +25,36 @@ type server struct {
 	owned, draining                 atomic.Int64
 	acquired, moves, lost, failures atomic.Uint64
 
-	mu     sync.RWMutex // guards shards
-	shards map[address]*Shard
+	// table has the shards of the last worker that has joined, and of the others with its count.
+	// Workers with another count have lost their sessions by then.
+	table atomic.Pointer[table]
 }
+
+// table has the shards that run on this node, by index.
+type table []atomic.Pointer[Shard]
 
 // address identifies a shard. It has the count, so that a caller with another one reaches none.
 type address struct{ count, index int }
 
-func newServer() *server { return &server{shards: make(map[address]*Shard)} }
+// tableFor returns the table for a worker that has joined with this count.
+func (s *server) tableFor(count int) table {
+	for {
+		current := s.table.Load()
+		if current != nil && len(*current) == count {
+			return *current
+		}
 
-func (s *server) add(a address, shard *Shard) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	s.shards[a] = shard
+		fresh := make(table, count)
+		s.table.CompareAndSwap(current, &fresh)
+	}
 }
 
-func (s *server) remove(a address, shard *Shard) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if s.shards[a] == shard { // otherwise it was lost, and another worker of this node has it
-		delete(s.shards, a)
+// find returns the shard at an address, nil if this node does not run it.
+func (s *server) find(a address) *Shard {
+	if t := s.table.Load(); t != nil && len(*t) == a.count && a.index < a.count {
+		return (*t)[a.index].Load()
 	}
+	return nil
 }
 
 // serve is the handler of the set's subject.
@@ -57,9 +64,7 @@ func (s *server) serve(ctx context.Context, request transport.Message) (transpor
 		return transport.Message{}, err
 	}
 
-	s.mu.RLock()
-	shard := s.shards[to]
-	s.mu.RUnlock()
+	shard := s.find(to)
 	if shard == nil {
 		return transport.Message{}, errNotOwned
 	}
@@ -70,7 +75,7 @@ func (s *server) serve(ctx context.Context, request transport.Message) (transpor
 	}
 	defer shard.endCall()
 
-	call := &callContext{Context: ctx, shard: shard.calls}
+	call := &callContext{Context: ctx, shard: shard}
 	defer call.end()
 
 	request.Subject, request.Body = key, body
@@ -85,13 +90,17 @@ func (s *server) serve(ctx context.Context, request transport.Message) (transpor
 // standard context only when that is needed: most handlers look at neither Done nor Value.
 type callContext struct {
 	context.Context
-	shard context.Context
+	shard *Shard
 
 	mu     sync.Mutex // guards the fields below
 	ended  bool
-	inner  context.Context // nil until it is needed
+	merged *mergedContext // nil until it is needed
+}
+
+type mergedContext struct {
+	context.Context
 	cancel context.CancelCauseFunc
-	stop   func() bool
+	detach func() bool // from the shard; nil if the call had ended
 }
 
 // Done implements context.Context.
@@ -102,7 +111,7 @@ func (c *callContext) Value(key any) any { return c.standard().Value(key) }
 
 // Err implements context.Context.
 func (c *callContext) Err() error {
-	if c.Context.Err() == nil && c.shard.Err() == nil {
+	if c.Context.Err() == nil && c.shard.calls.Err() == nil {
 		return nil
 	}
 	return c.standard().Err()
@@ -112,17 +121,19 @@ func (c *callContext) standard() context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	if c.inner == nil {
-		c.inner, c.cancel = context.WithCancelCause(c.Context)
+	calls := c.shard.calls
+	if c.merged == nil {
+		ctx, cancel := context.WithCancelCause(c.Context)
+		c.merged = &mergedContext{Context: ctx, cancel: cancel}
 		if !c.ended {
-			c.stop = context.AfterFunc(c.shard, func() { c.cancel(context.Cause(c.shard)) })
+			c.merged.detach = context.AfterFunc(calls, func() { cancel(context.Cause(calls)) })
 		}
 	}
 
-	if c.shard.Err() != nil { // AfterFunc may not have run yet
-		c.cancel(context.Cause(c.shard))
+	if calls.Err() != nil { // AfterFunc may not have run yet
+		c.merged.cancel(context.Cause(calls))
 	}
-	return c.inner
+	return c.merged.Context
 }
 
 // end detaches the context from the shard. The request's context ends next.
@@ -131,7 +142,7 @@ func (c *callContext) end() {
 	defer c.mu.Unlock()
 
 	c.ended = true
-	if c.stop != nil {
-		c.stop()
+	if c.merged != nil {
+		c.merged.detach()
 	}
 }

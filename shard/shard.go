@@ -12,12 +12,18 @@ import (
 // Shard is a shard that this node owns, for one call of the function of [Set.Run]. Its methods are
 // safe for concurrent use, and do not block.
 type Shard struct {
+	// Each call uses these, so they share a line of the processor's cache.
+	mu      sync.Mutex // guards the next three fields
+	handler transport.Handler
+	running int             // calls
+	closed  bool            // new calls are refused
+	ctx     context.Context // a child of the slot's
+
 	index int
 	lock  string
 	slot  *queue.Slot
 	wake  func() // makes the worker look at this shard
 
-	ctx      context.Context // a child of the slot's
 	cancel   context.CancelCauseFunc
 	calls    context.Context // a child of ctx, for handlers
 	endCalls context.CancelCauseFunc
@@ -30,11 +36,6 @@ type Shard struct {
 	// done is closed when the function has returned and the shard is idle. failed is set before.
 	done   chan struct{}
 	failed bool
-
-	mu      sync.Mutex // guards the fields below
-	handler transport.Handler
-	running int  // calls
-	closed  bool // new calls are refused
 }
 
 // newShard returns a shard whose context is a child of parent.

@@ -37,6 +37,11 @@ func randomShardFaults(t *testing.T, seed uint64) {
 	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		names := kithtest.Names(size)
+		if seed%2 == 0 {
+			for _, observer := range addObservers(c, 2) {
+				names = append(names, observer.Name())
+			}
+		}
 		slowSyncs(c, names, slowDisk)
 
 		faults, endFaults := context.WithTimeout(t.Context(), 25*time.Second)
