@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -70,6 +71,7 @@ func TestCallPassesHeadersAndErrors(t *testing.T) {
 }
 
 func TestRollingRestartFailsNoCall(t *testing.T) {
+	long.Test(t)
 	withService(t, 4, 24, func(t *testing.T, s *service) {
 		var handled, answered atomic.Int64
 		fn := func(ctx context.Context, owned *shard.Shard) error {
@@ -242,6 +244,7 @@ func TestLossEndsRunningCalls(t *testing.T) {
 }
 
 func TestObserverCallsSuccessorAtOnce(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 6, func(t *testing.T, s *service) {
 		s.run("bravo", echo)
 		s.runOn(s.AddObserver("worker"), echo)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -49,6 +50,7 @@ func TestCountsDiffer(t *testing.T) {
 }
 
 func TestWorkersWithDifferentCountsNeverRunTogether(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 0, func(t *testing.T, s *service) {
 		var running [2]atomic.Int64
 		var starts atomic.Int64
@@ -82,6 +84,7 @@ func TestWorkersWithDifferentCountsNeverRunTogether(t *testing.T) {
 }
 
 func TestFailingFunction(t *testing.T) {
+	long.Test(t)
 	for name, fail := range map[string]func() error{
 		"error":  func() error { return errors.New("on purpose") },
 		"panic":  func() error { panic("on purpose") },
@@ -154,6 +157,7 @@ func TestStuckFunctionKeepsItsShard(t *testing.T) {
 }
 
 func TestLeaveDoesNotWaitForStuckFunction(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 4, func(t *testing.T, s *service) {
 		fn, _ := stuck(t)
 		s.run("alpha", fn)
@@ -169,6 +173,7 @@ func TestLeaveDoesNotWaitForStuckFunction(t *testing.T) {
 }
 
 func TestLeaveEndsWithItsContext(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 4, func(t *testing.T, s *service) {
 		fn, _ := stuck(t)
 		s.run("alpha", fn, shard.DrainTimeout(time.Hour))
@@ -200,6 +205,7 @@ func TestFunctionThatWatchesOnlyItsContext(t *testing.T) {
 }
 
 func TestStuckFunctionIsNotStartedTwice(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 2, func(t *testing.T, s *service) {
 		fn, release := stuck(t)
 		s.run("alpha", fn)
@@ -222,6 +228,7 @@ func TestStuckFunctionIsNotStartedTwice(t *testing.T) {
 }
 
 func TestPlannerKilledInMidMove(t *testing.T) {
+	long.Test(t)
 	withService(t, 4, 48, func(t *testing.T, s *service) {
 		slow := func(ctx context.Context, owned *shard.Shard) error {
 			defer time.Sleep(200 * time.Millisecond)
@@ -278,6 +285,7 @@ func TestPausedOwnerCannotWrite(t *testing.T) {
 }
 
 func TestShardsStopWithoutMajority(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 6, func(t *testing.T, s *service) {
 		stop := s.run("alpha", echo)
 		s.run("bravo", echo)
@@ -295,6 +303,7 @@ func TestShardsStopWithoutMajority(t *testing.T) {
 }
 
 func TestFlappingNodeWaits(t *testing.T) {
+	long.Test(t)
 	withService(t, 4, 12, func(t *testing.T, s *service) {
 		s.run("bravo", echo)
 		s.run("charlie", echo)
@@ -318,6 +327,7 @@ func TestFlappingNodeWaits(t *testing.T) {
 }
 
 func TestMoreNodesThanShards(t *testing.T) {
+	long.Test(t)
 	withService(t, 5, 2, func(t *testing.T, s *service) {
 		s.runAll(echo)
 

@@ -14,11 +14,13 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
 
 func TestColdStartStartsEachShardOnce(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 64, func(t *testing.T, s *service) {
 		for _, n := range s.Nodes() {
 			s.runOn(n, echo)
@@ -34,6 +36,7 @@ func TestColdStartStartsEachShardOnce(t *testing.T) {
 }
 
 func TestJoinAndStopMoveOnlyWhatMustMove(t *testing.T) {
+	long.Test(t)
 	withService(t, 4, 64, func(t *testing.T, s *service) {
 		stopAlpha := s.run("alpha", echo)
 		s.run("bravo", echo)
@@ -62,6 +65,7 @@ func TestJoinAndStopMoveOnlyWhatMustMove(t *testing.T) {
 }
 
 func TestSuccessorsServeAfterKill(t *testing.T) {
+	long.Test(t)
 	withService(t, 5, 101, func(t *testing.T, s *service) {
 		s.runAll(echo)
 		before := s.status()
@@ -139,7 +143,8 @@ func TestFewMovesAtATime(t *testing.T) {
 		})
 		s.awaitBalanced(2)
 
-		load(0)
+		mu.Lock()
+		defer mu.Unlock()
 		if most != 3 {
 			t.Errorf("%d shards were loading at once, want 3", most)
 		}
@@ -147,6 +152,7 @@ func TestFewMovesAtATime(t *testing.T) {
 }
 
 func TestLeaveAndRetireDrain(t *testing.T) {
+	long.Test(t)
 	for name, leave := range map[string]func(*kith.Node, context.Context) error{"Leave": (*kith.Node).Leave, "Retire": (*kith.Node).Retire} {
 		t.Run(name, func(t *testing.T) {
 			withService(t, 4, 16, func(t *testing.T, s *service) {
@@ -263,6 +269,7 @@ func TestShardsStayOutOfSight(t *testing.T) {
 }
 
 func TestIdleSetWritesNothing(t *testing.T) {
+	long.Test(t)
 	withService(t, 3, 30, func(t *testing.T, s *service) {
 		s.runAll(echo)
 		time.Sleep(time.Second)

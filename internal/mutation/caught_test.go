@@ -36,9 +36,9 @@ var detections = []struct {
 	{CountRemoved, "./internal/raft/consensus", "^TestController$", nil},
 	{DiffAgreed, "./internal/node/peerlist", "^TestOldFileChangesNothing$", nil},
 	{WaiterForgotten, "./tests/cluster", "^TestRandomFaults$", []string{"-faults.seeds", "1"}},
-	{ShardTrustPlan, "./tests/cluster", "^TestRandomFaultsWithShards$", []string{"-faults.seeds", "3"}},
-	{ShardOutlivesSession, "./tests/cluster", "^TestRandomFaultsWithShards$", []string{"-faults.seeds", "6"}},
-	{ShardCallRepeated, "./tests/cluster", "^TestRandomFaultsWithShards$", []string{"-faults.seeds", "6"}},
+	{ShardTrustPlan, "./tests/cluster", "^TestRandomFaultsWithShards$", []string{"-faults.seeds", "1"}},
+	{ShardOutlivesSession, "./tests/cluster", "^TestRandomFaultsWithShards$", []string{"-faults.seeds", "8", "-test.failfast"}},
+	{ShardCallRepeated, "./tests/cluster", "^TestRandomFaultsWithShards$", []string{"-faults.seeds", "8", "-test.failfast"}},
 }
 
 // TestEachBugIsCaught builds the listed tests with the deliberate bugs, and runs them without a bug
