@@ -7,6 +7,7 @@ import (
 	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -35,7 +36,8 @@ type Checkup struct {
 	// MaxFiles is how many file descriptors the process may use, 0 if that is unknown.
 	MaxFiles int `json:"max_files"`
 
-	// Peers are the other nodes of the peers list, sorted by PID.
+	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
+	// are the first nine, the voters, and up to 16 more that are missing or unreachable.
 	Peers []PeerCheckup `json:"peers"`
 	// Time is the node's clock at the end of the checkup.
 	Time time.Time `json:"time"`
@@ -67,9 +69,9 @@ type PortCheckup struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Checkup examines this node, and tries to reach each listed peer on each port. It blocks until
-// that is done, seven seconds at most for a small cluster, or until ctx ends; then ports that were
-// not reached count as silent.
+// Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
+// blocks until that is done, seven seconds at most for a small cluster, or until ctx ends; then
+// ports that were not reached count as silent.
 func (n *Node) Checkup(ctx context.Context) Checkup {
 	raft := n.raft.Status()
 	status, faults := n.status(&raft)
@@ -79,11 +81,11 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 		SyncP99:   raft.SyncP99,
 		Faults:    faults,
 		DiskFree:  -1,
-		Peers:     n.checkPeers(ctx),
+		Peers:     n.checkPeers(ctx, &raft),
 	}
 
 	c.Warnings = n.raft.CheckJoinAddrs(ctx)
-	if own, _, _ := n.PeersLists(); !n.cfg.NoBootstrap {
+	if own, _, _ := n.PeersLists(); !n.cfg.NoBootstrap && !n.cfg.Observer {
 		if warning := doctor.SecondCluster(own, n.Name(), &raft); warning != "" {
 			c.Warnings = append(c.Warnings, warning)
 		}
@@ -107,12 +109,11 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 	return c
 }
 
-// checkPeers tries the ports of all listed peers.
-func (n *Node) checkPeers(ctx context.Context) []PeerCheckup {
+// checkPeers tries the ports of the listed peers.
+func (n *Node) checkPeers(ctx context.Context, raft *kithtype.ConsensusStatus) []PeerCheckup {
 	node := doctor.Node{
 		Name:     n.Name(),
-		List:     n.Peers(),
-		Members:  n.Members(),
+		Fleet:    doctor.Fleet{List: n.Peers(), Members: n.Members(), Voters: doctor.Voters(raft)},
 		Link:     n.link,
 		Ping:     n.gossip.Ping,
 		Endpoint: func(name string) string { return n.Peer(name).Status().Endpoint },

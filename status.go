@@ -33,6 +33,8 @@ type Status struct {
 	Dir string `json:"dir"`
 	// Encrypted reports whether there is a cluster key.
 	Encrypted bool `json:"encrypted"`
+	// Observer reports whether this node is an observer.
+	Observer bool `json:"observer,omitempty"`
 
 	// PeersPath is the peers file, "" without one.
 	PeersPath string `json:"peers_path"`
@@ -50,6 +52,8 @@ type Status struct {
 
 	// Alive is the number of members that are alive, including this node and unreachable ones.
 	Alive int `json:"alive"`
+	// Observers is how many of them are observers. One that has left or failed is not counted anywhere.
+	Observers int `json:"observers,omitzero"`
 	// Leaving is the number of members that have announced that they leave.
 	Leaving int `json:"leaving"`
 	// Left is the number of members that have left on purpose.
@@ -116,6 +120,7 @@ func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string
 		ControlAddr: n.link.Addr(),
 		Dir:         n.dir,
 		Encrypted:   !n.endpoint.Key.IsZero(),
+		Observer:    n.cfg.Observer,
 		Consensus:   newConsensusStatus(raft),
 		Agreement:   newAgreementStatus(raft),
 	}
@@ -166,6 +171,9 @@ func (s *Status) countMembers(members []membership.Member) {
 		switch m.Status {
 		case membership.StatusAlive:
 			s.Alive++
+			if m.Observer {
+				s.Observers++
+			}
 		case membership.StatusLeaving:
 			s.Leaving++
 		case membership.StatusLeft:
@@ -197,8 +205,11 @@ func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus) doctor.Problems 
 
 	remote := func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }
 	if s.ControlAddr.Addr().IsLoopback() && slices.ContainsFunc(n.Peers().Peers, remote) {
-		found.Add("this node advertises %s, which other hosts cannot reach: "+
-			"give it an ip_address in the peers file", s.ControlAddr)
+		remedy := "give it an ip_address in the peers file"
+		if s.Observer {
+			remedy = "join through another address, or set Config.Advertise (--advertise)"
+		}
+		found.Add("this node advertises %s, which other hosts cannot reach: %s", s.ControlAddr, remedy)
 	}
 
 	if problem := n.raft.AddressProblem(); problem != "" {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/url"
 
 	"github.com/kith-go/kith/kithtype"
 )
@@ -28,8 +29,16 @@ const (
 )
 
 // Diagnose examines the cluster: the agent asks all nodes to examine themselves and their connections, and returns what is wrong or soon
-// will be. That takes some seconds if ports do not answer.
+// will be. That takes some seconds if ports do not answer. Of more than nine nodes it asks only the voters, the first nine of the
+// peers list, and peers that are missing; see [Client.DiagnoseAll].
 func (c *Client) Diagnose(ctx context.Context) (d Diagnosis, err error) {
 	_, err = c.decode(ctx, request{op: "examine the cluster", path: "/doctor"}, &d)
+	return d, err
+}
+
+// DiagnoseAll is [Client.Diagnose] that asks every node of a fleet, including the observers. The
+// agent opens a connection to each.
+func (c *Client) DiagnoseAll(ctx context.Context) (d Diagnosis, err error) {
+	_, err = c.decode(ctx, request{op: "examine the cluster", path: "/doctor", query: url.Values{"all": {"true"}}}, &d)
 	return d, err
 }

@@ -45,6 +45,10 @@ type NodeInfo struct {
 	Status string `json:"status"`
 	// Self marks the node that answers.
 	Self bool `json:"self"`
+	// Voter marks a node that votes, as far as the answering node knows.
+	Voter bool `json:"voter,omitempty"`
+	// Observer marks an observer. It is listed only while it runs.
+	Observer bool `json:"observer,omitempty"`
 	// InPeersFile is whether the list of peers has the node. FilePID and FileAddress are
 	// those of the list where the node has others.
 	InPeersFile bool   `json:"in_peers_file"`
@@ -97,6 +101,8 @@ type NodeChange struct {
 	Previous string    `json:"previous,omitempty"`
 	Since    time.Time `json:"since,omitzero"`
 	Reason   string    `json:"reason,omitempty"`
+	// Observer reports whether the node is an observer.
+	Observer bool `json:"observer,omitempty"`
 	// Fields are the changed fields of an entry in the list.
 	Fields []string `json:"fields,omitempty"`
 }

@@ -20,9 +20,18 @@ type Timeline struct {
 }
 
 // Timeline returns what has happened in the cluster after a time, the zero time for all that the
-// nodes remember.
+// nodes remember. In a fleet the agent asks the same nodes as for [Client.Diagnose].
 func (c *Client) Timeline(ctx context.Context, since time.Time) (t Timeline, err error) {
 	_, err = c.decode(ctx, timelineRequest(since), &t)
+	return t, err
+}
+
+// TimelineAll is [Client.Timeline] that asks every node of a fleet, including the observers. The
+// agent opens a connection to each.
+func (c *Client) TimelineAll(ctx context.Context, since time.Time) (t Timeline, err error) {
+	r := timelineRequest(since)
+	r.query.Set("all", "true")
+	_, err = c.decode(ctx, r, &t)
 	return t, err
 }
 
@@ -38,9 +47,9 @@ func (c *Client) WatchTimeline(ctx context.Context, since time.Time) iter.Seq2[k
 }
 
 func timelineRequest(since time.Time) request {
-	r := request{op: "get events", path: "/events"}
+	r := request{op: "get events", path: "/events", query: url.Values{}}
 	if !since.IsZero() {
-		r.query = url.Values{"since": {since.Format(time.RFC3339Nano)}}
+		r.query.Set("since", since.Format(time.RFC3339Nano))
 	}
 	return r
 }

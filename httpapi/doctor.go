@@ -39,15 +39,22 @@ const checkupPatience = 7 * time.Second
 
 // doctor serves /doctor.
 func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
-	ctx, err := parse(r, "timeout").context(r)
+	p := parse(r, "all", "timeout")
+	all := p.flag("all")
+	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkupPatience)
 	defer cancel()
 
-	nodes, silent := h.checkups(ctx)
-	d := Diagnosis{Node: h.node.Status().Name, Checkups: []kith.Checkup{}}
+	status := h.node.Status()
+	fleet := h.fleet(status)
+	asked := fleet.Asked(status.Name, all)
+	nodes, silent := h.checkups(ctx, asked)
+	silent, silentObservers := fleet.SplitObservers(silent)
+
+	d := Diagnosis{Node: status.Name, Checkups: []kith.Checkup{}}
 	var reports []doctor.Report
 	for _, n := range nodes {
 		reports = append(reports, n.report())
@@ -59,6 +66,7 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 
 	d.Findings = doctor.Diagnose(reports, silent)
 	d.Findings = append(d.Findings, h.shardFindings()...)
+	d.Findings = append(d.Findings, fleet.Coverage(asked, silentObservers)...)
 	d.Healthy = Healthy(d.Findings)
 	return reply(w, d)
 }
@@ -76,11 +84,10 @@ func (e examined) report() doctor.Report {
 	return r
 }
 
-// checkups asks all nodes to examine themselves. silent are the listed peers that have not
-// answered.
-func (h *Handler) checkups(ctx context.Context) (nodes []examined, silent []string) {
+// checkups asks nodes to examine themselves. silent are those that have not answered.
+func (h *Handler) checkups(ctx context.Context, asked []string) (nodes []examined, silent []string) {
 	own := h.node.Status().Name
-	for m, err := range h.node.RequestAll(ctx, transport.SubjectCheckup, nil) {
+	for m, err := range h.node.RequestAll(ctx, transport.SubjectCheckup, nil, transport.To(asked...)) {
 		var c kith.Checkup
 		switch {
 		case err == nil && json.Unmarshal(m.Body, &c) == nil && c.Consensus != nil:
@@ -93,7 +100,8 @@ func (h *Handler) checkups(ctx context.Context) (nodes []examined, silent []stri
 		nodes = append(nodes, examined{Checkup: h.node.Checkup(ctx)})
 	}
 	slices.SortFunc(nodes, func(a, b examined) int {
-		return cmp.Or(cmp.Compare(a.Status.PID, b.Status.PID), cmp.Compare(a.Status.Name, b.Status.Name))
+		// PID-1 wraps 0 to the largest value, which sorts observers without a PID last.
+		return cmp.Or(cmp.Compare(a.Status.PID-1, b.Status.PID-1), cmp.Compare(a.Status.Name, b.Status.Name))
 	})
 	slices.Sort(silent)
 	return nodes, silent

@@ -21,7 +21,7 @@ func (p *comparison) differs(format string, args ...any) {
 }
 
 // explainPeers returns what the node knows about each peer: the listed ones, and others that gossip
-// or consensus know. They are sorted by PID.
+// or consensus know, except for observers. They are sorted by PID.
 func explainPeers(n Node) []PeerExplanation {
 	e := explainer{members: n.Members(), consensus: n.Status().Consensus}
 	e.file, e.agreed, e.wanted = n.PeersLists()
@@ -30,6 +30,7 @@ func explainPeers(n Node) []PeerExplanation {
 		names[m.Name] = m.PID
 	}
 
+	e.members = slices.DeleteFunc(slices.Clone(e.members), func(m membership.Member) bool { return m.Observer })
 	for _, m := range e.members {
 		names[m.Name] = m.PID
 	}

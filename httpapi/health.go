@@ -66,14 +66,18 @@ func isOpen(r *http.Request) bool {
 }
 
 // livez serves /livez. It fails if a restart of the process helps: when the node has ended, which
-// [Handler.serve] checks, or its Raft loop is stuck. A problem that the node knows, such as a full
-// disk, is not a reason.
+// [Handler.serve] checks, its Raft loop is stuck, or it is an observer that has halted. Another
+// problem that the node knows, such as a full disk, is not a reason.
 func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 	if p := parse(r); p.err != nil {
 		return p.err
 	}
 
-	c := h.node.Status().Consensus
+	s := h.node.Status()
+	c := s.Consensus
+	if c != nil && s.Observer && c.State == "halted" {
+		return refuse(http.StatusServiceUnavailable, "this observer has halted: %s", c.Problem)
+	}
 	if c != nil && c.Problem == "" && !c.Ticked.IsZero() && time.Since(c.Ticked) > stalledAfter {
 		return refuse(http.StatusServiceUnavailable, "the Raft loop has been stuck since %s", c.Ticked.Format(time.RFC3339))
 	}

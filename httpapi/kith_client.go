@@ -43,6 +43,11 @@ func (c *Client) Diagnose(ctx context.Context) (Diagnosis, error) {
 	return converted[Diagnosis](c.Client.Diagnose(ctx))
 }
 
+// DiagnoseAll examines every node of a fleet, like [client.Client.DiagnoseAll].
+func (c *Client) DiagnoseAll(ctx context.Context) (Diagnosis, error) {
+	return converted[Diagnosis](c.Client.DiagnoseAll(ctx))
+}
+
 // Limits returns the limits of the cluster.
 func (c *Client) Limits(ctx context.Context) (kith.Limits, error) {
 	limits, err := c.Client.Limits(ctx)
@@ -58,6 +63,11 @@ func (c *Client) SetLimits(ctx context.Context, changes map[string]uint64) (kith
 // Timeline returns the cluster's events after a time, like [client.Client.Timeline].
 func (c *Client) Timeline(ctx context.Context, since time.Time) (Timeline, error) {
 	return converted[Timeline](c.Client.Timeline(ctx, since))
+}
+
+// TimelineAll returns the events of every node of a fleet, like [client.Client.TimelineAll].
+func (c *Client) TimelineAll(ctx context.Context, since time.Time) (Timeline, error) {
+	return converted[Timeline](c.Client.TimelineAll(ctx, since))
 }
 
 // WatchTimeline streams the events after a time, like [client.Client.WatchTimeline].

@@ -59,6 +59,11 @@ func mergeNodes(s kith.Status, list *peers.Peers, members []membership.Member) N
 		})
 	}
 
+	voters := voterNames(s.Consensus)
+	for i := range nodes {
+		nodes[i].Voter = slices.Contains(voters, nodes[i].Name)
+	}
+
 	slices.SortFunc(nodes, func(a, b NodeInfo) int {
 		// PID-1 wraps 0 to the largest value, which sorts nodes without a PID last.
 		return cmp.Or(cmp.Compare(a.PID-1, b.PID-1), cmp.Compare(a.Name, b.Name))
@@ -74,6 +79,7 @@ func newNodeInfo(m membership.Member, p *peers.Peer) NodeInfo {
 		Address:     addressOf(m),
 		Status:      m.Status.String(),
 		Self:        m.Local,
+		Observer:    m.Observer,
 		Incarnation: m.Incarnation,
 		Version:     m.Version,
 		RTT:         Millis(m.RTT),
@@ -177,14 +183,15 @@ func (s *nodesState) apply(u nodesUpdate, node Node, now time.Time) (name string
 func newNodeChange(c membership.Change, now time.Time) NodeChange {
 	m := c.Member
 	n := NodeChange{
-		Kind:    c.Kind.String(),
-		Name:    m.Name,
-		Time:    now,
-		PID:     m.PID,
-		Address: addressOf(m),
-		Status:  m.Status.String(),
-		Since:   m.Since,
-		Reason:  m.Reason,
+		Kind:     c.Kind.String(),
+		Name:     m.Name,
+		Time:     now,
+		PID:      m.PID,
+		Address:  addressOf(m),
+		Status:   m.Status.String(),
+		Since:    m.Since,
+		Reason:   m.Reason,
+		Observer: m.Observer,
 	}
 
 	if c.Previous.Status != 0 {

@@ -149,6 +149,10 @@ paths:
           examples:
             time: {value: '2026-11-21T03:10:00Z'}
             duration: {value: 10m}
+        - name: all
+          in: query
+          description: Ask every node. Otherwise, of more than nine, only this node, the voters, the first nine listed peers and missing ones are asked.
+          schema: {type: boolean}
         - $ref: '#/components/parameters/Timeout'
       responses:
         '200':
@@ -187,6 +191,10 @@ paths:
       summary: What is wrong with the cluster, or soon will be, with the remedies
       description: All nodes examine themselves and their connections. That takes some seconds if ports do not answer.
       parameters:
+        - name: all
+          in: query
+          description: Ask every node. Otherwise, of more than nine, only this node, the voters, the first nine listed peers and missing ones are asked.
+          schema: {type: boolean}
         - $ref: '#/components/parameters/Timeout'
       responses:
         '200':
@@ -1134,6 +1142,8 @@ components:
         peers_error: {type: string, description: Why newer content of the file or server is not in force}
         peers_conflicts: {type: array, items: {type: string}, description: 'Edits of the peers file that were not applied, because the same entry was changed elsewhere'}
         alive: {type: integer, description: The number of members in this state}
+        observers: {type: integer, description: How many of the members that are alive are observers}
+        observer: {type: boolean, description: Whether this node is an observer}
         leaving: {type: integer, description: The number of members in this state}
         left: {type: integer, description: The number of members in this state}
         failed: {type: integer, description: The number of members in this state}
@@ -1298,6 +1308,8 @@ components:
         address: {type: string, description: 'The address of its control port, as host:port'}
         status: {type: string, description: '`alive`, `leaving`, `left`, `failed`, or `absent` for a listed peer that the answering node has never seen'}
         self: {type: boolean, description: Whether this is the node that answers}
+        voter: {type: boolean, description: 'Whether it votes, as far as the answering node knows'}
+        observer: {type: boolean, description: Whether it is an observer. Those are listed only while they run.}
         in_peers_file: {type: boolean, description: Whether the list of peers has the node}
         file_pid: {type: integer, description: 'The PID in the list, if it is another one'}
         file_address: {type: string, description: 'The address in the list, if it is another one'}
@@ -1333,6 +1345,7 @@ components:
         previous: {type: string, description: The status before the change}
         since: {type: string, format: date-time}
         reason: {type: string}
+        observer: {type: boolean, description: Whether the node is an observer}
         fields: {type: array, items: {type: string}, description: The changed fields of an entry in the list}
 
     Timeline:

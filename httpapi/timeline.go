@@ -24,7 +24,8 @@ type Timeline struct {
 
 // timeline serves /events.
 func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
-	p := parse(r, "since", "timeout")
+	p := parse(r, "all", "since", "timeout")
+	askAll := p.flag("all")
 	since := parameter(p, "since", "a time such as 2026-11-21T03:10:00Z, or how long ago, such as 10m", ParseSince)
 	if r.Method == http.MethodGet && wantsEvents(r) {
 		if p.err != nil {
@@ -49,12 +50,14 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 		return invalid("since: %w", err)
 	}
 
-	own, nodes, silent := h.node.Status().Name, [][]timeline.Event{nil}, []string{}
+	status := h.node.Status()
+	fleet := h.fleet(status)
+	own, nodes, silent := status.Name, [][]timeline.Event{nil}, []string{}
 	for _, e := range h.node.Timeline(since) {
 		nodes[0] = append(nodes[0], timeline.Event(e))
 	}
 
-	for m, err := range h.node.RequestAll(ctx, transport.SubjectTimeline, after) {
+	for m, err := range h.node.RequestAll(ctx, transport.SubjectTimeline, after, transport.To(fleet.Asked(own, askAll)...)) {
 		var events []timeline.Event
 		switch {
 		case m.Peer == own:
@@ -66,7 +69,8 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	slices.Sort(silent)
-	all := Timeline{Events: []kith.TimelineEvent{}, Silent: silent}
+	silent, _ = fleet.SplitObservers(silent) // one that has gone is no problem
+	all := Timeline{Events: []kith.TimelineEvent{}, Silent: orEmpty(silent)}
 	for _, e := range timeline.Merge(nodes...) {
 		all.Events = append(all.Events, kith.TimelineEvent(e))
 	}

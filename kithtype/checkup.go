@@ -29,7 +29,8 @@ type Checkup struct {
 	// MaxFiles is how many file descriptors the process may use, 0 if that is unknown.
 	MaxFiles int `json:"max_files"`
 
-	// Peers are the other nodes of the peers list, sorted by PID.
+	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
+	// are the first nine, the voters, and up to 16 more that are missing or unreachable.
 	Peers []PeerCheckup `json:"peers"`
 	// Time is the node's clock at the end of the checkup.
 	Time time.Time `json:"time"`

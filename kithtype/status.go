@@ -25,6 +25,8 @@ type Status struct {
 	Dir string `json:"dir"`
 	// Encrypted reports whether there is a cluster key.
 	Encrypted bool `json:"encrypted"`
+	// Observer reports whether this node is an observer.
+	Observer bool `json:"observer,omitempty"`
 
 	// PeersPath is the peers file, "" without one.
 	PeersPath string `json:"peers_path"`
@@ -40,6 +42,8 @@ type Status struct {
 
 	// Alive is the number of members that are alive, including this node and unreachable ones.
 	Alive int `json:"alive"`
+	// Observers is how many of them are observers. One that has left or failed is not counted anywhere.
+	Observers int `json:"observers,omitzero"`
 	// Leaving is the number of members that have announced that they leave.
 	Leaving int `json:"leaving"`
 	// Left is the number of members that have left on purpose.

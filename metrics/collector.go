@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,9 +14,12 @@ import (
 const maxFunctions = 100
 
 // consensusStates are the values of [kith.ConsensusStatus].State.
-var consensusStates = []string{"bootstrapping", "joining", "leader", "follower", "candidate", "learner", "not a member", "lost", "halted"}
+var consensusStates = []string{"bootstrapping", "joining", "leader", "follower", "candidate", "learner", "observer", "not a member", "lost", "halted"}
 
-type collector struct{ node Node }
+type collector struct {
+	node   Node
+	others *otherPeers
+}
 
 // Describe sends nothing, which is permitted: the metrics are defined where they are collected.
 func (collector) Describe(chan<- *prometheus.Desc) {}
@@ -30,29 +32,36 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(out, "kith_info", "The node that answers; always 1.", 1, "node", s.Name, "cluster", s.Cluster, "version", s.Version)
 	gauge(out, "kith_problems", "Problems that need attention; kith status describes them.", len(s.Problems))
-	out.gossip(s, c.node.Members())
-	out.consensus(s.Consensus)
+
+	members := c.node.Members()
+	named := namedPeers(s, members)
+	out.gossip(s, members, named)
+	out.consensus(s.Consensus, named)
 	out.state(s.Consensus)
-	out.messages(c.node.MessageStats())
 	out.shards(c.node)
+
+	stats, rest := c.others.update(c.node, named)
+	out.peers(stats.Peers, named, rest)
+	out.messages(stats)
 }
 
-func (o output) gossip(s kith.Status, members []membership.Member) {
+func (o output) gossip(s kith.Status, members []membership.Member, named map[string]bool) {
 	gauge(o, "kith_missing_peers", "Listed peers that are not alive.", len(s.Missing))
 	const name, help = "kith_gossip_members", "Members that gossip knows, including this node, by status."
 	gauge(o, name, help, s.Alive, "status", "alive")
 	gauge(o, name, help, s.Leaving, "status", "leaving")
 	gauge(o, name, help, s.Left, "status", "left")
 	gauge(o, name, help, s.Failed, "status", "failed")
+	gauge(o, "kith_observers", "Members that are alive and are observers.", s.Observers)
 	gauge(o, "kith_gossip_unreachable_members", "Members that are alive but cannot be reached from this node.", s.Unreachable)
 	for _, m := range members {
-		if m.Status == membership.StatusAlive && m.RTT > 0 {
+		if m.Status == membership.StatusAlive && m.RTT > 0 && named[m.Name] {
 			gauge(o, "kith_gossip_rtt_seconds", "Round trip of the latest probe of a member.", m.RTT.Seconds(), "peer", m.Name)
 		}
 	}
 }
 
-func (o output) consensus(s *kith.ConsensusStatus) {
+func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 	for _, state := range consensusStates {
 		gauge(o, "kith_consensus_state", "1 for the state of this node in consensus, 0 for the others.", truth(s.State == state), "state", state)
 	}
@@ -61,16 +70,14 @@ func (o output) consensus(s *kith.ConsensusStatus) {
 	counter(o, "kith_consensus_committed_entries_total", "Log index up to which entries are committed.", s.Committed)
 	counter(o, "kith_consensus_applied_entries_total", "Log index up to which this node has applied the entries.", s.Applied)
 	voters, connected := 0, 0
-	for i, m := range s.Members {
+	for _, m := range s.Members {
 		if m.Voter {
 			voters++
 			connected += truth(m.Connected)
 		}
-		// A node that returns with a new state directory is a member twice until it has caught up. The latest one counts.
-		again := slices.ContainsFunc(s.Members[i+1:], func(later kith.ConsensusMember) bool { return later.Name == m.Name })
-		if s.State == "leader" && !again {
-			gauge(o, "kith_consensus_lag_entries", "Log entries that a member lacks, as the leader knows.", m.Lag, "peer", m.Name)
-		}
+	}
+	if s.State == "leader" {
+		o.lags(s.Members, named)
 	}
 	gauge(o, "kith_consensus_voters", "Voters of the cluster.", voters)
 	gauge(o, "kith_consensus_connected_voters", "Voters that this node is connected to, including itself.", connected)
@@ -81,6 +88,23 @@ func (o output) consensus(s *kith.ConsensusStatus) {
 	}
 	gauge(o, "kith_log_bytes", "Size of the log on disk.", s.LogBytes)
 	gauge(o, "kith_snapshot_bytes", "Size of the latest snapshot on disk.", s.SnapshotBytes)
+}
+
+// lags sends the lag of each named member, and the largest of the others.
+func (o output) lags(members []kith.ConsensusMember, named map[string]bool) {
+	lags := make(map[string]uint64)
+	for _, m := range members {
+		if named[m.Name] {
+			// A node that returns with a new state directory is a member twice until it has caught up. The latest one counts.
+			lags[m.Name] = m.Lag
+		} else {
+			lags[others] = max(lags[others], m.Lag)
+		}
+	}
+
+	for peer, lag := range lags {
+		gauge(o, "kith_consensus_lag_entries", "Log entries that a member lacks, as the leader knows.", lag, "peer", peer)
+	}
 }
 
 func (o output) state(s *kith.ConsensusStatus) {
@@ -95,19 +119,6 @@ func (o output) state(s *kith.ConsensusStatus) {
 }
 
 func (o output) messages(s transport.Stats) {
-	for _, p := range s.Peers {
-		if p.State == transport.Unknown {
-			continue // not listed
-		}
-		gauge(o, "kith_message_connected", "Whether there is a connection to the message port of a peer.", truth(p.State == transport.Up), "peer", p.Name)
-		counter(o, "kith_message_sent_bytes_total", "Bytes sent to a peer.", p.BytesOut, "peer", p.Name)
-		counter(o, "kith_message_received_bytes_total", "Bytes received from a peer.", p.BytesIn, "peer", p.Name)
-		counter(o, "kith_message_sent_packets_total", "Packets sent to a peer.", p.PacketsOut, "peer", p.Name)
-		counter(o, "kith_message_received_packets_total", "Packets received from a peer.", p.PacketsIn, "peer", p.Name)
-		gauge(o, "kith_requests_in_flight", "Requests that wait for the reply of a peer.", p.InFlight, "peer", p.Name)
-		counter(o, "kith_request_failures_total", "Requests to a peer that ended with an error.", p.Failed, "peer", p.Name)
-		histogram(o, "kith_request_seconds", "Time from a request to the reply of a peer.", p.Requests, p.Latency, "peer", p.Name)
-	}
 	counter(o, "kith_message_refused_packets_total", "Packets that were malformed or not allowed.", s.Refused)
 	counter(o, "kith_message_dropped_total", "One-way messages without a handler, and replies that the caller did not read.", s.Dropped)
 	functions := 0
@@ -122,7 +133,7 @@ func (o output) messages(s transport.Stats) {
 		gauge(o, "kith_function_waiting", "Calls of a function of this node that wait for others to end.", f.Waiting, "function", f.Subject)
 		counter(o, "kith_function_failures_total", "Calls of a function of this node that returned an error.", f.Failed, "function", f.Subject)
 		counter(o, "kith_function_refused_total", "Calls of a function of this node that never ran.", f.Refused, "function", f.Subject)
-		histogram(o, "kith_function_seconds", "Time that calls of a function of this node ran.", f.Handled, f.Latency, "function", f.Subject)
+		histogram(o, "kith_function_seconds", "Time that calls of a function of this node ran.", distributionOf(f.Handled, f.Latency), "function", f.Subject)
 	}
 	gauge(o, "kith_functions", "Functions that this node offers. The first 100 by name have metrics of their own.", functions)
 }

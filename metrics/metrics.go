@@ -26,7 +26,7 @@ type Node interface {
 
 // New returns a collector that reads the state of the node at each scrape. It does not block, and works until the
 // node has ended and afterwards.
-func New(node Node) prometheus.Collector { return collector{node} }
+func New(node Node) prometheus.Collector { return collector{node, new(otherPeers)} }
 
 // Handler returns a handler that serves the metrics of the node and those of the process and the Go runtime.
 func Handler(node Node) http.Handler { return HandlerWith(node, nil) }

@@ -19,13 +19,33 @@ func counter(o output, name, help string, value uint64, labels ...string) {
 	o <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), prometheus.CounterValue, float64(value), values...)
 }
 
-func histogram(o output, name, help string, count uint64, l transport.Latency, labels ...string) {
+func histogram(o output, name, help string, d distribution, labels ...string) {
 	names, values := split(labels)
+	o <- prometheus.MustNewConstHistogram(prometheus.NewDesc(name, help, names, nil), d.count, d.sum, d.buckets, values...)
+}
+
+// distribution has the values of a histogram, in seconds. Its buckets are not changed.
+type distribution struct {
+	count   uint64
+	sum     float64
+	buckets map[float64]uint64
+}
+
+func distributionOf(count uint64, l transport.Latency) distribution {
 	buckets := make(map[float64]uint64)
 	for bound, below := range l.Below() {
 		buckets[bound.Seconds()] = below
 	}
-	o <- prometheus.MustNewConstHistogram(prometheus.NewDesc(name, help, names, nil), count, l.Total.Seconds(), buckets, values...)
+	return distribution{count, l.Total.Seconds(), buckets}
+}
+
+// plusGrowth returns d with what another distribution has gained.
+func (d distribution) plusGrowth(before, now distribution) distribution {
+	buckets := make(map[float64]uint64, len(now.buckets))
+	for bound, below := range now.buckets {
+		buckets[bound] = d.buckets[bound] + below - min(before.buckets[bound], below)
+	}
+	return distribution{d.count + now.count - before.count, d.sum + max(0, now.sum-before.sum), buckets}
 }
 
 func split(labels []string) (names, values []string) {

@@ -28,6 +28,9 @@ One agent asks all nodes, which takes some seconds if a port does not answer. Wi
 agent, kith doctor examines the files of this machine, and tries the control ports of all
 peers itself.
 
+Of more than nine nodes, the agent asks only the voters, the first nine of the peers list,
+and peers that are missing. With --all it asks every node, observers included.
+
 Ends with code 0 if all is well, and with code 3 if there is a problem or a warning.
 Warnings are about what works now and may fail soon.`,
 		Example: `  kith doctor
@@ -37,9 +40,10 @@ Warnings are about what works now and may fail soon.`,
 	}
 	cmd.Flags().StringVar(&files.Peers, "peers", "", "the peers `file` (default: that of the agent, else searched, see kith peers path)")
 	cmd.Flags().StringVar(&files.Key, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")
+	cmd.Flags().BoolVar(&a.allNodes, "all", false, "ask every node of a large cluster")
 	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, _ []string) error {
 		files.Key = cmp.Or(files.Key, a.getenv("KITH_KEY_FILE"))
-		d, err := c.Diagnose(ctx)
+		d, err := either(a.allNodes, c.DiagnoseAll, c.Diagnose)(ctx)
 		switch {
 		case noAgent(err) && ctx.Err() == nil:
 			a.note("no agent answers at %s: examining only this machine, and the control ports of the peers", c.URL())

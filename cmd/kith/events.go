@@ -27,7 +27,8 @@ job has moved to another machine.
 
 One agent asks all nodes. Events that only some nodes have noticed begin with their names.
 Each node remembers the latest 256 events of each kind since it started. Nodes that do not
-answer within two seconds are named on standard error.
+answer within two seconds are named on standard error. Of more than nine nodes, only those
+are asked that kith doctor asks; --all asks every one.
 
 With --follow it shows what the agent's own node has seen, and then each new event, until
 it is interrupted, which is exit code 0, or until the agent ends (code 4).`,
@@ -43,11 +44,12 @@ it is interrupted, which is exit code 0, or until the agent ends (code 4).`,
 		return err
 	})
 	f.BoolVar(&follow, "follow", false, "continue, and show each new event")
+	f.BoolVar(&a.allNodes, "all", false, "ask every node of a large cluster")
 	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, _ []string) error {
 		if follow {
 			return a.followEvents(ctx, c, since)
 		}
-		t, err := c.Timeline(ctx, since)
+		t, err := either(a.allNodes, c.TimelineAll, c.Timeline)(ctx, since)
 		if err != nil {
 			return err
 		}

@@ -45,6 +45,7 @@ type app struct {
 
 	// Flags that several commands have.
 	asJSON            bool
+	allNodes          bool
 	api, node         string
 	tokenFile, caFile string
 }

@@ -21,7 +21,9 @@ func (a *app) nodesCommand() *cobra.Command {
 		GroupID: groupNode,
 		Short:   "list the nodes and their state",
 		Long: `Lists the nodes that gossip knows and those of the peers file, as one running agent sees
-them. A peer of the file that was never seen is "absent".
+them. A peer of the file that was never seen is "absent". Observers are listed while they
+run. Of more than 12 nodes it shows the voters and the problems, and counts the others;
+--all and --json list every node.
 
 Ends with code 3 if a peer of the file is not alive. With --watch it continues until it
 is interrupted, which is exit code 0, or until the agent ends (code 4). On a terminal it
@@ -33,6 +35,7 @@ the first one for the initial state.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "continue and show every change")
+	cmd.Flags().BoolVar(&a.allNodes, "all", false, "list every node of a large cluster")
 	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, _ []string) error {
 		if watch {
 			return a.watchNodes(ctx, c)
@@ -63,7 +66,9 @@ const invalidPeersFile = "the peers file is invalid, the last valid list stays i
 func (a *app) nodesTable(nodes httpapi.Nodes, since func(time.Time) string) string {
 	hasFile := slices.ContainsFunc(nodes.Nodes, func(n httpapi.NodeInfo) bool { return n.InPeersFile })
 	t := newTable("PID", "NAME", "STATUS", "ADDRESS", "RTT", "SINCE", "VERSION", "NOTE")
-	for _, n := range nodes.Nodes {
+	rows, rest := fold(nodes.Nodes, a.allNodes, rankOfNode)
+	mixed := len(nodes.Nodes) > maxRows || slices.ContainsFunc(rows, func(n httpapi.NodeInfo) bool { return n.Observer })
+	for _, n := range rows {
 		rtt, pid := "-", "-"
 		if n.RTT > 0 {
 			rtt = span(time.Duration(n.RTT))
@@ -72,21 +77,32 @@ func (a *app) nodesTable(nodes httpapi.Nodes, since func(time.Time) string) stri
 			pid = fmt.Sprint(n.PID)
 		}
 		t.add(pid, n.Name, cell{n.Status, statusStyles[n.Status]}, orDash(n.Address), rtt,
-			since(n.Since), orDash(n.Version), cell{nodeNote(n, hasFile), faint})
+			since(n.Since), orDash(n.Version), cell{nodeNote(n, hasFile, mixed), faint})
 	}
 	text := t.render(a.paint)
+	if len(rest) > 0 {
+		text += "\n" + otherNodes(rest)
+	}
 	if nodes.PeersError != "" {
 		text += "\n" + a.paint(invalidPeersFile, doubt) + "\n"
 	}
 	return text
 }
 
-func nodeNote(n httpapi.NodeInfo, hasFile bool) string {
+// nodeNote returns the last column. Voters are marked only in a table that has others to tell them
+// from.
+func nodeNote(n httpapi.NodeInfo, hasFile, markVoter bool) string {
 	var notes []string
+	if n.Voter && markVoter {
+		notes = append(notes, "voter")
+	}
+	if n.Observer {
+		notes = append(notes, "observer")
+	}
 	if n.Self {
 		notes = append(notes, "this agent")
 	}
-	if hasFile && !n.InPeersFile {
+	if hasFile && !n.InPeersFile && !n.Observer {
 		notes = append(notes, "not in the peers file")
 	}
 	if n.FilePID != 0 {
@@ -135,10 +151,19 @@ func timeOfDay(t time.Time) string {
 	return t.Local().Format(time.TimeOnly)
 }
 
-// recentChanges returns the changes of event for the end of a redrawn table.
+// shownChanges returns the changes of event, but not that an observer was forgotten: that follows
+// each departure at once.
+func shownChanges(event httpapi.NodesEvent) []httpapi.NodeChange {
+	return slices.DeleteFunc(slices.Clone(event.Changes), func(c httpapi.NodeChange) bool {
+		return c.Observer && c.Kind == membership.Forgotten.String()
+	})
+}
+
+// recentChanges returns the last changes of event for the end of a redrawn table.
 func recentChanges(event httpapi.NodesEvent) string {
 	text := ""
-	for _, c := range event.Changes {
+	changes := shownChanges(event)
+	for _, c := range changes[max(0, len(changes)-maxRows):] {
 		text += "\n" + clean(nodeLine(c, time.Now()))
 	}
 	return text
@@ -156,7 +181,7 @@ func (l *nodeLines) next(event httpapi.NodesEvent, now time.Time) string {
 	if event.Skipped > 0 {
 		fmt.Fprintf(&out, "%s  (%d changes were missed)\n", timeOfDay(now), event.Skipped)
 	}
-	for _, c := range event.Changes {
+	for _, c := range shownChanges(event) {
 		out.WriteString(nodeLine(c, now))
 	}
 	if !l.begun {

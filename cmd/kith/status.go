@@ -21,11 +21,13 @@ func (a *app) statusCommand() *cobra.Command {
 		Short:   "show the state of a node and its problems",
 		Long: `Shows the state of one running agent: the node itself, the other nodes, and consensus, on
 which keys and locks depend. Only the leader knows how far the other nodes are behind.
+Of more than 12 members it shows the voters and the problems; --all lists every one.
 Ends with code 3 if there is a problem; each one is listed with its remedy.`,
 		Example: `  kith status
   kith status --api bravo:2033 --token-file token --json`,
 		Args: cobra.NoArgs,
 	}
+	cmd.Flags().BoolVar(&a.allNodes, "all", false, "list every member, observer and missing peer")
 	return a.asksAgent(cmd, func(ctx context.Context, c *httpapi.Client, _ []string) error {
 		status, err := c.Status(ctx)
 		if err != nil {
@@ -50,21 +52,35 @@ func (a *app) printStatus(s httpapi.Status, now time.Time) {
 	t.add("members", memberCounts(s))
 	addConsensus(t, s.Consensus)
 	a.printTable(t)
-	a.printConsensusMembers(s.Consensus)
+	a.printConsensusMembers(s.Consensus, s.Name)
 
-	if len(s.Missing) > 0 {
-		t := newTable("MISSING", "ADDRESS", "TRIED", "LAST ERROR")
-		for _, m := range s.Missing {
-			t.add(nameAndPID(m.Name, m.PID), orDash(m.Addr), attempts(m, now), orDash(m.LastError))
-		}
-		a.say("")
-		a.printTable(t)
-	}
+	a.printMissing(s, now)
 	if len(s.Problems) > 0 {
 		a.say("\nproblems:")
 		for _, p := range s.Problems {
 			a.say("  - %s", strings.ReplaceAll(p, "\n", "\n    "))
 		}
+	}
+}
+
+func (a *app) printMissing(s httpapi.Status, now time.Time) {
+	if len(s.Missing) == 0 {
+		return
+	}
+
+	shown := s.Missing
+	if !a.allNodes {
+		shown = shown[:min(len(shown), maxRows)]
+	}
+	t := newTable("MISSING", "ADDRESS", "TRIED", "LAST ERROR")
+	for _, m := range shown {
+		t.add(nameAndPID(m.Name, m.PID), orDash(m.Addr), attempts(m, now), orDash(m.LastError))
+	}
+
+	a.say("")
+	a.printTable(t)
+	if more := len(s.Missing) - len(shown); more > 0 {
+		a.say("and %d more; kith status --all lists them.", more)
 	}
 }
 
@@ -93,6 +109,9 @@ func syncState(s httpapi.Sync, now time.Time) string {
 
 func memberCounts(s httpapi.Status) string {
 	text := fmt.Sprintf("%d alive", s.Alive)
+	if s.Observers > 0 {
+		text += " (" + phrase.Count(s.Observers, "observer") + ")"
+	}
 	for _, c := range []struct {
 		n    int
 		word string
@@ -131,7 +150,7 @@ func addConsensus(t *table, c *httpapi.ConsensusStatus) {
 		return
 	}
 	t.add("keys", fmt.Sprintf("%d, revision %d, %s", c.Keys, c.Revision, phrase.Size(c.StateBytes)))
-	t.add("log", fmt.Sprintf("%s, applied %d of %d", phrase.Size(c.LogBytes), c.Applied, c.Committed))
+	t.add("log", fmt.Sprintf("%s, applied %d of %d", either(c.Observer, "not stored", phrase.Size(c.LogBytes)), c.Applied, c.Committed))
 	if c.SnapshotIndex > 0 {
 		t.add("snapshot", fmt.Sprintf("%s, up to %d", phrase.Size(c.SnapshotBytes), c.SnapshotIndex))
 	}
@@ -159,35 +178,72 @@ func roleAndTerm(c *httpapi.ConsensusStatus) string {
 	return fmt.Sprintf("%s, term %d", text, c.Term)
 }
 
-func (a *app) printConsensusMembers(c *httpapi.ConsensusStatus) {
+func (a *app) printConsensusMembers(c *httpapi.ConsensusStatus, self string) {
 	if c == nil || len(c.Members) == 0 {
 		return
 	}
 	t := newTable("MEMBER", "ROLE", "BEHIND", "NOTE")
-	for _, m := range c.Members {
+	rows, rest := fold(c.Members, a.allNodes, func(m httpapi.ConsensusMember) int { return rankOfMember(m, c) })
+	for _, m := range rows {
 		behind := "-"
 		if m.Lag != nil {
 			behind = fmt.Sprint(*m.Lag)
 		}
 		t.add(nameAndPID(m.Name, m.PID), either(m.Voter, "voter", either(m.Learner, "learner", "joining")), behind, memberNote(m, c))
 	}
+
+	var more []string
+	if len(rest) > 0 {
+		more = append(more, phrase.Count(len(rest), "more learner"))
+	}
+	if a.allNodes || len(c.Members)+len(c.Observers) <= maxRows {
+		for _, o := range c.Observers {
+			t.add(o.Name, "observer", "-", cell{either(c.Observer && o.Name == self, "this agent", ""), faint})
+		}
+	} else if len(c.Observers) > 0 {
+		more = append(more, phrase.Count(len(c.Observers), "observer"))
+	}
+
 	a.say("")
 	a.printTable(t)
+	if len(more) > 0 {
+		a.say("and %s; kith status --all lists them.", phrase.List(more))
+	}
+}
+
+func rankOfMember(m httpapi.ConsensusMember, c *httpapi.ConsensusStatus) int {
+	switch {
+	case m.Voter:
+		return rankVoter
+	case !m.Learner || m.SnapshotTotal > 0 || isSilent(m, c):
+		return rankProblem
+	case m.RaftID == c.RaftID:
+		return rankSelf
+	}
+	return rankOther
+}
+
+// isSilent reports whether the agent should hear from a member and does not. Two nodes that do not
+// vote have no connection.
+func isSilent(m httpapi.ConsensusMember, c *httpapi.ConsensusStatus) bool {
+	if m.RaftID == c.RaftID || !m.Voter && (c.State == "learner" || c.Observer) {
+		return false
+	}
+	return !m.Connected || m.Active != nil && !*m.Active
 }
 
 func memberNote(m httpapi.ConsensusMember, c *httpapi.ConsensusStatus) cell {
 	var notes []string
-	self := m.RaftID == c.RaftID
 	if m.Name == c.Leader {
 		notes = append(notes, "leader")
 	}
-	if self {
+	if m.RaftID == c.RaftID {
 		notes = append(notes, "this agent")
 	}
 	if m.SnapshotTotal > 0 {
 		notes = append(notes, fmt.Sprintf("receives a snapshot, %s of %s", phrase.Size(m.SnapshotSent), phrase.Size(m.SnapshotTotal)))
 	}
-	silent := !self && (!m.Connected || m.Active != nil && !*m.Active)
+	silent := isSilent(m, c)
 	if silent {
 		notes = append(notes, either(m.Connected, "does not answer", "not connected"))
 	}

@@ -12,6 +12,12 @@ export function mark(level, ...text) {
 /** few returns some names, or how many nodes they are. */
 const few = (names) => (names.length > 3 ? [count(names.length, "node")] : list(names));
 
+/** maxRows is how many nodes the table shows without a click. */
+const maxRows = 12;
+
+/** small is the number of nodes up to which the agent examines all of them. */
+const small = 9;
+
 const isDown = (node) => node.in_peers_file && node.status !== "alive";
 
 /** verdict returns one sentence about the cluster, and how bad it is. */
@@ -25,7 +31,7 @@ export function verdict({ status, nodes, peers, diagnosis, lost }) {
 	if (["bootstrapping", "joining"].includes(consensus.state)) {
 		return { level: "warning", text: down.length ? ["The cluster waits for ", ...few(down), " to start"] : ["The cluster is starting"] };
 	}
-	if (!["leader", "follower", "candidate", "learner"].includes(consensus.state)) {
+	if (!["leader", "follower", "candidate", "learner", "observer"].includes(consensus.state)) {
 		return { level: "problem", text: [name(status.name), " takes no part in the cluster"] };
 	}
 	if (!consensus.leader) {
@@ -41,6 +47,10 @@ export function verdict({ status, nodes, peers, diagnosis, lost }) {
 		return { level: found[0].level, text: ["The cluster works, but ", ...who, " attention"] };
 	}
 	const well = diagnosis ? "healthy" : "alive"; // until they are examined
+	const examined = new Set(diagnosis?.checkups.map((checkup) => checkup.status.name));
+	if (diagnosis && !nodes.every((node) => examined.has(node.name))) {
+		return { level: "ok", text: [`The cluster is healthy, with ${count(nodes.length, "node")}`] };
+	}
 	return { level: "ok", text: [nodes.length === 1 ? `The node is ${well}` : `All ${nodes.length} nodes are ${well}`] };
 }
 
@@ -68,6 +78,7 @@ export function health({ status, nodes, peers, events, diagnosis, examining, los
 	const { leader, term, members } = status.consensus;
 	const election = events.findLast((event) => event.id === `term ${term}`);
 	const voters = (members ?? []).filter((member) => member.voter).length;
+	const observers = nodes.filter((node) => node.observer).length;
 	const checked = (diagnosis?.findings ?? []).filter((finding) => finding.level === "ok");
 	const found = findings({ status, peers, diagnosis }).map(({ level, text }) =>
 		el("li", {}, mark(level, el("span", { class: "hidden" }, `${level}: `), prose(text, nodes.map((node) => node.name)))));
@@ -76,28 +87,52 @@ export function health({ status, nodes, peers, events, diagnosis, examining, los
 		found.length > 3 && el("details", {}, el("summary", {}, `${found.length - 3} more`), el("ul", { class: "findings" }, found.slice(3))),
 		el("p", { class: "facts" },
 			leader && el("span", {}, "Leader: ", el("strong", {}, name(leader)), election && [" since ", time(election.time), ` (${span(Date.now() - new Date(election.time))})`]),
-			el("span", {}, count(voters, "voter"))),
+			el("span", {}, count(voters, "voter")),
+			observers > 0 && el("span", {}, count(observers, "observer"))),
 		el("details", { id: "checks" },
 			el("summary", {}, diagnosis ? `Examined at ${clock(diagnosis.time)}` : "Examining the nodes, their connections, disks and clocks …"),
 			el("ul", {}, checked.map(({ about, text }) => el("li", {}, mark("ok", el("strong", {}, about), ": ", prose(text))))),
-			el("button", { type: "button", onclick: examine, disabled: examining }, examining ? "Examining …" : "Examine again")),
+			el("button", { type: "button", onclick: () => examine(), disabled: examining }, examining ? "Examining …" : "Examine again"),
+			nodes.length > small && [" ", el("button", { type: "button", onclick: () => examine(true), disabled: examining }, "Examine every node")]),
 	];
 }
 
-/** nodeTable returns the nodes, with what gossip, consensus and the configuration know about each. */
+/**
+ * nodeTable returns the nodes, with what gossip, consensus and the configuration know about each. Of many, it shows the voters, the sick ones
+ * and the agent's own, and the others after a click.
+ */
 export function nodeTable({ status, nodes, peers }) {
-	const rows = peers.map((peer) => {
-		const node = nodes.find((each) => each.name === peer.name) ?? { status: "absent" };
-		const member = (status.consensus.members ?? []).find((each) => each.name === peer.name);
-		return el("tr", { class: (isDown(node) || node.unreachable || differences(peer).length > 0) && "sick" },
-			el("th", { scope: "row" }, name(peer.name), el("small", {}, peer.address), node.self && el("small", {}, "asked by this page")),
-			el("td", {}, gossip(node)),
-			el("td", {}, consensus(peer, member, status)),
-			el("td", {}, configuration(peer, status)),
-			el("td", wideNumeric, node.rtt_ms ? span(node.rtt_ms) : "–"));
+	const byName = new Map(nodes.map((node) => [node.name, node]));
+	const members = new Map((status.consensus.members ?? []).toReversed().map((member) => [member.name, member]));
+	const all = [...peers, ...nodes.filter((node) => node.observer)].map((peer) => {
+		const node = byName.get(peer.name) ?? { status: "absent" };
+		const sick = isDown(node) || node.unreachable || differences(peer).length > 0;
+		const rank = [peer.consensus === "voter", sick, node.self, true].findIndex(Boolean);
+		return { peer, node, member: members.get(peer.name), sick, rank };
 	});
+	const caption = "What gossip, consensus and the configuration know about each node";
+	if (all.length <= maxRows) {
+		return rowsTable(caption, all, status);
+	}
+	const first = all.filter(({ rank }) => rank < 3).sort((a, b) => a.rank - b.rank);
+	const rest = all.filter(({ rank }) => rank === 3);
+	const observers = rest.filter(({ node }) => node.observer).length;
+	const summary = [[rest.length - observers, "more listed node"], [observers, "more observer"]].filter(([n]) => n > 0).map(([n, noun]) => count(n, noun));
+	return [
+		rowsTable(caption, first, status),
+		rest.length > 0 && el("details", { id: "others" }, el("summary", {}, summary.join(" and ")), rowsTable("The other nodes", rest, status)),
+	];
+}
+
+function rowsTable(caption, entries, status) {
+	const rows = entries.map(({ peer, node, member, sick }) => el("tr", { class: sick && "sick" },
+		el("th", { scope: "row" }, name(peer.name), el("small", {}, peer.address), node.self && el("small", {}, "asked by this page")),
+		el("td", {}, gossip(node)),
+		el("td", {}, node.observer ? mark("ok", "observer") : consensus(peer, member, status)),
+		el("td", {}, node.observer ? "–" : configuration(peer, status)),
+		el("td", wideNumeric, node.rtt_ms ? span(node.rtt_ms) : "–")));
 	return el("div", { class: "scroll" }, el("table", { class: "nodes" },
-		el("caption", { class: "hidden" }, "What gossip, consensus and the configuration know about each node"),
+		el("caption", { class: "hidden" }, caption),
 		el("thead", {}, el("tr", {}, ["Node", "Gossip", "Con\u00adsensus", "Configu\u00adration"].map((title) => el("th", { scope: "col" }, title)),
 			el("th", { scope: "col", ...wideNumeric }, "Round trip"))),
 		el("tbody", {}, rows)));
@@ -108,7 +143,7 @@ function gossip(node) {
 	if (node.unreachable) {
 		return [mark("warning", "not reach\u00adable"), since];
 	}
-	const level = node.status === "alive" ? "ok" : isDown(node) ? "problem" : "warning";
+	const level = node.status === "alive" || node.observer ? "ok" : isDown(node) ? "problem" : "warning";
 	return [mark(level, node.status === "absent" ? "never seen" : node.status), since];
 }
 
@@ -120,7 +155,8 @@ function consensus(peer, member, status) {
 		return mark("ok", el("strong", {}, "leader"));
 	}
 	const snapshot = member?.snapshot_total ? el("small", {}, `snapshot: ${Math.floor(100 * member.snapshot_sent / member.snapshot_total)} %`) : "";
-	if (peer.name !== status.name && member && !member.connected) {
+	const needed = member?.voter || !["learner", "observer"].includes(status.consensus.state); // nodes without a vote have no connection
+	if (peer.name !== status.name && member && !member.connected && needed) {
 		return [mark(member.voter ? "problem" : "warning", "not con\u00adnected"), el("small", {}, peer.consensus), snapshot];
 	}
 	return [mark(peer.consensus === "joining" ? "warning" : "ok", peer.consensus), snapshot];

@@ -2,6 +2,7 @@
 import { el, name, span, svg } from "./dom.js";
 
 const kept = 360; // samples of each series: half an hour
+const maxCharts = 9; // of nodes without a vote
 const series = new Map();
 
 /** record adds a latency to a series, which belongs to a chart. */
@@ -18,9 +19,10 @@ export function record(chart, label, ms) {
 
 /** observe records what the latest replies of the agent say. */
 export function observe({ status, nodes, diagnosis }) {
-	nodes.filter((node) => !node.self && node.status === "alive").forEach((node) => record("trips", node.name, node.rtt_ms));
+	const drawn = nodes.filter((node) => !node.observer).filter((node, i) => node.voter || i < maxCharts);
+	drawn.filter((node) => !node.self && node.status === "alive").forEach((node) => record("trips", node.name, node.rtt_ms));
 	record("disks", status.name, status.consensus.sync_p99_ms);
-	(diagnosis?.checkups ?? []).filter((each) => each.status.name !== status.name).forEach((each) => record("disks", each.status.name, each.sync_p99_ns / 1e6));
+	(diagnosis?.checkups ?? []).slice(0, maxCharts).filter((each) => each.status.name !== status.name).forEach((each) => record("disks", each.status.name, each.sync_p99_ns / 1e6));
 }
 
 const charts = [

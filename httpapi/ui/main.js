@@ -33,7 +33,8 @@ async function refresh(signal) {
 	const [index, status, { nodes }, { peers }] = await Promise.all(["", "status", "nodes", "explain"].map((path) => call(path, { signal, timeout: interval })));
 	Object.assign(state, { index, status, nodes, peers, lost: "", updated: Date.now() });
 	observe(state);
-	const condition = JSON.stringify([status.consensus.leader, nodes.map((node) => [node.name, node.status, node.unreachable])]);
+	const listed = nodes.filter((node) => !node.observer); // observers come and go all the time
+	const condition = JSON.stringify([status.consensus.leader, listed.map((node) => [node.name, node.status, node.unreachable])]);
 	if (condition !== state.condition) { // the last examination is out of date
 		Object.assign(state, { condition, diagnosis: undefined });
 	}
@@ -62,8 +63,8 @@ async function recall(signal) {
 	draw();
 }
 
-/** examine has all nodes examine themselves and their connections, which takes some seconds if a port does not answer. */
-async function examine() {
+/** examine has the nodes examine themselves and their connections, which takes some seconds if a port does not answer. A fleet needs all to ask each one. */
+async function examine(all = false) {
 	const { signal } = running;
 	const { condition } = state;
 	if (state.examining === condition) {
@@ -72,7 +73,7 @@ async function examine() {
 	state.examining = condition;
 	draw();
 	try {
-		const diagnosis = await call("doctor", { signal });
+		const diagnosis = await call(all ? "doctor?all=true" : "doctor", { signal });
 		if (condition === state.condition) {
 			state.diagnosis = { ...diagnosis, time: Date.now() };
 			observe({ ...state, nodes: [] });

@@ -18,7 +18,6 @@ import (
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
-	"github.com/kith-go/kith/peers"
 )
 
 // Peer is how a node reaches a peer.
@@ -38,10 +37,9 @@ const (
 
 // Node is what a checkup uses of a node.
 type Node struct {
-	Name    string
-	List    *peers.Peers
-	Members []membership.Member
-	Link    *link.Link
+	Fleet
+	Name string
+	Link *link.Link
 	// Ping sends a packet to a peer.
 	Ping func(name string) (time.Duration, error)
 	// Request sends a message to a peer, and Endpoint returns where. Request is nil for a node
@@ -50,13 +48,13 @@ type Node struct {
 	Endpoint func(name string) string
 }
 
-// Peers tries to reach each listed peer, but not the node itself, on each port. It blocks until
-// that is done or ctx ends.
+// Peers tries to reach each peer of [Fleet.Examined], but not the node itself, on each port. It
+// blocks until that is done or ctx ends.
 func (n Node) Peers(ctx context.Context) []Peer {
 	all := []Peer{}
-	for _, p := range n.List.Sorted() {
-		if p.Name != n.Name {
-			all = append(all, Peer{Name: p.Name})
+	for _, name := range n.Examined() {
+		if name != n.Name {
+			all = append(all, Peer{Name: name})
 		}
 	}
 	var running sync.WaitGroup

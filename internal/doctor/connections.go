@@ -26,7 +26,7 @@ func (d *diagnosis) connections(silent []string) {
 	for i := range d.nodes {
 		n := &d.nodes[i]
 		if others := n.keyDiffers(); len(others) > 1 { // that is its fault, not theirs
-			d.add(kithtype.LevelProblem, about, "%s has another cluster key than %s: copy theirs to %s, and restart the node", n.Status.Name, phrase.List(others), n.keyFile())
+			d.add(kithtype.LevelProblem, about, "%s has another cluster key than %s: copy theirs to %s, and restart the node", n.Status.Name, phrase.Some(others), n.keyFile())
 			continue
 		}
 		for _, p := range n.Peers {
@@ -123,5 +123,5 @@ func origins(views []view) string {
 	for i, v := range views {
 		names[i] = v.from.Status.Name
 	}
-	return phrase.List(names)
+	return phrase.Some(names)
 }

@@ -35,6 +35,10 @@ func Diagnose(nodes []Report, silent []string) []kithtype.Finding {
 	d := &diagnosis{nodes: nodes}
 	d.faults()
 	d.connections(silent)
+	d.untried(silent)
+	if d.partial() {
+		d.fine(aboutConnections, "the nodes that were asked reach the voters on all ports")
+	}
 	d.fine(aboutConnections, "all nodes reach each other on all ports")
 	d.quorum()
 	d.versions()
@@ -76,16 +80,32 @@ func (d *diagnosis) faults() {
 	}
 
 	for _, text := range slices.Sorted(maps.Keys(by)) {
-		d.add(kithtype.LevelProblem, "nodes", "%s: %s", phrase.List(by[text]), text)
+		d.add(kithtype.LevelProblem, "nodes", "%s: %s", phrase.Some(by[text]), text)
+	}
+
+	d.warnings()
+
+	d.fine("nodes", "%s: no problems of their own", phrase.Some(names))
+}
+
+// warnings adds what nodes say about their configuration. What more than three say is one finding.
+func (d *diagnosis) warnings() {
+	by := make(map[string][]string)
+	for _, n := range d.nodes {
+		for _, w := range n.Warnings {
+			by[w] = append(by[w], n.Status.Name)
+		}
 	}
 
 	for _, n := range d.nodes {
 		for _, w := range n.Warnings {
-			d.add(kithtype.LevelWarning, "nodes", "%s: %s", n.Status.Name, w)
+			if len(by[w]) <= 3 {
+				d.add(kithtype.LevelWarning, "nodes", "%s: %s", n.Status.Name, w)
+			} else if by[w][0] == n.Status.Name {
+				d.add(kithtype.LevelWarning, "nodes", "%s: %s", phrase.Some(by[w]), w)
+			}
 		}
 	}
-
-	d.fine("nodes", "%s: no problems of their own", phrase.List(names))
 }
 
 // versions adds a warning if the nodes run several.
@@ -97,7 +117,7 @@ func (d *diagnosis) versions() {
 
 	var parts []string
 	for _, version := range slices.Sorted(maps.Keys(by)) {
-		parts = append(parts, version+" on "+phrase.List(by[version]))
+		parts = append(parts, version+" on "+phrase.Some(by[version]))
 	}
 
 	if len(parts) > 1 {

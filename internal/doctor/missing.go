@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
@@ -47,11 +48,17 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 	return missing
 }
 
-// AddMissing adds peers that are missing. s is this node's part in Raft.
+// AddMissing adds peers that are missing. Of many, the voters come first, and those beyond
+// [SmallCluster] are one problem. s is this node's part in Raft.
 func (p *Problems) AddMissing(missing []MissingPeer, s *consensus.Status) {
 	remedy := "; start it, or remove it from the peers list"
 	if LacksQuorum(s) {
 		remedy = "; start it"
+	}
+
+	var rest []string
+	if len(missing) > SmallCluster {
+		missing, rest = votersFirst(missing, Voters(s))
 	}
 
 	for _, m := range missing {
@@ -64,4 +71,23 @@ func (p *Problems) AddMissing(missing []MissingPeer, s *consensus.Status) {
 		}
 		p.Add("%s at %s is missing (%s): %s", m.Name, m.Addr, status, reason)
 	}
+	if len(rest) > 0 {
+		p.Add("further peers are missing: %s; see `kith status --all`", phrase.Some(rest))
+	}
+}
+
+// votersFirst returns the first [SmallCluster] of many missing peers, and the names of the others.
+func votersFirst(missing []MissingPeer, voters []string) (first []MissingPeer, rest []string) {
+	for _, wanted := range []bool{true, false} {
+		for _, m := range missing {
+			switch {
+			case slices.Contains(voters, m.Name) != wanted:
+			case len(first) < SmallCluster:
+				first = append(first, m)
+			default:
+				rest = append(rest, m.Name)
+			}
+		}
+	}
+	return first, rest
 }

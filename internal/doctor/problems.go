@@ -90,7 +90,7 @@ func (p *Problems) AddMembers(list *peers.Peers, members []membership.Member) {
 
 // AddQuorum adds that there is no leader, or that the next failure stops writes.
 func (p *Problems) AddQuorum(s *consensus.Status, members []membership.Member) {
-	if !slices.Contains([]string{"leader", "follower", "candidate", "learner"}, s.State) {
+	if !slices.Contains([]string{"leader", "follower", "candidate", "learner", "observer"}, s.State) {
 		return
 	}
 	if s.Leader == "" {

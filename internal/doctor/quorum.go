@@ -13,7 +13,7 @@ func (d *diagnosis) quorum() {
 	const about = "quorum"
 	best := slices.MaxFunc(d.nodes, func(a, b Report) int { // the leader knows most
 		rank := func(n Report) int {
-			return slices.Index([]string{"learner", "candidate", "follower", "leader"}, n.Consensus.State)
+			return slices.Index([]string{"observer", "learner", "candidate", "follower", "leader"}, n.Consensus.State)
 		}
 		return cmp.Compare(rank(a), rank(b))
 	})

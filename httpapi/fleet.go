@@ -1,0 +1,25 @@
+package httpapi
+
+import (
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/doctor"
+)
+
+// fleet returns what the node, whose status is s, knows about the others.
+func (h *Handler) fleet(s kith.Status) doctor.Fleet {
+	return doctor.Fleet{List: h.node.Peers(), Members: h.node.Members(), Voters: voterNames(s.Consensus)}
+}
+
+// voterNames returns the names of the voters. s may be nil.
+func voterNames(s *kith.ConsensusStatus) (names []string) {
+	if s == nil {
+		return nil
+	}
+
+	for _, m := range s.Members {
+		if m.Voter {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,151 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+)
+
+// SmallCluster is the number of nodes up to which all are examined. In a larger cluster, that would
+// open a connection between every two of them.
+const SmallCluster = 9
+
+// Fleet is what a node knows about the others.
+type Fleet struct {
+	List    *peers.Peers
+	Members []membership.Member
+	// Voters are the names of the voters.
+	Voters []string
+}
+
+// Voters returns the names of the voters in s.
+func Voters(s *kithtype.ConsensusStatus) (names []string) {
+	for _, m := range s.Members {
+		if m.Voter {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// Examined returns the listed peers that a node examines, sorted by PID: the voters, the first
+// [SmallCluster] of the list, and some of those that are missing or unreachable.
+func (f Fleet) Examined() (names []string) {
+	well := make(map[string]bool, len(f.Members))
+	for _, m := range f.Members {
+		well[m.Name] = m.Status == membership.StatusAlive && !m.Unreachable
+	}
+
+	troubled := 0
+	for i, p := range f.List.Sorted() {
+		switch {
+		case i < SmallCluster || slices.Contains(f.Voters, p.Name):
+		case !well[p.Name] && troubled < maxProbes:
+			troubled++
+		default:
+			continue
+		}
+		names = append(names, p.Name)
+	}
+	return names
+}
+
+// Asked returns the nodes that are asked for their checkups or events: this one, those of
+// [Fleet.Examined], and the observers of a small cluster. With all, it returns every listed peer and
+// every observer.
+func (f Fleet) Asked(self string, all bool) []string {
+	names := f.Examined()
+	if all {
+		names = nil
+		for _, p := range f.List.Sorted() {
+			names = append(names, p.Name)
+		}
+	}
+
+	if observers := f.Observers(); all || len(names)+len(observers) <= SmallCluster {
+		names = append(names, observers...)
+	}
+	if !slices.Contains(names, self) {
+		names = append(names, self)
+	}
+	return names
+}
+
+// Observers returns the names of the observers that are alive.
+func (f Fleet) Observers() (names []string) {
+	for _, m := range f.Members {
+		if m.Observer && m.Status == membership.StatusAlive {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// SplitObservers separates the names of observers from those of other nodes.
+func (f Fleet) SplitObservers(names []string) (others, observers []string) {
+	known := f.Observers()
+	for _, name := range names {
+		if slices.Contains(known, name) {
+			observers = append(observers, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return others, observers
+}
+
+// Coverage returns a finding that says how much of a fleet was examined, or none for a cluster
+// without observers of which all nodes were asked. An observer that has not answered is no problem:
+// it may have just gone.
+func (f Fleet) Coverage(asked, silentObservers []string) []kithtype.Finding {
+	listed, observers := len(f.List.Sorted()), len(f.Observers())
+	skipped := listed + observers - len(asked)
+	if observers == 0 && skipped <= 0 {
+		return nil
+	}
+
+	text := phrase.Count(listed, "listed node")
+	if observers > 0 {
+		text += " and " + phrase.Count(observers, "observer")
+	}
+	if skipped > 0 {
+		text += fmt.Sprintf("; %d of them were not asked: `kith doctor --all` asks all", skipped)
+	}
+	if len(silentObservers) > 0 {
+		text += "; observers that have just gone, or receive no messages: " + phrase.Some(silentObservers)
+	}
+	return []kithtype.Finding{{Level: kithtype.LevelOK, About: "fleet", Text: text}}
+}
+
+// untried adds the listed peers that are missing or silent, and whose ports no node has tried.
+func (d *diagnosis) untried(silent []string) {
+	tried := make(map[string]bool)
+	for _, n := range d.nodes {
+		tried[n.Status.Name] = true
+		for _, p := range n.Peers {
+			tried[p.Name] = true
+		}
+	}
+
+	names := slices.Clone(silent)
+	for _, n := range d.nodes {
+		for _, m := range n.Status.Missing {
+			names = append(names, m.Name)
+		}
+	}
+
+	slices.Sort(names)
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return tried[name] })
+	if len(names) > 0 {
+		d.add(kithtype.LevelProblem, aboutConnections, "further listed peers do not answer: %s; see `kith status --all`", phrase.Some(names))
+	}
+}
+
+// partial reports whether some nodes that run have sent no checkup, or have not tried each other.
+func (d *diagnosis) partial() bool {
+	return slices.ContainsFunc(d.nodes, func(n Report) bool { return n.Status.Alive > len(n.Peers)+1 })
+}

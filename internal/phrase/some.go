@@ -1,0 +1,15 @@
+package phrase
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Some is [List] for up to nine names. Of more, it has the first five and the number of the others.
+func Some(names []string) string {
+	const all, first = 9, 5
+	if len(names) <= all {
+		return List(names)
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:first], ", "), len(names)-first)
+}
