@@ -191,6 +191,7 @@ var layers = map[string][]string{
 	},
 	"examples/failover":      {".", "group"},
 	"examples/fenced-writer": {".", "lock"},
+	"examples/fleet":         {".", "group", "httpapi"},
 	"examples/internal/replicas": {
 		"internal/testutil/leak", "internal/testutil/wait", "peers",
 	},

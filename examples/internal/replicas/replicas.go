@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -42,8 +43,9 @@ func Main(m *testing.M, main func()) {
 
 // Cluster is a peers file on the loopback interface, and the processes that were started.
 type Cluster struct {
-	t   testing.TB
-	dir string
+	t        testing.TB
+	dir      string
+	contacts []string // the control addresses of the peers
 
 	mu        sync.Mutex // guards processes
 	processes []*Process
@@ -84,6 +86,7 @@ func newCluster(t testing.TB, list *peers.Peers) *Cluster {
 	taken := make(map[uint16]bool)
 	for _, p := range list.Peers {
 		p.Port, p.ControlPort = freePort(t, taken), freePort(t, taken)
+		c.contacts = append(c.contacts, p.ControlEndpoint())
 	}
 
 	text, err := json.Marshal(list)
@@ -96,6 +99,9 @@ func newCluster(t testing.TB, list *peers.Peers) *Cluster {
 	t.Cleanup(c.close)
 	return c
 }
+
+// Contacts returns the control addresses of the peers, as Config.Join takes them.
+func (c *Cluster) Contacts() string { return strings.Join(c.contacts, ",") }
 
 // Start starts the example as the replica with this name. It does not wait until it is ready.
 func (c *Cluster) Start(name string, args ...string) *Process {
