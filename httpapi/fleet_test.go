@@ -63,6 +63,7 @@ func connectedObservers(node *kith.Node) (n int) {
 func findingsText(d httpapi.Diagnosis) string { return fmt.Sprintf("%q", d.Findings) }
 
 func TestViewsOfObservers(t *testing.T) {
+	long.Test(t)
 	inFleet(t, 3, 8, func(t *testing.T, c *kithtest.Cluster) {
 		voter, observer := c.Node("alpha"), c.Node("web-0")
 		for node, asked := range map[*kith.Node]int{voter: 3, observer: 4} {

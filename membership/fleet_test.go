@@ -65,6 +65,7 @@ func TestIdleCostDoesNotGrow(t *testing.T) {
 // TestLongListIsSearchedTogether: a node does not dial each peer of a long list, neither at the
 // start nor while many are down.
 func TestLongListIsSearchedTogether(t *testing.T) {
+	long.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		const listed, up = 300, 20
 		f := newFleet(t)
