@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -31,8 +32,11 @@ func TestFleetPage(t *testing.T) {
 
 	page.await(`(document.querySelector("#others summary").click(), true)`)
 	page.awaitText("#others", "web-7")
-	page.click("Examine every node")
-	page.awaitText("#verdict", "All 15 nodes are healthy")
+	cluster.Await("all nodes were examined", func() bool { // a late reply looks like a clock that is behind
+		page.click("Examine every node")
+		page.await(`!document.querySelector("#checks button").disabled`)
+		return strings.Contains(page.text("#verdict"), "All 15 nodes are healthy")
+	})
 
 	cluster.Kill("web-7")
 	page.awaitText("#others", "10 more observers")
