@@ -2,7 +2,9 @@ package kith
 
 import (
 	"slices"
+	"time"
 
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -52,6 +54,10 @@ func (n *Node) watchObservers() {
 		n.routeMessages(n.list.Get(), n.Members())
 		n.applying.Unlock()
 
+		// The cost of a change grows with the observers, and so does their number while a fleet starts.
+		if !wakeup.Sleep(n.running, min(time.Duration(len(n.raft.Observers()))*2*time.Millisecond, time.Second/2)) {
+			return
+		}
 		select {
 		case <-changed:
 		case <-n.running.Done():

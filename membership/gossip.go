@@ -137,6 +137,10 @@ const (
 	forgetAfter = 6 * time.Hour
 	// maxDeparted is how many of them stay that are not seed peers.
 	maxDeparted = 64
+	// observerGossipInterval is how often an observer passes news on. It probes observerProbeFactor
+	// times less often than Timing says.
+	observerGossipInterval = 500 * time.Millisecond
+	observerProbeFactor    = 2
 	// packetQueue is how many datagrams wait for memberlist; more are dropped.
 	packetQueue = 512
 )
@@ -276,9 +280,11 @@ func (g *Gossip) memberlistConfig(logger *log.Logger) *memberlist.Config {
 	cfg.GossipInterval = 100 * time.Millisecond
 	cfg.RetransmitMult = 8 // a node that misses the announcement of a leaving one sees it as failed
 	if g.self.Observer {
-		// The same number of packets per second, and an idle process wakes half as often.
-		cfg.GossipInterval *= 2
-		cfg.GossipNodes *= 2
+		// Each packet wakes an idle process, which costs far more than its content. So observers
+		// send few and full ones.
+		cfg.GossipInterval = observerGossipInterval
+		cfg.ProbeInterval *= observerProbeFactor
+		cfg.ProbeTimeout *= observerProbeFactor
 		// Repetitions are most of the cost of a change. From ten members on, this gives ten of them,
 		// with which one node in 22,000 misses it.
 		cfg.RetransmitMult = 5

@@ -36,8 +36,8 @@ const (
 	pendingRetry = time.Second
 	maxDials     = 16
 
-	// With more than sharedSearch members, a node dials one seed peer per dialSpacing at most. All
-	// members search, and gossip spreads what one of them finds.
+	// With more than sharedSearch members, a node dials one seed peer per dialSpacing at most, and so
+	// does an observer. All members search, and gossip spreads what one of them finds.
 	sharedSearch = 8
 	dialSpacing  = time.Second
 )
@@ -186,7 +186,7 @@ func (g *Gossip) dialSeedPeers(allTried chan<- struct{}) {
 	var lastDial time.Time
 	for dials := 0; !g.leaving.Load(); {
 		now, slots := time.Now(), maxDials-dials
-		shared, allowed := g.members.running() > sharedSearch, lastDial.Add(dialSpacing)
+		shared, allowed := g.self.Observer || g.members.running() > sharedSearch, lastDial.Add(dialSpacing)
 		switch {
 		case shared && now.Before(allowed):
 			slots = 0

@@ -32,7 +32,7 @@ func (g *Gossip) syncState() {
 	regular := time.NewTimer(minSyncInterval + rand.N(minSyncInterval))
 	defer regular.Stop()
 
-	patience := silentProbes * g.timing.ProbeInterval
+	patience := silentProbes * observerProbeFactor * g.timing.ProbeInterval
 	wait := patience
 	silence := time.NewTimer(wait)
 	defer silence.Stop()

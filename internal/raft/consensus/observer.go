@@ -30,6 +30,8 @@ type ObserverConfig struct {
 	// Addr is its control address, IP:PORT. MessagePort is 0 if it has none.
 	Addr        string
 	MessagePort uint16
+	// First is a member of the cluster, which it asks first who the voters are.
+	First link.Identity
 	// Seek connects to any other node with the purpose link.Observe, to another one each time.
 	Seek func(ctx context.Context) (net.Conn, link.Identity, error)
 }
@@ -47,6 +49,7 @@ type observing struct {
 	configuration uint64                // the index of the one that has these voters
 	seeking       bool
 	sought        uint64 // tick
+	seeks         int    // since it had a leader
 	// attachedAt is the last tick at which a voter was connected, and foreign another cluster that has
 	// answered since.
 	attachedAt uint64
@@ -78,7 +81,8 @@ func Observe(cfg Config, observer ObserverConfig) *Replica {
 	r.agreedTime = agreedClock{at: r.clock()}
 	r.announces.Store(true)
 	cfg.Hub.onNewName(r.subscribed)
-	r.seek()
+	first := viewVoter{ID: observer.First.RaftID, Name: observer.First.Name, Addr: observer.First.Addr.String()}
+	r.followVoters(view{Voters: []viewVoter{first}})
 	r.publish()
 	r.wg.Go(r.observe)
 	return r

@@ -22,8 +22,10 @@ import (
 // voters that it knows may have been replaced.
 
 const (
-	// seekTicks is the time between two questions to other nodes while there is no leader.
-	seekTicks = retryTicks
+	// seekTicks is the time without a leader after which an observer asks another node. It doubles with
+	// each question, up to maxSeekTicks: a fleet must not keep the voters from electing one.
+	seekTicks    = retryTicks
+	maxSeekTicks = 8 * retryTicks
 	// foreignTicks is how long an observer reaches none of its voters, but another cluster, before it halts.
 	foreignTicks = 10 * retryTicks
 )
@@ -64,6 +66,7 @@ func (r *Replica) openDuplex(ctx context.Context, conn net.Conn, other link.Iden
 func (r *Replica) seek() {
 	o := r.observing
 	o.seeking = true
+	o.seeks++
 	r.wg.Go(func() {
 		v, err := r.askAnyMember()
 		if err != nil {
@@ -120,11 +123,9 @@ func (r *Replica) seekIfLost() {
 		return
 	}
 
-	pause := uint64(seekTicks)
-	if len(o.voters) == 0 {
-		pause /= 5
-	}
-	if r.lead == raft.None && !o.seeking && r.tick-max(o.sought, r.leaderLost) >= pause {
+	if r.lead != raft.None {
+		o.seeks = 0
+	} else if !o.seeking && r.tick-max(o.sought, r.leaderLost) >= min(uint64(seekTicks)<<min(o.seeks, 8), maxSeekTicks) {
 		r.seek()
 	}
 }

@@ -140,7 +140,14 @@ func (n *Node) raftID(name string) uint64 {
 // Met records which cluster another node belongs to, and as which member. A node that presents
 // this node's own Raft ID has a copy of its state directory: the one that started later must not use it (S3).
 func (n *Node) Met(id link.Identity) {
-	if id.ClusterID == "" || id.RaftID == 0 || n.cfg.Observer {
+	if id.ClusterID == "" || id.RaftID == 0 {
+		return
+	}
+	if n.cfg.Observer {
+		select {
+		case n.firstMet <- id:
+		default:
+		}
 		return
 	}
 	member := n.membership()

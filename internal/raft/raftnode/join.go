@@ -85,6 +85,10 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 	case err != nil:
 		return peerlist.Reject(true, "%v", err)
 	}
+
+	if n.awaitTurnToStart(ctx, replica, name) != nil {
+		return peerlist.Reject(true, "many observers are starting")
+	}
 	return peerlist.JoinReply{Peers: list}
 }
 

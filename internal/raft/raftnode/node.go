@@ -80,6 +80,9 @@ type Node struct {
 	calls callGate
 	joins joinBatch
 
+	observerQueue observerQueue
+	firstMet      chan link.Identity // the first member that an observer has met
+
 	leaving     atomic.Bool            // Leave or Retire was called
 	unreachable atomic.Pointer[string] // see AddressProblem
 
@@ -125,6 +128,9 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		changed:   make(chan struct{}),
 		names:     make(map[uint64]string),
 		callers:   make(map[string]string),
+
+		observerQueue: newObserverQueue(),
+		firstMet:      make(chan link.Identity, 1),
 	}
 	n.running, n.stop = context.WithCancelCause(ctx)
 	n.usable, n.halt = context.WithCancelCause(ctx)

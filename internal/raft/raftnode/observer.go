@@ -20,16 +20,18 @@ import (
 // runObserver is run for an observer. It follows the first cluster that it finds, and no other: one
 // that was formed anew would issue the same fencing tokens again.
 func (n *Node) runObserver() {
-	clusterID, err := n.findCluster()
+	first, err := n.findMember()
 	if err != nil {
 		return
 	}
+	clusterID := first.ClusterID
 	n.link.Bind(clusterID, 0)
 
 	cfg := n.replicaConfig(&statepb.Cluster{Id: clusterID}, 0)
 	replica := consensus.Observe(cfg, consensus.ObserverConfig{
 		Addr:        n.link.Addr().String(),
 		MessagePort: n.cfg.MessagePort(),
+		First:       first,
 		Seek:        func(ctx context.Context) (net.Conn, link.Identity, error) { return n.dialAnyMember(ctx, link.Observe) },
 	})
 	n.log.Info("observer of the cluster", "cluster_id", clusterID)
@@ -41,22 +43,28 @@ func (n *Node) runObserver() {
 	}
 }
 
-// findCluster blocks until a member has named its cluster, or the node is closed.
-func (n *Node) findCluster() (string, error) {
+// findMember blocks until this node has met a member of a cluster, or is closed.
+func (n *Node) findMember() (link.Identity, error) {
+	select {
+	case other := <-n.firstMet: // by gossip
+		return other, nil
+	default:
+	}
+
 	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
 	for {
 		_, other, err := n.dialAnyMember(n.running, link.Probe)
-		if err == nil && other.ClusterID != "" {
+		if err == nil && other.ClusterID != "" && other.RaftID != 0 {
 			n.set(func() { n.problem = "" })
-			return other.ClusterID, nil
+			return other, nil
 		}
 		if err == nil {
-			err = fmt.Errorf("%s belongs to no cluster yet", other.Name)
+			err = fmt.Errorf("%s is no member of a cluster", other.Name)
 		}
 
 		n.set(func() { n.problem = "this observer looks for its cluster: " + err.Error() })
 		if !backoff.Sleep(n.running) {
-			return "", context.Cause(n.running)
+			return other, context.Cause(n.running)
 		}
 	}
 }
@@ -65,7 +73,7 @@ const (
 	// seekWidth is how many nodes dialAnyMember tries, seekStagger how long each has before the next
 	// one is dialled too.
 	seekWidth   = 8
-	seekStagger = 200 * time.Millisecond
+	seekStagger = 500 * time.Millisecond
 )
 
 // dialAnyMember connects to a node that may be a member: a listed peer, a node that gossip knows, or
