@@ -176,7 +176,7 @@ bench-call: tools
 bench-fleet:
 	cd bench && CGO_ENABLED=0 $(GO) run ./fleet $(ARGS)
 
-# Compares shards with mutexes in etcd and with a gossip ring (grafana/ckit), in three minutes.
+# Compares shards with mutexes in etcd and with a gossip ring (grafana/ckit), in about three minutes.
 # ARGS=-quick takes a minute.
 bench-shard: tools
 	cd bench && CGO_ENABLED=0 $(GO) run ./shard $(or $(ARGS),-time 500ms)

@@ -78,7 +78,7 @@ func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
 
 	id := shardWorkerID{worker.session.ID, keyOf(r)}
 	if _, exists := h.shardWorkers.LoadOrStore(id, nil); exists {
-		return errHasWorker
+		return secondWorker()
 	}
 	defer h.shardWorkers.Delete(id)
 	if err := worker.check(); err != nil {
@@ -95,8 +95,11 @@ func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
 	return serveStream(h, w, r, sendShardEvent, worker.all)
 }
 
-var errHasWorker = notDone(fmt.Errorf("%w: the session has a worker of this set, or its locks; end the session and open another",
-	queue.ErrTaken))
+// secondWorker returns the error for a session that has joined the set before.
+func secondWorker() error {
+	const text = "the session has a worker of this set, or its locks; end the session and open another"
+	return notDone(fmt.Errorf("%w: %s", queue.ErrTaken, text))
+}
 
 // shardOptions returns the count and the options that the parameters ask for. Package shard checks
 // their values.
@@ -145,7 +148,7 @@ func (w *shardWorker) check() error {
 		joined = slices.ContainsFunc(group.Slots, func(s *state.Slot) bool { return s.Session == w.session.ID })
 	})
 	if joined {
-		return errHasWorker
+		return secondWorker()
 	}
 	return err
 }

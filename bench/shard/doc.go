@@ -2,7 +2,7 @@
 // kith, for mutexes in etcd, and for a gossip ring (grafana/ckit). It needs Linux. Run it in the
 // bench directory:
 //
-//	go run ./shard -time 500ms      (three minutes, as "make bench-shard")
+//	go run ./shard -time 500ms      (about three minutes, as "make bench-shard")
 //	go run ./shard -systems kith    (without the rivals)
 //	go run ./shard -only restart    (only the rolling restart)
 //	go run ./shard -quick           (a minute; a smoke test without meaningful results)
