@@ -32,6 +32,15 @@ data:
       ]
     }
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kith
+spec:
+  maxUnavailable: 1 # draining machines never costs the quorum
+  selector:
+    matchLabels: {app: kith}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -46,7 +55,7 @@ spec:
     metadata:
       labels: {app: kith}
     spec:
-      terminationGracePeriodSeconds: 20
+      terminationGracePeriodSeconds: 20 # at least 14 more than --grace
       securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000}
       affinity: # one node per machine
         podAntiAffinity:
@@ -56,7 +65,7 @@ spec:
                 matchLabels: {app: kith}
       containers:
         - name: kith
-          image: registry.example.com/kith:0.3.0 # contains bin/kith, as "make build" makes it
+          image: registry.example.com/kith:0.3.0 # the image of "make dist"
           command: [kith, agent, --name, $(POD), --peers, /etc/kith/peers.json, --key-file, /run/secrets/kith/key, --dir, /var/lib/kith/node, --health, ":2034"]
           env:
             - name: POD
@@ -64,6 +73,13 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: health, containerPort: 2034} # also for Prometheus; see docs/monitoring.md
+          resources: # all state is in memory: request more as it grows
+            requests: {cpu: 100m, memory: 256Mi}
+          startupProbe: # ten minutes to read a large state; not /readyz, which needs the other pods
+            httpGet: {path: /livez, port: health}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
           readinessProbe: # an update of the image continues when the new pod serves, and has its vote
             httpGet: {path: /readyz, port: health}
             periodSeconds: 5
