@@ -7,6 +7,8 @@ PACKAGES ?= $(shell pkg-config --exists libzmq 2>/dev/null && echo ./... || $(GO
 FUZZTIME ?= 20s
 # Modules of their own, because of their dependencies.
 MODULES  := provider openstack tests/web tests/compat
+# Those that users install. They require a commit of the root module; see "make pin".
+PINNED   := provider openstack
 OPENSTACK_TESTS := TestReal|TestContainers|TestObjects|Segments|Upload|TestResume|TestTimeLimit|TestDownload|TestKeep|TestScheduledBackups
 LONG_REDIS_TESTS := TestKilledGateways|TestPowerLoss|TestBrokenConnections|TestRestarts|TestSeveralGateways|TestRequests/keys
 # "make soak" tests SEEDS seeds, starting with FROM.
@@ -21,6 +23,24 @@ KEEP     := -artifacts -outputdir bin
 build:
 	@mkdir -p bin
 	CGO_ENABLED=0 $(GO) build -o bin/kith ./cmd/kith
+
+# The files of a release, in dist: archives, Debian packages, an OCI image and checksums.
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+.PHONY: dist
+dist:
+	@{ command -v zip && [ -d /usr/share/ca-certificates/mozilla ]; } >/dev/null || ./.ci/install zip ca-certificates || \
+		{ echo "zip or ca-certificates is missing and could not be installed"; exit 1; }
+	rm -rf dist
+	packaging/dist dist $(PLATFORMS)
+
+# Makes the modules in PINNED require the commit PIN of the root module. It must be on the main
+# branch already; see "Modules" in CONTRIBUTING.md.
+PIN ?= main
+.PHONY: pin
+pin:
+	commit=$$(git rev-parse --verify "$(PIN)^{commit}") && for m in $(PINNED); do \
+		GOWORK=off .ci/from-clone sh -c "$(GO) -C $$m get github.com/kith-go/kith@$$commit && $(GO) -C $$m mod tidy" || exit 1; \
+	done
 
 # Kills, restarts, adds, removes and replaces replicas of a small program on this machine; see examples/demo.
 demo:
@@ -126,7 +146,9 @@ lint: tools
 	$(GO) tool staticcheck $(PACKAGES)
 	$(GO) mod tidy -diff
 	CGO_ENABLED=0 $(GO) vet ./...
-	@staticcheck=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && $(GO) vet ./... && $$staticcheck ./... && $(GO) mod tidy -diff) || exit 1; done
+	@staticcheck=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && $(GO) vet ./... && $$staticcheck ./...) || exit 1; done
+	@for m in $(filter-out $(PINNED),$(MODULES)); do $(GO) -C $$m mod tidy -diff || exit 1; done
+	@for m in $(filter $(PINNED),$(MODULES)); do .ci/from-clone $(GO) -C $$m mod tidy -diff || exit 1; done
 	$(GO) test -count=1 ./internal/rules
 
 # Benchmarks; docs/performance.md explains the results.
@@ -206,4 +228,4 @@ hosts-tools:
 		./.ci/install iproute2 nftables e2fsprogs || echo "nftables could not be installed: skipping TestHosts"
 
 clean:
-	rm -rf bin
+	rm -rf bin dist

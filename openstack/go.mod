@@ -7,7 +7,7 @@ require github.com/gophercloud/gophercloud/v2 v2.16.0
 require github.com/spf13/cobra v1.10.2
 
 require (
-	github.com/kith-go/kith v0.3.0
+	github.com/kith-go/kith v0.0.0-20261226023924-1e0df63ef37d
 	github.com/spf13/pflag v1.0.9
 	go.yaml.in/yaml/v3 v3.0.5
 )
@@ -44,5 +44,3 @@ require (
 	golang.org/x/sys v0.50.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
-
-replace github.com/kith-go/kith => ../

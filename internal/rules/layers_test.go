@@ -216,6 +216,7 @@ var layers = map[string][]string{
 	"tests/cluster":          {},
 	"tests/docs":             {},
 	"tests/e2e":              {},
+	"tests/install":          {},
 	"tests/operator":         {},
 	"tests/run":              {"internal/testutil/long"},
 }

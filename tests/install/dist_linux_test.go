@@ -1,0 +1,103 @@
+package install
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
+)
+
+// TestDist builds the files of a release for this machine's platform, and uses each of them.
+func TestDist(t *testing.T) {
+	long.Test(t)
+	if _, err := os.Stat("/usr/share/ca-certificates/mozilla"); err != nil {
+		need.Missing(t, "the list of certificate authorities", "ca-certificates")
+	}
+
+	dist := t.TempDir()
+	newShell(t, checkout(t)).run("packaging/dist", dist, "linux/"+runtime.GOARCH)
+	if verified := newShell(t, dist).run("sha256sum", "--check", "SHA256SUMS"); strings.Count(verified, ": OK") != 3 {
+		t.Errorf("want checksums of an archive, a package and an image:\n%s", verified)
+	}
+
+	t.Run("archive", func(t *testing.T) {
+		user := newShell(t, t.TempDir())
+		user.run("tar", "--strip-components=1", "-xf", oneFile(t, dist, "kith_*_linux_*.tar.gz"))
+		wantText(t, "the version", user.run("./kith", "version"), "kith "+kith.Version)
+		wantText(t, "the licence", readFile(t, user.dir, "LICENSE"), "MIT")
+	})
+	t.Run("package", func(t *testing.T) { testPackage(t, oneFile(t, dist, "kith_*.deb")) })
+	t.Run("image", func(t *testing.T) { testImage(t, oneFile(t, dist, "kith_*_oci.tar")) })
+}
+
+// oneFile returns the only file in dir that matches the pattern.
+func oneFile(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	files, _ := filepath.Glob(filepath.Join(dir, pattern))
+	if len(files) != 1 {
+		t.Fatalf("%s matches %q", pattern, files)
+	}
+	return files[0]
+}
+
+// descriptor refers to a blob of an OCI image.
+type descriptor struct {
+	Digest      string
+	Platform    struct{ OS, Architecture string }
+	Annotations map[string]string
+}
+
+// document has what the test needs of the indexes, manifests and configurations of an image.
+type document struct {
+	Manifests, Layers []descriptor
+	Config            struct {
+		descriptor // in a manifest
+		Entrypoint []string
+		User       string
+	}
+}
+
+// testImage follows an OCI layout from its index to the files, and runs the entry point.
+func testImage(t *testing.T, archive string) {
+	layout := newShell(t, t.TempDir())
+	layout.run("tar", "-xf", archive)
+
+	blob := func(d descriptor) string {
+		sum := strings.TrimPrefix(d.Digest, "sha256:")
+		path := filepath.Join("blobs", "sha256", sum)
+		wantText(t, "the checksum of a blob", layout.run("sha256sum", path), sum+" ")
+		return path
+	}
+	read := func(path string) (d document) {
+		must(t, json.Unmarshal([]byte(readFile(t, layout.dir, path)), &d))
+		return d
+	}
+
+	named := read("index.json").Manifests[0]
+	if name := named.Annotations["org.opencontainers.image.ref.name"]; !strings.HasPrefix(name, "kith:"+kith.Version) {
+		t.Errorf("the image is called %q", name)
+	}
+	image := read(blob(named)).Manifests[0]
+	if image.Platform.OS != "linux" || image.Platform.Architecture != runtime.GOARCH {
+		t.Errorf("the image is for %v", image.Platform)
+	}
+
+	manifest := read(blob(image))
+	config := read(blob(manifest.Config.descriptor)).Config
+	layer := blob(manifest.Layers[0])
+	owner := strings.Fields(layout.run("tar", "--numeric-owner", "-tvf", layer, "var/lib/kith/"))[1]
+	if config.User != "1000:1000" || owner != "1000/1000" {
+		t.Errorf("the image runs as %q, and its state directory belongs to %s", config.User, owner)
+	}
+
+	root := t.TempDir()
+	layout.run("tar", "-C", root, "-xf", layer)
+	wantText(t, "the version", layout.run(filepath.Join(root, config.Entrypoint[0]), "version"), "kith "+kith.Version)
+	wantText(t, "the authorities", readFile(t, root, "etc/ssl/certs/ca-certificates.crt"), "BEGIN CERTIFICATE")
+}

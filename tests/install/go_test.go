@@ -1,0 +1,120 @@
+package install
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
+)
+
+const module = "github.com/kith-go/kith"
+
+// publish returns a repository without tags whose one branch ends with the files of the checkout,
+// committed or not. complete reports whether it has the checkout's history.
+func publish(t *testing.T) (repository string, complete bool) {
+	repository = t.TempDir()
+	top := checkout(t)
+	git := newShell(t, repository, "GIT_DIR="+repository, "GIT_CONFIG_GLOBAL="+os.DevNull)
+	git.run("git", "init", "--bare", "--initial-branch=main")
+
+	if _, err := os.Stat(filepath.Join(top, ".git")); err == nil {
+		shallow, _ := newShell(t, top).command("git", "rev-parse", "--is-shallow-repository").Output()
+		complete = string(shallow) == "false\n"
+	}
+	if complete {
+		git.run("git", "fetch", "--no-tags", top, "HEAD:refs/heads/main")
+		git.run("git", "read-tree", "main")
+	}
+
+	git.dir = top
+	git.run("git", "--work-tree=.", "add", "--all")
+	git.run("git", "--work-tree=.", "-c", "user.name=test", "-c", "user.email=test@example.com",
+		"commit", "--allow-empty", "--message=the checkout")
+	return repository, complete
+}
+
+// userEnv returns the environment of a user who installs kith from a repository, as the README
+// describes it. Dependencies come from this machine's module cache if it has them, but nothing is
+// added to it. The flags are those of "make dist", so that both share the build cache.
+func userEnv(t *testing.T, repository, bin string) []string {
+	here := newShell(t, checkout(t))
+	cache := filepath.ToSlash(filepath.Join(here.run("go", "env", "GOMODCACHE"), "cache", "download"))
+
+	return []string{
+		"GOPRIVATE=github.com/kith-go",
+		"GIT_CONFIG_COUNT=1",
+		"GIT_CONFIG_KEY_0=url.file://" + repository + ".insteadOf",
+		"GIT_CONFIG_VALUE_0=https://" + module,
+
+		"GOBIN=" + bin,
+		"GOMODCACHE=" + t.TempDir(),
+		"GOPROXY=file://" + cache + "," + here.run("go", "env", "GOPROXY"),
+		"GOSUMDB=off",
+		"GOWORK=off",
+		"GOFLAGS=-trimpath -modcacherw",
+		"CGO_ENABLED=0",
+	}
+}
+
+// TestGoCommand installs the modules and the commands from a clone. The nested modules are built
+// with the commit of the root module that they require, not with the latest one.
+func TestGoCommand(t *testing.T) {
+	long.Test(t)
+	need.Program(t, "git", "git")
+	repository, complete := publish(t)
+	bin := t.TempDir()
+	env := userEnv(t, repository, bin)
+
+	for _, tt := range []struct {
+		name, module, packages string
+		command, argument      string
+	}{
+		{"root", module, module, "kith", "version"},
+		{"provider", module + "/provider", module + "/provider/...", "", ""},
+		{"openstack", module + "/openstack", module + "/openstack/...", "kith-openstack", "--help"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if tt.module != module {
+				if !complete {
+					t.Skip("the history of the repository is missing")
+				}
+				defer explainPin(t)
+			}
+
+			user := newShell(t, t.TempDir(), env...)
+			program := "package main\n\nimport _ \"" + tt.module + "\"\n\nfunc main() {}\n"
+			must(t, os.WriteFile(filepath.Join(user.dir, "main.go"), []byte(program), 0o644))
+
+			user.run("go", "mod", "init", "example.com/hello")
+			user.run("go", "get", tt.module)
+			user.run("go", "run", ".")
+
+			user.run("go", "get", tt.packages)
+			user.run("go", "build", tt.packages)
+
+			if tt.command != "" {
+				user.run("go", "install", tt.module+"/cmd/"+tt.command+"@latest")
+				wantText(t, "its output", user.run(filepath.Join(bin, tt.command), tt.argument), tt.command+" ")
+			}
+		})
+	}
+}
+
+func explainPin(t *testing.T) {
+	if t.Failed() {
+		t.Log(`If the module needs a newer commit of the root module, see "make pin" in CONTRIBUTING.md.`)
+	}
+}
+
+// In the checkout, the nested modules use the root module beside them.
+func TestCheckoutUsesOwnCode(t *testing.T) {
+	top := checkout(t)
+	for _, nested := range []string{"provider", "openstack"} {
+		dir := newShell(t, filepath.Join(top, nested), "GOWORK=").run("go", "list", "-m", "-f", "{{.Dir}}", module)
+		if dir != top {
+			t.Errorf("%s uses the root module in %q", nested, dir)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/wait"
+)
+
+// machine is a directory into which dpkg installs as if it were the root of a system, so that the
+// test changes nothing else.
+type machine struct {
+	shell
+	name string
+}
+
+func newMachine(t *testing.T, name string) machine {
+	root := t.TempDir()
+	must(t, os.MkdirAll(filepath.Join(root, "var/lib/dpkg/updates"), 0o755))
+	must(t, os.WriteFile(filepath.Join(root, "var/lib/dpkg/status"), nil, 0o644))
+
+	return machine{shell{t, root, []string{
+		"PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+		"HOME=" + root,
+		"PEERS_PATH=" + filepath.Join(root, "etc/kith/peers.json"),
+		"KITH_API=unix:" + filepath.Join(root, "var/lib/kith/http.sock"),
+	}}, name}
+}
+
+func (m machine) dpkg(args ...string) {
+	m.t.Helper()
+	m.run("dpkg", slices.Concat([]string{
+		"--root=" + m.dir, "--log=" + filepath.Join(m.dir, "dpkg.log"), "--force-not-root", "--force-script-chrootless",
+	}, args)...)
+}
+
+func (m machine) kith(args ...string) string {
+	m.t.Helper()
+	return m.run("usr/bin/kith", args...)
+}
+
+// start runs the command of the installed unit until stop, which fails unless it ends well.
+func (m machine) start() (stop func()) {
+	unit := readFile(m.t, m.dir, "usr/lib/systemd/system/kith.service")
+	line := regexp.MustCompile(`(?m)^ExecStart=(.*)$`).FindStringSubmatch(unit)[1]
+
+	words := append(strings.Fields(line), "--name", m.name, "--http", "off") // the machines share an address
+	for i, word := range words {
+		if filepath.IsAbs(word) {
+			words[i] = filepath.Join(m.dir, word)
+		}
+	}
+
+	agent := m.command(words[0], words[1:]...)
+	agent.Stderr = m.t.Output()
+	must(m.t, agent.Start())
+	m.t.Cleanup(func() { agent.Wait() }) // the end of the test's context has killed it
+
+	return func() {
+		must(m.t, agent.Process.Signal(syscall.SIGTERM))
+		must(m.t, agent.Wait())
+	}
+}
+
+// freePort returns a port that is free, as is the control port 1000 above it. Both are below the
+// ports that the system assigns.
+func freePort(taken []int) int {
+	isFree := func(port int) bool {
+		ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		return err == nil && ln.Close() == nil
+	}
+
+	for {
+		if port := 2100 + rand.N(900); !slices.Contains(taken, port) && isFree(port) && isFree(port+1000) {
+			return port
+		}
+	}
+}
+
+// testPackage installs the package on three machines, forms a cluster as docs/operations.md
+// describes it, and removes the package.
+func testPackage(t *testing.T, deb string) {
+	need.Program(t, "dpkg", "dpkg")
+	machines := []machine{newMachine(t, "alpha"), newMachine(t, "bravo"), newMachine(t, "charlie")}
+	alpha := machines[0]
+
+	var ports []int
+	for i, m := range machines {
+		m.dpkg("--install", deb)
+		ports = append(ports, freePort(ports))
+		alpha.kith("peers", "add", m.name, "--ip", "127.0.0.1", "--port", fmt.Sprint(ports[i]), "--file", "etc/kith/peers.json")
+	}
+	for _, completion := range []string{"bash-completion/completions/kith", "zsh/vendor-completions/_kith", "fish/vendor_completions.d/kith.fish"} {
+		wantText(t, completion, readFile(t, alpha.dir, "usr/share", completion), "__kith_")
+	}
+
+	alpha.kith("keygen", "--output", "etc/kith/key")
+	for _, m := range machines[1:] {
+		alpha.run("cp", "-p", "etc/kith/peers.json", "etc/kith/key", filepath.Join(m.dir, "etc/kith"))
+	}
+	var stops []func()
+	for _, m := range machines {
+		stops = append(stops, m.start())
+	}
+
+	wait.NoError(t, func() error { return alpha.command("usr/bin/kith", "set", "motd", "hello").Run() })
+	for _, m := range machines {
+		wait.Until(t, m.name+" has the key", func() bool {
+			value, _ := m.command("usr/bin/kith", "get", "motd").Output()
+			return string(value) == "hello"
+		})
+	}
+	for _, stop := range stops {
+		stop()
+	}
+
+	alpha.dpkg("--purge", "kith")
+	for path, stays := range map[string]bool{"usr/bin/kith": false, "etc/kith/key": true, "var/lib/kith/identity.json": true} {
+		if _, err := os.Stat(filepath.Join(alpha.dir, path)); errors.Is(err, fs.ErrNotExist) == stays {
+			t.Errorf("after the purge, %s: %v", path, err)
+		}
+	}
+}
