@@ -29,6 +29,9 @@ func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 		if s.Leader != "" && (s.Leader == name || name == "" && s.Leader != former) {
 			return nil
 		}
+		if asked && s.Leader == "" && r.ctx.Err() == nil && wakeup.Sleep(ctx, tickInterval) {
+			continue // the election is in progress, and no voter counts as connected until it is heard again
+		}
 		to, err := findVoter(s, name, former)
 		if err != nil {
 			return r.failed(err, unknownIf(asked))
