@@ -206,6 +206,9 @@
 // directory. If its node has a cluster key, other programs of this machine need a token: the agent writes a new one to http.token there
 // when it starts. A client for the socket is NewClient("unix:/var/lib/kith/http.sock", "").
 //
+// The bodies of all requests in progress may have 64 MiB. Beyond that, the oldest unfinished upload of
+// the address that uses most gets the status 429, so slow uploads do not keep other clients from writing.
+//
 // The status 503 with the reason "overloaded" means that too many connections, streams, waits or sessions are in use. Another machine can have a
 // quarter of them at most.
 //
