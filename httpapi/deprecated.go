@@ -141,3 +141,13 @@ func withPlaces(q Queue, maxData int) Queue {
 	q.Places = old.Slots
 	return q
 }
+
+// slotData returns the data of all slots and places of q, in the order of its JSON.
+func slotData(q Queue) (data []*Value) {
+	for _, slots := range [][]Slot{q.Slots, q.Places} {
+		for i := range slots {
+			data = append(data, &slots[i].Data)
+		}
+	}
+	return data
+}

@@ -322,14 +322,7 @@ func (q *queueRequest) stream(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 		last = &compare
-
-		var data []*Value
-		for _, slots := range [][]Slot{now.Slots, now.Places} {
-			for i := range slots {
-				data = append(data, &slots[i].Data)
-			}
-		}
-		return s.sendEncoded(q.events.encode("", httpwire.EventView, &now, data...))
+		return s.sendEncoded(q.events.encode("", httpwire.EventView, &now, slotData(now)...))
 	}, func(ctx context.Context) iter.Seq2[Queue, error] { return q.watch(ctx, f) })
 }
 
