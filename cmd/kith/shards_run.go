@@ -154,7 +154,16 @@ func (r *shardsRun) work(ctx context.Context, ready func()) error {
 
 	r.pool = nil
 	options.Ready = func(s *client.Session) {
-		session := supervise.Session{ID: s.ID(), API: agent.dial, Token: agent.token, Left: s.Left, Grace: options.Session.Grace}
+		session := supervise.Session{
+			ID:    s.ID(),
+			API:   agent.dial,
+			Token: agent.token,
+			Left:  s.Left,
+			Grace: options.Session.Grace,
+
+			TokenFile: agent.tokenFile,
+			CAFile:    agent.caFile,
+		}
 		r.pool = supervise.NewPool(r.holder, session, r.note)
 		ready()
 	}

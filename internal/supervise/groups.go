@@ -27,6 +27,11 @@ func killTime(began, deadline, grace time.Duration) time.Duration {
 // endGroups asks process groups to end, and kills them at the time that killAt returns. It calls
 // wait between checks, and reports whether all groups have ended.
 func endGroups(alive func() []int, clock, killAt func() time.Duration, wait func()) bool {
+	return signalGroups(alive, clock, killAt, wait, true)
+}
+
+// signalGroups is endGroups, and sends SIGHUP before SIGKILL only if hangUp is set.
+func signalGroups(alive func() []int, clock, killAt func() time.Duration, wait func(), hangUp bool) bool {
 	send := func(sig syscall.Signal) {
 		for _, group := range alive() {
 			signalGroup(group, sig)
@@ -36,7 +41,6 @@ func endGroups(alive func() []int, clock, killAt func() time.Duration, wait func
 	began := clock()
 	send(syscall.SIGTERM)
 
-	var hungUp bool
 	var killed time.Duration
 	for len(alive()) > 0 {
 		switch now, end := clock(), killAt(); {
@@ -47,9 +51,9 @@ func endGroups(alive func() []int, clock, killAt func() time.Duration, wait func
 		case now >= end:
 			send(syscall.SIGKILL)
 			killed = now
-		case !hungUp && now >= end-(end-began)/4: // interactive shells ignore SIGTERM
+		case hangUp && now >= end-(end-began)/4: // interactive shells ignore SIGTERM
 			send(syscall.SIGHUP)
-			hungUp = true
+			hangUp = false
 		}
 
 		wait()

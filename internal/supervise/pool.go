@@ -116,7 +116,8 @@ func (p *Pool) end(running context.Context, group int, limit time.Duration) {
 		wakeup.Sleep(running, endPoll)
 	}
 
-	if !endGroups(alive, p.clock, killAt, wait) {
+	// SIGHUP would cut the limit short, and without a terminal there are no interactive shells.
+	if !signalGroups(alive, p.clock, killAt, wait, false) {
 		p.note(someLeft)
 	}
 }
@@ -161,6 +162,9 @@ func (p *Pool) report() {
 		API:    p.session.API,
 		Token:  p.session.Token,
 		Client: p.session.ID,
+
+		TokenFile: p.session.TokenFile,
+		CAFile:    p.session.CAFile,
 	})
 }
 
