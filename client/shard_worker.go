@@ -58,7 +58,8 @@ type ShardOptions struct {
 	Weight       int
 	DrainTimeout time.Duration
 	// Handler answers the calls by key for a shard whose function runs, each on a goroutine of its
-	// own. The subject of a request is its key. Without a handler, such calls fail.
+	// own. The subject of a request is its key. Without a handler, such calls fail. A call can arrive
+	// before the function has loaded the shard's state. Calls whose key is not UTF-8 fail.
 	Handler func(ctx context.Context, s *Shard, request transport.Message) (transport.Message, error)
 	// Ready, if not nil, is called with the session before the worker gets any shard.
 	Ready func(*Session)

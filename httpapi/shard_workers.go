@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
@@ -273,6 +274,9 @@ func (w *shardWorker) own(ctx context.Context, s *shard.Shard) error {
 func (w *shardWorker) call(ctx context.Context, s *shard.Shard, m transport.Message) (transport.Message, error) {
 	if !w.calls {
 		return transport.Message{}, fmt.Errorf("the owner of shard %d answers no calls (kith shards run: --on-call)", s.Index())
+	}
+	if !utf8.ValidString(m.Subject) { // JSON would turn it into another key
+		return transport.Message{}, fmt.Errorf("the owner of shard %d works over HTTP, and takes only keys in UTF-8", s.Index())
 	}
 
 	id, result := w.expectResult()

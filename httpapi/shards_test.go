@@ -372,3 +372,23 @@ func TestDoctorNamesShards(t *testing.T) {
 		t.Errorf("got %+v, %v", d.Findings, err)
 	}
 }
+
+// TestShardKeyThatIsNotText: an event cannot carry such a key, and the client must not get another.
+func TestShardKeyThatIsNotText(t *testing.T) {
+	a := startShardAgent(t, Options{})
+
+	options := client.ShardOptions{Session: longSession}
+	options.Handler = func(_ context.Context, _ *client.Shard, m transport.Message) (transport.Message, error) {
+		t.Errorf("the handler has got the key %q", m.Subject)
+		return transport.Message{}, nil
+	}
+	end, result := background(t, func(ctx context.Context) error {
+		return a.RunShards(ctx, "tenants", 1, func(context.Context, *client.Shard) error { return nil }, options)
+	})
+	defer result()
+	defer end()
+
+	if _, err := a.node.Shards("tenants", 1).Call(t.Context(), "id\xff", nil); err == nil || !strings.Contains(err.Error(), "UTF-8") {
+		t.Errorf("the error is %v, want one that asks for UTF-8", err)
+	}
+}
