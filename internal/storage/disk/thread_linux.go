@@ -12,6 +12,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // thread writes and syncs files, one request at a time. For Go's scheduler its whole life is one
@@ -47,6 +49,10 @@ type request struct {
 
 // startThread returns nil if a thread cannot be started.
 func startThread() *thread {
+	if wakeup.InVirtualTime() {
+		return nil // time would stand still for as long as the thread is in its system call
+	}
+
 	ask, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
 	if err != nil {
 		return nil
