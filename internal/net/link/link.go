@@ -260,6 +260,8 @@ type conn struct {
 	ended  func()        // called by Close, once; may be nil
 
 	endTurn func() // see connlimit.Turns; nil except at the beginning of an accepted handshake
+
+	writeErr atomic.Pointer[error] // of a write that has failed
 }
 
 // HungUp returns a channel that is closed when this side closes c, for handlers that do not
@@ -293,9 +295,19 @@ func (c *conn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
+// Write fails for good after an error. TLS counts a record that missed its deadline, and still sends
+// an alert when it is closed: the other side would report that as "bad record MAC".
 func (c *conn) Write(b []byte) (int, error) {
 	c.leaveTurn()
-	return c.Conn.Write(b)
+	if failed := c.writeErr.Load(); failed != nil {
+		return 0, *failed
+	}
+
+	n, err := c.Conn.Write(b)
+	if err != nil {
+		c.writeErr.Store(new(err))
+	}
+	return n, err
 }
 
 func (c *conn) leaveTurn() {
