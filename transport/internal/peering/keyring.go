@@ -149,6 +149,10 @@ func (r *keyring) reject(key []byte, from string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	if r.users[string(key)] != "" { // its node was admitted during the handshake
+		return
+	}
+
 	now := time.Now()
 	if _, noted := r.rejected[string(key)]; !noted && len(r.rejected) < maxRemembered && now.After(r.quietUntil) {
 		r.rejected[string(key)] = rejection{from, now}
