@@ -32,10 +32,6 @@ func supportedFeature(s *Status) uint64 {
 
 // raiseFeature raises the feature level when that is due. It is called on each tick.
 func (r *Replica) raiseFeature() {
-	if r.machine.WantsShardFeature() {
-		r.raiseNow()
-	}
-
 	s := r.status.Load()
 	if r.lead != r.id || s.FeatureLevel == state.Feature || supportedFeature(s) <= s.FeatureLevel {
 		r.featureSince = r.tick

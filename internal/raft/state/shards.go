@@ -10,8 +10,3 @@ const ShardPrefix = "kith/shards/"
 const shardHistoryFeature = 2
 
 func isShardQueue(name string) bool { return strings.HasPrefix(name, ShardPrefix) }
-
-// WantsShardFeature reports whether there are shards although the history does not leave them out yet.
-func (m *Machine) WantsShardFeature() bool {
-	return m.cluster.Feature < shardHistoryFeature && m.shardQueues != [queueKinds]int{}
-}
