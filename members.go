@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/membership"
 )
 
@@ -57,9 +58,13 @@ func (n *Node) watchGossip() {
 			return
 		}
 
-		n.applying.Lock()
-		n.routeMessages(n.list.Get(), view.Members)
-		n.applying.Unlock()
+		if onlyNewObservers(view) {
+			wakeup.Signal(n.observersMet)
+		} else {
+			n.applying.Lock()
+			n.routeMessages(n.list.Get(), view.Members)
+			n.applying.Unlock()
+		}
 
 		for _, c := range view.Changes {
 			switch m := c.Member; {

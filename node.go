@@ -62,6 +62,8 @@ type Node struct {
 
 	problems, warnings reporters // of other parts of the program
 
+	observersMet chan struct{} // capacity 1: gossip has reported new observers
+
 	applying  sync.Mutex // serialises new peers lists and addresses
 	closeOnce sync.Once
 	closeErr  error

@@ -44,7 +44,13 @@ func (n *Node) routeMessages(list *peers.Peers, members []membership.Member) {
 	n.messages.SetPeers(list, members)
 }
 
-// watchObservers follows the observers of the replicated state.
+// onlyNewObservers reports whether the changes of a view can wait for watchObservers.
+func onlyNewObservers(view membership.View) bool {
+	urgent := func(c membership.Change) bool { return !c.Member.Observer || c.Kind != membership.Joined }
+	return len(view.Changes) > 0 && view.Skipped == 0 && !slices.ContainsFunc(view.Changes, urgent)
+}
+
+// watchObservers follows the observers of the replicated state, and the new ones of gossip.
 func (n *Node) watchObservers() {
 	changed, cancel := n.raft.WatchObservers()
 	defer cancel()
@@ -55,11 +61,12 @@ func (n *Node) watchObservers() {
 		n.applying.Unlock()
 
 		// The cost of a change grows with the observers, and so does their number while a fleet starts.
-		if !wakeup.Sleep(n.running, min(time.Duration(len(n.raft.Observers()))*2*time.Millisecond, time.Second/2)) {
+		if !wakeup.Sleep(n.running, min(time.Duration(len(n.raft.Observers()))*4*time.Millisecond, time.Second/2)) {
 			return
 		}
 		select {
 		case <-changed:
+		case <-n.observersMet:
 		case <-n.running.Done():
 			return
 		}

@@ -56,6 +56,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		log:     cfg.Logger,
 		list:    peerlist.New(),
 		started: make(chan struct{}),
+
+		observersMet: make(chan struct{}, 1),
 	}
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	n.running, n.stop = context.WithCancel(n.ctx)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // The start of an observer costs each voter several handshakes, and every node some gossip. If a
@@ -17,7 +18,9 @@ const (
 	// maxStarting is how many observers a member lets start at a time.
 	maxStarting = 2
 	// startPatience is how long one of them keeps the next one waiting.
-	startPatience = time.Second
+	startPatience = 2 * time.Second
+	// restPerRead is the pause before each, in multiples of the time that a read takes.
+	restPerRead = 4
 )
 
 // observerQueue is the observers that this node has let start, and that are not registered yet.
@@ -38,6 +41,15 @@ func (n *Node) awaitTurnToStart(ctx context.Context, replica *consensus.Replica,
 	case q.turn <- struct{}{}:
 		defer func() { <-q.turn }()
 	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+
+	// A read takes the way of a renewal. The longer that is, the less can be added.
+	began := time.Now()
+	if err := replica.Barrier(ctx); err != nil {
+		return err
+	}
+	if !wakeup.Sleep(ctx, min(restPerRead*time.Since(began), startPatience)) {
 		return context.Cause(ctx)
 	}
 
