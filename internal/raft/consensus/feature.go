@@ -108,7 +108,7 @@ func (r *Replica) obstacleToObservers() (unknown error) {
 	for _, mb := range r.machine.Cluster().GetMembers() {
 		switch m := r.member(mb.GetRaftId()); {
 		case m == nil || m.feature >= state.ObserverFeature:
-		case m.newest != 0:
+		case m.greeted:
 			return fmt.Errorf("%w: they need feature level %d, and %s runs a release that supports only level %d; upgrade all members first",
 				ErrNoObservers, state.ObserverFeature, mb.GetName(), max(m.feature, 1))
 		case r.needsPipes(mb.GetRaftId()):

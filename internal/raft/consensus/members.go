@@ -33,6 +33,7 @@ type member struct {
 
 	// feature is the feature level in its last handshake, 0 for release 0.3.0.
 	feature uint64
+	greeted bool // there was such a handshake
 
 	response   time.Duration // how long it takes to answer heartbeats
 	measured   uint64        // tick of the last heartbeat that was timed
@@ -180,7 +181,7 @@ func (r *Replica) receive(conn net.Conn, hello link.Hello) {
 	from := hello.RaftID
 	r.inbox.do(func() {
 		if m := r.member(from); m != nil {
-			m.feature = hello.Feature
+			m.feature, m.greeted = hello.Feature, true
 			r.Nudge(from)
 			r.connect(m)
 			r.heardOf(from, hello.Incarnation)

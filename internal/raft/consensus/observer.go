@@ -197,6 +197,9 @@ func (r *Replica) followRegistration(answers []state.Answer) {
 	}
 	o.refusal, r.registered = "", 0
 	r.proposals.replaceRegistration(proposer, r.tick)
+	if proposer == 0 && o.leaving.Load() { // the leader was faster than Unregister
+		r.proposals.close(outcome.ErrClosed)
+	}
 	r.cfg.Hub.notify([]state.Change{{Name: ObserversKey}})
 }
 

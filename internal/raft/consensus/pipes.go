@@ -60,7 +60,7 @@ func (r *Replica) connect(m *member) *pipes {
 
 	id, p := m.GetRaftId(), &pipes{}
 	p.fast = r.newPipe(m, p, func(addr string, other link.Identity) {
-		m.feature = other.Feature
+		m.feature, m.greeted = other.Feature, true
 		r.connected(id, addr, other.Incarnation)
 		r.sendStops(id)
 	}, func(err error) { r.disconnected(id, err) })
