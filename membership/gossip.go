@@ -25,7 +25,7 @@ import (
 )
 
 // Timing configures failure detection. The zero value means the defaults, which suit one
-// data centre. All nodes of a cluster should have the same.
+// data centre. All nodes of a cluster should have the same. Observers double both durations.
 //
 // A dead node is declared failed after about
 //
