@@ -95,7 +95,7 @@ func (c crowd) request(method, path string) (net.Conn, error) {
 		return nil, err
 	}
 
-	conn.SetDeadline(time.Now().Add(2*harness.StartTimeout))
+	conn.SetDeadline(time.Now().Add(2 * harness.StartTimeout))
 	_, err = fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n", method, path)
 	if err != nil {
 		conn.Close()
