@@ -240,7 +240,10 @@ func (w *worker) agreeOnCount(slot *queue.Slot) error {
 
 // start runs the function for a shard, and serves its calls through an entry of the server's table.
 func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
-	entry.Store(s)
+	// Another worker of this node may own the shard already, if this one has just lost its session.
+	for before := entry.Load(); (before == nil || before.Token() <= s.Token()) && !entry.CompareAndSwap(before, s); {
+		before = entry.Load()
+	}
 	w.setRunning(s.index, true)
 
 	finish := func(err error) {
