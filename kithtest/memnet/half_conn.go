@@ -57,7 +57,7 @@ func (h *halfConn) write(b []byte) int {
 	b = b[:min(len(b), h.room())]
 	h.buf.Write(b)
 	h.path.net.stats.StreamBytesSent += uint64(len(b))
-	h.path.net.stats.StreamWrites++
+	h.path.net.writes++
 	rest := len(b)
 	if last := len(h.segs) - 1; last >= h.sent && h.segs[last].kind == data { // fill the last segment, as Nagle's algorithm does
 		more := min(rest, maxSegment-h.segs[last].n)

@@ -29,6 +29,7 @@ type Network struct {
 	conns      []*conn              // those in use by programs, oldest first
 	events     eventQueue
 	stats      Stats
+	writes     uint64 // to connections
 	closed     bool
 }
 

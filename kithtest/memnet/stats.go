@@ -21,7 +21,6 @@ type Stats struct {
 	// StreamBytesSent and StreamBytesDelivered count the bytes of connections.
 	StreamBytesSent      uint64
 	StreamBytesDelivered uint64
-	StreamWrites         uint64 // writes to connections; a large one counts several times
 	Retransmissions      uint64 // of stream segments
 
 	// Dials that are neither established nor refused have failed otherwise, or still wait.
@@ -36,4 +35,12 @@ func (n *Network) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.stats
+}
+
+// StreamWrites returns the number of writes to connections since the network was created. One that
+// has to wait for room counts several times.
+func (n *Network) StreamWrites() uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.writes
 }

@@ -95,14 +95,14 @@ func fleetTraffic(t *testing.T, role string, size int) (each traffic) {
 		time.Sleep(20 * time.Second) // for the news of the start to spread
 
 		const seconds = 10
-		leader, before := awaitLeader(t, c), c.Network().Stats()
+		leader, before, writes := awaitLeader(t, c), c.Network().Stats(), c.Network().StreamWrites()
 		for range 20 * seconds {
 			mustSet(t, leader, "k", "v")
 			time.Sleep(time.Second / 20)
 		}
 
 		after, per := c.Network().Stats(), float64(size*seconds)
-		each.writes = float64(after.PacketsSent+after.StreamWrites-before.PacketsSent-before.StreamWrites) / per
+		each.writes = float64(after.PacketsSent-before.PacketsSent+c.Network().StreamWrites()-writes) / per
 		each.bytes = float64(after.PacketBytesSent+after.StreamBytesSent-before.PacketBytesSent-before.StreamBytesSent) / per
 	})
 	return each

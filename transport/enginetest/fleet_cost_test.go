@@ -50,7 +50,7 @@ func measureFleet(t *testing.T, n int) (cost costPerNode) {
 		s, size := f.net.Stats(), float64(n)
 		cost = costPerNode{
 			dials:      float64(s.Dials) / size,
-			writes:     float64(s.StreamWrites) / size,
+			writes:     float64(f.net.StreamWrites()) / size,
 			bytes:      float64(s.StreamBytesSent) / size,
 			goroutines: float64(runtime.NumGoroutine()-before) / size,
 		}
