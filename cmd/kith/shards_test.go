@@ -41,7 +41,7 @@ func TestShardsCommands(t *testing.T) {
 	}
 
 	// The first command of shard 1 fails.
-	const job = `echo $KITH_SHARDS $KITH_SHARD_COUNT $KITH_TOKEN > env.$KITH_SHARD; [ $KITH_SHARD = 1 ] && mkdir failed && exit 3; exec sleep 600`
+	const job = `[ $KITH_SHARD = 1 ] && mkdir failed && exit 3; echo $KITH_SHARDS $KITH_SHARD_COUNT $KITH_TOKEN > env.$KITH_SHARD; exec sleep 600`
 	const onCall = `[ $KITH_SHARD_KEY = bad ] && echo refused >&2 && exit 1; echo $KITH_SHARD $KITH_SHARD_KEY $(cat)`
 	worker := launch(t, dir, "shards", "run", "tenants", "--api", api, "--ttl", "1m", "--count", "3", "--on-call", onCall, "sh", "-c", job)
 	wait.Until(t, "a command has failed", func() bool {
