@@ -92,7 +92,7 @@ func fleetTraffic(t *testing.T, role string, size int) (each traffic) {
 		for _, n := range c.Nodes() {
 			sessionContext(t, n)
 		}
-		time.Sleep(20 * time.Second) // for the news of the start to spread
+		time.Sleep(20*time.Second + time.Duration(size)*400*time.Millisecond) // for the news of the start to spread
 
 		const seconds = 10
 		leader, before, writes := awaitLeader(t, c), c.Network().Stats(), c.Network().StreamWrites()
