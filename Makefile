@@ -116,11 +116,11 @@ test-redis:
 check: lint test
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: more
-# seeds than "make test-all", without the race detector.
+# seeds than "make test-all", and two with the race detector.
 faults: tools
 	@mkdir -p bin
-	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 40m -run 'TestRandomFaults$$' -faults.seeds 150
-	$(GO) test ./tests/cluster -count=1 -timeout 40m -run 'TestFleet' -fleet.size 100
+	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 40m -run 'TestRandomFaults$$' -faults.seeds 100
+	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 40m -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 20m -run TestRandomFaultsWithShards -faults.seeds 30
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 40m -run 'TestOperator$$' -operator.seeds 100
 

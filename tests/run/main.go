@@ -29,7 +29,9 @@ type job struct {
 	// Module is the directory in which it runs.
 	Module string
 	// NoCgo turns off cgo, and with it the race detector.
-	NoCgo    bool
+	NoCgo bool
+	// NoRace turns off only the race detector.
+	NoRace   bool
 	Packages []string
 	// Tests are the names of the tests to run; nil means all.
 	Tests []string
@@ -71,6 +73,7 @@ func run(onlyLong bool, modules, packages []string) error {
 		if jobs, err = loadJobs(); err != nil {
 			return err
 		}
+		jobs = splitSimulations(jobs)
 	}
 
 	var errs []error
@@ -90,13 +93,32 @@ func run(onlyLong bool, modules, packages []string) error {
 	return errors.Join(errs...)
 }
 
+// splitSimulations moves the packages whose long tests simulate large clusters into a job without the
+// race detector, with which they would take a quarter of an hour. Their short tests have it, and so do a
+// few seeds of "make faults".
+func splitSimulations(jobs []job) []job {
+	isSimulation := func(pkg string) bool {
+		return strings.HasSuffix(pkg, "/kith/tests/cluster") || strings.HasSuffix(pkg, "/kith/shard")
+	}
+
+	var all []job
+	for _, j := range jobs {
+		simulations := j
+		simulations.NoRace = true
+		simulations.Packages = slices.DeleteFunc(slices.Clone(j.Packages), func(pkg string) bool { return !isSimulation(pkg) })
+		j.Packages = slices.DeleteFunc(j.Packages, isSimulation)
+		all = append(all, simulations, j)
+	}
+	return slices.DeleteFunc(all, func(j job) bool { return len(j.Packages) == 0 })
+}
+
 // run blocks until go test has ended. It returns a job for the long tests that it has left out.
 func (j job) run(r *report, race bool) (left job, err error) {
 	args, skipLong := []string{"test", "-json", "-timeout=40m"}, "1"
 	if j.Tests != nil {
 		args, skipLong = append(args, "-run=^("+strings.Join(j.Tests, "|")+")$"), ""
 	}
-	if race && !j.NoCgo {
+	if race && !j.NoCgo && !j.NoRace {
 		args = append(args, "-race")
 	}
 	if j.Module != "." {
