@@ -111,6 +111,10 @@ func fleetTraffic(t *testing.T, role string, size int) (each traffic) {
 // profileRate is the average number of bytes between two samples of the heap profile.
 const profileRate = 16 << 10
 
+// wave is how many observers come and go before gossip gets the time to notice. It has to probe each one
+// that has died, and only four nodes are left to do so.
+const wave = 100
+
 // TestFleetForgetsDepartures: observers with ever new names and addresses leave, crash or lose power.
 func TestFleetForgetsDepartures(t *testing.T) {
 	long.Test(t)
@@ -132,6 +136,9 @@ func TestFleetForgetsDepartures(t *testing.T) {
 				name := fmt.Sprint("web-", joined)
 				sessionContext(t, c.AddObserver(name))
 				[]func(string){c.Retire, c.Kill, c.PowerOff}[joined%3](name)
+				if joined%wave == 0 {
+					c.Await("gossip to forget a wave", func() bool { return len(witness.Members()) == 4 })
+				}
 			}
 			c.Await("all lists to forget them", func() bool { return len(registered(witness)) == 1 && len(witness.Members()) == 4 })
 			time.Sleep(2 * time.Minute)
