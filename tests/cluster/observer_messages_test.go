@@ -134,8 +134,11 @@ func TestCronOnObservers(t *testing.T) {
 		}
 
 		time.Sleep(2*time.Minute + 5*time.Second)
-		if len(fired) != 2 || <-fired == <-fired {
-			t.Error("the function did not run once in each of two minutes")
+		if len(fired) != 2 {
+			t.Fatalf("the function ran %d times in two minutes", len(fired))
+		}
+		if first, second := <-fired, <-fired; first == second {
+			t.Errorf("the function ran twice for %v", first)
 		}
 	})
 }
