@@ -136,7 +136,12 @@ type reply struct {
 func IsChild() bool { return len(os.Args) == 2 && os.Args[1] == childArg }
 
 // Main is the main function of a child. It returns when the parent closes the child's standard input.
-func (r Registry[C]) Main() error { return r.serve(os.Stdin, os.NewFile(childReplies, "replies")) }
+func (r Registry[C]) Main() error {
+	// The parent kills a child whose replies have ended, so no finalizer may close them while it stops.
+	replies := os.NewFile(childReplies, "replies")
+	defer replies.Close()
+	return r.serve(os.Stdin, replies)
+}
 
 func (r Registry[C]) serve(in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(context.Background())

@@ -15,7 +15,8 @@
 //   - kith: each worker is a node with default settings, so its session has a TTL of five seconds.
 //   - etcd: three more processes are the servers. Workers register under a lease with the smallest
 //     TTL that etcd grants, two seconds. Rendezvous hashing over the registered workers says which
-//     one takes the mutex of a shard, so the shards are spread, and few move.
+//     one takes the mutex of a shard, so the shards are spread, and few move. A worker tries again
+//     every 20 ms while another one holds the mutex.
 //   - ring: ckit with 512 tokens for each worker. A worker owns the shards that its own view of the
 //     ring gives it. One that joins or leaves also tells each other worker directly. ckit probes
 //     every five seconds, which cannot be configured.

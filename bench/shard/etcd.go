@@ -24,6 +24,8 @@ const (
 	workersPrefix = "/workers/"
 	// leaseTTL is the smallest TTL that etcd grants with its default election timeout, in seconds.
 	leaseTTL = 2
+	// lockRetry is the pause before a worker tries again to take a mutex that another one holds.
+	lockRetry = 20 * time.Millisecond
 )
 
 // etcdWorker holds a mutex in etcd for each of its shards.
@@ -162,9 +164,12 @@ func (s *etcdShards) assign(registered map[string]peer.Peer) {
 // hold serves a shard from when it has the mutex until ctx ends.
 func (s *etcdShards) hold(ctx context.Context, index int) {
 	mutex := concurrency.NewMutex(s.session, fmt.Sprintf("/shards/%d", index))
-	err := mutex.Lock(ctx)
-	for ; err != nil && ctx.Err() == nil; err = mutex.Lock(ctx) {
-		time.Sleep(retryDelay)
+
+	// The request is never canceled: its key could be written after the deletion below, and would then
+	// block the shard for good.
+	err := mutex.TryLock(s.ctx)
+	for ; err != nil && ctx.Err() == nil; err = mutex.TryLock(s.ctx) {
+		time.Sleep(lockRetry)
 	}
 
 	if err == nil {
@@ -173,7 +178,7 @@ func (s *etcdShards) hold(ctx context.Context, index int) {
 		s.worker.setOwned(index, false)
 	}
 
-	// A Lock that was canceled may have written the key, too. The end of the session deletes it.
+	// An attempt that has failed may have written the key, too. The end of the session deletes it.
 	for s.ctx.Err() == nil {
 		if _, err := s.worker.etcd.Delete(s.ctx, fmt.Sprintf("/shards/%d/%x", index, s.session.Lease())); err == nil {
 			return
