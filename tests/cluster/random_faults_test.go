@@ -203,8 +203,15 @@ func (m *nemesis) injectFault() {
 		m.removePeer(name)
 	}
 	for _, n := range m.names {
-		if !m.running(n) && m.chance.IntN(2) == 0 && (!isObserver(m.c, n) || m.hasLeader()) { // else its Start would wait
+		switch {
+		case m.running(n) || m.chance.IntN(2) != 0:
+		case !isObserver(m.c, n):
 			m.c.Restart(n)
+		case m.hasLeader(): // else its Start would wait for voters that only this goroutine starts
+			host := m.c.Network().Host(m.c.Addr(n))
+			host.PowerOn()
+			host.Start()
+			_, _ = m.c.TryStart(n) // the leader may have been about to step down; healAll starts it then
 		}
 	}
 }
