@@ -9,10 +9,10 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// routeMessages tells the messenger where the other nodes are. n.applying is held.
+// routeMessages passes the addresses of the other nodes to the messenger. n.applying is held.
 //
-// An observer can take a lock before gossip has reported it. So that its holder can be called, the
-// observers of the replicated state count too.
+// It includes the observers of the replicated state: an observer can hold a lock, and must then be
+// reachable, before gossip has reported it.
 func (n *Node) routeMessages(list *peers.Peers, members []membership.Member) {
 	registered := n.raft.Observers()
 	if len(registered) == 0 {

@@ -183,7 +183,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 }
 
 // accepting returns the listener that package http serves. TLS is outermost, so that package http
-// limits the time of the handshake, and tells clients without TLS what is wrong.
+// limits the time of the handshake, and sends an explanation to clients without TLS.
 func accepting(ln net.Listener, sessions *sessionKeeper, conns *places) net.Listener {
 	limited := listener{ln, sessions, conns}
 	if secure, ok := ln.(tlsListener); ok {

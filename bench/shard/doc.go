@@ -18,7 +18,7 @@
 //     one takes the mutex of a shard, so the shards are spread, and few move. A worker tries again
 //     every 20 ms while another one holds the mutex.
 //   - ring: ckit with 512 tokens for each worker. A worker owns the shards that its own view of the
-//     ring gives it. One that joins or leaves also tells each other worker directly. ckit probes
+//     ring gives it. One that joins or leaves also notifies the other workers directly. ckit probes
 //     every five seconds, which cannot be configured.
 //
 // The workers of etcd and of the ring call each other over HTTP/2. They finish their calls before

@@ -16,10 +16,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// An observer stays attached to every voter, with a connection that it dials. A voter tells it who
-// leads, and takes the end of that connection as it takes the end of its own to a member: as a
-// reason to probe for a crash (S12). The leader also answers reads and renewals there, and removes
-// observers that have gone.
+// An observer dials every voter and stays attached to it. The voter sends it the current leader. When
+// the connection ends, the voter probes for a crash, as it does for a member (S12). The leader also
+// answers reads and renewals on this connection, and removes observers that have gone.
 
 const (
 	// goneTicks is how long an observer without a session may be silent before it is removed.

@@ -7,9 +7,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// A node whose entries are paced tells the leader which names its callers wait for: the keys of its
-// hub. Changes below them reach it at once. It announces a new name immediately, and withdraws names
-// only now and then, so that taking the same lock again costs no frame.
+// A paced node announces its interests to the leader: the names that have subscribers in its hub. The
+// leader sends changes below these names without delay. The node announces a new name immediately, and
+// withdraws unused names every few seconds, so that acquiring the same lock again costs no frame.
 
 const (
 	// maxInterests is the number of names beyond which a node is interested in everything.

@@ -30,9 +30,9 @@ type ObserverConfig struct {
 	// Addr is its control address, IP:PORT. MessagePort is 0 if it has none.
 	Addr        string
 	MessagePort uint16
-	// First is a member of the cluster, which it asks first who the voters are.
+	// First is a member of the cluster. The observer gets its first list of voters there.
 	First link.Identity
-	// Seek connects to any other node with the purpose link.Observe, to another one each time.
+	// Seek connects to a random other node with the purpose link.Observe.
 	Seek func(ctx context.Context) (net.Conn, link.Identity, error)
 }
 

@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// view is what a member tells observers about the voters, in JSON.
+// view describes the voters and the leader. Members send it to observers, as JSON.
 type view struct {
 	Term   uint64 `json:"term"`
 	Leader uint64 `json:"leader"` // 0 if the member knows none

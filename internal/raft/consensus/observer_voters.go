@@ -17,9 +17,9 @@ import (
 	"github.com/kith-go/kith/internal/retry"
 )
 
-// An observer learns from any member who the voters are, and attaches to each of them. They tell it
-// who leads, and when the voters change. Without a leader it keeps asking other nodes, because all
-// voters that it knows may have been replaced.
+// An observer gets the list of voters from any member, and attaches to each of them. They send it a
+// new view when the leader or the voters change. Without a leader it keeps asking other nodes,
+// because all voters that it knows may have been replaced.
 
 const (
 	// seekTicks is the time without a leader after which an observer asks another node. It doubles with

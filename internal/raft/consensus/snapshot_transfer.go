@@ -101,7 +101,8 @@ func (r *Replica) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 	})
 }
 
-// transferSnapshot waits for its turn if it is told to. It opens the file first, which may be removed meanwhile.
+// transferSnapshot sends a snapshot to a member. If waits is set, it waits for a turn after it has
+// opened the file, because a newer snapshot may replace that file during the wait.
 func (r *Replica) transferSnapshot(to *member, t *transfer, msg *pb.Message, waits bool) error {
 	file, size, err := r.snaps.Raw(snapshot.Meta{Index: t.index, Term: msg.GetSnapshot().GetMetadata().GetTerm()})
 	if err != nil {
