@@ -18,19 +18,28 @@ import (
 )
 
 // call runs the command for one call.
-func (f *functionCommand) call(ctx context.Context, m transport.Message) (reply transport.Message, err error) {
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-
-	out, errs := &functionOutput{end: end}, &errorOutput{to: f.stderr}
+func (f *functionCommand) call(ctx context.Context, m transport.Message) (transport.Message, error) {
 	cmd := exec.Command(f.argv[0], f.argv[1:]...)
 	cmd.Env = slices.Concat(os.Environ(), f.env, []string{
 		"KITH_CALLER=" + m.Peer,
 		"KITH_FIRE_TIME=" + m.Header[cron.FireTime],
 	})
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(m.Body), out, errs
+	return answerWithCommand(ctx, cmd, m.Body, f.stderr, f.runner.Run)
+}
 
-	state, err := f.runner.Run(ctx, cmd)
+// runFunc runs a command until it exits or ctx ends.
+type runFunc func(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, error)
+
+// answerWithCommand runs cmd with the body of a call as its input, and returns its output as the
+// reply. If the command fails, the error has its error output, which is also copied to stderr.
+func answerWithCommand(ctx context.Context, cmd *exec.Cmd, body []byte, stderr io.Writer, run runFunc) (reply transport.Message, err error) {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+
+	out, errs := &functionOutput{end: end}, &errorOutput{to: stderr}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(body), out, errs
+
+	state, err := run(ctx, cmd)
 	switch {
 	case ctx.Err() != nil:
 		return reply, context.Cause(ctx)

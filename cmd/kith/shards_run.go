@@ -1,10 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -211,21 +212,8 @@ func (r *shardsRun) answer(ctx context.Context, s *client.Shard, m transport.Mes
 		return reply, context.Cause(ctx)
 	}
 
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-
-	out, errs := &functionOutput{end: end}, &errorOutput{to: r.stderr}
 	cmd := supervise.Command{Line: r.onCall}.Process(r.shardEnv(s, "KITH_SHARD_KEY="+m.Subject, "KITH_CALLER="+m.Peer))
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(m.Body), out, errs
-
-	state, err := r.pool.Run(ctx, cmd, shardCallEnd)
-	switch {
-	case ctx.Err() != nil:
-		return reply, context.Cause(ctx)
-	case err != nil:
-		return reply, err
-	case !state.Success():
-		return reply, errors.New(errs.text(state))
-	}
-	return transport.Message{Body: out.text}, nil
+	return answerWithCommand(ctx, cmd, m.Body, r.stderr, func(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, error) {
+		return r.pool.Run(ctx, cmd, shardCallEnd)
+	})
 }
