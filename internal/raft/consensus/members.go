@@ -39,7 +39,6 @@ type member struct {
 	measured   uint64        // tick of the last heartbeat that was timed
 	unanswered unanswered
 
-	pid       uint32 // its present one, as far as choosePaced has needed it
 	pace      pace
 	interests interests
 

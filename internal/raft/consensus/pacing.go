@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // Nodes that do not vote are off the path of a write. They take no part in read rounds. Observers,
@@ -41,9 +42,9 @@ type pace struct {
 func (r *Replica) choosePaced() {
 	var learners []*member
 	if len(r.conf.GetLearners()) > spareLearners {
-		for _, mb := range r.machine.Cluster().GetMembers() {
+		byPID := func(a, b *statepb.Member) int { return cmp.Compare(a.GetPid(), b.GetPid()) } // as the planner does
+		for _, mb := range slices.SortedStableFunc(slices.Values(r.machine.Cluster().GetMembers()), byPID) {
 			if m := r.member(mb.GetRaftId()); m != nil && !r.votes(mb.GetRaftId()) {
-				m.pid = mb.GetPid()
 				learners = append(learners, m)
 			}
 		}
@@ -51,7 +52,6 @@ func (r *Replica) choosePaced() {
 	if len(learners) == 0 && r.pacedLearners == 0 {
 		return
 	}
-	slices.SortStableFunc(learners, func(a, b *member) int { return cmp.Compare(a.pid, b.pid) }) // as the planner does
 
 	paced, spare := make(map[*member]bool), 0
 	for _, m := range learners {
