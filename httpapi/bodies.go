@@ -40,8 +40,8 @@ type bodyMemory struct {
 // upload is the body of one request.
 type upload struct {
 	client netip.Addr
-	// interrupt ends a read in progress. Whoever evicts the upload calls it, and then closes
-	// interrupted.
+	// interrupt ends a read in progress. The goroutine that evicts the upload calls it, and then
+	// closes interrupted.
 	interrupt   func()
 	interrupted chan struct{}
 

@@ -209,7 +209,7 @@ func (b *bench) observe(sys *harness.System, c *cluster, event string, victims w
 	return s, nil
 }
 
-// endLoad waits for the calls in progress, and reads their records. It fails if no call at all has
+// endLoad waits for the calls in progress, and reads their records. It fails if no call has
 // succeeded, because then the count of failures says nothing about the event.
 func (c *cluster) endLoad() error {
 	var succeeded [workers]int

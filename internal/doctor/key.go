@@ -22,8 +22,8 @@ func KeyRotation(key clusterkey.Key) []string {
 		"when all nodes have restarted with this step, run `kith keygen --rotate --output FILE` again", next-1)}
 }
 
-// KeyFile returns a warning if a node that runs with a key, which may be zero, would start with
-// another one from the file at path, or not at all. It returns none if path is "" or a pipe.
+// KeyFile returns a warning if the file at path has a different key than inUse, which may be zero, or
+// would keep the node from starting. It returns no warning if path is "" or a pipe.
 func KeyFile(path string, inUse clusterkey.Key) []string {
 	if info, err := os.Stat(path); path == "" || err == nil && !info.Mode().IsRegular() {
 		return nil

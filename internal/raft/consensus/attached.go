@@ -31,11 +31,11 @@ const (
 	keptReports = 64
 )
 
-// audience is what a member knows about observers. It belongs to the Raft loop.
-type audience struct {
+// servedObservers are the observers that a member serves. It belongs to the Raft loop.
+type servedObservers struct {
 	attached map[uint64]*attachment // by the observer's ID
 	feeds    map[uint64]*feed       // likewise
-	told     view                   // what they were told last, without the voters
+	lastView view                   // the last one that was sent, without the voters
 	reported []*attachment          // forgotten after a crash report, which they may still refute
 	removing bool                   // a proposal to remove some is pending
 }
@@ -148,16 +148,16 @@ func (r *Replica) acceptFromObserver(a *attachment, d *duplex, kind link.Kind, b
 }
 
 func (r *Replica) attach(d *duplex, id uint64, hello link.Hello) *attachment {
-	a := r.audience.attached[id]
-	if i := slices.IndexFunc(r.audience.reported, func(a *attachment) bool { return a.GetRaftId() == id }); i >= 0 {
-		a, r.audience.attached[id] = r.audience.reported[i], r.audience.reported[i]
-		r.audience.reported = slices.Delete(r.audience.reported, i, i+1)
+	a := r.served.attached[id]
+	if i := slices.IndexFunc(r.served.reported, func(a *attachment) bool { return a.GetRaftId() == id }); i >= 0 {
+		a, r.served.attached[id] = r.served.reported[i], r.served.reported[i]
+		r.served.reported = slices.Delete(r.served.reported, i, i+1)
 	}
 	if a == nil {
 		a = &attachment{addr: hello.Addr.String()}
 		a.Member = &statepb.Member{RaftId: id, Name: hello.Name}
 		a.contact.incarnation = hello.Incarnation
-		r.audience.attached[id] = a
+		r.served.attached[id] = a
 	}
 	if a.conn != nil {
 		a.conn.fail(errHungUp)
@@ -237,27 +237,27 @@ func (r *Replica) encodeView() []byte {
 	return encoded
 }
 
-// tellObservers sends them the view if the leader or the voters have changed.
-func (r *Replica) tellObservers() {
-	told, configuration := &r.audience.told, r.machine.Cluster().GetConfiguration().GetIndex()
-	if told.Term == r.term && told.Leader == r.lead && told.Configuration == configuration {
+// sendViews sends the view to the observers if the leader or the voters have changed.
+func (r *Replica) sendViews() {
+	lastView, configuration := &r.served.lastView, r.machine.Cluster().GetConfiguration().GetIndex()
+	if lastView.Term == r.term && lastView.Leader == r.lead && lastView.Configuration == configuration {
 		return
 	}
-	*told = view{Term: r.term, Leader: r.lead, Configuration: configuration}
-	if len(r.audience.attached) == 0 {
+	*lastView = view{Term: r.term, Leader: r.lead, Configuration: configuration}
+	if len(r.served.attached) == 0 {
 		return
 	}
 
 	encoded := r.encodeView()
-	for _, a := range r.audience.attached {
+	for _, a := range r.served.attached {
 		a.conn.send(link.KindView, encoded)
 	}
 }
 
-// tendObservers is called on each tick.
-func (r *Replica) tendObservers() {
-	r.tellObservers()
-	for id, a := range r.audience.attached {
+// checkObservers probes lost observers and forgets those that have gone. It is called on each tick.
+func (r *Replica) checkObservers() {
+	r.sendViews()
+	for id, a := range r.served.attached {
 		if a.pinged.Swap(false) {
 			a.heard = r.tick
 		}
@@ -279,11 +279,11 @@ func (r *Replica) tendObservers() {
 }
 
 func (r *Replica) forgetObserver(id uint64) {
-	if a, reported := r.audience.attached[id], r.audience.reported; a.contact.reported != 0 {
-		r.audience.reported = append(slices.Delete(reported, 0, max(0, len(reported)+1-keptReports)), a)
+	if a, reported := r.served.attached[id], r.served.reported; a.contact.reported != 0 {
+		r.served.reported = append(slices.Delete(reported, 0, max(0, len(reported)+1-keptReports)), a)
 	}
-	delete(r.audience.attached, id)
-	if f := r.audience.feeds[id]; f != nil {
+	delete(r.served.attached, id)
+	if f := r.served.feeds[id]; f != nil {
 		f.conn.fail(errHungUp)
 	}
 }
@@ -291,14 +291,14 @@ func (r *Replica) forgetObserver(id uint64) {
 // removeGoneObservers has observers without a session removed that have crashed or are silent. A
 // mistake costs little: the observer registers again.
 func (r *Replica) removeGoneObservers() {
-	if r.lead != r.id || !r.termCommitted || r.audience.removing {
+	if r.lead != r.id || !r.termCommitted || r.served.removing {
 		return
 	}
 
 	var gone []uint64
 	for _, o := range r.machine.Observers() {
 		heard, crashed := r.ledSince, false
-		if a := r.audience.attached[o.GetId()]; a != nil {
+		if a := r.served.attached[o.GetId()]; a != nil {
 			heard, crashed = max(heard, a.heard), a.contact.lost && a.contact.reported != 0
 		}
 		if (crashed || r.tick-heard >= goneTicks) && !r.machine.HasSession(o.GetId()) {
@@ -309,13 +309,13 @@ func (r *Replica) removeGoneObservers() {
 		return
 	}
 
-	r.audience.removing = true
+	r.served.removing = true
 	r.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 		defer cancel()
 
 		_ = r.removeObservers(ctx, gone...) // a later tick tries again
-		r.inbox.do(func() { r.audience.removing = false })
+		r.inbox.do(func() { r.served.removing = false })
 	})
 }
 

@@ -63,7 +63,7 @@ type contact struct {
 
 // other returns the member or the attached observer with this ID, nil if there is none.
 func (r *Replica) other(id uint64) *member {
-	if a := r.audience.attached[id]; a != nil {
+	if a := r.served.attached[id]; a != nil {
 		return &a.member
 	}
 	return r.member(id)
@@ -227,9 +227,9 @@ func (r *Replica) probeLost(all bool) {
 		}
 	}
 	if !all {
-		return // see tendObservers
+		return // see checkObservers
 	}
-	for id, a := range r.audience.attached {
+	for id, a := range r.served.attached {
 		if a.contact.lost {
 			r.probe(id)
 		}

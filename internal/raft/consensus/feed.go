@@ -61,16 +61,16 @@ func (r *Replica) serveFeed(d *duplex, request feedRequest) error {
 }
 
 func (r *Replica) addFeed(observer uint64, f *feed) {
-	if former := r.audience.feeds[observer]; former != nil {
+	if former := r.served.feeds[observer]; former != nil {
 		former.conn.fail(errHungUp)
 	}
-	r.audience.feeds[observer] = f
+	r.served.feeds[observer] = f
 }
 
 func (r *Replica) removeFeed(observer uint64, f *feed) {
 	f.interests.clear()
-	if r.audience.feeds[observer] == f {
-		delete(r.audience.feeds, observer)
+	if r.served.feeds[observer] == f {
+		delete(r.served.feeds, observer)
 	}
 }
 

@@ -120,7 +120,7 @@ func (i *interests) clear() {
 // takeInterests records the interests of a member or an observer.
 func (r *Replica) takeInterests(from uint64, replace bool, names []string) {
 	var all *interests
-	if f := r.audience.feeds[from]; f != nil {
+	if f := r.served.feeds[from]; f != nil {
 		all = &f.interests
 	} else if m := r.member(from); m != nil {
 		all = &m.interests

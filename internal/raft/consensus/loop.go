@@ -122,8 +122,8 @@ func (r *Replica) onTick() {
 	r.renewDeferred()
 	r.expireSessions()
 	r.controlMembers()
-	r.tendPipes()
-	r.tendObservers()
+	r.checkPipes()
+	r.checkObservers()
 	r.sendPaced()
 	r.raiseFeature()
 	r.saveHardState()
@@ -233,7 +233,7 @@ func (r *Replica) followLeader(rd raft.Ready) {
 	r.announced, r.memberList = announced{}, nil
 	r.setPaced(nil)
 	r.markUrgent()
-	r.tellObservers()
+	r.sendViews()
 	if lead == raft.None {
 		r.log.Info("no leader", "term", term)
 		r.recordLoss()
@@ -346,7 +346,7 @@ func (r *Replica) apply(entries []*pb.Entry) error {
 	if len(out.Changes) > 0 {
 		r.cfg.Hub.notify(out.Changes)
 	}
-	if r.pacedLearners+len(r.audience.feeds) > 0 {
+	if r.pacedLearners+len(r.served.feeds) > 0 {
 		r.hurryCallers(out, proposing)
 	}
 	if out.Imported {
@@ -382,7 +382,7 @@ func (r *Replica) applyEntries(entries []*pb.Entry) (all state.Outcome, proposin
 				all.Answers = append(all.Answers, a)
 			}
 		}
-		if r.pacedLearners+len(r.audience.feeds) > 0 {
+		if r.pacedLearners+len(r.served.feeds) > 0 {
 			proposing = r.appendProposing(proposing, out.Answers)
 		}
 		all.Changes = append(all.Changes, out.Changes...)

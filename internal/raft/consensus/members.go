@@ -141,7 +141,7 @@ func (r *Replica) send(to uint64, kind link.Kind, body []byte) bool {
 	case r.observing != nil:
 		return r.observing.sendToLeader(kind, body)
 	case state.IsObserverID(to):
-		a := r.audience.attached[to]
+		a := r.served.attached[to]
 		return a != nil && a.conn.send(kind, body)
 	}
 	return false

@@ -205,14 +205,14 @@ func (r *Replica) attachTo(ctx context.Context, v *voterLink, to viewVoter) (att
 			return r.acceptFromVoter(kind, body)
 		}
 
-		told, err := decodeView(body)
+		received, err := decodeView(body)
 		if err != nil {
 			return err
 		}
 		attached = true
 		r.inbox.do(func() {
-			v.conn, v.addr, v.Name, v.feature, v.view = d, conn.RemoteAddr().String(), other.Name, other.Feature, told
-			r.followVoters(told)
+			v.conn, v.addr, v.Name, v.feature, v.view = d, conn.RemoteAddr().String(), other.Name, other.Feature, received
+			r.followVoters(received)
 			r.chooseLeader()
 		})
 		return nil

@@ -123,7 +123,7 @@ func (r *Replica) sendHeld(to *member) {
 
 // hurry sends a member or an observer the entries up to a committed index without delay.
 func (r *Replica) hurry(node, index uint64) {
-	if f := r.audience.feeds[node]; f != nil {
+	if f := r.served.feeds[node]; f != nil {
 		f.offer(r.applied)
 	} else if m := r.member(node); m != nil && m.paced.Load() && m.pace.commit < index {
 		m.pace.needs = max(m.pace.needs, index)
@@ -133,12 +133,12 @@ func (r *Replica) hurry(node, index uint64) {
 
 // sendPaced sends the paced nodes what they lack, if that is due. It is called on each tick.
 func (r *Replica) sendPaced() {
-	paced := r.pacedLearners + len(r.audience.feeds)
+	paced := r.pacedLearners + len(r.served.feeds)
 	if paced == 0 || r.tick%uint64(1+paced/pacedPerTick) != 0 {
 		return
 	}
 
-	for _, f := range r.audience.feeds {
+	for _, f := range r.served.feeds {
 		f.offer(r.applied)
 	}
 	if r.pacedLearners > 0 {

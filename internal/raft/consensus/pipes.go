@@ -83,9 +83,9 @@ func (r *Replica) disconnect(m *member) {
 	}
 }
 
-// tendPipes closes idle connections. A learner without a leader tries another member each time: the
+// checkPipes closes idle connections. A learner without a leader tries another member each time: the
 // voters may have changed, or it may have been removed, while it was away. It is called on each tick.
-func (r *Replica) tendPipes() {
+func (r *Replica) checkPipes() {
 	if r.tick%retryTicks != 0 || r.votes(r.id) {
 		return
 	}

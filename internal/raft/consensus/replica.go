@@ -173,7 +173,7 @@ type Replica struct {
 	lostClaims lostClaims
 	history    history
 
-	audience      audience
+	served        servedObservers
 	pacedLearners int
 	interested    Hub // has the interests of other nodes
 	announced     announced
@@ -195,7 +195,7 @@ func newReplica(cfg Config) *Replica {
 		receiving: make(chan struct{}, 1),
 		transfers: make(chan struct{}, maxTransfers),
 		raftMu:    make(chan struct{}, 1),
-		audience:  audience{attached: make(map[uint64]*attachment), feeds: make(map[uint64]*feed)},
+		served:    servedObservers{attached: make(map[uint64]*attachment), feeds: make(map[uint64]*feed)},
 	}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	r.sessions.opening <- struct{}{}

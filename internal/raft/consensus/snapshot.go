@@ -185,7 +185,7 @@ func (r *Replica) neededByOthers(upTo uint64) uint64 {
 			upTo = min(upTo, has)
 		}
 	}
-	for _, f := range r.audience.feeds {
+	for _, f := range r.served.feeds {
 		keep(f.has.Load())
 	}
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
