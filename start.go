@@ -336,6 +336,7 @@ func (n *Node) run() {
 	n.wg.Go(func() { n.source.Follow(n.running, n.list, n.log, n.edits.Edit) })
 	n.wg.Go(n.watchGossip)
 	n.wg.Go(n.watchObservers)
+	n.wg.Go(n.verifyObservers)
 	n.wg.Go(n.awaitConflict)
 	n.maintainAddress()
 	if n.cfg.ForgetAfter > 0 {

@@ -16,6 +16,7 @@ import (
 // fleet is a network of Gossips for tests in virtual time. It counts their traffic.
 type fleet struct {
 	t                     *testing.T
+	key                   []byte
 	packets, bytes, dials atomic.Int64
 
 	mu    sync.Mutex // guards the fields below
@@ -82,7 +83,7 @@ func (f *fleet) start(list []SeedPeer, names ...string) (nodes []*fleetNode) {
 		wg.Go(func() {
 			listed := slices.ContainsFunc(list, func(p SeedPeer) bool { return p.Name == n.id.Name })
 			n.SetSeedPeers(list)
-			self := Self{Cluster: "fleet", Name: n.id.Name, Incarnation: n.id.Incarnation, Observer: !listed}
+			self := Self{Cluster: "fleet", Key: f.key, Name: n.id.Name, Incarnation: n.id.Incarnation, Observer: !listed}
 			if err := n.Start(f.t.Context(), n, self); err != nil {
 				f.t.Errorf("starting %s: %v", n.id.Name, err)
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -111,9 +112,37 @@ func fleetTraffic(t *testing.T, role string, size int) (each traffic) {
 // profileRate is the average number of bytes between two samples of the heap profile.
 const profileRate = 16 << 10
 
-// wave is how many observers come and go before gossip gets the time to notice. It has to probe each one
-// that has died, and only four nodes are left to do so.
-const wave = 100
+// TestFleetDiesAtOnce: three voters would need minutes to probe all those observers in turn, and would
+// notice the death of one of their own no sooner.
+func TestFleetDiesAtOnce(t *testing.T) {
+	long.Test(t)
+	opts := quietly()
+	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
+
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		addObservers(c, 60)
+		awaitReady(t, c)
+		for _, n := range c.Nodes()[:3] {
+			c.Await("gossip to know all", func() bool { return len(n.Members()) == 63 })
+		}
+
+		for i, o := range c.Nodes()[3:] {
+			[]func(string){c.Kill, c.PowerOff}[i%2](o.Name())
+		}
+		time.Sleep(30 * time.Second)
+		for _, n := range c.Nodes() {
+			if members := n.Members(); len(members) != 3 {
+				t.Errorf("%s still has %d members", n.Name(), len(members))
+			}
+		}
+
+		c.PowerOff("bravo")
+		time.Sleep(30 * time.Second)
+		if m, _ := (membership.View{Members: c.Node("alpha").Members()}).Find("bravo"); m.Status != membership.StatusFailed {
+			t.Errorf("bravo is %v", m.Status)
+		}
+	})
+}
 
 // TestFleetForgetsDepartures: observers with ever new names and addresses leave, crash or lose power.
 func TestFleetForgetsDepartures(t *testing.T) {
@@ -136,9 +165,6 @@ func TestFleetForgetsDepartures(t *testing.T) {
 				name := fmt.Sprint("web-", joined)
 				sessionContext(t, c.AddObserver(name))
 				[]func(string){c.Retire, c.Kill, c.PowerOff}[joined%3](name)
-				if joined%wave == 0 {
-					c.Await("gossip to forget a wave", func() bool { return len(witness.Members()) == 4 })
-				}
 			}
 			c.Await("all lists to forget them", func() bool { return len(registered(witness)) == 1 && len(witness.Members()) == 4 })
 			time.Sleep(2 * time.Minute)

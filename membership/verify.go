@@ -1,0 +1,101 @@
+package membership
+
+import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/memberlist"
+)
+
+// verifyPings is how many pings a member must leave unanswered in Verify.
+const verifyPings = 3
+
+// Verify pings a member that is probably dead, and declares it failed unless it answers. The member
+// can refute that, as it does any other report of its death. Verify does nothing if m has ended or
+// restarted meanwhile.
+//
+// It blocks for three times Timing.ProbeTimeout at most. When ctx ends it finishes the current ping
+// and returns the context's cause. Before Start and after Close it returns [ErrClosed].
+//
+// Without such a hint each node probes one member per Timing.ProbeInterval, so that a few survivors
+// need minutes to find a hundred dead members.
+func (g *Gossip) Verify(ctx context.Context, m Member) error {
+	for unanswered := 0; ; unanswered++ {
+		current, _ := g.members.get(m.Name)
+		switch {
+		case !g.started.Load() || g.ctx.Err() != nil:
+			return ErrClosed
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case !current.isRunning() || current.Local || current.Incarnation != m.Incarnation:
+			return nil
+		case unanswered == verifyPings:
+			return g.declareDead(m.Name)
+		}
+
+		if _, err := g.Ping(m.Name); err == nil {
+			return nil
+		}
+	}
+}
+
+// declareDead makes memberlist drop a node and tell the others. It has no method for that, so it
+// receives the packet that another node would send.
+func (g *Gossip) declareDead(name string) error {
+	now := time.Now()
+	packet, err := deadPacket(g.self, name, now)
+	if err != nil {
+		return fmt.Errorf("membership: declaring %s failed: %w", name, err)
+	}
+
+	select {
+	case g.packets <- &memberlist.Packet{Buf: packet, From: net.UDPAddrFromAddrPort(g.transport.Addr()), Timestamp: now}:
+		return nil
+	case <-g.ctx.Done():
+		return ErrClosed
+	}
+}
+
+// These are part of memberlist's wire protocol, which nodes of different releases share.
+const (
+	deadMessageType   = 5
+	encryptionVersion = 1 // AES-GCM without padding
+)
+
+// deadMessage reports the death of Node.
+type deadMessage struct {
+	// Incarnation is memberlist's own counter, which a node raises to refute a report. A report below
+	// the node's current value is ignored.
+	Incarnation uint32
+	Node, From  string
+}
+
+// deadPacket returns the packet in which self reports the death of a node.
+func deadPacket(self Self, name string, now time.Time) ([]byte, error) {
+	// memberlist does not reveal the counter. The time exceeds it, also after an earlier report was refuted.
+	message := deadMessage{Incarnation: uint32(now.Unix()), Node: name, From: self.Name}
+
+	var body []byte
+	if err := codec.NewEncoderBytes(&body, new(codec.MsgpackHandle)).Encode(message); err != nil {
+		return nil, err
+	}
+	packet := append([]byte{deadMessageType}, body...)
+
+	if len(self.Key) > 0 {
+		block, err := aes.NewCipher(self.Key)
+		if err != nil {
+			return nil, err
+		}
+		gcm, err := cipher.NewGCMWithRandomNonce(block)
+		if err != nil {
+			return nil, err
+		}
+		packet = gcm.Seal([]byte{encryptionVersion}, nil, packet, []byte(self.Cluster))
+	}
+	return memberlist.AddLabelHeaderToPacket(packet, self.Cluster)
+}

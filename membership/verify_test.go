@@ -1,0 +1,69 @@
+package membership
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/testutil/bubble"
+)
+
+// TestVerify also shows that memberlist accepts the packet of deadPacket. Each step takes less time
+// than a suspicion of memberlist's own would.
+func TestVerify(t *testing.T) {
+	for name, key := range map[string][]byte{"plain": nil, "encrypted": bytes.Repeat([]byte{7}, 32)} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				f := newFleet(t)
+				f.key = key
+				nodes := f.start(listOf(1), "peer-0", "a", "b", "c")
+				f.awaitAgreement(5 * time.Second)
+
+				peer, suspect := nodes[0], nodes[1]
+				m, _ := peer.Member("a")
+				survives := func(m Member) bool {
+					t.Helper()
+					if err := peer.Verify(t.Context(), m); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(time.Millisecond)
+					_, known := peer.Member(m.Name)
+					return known
+				}
+
+				if !survives(m) {
+					t.Error("a member that answers was declared failed")
+				}
+
+				for range 2 {
+					suspect.cut.Store(true)
+					if survives(m) {
+						t.Error("a member that is cut off is still alive")
+					}
+					suspect.cut.Store(false)
+					f.awaitAgreement(time.Minute)
+				}
+
+				suspect.kill()
+				if !survives(Member{Name: "a", Incarnation: m.Incarnation - 1}) {
+					t.Error("a hint about an earlier start was applied")
+				}
+				if survives(m) {
+					t.Error("a dead member is still alive")
+				}
+				f.awaitAgreement(time.Second)
+
+				// The name is free, and the report does not outlast its next holder's refutation.
+				f.start(listOf(1), "a")
+				time.Sleep(30 * time.Second)
+				f.awaitAgreement(0)
+
+				peer.kill()
+				if err := peer.Verify(t.Context(), m); !errors.Is(err, ErrClosed) {
+					t.Errorf("after Close: %v", err)
+				}
+			})
+		})
+	}
+}
