@@ -39,7 +39,7 @@ func (l *leader) header(fireTime time.Time) transport.Header {
 // allDetached reports whether all calls in progress would continue without this leader.
 func (l *leader) allDetached() bool {
 	for _, fireTime := range l.active {
-		if registered, _ := l.detachable(fireTime).Registered(l.calls, l.store.keys); !registered {
+		if !l.detachable(fireTime).Detached(l.calls, l.store.keys) {
 			return false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -78,6 +79,25 @@ func TestCallOutlivesLeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The leader can read a registration before the node that has written it knows of its success.
+func TestDrainDuringRegistration(t *testing.T) {
+	s := &site{jobs: one("@every 20s"), take: 10 * time.Second}
+	virtual(t, 3, s, func() {
+		until("00:00:10")
+		leader, runner := s.runElsewhere()
+		third := slices.DeleteFunc(kithtest.Names(3), func(n string) bool { return n == leader || n == runner })[0]
+		must(s.t, s.Node(third).TransferLeader(s.t.Context(), third))
+		s.Network().SetPath(s.Addr(third), s.Addr(runner), memnet.Conditions{Delay: 100 * time.Millisecond})
+
+		until("00:00:20")
+		time.Sleep(50 * time.Millisecond)
+		s.scheduleOf(leader).Drain(s.t.Context())
+
+		until("00:00:35")
+		s.wantEnded("00:00:20")
+	})
 }
 
 // The result waits while no node has the job, as when the only agent with the crontab restarts.

@@ -86,6 +86,18 @@ func (c Call) Registered(ctx context.Context, keys *kv.Store) (bool, error) {
 	return err == nil, err
 }
 
+// Detached reports whether the call is in progress and would continue without its caller. A
+// registration does not show that at once: its node may still be waiting for the outcome of the
+// write. It blocks as a linearizable read does, and returns false if that fails.
+func (c Call) Detached(ctx context.Context, keys *kv.Store) bool {
+	var s State
+	entry, err := keys.Get(ctx, c.key())
+	if err != nil || json.Unmarshal(entry.Value, &s) != nil {
+		return false
+	}
+	return s.Ended.IsZero() && time.Since(s.Started) > registerTimeout
+}
+
 // Await blocks until the call is not in progress, and returns its last state. If that has not
 // ended, there is no result: the node has failed, or has replied to the caller. If the call is not
 // registered, the state is zero. The error is the cause of ctx, or that of a watch.
