@@ -192,7 +192,7 @@ func TestFleetForgetsDepartures(t *testing.T) {
 const boundedGrowth = 2 << 20
 
 // heapOfNodes estimates the memory in use from the heap profile, without what the simulation has
-// allocated: it keeps a path for each pair of hosts that have ever met.
+// allocated: it remembers each host, and a path for each pair of hosts that have ever met.
 func heapOfNodes() uint64 {
 	runtime.GC()
 	runtime.GC()
@@ -202,15 +202,18 @@ func heapOfNodes() uint64 {
 
 	var total float64
 	for _, r := range records[:n] {
-		simulated := slices.ContainsFunc(r.Stack(), func(pc uintptr) bool {
-			return strings.Contains(runtime.FuncForPC(pc).Name(), "/kithtest/mem")
-		})
-		if r.InUseObjects() > 0 && !simulated {
+		if r.InUseObjects() > 0 && !slices.ContainsFunc(r.Stack(), isSimulation) {
 			size := float64(r.InUseBytes()) / float64(r.InUseObjects())
 			total += float64(r.InUseBytes()) / (1 - math.Exp(-size/profileRate)) // the chance of being sampled
 		}
 	}
 	return uint64(total)
+}
+
+// isSimulation reports whether pc is in the simulated disks or networks.
+func isSimulation(pc uintptr) bool {
+	name := runtime.FuncForPC(pc).Name()
+	return strings.Contains(name, "/kithtest/mem") || strings.Contains(name, "/inproc.(*Network).")
 }
 
 // A new cluster waits ten minutes before it raises its feature level, unless something needs that.
