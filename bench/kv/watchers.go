@@ -31,6 +31,9 @@ type watcher interface {
 // watchJob changes a key that many callers watch.
 type watchJob struct{ Node int }
 
+// ProfileName implements [harness.Profiled].
+func (q *watchJob) ProfileName() string { return "watchers" }
+
 // Run returns a *time.Duration: the time from a put until 99 % of the callers know of it, the median of all puts.
 func (q *watchJob) Run(ctx context.Context, c client) (any, error) {
 	conns, err := c.conns(ctx, q.Node, watchers)

@@ -175,6 +175,7 @@ var tables = []table{
 		{label: "factor between the two", figure: "rebalancing after a join, growth"},
 		{label: "idle CPU of six workers", figure: "idle CPU of six workers"},
 		{label: "the same with ten times the shards", figure: "idle CPU of six workers, ten times the shards"},
+		{label: "factor between the two", figure: "idle CPU of six workers, growth"},
 	}},
 	{"start", "start", nil, []row{
 		{label: "start of a standalone node, p50", figure: "start of a node of one, p50"},

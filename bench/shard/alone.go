@@ -61,11 +61,27 @@ func (b *bench) scale(sys *harness.System) error {
 		return nil
 	}
 
-	few, err := b.costs(b.shards)
-	if err != nil {
-		return err
+	var clusters [2]*cluster
+	var results [2]costs
+	for i, shards := range []int{b.shards, 10 * b.shards} {
+		harness.Progress("costs of %d shards", shards)
+		c, err := b.startCluster("kith", shards)
+		defer c.close()
+		if err != nil {
+			return err
+		}
+
+		clusters[i] = c
+		if results[i], err = c.costs(); err != nil {
+			return err
+		}
 	}
-	many, err := b.costs(10 * b.shards)
+
+	// Idle CPU time varies by half from one window to the next, so both clusters share a window.
+	err := harness.Parallel(len(clusters), len(clusters), func(_, i int) (err error) {
+		results[i].idle, err = harness.IdleCPU(clusters[i].pids(), 4*b.IdleWindow())
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -77,21 +93,15 @@ func (b *bench) scale(sys *harness.System) error {
 			b.addMetric(name+growth, "", sys, many/few)
 		}
 	}
+	few, many := results[0], results[1]
 	add(memoryName, "KiB", few.memory, many.memory)
 	add(rebalanceName, "ms", few.rebalance, many.rebalance)
 	add(idleName, "%", few.idle, many.idle)
 	return nil
 }
 
-// costs measures a new cluster with this number of shards.
-func (b *bench) costs(shards int) (costs, error) {
-	harness.Progress("costs of %d shards", shards)
-	c, err := b.startCluster("kith", shards)
-	defer c.close()
-	if err != nil {
-		return costs{}, err
-	}
-
+// costs lets the workers of a new cluster take its shards, and measures all but the idle CPU.
+func (c *cluster) costs() (costs, error) {
 	empty, err := c.memory()
 	if err != nil {
 		return costs{}, err
@@ -101,16 +111,14 @@ func (b *bench) costs(shards int) (costs, error) {
 		return costs{}, err
 	}
 	full, err := c.memory()
-	if err != nil {
-		return costs{}, err
-	}
+	return costs{memory: (full - empty) / 1024, rebalance: harness.Milliseconds(rebalance)}, err
+}
 
-	var pids []int
+func (c *cluster) pids() (pids []int) {
 	for _, p := range c.processes {
 		pids = append(pids, p.PID())
 	}
-	idle, err := harness.IdleCPU(pids, b.IdleWindow())
-	return costs{memory: (full - empty) / 1024, rebalance: harness.Milliseconds(rebalance), idle: idle}, err
+	return pids
 }
 
 // joinLast lets all workers but one take shards, and returns how long shards move when the last
