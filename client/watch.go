@@ -119,10 +119,15 @@ func (c *Client) watchChanges(ctx context.Context, r request, after kv.Revision)
 
 // decodeChange decodes an event of a stream of keys.
 func decodeChange(_, data string) (change kv.Change, known bool, err error) {
-	var k KeyChange
-	if err := json.Unmarshal([]byte(data), &k); err != nil {
-		return kv.Change{}, false, err
+	k, ok := scanChange(data)
+	if !ok {
+		var unusual KeyChange // escapes to the heap
+		if err := json.Unmarshal([]byte(data), &unusual); err != nil {
+			return kv.Change{}, false, err
+		}
+		k = unusual
 	}
+
 	change, known = k.change()
 	return change, known, nil
 }
