@@ -36,10 +36,10 @@ func (l *leader) header(fireTime time.Time) transport.Header {
 	return header
 }
 
-// allDetached reports whether all calls in progress would continue without this leader.
-func (l *leader) allDetached() bool {
+// allRegistered reports whether other nodes have registered all calls in progress.
+func (l *leader) allRegistered() bool {
 	for _, fireTime := range l.active {
-		if !l.detachable(fireTime).Detached(l.calls, l.store.keys) {
+		if !l.detachable(fireTime).Running(l.calls, l.store.keys) {
 			return false
 		}
 	}

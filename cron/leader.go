@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/node/detach"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
@@ -106,13 +107,19 @@ func (l *leader) lead(scheduling context.Context) error {
 // awaitCalls waits for the calls in progress. While the schedule drains, it leaves detached ones to
 // the next leader.
 func (l *leader) awaitCalls() {
+	var detached time.Time // when the nodes that run the calls know of their registrations
 	for len(l.active) > 0 {
 		if l.owner.scheduling.Err() == nil {
 			l.wait(l.owner.scheduling.Done(), maxSleep)
 			continue
 		}
 
-		if l.calls.Err() == nil && l.allDetached() {
+		switch {
+		case l.calls.Err() != nil || !l.allRegistered():
+			detached = time.Time{}
+		case detached.IsZero():
+			detached = time.Now().Add(detach.RegisterTimeout)
+		case !time.Now().Before(detached):
 			l.cancelCalls()
 		}
 		l.wait(nil, retryDelay)

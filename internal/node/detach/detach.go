@@ -86,16 +86,13 @@ func (c Call) Registered(ctx context.Context, keys *kv.Store) (bool, error) {
 	return err == nil, err
 }
 
-// Detached reports whether the call is in progress and would continue without its caller. A
-// registration does not show that at once: its node may still be waiting for the outcome of the
-// write. It blocks as a linearizable read does, and returns false if that fails.
-func (c Call) Detached(ctx context.Context, keys *kv.Store) bool {
+// Running reports whether a node has registered the call and has left no result. That node may still
+// be waiting for the outcome of its write; see [RegisterTimeout]. Running blocks as a linearizable
+// read does, and returns false if that fails.
+func (c Call) Running(ctx context.Context, keys *kv.Store) bool {
 	var s State
 	entry, err := keys.Get(ctx, c.key())
-	if err != nil || json.Unmarshal(entry.Value, &s) != nil {
-		return false
-	}
-	return s.Ended.IsZero() && time.Since(s.Started) > registerTimeout
+	return err == nil && json.Unmarshal(entry.Value, &s) == nil && s.Ended.IsZero()
 }
 
 // Await blocks until the call is not in progress, and returns its last state. If that has not

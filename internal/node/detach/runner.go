@@ -16,9 +16,11 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
+// RegisterTimeout is how long a call waits for its registration, before it runs without one. If its
+// caller goes in that time, the call ends although its key may exist.
+const RegisterTimeout = 2 * time.Second
+
 const (
-	// registerTimeout is how long a call waits for its registration, before it runs without one.
-	registerTimeout = 2 * time.Second
 	// finishTimeout limits the attempts to end a registration, and retryDelay separates them.
 	finishTimeout, retryDelay = 10 * time.Second, 100 * time.Millisecond
 	// keepResult is how long a result waits for the next leader of its job.
@@ -93,7 +95,7 @@ func (r *Runner) run(caller context.Context, call Call, fn func(context.Context)
 
 // register writes the key of a call, and returns a context that ends before the key can.
 func (r *Runner) register(ctx context.Context, call Call, begun State) (context.Context, error) {
-	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RegisterTimeout)
 	defer cancel()
 
 	session, err := r.Replica.Session(ctx)
