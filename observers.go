@@ -2,7 +2,6 @@ package kith
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/wakeup"
@@ -71,42 +70,5 @@ func (n *Node) watchObservers() {
 		case <-n.running.Done():
 			return
 		}
-	}
-}
-
-// verifyObserversEvery is about as long as gossip needs to find a single dead node by itself.
-const verifyObserversEvery = 10 * time.Second
-
-// verifyObservers has gossip ping the observers that it lists and the replicated state does not.
-// Otherwise many that die at once stay in Members for minutes, and use up the probes that would
-// find a dead voter.
-//
-// An observer must be missing twice in a row, because one that starts or leaves is so for a moment.
-func (n *Node) verifyObservers() {
-	var missingBefore map[membership.Incarnation]bool
-	for wakeup.Sleep(n.running, verifyObserversEvery) {
-		registered := make(map[membership.Incarnation]bool)
-		for _, o := range n.raft.Observers() {
-			registered[membership.Incarnation(o.Incarnation)] = true
-		}
-
-		var pings sync.WaitGroup
-		missing := make(map[membership.Incarnation]bool)
-		for _, m := range n.Members() {
-			if !m.Observer || registered[m.Incarnation] {
-				continue
-			}
-
-			missing[m.Incarnation] = true
-			if missingBefore[m.Incarnation] {
-				pings.Go(func() {
-					if err := n.gossip.Verify(n.running, m); err != nil {
-						n.log.Debug("cannot verify an observer", "observer", m.Name, "error", err)
-					}
-				})
-			}
-		}
-		pings.Wait()
-		missingBefore = missing
 	}
 }

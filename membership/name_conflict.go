@@ -8,7 +8,7 @@ import (
 )
 
 // verifyTimeout limits the probe of a name's holder. It is shorter than the timeout of the handshake
-// during which it happens.
+// during which that can happen.
 const verifyTimeout = 2 * time.Second
 
 // Admit decides on a node that dials this one: nil admits it. If the name is known at another address, either the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -12,36 +13,35 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// verifyPings is how many pings a member must leave unanswered in Verify.
-const verifyPings = 3
-
-// Verify pings a member that is probably dead, and declares it failed unless it answers. The member
-// can refute that, as it does any other report of its death. Verify does nothing if m has ended or
-// restarted meanwhile.
+// Verify dials a member that is probably dead, and declares it failed unless it answers within two
+// seconds. The member can refute that, as it does any other report of its death. Verify does nothing
+// if m has ended or restarted meanwhile. If ctx ends first, it returns the context's cause. Before
+// Start and after Close it returns [ErrClosed].
 //
-// It blocks for three times Timing.ProbeTimeout at most. When ctx ends it finishes the current ping
-// and returns the context's cause. Before Start and after Close it returns [ErrClosed].
+// The report applies to whichever node has the name of m, so do not verify a member that may have a
+// successor.
 //
-// Without such a hint each node probes one member per Timing.ProbeInterval, so that a few survivors
-// need minutes to find a hundred dead members.
+// Without Verify each node probes one member per Timing.ProbeInterval, so that a few survivors need
+// minutes to find a hundred dead members.
 func (g *Gossip) Verify(ctx context.Context, m Member) error {
-	for unanswered := 0; ; unanswered++ {
-		current, _ := g.members.get(m.Name)
-		switch {
-		case !g.started.Load() || g.ctx.Err() != nil:
-			return ErrClosed
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case !current.isRunning() || current.Local || current.Incarnation != m.Incarnation:
-			return nil
-		case unanswered == verifyPings:
-			return g.declareDead(m.Name)
-		}
-
-		if _, err := g.Ping(m.Name); err == nil {
-			return nil
-		}
+	if !g.started.Load() || g.ctx.Err() != nil {
+		return ErrClosed
 	}
+
+	dial, cancel := context.WithTimeout(ctx, verifyTimeout)
+	defer cancel()
+	_, err := g.transport.Probe(dial, m.Name, m.Addr.String())
+	if err == nil || errors.Is(err, ErrLeaving) || errors.Is(err, ErrNamePending) || errors.Is(err, ErrNameTaken) {
+		return nil // a refusal is an answer, too
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+
+	if now, _ := g.members.get(m.Name); !now.isRunning() || now.Local || now.Incarnation != m.Incarnation {
+		return nil
+	}
+	return g.declareDead(m.Name)
 }
 
 // declareDead makes memberlist drop a node and tell the others. It has no method for that, so it
@@ -77,7 +77,8 @@ type deadMessage struct {
 
 // deadPacket returns the packet in which self reports the death of a node.
 func deadPacket(self Self, name string, now time.Time) ([]byte, error) {
-	// memberlist does not reveal the counter. The time exceeds it, also after an earlier report was refuted.
+	// memberlist does not reveal the counter. The time exceeds it unless the node has refuted a report
+	// from a clock that is ahead. Then this report is ignored, and the ordinary probes find the node.
 	message := deadMessage{Incarnation: uint32(now.Unix()), Node: name, From: self.Name}
 
 	var body []byte

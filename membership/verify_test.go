@@ -2,6 +2,7 @@ package membership
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -38,6 +39,9 @@ func TestVerify(t *testing.T) {
 
 				for range 2 {
 					suspect.cut.Store(true)
+					if err := peer.Verify(canceled(), m); !errors.Is(err, context.Canceled) {
+						t.Errorf("with a context that has ended: %v", err)
+					}
 					if survives(m) {
 						t.Error("a member that is cut off is still alive")
 					}
@@ -46,7 +50,7 @@ func TestVerify(t *testing.T) {
 				}
 
 				suspect.kill()
-				if !survives(Member{Name: "a", Incarnation: m.Incarnation - 1}) {
+				if !survives(Member{Name: "a", Addr: m.Addr, Incarnation: m.Incarnation - 1}) {
 					t.Error("a hint about an earlier start was applied")
 				}
 				if survives(m) {

@@ -144,6 +144,37 @@ func TestFleetDiesAtOnce(t *testing.T) {
 	})
 }
 
+// A node that has missed the replacement of an observer finds its former address silent. That says
+// nothing about the observer that has the name now.
+func TestSuccessorIsNotDeclaredFailed(t *testing.T) {
+	long.Test(t)
+	opts := quietly()
+	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
+
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		addObservers(c, 20)
+		c.AddObserver("web")
+		late := c.AddObserver("late")
+		time.Sleep(40 * time.Second)
+
+		isolate := func() { c.Network().Isolate(c.Addr(late.Name())) }
+		isolate()
+		c.Retire("web")
+		time.Sleep(6 * time.Second)
+		successor := c.AddObserver("web")
+		isolate()
+		time.Sleep(4 * time.Second)
+		c.Heal()
+
+		// Gossip itself may spread a suspicion, which the successor refutes in time.
+		for view := range c.Node("alpha").WatchMembers(withTimeout(t, 40*time.Second)) {
+			if _, found := view.Find(successor.Name()); !found {
+				t.Fatalf("alpha has lost the successor: %+v", view.Changes)
+			}
+		}
+	})
+}
+
 // TestFleetForgetsDepartures: observers with ever new names and addresses leave, crash or lose power.
 func TestFleetForgetsDepartures(t *testing.T) {
 	long.Test(t)

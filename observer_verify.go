@@ -1,0 +1,85 @@
+package kith
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/membership"
+)
+
+const (
+	// verifyEvery is about as long as gossip needs to find a single dead node by itself.
+	verifyEvery = 10 * time.Second
+	// verifyAtOnce limits the connections that verifyObservers opens.
+	verifyAtOnce = 256
+)
+
+// verifyObservers has gossip dial the observers that it lists and the replicated state does not.
+// Otherwise many that die at once stay in Members for minutes, and use up the probes that would
+// find a dead voter.
+//
+// It acts on those that are unregistered in two rounds in a row, which excludes observers that are
+// starting or leaving.
+func (n *Node) verifyObservers() {
+	var before map[membership.Incarnation]bool
+	for wakeup.Sleep(n.running, verifyEvery) {
+		now := make(map[membership.Incarnation]bool)
+		var suspects []membership.Member
+		for _, m := range n.unregisteredObservers() {
+			now[m.Incarnation] = true
+			if before[m.Incarnation] {
+				suspects = append(suspects, m)
+			}
+		}
+		before = now
+
+		for some := range slices.Chunk(suspects, verifyAtOnce) {
+			n.verifyMembers(some)
+		}
+	}
+}
+
+// verifyMembers verifies those of the members that are still unregistered in the current state. A node
+// that is behind or cut off verifies none: it would report observers as dead that the others reach.
+func (n *Node) verifyMembers(members []membership.Member) {
+	ctx, cancel := context.WithTimeout(n.running, verifyEvery)
+	defer cancel()
+	if n.raft.Barrier(ctx) != nil {
+		return
+	}
+
+	var dials sync.WaitGroup
+	defer dials.Wait()
+	known := n.registeredNames()
+	for _, m := range members {
+		if known[m.Name] {
+			continue
+		}
+		dials.Go(func() {
+			if err := n.gossip.Verify(n.running, m); err != nil {
+				n.log.Debug("cannot verify an observer", "observer", m.Name, "error", err)
+			}
+		})
+	}
+}
+
+// unregisteredObservers returns the other observers of gossip whose names the cluster does not have.
+func (n *Node) unregisteredObservers() []membership.Member {
+	known := n.registeredNames()
+	return slices.DeleteFunc(n.Members(), func(m membership.Member) bool { return !m.Observer || m.Local || known[m.Name] })
+}
+
+// registeredNames returns the names of the peers, and of the observers in this node's copy of the state.
+func (n *Node) registeredNames() map[string]bool {
+	names := make(map[string]bool)
+	for _, p := range n.list.Get().Peers {
+		names[p.Name] = true
+	}
+	for _, o := range n.raft.Observers() {
+		names[o.Name] = true
+	}
+	return names
+}
