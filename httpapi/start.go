@@ -205,6 +205,7 @@ func (s *Server) openFiles(ctx context.Context, cfg Config, opts *Options) (net.
 	entry := apidir.Entry{
 		Name:       status.Name,
 		Cluster:    status.Cluster,
+		Key:        s.node.KeyFingerprint(),
 		Socket:     s.socket,
 		URL:        s.url,
 		SocketOnly: socket != nil && opts.Token != "",

@@ -86,6 +86,34 @@ func TestCommandsChooseByName(t *testing.T) {
 	m.kith("status").want(t, exitOK, "staging")
 }
 
+// An observer has neither a peers file nor a state directory to show which cluster it belongs to.
+func TestCommandsAskOneOfAFleet(t *testing.T) {
+	long.Test(t)
+	m := newOwnMachine(t)
+	writePeers(t, ".", "alpha")
+	key := read(t, "key")
+
+	start := func(cfg kith.Config) *kith.Node {
+		cfg.Key, cfg.Logger = key, slog.New(slog.DiscardHandler)
+		node, err := kith.Start(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { node.Close() })
+		if err := node.Ready(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		m.serve(node, httpapi.Config{Addr: "127.0.0.1:0"})
+		return node
+	}
+
+	voter := start(kith.Config{Name: "alpha", Dir: t.TempDir()})
+	t.Chdir(t.TempDir())
+	t.Setenv("PEERS_PATH", "")
+	start(kith.Config{Name: "web", Observer: true, Join: voter.Status().ControlAddr.String()})
+	m.kith("status").want(t, exitOK, "alpha")
+}
+
 func TestNodeWithoutAPI(t *testing.T) {
 	long.Test(t)
 	if runtime.GOOS != "linux" {
