@@ -204,8 +204,11 @@ func (l *Link) judge(self Identity, f handshake) *Refusal {
 	}
 	var refusal *Refusal
 	if f.Purpose.forConsensus() {
-		refusal = judgeMember(self, f.Hello)
+		if refusal = judgeMember(self, f.Hello); refusal != nil {
+			refusal.Committed = l.committedIn(f.ClusterID)
+		}
 	}
+
 	// A member that has left the cluster learns that from every member, also from one that it takes for another.
 	if l.cfg.Admit == nil || refusal != nil && refusal.Code != CodeRaftID {
 		return refusal

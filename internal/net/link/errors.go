@@ -68,6 +68,14 @@ type Refusal struct {
 	Name        string         `json:"name,omitempty"`
 	Incarnation uint64         `json:"incarnation,omitempty,string"`
 	Addr        netip.AddrPort `json:"addr,omitzero"`
+	// Committed is an entry of the log of the caller's cluster; see [Link.Unbind].
+	Committed LogPosition `json:"committed,omitzero"`
+}
+
+// LogPosition identifies an entry of a cluster's log. The zero value is none.
+type LogPosition struct {
+	Index uint64 `json:"index,string"`
+	Term  uint64 `json:"term,string"`
 }
 
 // Error returns the text of the refusal, made short and printable.
@@ -82,6 +90,7 @@ func (r *Refusal) printable() *Refusal {
 		Name:        clipAt(r.Name, maxName),
 		Incarnation: r.Incarnation,
 		Addr:        netip.AddrPortFrom(ip.WithZone(clip(ip.Zone())), r.Addr.Port()),
+		Committed:   r.Committed,
 	}
 }
 

@@ -102,12 +102,30 @@ type Link struct {
 type binding struct {
 	clusterID string
 	raftID    uint64
+
+	// Set by Unbind.
+	formerCluster string
+	committed     LogPosition
 }
 
 // Bind sets which member of which cluster this node is: a cluster ID of 32 hexadecimal digits and a Raft ID. Until
-// then, and again after Bind("", 0), Raft and Snapshot connections are refused with CodeNoCluster.
+// then, and again after Unbind, Raft and Snapshot connections are refused with CodeNoCluster.
 func (l *Link) Bind(clusterID string, raftID uint64) {
-	l.bound.Store(&binding{clusterID, raftID})
+	l.bound.Store(&binding{clusterID: clusterID, raftID: raftID})
+}
+
+// Unbind undoes Bind. Until the next Bind, members of the former cluster find committed in their
+// refusals. It must not overlap with Bind.
+func (l *Link) Unbind(committed LogPosition) {
+	l.bound.Store(&binding{formerCluster: l.identity().ClusterID, committed: committed})
+}
+
+// committedIn returns what Unbind has left for members of a cluster, zero if nothing.
+func (l *Link) committedIn(clusterID string) LogPosition {
+	if b := l.bound.Load(); b != nil && b.formerCluster == clusterID {
+		return b.committed
+	}
+	return LogPosition{}
 }
 
 // identity returns this node's identity for handshakes.

@@ -57,6 +57,7 @@ func (r *Replica) sendMessage(m *pb.Message) {
 			r.hurry(m.GetTo(), m.GetIndex())
 		}
 		r.addFingerprint(m)
+		r.addCommitHint(m)
 		r.addTiming(m, to)
 		r.connect(to).fast.Send(link.KindRaft, encodeMessage(m)) // raft repeats all of these
 	}

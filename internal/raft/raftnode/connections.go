@@ -54,6 +54,7 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 	conn, id, err := n.link.Dial(ctx, link.Call{Name: name, Addr: addr, Purpose: purpose, RaftID: to.GetRaftId()})
 	if err != nil {
 		member.checkRefusal(err)
+		n.passCommitHint(err)
 		return nil, id, err
 	}
 	n.Met(id)
@@ -65,6 +66,15 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 		}
 	}
 	return conn, id, nil
+}
+
+// passCommitHint tells the replica how far the log is committed, if err is the refusal of a node that
+// was removed.
+func (n *Node) passCommitHint(err error) {
+	refusal, ok := errors.AsType[*link.Refusal](err)
+	if replica := n.current(); ok && replica != nil && refusal.Committed.Index != 0 {
+		replica.HintCommit(refusal.Committed)
+	}
 }
 
 // others returns the listed peers without this node.

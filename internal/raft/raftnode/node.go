@@ -95,7 +95,10 @@ type Node struct {
 	halt   context.CancelCauseFunc
 
 	strangers chan link.Hello // of members of clusters that this node does not belong to
-	served    bool            // a replica has known a leader; belongs to run
+
+	// These belong to run.
+	served    bool             // a replica has known a leader
+	removedAt link.LogPosition // what the last replica had applied, if it has ended with its removal
 
 	bootstrap *bootstrap.Bootstrapper
 
@@ -231,7 +234,7 @@ func (n *Node) run() {
 		n.log.Error("membership of the cluster ended", "error", err, "rejoining", !last)
 		n.cfg.Timeline.Add(timeline.Event{Kind: timeline.Node, Text: "its membership of the cluster has ended", Cause: err.Error()})
 		if !last {
-			n.link.Bind("", 0)
+			n.link.Unbind(n.removedAt)
 			n.bootstrap.Forget(n.running, err)
 		}
 		n.endMembership(err, last)
@@ -259,6 +262,7 @@ func canReturn(err error) bool {
 
 // runMember takes the node from the bootstrap to the end of its membership, and returns the reason for that.
 func (n *Node) runMember() error {
+	n.removedAt = link.LogPosition{}
 	if n.bootstrap.Renamed() {
 		n.meetAll()
 	}
@@ -309,6 +313,9 @@ func (n *Node) serve(member membership, replica *consensus.Replica) (err error) 
 	n.served = n.served || replica.HadLeader()
 	if err := replica.Close(); err != nil {
 		n.log.Error("closing the log failed", "error", err)
+	}
+	if errors.Is(err, outcome.ErrRemoved) { // the remaining voters may not know that yet (S5)
+		n.removedAt = replica.Applied()
 	}
 	return err
 }
