@@ -110,8 +110,10 @@ func TestCommandsAskOneOfAFleet(t *testing.T) {
 	voter := start(kith.Config{Name: "alpha", Dir: t.TempDir()})
 	t.Chdir(t.TempDir())
 	t.Setenv("PEERS_PATH", "")
-	start(kith.Config{Name: "web", Observer: true, Join: voter.Status().ControlAddr.String()})
-	m.kith("status").want(t, exitOK, "alpha")
+	for _, name := range []string{"web-1", "web-2"} {
+		start(kith.Config{Name: name, Observer: true, Join: voter.Status().ControlAddr.String()})
+	}
+	m.kith("status").want(t, exitOK, "web-1")
 }
 
 func TestNodeWithoutAPI(t *testing.T) {
