@@ -4,13 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
 )
@@ -69,16 +73,7 @@ func missEndOfChange(t *testing.T, c *kithtest.Cluster, removed []string, wait t
 		})
 	}
 
-	err := c.Node("alpha").EditPeers(t.Context(), func(list *peers.Peers) (err error) {
-		for _, name := range removed {
-			err = errors.Join(err, list.Remove(name))
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-
+	removePeers(t, c.Node("alpha"), removed)
 	time.Sleep(wait)
 	c.Kill("alpha")
 	time.Sleep(3 * time.Second)
@@ -94,4 +89,118 @@ func missEndOfChange(t *testing.T, c *kithtest.Cluster, removed []string, wait t
 	}
 	c.PowerOff("alpha")
 	time.Sleep(time.Second)
+}
+
+// Two learners become voters. Only the first leader hears that the joint change is committed. The second
+// one sends an entry to the learners alone, and loses it with its power. Now only the learners can win an
+// election, and they do not know that they may campaign.
+func TestNewVotersMissStartOfChange(t *testing.T) {
+	long.Test(t)
+	names := kithtest.Names(7)
+	for name, restart := range map[string]func(second string) []string{
+		"all restart":                 func(string) []string { return names },
+		"the second leader restarts":  func(second string) []string { return []string{second} },
+		"the second leader stays off": func(string) []string { return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var hook atomic.Pointer[logHook]
+			opts := kithtest.Options{Conditions: lan}
+			opts.Configure = func(name string, cfg *kith.Config) {
+				cfg.Logger = slog.New(slog.NewTextHandler(hookedLog{name, &hook}, nil))
+			}
+
+			kithtest.Virtual(t, len(names), opts, func(t *testing.T, c *kithtest.Cluster) {
+				second := missStartOfChange(t, c, &hook)
+				c.PowerOff(second)
+				c.Disk(second).OnOp(nil)
+				for _, name := range restart(second) {
+					if name != second {
+						c.PowerOff(name)
+					}
+				}
+
+				time.Sleep(10 * time.Millisecond)
+				c.Heal()
+				for _, name := range restart(second) {
+					c.Restart(name)
+				}
+				if err := c.Node("alpha").Ready(withTimeout(t, 2*time.Minute)); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// logHook is called with each line that a node logs, before the node continues.
+type logHook func(node, line string)
+
+type hookedLog struct {
+	node string
+	hook *atomic.Pointer[logHook]
+}
+
+func (l hookedLog) Write(line []byte) (int, error) {
+	if hook := l.hook.Load(); hook != nil {
+		(*hook)(l.node, string(line))
+	}
+	return len(line), nil
+}
+
+// missStartOfChange removes all voters but alpha, which leads, and cuts alpha off when it applies the joint
+// change. It returns the next leader, which reaches only the learners and is still writing its first entry.
+func missStartOfChange(t *testing.T, c *kithtest.Cluster, hook *atomic.Pointer[logHook]) (second string) {
+	awaitReady(t, c)
+	time.Sleep(10 * time.Second)
+	alpha := c.Node("alpha")
+	if err := alpha.TransferLeader(t.Context(), "alpha"); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Second)
+
+	var removed []string
+	for _, m := range alpha.Status().Consensus.Members {
+		if m.Voter && m.Name != "alpha" {
+			removed = append(removed, m.Name)
+		}
+	}
+
+	elected := make(chan string, 1)
+	hook.Store(new(logHook(func(node, line string) {
+		switch {
+		case node == "alpha" && strings.Contains(line, "configuration changed"):
+			c.Network().Isolate(c.Addr("alpha"))
+		case node != "alpha" && strings.Contains(line, "self=true"):
+			hook.Store(nil)
+			for _, other := range removed {
+				if other != node {
+					c.CutBoth(node, other)
+				}
+			}
+			c.Disk(node).OnOp(func(memdisk.Op) error { time.Sleep(200 * time.Millisecond); return nil })
+			elected <- node
+		}
+	})))
+	removePeers(t, alpha, removed)
+
+	select {
+	case second = <-elected:
+	case <-time.After(time.Minute):
+		t.Fatal("no second leader was elected")
+	}
+	time.Sleep(50 * time.Millisecond)
+	return second
+}
+
+func removePeers(t *testing.T, n *kith.Node, names []string) {
+	t.Helper()
+	err := n.EditPeers(t.Context(), func(list *peers.Peers) (err error) {
+		for _, name := range names {
+			err = errors.Join(err, list.Remove(name))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }

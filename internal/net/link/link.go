@@ -114,8 +114,8 @@ func (l *Link) Bind(clusterID string, raftID uint64) {
 	l.bound.Store(&binding{clusterID: clusterID, raftID: raftID})
 }
 
-// Unbind undoes Bind. Until the next Bind, members of the former cluster find committed in their
-// refusals. It must not overlap with Bind.
+// Unbind undoes Bind. Until the next Bind, the refusals that members of the former cluster receive
+// have this value of [Refusal.Committed]. Unbind must not overlap with Bind.
 func (l *Link) Unbind(committed LogPosition) {
 	l.bound.Store(&binding{formerCluster: l.identity().ClusterID, committed: committed})
 }

@@ -11,12 +11,13 @@ import (
 )
 
 // Raft uses a configuration once it is known to be committed, and only a leader announces that. If
-// a voter misses the announcement, it asks for votes under the former configuration, in vain: the
-// nodes that know better have left, or have longer logs and may not lead. So they tell it how far
-// the log is committed (S5):
+// some members miss the announcement, there may be no node that can win an election: a voter asks
+// for the votes of nodes that have left, or the longest log is on a node that takes itself for a
+// learner. So nodes also tell each other how far the log is committed (S5):
 //
-//   - members in their answers to requests for votes, in fields that raft and release 0.3.0 ignore;
-//   - nodes that were removed in the refusal of its connections.
+//   - Members add it to requests for votes and to their answers, in fields that raft and release
+//     0.3.0 ignore there.
+//   - A node that was removed adds it when it refuses a connection.
 
 // Applied returns the last entry that this node has applied. It does not block, and works after Close.
 func (r *Replica) Applied() link.LogPosition {
@@ -30,28 +31,40 @@ func (r *Replica) HintCommit(p link.LogPosition) {
 	r.inbox.do(func() { r.learnCommit(p) })
 }
 
-func isVoteAnswer(m *pb.Message) bool {
-	return m.GetType() == pb.MsgPreVoteResp || m.GetType() == pb.MsgVoteResp
+func isAboutVote(m *pb.Message) bool {
+	switch m.GetType() {
+	case pb.MsgPreVote, pb.MsgVote, pb.MsgPreVoteResp, pb.MsgVoteResp:
+		return true
+	}
+	return false
 }
 
-// addCommitHint adds a committed entry to the answer to a request for a vote.
+// addCommitHint adds the last committed entry to a message about a vote.
 func (r *Replica) addCommitHint(m *pb.Message) {
-	if !isVoteAnswer(m) {
+	if !isAboutVote(m) {
 		return
 	}
 	commit := r.hard.GetCommit()
-	if term, err := r.storage.Term(commit); err == nil && term <= m.GetTerm() {
-		m.Commit, m.LogTerm = &commit, &term
+	if term, err := r.storage.Term(commit); err == nil {
+		m.Commit, m.RejectHint = &commit, &term
 	}
 }
 
-// learnCommit commits the log up to p if that completes a configuration change, and no leader does so.
+// takeCommitHint uses what addCommitHint has added.
+func (r *Replica) takeCommitHint(m *pb.Message) {
+	if isAboutVote(m) {
+		r.learnCommit(link.LogPosition{Index: m.GetCommit(), Term: m.GetRejectHint()})
+	}
+}
+
+// learnCommit commits the log up to p if that includes a configuration change. The node then forgets its
+// leader until the next heartbeat: that it has one proves nothing, because learners keep a dead one.
 func (r *Replica) learnCommit(p link.LogPosition) {
 	if r.observing != nil {
 		return
 	}
 	status := r.node.BasicStatus()
-	if status.Lead != raft.None || p.Index <= status.GetCommit() || p.Index > r.lastIndex() {
+	if status.RaftState == raft.StateLeader || p.Index <= status.GetCommit() || p.Index > r.lastIndex() {
 		return
 	}
 

@@ -12,7 +12,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/wal"
@@ -177,9 +176,7 @@ func (r *Replica) step(m *pb.Message) {
 	if err := r.node.Step(m); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
 		r.log.Debug("raft refused a message", "type", m.GetType(), "from", from.GetName(), "error", err)
 	}
-	if isVoteAnswer(m) {
-		r.learnCommit(link.LogPosition{Index: m.GetCommit(), Term: m.GetLogTerm()})
-	}
+	r.takeCommitHint(m)
 }
 
 // handle does what raft asks for. Acknowledgements and votes are sent after the log is on disk, and entries are applied
