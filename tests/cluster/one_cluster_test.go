@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -109,6 +110,31 @@ func TestListedNodeIsDialled(t *testing.T) {
 			c.PowerOff("alpha")
 			c.Wipe("alpha")
 		}
+	})
+}
+
+// After an outage, the members spend their first seconds asking the first node to join, and dial it as
+// members only afterwards. If that node was rebuilt, it must wait for them.
+func TestRebuiltNodeWaitsForRejoiningMembers(t *testing.T) {
+	long.Test(t)
+	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
+		for _, name := range kithtest.Names(5) {
+			c.Kill(name)
+		}
+		c.Wipe("alpha")
+
+		var starts sync.WaitGroup
+		for _, name := range kithtest.Names(5) {
+			c.Network().Host(c.Addr(name)).Start()
+			starts.Go(func() {
+				if _, err := c.TryStart(name); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(100 * time.Millisecond)
+		}
+		starts.Wait()
+		checkOwner(t, c)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/storage/disk"
@@ -62,8 +63,8 @@ type Config struct {
 type Bootstrapper struct {
 	cfg Config
 	log *slog.Logger
-	// listened is when Config.Listen has passed.
-	listened time.Time
+	// listened is when Config.Listen has passed; see also ListenLonger.
+	listened atomic.Pointer[time.Time]
 
 	// writing is a mutex, held while the identity is decided on and saved. It contains a token while unlocked.
 	writing chan struct{}
@@ -92,7 +93,7 @@ func New(cfg Config) (*Bootstrapper, error) {
 		writing: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		reports: make(map[string]report), foreign: make(map[string]string),
 	}
-	b.listened = time.Now().Add(cfg.Listen)
+	b.listened.Store(new(time.Now().Add(cfg.Listen)))
 	if b.cfg.Now == nil {
 		b.cfg.Now = time.Now
 	}
@@ -148,7 +149,7 @@ const (
 // It fails with the error of a failed disk, and the cause of ctx.
 func (b *Bootstrapper) Run(ctx context.Context) (Identity, error) {
 	pause := minPause
-	if left := time.Until(b.listened); left > 0 {
+	if left := time.Until(*b.listened.Load()); left > 0 {
 		defer time.AfterFunc(left, b.Wake).Stop()
 	}
 	for {

@@ -31,7 +31,15 @@ func (b *Bootstrapper) See(ctx context.Context, clusterID string) {
 }
 
 // Listening reports whether Config.Listen has not passed yet.
-func (b *Bootstrapper) Listening() bool { return time.Now().Before(b.listened) }
+func (b *Bootstrapper) Listening() bool { return time.Now().Before(*b.listened.Load()) }
+
+// ListenLonger is for the case that a node is about to start which is probably a member. If this one is
+// still listening, it continues for twice Config.Listen from now.
+func (b *Bootstrapper) ListenLonger() {
+	if b.Listening() {
+		b.listened.Store(new(time.Now().Add(2 * b.cfg.Listen)))
+	}
+}
 
 // Wake starts the next round now, for example because Config.Contacts has a new name.
 func (b *Bootstrapper) Wake() { wakeup.Signal(b.news) }
