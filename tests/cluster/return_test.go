@@ -3,6 +3,8 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -171,6 +173,35 @@ func TestPowerLossWhileShrinking(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node returns under a new Raft ID, and dials only the first voters, which have gone. The leader knows
+// its name as that of the former ID, and must not look for it among all the silent peers.
+func TestReturnAmongSilentPeers(t *testing.T) {
+	long.Test(t)
+	withJoiners(t, 1, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
+		startReady(t, c, "bravo", "charlie", "delta")
+		must(t, c.Node("alpha").Retire(t.Context()))
+		c.Network().Host(c.Addr("alpha")).PowerOff()
+
+		must(t, c.Node("bravo").EditPeers(t.Context(), func(list *peers.Peers) (err error) {
+			for i := range 20 {
+				p := &peers.Peer{Name: fmt.Sprint("silent-", i), PID: uint32(100 + i), Domain: fmt.Sprint("10.9.0.", i+1), Port: 7318}
+				c.Network().Host(netip.MustParseAddr(p.Domain)).PowerOff()
+				err = errors.Join(err, list.Add(p))
+			}
+			return err
+		}))
+
+		for range 5 {
+			time.Sleep(time.Minute)
+			c.Kill("delta")
+			c.Wipe("delta")
+			if err := c.Restart("delta").Ready(withTimeout(t, 15*time.Second)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }
 
 // Each voter in turn loses its disk. No Raft ID is used again.

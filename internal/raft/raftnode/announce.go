@@ -25,6 +25,9 @@ const (
 // announce dials the listed peers that have no connection to this node, until it is closed. One that
 // starts with an empty disk and an outdated list learns from the handshake that its cluster exists
 // (S1). Raft does not suffice for that: it dials members only, and waits long for silent hosts.
+//
+// The answers also show which peer has become which member. Otherwise this node would look for one
+// that has returned under a new Raft ID at the address of every peer.
 func (n *Node) announce() {
 	ticker := time.NewTicker(announcePause)
 	defer ticker.Stop()
@@ -76,7 +79,10 @@ func (n *Node) dialAll(list []*peers.Peer) {
 	var wg sync.WaitGroup
 	for _, p := range list {
 		wg.Go(func() {
-			_, _, _ = n.link.Dial(ctx, link.Call{Name: p.Name, Addr: p.ControlEndpoint(), Purpose: link.Probe})
+			_, id, err := n.link.Dial(ctx, link.Call{Name: p.Name, Addr: p.ControlEndpoint(), Purpose: link.Probe})
+			if own := n.bootstrap.Identity().Record; err == nil && own != nil && own.ClusterID == id.ClusterID {
+				n.Met(id)
+			}
 		})
 	}
 	wg.Wait()
