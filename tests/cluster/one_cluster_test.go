@@ -138,6 +138,27 @@ func TestRebuiltNodeWaitsForRejoiningMembers(t *testing.T) {
 	})
 }
 
+// A node with an outdated list uses the one in its state, also without a majority: it may need that to find
+// the others. The state is opened while the lists are first compared, so the start is repeated.
+func TestAgreedListAppliesWithoutMajority(t *testing.T) {
+	long.Test(t)
+	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
+		time.Sleep(time.Second)
+		for _, name := range kithtest.Names(5) {
+			c.Kill(name)
+		}
+
+		for i := range 200 {
+			alpha := c.Restart("alpha")
+			time.Sleep(time.Second)
+			if list := alpha.Peers(); len(list.Peers) != 5 {
+				t.Fatalf("start %d: the list has %d peers", i, len(list.Peers))
+			}
+			c.Kill("alpha")
+		}
+	})
+}
+
 // A node that the cluster has forgotten finds it at the address to join, although it has a list.
 func TestJoinWinsOverList(t *testing.T) {
 	long.Test(t)

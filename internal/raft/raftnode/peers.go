@@ -52,6 +52,14 @@ func (n *Node) ProposePeers(ctx context.Context, list *peers.Peers, revision uin
 	if replica == nil || !replica.HasState() {
 		return peerlist.ErrNotMember
 	}
+
+	// Without a majority the proposal would block, and the caller would not get to use the newer list.
+	var known uint64
+	replica.View(func(m *state.Machine) { known = m.Cluster().GetPeersRevision() })
+	if known > revision {
+		return peerlist.ErrListChanged
+	}
+
 	set := &statepb.SetPeers{PeersRevision: revision}
 	var err error
 	if set.Info, err = json.Marshal(list.Info); err != nil {
