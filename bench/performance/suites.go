@@ -33,7 +33,7 @@ var suites = []suite{
 	{
 		name:      "lock",
 		selection: []string{"-only", `own lock c=|one lock|grants|killed|groups`},
-		short:     "-time 800ms -rounds 3 -kills 3",
+		short:     "-time 1500ms -rounds 5 -kills 3",
 		long:      "-time 5s -rounds 3 -kills 20",
 		smoke:     "-time 500ms -rounds 1 -kills 1",
 		limit:     8 * time.Minute,
