@@ -201,7 +201,7 @@ bench-fleet:
 # Compares shards with mutexes in etcd and with a gossip ring (grafana/ckit), in about three minutes.
 # ARGS=-quick takes a minute.
 bench-shard: tools
-	cd bench && CGO_ENABLED=0 $(GO) run ./shard $(or $(ARGS),-time 500ms)
+	cd bench && CGO_ENABLED=0 $(GO) run ./shard $(or $(ARGS),-time 1s -rounds 9)
 
 # Runs each fuzz target for FUZZTIME.
 fuzz: tools

@@ -25,10 +25,10 @@ var suites = []suite{
 	{
 		name:      "kv",
 		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=|killed|watchers|handover`},
-		short:     "-time 800ms -rounds 3 -kills 3",
+		short:     "-time 1s -rounds 5 -kills 3",
 		long:      "-time 5s -rounds 3 -kills 10",
 		smoke:     "-time 50ms -rounds 1 -kills 1",
-		limit:     8 * time.Minute,
+		limit:     12 * time.Minute,
 	},
 	{
 		name:      "lock",
@@ -36,7 +36,7 @@ var suites = []suite{
 		short:     "-time 1500ms -rounds 5 -kills 3",
 		long:      "-time 5s -rounds 3 -kills 20",
 		smoke:     "-time 500ms -rounds 1 -kills 1",
-		limit:     8 * time.Minute,
+		limit:     12 * time.Minute,
 	},
 	{
 		name:      "msg",
@@ -70,7 +70,7 @@ var suites = []suite{
 	},
 	{
 		name:  "shard",
-		short: "-shards 1024 -rate 200 -kills 3 -time 500ms -rounds 3",
+		short: "-shards 1024 -rate 200 -kills 3 -time 1s -rounds 9",
 		long:  "-shards 1024 -rate 200 -kills 5 -time 5s -rounds 3",
 		smoke: "-shards 96 -rate 20 -kills 1 -time 100ms -rounds 1",
 		limit: 6 * time.Minute,
