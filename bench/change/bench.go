@@ -110,6 +110,10 @@ func (b *bench) restart(sys *harness.System) error {
 
 // join replaces a lost follower by an empty node under load.
 func (b *bench) join(sys *harness.System) error {
+	if sys.Name == "etcd" {
+		time.Sleep(6 * time.Second) // it refuses to change its members for five seconds after a restart
+	}
+
 	c := sys.Cluster
 	leader, err := c.Leader()
 	if err != nil {
@@ -120,10 +124,13 @@ func (b *bench) join(sys *harness.System) error {
 		return err
 	}
 	s, err := b.underLoad(sys, func() error {
-		return errors.Join(
-			c.LoadGenerator.Call(changeTimeout, "forget", forgetJob{Node: node}, nil),
-			c.Replace(node),
-			c.LoadGenerator.Call(changeTimeout, "vote", voteJob{Node: node}, nil))
+		if err := c.LoadGenerator.Call(changeTimeout, "forget", forgetJob{Node: node}, nil); err != nil {
+			return err
+		}
+		if err := c.Replace(node); err != nil {
+			return err
+		}
+		return c.LoadGenerator.Call(changeTimeout, "vote", voteJob{Node: node}, nil)
 	})
 	if err != nil {
 		return err

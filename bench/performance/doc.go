@@ -2,7 +2,7 @@
 // docs/performance.md and README.md. It needs Linux and an otherwise idle machine. Run it in the
 // bench directory, or with "make performance ARGS=…":
 //
-//	go run ./performance            (all suites, a quarter of an hour)
+//	go run ./performance            (all suites, half an hour)
 //	go run ./performance kv lock    (only these suites; the others keep their results)
 //	go run ./performance -long      (long windows and more kills, an hour and a half)
 //	go run ./performance -smoke     (checks that each suite prints its figures; changes no document)
