@@ -255,7 +255,7 @@ func testCronOnce(t *testing.T, c *agentCluster) {
 const stubbornJob = `echo $$ > $D/$KITH_NAME.child; sh -c 'trap "" TERM; echo $$ > $D/$KITH_NAME.grandchild; while :; do sleep 0.01; done' & trap '' TERM; while :; do sleep 0.01; done`
 
 // nextJob reports processes of the first stubbornJob that are still alive.
-const nextJob = `for f in child grandchild; do kill -0 $(cat $D/one.$f) 2>/dev/null && ! grep -q ') Z ' /proc/$(cat $D/one.$f)/stat && echo "$f lives" >> $D/bad; done; echo $KITH_TOKEN > $D/two`
+const nextJob = `for f in child grandchild; do p=$(cat $D/one.$f); ! grep -qs ') Z ' /proc/$p/stat && kill -0 $p 2>/dev/null && echo "$f lives" >> $D/bad; done; echo $KITH_TOKEN > $D/two`
 
 func awaitJob(t *testing.T, dir string) {
 	t.Helper()
