@@ -16,8 +16,9 @@ var (
 	ErrTotal = errors.New("too many connections")
 )
 
-// maxReserved bounds the number of reserved addresses.
-const maxReserved = 4096
+// maxReserved bounds the number of reserved addresses. It is somewhat more than a cluster has nodes, with
+// 1,024 peers and as many observers. The addresses of nodes that have gone stay until it is reached.
+const maxReserved = 2560
 
 // Limiter counts connections by remote address. Its methods are safe for concurrent use.
 type Limiter struct {
