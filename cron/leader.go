@@ -107,7 +107,7 @@ func (l *leader) lead(scheduling context.Context) error {
 // awaitCalls waits for the calls in progress. While the schedule drains, it leaves detached ones to
 // the next leader.
 func (l *leader) awaitCalls() {
-	var detached time.Time // when the nodes that run the calls know of their registrations
+	var detached time.Time // from then on the calls continue without this leader
 	for len(l.active) > 0 {
 		if l.owner.scheduling.Err() == nil {
 			l.wait(l.owner.scheduling.Done(), maxSleep)

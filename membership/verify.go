@@ -32,7 +32,7 @@ func (g *Gossip) Verify(ctx context.Context, m Member) error {
 	defer cancel()
 	_, err := g.transport.Probe(dial, m.Name, m.Addr.String())
 	if err == nil || errors.Is(err, ErrLeaving) || errors.Is(err, ErrNamePending) || errors.Is(err, ErrNameTaken) {
-		return nil // a refusal is an answer, too
+		return nil // the member has answered
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

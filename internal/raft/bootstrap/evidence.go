@@ -33,8 +33,8 @@ func (b *Bootstrapper) See(ctx context.Context, clusterID string) {
 // Listening reports whether Config.Listen has not passed yet.
 func (b *Bootstrapper) Listening() bool { return time.Now().Before(*b.listened.Load()) }
 
-// ListenLonger is for the case that a node is about to start which is probably a member. If this one is
-// still listening, it continues for twice Config.Listen from now.
+// ListenLonger extends the listening to twice Config.Listen from now, unless it has ended already. Call
+// it when a probable member of an existing cluster is about to start.
 func (b *Bootstrapper) ListenLonger() {
 	if b.Listening() {
 		b.listened.Store(new(time.Now().Add(2 * b.cfg.Listen)))

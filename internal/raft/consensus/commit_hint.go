@@ -26,7 +26,7 @@ func (r *Replica) Applied() link.LogPosition {
 	return link.LogPosition{Index: r.machine.Index(), Term: r.machine.Term()}
 }
 
-// HintCommit passes on that an entry of this cluster's log is committed. It does not block.
+// HintCommit tells the replica that the entry at p is committed. It does not block.
 func (r *Replica) HintCommit(p link.LogPosition) {
 	r.inbox.do(func() { r.learnCommit(p) })
 }
@@ -57,8 +57,9 @@ func (r *Replica) takeCommitHint(m *pb.Message) {
 	}
 }
 
-// learnCommit commits the log up to p if that includes a configuration change. The node then forgets its
-// leader until the next heartbeat: that it has one proves nothing, because learners keep a dead one.
+// learnCommit commits the log up to p if that includes a configuration change. It also does so on a
+// node that has a leader, because a learner never notices that its leader has died. The node then has
+// no leader until the next heartbeat.
 func (r *Replica) learnCommit(p link.LogPosition) {
 	if r.observing != nil {
 		return
@@ -74,7 +75,8 @@ func (r *Replica) learnCommit(p link.LogPosition) {
 		return
 	}
 
-	// Raft takes a commit index only from a leader. This node plays one, and is forgotten at once.
+	// Raft accepts a commit index only from a leader. So this node sends itself an empty append, and
+	// then clears the leader that the append has set.
 	err = r.node.Step(&pb.Message{
 		Type:    new(pb.MsgApp),
 		From:    &r.id,

@@ -68,8 +68,8 @@ func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpos
 	return conn, id, nil
 }
 
-// passCommitHint tells the replica how far the log is committed, if err is the refusal of a node that
-// was removed.
+// passCommitHint gives the replica the committed log position in err, if there is one. A removed node
+// includes it when it refuses a connection.
 func (n *Node) passCommitHint(err error) {
 	refusal, ok := errors.AsType[*link.Refusal](err)
 	if replica := n.current(); ok && replica != nil && refusal.Committed.Index != 0 {
