@@ -43,7 +43,7 @@ func newCluster(dir string) *cluster {
 // addPeers adds peers on the loopback to the peers file.
 func (c *cluster) addPeers(names ...string) error {
 	for _, name := range names {
-		port, err := freePort()
+		port, err := freePort(peerPorts, c.peers.Peers)
 		if err != nil {
 			return err
 		}
@@ -58,19 +58,27 @@ func (c *cluster) addPeers(names ...string) error {
 
 func (c *cluster) writePeers() error { return c.peers.Dump(filepath.Join(c.dir, "peers.json")) }
 
-// freePort returns a port that is free together with the control port that belongs to it. Both are
-// below the range that systems use for outgoing connections.
-func freePort() (uint16, error) {
+// The first of a thousand message ports for the replicas in the peers file, and for those that join.
+// They are below the range that systems use for outgoing connections.
+const (
+	peerPorts = 26000
+	joinPorts = 28000
+)
+
+// freePort returns one of a thousand ports from first that is free together with its control port,
+// and that none of the peers has.
+func freePort(first uint16, taken []*peers.Peer) (uint16, error) {
 	for range 200 {
-		port := 20000 + rand.IntN(10000)
-		if isFree(port) && isFree(port+1000) {
-			return uint16(port), nil
+		port := first + rand.N[uint16](1000)
+		listed := slices.ContainsFunc(taken, func(p *peers.Peer) bool { return p.Port == port })
+		if !listed && isFree(port) && isFree(port+1000) {
+			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("there is no free port on 127.0.0.1 between 20000 and 31000")
+	return 0, fmt.Errorf("there is no free port on 127.0.0.1 between %d and %d", first, first+2000)
 }
 
-func isFree(port int) bool {
+func isFree(port uint16) bool {
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
 		return false

@@ -53,7 +53,7 @@ func runReplica(dir, name, member string) error {
 	}
 	if member != "" {
 		config.PeersPath, config.Join = "", member
-		if config.JoinPort, err = freePort(); err != nil {
+		if config.JoinPort, err = freePort(joinPorts, nil); err != nil {
 			return err
 		}
 	}
