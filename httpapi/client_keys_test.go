@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
@@ -101,11 +101,6 @@ func TestClientEmptyName(t *testing.T) {
 // TestClientOutcomes: the outcome of a change that may have reached a server is unknown; otherwise it is not
 // done.
 func TestClientOutcomes(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	unused := ln.Addr().String()
 	var status atomic.Int32
 	srv, other := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if code := int(status.Load()); code != 0 {
@@ -115,8 +110,7 @@ func TestClientOutcomes(t *testing.T) {
 		conn, _, _ := w.(http.Hijacker).Hijack() // the connection is lost
 		conn.Close()
 	}), "")
-	ln.Close() // not earlier, so that the server has another port
-	away, err := NewClient(unused, "")
+	away, err := NewClient(ports.Addr(t), "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -82,20 +83,28 @@ func Names(n int) []string {
 	return names
 }
 
-// Start starts n nodes on loopback, on free ports, with real sockets. It does not wait until they have met.
+// Start starts n nodes on loopback, with real sockets. It does not wait until they have met. Their ports lie
+// from 12000 to 19999, and no other cluster gets them until the test ends, not even in another process.
 func Start(t testing.TB, n int, opts Options) *Cluster {
 	t.Helper()
 	dir := t.TempDir() // before newCluster's cleanup: nodes close first
 	c := newCluster(t, opts)
 	c.dir, c.patience, c.poll = dir, 60*time.Second, 5*time.Millisecond
 	for i, name := range Names(n) {
-		message, control := c.freePorts()
+		message, control := reservePorts(t)
 		c.list.Peers = append(c.list.Peers, &peers.Peer{
 			PID: uint32(i + 1), Name: name, IPAddr: "127.0.0.1", Port: message, ControlPort: control,
 		})
 	}
 	c.startAll()
 	return c
+}
+
+// reservePorts returns the message port and the control port of a node on loopback.
+func reservePorts(t testing.TB) (message, control uint16) {
+	t.Helper()
+	message = ports.Reserve(t)
+	return message, message + ports.ControlOffset
 }
 
 // Virtual runs fn with a cluster of n nodes in virtual time, over a network in memory. The test runs in a bubble of

@@ -3,12 +3,9 @@ package kithtest
 import (
 	"context"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
-
-	"github.com/kith-go/kith/peers"
 )
 
 // Kill ends the node called name like SIGKILL: its connections are reset, and its ports refuse new ones.
@@ -122,39 +119,6 @@ func (c *Cluster) wall(name string) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Now().Add(c.ahead[name])
-}
-
-// freePorts returns an unused message port and control port.
-func (c *Cluster) freePorts() (message, control uint16) {
-	c.t.Helper()
-	for range 100 {
-		tcp, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			c.t.Fatalf("kithtest: %v", err)
-		}
-		port := netip.MustParseAddrPort(tcp.Addr().String()).Port()
-		udp, err := net.ListenPacket("udp", tcp.Addr().String())
-		if err == nil {
-			udp.Close()
-		}
-		other, _ := net.Listen("tcp", "127.0.0.1:0")
-		tcp.Close()
-		if other == nil {
-			continue
-		}
-		second := netip.MustParseAddrPort(other.Addr().String()).Port()
-		other.Close()
-		if err == nil && c.unused(port) && c.unused(second) && port != second {
-			return second, port
-		}
-	}
-	c.t.Fatal("kithtest: no free ports on 127.0.0.1")
-	return 0, 0
-}
-
-// unused reports whether no other node of the cluster was given the port.
-func (c *Cluster) unused(port uint16) bool {
-	return !slices.ContainsFunc(c.Peers().Peers, func(p *peers.Peer) bool { return p.Port == port || p.ControlPort == port })
 }
 
 // Wipe replaces the disk of a stopped virtual node with an empty one.

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/storage/apidir"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 // TestAgentAccess: an agent with a cluster key serves the command line of its user, and over TCP only programs that can read its token.
@@ -27,7 +28,7 @@ func TestAgentAccess(t *testing.T) {
 			state := filepath.Join(dir, "state")
 			start := func() (p *program, url string) {
 				p = launchWith(t, dir, func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, "STATE_DIRECTORY="+state) },
-					append([]string{"agent", "--json", "--http", "127.0.0.1:0"}, args...)...)
+					append([]string{"agent", "--json", "--http", ports.Addr(t)}, args...)...)
 				return p, p.ready(t).HTTP
 			}
 			p, url := start()

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -10,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 // TestAgentHealth: --health serves the health and the metrics of an agent, and nothing else, also before the cluster is complete.
@@ -17,7 +18,7 @@ func TestAgentHealth(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	list := writePeers(t, dir, "alpha", "bravo", "charlie")
-	health := fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	health := ports.Addr(t)
 	p := launch(t, dir, "agent", "--json", "--name", "alpha", "--peers", list, "--dir", filepath.Join(dir, "alpha"), "--http", "off", "--health", health)
 	p.ready(t)
 	for path, want := range map[string]string{

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -57,7 +58,7 @@ func awaitRedisProblem(t *testing.T, api, text string) {
 // TestAgentRedis starts an agent before its Redis server.
 func TestAgentRedis(t *testing.T) {
 	cli(t, "agent", "--redis", "127.0.0.1:6379").want(t, exitUsage, "redis://")
-	port := fmt.Sprint(freePort(t))
+	port := fmt.Sprint(ports.Reserve(t))
 	_, api := launchRedisAgent(t, "--redis", "redis://127.0.0.1:"+port)
 	awaitRedisProblem(t, api, "functions cannot be called through Redis: ")
 
@@ -67,7 +68,7 @@ func TestAgentRedis(t *testing.T) {
 
 // TestAgentRedisSettings: status and doctor show an eviction policy and a user without channels.
 func TestAgentRedisSettings(t *testing.T) {
-	port := fmt.Sprint(freePort(t))
+	port := fmt.Sprint(ports.Reserve(t))
 	startRedis(t, strings.Fields("--port "+port+" --maxmemory 1gb --maxmemory-policy allkeys-lru --user kith on >hunter2 ~* resetchannels +@all")...)
 	agent, api := launchRedisAgent(t, "--redis", "redis://kith:hunter2@127.0.0.1:"+port, "--log-level", "debug")
 	awaitRedisProblem(t, api, "its eviction policy is allkeys-lru")
@@ -117,7 +118,7 @@ func writeCertificate(t *testing.T, certFile, keyFile string) {
 
 // TestAgentRedisTLS: Redis refuses a client certificate until its files are replaced.
 func TestAgentRedisTLS(t *testing.T) {
-	dir, port := t.TempDir(), fmt.Sprint(freePort(t))
+	dir, port := t.TempDir(), fmt.Sprint(ports.Reserve(t))
 	file := func(name string) string { return filepath.Join(dir, name) }
 	writeCertificate(t, file("ca.crt"), file("ca.key"))
 	writeCertificate(t, file("client.crt"), file("client.key"))

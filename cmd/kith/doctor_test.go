@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"iter"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
@@ -56,7 +56,7 @@ func TestDoctor(t *testing.T) {
 func TestDoctorWithoutAgent(t *testing.T) {
 	dir := t.TempDir()
 	file := writePeers(t, dir, "alpha", "bravo")
-	nobody := fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	nobody := ports.Addr(t)
 	doctor := func(code int, words ...string) {
 		t.Helper()
 		cli(t, "doctor", "--api", nobody, "--peers", file).want(t, code, append(words, "no agent answers at http://"+nobody)...)
@@ -122,5 +122,5 @@ func TestDoctorFindsSickNode(t *testing.T) {
 	cli(t, "keygen", "--output", filepath.Join(dir, "other")).want(t, exitOK)
 	agent("charlie", "--key-file", "other").ready(t)
 	diagnose("has another cluster key than alpha and bravo: copy the right one with `scp ", false)
-	cli(t, "doctor", "--api", fmt.Sprintf("127.0.0.1:%d", freePort(t)), "--peers", file).want(t, exitUnhealthy, "charlie at ", "has another cluster key than ")
+	cli(t, "doctor", "--api", ports.Addr(t), "--peers", file).want(t, exitUnhealthy, "charlie at ", "has another cluster key than ")
 }

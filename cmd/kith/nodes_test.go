@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
@@ -162,12 +162,7 @@ func TestStatus(t *testing.T) {
 }
 
 func TestNoAgent(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	api := ln.Addr().String()
-	ln.Close()
+	api := ports.Addr(t)
 	for _, line := range []string{"nodes", "nodes --watch", "status", "status --json"} {
 		r := cli(t, append(strings.Fields(line), "--api", api)...).want(t, exitUnreachable, api, "is the agent running?", "kith agent", "$KITH_API")
 		if r.out != "" {

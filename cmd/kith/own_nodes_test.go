@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/testutil/certs"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -135,7 +136,7 @@ func TestNodeWithoutAPI(t *testing.T) {
 		t.Errorf("doctor: %s", r.err)
 	}
 
-	m.kith("peers", "add", "bravo", "--file", file, "--ip", "127.0.0.1", "--port", fmt.Sprint(freePort(t))).
+	m.kith("peers", "add", "bravo", "--file", file, "--ip", "127.0.0.1", "--port", fmt.Sprint(ports.Reserve(t))).
 		want(t, exitOK, "alpha on this machine uses this file")
 
 	node.Close()

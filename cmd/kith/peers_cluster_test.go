@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
@@ -44,7 +45,7 @@ func (c *growingCluster) start(t *testing.T, name, dir string, args ...string) a
 // join starts a node with nothing but alpha's address and the key.
 func (c *growingCluster) join(t *testing.T, name string) {
 	t.Helper()
-	c.joinAt(t, name, fmt.Sprint(freePort(t)))
+	c.joinAt(t, name, fmt.Sprint(ports.Reserve(t)))
 }
 
 func (c *growingCluster) joinAt(t *testing.T, name, port string) {
@@ -122,7 +123,7 @@ func TestGrowAndShrink(t *testing.T) {
 	}
 	c.awaitVoters(t, "alpha", "delta", "echo")
 
-	port := fmt.Sprint(freePort(t))
+	port := fmt.Sprint(ports.Reserve(t))
 	c.kith(t, "delta", "peers", "replace", "echo", "foxtrot", "--ip", "127.0.0.1", "--port", port).want(t, exitOK, "+ foxtrot", "- echo")
 	c.joinAt(t, "foxtrot", port)
 	c.awaitVoters(t, "alpha", "delta", "foxtrot")
@@ -174,7 +175,7 @@ func TestJoinedCluster(t *testing.T) {
 	c.kith(t, "alpha", "peers", "explain").want(t, exitOK, "charlie", "voter, leader", "agree")
 
 	// bravo has no peers file.
-	c.kith(t, "bravo", "peers", "add", "delta", "--ip", "127.0.0.1", "--port", fmt.Sprint(freePort(t))).
+	c.kith(t, "bravo", "peers", "add", "delta", "--ip", "127.0.0.1", "--port", fmt.Sprint(ports.Reserve(t))).
 		want(t, exitOK, "+ delta (pid 4)", "the cluster will have 4 peers, 3 of them voters")
 	c.kith(t, "bravo", "peers", "add", "alpha", "--ip", "127.0.0.1", "--port", "1").want(t, exitFailed, "exists already")
 	c.kith(t, "bravo", "peers", "explain").want(t, exitUnhealthy, "absent", "delta: gossip has never seen it: start it, or run `kith peers remove delta`")

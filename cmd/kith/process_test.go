@@ -2,14 +2,11 @@ package main
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -17,6 +14,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -145,46 +143,9 @@ func writePeers(t *testing.T, dir string, names ...string) (peersFile string) {
 	peersFile = filepath.Join(dir, "peers.json")
 	cli(t, "keygen", "--output", filepath.Join(dir, "key")).want(t, exitOK)
 	for _, name := range names {
-		cli(t, "peers", "add", name, "--file", peersFile, "--ip", "127.0.0.1", "--port", fmt.Sprint(freePort(t))).want(t, exitOK)
+		cli(t, "peers", "add", name, "--file", peersFile, "--ip", "127.0.0.1", "--port", fmt.Sprint(ports.Reserve(t))).want(t, exitOK)
 	}
 	return peersFile
-}
-
-// Tests take message ports from 20000 to 29999, which is below the ports of outgoing connections.
-// Every other thousand is left to the control ports.
-const (
-	firstPort    = 20000
-	messagePorts = 5000
-)
-
-// portsTaken counts the ports that freePort has tried, from a random start.
-var portsTaken atomic.Int32
-
-// freePort returns a port that is free together with the control port 1000 above it. No other test
-// of this process gets either.
-func freePort(t *testing.T) int {
-	t.Helper()
-	portsTaken.CompareAndSwap(0, rand.Int32N(messagePorts))
-
-	for range 200 {
-		n := int(portsTaken.Add(1)) % messagePorts
-		port := firstPort + n/1000*2000 + n%1000
-		if isFree(port) && isFree(port+1000) {
-			return port
-		}
-	}
-
-	t.Fatal("there is no free port on 127.0.0.1")
-	return 0
-}
-
-func isFree(port int) bool {
-	ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-	if err != nil {
-		return false
-	}
-	ln.Close()
-	return true
 }
 
 // TestInterruptedAgentLeaves checks that an interrupted agent leaves the cluster instead of failing.
@@ -239,7 +200,7 @@ func TestDuplicateAgentName(t *testing.T) {
 	write(t, other, read(t, file))
 	cli(t, "peers", "remove", "alpha", "--file", other).want(t, exitOK)
 	cli(t, "peers", "add", "alpha", "--file", other, "--ip", "127.0.0.1", "--pid", "1",
-		"--port", fmt.Sprint(freePort(t))).want(t, exitOK)
+		"--port", fmt.Sprint(ports.Reserve(t))).want(t, exitOK)
 
 	alpha := launch(t, dir, "agent", "--name", "alpha", "--dir", "a", "--http", "127.0.0.1:0", "--http-open", "--json")
 	api := alpha.ready(t).HTTP

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -49,7 +50,7 @@ func TestRolloutWithRetire(t *testing.T) {
 			dirs[name] = t.TempDir()
 		}
 		ready := c.start(t, name, dirs[name], "--join", c.control, "--key-file", filepath.Join(filepath.Dir(c.peersFile), "key"),
-			"--port", fmt.Sprint(freePort(t)), "--peers", "peers.json", "--write-peers", "--retire-on-stop", "--no-bootstrap")
+			"--port", fmt.Sprint(ports.Reserve(t)), "--peers", "peers.json", "--write-peers", "--retire-on-stop", "--no-bootstrap")
 		c.control = ready.Control
 		c.awaitReadyz(t, name)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
@@ -167,7 +168,7 @@ func TestServeProcess(t *testing.T) {
 	long.Test(t)
 	dir := t.TempDir()
 	t.Setenv("D", dir)
-	addr := fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	addr := ports.Addr(t)
 	agent := func() *program {
 		p := launch(t, dir, "agent", "--standalone", "--http", addr, "--json")
 		p.ready(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -270,12 +271,7 @@ func TestSyncAgentRestarts(t *testing.T) {
 	needShell(t)
 	_, node := keyAgent(t)
 	t.Chdir(t.TempDir())
-	probe, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := probe.Addr().String()
-	probe.Close()
+	addr := ports.Addr(t)
 	put(t, node, "k", "one")
 	output, stop := startSync(t, addr, "k", "--output", "f", "--exec", "cat >> log; echo >> log") // started before the agent
 	wait.Until(t, "the missing agent is reported", func() bool { return strings.Contains(output.String(), "no agent answers") })

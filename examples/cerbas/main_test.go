@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/examples/internal/replicas"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 func TestMain(m *testing.M) {
@@ -29,7 +30,7 @@ func startRedis(t *testing.T) *goredis.Client {
 	t.Helper()
 	need.Program(t, "redis-server", "redis-server")
 
-	port := strconv.Itoa(int(replicas.FreePort(t)))
+	port := strconv.Itoa(int(ports.Reserve(t)))
 	server := exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
 	if err := server.Start(); err != nil {
 		t.Fatal(err)

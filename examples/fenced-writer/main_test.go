@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/examples/internal/replicas"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 func TestStoppedWriterIsRefused(t *testing.T) {
 	long.Test(t)
 	c := replicas.Loopback(t)
-	at := fmt.Sprintf("127.0.0.1:%d", replicas.FreePort(t))
+	at := ports.Addr(t)
 	store := c.Run("the store", "-serve", at)
 	store.AwaitLine("the store is at http://" + at)
 	var waiting []*replicas.Process

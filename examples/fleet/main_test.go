@@ -1,11 +1,11 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"testing"
 
 	"github.com/kith-go/kith/examples/internal/replicas"
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
@@ -14,7 +14,7 @@ func TestMain(m *testing.M) { replicas.Main(m, main) }
 func TestFleet(t *testing.T) {
 	voters := []string{"alpha", "bravo", "charlie"}
 	c := replicas.New(t, voters...)
-	health := func() string { return fmt.Sprint("127.0.0.1:", replicas.FreePort(t)) }
+	health := func() string { return ports.Addr(t) }
 
 	probes := []string{health()}
 	first := c.Run("first", "-join", c.Contacts(), "-health", probes[0])

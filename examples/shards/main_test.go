@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/examples/internal/replicas"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
@@ -18,7 +19,7 @@ func TestCountsSurviveAStop(t *testing.T) {
 	long.Test(t)
 	c := replicas.New(t, "alpha", "bravo", "charlie")
 	start := func(name string) (*replicas.Process, string) {
-		addr := fmt.Sprint("127.0.0.1:", replicas.FreePort(t))
+		addr := ports.Addr(t)
 		return c.Start(name, "-http", addr), addr
 	}
 	_, addr := start("alpha")

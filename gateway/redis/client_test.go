@@ -19,13 +19,14 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // startSentinel starts a Sentinel with this configuration, which watches the primary "jobs".
 func startSentinel(t *testing.T, primaryPort int, lines ...string) *server {
 	t.Helper()
-	s := newServer(t, freePort(t), 0)
+	s := newServer(t, int(ports.Reserve(t)), 0)
 	config := fmt.Sprintf("port %d\nbind 127.0.0.1\ndir %q\nsentinel monitor jobs 127.0.0.1 %d 1\n%s\n",
 		s.port, s.dir, primaryPort, strings.Join(lines, "\n"))
 
@@ -51,7 +52,7 @@ func TestSentinelFailover(t *testing.T) {
 
 	sentinel := startSentinel(t, primary.port,
 		"sentinel down-after-milliseconds jobs 3000", "sentinel failover-timeout jobs 5000", "user watcher on >watch &* +@all")
-	url := fmt.Sprintf("redis://watcher:watch@127.0.0.1:%d/1?master_name=jobs&addr=%s&username=kith&password=data", freePort(t), sentinel.addr())
+	url := fmt.Sprintf("redis://watcher:watch@127.0.0.1:%d/1?master_name=jobs&addr=%s&username=kith&password=data", int(ports.Reserve(t)), sentinel.addr())
 	g, _ := startGateway(t, startNode(t), Options{URL: url})
 	if got := primary.call(clientNames, `{"func":"text"}`); got != helloReply {
 		t.Fatal(got)
@@ -81,12 +82,12 @@ func TestSentinelMistakes(t *testing.T) {
 	sentinel := startSentinel(t, primary.port)
 
 	for url, want := range map[string]string{
-		"redis://" + sentinel.addr():                                           "add ?master_name=NAME",
-		"redis://" + sentinel.addr() + "/0":                                    "add ?master_name=NAME",
-		"redis://" + sentinel.addr() + "?master_name=other":                    "no Sentinel knows the master_name",
-		"redis://" + primary.addr() + "?master_name=jobs":                      "must name a Sentinel",
-		"redis://nobody:hunter2@" + sentinel.addr() + "?master_name=jobs":      "WRONGPASS",
-		"redis://127.0.0.1:" + strconv.Itoa(freePort(t)) + "?master_name=jobs": "connection refused",
+		"redis://" + sentinel.addr():                                                     "add ?master_name=NAME",
+		"redis://" + sentinel.addr() + "/0":                                              "add ?master_name=NAME",
+		"redis://" + sentinel.addr() + "?master_name=other":                              "no Sentinel knows the master_name",
+		"redis://" + primary.addr() + "?master_name=jobs":                                "must name a Sentinel",
+		"redis://nobody:hunter2@" + sentinel.addr() + "?master_name=jobs":                "WRONGPASS",
+		"redis://127.0.0.1:" + strconv.Itoa(int(ports.Reserve(t))) + "?master_name=jobs": "connection refused",
 	} {
 		g, stop := startGateway(t, node, Options{URL: url})
 		awaitProblem(t, g, want)
@@ -138,7 +139,7 @@ func TestClientCertificate(t *testing.T) {
 	trusted := x509.NewCertPool()
 	trusted.AddCert(own.Leaf)
 
-	serverPort, sentinelPort := freePort(t), freePort(t)
+	serverPort, sentinelPort := int(ports.Reserve(t)), int(ports.Reserve(t))
 	s := startRedis(t, "--tls-port", strconv.Itoa(serverPort), "--tls-cert-file", path, "--tls-key-file", path, "--tls-ca-cert-file", path)
 	startSentinel(t, serverPort, fmt.Sprintf("tls-replication yes\ntls-port %d\ntls-cert-file %[2]q\ntls-key-file %[2]q\ntls-ca-cert-file %[2]q", sentinelPort, path))
 	direct := fmt.Sprintf("rediss://127.0.0.1:%d", serverPort)

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -22,6 +20,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
@@ -51,7 +50,7 @@ type server struct {
 // startRedis starts a server with more arguments.
 func startRedis(t testing.TB, args ...string) *server {
 	t.Helper()
-	return startRedisAt(t, freePort(t), 1, args...)
+	return startRedisAt(t, int(ports.Reserve(t)), 1, args...)
 }
 
 func startRedisAt(t testing.TB, port, database int, args ...string) *server {
@@ -71,28 +70,6 @@ func newServer(t testing.TB, port, database int) *server {
 	s.Client = goredis.NewClient(&goredis.Options{Addr: s.addr(), DB: database, Protocol: 2, PoolSize: 100, ReadTimeout: 3 * time.Minute})
 	t.Cleanup(func() { s.Client.Close() })
 	return s
-}
-
-// portsTried counts the ports that freePort has tried, from a random start.
-var portsTried atomic.Int64
-
-// freePort returns a port that no other test gets. It is below the range of outgoing connections,
-// and so is the port 10,000 above it, which Redis Cluster needs and which is free, too.
-func freePort(t testing.TB) int {
-	t.Helper()
-	isFree := func(port int) bool {
-		ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-		return err == nil && ln.Close() == nil
-	}
-
-	portsTried.CompareAndSwap(0, rand.Int64N(4000))
-	for range 4000 {
-		if port := 3000 + int(portsTried.Add(1)%4000); isFree(port) && isFree(port+10000) {
-			return port
-		}
-	}
-	t.Fatal("no free port")
-	return 0
 }
 
 func (s *server) addr() string { return "127.0.0.1:" + strconv.Itoa(s.port) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
@@ -214,7 +215,7 @@ func TestDelayForms(t *testing.T) {
 // TestClusterIsRefused: the status names Redis Cluster, and no request is taken from it.
 func TestClusterIsRefused(t *testing.T) {
 	t.Parallel()
-	s := startRedisAt(t, freePort(t), 0, "--cluster-enabled", "yes")
+	s := startRedisAt(t, int(ports.Reserve(t)), 0, "--cluster-enabled", "yes")
 	node := startNode(t)
 
 	for _, database := range []string{"/0", "/1"} {

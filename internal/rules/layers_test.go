@@ -40,7 +40,7 @@ var layers = map[string][]string{
 		"internal/filewatch", "internal/net/secret", "internal/storage/apidir", "shard",
 	},
 	"kithtest": {
-		".", "internal/node/host", "internal/testutil/bubble", "kithtest/memdisk",
+		".", "internal/node/host", "internal/testutil/bubble", "internal/testutil/ports", "kithtest/memdisk",
 		"kithtest/memnet", "membership", "peers", "transport", "transport/inproc", "transport/zmtp",
 	},
 	"kithtest/memdisk": {"internal/storage/disk"},
@@ -193,7 +193,7 @@ var layers = map[string][]string{
 	"examples/fenced-writer": {".", "lock"},
 	"examples/fleet":         {".", "group", "httpapi"},
 	"examples/internal/replicas": {
-		"internal/testutil/leak", "internal/testutil/wait", "peers",
+		"internal/testutil/leak", "internal/testutil/ports", "internal/testutil/wait", "peers",
 	},
 	"examples/replica":    {"."},
 	"examples/shards":     {".", "kv", "shard", "transport"},
@@ -207,6 +207,7 @@ var layers = map[string][]string{
 	"internal/testutil/leak":   {},
 	"internal/testutil/long":   {},
 	"internal/testutil/need":   {},
+	"internal/testutil/ports":  {},
 	"internal/testutil/replicatest": {
 		"group", "internal/outcome", "internal/raft/queue", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock",

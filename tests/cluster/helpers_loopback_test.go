@@ -2,8 +2,6 @@ package cluster_test
 
 import (
 	"context"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
@@ -11,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -36,36 +35,15 @@ func isolatedEnv(t *testing.T) string {
 func loopbackPeers(t *testing.T, names ...string) *peers.Peers {
 	t.Helper()
 	list := &peers.Peers{}
-	ports := freePorts(t, 2*len(names))
 	for i, name := range names {
 		list.Peers = append(list.Peers, &peers.Peer{
-			PID: uint32(i + 1), Name: name, IPAddr: "127.0.0.1", Port: ports[2*i], ControlPort: ports[2*i+1],
+			PID: uint32(i + 1), Name: name, IPAddr: "127.0.0.1", Port: ports.Reserve(t), ControlPort: ports.Reserve(t) + ports.ControlOffset,
 		})
 	}
 	if err := list.Validate(); err != nil {
 		t.Fatal(err)
 	}
 	return list
-}
-
-// freePorts returns n different ports that are free for TCP and UDP.
-func freePorts(t *testing.T, n int) []uint16 {
-	t.Helper()
-	var ports []uint16
-	for len(ports) < n {
-		tcp, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer tcp.Close() // at the end, so that no port comes twice
-		udp, err := net.ListenPacket("udp", tcp.Addr().String())
-		if err != nil {
-			continue
-		}
-		defer udp.Close()
-		ports = append(ports, netip.MustParseAddrPort(tcp.Addr().String()).Port())
-	}
-	return ports
 }
 
 func writePeers(t *testing.T, list *peers.Peers, path string) {

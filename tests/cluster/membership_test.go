@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -220,7 +221,7 @@ func TestDuplicateNameAtStart(t *testing.T) {
 	first := c.Node("bravo").Status()
 	// A second bravo with another address and the same list otherwise.
 	list := c.Peers()
-	list.Update("bravo", func(p *peers.Peer) { fresh := freePorts(t, 2); p.Port, p.ControlPort = fresh[0], fresh[1] })
+	list.Update("bravo", func(p *peers.Peer) { p.Port, p.ControlPort = ports.Reserve(t), ports.Reserve(t)+ports.ControlOffset })
 	second, err := kith.Start(t.Context(), kith.Config{Name: "bravo", Peers: list, Key: c.Key(), Dir: t.TempDir()})
 	if err == nil {
 		second.Close()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
@@ -75,10 +76,10 @@ func echoBetween(t *testing.T, from, to *kith.Node) {
 
 func TestMessagesOverPlainNetwork(t *testing.T) {
 	isolatedEnv(t)
-	ports, key, network := freePorts(t, 4), kith.NewKey(), plainNetwork{new(sync.Map)}
+	key, network := kith.NewKey(), plainNetwork{new(sync.Map)}
 	list := &peers.Peers{Peers: []*peers.Peer{
-		{PID: 1, Name: "alpha", Domain: "alpha.invalid", Port: ports[0], ControlPort: ports[1]},
-		{PID: 2, Name: "bravo", Domain: "bravo.invalid", Port: ports[2], ControlPort: ports[3]},
+		{PID: 1, Name: "alpha", Domain: "alpha.invalid", Port: ports.Reserve(t)},
+		{PID: 2, Name: "bravo", Domain: "bravo.invalid", Port: ports.Reserve(t)},
 	}}
 	start := func(name string) *kith.Node {
 		return startNode(t, kith.Config{Name: name, Peers: list, Key: key, Dir: t.TempDir(), Network: network})
@@ -86,7 +87,7 @@ func TestMessagesOverPlainNetwork(t *testing.T) {
 
 	echoBetween(t, start("alpha"), start("bravo"))
 
-	if _, ok := network.dialled.Load(fmt.Sprint(ports[2])); !ok {
+	if _, ok := network.dialled.Load(fmt.Sprint(list.Peers[1].Port)); !ok {
 		t.Error("the connection for messages has bypassed Config.Network")
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
@@ -61,7 +62,7 @@ func TestPeersFileEdited(t *testing.T) {
 
 	// Other ports for bravo, which uses them from its next start.
 	moved := list.Clone()
-	moved.Update("bravo", func(p *peers.Peer) { fresh := freePorts(t, 2); p.Port, p.ControlPort = fresh[0], fresh[1] })
+	moved.Update("bravo", func(p *peers.Peer) { p.Port, p.ControlPort = ports.Reserve(t), ports.Reserve(t)+ports.ControlOffset })
 	want, _ := moved.Get("bravo")
 	before := *bravo.Self()
 	writePeers(t, moved, path)

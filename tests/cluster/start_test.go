@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
 )
@@ -103,8 +104,7 @@ func TestOwnPeerDetection(t *testing.T) {
 // A node starts although its own domain name does not resolve yet.
 func TestOwnNameUnresolvable(t *testing.T) {
 	isolatedEnv(t)
-	ports := freePorts(t, 2)
-	list := &peers.Peers{Peers: []*peers.Peer{{PID: 1, Name: "solo", Domain: "solo.invalid", Port: ports[0], ControlPort: ports[1]}}}
+	list := &peers.Peers{Peers: []*peers.Peer{{PID: 1, Name: "solo", Domain: "solo.invalid", Port: ports.Reserve(t)}}}
 	node := startNode(t, kith.Config{Peers: list, Name: "solo", Key: kith.NewKey(), Network: noDNS{}})
 	if err := node.Ready(t.Context()); err != nil {
 		t.Error(err)

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 // httpScript has the requests of listedRelease, with all of their parameters. Each line has the
@@ -108,7 +110,7 @@ func TestHTTPReplies(t *testing.T) {
 func runHTTPScript(t *testing.T) []string {
 	s := newShell(t)
 	s.addPeer("alpha")
-	address := "127.0.0.1:" + freePort(t)
+	address := ports.Addr(t)
 	s.start("agent", "--name", "alpha", "--peers", "peers.json", "--dir", "alpha", "--http", address)
 	s.await("set", "--api", address, "ready", "yes")
 

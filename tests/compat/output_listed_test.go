@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 )
 
 // listedScript has command lines of listedRelease. They run in order, with an agent named alpha.
@@ -145,7 +146,7 @@ func runListedScript(t *testing.T) string {
 
 	// The release has no unix socket.
 	s := newShell(t)
-	api := "127.0.0.1:" + freePort(t)
+	api := ports.Addr(t)
 	if err := os.WriteFile(filepath.Join(s.dir, "token"), []byte("token-of-this-test\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -171,19 +171,7 @@ func (s *shell) startSingleNode() {
 // addPeer adds a peer with free ports to peers.json.
 func (s *shell) addPeer(name string) {
 	s.t.Helper()
-	s.kith("peers", "add", name, "--ip", "127.0.0.1", "--port", freePort(s.t), "--file", "peers.json")
-}
-
-// freePort returns a message port that is free together with its control port. Both are below the
-// ports of outgoing connections.
-func freePort(t *testing.T) string {
-	t.Helper()
-	var port int
-	wait.NoError(t, func() error {
-		port = 12000 + rand.IntN(18000)
-		return checkFree(port)
-	})
-	return fmt.Sprint(port)
+	s.kith("peers", "add", name, "--ip", "127.0.0.1", "--port", fmt.Sprint(ports.Reserve(s.t)), "--file", "peers.json")
 }
 
 // checkFree returns an error if a message port or its control port is in use.

@@ -8,7 +8,6 @@ package docs
 import (
 	"bytes"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -152,7 +152,7 @@ func startReadme(t *testing.T, dir string, env []string) map[string]*log {
 	program := build(t, programs[0].text)
 	list := lists[0].text
 	for _, port := range []string{"6001", "6002", "6003"} {
-		list = strings.Replace(list, port, freePort(t), 1)
+		list = strings.Replace(list, port, fmt.Sprint(ports.Reserve(t)), 1)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "peers.json"), []byte(list), 0o600); err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestCommands(t *testing.T) {
 	long.Test(t)
 	bin := t.TempDir()
 	run(t, root, nil, "go", "build", "-o", filepath.Join(bin, "kith"), "./cmd/kith")
-	port := freePort(t)
+	port := fmt.Sprint(ports.Reserve(t))
 	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
 	agent := start(t, t.TempDir(), env, filepath.Join(bin, "kith"), "agent", "--standalone", "--http", "127.0.0.1:"+port)
 	wait.Until(t, "the agent listens", func() bool { return agent.contains("127.0.0.1:" + port) })
@@ -234,24 +234,4 @@ func start(t *testing.T, dir string, env []string, name string, args ...string) 
 func (l *log) contains(text string) bool {
 	all, err := os.ReadFile(l.path)
 	return err == nil && bytes.Contains(all, []byte(text))
-}
-
-// freePort returns a port that is free, as is the one 1000 above it.
-func freePort(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := ln.Addr().(*net.TCPAddr).Port
-		ln.Close()
-		above, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+1000))
-		if err == nil {
-			above.Close()
-			return fmt.Sprint(port)
-		}
-	}
-	t.Fatal("no free ports")
-	return ""
 }

@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -18,7 +20,7 @@ func TestPythonFunction(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		need.Missing(t, "python3", "python3")
 	}
-	dir, port := t.TempDir(), freePort(t)
+	dir, port := t.TempDir(), fmt.Sprint(ports.Reserve(t))
 	kith, script := filepath.Join(dir, "kith"), filepath.Join(dir, "add.py")
 	run(t, root, nil, "go", "build", "-o", kith, "./cmd/kith")
 	if err := os.WriteFile(script, []byte(blocks(t, "python")[0].text), 0o600); err != nil {
@@ -50,7 +52,7 @@ func TestPythonSocketClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	port, kith := freePort(t), filepath.Join(dir, "kith")
+	port, kith := fmt.Sprint(ports.Reserve(t)), filepath.Join(dir, "kith")
 	run(t, root, nil, "go", "build", "-o", kith, "./cmd/kith")
 	env := []string{"KITH_API=http://127.0.0.1:" + port, "PEERS_PATH=", "STATE_DIRECTORY=" + t.TempDir()}
 	agent := start(t, dir, env, kith, "agent", "--standalone", "--name", "alpha", "--http", "127.0.0.1:"+port, "--socket-dir", dir+"/run")

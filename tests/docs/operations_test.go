@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -56,11 +57,7 @@ type machine struct {
 }
 
 func newSite(t *testing.T) *site {
-	port, err := strconv.Atoi(freePort(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &site{dir: t.TempDir(), port: port, machines: make(map[string]*machine)}
+	s := &site{dir: t.TempDir(), port: int(ports.Reserve(t)), machines: make(map[string]*machine)}
 	s.kith = filepath.Join(s.dir, "bin", "kith")
 	run(t, root, nil, "go", "build", "-o", s.kith, "./cmd/kith")
 	if err := os.Symlink("/bin/cp", filepath.Join(s.dir, "bin", "scp")); err != nil {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
@@ -106,9 +107,9 @@ func TestEmbeddingProgram(t *testing.T) {
 	i := slices.IndexFunc(all, func(b block) bool {
 		return strings.HasPrefix(b.name, "embedding.md:") && strings.HasPrefix(b.text, "package ")
 	})
-	program, dir, health := build(t, all[i].text), t.TempDir(), "127.0.0.1:"+freePort(t)
+	program, dir, health := build(t, all[i].text), t.TempDir(), ports.Addr(t)
 
-	list := `{"replicas": [{"pid": 1, "name": "alpha", "ip_address": "127.0.0.1", "port": ` + freePort(t) + `}]}`
+	list := `{"replicas": [{"pid": 1, "name": "alpha", "ip_address": "127.0.0.1", "port": ` + fmt.Sprint(ports.Reserve(t)) + `}]}`
 	if err := os.WriteFile(filepath.Join(dir, "peers.json"), []byte(list), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -73,21 +72,6 @@ func (m machine) start() (stop func()) {
 	}
 }
 
-// freePort returns a port that is free, as is the control port 1000 above it. Both are below the
-// ports that the system assigns.
-func freePort(taken []int) int {
-	isFree := func(port int) bool {
-		ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		return err == nil && ln.Close() == nil
-	}
-
-	for {
-		if port := 2100 + rand.N(900); !slices.Contains(taken, port) && isFree(port) && isFree(port+1000) {
-			return port
-		}
-	}
-}
-
 // testPackage installs the package on three machines, forms a cluster as docs/operations.md
 // describes it, and removes the package.
 func testPackage(t *testing.T, deb string) {
@@ -95,11 +79,9 @@ func testPackage(t *testing.T, deb string) {
 	machines := []machine{newMachine(t, "alpha"), newMachine(t, "bravo"), newMachine(t, "charlie")}
 	alpha := machines[0]
 
-	var ports []int
-	for i, m := range machines {
+	for _, m := range machines {
 		m.dpkg("--install", deb)
-		ports = append(ports, freePort(ports))
-		alpha.kith("peers", "add", m.name, "--ip", "127.0.0.1", "--port", fmt.Sprint(ports[i]), "--file", "etc/kith/peers.json")
+		alpha.kith("peers", "add", m.name, "--ip", "127.0.0.1", "--port", fmt.Sprint(ports.Reserve(t)), "--file", "etc/kith/peers.json")
 	}
 	for _, completion := range []string{"bash-completion/completions/kith", "zsh/vendor-completions/_kith", "fish/vendor_completions.d/kith.fish"} {
 		wantText(t, completion, readFile(t, alpha.dir, "usr/share", completion), "__kith_")

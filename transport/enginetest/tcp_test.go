@@ -1,15 +1,14 @@
 package enginetest
 
 import (
-	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/transporttest"
 )
@@ -103,20 +102,8 @@ func (n *tcpNetwork) Address(name string) transport.Address {
 	return n.addresses[name]
 }
 
-// freeEndpoint returns an endpoint on loopback on which nothing listens. Its port is not among those that the
-// system assigns, so that it is still free when an engine listens on it.
-func freeEndpoint(tb testing.TB) string {
-	for range 100 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 12_000+rand.N(20_000)))
-		if err != nil {
-			continue
-		}
-		defer l.Close()
-		return "tcp://" + l.Addr().String()
-	}
-	tb.Fatal("found no free port")
-	return ""
-}
+// freeEndpoint returns an endpoint on loopback that is reserved for the test.
+func freeEndpoint(tb testing.TB) string { return "tcp://" + ports.Addr(tb) }
 
 // Move implements transporttest.Mover.
 func (n *tcpNetwork) Move(name string) {

@@ -7,17 +7,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
 )
@@ -83,9 +81,9 @@ func newCluster(t testing.TB, list *peers.Peers) *Cluster {
 	}
 
 	c := &Cluster{t: t, dir: t.TempDir()}
-	taken := make(map[uint16]bool)
 	for _, p := range list.Peers {
-		p.Port, p.ControlPort = freePort(t, taken), freePort(t, taken)
+		p.Port = ports.Reserve(t)
+		p.ControlPort = p.Port + ports.ControlOffset
 		c.contacts = append(c.contacts, p.ControlEndpoint())
 	}
 
@@ -141,44 +139,6 @@ func Await(t testing.TB, what string, ok func() bool) {
 	if !wait.Within(timeout, ok) {
 		t.Fatalf("timed out waiting until %s", what)
 	}
-}
-
-// FreePort returns a port that is free for TCP and UDP.
-func FreePort(t testing.TB) uint16 {
-	t.Helper()
-	return freePort(t, nil)
-}
-
-// freePort returns a free port that is not in taken, and adds it there. Ports below 32000 are not used
-// for outgoing connections, so that the port stays free until the example listens.
-func freePort(t testing.TB, taken map[uint16]bool) uint16 {
-	t.Helper()
-	for range 200 {
-		port := uint16(20000 + rand.IntN(12000))
-		if taken[port] || !isFree(port) {
-			continue
-		}
-		if taken != nil {
-			taken[port] = true
-		}
-		return port
-	}
-	t.Fatal("no free port between 20000 and 32000 on 127.0.0.1")
-	return 0
-}
-
-func isFree(port uint16) bool {
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(int(port)))
-	ln, err := net.Listen("tcp", addr)
-	if err != nil {
-		return false
-	}
-	defer ln.Close()
-	pc, err := net.ListenPacket("udp", addr)
-	if err != nil {
-		return false
-	}
-	return pc.Close() == nil
 }
 
 // environment returns the environment variables of the example.

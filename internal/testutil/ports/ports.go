@@ -1,0 +1,102 @@
+// Package ports reserves ports of the loopback interface for tests, also against the tests of other
+// processes.
+//
+// Listening on port 0 and closing the listener does not do that: the system may assign the port
+// again, before the test listens on it or while a node restarts.
+package ports
+
+import (
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"runtime"
+	"syscall"
+	"testing"
+)
+
+// ControlOffset is the distance from a reserved port to its control port, as in a peers file.
+const ControlOffset = 1000
+
+// Reserved ports lie below those that systems assign. They are in the even thousands, and their
+// control ports in the odd ones.
+const (
+	first = 12000
+	last  = 19999
+	// step leaves room for nodes that join at the same address: they get the next ports.
+	step  = 5
+	count = (last + 1 - first) / 2 / step
+)
+
+// Reserve returns a port of 127.0.0.1 that is free for TCP. The port ControlOffset above it is free
+// for TCP and UDP. Until the test ends, no call in any process returns the same port. Reserve is
+// safe for concurrent use, and fails the test if no port is left.
+func Reserve(t testing.TB) uint16 {
+	t.Helper()
+
+	var err error
+	start := rand.N(count)
+	for i := range count {
+		n := (start + i) % count * step
+		port := uint16(first + n/ControlOffset*2*ControlOffset + n%ControlOffset)
+
+		var claim io.Closer
+		if claim, err = reserve(port); err == nil {
+			t.Cleanup(func() { claim.Close() })
+			return port
+		}
+	}
+
+	t.Fatalf("reserve a port: none is free from %d to %d: %v", first, last, err)
+	return 0
+}
+
+// Addr is like [Reserve], but returns the port as an address such as "127.0.0.1:12345".
+func Addr(t testing.TB) string {
+	t.Helper()
+	return loopback(Reserve(t))
+}
+
+// reserve claims a port by binding it for UDP. Only one socket can do that, it does not hinder a
+// listener for TCP, and the system releases it when the process dies.
+func reserve(port uint16) (io.Closer, error) {
+	claim, err := net.ListenPacket("udp", loopback(port))
+	if err != nil {
+		return nil, err
+	}
+
+	if err := probe(port); err != nil {
+		claim.Close()
+		return nil, err
+	}
+	return claim, nil
+}
+
+// probe returns an error if another program uses a port or its control port.
+func probe(port uint16) error {
+	// A process that starts now would keep copies of the sockets open until it has loaded its
+	// program. On other systems, package net may take this lock itself.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
+
+	control := loopback(port + ControlOffset)
+	for _, addr := range []string{loopback(port), control} {
+		listener, err := net.Listen("tcp", addr)
+		if err != nil {
+			return err
+		}
+		listener.Close()
+	}
+
+	packets, err := net.ListenPacket("udp", control)
+	if err != nil {
+		return err
+	}
+	return packets.Close()
+}
+
+func loopback(port uint16) string {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port).String()
+}

@@ -1,0 +1,79 @@
+package ports
+
+import (
+	"context"
+	"net"
+	"os"
+	"os/exec"
+	"strconv"
+	"sync"
+	"testing"
+)
+
+// portVariable makes TestOtherProcess try to reserve the port that it names.
+const portVariable = "KITH_TEST_RESERVED_PORT"
+
+func TestPortsDiffer(t *testing.T) {
+	seen := make(map[uint16]bool)
+	for range 200 {
+		port := Reserve(t)
+		if seen[port] || seen[port+ControlOffset] {
+			t.Fatalf("port %d or its control port was reserved twice", port)
+		}
+		seen[port], seen[port+ControlOffset] = true, true
+	}
+}
+
+func TestOtherProcess(t *testing.T) {
+	if port, err := strconv.Atoi(os.Getenv(portVariable)); err == nil {
+		if _, err := reserve(uint16(port)); err == nil {
+			t.Errorf("a second process reserved port %d", port)
+		}
+		return
+	}
+
+	other := exec.Command(os.Args[0], "-test.run=^TestOtherProcess$")
+	other.Env = append(os.Environ(), portVariable+"="+strconv.Itoa(int(Reserve(t))))
+	if out, err := other.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+func TestPortInUse(t *testing.T) {
+	for _, offset := range []uint16{0, ControlOffset} {
+		port := Reserve(t)
+		listener, err := net.Listen("tcp", loopback(port+offset))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if probe(port) == nil {
+			t.Errorf("port %d counts as free with a listener on %s", port, listener.Addr())
+		}
+		listener.Close()
+	}
+}
+
+// TestWhileProcessesStart checks that a port is free at once, although new processes inherit the
+// sockets of this one for a moment.
+func TestWhileProcessesStart(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	defer stop()
+	for range 4 {
+		starting.Go(func() {
+			for ctx.Err() == nil {
+				exec.CommandContext(ctx, os.Args[0], "-test.run=^$").Run()
+			}
+		})
+	}
+
+	for range 200 {
+		listener, err := net.Listen("tcp", Addr(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		listener.Close()
+	}
+}
