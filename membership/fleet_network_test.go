@@ -30,6 +30,8 @@ type fleetNode struct {
 	fleet *fleet
 	id    Greeting
 	cut   atomic.Bool
+	// lacks is the error with which its system refuses new sockets, 0 for none.
+	lacks atomic.Uintptr
 }
 
 func newFleet(t *testing.T) *fleet {
@@ -177,6 +179,9 @@ func (n *fleetNode) WritePacket(b []byte, to netip.AddrPort) error {
 // connect does what the handshake of the control port does.
 func (n *fleetNode) connect(ctx context.Context, name, addr string) (*fleetNode, error) {
 	n.fleet.dials.Add(1)
+	if errno := syscall.Errno(n.lacks.Load()); errno != 0 {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errno}
+	}
 	time.Sleep(2 * time.Millisecond)
 
 	other := n.fleet.at(netip.MustParseAddrPort(addr))

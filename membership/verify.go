@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -16,7 +17,8 @@ import (
 // Verify dials a member that is probably dead, and declares it failed unless it answers within two
 // seconds. The member can refute that, as it does any other report of its death. Verify does nothing
 // if m has ended or restarted meanwhile. If ctx ends first, it returns the context's cause. Before
-// Start and after Close it returns [ErrClosed].
+// Start and after Close it returns [ErrClosed]. If this machine has no socket for the dial, Verify
+// returns that error and declares nothing.
 //
 // The report applies to whichever node has the name of m, so do not verify a member that may have a
 // successor.
@@ -37,11 +39,25 @@ func (g *Gossip) Verify(ctx context.Context, m Member) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	if lacksSockets(err) {
+		return fmt.Errorf("membership: verify %s: %w", m.Name, err)
+	}
 
 	if now, _ := g.members.get(m.Name); !now.isRunning() || now.Local || now.Incarnation != m.Incarnation {
 		return nil
 	}
 	return g.declareDead(m.Name)
+}
+
+// lacksSockets reports whether a dial failed for want of descriptors, memory or local ports, which
+// says nothing about the other node.
+func lacksSockets(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	switch errno {
+	case syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL:
+		return true
+	}
+	return false
 }
 
 // declareDead makes memberlist drop a node and tell the others. It has no method for that, so it

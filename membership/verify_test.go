@@ -4,11 +4,33 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
+
+func TestVerifyWithoutSockets(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		peer := f.start(listOf(1), "peer-0", "a")[0]
+		f.awaitAgreement(5 * time.Second)
+		m, _ := peer.Member("a")
+
+		for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL} {
+			peer.lacks.Store(uintptr(errno))
+			if err := peer.Verify(t.Context(), m); !errors.Is(err, errno) {
+				t.Errorf("Verify returns %v, want %v", err, errno)
+			}
+
+			time.Sleep(time.Millisecond)
+			if _, known := peer.Member(m.Name); !known {
+				t.Fatalf("after %q a member that runs was declared failed", errno)
+			}
+		}
+	})
+}
 
 // TestVerify also shows that memberlist accepts the packet of deadPacket. Each step takes less time
 // than a suspicion of memberlist's own would.
