@@ -117,25 +117,35 @@ func TestListedNodeIsDialled(t *testing.T) {
 // members only afterwards. If that node was rebuilt, it must wait for them.
 func TestRebuiltNodeWaitsForRejoiningMembers(t *testing.T) {
 	long.Test(t)
-	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
-		for _, name := range kithtest.Names(5) {
-			c.Kill(name)
+	byName := func(name string, cfg *kith.Config) {
+		if name != "alpha" {
+			cfg.Advertise = name
 		}
-		c.Wipe("alpha")
+	}
 
-		var starts sync.WaitGroup
-		for _, name := range kithtest.Names(5) {
-			c.Network().Host(c.Addr(name)).Start()
-			starts.Go(func() {
-				if _, err := c.TryStart(name); err != nil {
-					t.Error(err)
+	for listed, configure := range map[string]func(string, *kith.Config){"by address": nil, "by host name": byName} {
+		t.Run(listed, func(t *testing.T) {
+			grownCluster(t, 1, configure, func(t *testing.T, c *kithtest.Cluster) {
+				for _, name := range kithtest.Names(5) {
+					c.Kill(name)
 				}
+				c.Wipe("alpha")
+
+				var starts sync.WaitGroup
+				for _, name := range kithtest.Names(5) {
+					c.Network().Host(c.Addr(name)).Start()
+					starts.Go(func() {
+						if _, err := c.TryStart(name); err != nil {
+							t.Error(err)
+						}
+					})
+					time.Sleep(100 * time.Millisecond)
+				}
+				starts.Wait()
+				checkOwner(t, c)
 			})
-			time.Sleep(100 * time.Millisecond)
-		}
-		starts.Wait()
-		checkOwner(t, c)
-	})
+		})
+	}
 }
 
 // A node with an outdated list uses the one in its state, also without a majority: it may need that to find

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/secret"
@@ -59,7 +58,7 @@ func (c *Config) Join(ctx context.Context, addrs []string, port uint16, files []
 func (c *Config) joinAsFormer(ctx context.Context, r request, run formerRun, addrs []string) (*peers.Peers, error) {
 	r.name = run.owner.Name
 	c.resume(run)
-	r.former, _ = netip.ParseAddrPort(run.entry(r.name).ControlEndpoint())
+	r.continues(run)
 
 	if c.Name != "" {
 		r.Rename = c.Name
@@ -81,7 +80,7 @@ func (c *Config) joinAsFormer(ctx context.Context, r request, run formerRun, add
 // rejoin makes the request of a node that can start without an answer.
 func (c *Config) rejoin(ctx context.Context, r request, run formerRun, addrs []string) (*peers.Peers, error) {
 	c.resume(run)
-	r.former, _ = netip.ParseAddrPort(run.entry(r.name).ControlEndpoint()) // host names are not compared
+	r.continues(run)
 	r.patience, r.busyPatience = formerTimeout, formerTimeout
 
 	a, err := c.send(ctx, r, addrs)

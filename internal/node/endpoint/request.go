@@ -36,6 +36,12 @@ type request struct {
 	patience, busyPatience time.Duration // see search
 }
 
+// continues marks r as the request of a node that was listed under its name in an earlier run.
+func (r *request) continues(run formerRun) {
+	r.HasRun = true
+	r.former, _ = netip.ParseAddrPort(run.entry(r.name).ControlEndpoint()) // host names are not compared
+}
+
 // answer is what a member that has accepted the request says.
 type answer struct {
 	list   *peers.Peers

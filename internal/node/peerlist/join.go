@@ -37,6 +37,9 @@ type JoinRequest struct {
 	Rename string `json:"rename,omitempty"`
 	// IfListed updates the node's entry, and adds none if it was removed.
 	IfListed bool `json:"if_listed,omitempty"`
+	// HasRun says that the node has the state of an earlier run, in which it was listed. A member
+	// may ignore it.
+	HasRun bool `json:"has_run,omitempty"`
 
 	// Observer asks for the list and leaves it unchanged.
 	Observer bool `json:"observer,omitempty"`

@@ -45,7 +45,9 @@ func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, requ
 	case via == nil:
 		return peerlist.Reject(false, "%s was removed from the cluster: join through another member", n.cfg.Name)
 	case replica == nil:
-		if hello.Addr.Port() != 0 { // it has run before, and starts with its state if it gets no answer (S1)
+		// A node that has run before starts with its state if it gets no answer (S1). Earlier releases
+		// show that only by their former address.
+		if request.HasRun || hello.Addr.Port() != 0 {
 			n.bootstrap.ListenLonger()
 		}
 		return peerlist.Reject(true, "%s is not a member of a cluster yet", n.cfg.Name)
