@@ -69,13 +69,16 @@ type Refusal struct {
 	Incarnation uint64         `json:"incarnation,omitempty,string"`
 	Addr        netip.AddrPort `json:"addr,omitzero"`
 	// Committed is an entry of the log of the caller's cluster; see [Link.Unbind].
-	Committed LogPosition `json:"committed,omitzero"`
+	Committed CommitHint `json:"committed,omitzero"`
 }
 
-// LogPosition identifies an entry of a cluster's log. The zero value is none.
-type LogPosition struct {
-	Index uint64 `json:"index,string"`
-	Term  uint64 `json:"term,string"`
+// CommitHint names an entry of a cluster's log that is committed. The zero value is none.
+type CommitHint struct {
+	// Index and LogTerm identify the entry.
+	Index   uint64 `json:"index,string"`
+	LogTerm uint64 `json:"log_term,string"`
+	// Term is the sender's. The leaders of this term and of later ones have the entry.
+	Term uint64 `json:"term,string"`
 }
 
 // Error returns the text of the refusal, made short and printable.

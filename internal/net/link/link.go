@@ -105,7 +105,7 @@ type binding struct {
 
 	// Set by Unbind.
 	formerCluster string
-	committed     LogPosition
+	committed     CommitHint
 }
 
 // Bind sets which member of which cluster this node is: a cluster ID of 32 hexadecimal digits and a Raft ID. Until
@@ -116,16 +116,16 @@ func (l *Link) Bind(clusterID string, raftID uint64) {
 
 // Unbind undoes Bind. Until the next Bind, the refusals that members of the former cluster receive
 // have this value of [Refusal.Committed]. Unbind must not overlap with Bind.
-func (l *Link) Unbind(committed LogPosition) {
+func (l *Link) Unbind(committed CommitHint) {
 	l.bound.Store(&binding{formerCluster: l.identity().ClusterID, committed: committed})
 }
 
 // committedIn returns what Unbind has left for members of a cluster, zero if nothing.
-func (l *Link) committedIn(clusterID string) LogPosition {
+func (l *Link) committedIn(clusterID string) CommitHint {
 	if b := l.bound.Load(); b != nil && b.formerCluster == clusterID {
 		return b.committed
 	}
-	return LogPosition{}
+	return CommitHint{}
 }
 
 // identity returns this node's identity for handshakes.

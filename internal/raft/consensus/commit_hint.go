@@ -18,16 +18,22 @@ import (
 //   - Members add it to requests for votes and to their answers, in fields that raft and release
 //     0.3.0 ignore there.
 //   - A node that was removed adds it when it refuses a connection.
+//
+// The receiver also takes the sender's term, as it would a leader's. A leader of an earlier term may
+// have another entry at that index, and must be ignored from then on.
 
 // Applied returns the last entry that this node has applied. It does not block, and works after Close.
-func (r *Replica) Applied() link.LogPosition {
+func (r *Replica) Applied() link.CommitHint {
 	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return link.LogPosition{Index: r.machine.Index(), Term: r.machine.Term()}
+	index, logTerm := r.machine.Index(), r.machine.Term()
+	r.mu.RUnlock()
+
+	// A new term is published before its commit index is applied, so it is read last.
+	return link.CommitHint{Index: index, LogTerm: logTerm, Term: r.status.Load().Term}
 }
 
 // HintCommit tells the replica that the entry at p is committed. It does not block.
-func (r *Replica) HintCommit(p link.LogPosition) {
+func (r *Replica) HintCommit(p link.CommitHint) {
 	r.inbox.do(func() { r.learnCommit(p) })
 }
 
@@ -45,22 +51,22 @@ func (r *Replica) addCommitHint(m *pb.Message) {
 		return
 	}
 	commit := r.hard.GetCommit()
-	if term, err := r.storage.Term(commit); err == nil {
-		m.Commit, m.RejectHint = &commit, &term
+	if logTerm, err := r.storage.Term(commit); err == nil {
+		m.Commit, m.RejectHint, m.Vote = &commit, &logTerm, new(r.hard.GetTerm())
 	}
 }
 
 // takeCommitHint uses what addCommitHint has added.
 func (r *Replica) takeCommitHint(m *pb.Message) {
 	if isAboutVote(m) {
-		r.learnCommit(link.LogPosition{Index: m.GetCommit(), Term: m.GetRejectHint()})
+		r.learnCommit(link.CommitHint{Index: m.GetCommit(), LogTerm: m.GetRejectHint(), Term: m.GetVote()})
 	}
 }
 
 // learnCommit commits the log up to p if that includes a configuration change. It also does so on a
 // node that has a leader, because a learner never notices that its leader has died. The node then has
 // no leader until the next heartbeat.
-func (r *Replica) learnCommit(p link.LogPosition) {
+func (r *Replica) learnCommit(p link.CommitHint) {
 	if r.observing != nil {
 		return
 	}
@@ -68,10 +74,13 @@ func (r *Replica) learnCommit(p link.LogPosition) {
 	if status.RaftState == raft.StateLeader || p.Index <= status.GetCommit() || p.Index > r.lastIndex() {
 		return
 	}
+	if p.Term < p.LogTerm || p.Term > status.GetTerm()+maxTermsAhead {
+		return
+	}
 
 	// With the same term at that index, both logs are equal up to it.
 	entries, err := r.storage.Entries(status.GetCommit()+1, p.Index+1, math.MaxUint64)
-	if err != nil || entries[len(entries)-1].GetTerm() != p.Term || !slices.ContainsFunc(entries, isConfChange) {
+	if err != nil || entries[len(entries)-1].GetTerm() != p.LogTerm || !slices.ContainsFunc(entries, isConfChange) {
 		return
 	}
 
@@ -81,9 +90,9 @@ func (r *Replica) learnCommit(p link.LogPosition) {
 		Type:    new(pb.MsgApp),
 		From:    &r.id,
 		To:      &r.id,
-		Term:    status.Term,
+		Term:    new(max(status.GetTerm(), p.Term)),
 		Index:   &p.Index,
-		LogTerm: &p.Term,
+		LogTerm: &p.LogTerm,
 		Commit:  &p.Index,
 	})
 	if err == nil {

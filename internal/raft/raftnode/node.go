@@ -97,8 +97,8 @@ type Node struct {
 	strangers chan link.Hello // of members of clusters that this node does not belong to
 
 	// These belong to run.
-	served    bool             // a replica has known a leader
-	removedAt link.LogPosition // what the last replica had applied, if it has ended with its removal
+	served    bool            // a replica has known a leader
+	removedAt link.CommitHint // what the last replica had applied, if it has ended with its removal
 
 	bootstrap *bootstrap.Bootstrapper
 
@@ -262,7 +262,7 @@ func canReturn(err error) bool {
 
 // runMember takes the node from the bootstrap to the end of its membership, and returns the reason for that.
 func (n *Node) runMember() error {
-	n.removedAt = link.LogPosition{}
+	n.removedAt = link.CommitHint{}
 	if n.bootstrap.Renamed() {
 		n.meetAll()
 	}
