@@ -34,6 +34,8 @@ const (
 type transfer struct {
 	index       uint64
 	sent, total atomic.Int64
+	// connectedAt is the address of the member's Raft connection, "" if there is none.
+	connectedAt string
 	// unreachable is set if the transfer has failed before the file was read.
 	unreachable bool
 	turn        *turn
@@ -53,6 +55,9 @@ func (r *Replica) sendSnapshot(msg *pb.Message) {
 		return
 	}
 	t := &transfer{index: index}
+	if to.contact.connected {
+		t.connectedAt = to.contact.addr
+	}
 	to.transfer = t
 	failures, waits := to.snapshotFailures, to.paced.Load()
 	r.wg.Go(func() {
@@ -101,6 +106,19 @@ func (r *Replica) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 	})
 }
 
+// dialForSnapshot connects to a member. If that fails, it tries the address of the Raft connection: a
+// member that has moved corrects its entry in the peers list only after it has caught up.
+func (r *Replica) dialForSnapshot(to *member, t *transfer) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, chunkTimeout)
+	defer cancel()
+
+	conn, _, err := r.cfg.Dial(ctx, to.Member, "", link.Snapshot)
+	if err != nil && t.connectedAt != "" {
+		conn, _, err = r.cfg.Dial(ctx, to.Member, t.connectedAt, link.Snapshot)
+	}
+	return conn, err
+}
+
 // transferSnapshot sends a snapshot to a member. If waits is set, it waits for a turn after it has
 // opened the file, because a newer snapshot may replace that file during the wait.
 func (r *Replica) transferSnapshot(to *member, t *transfer, msg *pb.Message, waits bool) error {
@@ -115,9 +133,7 @@ func (r *Replica) transferSnapshot(to *member, t *transfer, msg *pb.Message, wai
 		}
 		defer t.turn.end()
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, chunkTimeout)
-	conn, _, err := r.cfg.Dial(ctx, to.Member, "", link.Snapshot)
-	cancel()
+	conn, err := r.dialForSnapshot(to, t)
 	if err != nil {
 		t.unreachable = true
 		return err

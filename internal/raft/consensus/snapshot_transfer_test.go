@@ -1,16 +1,21 @@
 package consensus
 
 import (
+	"context"
 	"io"
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/snapshot"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
@@ -74,4 +79,40 @@ func TestRefusedSnapshot(t *testing.T) {
 		t.Fatalf("the next start: %v", err)
 	}
 	again.Close()
+}
+
+// A member that has moved can correct its entry in the peers list only after it has caught up.
+func TestSnapshotReachesMovedMember(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const present = "10.0.0.7:7000"
+		here, there := net.Pipe()
+		defer there.Close()
+		r := startMemberWith(t, memdisk.New(), func(_ context.Context, _ *statepb.Member, addr string, purpose link.Purpose) (net.Conn, link.Identity, error) {
+			if purpose == link.Snapshot && addr == present {
+				return here, link.Identity{}, nil
+			}
+			return nil, link.Identity{}, errNoAnswer
+		})
+		synctest.Wait()
+
+		file, err := r.snaps.Create(100, 3)
+		if err == nil {
+			err = file.Commit()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		m := &pb.Message{Type: new(pb.MsgSnap), From: new(uint64(1)), To: new(uint64(2))}
+		m.Snapshot = newSnapshot(100, 3, &pb.ConfState{Voters: []uint64{1, 2, 3}})
+		inLoop(t, r, func() {
+			r.connected(2, present, 1)
+			r.sendSnapshot(m)
+		})
+
+		there.SetReadDeadline(time.Now().Add(time.Minute))
+		if _, err := there.Read(make([]byte, 1)); err != nil {
+			t.Errorf("no snapshot arrives where the member is connected: %v", err)
+		}
+	})
 }
