@@ -2,10 +2,12 @@ package disk_test
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
@@ -51,4 +53,26 @@ func TestLockEndsWithProcess(t *testing.T) {
 	held, err := disk.System{}.Lock(path)
 	must(t, err)
 	must(t, held.Close())
+}
+
+// TestUnlockWhileProcessesStart checks that a lock is free at once, although a new process has
+// copies of all descriptors for a moment.
+func TestUnlockWhileProcessesStart(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lock")
+	children, done := context.WithCancel(t.Context())
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	defer done()
+	starting.Go(func() {
+		defer done()
+		for range 50 {
+			exec.CommandContext(children, os.Args[0], "-test.run=^$").Run()
+		}
+	})
+
+	for children.Err() == nil {
+		held, err := disk.System{}.Lock(path)
+		must(t, err)
+		must(t, held.Close())
+	}
 }

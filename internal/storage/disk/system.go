@@ -123,7 +123,14 @@ func (System) Lock(path string) (io.Closer, error) {
 		f.Close()
 		return nil, err
 	}
-	return f, nil // the file is never removed: another process may have it open already
+	return heldLock{f}, nil // the file is never removed: another process may have it open already
+}
+
+type heldLock struct{ file *os.File }
+
+func (l heldLock) Close() error {
+	unlock(l.file)
+	return l.file.Close()
 }
 
 var errLocked = errors.New("locked")

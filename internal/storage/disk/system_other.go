@@ -25,3 +25,5 @@ func isTemporary(err error) bool {
 
 // lock fails: these systems have no suitable lock.
 func lock(*os.File) error { return errors.ErrUnsupported }
+
+func unlock(*os.File) {}

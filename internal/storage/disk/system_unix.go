@@ -21,7 +21,7 @@ func isTemporary(err error) bool {
 }
 
 // lock locks the file, or returns errLocked. The lock belongs to the open file, so it also works
-// between two nodes of one process. Child processes do not inherit it.
+// between two nodes of one process. A child process shares it only until it has loaded its program.
 func lock(f *os.File) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -42,4 +42,11 @@ func lock(f *os.File) error {
 		return errLocked
 	}
 	return failed
+}
+
+// unlock releases the lock. Closing the file does not do that while a child process shares it.
+func unlock(f *os.File) {
+	if conn, err := f.SyscallConn(); err == nil {
+		conn.Control(func(fd uintptr) { syscall.Flock(int(fd), syscall.LOCK_UN) }) // else Close releases it
+	}
 }

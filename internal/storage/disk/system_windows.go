@@ -34,3 +34,6 @@ func lock(f *os.File) error {
 	}
 	return err
 }
+
+// unlock does nothing: closing the file releases the lock.
+func unlock(*os.File) {}
