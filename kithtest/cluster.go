@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"net/netip"
@@ -65,6 +66,7 @@ type Cluster struct {
 	crashes uint64                   // number of power losses
 	ahead   map[string]time.Duration // see SetWallClock
 	nodes   map[string]*kith.Node    // that were not stopped by the test
+	claims  []io.Closer              // of the ports of nodes on loopback
 
 	observers map[string]netip.Addr // by name, also those that were stopped
 	lastAddr  netip.Addr            // of the newest virtual node
@@ -83,15 +85,17 @@ func Names(n int) []string {
 	return names
 }
 
-// Start starts n nodes on loopback, with real sockets. It does not wait until they have met. Their ports lie
-// from 12000 to 19999, and no other cluster gets them until the test ends, not even in another process.
+// Start starts n nodes on loopback, with real sockets. It does not wait until they have met.
+//
+// Each node but an observer gets two ports from 12000 to 19999. They are reserved until the test ends,
+// also against other processes, so the tests that run on a machine can have 4,000 such nodes at a time.
 func Start(t testing.TB, n int, opts Options) *Cluster {
 	t.Helper()
 	dir := t.TempDir() // before newCluster's cleanup: nodes close first
 	c := newCluster(t, opts)
 	c.dir, c.patience, c.poll = dir, 60*time.Second, 5*time.Millisecond
 	for i, name := range Names(n) {
-		message, control := reservePorts(t)
+		message, control := c.reservePorts()
 		c.list.Peers = append(c.list.Peers, &peers.Peer{
 			PID: uint32(i + 1), Name: name, IPAddr: "127.0.0.1", Port: message, ControlPort: control,
 		})
@@ -101,10 +105,28 @@ func Start(t testing.TB, n int, opts Options) *Cluster {
 }
 
 // reservePorts returns the message port and the control port of a node on loopback.
-func reservePorts(t testing.TB) (message, control uint16) {
-	t.Helper()
-	message = ports.Reserve(t)
+func (c *Cluster) reservePorts() (message, control uint16) {
+	c.t.Helper()
+	message, claim, err := ports.Claim()
+	if err != nil {
+		c.t.Fatalf("kithtest: %v", err)
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.claims = append(c.claims, claim)
 	return message, message + ports.ControlOffset
+}
+
+// releasePorts ends the reservations. A node that still runs would dial the next holder of a port.
+func (c *Cluster) releasePorts() {
+	c.mu.Lock()
+	claims := c.claims
+	c.mu.Unlock()
+
+	for _, claim := range claims {
+		claim.Close()
+	}
 }
 
 // Virtual runs fn with a cluster of n nodes in virtual time, over a network in memory. The test runs in a bubble of
@@ -146,6 +168,7 @@ func newCluster(t testing.TB, opts Options) *Cluster {
 	if c.opts.Logger == nil {
 		c.opts.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
+	t.Cleanup(c.releasePorts) // after the nodes have closed
 	t.Cleanup(c.close)
 	return c
 }

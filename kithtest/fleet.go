@@ -31,7 +31,7 @@ func (c *Cluster) Add(name string) *kith.Node {
 	if c.network != nil {
 		p.IPAddr, p.Port = c.newAddr(name).String(), virtualPort
 	} else {
-		p.Port, p.ControlPort = reservePorts(c.t)
+		p.Port, p.ControlPort = c.reservePorts()
 	}
 	list.Peers = append(list.Peers, p)
 	c.SetPeers(list)

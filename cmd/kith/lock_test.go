@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -145,7 +146,7 @@ func startAgentCluster(t *testing.T) *agentCluster {
 	c := &agentCluster{dir: t.TempDir(), agents: make(map[string]*program), api: make(map[string]string)}
 	writePeers(t, c.dir, agentNames...)
 	for _, name := range agentNames {
-		c.startAgent(t, name, "127.0.0.1:0")
+		c.startAgent(t, name, ports.Addr(t))
 	}
 	for _, name := range agentNames {
 		c.api[name] = strings.TrimPrefix(c.agents[name].ready(t).HTTP, "http://")

@@ -2,7 +2,9 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -212,10 +214,25 @@ func TestDelayForms(t *testing.T) {
 	}
 }
 
+// clusterPort returns a port for Redis Cluster, which also listens 10,000 above it. Redis 6.2 has no
+// option for that.
+func clusterPort(t *testing.T) (port int) {
+	t.Helper()
+	wait.NoError(t, func() error {
+		port = int(ports.Reserve(t))
+		bus, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+10000))
+		if err != nil {
+			return err
+		}
+		return bus.Close()
+	})
+	return port
+}
+
 // TestClusterIsRefused: the status names Redis Cluster, and no request is taken from it.
 func TestClusterIsRefused(t *testing.T) {
 	t.Parallel()
-	s := startRedisAt(t, int(ports.Reserve(t)), 0, "--cluster-enabled", "yes")
+	s := startRedisAt(t, clusterPort(t), 0, "--cluster-enabled", "yes")
 	node := startNode(t)
 
 	for _, database := range []string{"/0", "/1"} {

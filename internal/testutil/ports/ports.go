@@ -6,6 +6,7 @@
 package ports
 
 import (
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -23,9 +24,9 @@ const ControlOffset = 1000
 const (
 	first = 12000
 	last  = 19999
+	count = (last + 1 - first) / 2
 	// step leaves room for nodes that join at the same address: they get the next ports.
-	step  = 5
-	count = (last + 1 - first) / 2 / step
+	step = 5
 )
 
 // Reserve returns a port of 127.0.0.1 that is free for TCP. The port ControlOffset above it is free
@@ -33,22 +34,28 @@ const (
 // safe for concurrent use, and fails the test if no port is left.
 func Reserve(t testing.TB) uint16 {
 	t.Helper()
-
-	var err error
-	start := rand.N(count)
-	for i := range count {
-		n := (start + i) % count * step
-		port := uint16(first + n/ControlOffset*2*ControlOffset + n%ControlOffset)
-
-		var claim io.Closer
-		if claim, err = reserve(port); err == nil {
-			t.Cleanup(func() { claim.Close() })
-			return port
-		}
+	port, claim, err := Claim()
+	if err != nil {
+		t.Fatal(err)
 	}
 
-	t.Fatalf("reserve a port: none is free from %d to %d: %v", first, last, err)
-	return 0
+	t.Cleanup(func() { claim.Close() })
+	return port
+}
+
+// Claim is like [Reserve], but the port stays reserved until the caller closes claim.
+func Claim() (port uint16, claim io.Closer, err error) {
+	start := rand.N(count / step)
+	for gap := range step { // the ports between the steps come last
+		for i := range count / step {
+			n := (start+i)*step%count + gap
+			port = uint16(first + n/ControlOffset*2*ControlOffset + n%ControlOffset)
+			if claim, err = reserve(port); err == nil {
+				return port, claim, nil
+			}
+		}
+	}
+	return 0, nil, fmt.Errorf("reserve a port: all %d pairs from %d to %d are taken: %w", count, first, last, err)
 }
 
 // Addr is like [Reserve], but returns the port as an address such as "127.0.0.1:12345".

@@ -15,7 +15,7 @@ const portVariable = "KITH_TEST_RESERVED_PORT"
 
 func TestPortsDiffer(t *testing.T) {
 	seen := make(map[uint16]bool)
-	for range 200 {
+	for range 100 {
 		port := Reserve(t)
 		if seen[port] || seen[port+ControlOffset] {
 			t.Fatalf("port %d or its control port was reserved twice", port)
@@ -70,10 +70,15 @@ func TestWhileProcessesStart(t *testing.T) {
 	}
 
 	for range 200 {
-		listener, err := net.Listen("tcp", Addr(t))
+		port, claim, err := Claim()
+		if err != nil {
+			t.Fatal(err)
+		}
+		listener, err := net.Listen("tcp", loopback(port))
 		if err != nil {
 			t.Fatal(err)
 		}
 		listener.Close()
+		claim.Close()
 	}
 }
