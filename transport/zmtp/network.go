@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/kith-go/kith/internal/retry"
 )
 
 // Network opens the sockets of an engine; every kith.Network is one. It must be safe for concurrent
@@ -26,7 +28,9 @@ type system struct{}
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 
 func (system) Listen(ctx context.Context, address string) (net.Listener, error) {
-	return (&net.ListenConfig{KeepAliveConfig: keepAlive}).Listen(ctx, "tcp", address)
+	return retry.Listen(ctx, func() (net.Listener, error) {
+		return (&net.ListenConfig{KeepAliveConfig: keepAlive}).Listen(ctx, "tcp", address)
+	})
 }
 
 func (system) Dial(ctx context.Context, address string) (net.Conn, error) {

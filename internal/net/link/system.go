@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/netip"
+
+	"github.com/kith-go/kith/internal/retry"
 )
 
 // System is the operating system's network. Its zero value is ready to use.
@@ -11,7 +13,9 @@ type System struct{}
 
 // Listen opens a TCP listener.
 func (System) Listen(ctx context.Context, address string) (net.Listener, error) {
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
+	l, err := retry.Listen(ctx, func() (net.Listener, error) {
+		return (&net.ListenConfig{}).Listen(ctx, "tcp", address)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +35,9 @@ func (l listener) Accept() (net.Conn, error) {
 
 // ListenPacket opens a UDP socket.
 func (System) ListenPacket(ctx context.Context, address string) (net.PacketConn, error) {
-	return (&net.ListenConfig{}).ListenPacket(ctx, "udp", address)
+	return retry.Listen(ctx, func() (net.PacketConn, error) {
+		return (&net.ListenConfig{}).ListenPacket(ctx, "udp", address)
+	})
 }
 
 // Dial opens a TCP connection, resolving names.

@@ -1,0 +1,27 @@
+package retry
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+)
+
+// inUseTimeout is how long Listen tries an address that is in use.
+const inUseTimeout = 250 * time.Millisecond
+
+// Listen calls listen, and again for a quarter of a second while the address is in use. It returns
+// the last result. A socket that this process has just closed may still be open in a child process
+// that has not loaded its program yet.
+func Listen[T any](ctx context.Context, listen func() (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, inUseTimeout)
+	defer cancel()
+
+	delays := Backoff{Min: time.Millisecond, Max: 20 * time.Millisecond}
+	for {
+		socket, err := listen()
+		if !errors.Is(err, syscall.EADDRINUSE) || !delays.Sleep(ctx) {
+			return socket, err
+		}
+	}
+}
