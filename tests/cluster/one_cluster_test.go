@@ -148,6 +148,40 @@ func TestRebuiltNodeWaitsForRejoiningMembers(t *testing.T) {
 	}
 }
 
+// The same holds if the members spend those seconds asking each other.
+func TestRebuiltNodeWaitsForMembersThatJoinElsewhere(t *testing.T) {
+	long.Test(t)
+	kithtest.Virtual(t, 1, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+		mustSet(t, c.Node("alpha"), "owner", "shop")
+		machines := []*newcomer{newNewcomer(t, c, 1), newNewcomer(t, c, 2)}
+		members := []*kith.Node{machines[0].start(t), machines[1].start(t)}
+		time.Sleep(30 * time.Second)
+
+		rebuild(c, "alpha")
+		for i, m := range machines {
+			c.Network().Host(m.addr).Kill()
+			members[i].Close()
+		}
+
+		var starts sync.WaitGroup
+		defer starts.Wait()
+		for _, m := range machines {
+			m.cfg.Join = "10.0.1.1:8318,10.0.1.2:8318"
+			c.Network().Host(m.addr).Start()
+			starts.Go(func() {
+				time.Sleep(time.Second)
+				if _, err := m.tryStart(t.Context(), t); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+
+		if !keyExists(t, c.Restart("alpha"), "owner") {
+			t.Error("alpha has formed a second cluster")
+		}
+	})
+}
+
 // A node with an outdated list uses the one in its state, also without a majority: it may need that to find
 // the others. The state is opened while the lists are first compared, so the start is repeated.
 func TestAgreedListAppliesWithoutMajority(t *testing.T) {

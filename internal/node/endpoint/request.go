@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -29,16 +30,17 @@ const answerTimeout = 15 * time.Second
 // request is a request to join, and the identity with which this node makes it.
 type request struct {
 	peerlist.JoinRequest
-	name   string
-	key    clusterkey.Key
-	former netip.AddrPort // this node's control address in its last run
+	name    string
+	key     clusterkey.Key
+	former  netip.AddrPort // this node's control address in its last run
+	greeted []*peers.Peer  // see greet
 
 	patience, busyPatience time.Duration // see search
 }
 
 // continues marks r as the request of a node that was listed under its name in an earlier run.
 func (r *request) continues(run formerRun) {
-	r.HasRun = true
+	r.HasRun, r.greeted = true, firstPeers(run.base.Read, r.name)
 	r.former, _ = netip.ParseAddrPort(run.entry(r.name).ControlEndpoint()) // host names are not compared
 }
 
@@ -69,6 +71,12 @@ func (c *Config) send(ctx context.Context, r request, contacts []string) (answer
 	if err != nil {
 		return answer{}, err
 	}
+
+	searching, done := context.WithCancel(ctx)
+	var greeting sync.WaitGroup
+	defer greeting.Wait()
+	defer done()
+	greeting.Go(func() { greet(searching, joiner, r.greeted) })
 
 	s := search{
 		contacts: contacts,
