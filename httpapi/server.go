@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/internal/retry"
 )
 
 const (
@@ -51,8 +52,7 @@ func listenTCP(ctx context.Context, addr string, local bool) (net.Listener, erro
 		network = "tcp4" // with "tcp", 0.0.0.0 would mean every IPv6 address as well
 	}
 
-	var lc net.ListenConfig
-	ln, err := lc.Listen(ctx, network, addr)
+	ln, err := openPort(ctx, network, addr)
 	if err != nil {
 		return nil, redact.Input(fmt.Errorf("httpapi: cannot listen on %s: %w", addr, err), addr)
 	}
@@ -61,6 +61,10 @@ func listenTCP(ctx context.Context, addr string, local bool) (net.Listener, erro
 		return nil, err
 	}
 	return ln, nil
+}
+
+func openPort(ctx context.Context, network, addr string) (net.Listener, error) {
+	return retry.Listen(ctx, func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, network, addr) })
 }
 
 // checkExposed closes ln and returns an error if other machines can reach an API that serves only

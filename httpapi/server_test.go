@@ -7,11 +7,15 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/membership"
 )
 
@@ -155,6 +159,29 @@ func TestServeShutdown(t *testing.T) {
 	}
 	if _, err := c.Nodes(t.Context()); err == nil || !strings.Contains(err.Error(), addr) {
 		t.Errorf("after the shutdown: %v", err)
+	}
+}
+
+// A child process that is starting holds the socket of a former listener for a moment.
+func TestListenWaitsForPort(t *testing.T) {
+	addr := ports.Addr(t)
+	ctx, done := context.WithCancel(t.Context())
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	defer done()
+	starting.Go(func() {
+		defer done()
+		for range 10 {
+			exec.CommandContext(ctx, os.Args[0], "-test.run=^$").Run()
+		}
+	})
+
+	for ctx.Err() == nil {
+		ln, err := Listen(t.Context(), addr, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ln.Close()
 	}
 }
 

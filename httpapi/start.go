@@ -166,7 +166,7 @@ func (s *Server) openHealth(ctx context.Context, addr string) (net.Listener, err
 		return nil, nil
 	}
 
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	ln, err := openPort(ctx, "tcp", addr)
 	if err != nil {
 		return nil, &ConfigError{"HealthAddr", redact.Input(err, addr)}
 	}

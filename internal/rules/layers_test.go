@@ -73,7 +73,7 @@ var layers = map[string][]string{
 		"transport", "transport/internal/peering", "transport/zmtp",
 	},
 	"transport/zmtp": {
-		"internal/net/connlimit", "internal/retry", "transport", "transport/internal/peering",
+		"internal/net/connlimit", "transport", "transport/internal/peering",
 	},
 
 	// This process as a node.
@@ -157,7 +157,7 @@ var layers = map[string][]string{
 	"internal/net/httpwire": {
 		"internal/outcome", "internal/raft/queue", "kv", "lock", "shard", "transport",
 	},
-	"internal/net/link":   {"internal/net/connlimit", "internal/retry"},
+	"internal/net/link":   {"internal/net/connlimit"},
 	"internal/net/proxy":  {"internal/net/httpwire"},
 	"internal/net/secret": {"internal/storage/safefile"},
 

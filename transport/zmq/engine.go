@@ -3,6 +3,7 @@
 package zmq
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
 	"github.com/kith-go/kith/transport/zmtp"
@@ -87,10 +89,12 @@ func (e *Engine) listen() error {
 	}
 	e.router = router
 	e.loop.handle(router, e.receive)
-	if err := router.Bind(e.cfg.Endpoint); err != nil {
-		return fmt.Errorf("listening at %s: %w", e.cfg.Endpoint, systemError(err))
-	}
-	e.endpoint, err = router.GetLastEndpoint()
+	e.endpoint, err = retry.Listen(context.Background(), func() (string, error) {
+		if err := router.Bind(e.cfg.Endpoint); err != nil {
+			return "", fmt.Errorf("listening at %s: %w", e.cfg.Endpoint, systemError(err))
+		}
+		return router.GetLastEndpoint()
+	})
 	return err
 }
 
