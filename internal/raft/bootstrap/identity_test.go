@@ -225,12 +225,15 @@ func TestSetAside(t *testing.T) {
 		t.Fatalf("crashes lead to %v; %v", states, err)
 	}
 	bubble.Test(t, func(t *testing.T) {
-		for range 3 {
-			time.Sleep(time.Hour)
+		var last string
+		for _, pause := range []time.Duration{time.Hour, time.Hour, 0, 0, 0} { // also several in one second
+			time.Sleep(pause)
 			fill()
-			if _, err := store.SetAside(); err != nil {
-				t.Fatal(err)
+			mark, err := store.SetAside()
+			if err != nil || mark <= last {
+				t.Fatalf("the mark after %q is %q, %v", last, mark, err)
 			}
+			last = mark
 			if err := store.removeOldStates(); err != nil {
 				t.Fatal(err)
 			}

@@ -10,7 +10,10 @@ import (
 )
 
 // lostMark and the time at which state was set aside end the names of its files and directories.
-const lostMark = ".lost-"
+const (
+	lostMark   = ".lost-"
+	markLayout = "20060102T150405Z"
+)
 
 // keptStates is how many times state is kept that was set aside.
 const keptStates = 2
@@ -23,7 +26,7 @@ func (s *Store) SetAside() (mark string, err error) {
 	if err != nil {
 		return "", err
 	}
-	mark = lostMark + time.Now().UTC().Format("20060102T150405Z")
+	mark = newMark(names, time.Now())
 	for _, group := range [][]string{{identityFile}, s.state} {
 		for _, name := range group {
 			if !slices.Contains(names, name) {
@@ -39,6 +42,19 @@ func (s *Store) SetAside() (mark string, err error) {
 		}
 	}
 	return mark, nil
+}
+
+// newMark returns the mark for a time, or for the next second if a name has that one or a later one. So
+// no state is overwritten, and the newest sorts last also after the clock was set back.
+func newMark(names []string, now time.Time) string {
+	at := now.Truncate(time.Second)
+	for _, name := range names {
+		_, text, _ := strings.Cut(name, lostMark)
+		if used, err := time.Parse(markLayout, text); err == nil && !used.Before(at) {
+			at = used.Add(time.Second)
+		}
+	}
+	return lostMark + at.UTC().Format(markLayout)
 }
 
 // removeOldStates removes all state that was set aside, except the newest.
