@@ -334,6 +334,9 @@ func (n *Node) run() {
 
 	n.wg.Go(func() { n.edits.Run(n.running) })
 	n.wg.Go(func() { n.source.Follow(n.running, n.list, n.log, n.edits.Edit) })
+	if !n.cfg.Observer { // its own list only provides contacts
+		n.wg.Go(func() { n.source.Refresh(n.running, n.raft) })
+	}
 	n.wg.Go(n.watchGossip)
 	n.wg.Go(n.watchObservers)
 	n.wg.Go(n.verifyObservers)
