@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -15,23 +16,29 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
+// withListServer returns the options of n nodes that are not started, and get their list from a server.
+func withListServer(t *testing.T, n int, list func() *peers.Peers) kithtest.Options {
+	dir := isolatedEnv(t)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		json.NewEncoder(w).Encode(list())
+	}))
+	t.Cleanup(server.Close)
+	t.Setenv("PEERS_SYNC_URL", server.URL)
+	t.Setenv("PEERS_SYNC_APIKEY", "test")
+
+	opts := kithtest.Options{Conditions: lan, Absent: kithtest.Names(n), Patience: 3 * time.Minute}
+	opts.Configure = func(name string, cfg *kith.Config) {
+		cfg.Peers, cfg.PeersPath = nil, filepath.Join(dir, name+".json")
+	}
+	return opts
+}
+
 // One node fetches a list with a new entry, and fails. The entry is removed at the server before the
 // others would have asked it again.
 func TestShortLivedPeerOfServer(t *testing.T) {
 	long.Test(t)
-	dir := isolatedEnv(t)
 	var served atomic.Pointer[peers.Peers]
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(served.Load())
-	}))
-	defer server.Close()
-	t.Setenv("PEERS_SYNC_URL", server.URL)
-	t.Setenv("PEERS_SYNC_APIKEY", "test")
-
-	opts := kithtest.Options{Conditions: lan, Absent: kithtest.Names(4), Patience: 3 * time.Minute}
-	opts.Configure = func(name string, cfg *kith.Config) {
-		cfg.Peers, cfg.PeersPath = nil, filepath.Join(dir, name+".json")
-	}
+	opts := withListServer(t, 4, served.Load)
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
 		listed := func(n int) func() bool {
 			return func() bool { return len(c.Node("alpha").Peers().Peers) == n }
@@ -53,4 +60,42 @@ func TestShortLivedPeerOfServer(t *testing.T) {
 		served.Store(three)
 		c.Await("delta is not listed", listed(3))
 	})
+}
+
+// Nodes do not make each other ask a server again and again whose answers always differ.
+func TestServerWhoseListAlwaysDiffers(t *testing.T) {
+	long.Test(t)
+	for name, tt := range map[string]struct {
+		change func(list *peers.Peers, request int64)
+		limit  int64 // of requests in the third minute
+	}{
+		"metadata": {func(l *peers.Peers, n int64) { l.Info = map[string]any{"updated": fmt.Sprint(n)} }, 6},
+		"a peer": {func(l *peers.Peers, n int64) {
+			l.Peers = append(l.Peers, &peers.Peer{PID: 9, Name: "spare", IPAddr: "10.0.0.9", Port: uint16(2000 + n)})
+		}, 15},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var served atomic.Pointer[peers.Peers]
+			var requests atomic.Int64
+			opts := withListServer(t, 3, func() *peers.Peers {
+				list := served.Load().Clone()
+				tt.change(list, requests.Add(1))
+				return list
+			})
+
+			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+				served.Store(c.Peers())
+				c.Restart("alpha")
+				c.Restart("bravo")
+				c.Restart("charlie")
+
+				time.Sleep(2 * time.Minute)
+				before := requests.Load()
+				time.Sleep(time.Minute)
+				if n := requests.Load() - before; n > tt.limit {
+					t.Errorf("%d requests in a minute, want %d at most", n, tt.limit)
+				}
+			})
+		})
+	}
 }

@@ -4,13 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/retry"
 )
 
-// refreshPause limits the requests that a burst of changes causes at the server.
-const refreshPause = time.Second
-
-// Refresh asks the server at once when the agreed list changes to something else than the server has
+// Refresh asks the server at once when the agreed list changes to other peers than the server has
 // sent. It blocks until ctx ends, and returns at once if the source is no server.
 //
 // Another node may have fetched a newer list. This node must see that one too, because only a node
@@ -22,12 +19,19 @@ func (s Source) Refresh(ctx context.Context, cluster Cluster) {
 	changed, cancel := cluster.WatchPeers()
 	defer cancel()
 
+	// The pause grows while asking does not help, as with a server whose answers always differ.
+	pause := retry.Backoff{Min: time.Second, Max: time.Minute}
+
 	var seen uint64
 	for {
 		agreed, revision := cluster.AgreedPeers()
-		if revision > 0 && revision != seen && !Same(agreed, s.Syncer.Current()) {
+		differs := func() bool { return !agreed.Diff(s.Syncer.Current()).Empty() }
+		if revision > 0 && revision != seen && differs() {
 			_ = s.Syncer.Once(ctx) // Follow reports a failure
-			wakeup.Sleep(ctx, refreshPause)
+			if !differs() {
+				pause.Reset()
+			}
+			pause.Sleep(ctx)
 		}
 		seen = revision
 
