@@ -182,6 +182,23 @@ func TestRebuiltNodeWaitsForMembersThatJoinElsewhere(t *testing.T) {
 	})
 }
 
+// New nodes that check their addresses at each other are no sign of an existing cluster.
+func TestAddressCheckDoesNotDelayBootstrap(t *testing.T) {
+	opts := kithtest.Options{Conditions: lan, Absent: kithtest.Names(3)}
+	addrs := map[string]string{"alpha": "10.0.0.1", "bravo": "10.0.0.2", "charlie": "10.0.0.3"}
+	opts.Configure = func(name string, cfg *kith.Config) { cfg.Advertise = addrs[name] }
+
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		began := time.Now()
+		c.Restart("alpha")
+		c.Restart("bravo")
+		startReady(t, c, "charlie")
+		if took := time.Since(began); took > 4*time.Second {
+			t.Errorf("the cluster was ready after %v", took)
+		}
+	})
+}
+
 // A node with an outdated list uses the one in its state, also without a majority: it may need that to find
 // the others. The state is opened while the lists are first compared, so the start is repeated.
 func TestAgreedListAppliesWithoutMajority(t *testing.T) {

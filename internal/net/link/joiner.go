@@ -36,8 +36,8 @@ func (j *Joiner) Dial(ctx context.Context, addr string) (net.Conn, Identity, err
 	return j.link.Dial(ctx, Call{Addr: addr, Purpose: Join})
 }
 
-// Greet makes the handshake of a Join connection with the node called name, and asks nothing. The
-// node sees it in [Config.Heard]. Greet blocks as [Link.Dial] does, and ignores a failure.
+// Greet makes the handshake of a Join connection with the node called name, and asks nothing. It
+// blocks as [Link.Dial] does, and ignores a failure.
 func (j *Joiner) Greet(ctx context.Context, name, addr string) {
 	if conn, _, err := j.link.Dial(ctx, Call{Name: name, Addr: addr, Purpose: Join}); err == nil {
 		conn.Close()

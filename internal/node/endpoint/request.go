@@ -72,11 +72,14 @@ func (c *Config) send(ctx context.Context, r request, contacts []string) (answer
 		return answer{}, err
 	}
 
+	greeted := slices.DeleteFunc(slices.Clone(r.greeted), func(p *peers.Peer) bool {
+		return c.checkContact(p.ControlEndpoint(), r.key) != nil
+	})
 	searching, done := context.WithCancel(ctx)
 	var greeting sync.WaitGroup
 	defer greeting.Wait()
 	defer done()
-	greeting.Go(func() { greet(searching, joiner, r.greeted) })
+	greeting.Go(func() { greet(searching, joiner, greeted) })
 
 	s := search{
 		contacts: contacts,

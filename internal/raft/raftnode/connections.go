@@ -202,10 +202,14 @@ func (n *Node) HandleConn(conn net.Conn, hello link.Hello) {
 			n.log.Debug("bootstrap request failed", "from", hello.Name, "error", err)
 		}
 	case hello.Purpose == link.Join:
+		asked := false
 		err := link.Answer(n.running, conn, func(ctx context.Context, question []byte) []byte {
+			asked = true
 			return n.answerJoin(ctx, hello, conn.RemoteAddr(), question)
 		})
-		if err != nil && n.running.Err() == nil {
+		if !asked && hello.To != "" { // a greeting: the caller lists this node, and is about to start (S1)
+			n.bootstrap.ListenLonger()
+		} else if err != nil && n.running.Err() == nil {
 			n.log.Debug("a node that wants to join has not received the answer", "from", hello.Name, "error", err)
 		}
 	case replica != nil && hello.Purpose == link.Observe:

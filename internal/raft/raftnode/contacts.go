@@ -121,9 +121,6 @@ func (n *Node) Heard(hello link.Hello) {
 	if hello.Purpose == link.Observe && hello.ToID != 0 && own.Record == nil && n.cfg.Dir != "" {
 		n.addStranger(hello) // the observer has outlived this node's state
 	}
-	if hello.Purpose == link.Join && hello.To != "" { // the caller lists this node, and is about to start
-		n.bootstrap.ListenLonger()
-	}
 	if hello.RaftID == 0 || n.cfg.Observer {
 		return
 	}
