@@ -94,7 +94,9 @@ func TestForgetAfter(t *testing.T) {
 		c.Kill("charlie")
 		c.Kill("delta")
 		began := time.Now()
-		c.Await("delta to leave the list", func() bool { return len(c.Node("alpha").Peers().Peers) == 3 })
+		c.Await("delta to leave the list", func() bool {
+			return len(c.Node("alpha").Peers().Peers) == 3 && len(c.Node("bravo").Peers().Peers) == 3
+		})
 		if took := time.Since(began); took < time.Minute || took > 2*time.Minute {
 			t.Errorf("it took %v", took)
 		}
