@@ -56,10 +56,10 @@ func TestDoctor(t *testing.T) {
 func TestDoctorWithoutAgent(t *testing.T) {
 	dir := t.TempDir()
 	file := writePeers(t, dir, "alpha", "bravo")
-	nobody := ports.Addr(t)
+	unused := ports.Addr(t)
 	doctor := func(code int, words ...string) {
 		t.Helper()
-		cli(t, "doctor", "--api", nobody, "--peers", file).want(t, code, append(words, "no agent answers at http://"+nobody)...)
+		cli(t, "doctor", "--api", unused, "--peers", file).want(t, code, append(words, "no agent answers at http://"+unused)...)
 	}
 	doctor(exitUnhealthy, "peers.json is valid, with 2 peers", filepath.Join(dir, "key")+" can be used", "alpha does not run: nothing listens at 127.0.0.1:",
 		"systemctl start kith", "bravo does not run")

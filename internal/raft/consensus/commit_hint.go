@@ -32,7 +32,7 @@ func (r *Replica) Applied() link.CommitHint {
 	return link.CommitHint{Index: index, LogTerm: logTerm, Term: r.status.Load().Term}
 }
 
-// HintCommit tells the replica that the entry at p is committed. It does not block.
+// HintCommit passes a commit hint from another node to the replica. It does not block.
 func (r *Replica) HintCommit(p link.CommitHint) {
 	r.inbox.do(func() { r.learnCommit(p) })
 }
