@@ -64,7 +64,9 @@ type Node struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup // goroutines of the node; they end with running
 
-	problems, warnings doctor.Sources // of other parts of the program
+	// What other parts of the program add to the health of the node.
+	problems, warnings doctor.Sources
+	conditions         doctor.Conditions
 
 	applying  sync.Mutex // serialises new peers lists
 	closeOnce sync.Once

@@ -88,7 +88,8 @@ func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 }
 
 // readyz serves /readyz. The node is ready when it has applied everything that was acknowledged
-// before the request, and has the vote that it is due: then the next node may be stopped.
+// before the request, has the vote that it is due, and meets the conditions of its program: then
+// the next node may be stopped.
 func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "bootstrap")
 	early := parameter(p, "bootstrap", "ok", func(text string) (bool, error) {
@@ -111,11 +112,18 @@ func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	if early && waitsForPeers(h.node.Status()) {
 		return reply(w, Readiness{Ready: true, Waiting: errorText(err)})
 	}
+	if errors.Is(err, kith.ErrNotReady) {
+		// The errors of conditions are the program's. They must not choose the status or the reason.
+		return refuse(http.StatusServiceUnavailable, "%s", errorText(err))
+	}
 	return err
 }
 
-// ready calls the node's Ready, which the interface Node does not require.
+// ready calls the node's CheckReady or Ready, which the interface Node does not require.
 func (h *Handler) ready(ctx context.Context) error {
+	if n, ok := h.node.(interface{ CheckReady(context.Context) error }); ok {
+		return n.CheckReady(ctx)
+	}
 	if n, ok := h.node.(interface{ Ready(context.Context) error }); ok {
 		return n.Ready(ctx)
 	}

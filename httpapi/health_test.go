@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -111,6 +112,54 @@ func TestReadyz(t *testing.T) {
 	if got := request(t, h, "GET", "/readyz?bootstrap=ok").StatusCode; got == 200 {
 		t.Error("ready with a damaged state")
 	}
+}
+
+// TestReadyzConditions: a condition of the program fails /readyz, also if it hangs or panics, and
+// does not affect Node.Ready.
+func TestReadyzConditions(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		node := c.Node(kithtest.Names(1)[0])
+		probe := func() (int, string) {
+			w := httptest.NewRecorder()
+			Health(node).ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil))
+			return w.Code, w.Body.String()
+		}
+
+		release := make(chan struct{})
+		defer close(release)
+		var hanging atomic.Int32
+
+		for _, tt := range []struct {
+			check func() error
+			code  int
+			text  string
+		}{
+			{func() error { return nil }, 200, "true"},
+			{func() error { return errors.New("40% loaded") }, 503, "not ready: cache: 40% loaded"},
+			{func() error { return kith.ErrUnknown }, 503, "not ready: cache: "},
+			{func() error { panic("a bug") }, 503, "cache: its check has panicked: a bug"},
+			{func() error { hanging.Add(1); <-release; return nil }, 503, "cache: its check has not returned"},
+		} {
+			remove := node.RequireForReady("cache", tt.check)
+			for range 3 {
+				if code, body := probe(); code != tt.code || !strings.Contains(body, tt.text) {
+					t.Errorf("%d %s, want %d with %q", code, body, tt.code, tt.text)
+				}
+			}
+			if err := node.Ready(t.Context()); err != nil {
+				t.Errorf("Ready with %q: %v", tt.text, err)
+			}
+
+			remove()
+			if code, body := probe(); code != 200 {
+				t.Errorf("after the removal of %q: %d %s", tt.text, code, body)
+			}
+		}
+
+		if calls := hanging.Load(); calls != 1 {
+			t.Errorf("the check that hangs was called %d times", calls)
+		}
+	})
 }
 
 func TestWaitsForPeers(t *testing.T) {
