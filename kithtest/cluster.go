@@ -177,6 +177,8 @@ func newCluster(t testing.TB, opts Options) *Cluster {
 const closePatience = 30 * time.Second
 
 func (c *Cluster) close() {
+	c.healDisks() // nodes wait for them
+
 	c.mu.Lock()
 	all := slices.Collect(maps.Values(c.nodes))
 	c.mu.Unlock()

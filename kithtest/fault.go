@@ -94,11 +94,12 @@ func (c *Cluster) Partition(groups ...[]string) {
 	c.messages.Partition(groups...)
 }
 
-// Heal ends all cuts and partitions. It needs a virtual cluster.
+// Heal ends all cuts, partitions and half failures, but not pauses. It needs a virtual cluster.
 func (c *Cluster) Heal() {
 	c.t.Helper()
 	c.Network().Heal()
 	c.messages.Heal()
+	c.healDisks()
 }
 
 // SetWallClock sets the wall clock of the node called name ahead of the others, or behind if ahead is

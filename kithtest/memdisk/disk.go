@@ -55,6 +55,8 @@ type Disk struct {
 	life   int        // number of kills and crashes; older mounts are dead
 	ops    int
 	hook   func(Op) error
+	hung   chan struct{} // nil unless it hangs; closed to let operations continue
+	full   bool
 	faults map[Kind]fault
 	dirs   map[string]*directory // by clean path
 	locks  map[string]*lock      // by clean path
@@ -88,6 +90,7 @@ func (d *Disk) Kill() {
 func (d *Disk) killLocked() {
 	d.life++
 	clear(d.locks)
+	d.releaseHungLocked()
 }
 
 // Crash is a loss of power; see the package's documentation. rng decides what of the unsynced changes survives.
@@ -149,6 +152,9 @@ func (d *Disk) do(life int, kind Kind, path string, effect func(fault error) err
 		if err := hook(op); err != nil {
 			return err
 		}
+	}
+	if err := d.admit(life, kind); err != nil {
+		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

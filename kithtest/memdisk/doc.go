@@ -11,6 +11,7 @@
 //     the disk, or [Disk.Clone] it to test a crash at that point.
 //   - [Disk.Fail] makes operations fail. As on Linux, a failed Sync loses the unsynced data although
 //     reads still return it and a later Sync succeeds. A failed write writes its first half.
+//   - [Disk.Hang] and [Disk.Fill] make the device block or refuse writes until [Disk.Heal].
 //
-// The package does not sleep, block or start goroutines, so it works in testing/synctest bubbles.
+// The package does not sleep or start goroutines, and works in testing/synctest bubbles.
 package memdisk

@@ -13,7 +13,8 @@
 //
 // A program uses a [Host] in place of the operating system's network. A test sets the [Conditions]
 // of the [Network] or of one path ([Network.SetPath]), cuts paths ([Network.Cut],
-// [Network.Partition], [Network.Isolate], [Network.Heal], [Network.HealPath]), breaks hosts
+// [Network.Partition], [Network.Isolate], [Network.Heal], [Network.HealPath]), lets them half work
+// ([Network.LimitPackets], [Network.LimitBandwidth], [Network.BlockPort]), breaks hosts
 // ([Host.Kill], [Host.PowerOff], [Host.Pause]) and counts the traffic ([Network.Stats]).
 //
 // # Time

@@ -103,7 +103,7 @@ func (h *halfConn) drop() {
 
 // held reports whether s cannot leave src.
 func (h *halfConn) held(s segment) bool {
-	if h.path.blocked() || h.src.host.off || h.dst.host.off {
+	if h.path.blocked() || h.src.host.off || h.dst.host.off || h.path.drops(s.n, h.dst.local) {
 		return true
 	}
 	// The kernel of a paused program still accepts and refuses connections.

@@ -26,7 +26,8 @@ type Network struct {
 	cuts       map[pair]bool       // false: HealPath has opened it
 	isolated   map[netip.Addr]bool
 	groups     map[netip.Addr][]int // of the partition
-	conns      []*conn              // those in use by programs, oldest first
+	filters    filters
+	conns      []*conn // those in use by programs, oldest first
 	events     eventQueue
 	stats      Stats
 	writes     uint64 // to connections
@@ -132,11 +133,13 @@ func (n *Network) Isolate(addr netip.Addr) {
 	})
 }
 
-// Heal undoes every Cut, Partition and Isolate. Held stream bytes flow again; conditions stay.
+// Heal undoes every Cut, Partition, Isolate, LimitPackets, LimitBandwidth and BlockPort. Held stream
+// bytes flow again; conditions stay.
 func (n *Network) Heal() { n.change(n.healLocked) }
 
 func (n *Network) healLocked() {
 	n.cuts, n.isolated, n.groups = make(map[pair]bool), make(map[netip.Addr]bool), make(map[netip.Addr][]int)
+	n.filters = newFilters()
 }
 
 // cutLocked reports whether a cut, an isolation or the partition separates two hosts.

@@ -117,7 +117,7 @@ func (n *Network) sendLocked(p packet) {
 	case n.hosts[p.path.from].paused:
 		n.stats.DroppedByPause++
 		return
-	case p.path.cut():
+	case p.path.cut(), p.path.drops(len(p.body), p.to):
 		n.stats.DroppedByCut++
 		return
 	case loss < c.Loss:

@@ -62,10 +62,15 @@ func (p *path) conditions() Conditions {
 	if p.from == p.to {
 		return Conditions{}
 	}
-	if c, ok := p.net.own[p.pair]; ok {
-		return c
+
+	c, ok := p.net.own[p.pair]
+	if !ok {
+		c = p.net.conditions
 	}
-	return p.net.conditions
+	if limit, ok := p.net.filters.bandwidth[p.pair]; ok {
+		c.Bandwidth = limit
+	}
+	return c
 }
 
 func (p *path) cut() bool { return p.from != p.to && p.net.cutLocked(p.pair) }

@@ -11,7 +11,8 @@ type Stats struct {
 	PacketsDuplicated    uint64
 
 	DroppedByLoss uint64 // see Conditions.Loss
-	// DroppedByCut counts packets on a path that was cut.
+	// DroppedByCut counts packets on a path that was cut, for a blocked port, or above the limit of
+	// their size.
 	DroppedByCut   uint64
 	DroppedByPause uint64 // the sender was paused
 	// DroppedByFullQueue counts packets for a socket whose queue was full.

@@ -1,0 +1,55 @@
+package memdisk
+
+import "syscall"
+
+// Hang makes all writes and syncs block, as a device does that has stopped answering. They continue
+// after Heal. After Kill or Crash they fail with ErrGone, and those of the next mount block again.
+func (d *Disk) Hang() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.hung == nil {
+		d.hung = make(chan struct{})
+	}
+}
+
+// Fill makes all writes and the creation of files fail with ENOSPC, until Heal.
+func (d *Disk) Fill() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.full = true
+}
+
+// Heal ends Hang and Fill.
+func (d *Disk) Heal() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.hung != nil {
+		close(d.hung)
+	}
+	d.hung, d.full = nil, false
+}
+
+// releaseHungLocked ends the wait of the present operations. Later ones still hang.
+func (d *Disk) releaseHungLocked() {
+	if d.hung != nil {
+		close(d.hung)
+		d.hung = make(chan struct{})
+	}
+}
+
+// admit applies Hang and Fill to an operation of a mount.
+func (d *Disk) admit(life int, kind Kind) error {
+	d.mu.Lock()
+	hung, full, gone := d.hung, d.full, d.life != life
+	d.mu.Unlock()
+
+	switch {
+	case gone:
+		return ErrGone
+	case hung != nil && (kind == Write || kind == Sync || kind == SyncDir):
+		<-hung
+	case full && (kind == Write || kind == Create):
+		return syscall.ENOSPC
+	}
+	return nil
+}

@@ -1,0 +1,46 @@
+package memnet
+
+import "net/netip"
+
+// filters are the faults that affect only a part of the traffic.
+type filters struct {
+	maxPacket map[pair]int
+	bandwidth map[pair]int
+	ports     map[netip.AddrPort]bool
+}
+
+func newFilters() filters {
+	return filters{
+		maxPacket: make(map[pair]int),
+		bandwidth: make(map[pair]int),
+		ports:     make(map[netip.AddrPort]bool),
+	}
+}
+
+// LimitPackets drops the packets of more than size bytes from one host to another, until Heal, as a
+// path with a wrong MTU does. A stream is held from its first write that is larger.
+func (n *Network) LimitPackets(from, to netip.Addr, size int) {
+	n.change(func() { n.filters.maxPacket[pair{canonical(from), canonical(to)}] = size })
+}
+
+// LimitBandwidth replaces the Bandwidth of the path from one host to another until Heal. What was
+// sent before Heal still takes its time.
+func (n *Network) LimitBandwidth(from, to netip.Addr, bytesPerSecond int) {
+	n.change(func() { n.filters.bandwidth[pair{canonical(from), canonical(to)}] = max(bytesPerSecond, 0) })
+}
+
+// BlockPort drops all that other hosts send to a port, until Heal, as a firewall does: packets
+// vanish, streams are held, and dials hang. The host's own dials still work.
+func (n *Network) BlockPort(at netip.AddrPort) {
+	n.change(func() { n.filters.ports[netip.AddrPortFrom(canonical(at.Addr()), at.Port())] = true })
+}
+
+// drops reports whether a filter stops size bytes for an address.
+func (p *path) drops(size int, to netip.AddrPort) bool {
+	if p.from == p.to {
+		return false
+	}
+
+	limit, limited := p.net.filters.maxPacket[p.pair]
+	return limited && size > limit || p.net.filters.ports[to]
+}
