@@ -77,6 +77,9 @@ func (l *Link) serve(raw net.Conn, host netip.Addr) {
 	l.handshakes.Raise(host, maxPerKnownHost)
 
 	if hello.Purpose == Probe {
+		if hello.Large {
+			answerLargeProbe(conn)
+		}
 		conn.Close()
 		return
 	}
@@ -151,7 +154,9 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 		return fail(hello, r)
 	}
 	l.old.forget(hello.Addr)
-	if err := writeHandshake(secured, self.handshake()); err != nil {
+	welcome := self.handshake()
+	welcome.Large = hello.Large
+	if err := writeHandshake(secured, welcome); err != nil {
 		return fail(hello, fmt.Errorf("handshake: %w", err))
 	}
 	return hello, secured, tracked.SetDeadline(time.Time{})

@@ -27,7 +27,7 @@ type Call struct {
 }
 
 // Dial connects to a control port, and returns the connection and the identity of the
-// node there. A Probe returns no connection.
+// node there. A Probe or LargeProbe returns no connection.
 //
 // It blocks until the handshake is over, at most five seconds and no longer than ctx. Every error is a *PeerError
 // around the network's error, a *Refusal, or one of the errors of this package.
@@ -73,7 +73,7 @@ func (l *Link) dial(ctx context.Context, self Identity, call Call) (net.Conn, Id
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
-	if err != nil || call.Purpose == Probe {
+	if err != nil || call.Purpose == Probe || call.Purpose == LargeProbe {
 		tracked.Close()
 		return nil, id, err
 	}
@@ -95,6 +95,9 @@ func (l *Link) greet(raw net.Conn, self Identity, call Call) (net.Conn, Identity
 	}
 	f := self.handshake()
 	f.To, f.ToID, f.Purpose = call.Name, call.RaftID, call.Purpose
+	if call.Purpose == LargeProbe {
+		f.Purpose, f.Large = Probe, true
+	}
 	if err := writeHandshake(secured, f); err != nil {
 		return nil, Identity{}, tlsError(err)
 	}
@@ -128,6 +131,11 @@ func (l *Link) greet(raw net.Conn, self Identity, call Call) (net.Conn, Identity
 	}
 	if id.Name == "" || !id.Addr.IsValid() {
 		return nil, Identity{}, fmt.Errorf("%w: its welcome lacks a name or an address", ErrNotKith)
+	}
+	if f.Large && answer.Large {
+		if err := sendLargeProbe(secured); err != nil {
+			return nil, Identity{}, err
+		}
 	}
 	return secured, id, nil
 }

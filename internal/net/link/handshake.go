@@ -31,6 +31,9 @@ type Purpose string
 const (
 	// Probe asks for the node's identity: the connection ends after the welcome.
 	Probe Purpose = "probe"
+	// LargeProbe is a Probe that also sends 16 KiB and waits for the answer. The listener sees a
+	// Probe with Hello.Large. Releases up to 0.4.0 ignore that, and get no large packet.
+	LargeProbe Purpose = "large"
 	// Gossip carries one memberlist stream.
 	Gossip Purpose = "gossip"
 	// Bootstrap carries one question of a bootstrap and its answer; see [Link.Ask].
@@ -76,6 +79,8 @@ type Hello struct {
 	// ToID is the Raft ID that the dialler expects, 0 for any or none.
 	ToID    uint64  `json:"to_raft_id,omitempty"`
 	Purpose Purpose `json:"for,omitempty"`
+	// Large marks a LargeProbe. The welcome repeats it.
+	Large bool `json:"large,omitempty"`
 }
 
 // Route returns the route of the frames from the dialler.
