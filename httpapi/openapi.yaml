@@ -1226,7 +1226,7 @@ components:
         state:
           type: string
           description: |
-            `bootstrapping` or `joining` before the node has a replica; `leader`, `follower`, `candidate`, `learner` or `observer` with one; `not a member`, `lost` or `halted` if
+            `bootstrapping` or `joining` before the node has a replica; `leader`, `follower`, `candidate`, `learner`, `observer` or `stalled` with one; `not a member`, `lost` or `halted` if
             it takes no part
         waiting: {type: array, items: {type: string}, description: 'The peers that the bootstrap waits for, with the reasons'}
         term: {type: integer, format: int64}
@@ -1240,6 +1240,8 @@ components:
         state_bytes: {type: integer, format: int64, description: What counts towards the quota}
         state_quota: {type: integer, format: int64, description: The limit of `state_bytes`}
         log_bytes: {type: integer, format: int64, description: The size of the log on disk}
+        stalled_ns: {type: integer, format: int64, description: "How long the Raft loop has not run; absent below 3 s"}
+        behind_ns: {type: integer, format: int64, description: "How long the node has known of committed entries that it has not applied; absent below 3 s"}
         snapshot_bytes: {type: integer, format: int64, description: The size of the last snapshot on disk}
         snapshot_index: {type: integer, format: int64, description: The index of the last log entry in that snapshot}
         sync_p50_ms: {type: number, format: double, description: 'The median of recent fsync times, not in a `Checkup`'}

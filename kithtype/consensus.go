@@ -9,7 +9,8 @@ type ConsensusStatus struct {
 	// ClusterID identifies the Raft group. It is "" before the bootstrap.
 	ClusterID string `json:"cluster_id"`
 	// State is "bootstrapping" or "joining" before the node has a replica; "leader", "follower",
-	// "candidate", "learner" or "observer" with one; and "not a member", "lost" or "halted" if it takes no part.
+	// "candidate", "learner", "observer" or "stalled" with one; and "not a member", "lost" or
+	// "halted" if it takes no part.
 	State string `json:"state"`
 	// Waiting names the peers that the bootstrap waits for, each with the reason.
 	Waiting []string `json:"waiting,omitempty"`
@@ -62,6 +63,12 @@ type ConsensusStatus struct {
 	// Ticked is when this node's Raft loop last ran, zero before there is a replica. The loop runs
 	// 20 times per second, unless it waits for the disk.
 	Ticked time.Time `json:"-"`
+	// Stalled is the time since then, 0 if that is less than three seconds. Otherwise State is
+	// "stalled", Leader is "", Problem names the cause, and the other fields are that old.
+	Stalled time.Duration `json:"stalled_ns,omitzero"`
+	// Behind is how long this node has known of committed entries that it has not applied, 0 if
+	// that is less than three seconds. Its local reads and watches are at least that old.
+	Behind time.Duration `json:"behind_ns,omitzero"`
 	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs count in
 	// that time.
 	AgreedTime uint64 `json:"-"`
@@ -116,9 +123,9 @@ type ConsensusMember struct {
 	Voter bool `json:"voter"`
 	// Learner reports whether the member has a full copy of the state and no vote.
 	Learner bool `json:"learner"`
-	// Connected reports whether this node has a connection to the member and, while there is no
-	// leader, whether it has heard from the member since the last leader was lost. Two nodes that
-	// do not vote have none.
+	// Connected reports whether this node has a connection to the member. Between voters, and
+	// between the leader and a learner, the member must also have been heard from recently: one
+	// that is paused or waits for its disk does not count. Two nodes that do not vote have none.
 	Connected bool `json:"connected"`
 	// FeatureLevel is the highest level that the member supports, 0 without a connection to it.
 	FeatureLevel uint64 `json:"feature_level,omitzero"`
