@@ -2,7 +2,7 @@
 import { address } from "./api.js";
 import { clock, count, el, list, mentions, name, prose, span, time, wide, wideNumeric } from "./dom.js";
 
-const symbols = { ok: "✓", warning: "!", problem: "✕" };
+const symbols = { ok: "✓", warning: "!", problem: "✕", old: "?" };
 
 /** mark returns a state as a symbol and a text: neither needs colours. */
 export function mark(level, ...text) {
@@ -20,8 +20,17 @@ const small = 9;
 
 const isDown = (node) => node.in_peers_file && node.status !== "alive";
 
+/** isOld reports whether the agent's copy of the replicated state may be out of date. */
+export const isOld = ({ status, lost, unconfirmed }) => Boolean(lost || unconfirmed || !status.consensus.leader || status.consensus.behind_ns);
+
+/** oldNotice returns the warning above what the page cannot confirm. */
+export function oldNotice({ status, confirmed }) {
+	return el("p", { class: "notice" }, mark("warning", "Old: this is the last state that ", name(status.name), " knows. ",
+		confirmed ? `A majority of the voters last confirmed it at ${clock(confirmed)}.` : "No majority of the voters confirms it."));
+}
+
 /** verdict returns one sentence about the cluster, and how bad it is. */
-export function verdict({ status, nodes, peers, diagnosis, lost }) {
+export function verdict({ status, nodes, peers, diagnosis, lost, unconfirmed }) {
 	if (lost) {
 		return { level: "problem", text: [`The agent at ${address} does not answer`] };
 	}
@@ -31,11 +40,17 @@ export function verdict({ status, nodes, peers, diagnosis, lost }) {
 	if (["bootstrapping", "joining"].includes(consensus.state)) {
 		return { level: "warning", text: down.length ? ["The cluster waits for ", ...few(down), " to start"] : ["The cluster is starting"] };
 	}
+	if (consensus.state === "stalled") {
+		return { level: "problem", text: [name(status.name), " is stalled, and cannot tell whether the cluster works"] };
+	}
 	if (!["leader", "follower", "candidate", "learner", "observer"].includes(consensus.state)) {
 		return { level: "problem", text: [name(status.name), " takes no part in the cluster"] };
 	}
 	if (!consensus.leader) {
 		return { level: "problem", text: ["Writes are stopped: there is no leader", down.length ? ", and " : "", ...(down.length ? are : [])] };
+	}
+	if (consensus.behind_ns || unconfirmed) {
+		return { level: "problem", text: [name(status.name), " does not keep up with the cluster"] };
 	}
 	if (down.length) {
 		return { level: "problem", text: [...are, "; the cluster works without ", down.length === 1 ? "it" : "them"] };
@@ -44,7 +59,8 @@ export function verdict({ status, nodes, peers, diagnosis, lost }) {
 	if (found.length) {
 		const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
 		const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];
-		return { level: found[0].level, text: ["The cluster works, but ", ...who, " attention"] };
+		const impaired = consensus.problem || diagnosis?.findings.some(({ level, about }) => level === "problem" && about === "quorum");
+		return { level: found[0].level, text: [impaired ? "Writes may fail: " : "The cluster works, but ", ...who, " attention"] };
 	}
 	const well = diagnosis ? "healthy" : "alive"; // until they are examined
 	const examined = new Set(diagnosis?.checkups.map((checkup) => checkup.status.name));
@@ -101,14 +117,16 @@ export function health({ status, nodes, peers, events, diagnosis, examining, los
  * nodeTable returns the nodes, with what gossip, consensus and the configuration know about each. Of many, it shows the voters, the sick ones
  * and the agent's own, and the others after a click.
  */
-export function nodeTable({ status, nodes, peers }) {
+export function nodeTable(state) {
+	const { status, nodes, peers } = state;
+	const old = isOld(state);
 	const byName = new Map(nodes.map((node) => [node.name, node]));
 	const members = new Map((status.consensus.members ?? []).toReversed().map((member) => [member.name, member]));
 	const all = [...peers, ...nodes.filter((node) => node.observer)].map((peer) => {
 		const node = byName.get(peer.name) ?? { status: "absent" };
 		const sick = isDown(node) || node.unreachable || differences(peer).length > 0;
 		const rank = [peer.consensus === "voter", sick, node.self, true].findIndex(Boolean);
-		return { peer, node, member: members.get(peer.name), sick, rank };
+		return { peer, node, member: members.get(peer.name), sick, rank, old };
 	});
 	const caption = "What gossip, consensus and the configuration know about each node";
 	if (all.length <= maxRows) {
@@ -125,10 +143,10 @@ export function nodeTable({ status, nodes, peers }) {
 }
 
 function rowsTable(caption, entries, status) {
-	const rows = entries.map(({ peer, node, member, sick }) => el("tr", { class: sick && "sick" },
+	const rows = entries.map(({ peer, node, member, sick, old }) => el("tr", { class: sick && "sick" },
 		el("th", { scope: "row" }, name(peer.name), el("small", {}, peer.address), node.self && el("small", {}, "asked by this page")),
 		el("td", {}, gossip(node)),
-		el("td", {}, node.observer ? mark("ok", "observer") : consensus(peer, member, status)),
+		el("td", {}, node.observer ? role("observer", old) : consensus(peer, member, status, old)),
 		el("td", {}, node.observer ? "–" : configuration(peer, status)),
 		el("td", wideNumeric, node.rtt_ms ? span(node.rtt_ms) : "–")));
 	return el("div", { class: "scroll" }, el("table", { class: "nodes" },
@@ -147,19 +165,25 @@ function gossip(node) {
 	return [mark(level, node.status === "absent" ? "never seen" : node.status), since];
 }
 
-function consensus(peer, member, status) {
+/** role returns a role in consensus that nothing speaks against. */
+const role = (text, old) => (old ? [mark("old", text), el("small", {}, "not confirmed")] : mark("ok", text));
+
+function consensus(peer, member, status, old) {
 	if (!peer.consensus) {
 		return mark("warning", "not a member");
 	}
+	if (status.consensus.state === "stalled") { // what it knows about connections is old, too
+		return peer.name === status.name ? [mark("problem", "stalled"), el("small", {}, peer.consensus)] : role(peer.consensus, old);
+	}
 	if (peer.name === status.consensus.leader) {
-		return mark("ok", el("strong", {}, "leader"));
+		return role(el("strong", {}, "leader"), old);
 	}
 	const snapshot = member?.snapshot_total ? el("small", {}, `snapshot: ${Math.floor(100 * member.snapshot_sent / member.snapshot_total)} %`) : "";
 	const needed = member?.voter || !["learner", "observer"].includes(status.consensus.state); // nodes without a vote have no connection
 	if (peer.name !== status.name && member && !member.connected && needed) {
 		return [mark(member.voter ? "problem" : "warning", "not con\u00adnected"), el("small", {}, peer.consensus), snapshot];
 	}
-	return [mark(peer.consensus === "joining" ? "warning" : "ok", peer.consensus), snapshot];
+	return [peer.consensus === "joining" ? mark("warning", peer.consensus) : role(peer.consensus, old), snapshot];
 }
 
 function configuration(peer, status) {

@@ -16,6 +16,7 @@ export const empty = ({ prefix }, text) => el("p", { class: "empty" }, prefix ? 
 
 export const locks = {
 	title: "Locks",
+	replicated: true,
 	prefix: true,
 	load: (context) => load("locks", context),
 	view(data, context) {
@@ -39,6 +40,7 @@ export const locks = {
 
 export const groups = {
 	title: "Groups",
+	replicated: true,
 	prefix: true,
 	load: (context) => load("groups", context),
 	view(data, context) {
@@ -72,7 +74,7 @@ function lock(queue, context) {
 		holders.map((slot) => el("div", { class: "explanation" },
 			el("p", {}, el("strong", {}, name(slot.name)), " has held this lock for ", el("strong", {}, span(slot.age_ms)), ", with the fencing token ", slot.token,
 				". It belongs to session ", slot.session, slot.client ? [" of the client ", name(slot.client)] : "", slot.node && [slot.client ? ", opened through the node " : " of the node ", name(slot.node)], "."),
-			el("p", {}, "If the holder died now, ", next && holders.length === 1 ? [name(next.name), " would get the lock"] : "its place would be free", ` within ${span(slot.ttl_ms)}.`),
+			!context.old && el("p", {}, "If the holder died now, ", next && holders.length === 1 ? [name(next.name), " would get the lock"] : "its place would be free", ` within ${span(slot.ttl_ms)}.`),
 			slot.revoked && el("p", {}, mark("warning", "It was asked to release the lock, and has not done so yet.")),
 			!context.readOnly && !slot.revoked && el("button", { type: "button", onclick: () => revoke(queue, slot, next, context) }, "Ask the holder to release it …"))),
 		el("h3", {}, waiters ? `${count(waiters, "caller")} ${waiters === 1 ? "waits" : "wait"}` : "No one waits"),

@@ -1,7 +1,7 @@
 // The status page: what it asks the agent, when, and where it shows the replies.
 import { APIError, address, call, duration, events, takeToken, useToken } from "./api.js";
 import { clock, el, name, show } from "./dom.js";
-import { health, mark, nodeTable, verdict } from "./health.js";
+import { health, isOld, mark, nodeTable, oldNotice, verdict } from "./health.js";
 import { latency, observe, record } from "./latency.js";
 import { groups, locks, transfer } from "./locks.js";
 import { functions, keys, scheduled, timeline } from "./sections.js";
@@ -13,10 +13,12 @@ const interval = 5_000; // of the requests that the agent answers alone
 const examineEvery = { ok: 60_000, otherwise: 15_000 }; // all nodes try all ports of each other
 const recallEvery = 30_000; // what the agent's node notices comes at once
 const firstRows = 50;
+const confirmedRead = "data?limit=1&timeout=3s"; // unlike /readyz, it does not depend on conditions of the program
 
 /**
  * state is what the page knows. lost is why the agent does not answer, updated when it last did. noticed is when the stream last had an event,
- * and recalled when the page last asked for all of them.
+ * and recalled when the page last asked for all of them. confirmed is when a majority last confirmed a read, and unconfirmed whether the
+ * latest one has failed.
  */
 const state = { events: [], lost: "", updated: undefined, noticed: 0, recalled: 0 };
 let current; // the section that is shown: {section, arg, shown, data, error}
@@ -34,7 +36,7 @@ async function refresh(signal) {
 	Object.assign(state, { index, status, nodes, peers, lost: "", updated: Date.now() });
 	observe(state);
 	const listed = nodes.filter((node) => !node.observer); // observers come and go all the time
-	const condition = JSON.stringify([status.consensus.leader, listed.map((node) => [node.name, node.status, node.unreachable])]);
+	const condition = JSON.stringify([status.consensus.leader, status.healthy, listed.map((node) => [node.name, node.status, node.unreachable])]);
 	if (condition !== state.condition) { // the last examination is out of date
 		Object.assign(state, { condition, diagnosis: undefined });
 	}
@@ -48,7 +50,24 @@ async function refresh(signal) {
 	if (!current.loading) {
 		load();
 	}
-	await call("readyz", { signal }).then(() => record("reads", "", duration("readyz")), () => {}); // fails without a leader
+	confirm(signal);
+}
+
+/** confirm finds out whether the agent's copy of the state is current, which takes three seconds if it is not. */
+async function confirm(signal) {
+	if (state.confirming) {
+		return;
+	}
+	state.confirming = true;
+	try {
+		await call(confirmedRead, { signal });
+		Object.assign(state, { confirmed: Date.now(), unconfirmed: false });
+		record("reads", "", duration(confirmedRead));
+	} catch (error) {
+		state.unconfirmed ||= error instanceof APIError; // refresh notices an agent that does not answer
+	}
+	state.confirming = false;
+	draw();
 }
 
 /** recall asks all nodes what has happened, which takes two seconds if one does not answer. */
@@ -195,8 +214,10 @@ function drawSection() {
 	const { id, section, arg, data, error, ready } = current;
 	show(element("sections"), el("ul", {}, Object.entries(sections).map(([each, { title }]) =>
 		el("li", {}, el("a", { href: `#${each}`, "aria-current": each === id && "true" }, title)))));
+	const old = Boolean(section.replicated) && isOld(state);
+	element("details").classList.toggle("old", old);
 	const context = {
-		...current, events: state.events, readOnly: state.index.read_only || Boolean(state.lost), refresh: again,
+		...current, events: state.events, old, readOnly: state.index.read_only || isOld(state), refresh: again,
 		more() {
 			current.shown *= 4;
 			load();
@@ -208,6 +229,7 @@ function drawSection() {
 			Object.assign(current, { prefix: event.target.value, shown: firstRows });
 			load();
 		} })),
+		el("div", {}, old && oldNotice(state)),
 		error ? el("p", { class: "mark problem" }, error.message) : ready ? section.view(data, context) : el("p", { class: "empty" }, "Loading …"));
 }
 

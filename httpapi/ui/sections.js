@@ -21,6 +21,7 @@ export const timeline = {
 
 export const keys = {
 	title: "Keys",
+	replicated: true,
 	prefix: true,
 	async load({ arg, prefix, shown, signal, ready, data }) {
 		if (arg === undefined) {
@@ -84,6 +85,7 @@ export const functions = {
 
 export const scheduled = {
 	title: "Scheduled",
+	replicated: true,
 	async load({ shown, signal }) {
 		const { entries, next } = await call(`data?stale=true&values=true&limit=${shown}&prefix=cron/`, { signal });
 		return { jobs: entries.flatMap(job), next };

@@ -9,24 +9,26 @@ const mostNumbered = 256;
 
 export const shards = {
 	title: "Shards",
+	replicated: true,
 	load: ({ signal }) => call("shards?stale=true", { signal }),
 	view({ sets }, context) {
 		if (!sets.length) {
 			return el("p", { class: "empty" }, "No set of shards has workers.");
 		}
-		return sets.map((set) => el("div", { class: "shard-set" }, el("h3", {}, name(set.name)), summary(set), map(set), changes(set, context)));
+		return sets.map((set) => el("div", { class: "shard-set" }, el("h3", {}, name(set.name)), summary(set, context), map(set), changes(set, context)));
 	},
 };
 
 const unowned = (set) => set.shards.filter((shard) => !shard.owner).map((shard) => shard.index);
 
-function summary(set) {
+function summary(set, { old }) {
 	const missing = unowned(set).length;
 	const moving = set.shards.length - missing;
+	const owned = old ? mark("old", "owners not confirmed") : mark("ok", "each has an owner");
 	return el("p", { class: "facts" },
 		el("span", {}, count(set.count, "shard"), " on ", count(set.workers.length, "worker")),
 		moving > 0 && mark("warning", `${count(moving, "shard")} moving`),
-		missing > 0 ? mark("problem", `${count(missing, "shard")} without an owner`) : mark("ok", "each has an owner"));
+		missing > 0 ? mark("problem", `${count(missing, "shard")} without an owner`) : owned);
 }
 
 /** map has a row for each node that has workers or shards. */

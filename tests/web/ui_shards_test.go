@@ -69,3 +69,44 @@ func TestShardMap(t *testing.T) {
 	page.await(shown + ` === "bravo 0,1,2,3,4,5"`)
 	page.awaitText("#findings", "no owner for shard 1 of ")
 }
+
+// TestOldState: without a majority, the page marks the replicated state as old, until the majority
+// is back.
+func TestOldState(t *testing.T) {
+	long.Test(t)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+
+	browser := startBrowser(t)
+	cluster := kithtest.Start(t, 3, kithtest.Options{})
+	set := cluster.Node("alpha").Shards("tenants", 4)
+	running.Go(func() { set.Run(t.Context(), func(context.Context, *shard.Shard) error { return nil }) })
+
+	// A condition of the program says nothing about the age of the state.
+	charlie := cluster.Node("charlie")
+	charlie.RequireForReady("cache", func() error { return errors.New("loading") })
+
+	page := open(t, browser, serve(t, charlie).url+"/ui#token="+readToken)
+	page.click("Latency")
+	page.await(`document.querySelector("[aria-label='Confirmed read'] figure")`)
+	page.click("Shards")
+	page.awaitText("#details", "each has an owner")
+	page.await(`!document.querySelector(".old, .notice")`)
+
+	cluster.Kill("bravo")
+	cluster.Kill("alpha")
+	page.awaitText("#verdict", "there is no leader")
+	page.awaitText("#details", "owners not confirmed")
+	page.awaitText("#nodes", "not confirmed")
+	page.await(`!document.querySelector("#details .mark.ok")`)
+	page.screenshots("old")
+
+	for _, section := range []string{"Locks", "Groups", "Keys", "Scheduled", "Shards"} {
+		page.click(section)
+		page.awaitText("#title", section)
+		page.awaitText("#details.old .notice", "last state that charlie knows. A majority of the voters last confirmed it at ")
+	}
+
+	cluster.Restart("bravo")
+	page.await(`!document.querySelector(".old, .notice")`)
+}
