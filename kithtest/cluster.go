@@ -40,6 +40,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Absent names nodes of the peers list that are not started.
 	Absent []string
+	// HostNames lists virtual nodes by host name instead of by IP address, so that they depend on
+	// DNS. A node's host name is its name.
+	HostNames bool
 	// Drift is the error of the clocks that virtual nodes measure leases with, by name: 0.01
 	// is one per cent fast, -0.01 slow.
 	Drift map[string]float64
@@ -59,6 +62,7 @@ type Cluster struct {
 	patience time.Duration
 	poll     time.Duration
 	started  atomic.Bool // the first nodes have started
+	logs     logGates
 
 	mu      sync.Mutex // guards the fields below
 	list    *peers.Peers
@@ -69,7 +73,9 @@ type Cluster struct {
 	claims  []io.Closer              // of the ports of nodes on loopback
 
 	observers map[string]netip.Addr // by name, also those that were stopped
+	machines  map[string]netip.Addr // the latest address of each virtual node
 	lastAddr  netip.Addr            // of the newest virtual node
+	dns       dnsFaults
 }
 
 // Names returns the names of the first n nodes of a cluster: alpha, bravo … zulu, alpha2, bravo2 and so on.
@@ -145,9 +151,7 @@ func Virtual(t *testing.T, n int, opts Options, fn func(t *testing.T, c *Cluster
 		c.network.SetDefault(opts.Conditions)
 		c.patience, c.poll = 10*time.Minute, 20*time.Millisecond
 		for i, name := range Names(n) {
-			c.list.Peers = append(c.list.Peers, &peers.Peer{
-				PID: uint32(i + 1), Name: name, IPAddr: c.newAddr(name).String(), Port: virtualPort,
-			})
+			c.list.Peers = append(c.list.Peers, c.newVirtualPeer(uint32(i+1), name))
 		}
 		c.startAll()
 		fn(t, c)
@@ -163,6 +167,8 @@ func newCluster(t testing.TB, opts Options) *Cluster {
 		disks:     make(map[string]*memdisk.Disk),
 		nodes:     make(map[string]*kith.Node),
 		observers: make(map[string]netip.Addr),
+		machines:  make(map[string]netip.Addr),
+		dns:       newDNSFaults(),
 		lastAddr:  netip.AddrFrom4([4]byte{10, 0, 0, 0}),
 	}
 	if c.opts.Logger == nil {
@@ -178,6 +184,12 @@ const closePatience = 30 * time.Second
 
 func (c *Cluster) close() {
 	c.healDisks() // nodes wait for them
+
+	c.logs.openAll()
+	defer c.logs.held.Wait() // the test's output ends with the test
+	if c.network != nil {
+		c.setDNS(memnet.DNS{}, nil)
+	}
 
 	c.mu.Lock()
 	all := slices.Collect(maps.Values(c.nodes))
@@ -241,7 +253,7 @@ func (c *Cluster) config(name string) kith.Config {
 		Logger: c.opts.Logger.With("node", name),
 	}
 	if c.network != nil {
-		cfg.Network = c.network.Host(c.Addr(name))
+		cfg.Network = c.hostOf(name)
 		cfg.Simulation = c.simulate(name)
 	}
 	if c.isObserver(name) {
@@ -252,6 +264,9 @@ func (c *Cluster) config(name string) kith.Config {
 	}
 	if c.opts.Configure != nil {
 		c.opts.Configure(name, &cfg)
+	}
+	if cfg.Logger != nil {
+		cfg.Logger = slog.New(gatedHandler{cfg.Logger.Handler(), &c.logs, name})
 	}
 	return cfg
 }

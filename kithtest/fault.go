@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 // Kill ends the node called name like SIGKILL: its connections are reset, and its ports refuse new ones.
@@ -72,6 +74,16 @@ func (c *Cluster) CutBoth(a, b string) {
 	c.Cut(b, a)
 }
 
+// ResetConnections resets all connections of the node called name once, as a firewall does that has
+// lost its state. New ones work. It needs a virtual cluster.
+func (c *Cluster) ResetConnections(name string) {
+	c.t.Helper()
+	c.Network().Host(c.Addr(name)).ResetConnections()
+	for other := range c.addrs() {
+		c.messages.Break(name, other)
+	}
+}
+
 // Partition splits the cluster into the given groups and one more of all other nodes. It needs a virtual cluster.
 func (c *Cluster) Partition(groups ...[]string) {
 	c.t.Helper()
@@ -94,11 +106,18 @@ func (c *Cluster) Partition(groups ...[]string) {
 	c.messages.Partition(groups...)
 }
 
-// Heal ends all cuts, partitions and half failures, but not pauses. It needs a virtual cluster.
+// Heal ends all cuts, partitions and half failures, but not pauses. On loopback there is only
+// BlockLog to end.
 func (c *Cluster) Heal() {
 	c.t.Helper()
-	c.Network().Heal()
+	c.logs.openAll()
+	if c.network == nil {
+		return
+	}
+
+	c.network.Heal()
 	c.messages.Heal()
+	c.setDNS(memnet.DNS{}, nil)
 	c.healDisks()
 }
 

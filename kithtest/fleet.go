@@ -29,7 +29,7 @@ func (c *Cluster) Add(name string) *kith.Node {
 	p.PID++
 
 	if c.network != nil {
-		p.IPAddr, p.Port = c.newAddr(name).String(), virtualPort
+		p = c.newVirtualPeer(p.PID, name)
 	} else {
 		p.Port, p.ControlPort = c.reservePorts()
 	}
@@ -97,12 +97,14 @@ func (c *Cluster) addrs() map[string]netip.Addr {
 
 	all := maps.Clone(c.observers)
 	for _, p := range c.list.Peers {
-		all[p.Name], _ = netip.ParseAddr(p.IPAddr)
+		if all[p.Name], _ = netip.ParseAddr(p.IPAddr); p.IPAddr == "" {
+			all[p.Name] = c.machines[p.Name]
+		}
 	}
 	return all
 }
 
-// newAddr gives a new virtual node the next address that no node has had.
+// newAddr gives a virtual node the next address that no node has had.
 func (c *Cluster) newAddr(name string) netip.Addr {
 	used := slices.Collect(maps.Values(c.addrs()))
 
@@ -111,6 +113,7 @@ func (c *Cluster) newAddr(name string) netip.Addr {
 		c.lastAddr = c.lastAddr.Next()
 	}
 	addr := c.lastAddr
+	c.machines[name] = addr
 	c.mu.Unlock()
 
 	c.network.AddName(name, addr)

@@ -38,7 +38,9 @@ func (c *Cluster) simulate(name string) *kith.Simulation {
 		return passed + time.Duration(float64(passed)*drift)
 	}
 	h.Engine = func(cfg zmtp.Config) transport.Engine {
-		return c.messages.Engine(publicEndpoint(addr, cfg.Endpoint))
+		engine := c.messages.Engine(publicEndpoint(addr, cfg.Endpoint))
+		engine.SetResolver(c.network.Host(addr).Resolve)
+		return engine
 	}
 	return kith.NewSimulation(h)
 }

@@ -1,7 +1,6 @@
 package memnet
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -112,24 +111,3 @@ func splitHostPort(address string) (host string, port uint16, err error) {
 }
 
 func canonicalName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
-
-// Resolve returns the addresses of a host: an IP address itself, those that [Network.SetName] gave
-// a name, or the loopback address for localhost. An unknown name is a *net.DNSError with
-// IsNotFound. Faults do not affect it.
-func (h *Host) Resolve(ctx context.Context, host string) ([]netip.Addr, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	if addr, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{canonical(addr)}, nil
-	}
-	h.net.mu.Lock()
-	defer h.net.mu.Unlock()
-	if addrs := h.net.names[canonicalName(host)]; len(addrs) > 0 {
-		return slices.Clone(addrs), nil
-	}
-	if canonicalName(host) == "localhost" {
-		return []netip.Addr{loopback(h.addr)}, nil
-	}
-	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
-}

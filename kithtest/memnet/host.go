@@ -20,6 +20,8 @@ type Host struct {
 	// The network's mutex guards the fields below.
 	tcp     ports[*listener]
 	udp     ports[*packetConn]
+	dns     DNS
+	lookups waiter // where lookups wait while dns is silent
 	paused  bool
 	off     bool // without power
 	stopped bool // the program was killed and has not opened a socket since
@@ -141,6 +143,20 @@ func (h *Host) Kill() {
 	if !h.off {
 		h.paused = false
 		h.closeLocked((*conn).abort)
+	}
+}
+
+// ResetConnections resets the host's established connections, as a firewall does that has lost its
+// state. Both ends get ECONNRESET at once, also across a cut. Listeners stay.
+func (h *Host) ResetConnections() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+
+	for _, c := range h.net.conns {
+		if c.host == h && c.established && c.peer.established {
+			c.out.deliver(segment{kind: rst})
+			c.peer.out.deliver(segment{kind: rst})
+		}
 	}
 }
 

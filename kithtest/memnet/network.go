@@ -61,6 +61,7 @@ func (n *Network) Host(addr netip.Addr) *Host {
 	h := n.hosts[addr]
 	if h == nil {
 		h = &Host{net: n, addr: addr}
+		h.lookups.init(&n.mu)
 		n.hosts[addr] = h
 	}
 	return h
@@ -184,6 +185,7 @@ func (n *Network) Close() error {
 	n.events.close()
 	for _, h := range n.hosts {
 		h.paused = false
+		h.lookups.close()
 		h.closeLocked((*conn).vanish)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -18,7 +19,8 @@ type Engine struct {
 	net      *Network
 	endpoint string
 	setup    transport.Setup
-	ctx      context.Context // ends with Close
+	resolve  func(ctx context.Context, host string) ([]netip.Addr, error) // may be nil
+	ctx      context.Context                                              // ends with Close
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
 
@@ -130,7 +132,7 @@ func (e *Engine) connections() (conns []*conn) {
 // keepConnected dials a peer whenever there is no connection to it, until ctx ends.
 func (e *Engine) keepConnected(ctx context.Context, to transport.Address) {
 	for ctx.Err() == nil {
-		c, err := e.dial(ctx, to)
+		c, err := e.dialAny(ctx, to)
 		if err == nil {
 			select {
 			case <-c.closed:

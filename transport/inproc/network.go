@@ -81,7 +81,7 @@ func (n *Network) change(apply func()) {
 func (n *Network) changeNode(name string, apply func(*Engine)) {
 	n.change(func() {
 		for _, e := range n.listeners {
-			if e.setup.Self.Name == name {
+			if e.setup.Self.Name == name && !e.off {
 				apply(e)
 				return
 			}
