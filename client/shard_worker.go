@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/journal"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
 )
@@ -86,6 +87,10 @@ type Shard struct {
 	index int
 	token uint64
 
+	count   int     // of the set
+	client  *Client // of the session
+	journal journal.Guard
+
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	draining context.Context // a child of ctx
@@ -137,6 +142,7 @@ func (s *Shard) finish() {
 
 	s.cancel(ErrReleased)
 	s.calls.Wait()
+	s.journal.Close()
 }
 
 // closeShardsTimeout bounds the attempt to end the session of a worker.
@@ -160,7 +166,7 @@ func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(
 		return err
 	}
 
-	w := &shardWorker{name: name, fn: fn, options: o, session: session, shards: make(map[uint64]*Shard)}
+	w := &shardWorker{name: name, count: count, fn: fn, options: o, session: session, shards: make(map[uint64]*Shard)}
 	err = w.run(ctx, count)
 
 	// If the agent has refused the worker, another one may run in the session.
@@ -182,6 +188,7 @@ func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(
 // shardWorker runs the shards and the calls of one stream.
 type shardWorker struct {
 	name    string
+	count   int
 	fn      func(context.Context, *Shard) error
 	options ShardOptions
 	session *Session
@@ -274,7 +281,7 @@ func (w *shardWorker) handle(e ShardEvent) {
 
 // own runs the function for a shard, and then releases it.
 func (w *shardWorker) own(e ShardEvent) {
-	s := &Shard{set: w.name, index: e.Index, token: e.Token}
+	s := &Shard{set: w.name, index: e.Index, token: e.Token, count: w.count, client: w.session.Client()}
 	s.ctx, s.cancel = context.WithCancelCause(w.ctx)
 	s.draining, s.drain = context.WithCancel(s.ctx)
 

@@ -273,6 +273,7 @@ func (m *localMember) own(p *part, lock lockView) {
 	}
 
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
+	p.shard.set = m.set
 	p.started, p.since = time.Now(), lock.time
 	m.server.owned.Add(1)
 	m.server.acquired.Add(1)

@@ -273,6 +273,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 		s.setStarted()
 		<-s.idle
 		s.cancel(queue.ErrLeft)
+		s.journal.Close()
 
 		entry.CompareAndSwap(s, nil) // unless it was lost, and another worker of this node has it
 		w.setRunning(s.index, false)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kith-go/kith/internal/journal"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
 )
@@ -23,6 +24,9 @@ type Shard struct {
 	lock  string
 	slot  *queue.Slot
 	wake  func() // makes the worker look at this shard
+
+	set     *Set
+	journal journal.Guard
 
 	cancel   context.CancelCauseFunc
 	calls    context.Context // a child of ctx, for handlers

@@ -1,0 +1,117 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/kith-go/kith/kv"
+)
+
+// Host is an owned shard, as its journal sees it.
+type Host struct {
+	Set          string
+	Count, Index int
+	Fence        kv.Holder
+	Store        Store
+	Log          *slog.Logger
+
+	// Context is that of the shard. GiveUp ends it, so that the shard passes on.
+	Context context.Context
+	GiveUp  context.CancelCauseFunc
+
+	Guard *Guard
+}
+
+// Store is the cluster's keys, on a node or over HTTP. Its errors are *outcome.Error.
+type Store interface {
+	// List returns the keys with a prefix in order, up to limit if that is not 0. It sees all changes
+	// up to the one that gave the shard to this owner. The values are read-only.
+	List(ctx context.Context, prefix string, limit int) ([]kv.Entry, error)
+	// Commit is kv.Store.Commit.
+	Commit(ctx context.Context, t Txn) (kv.TxnResult, error)
+	// Limits returns the current limits of the cluster.
+	Limits(ctx context.Context) (Limits, error)
+}
+
+// Limits are the limits value_bytes and txn_ops.
+type Limits struct{ ValueBytes, TxnOps int }
+
+// Txn is a transaction with up to two conditions.
+type Txn struct {
+	Fence kv.Holder // must be held, unless it is nil
+
+	Key      string // must be at Revision, unless it is empty
+	Revision kv.Revision
+
+	Ops []Op
+}
+
+// Op is an operation of a transaction.
+type Op struct {
+	Kind  OpKind
+	Key   string
+	Value []byte // of OpSet
+}
+
+// OpKind is the kind of an operation.
+type OpKind int
+
+// The operations of package kv with the same names.
+const (
+	OpSet OpKind = iota
+	OpDeletePrefix
+	OpGet
+)
+
+var errOpen = errors.New("the journal is already open: open it once in the shard's function, and share it")
+
+// Guard gives a shard at most one journal, and owns its goroutines. The zero value is ready. It is
+// safe for concurrent use.
+type Guard struct {
+	mu      sync.Mutex // guards the next two fields, and calls of running.Go
+	claimed bool
+	closed  bool
+	running sync.WaitGroup
+}
+
+// Close waits for the journal's goroutines, and admits no more. The shard's context must have ended.
+func (g *Guard) Close() {
+	g.mu.Lock()
+	g.closed = true
+	g.mu.Unlock()
+
+	g.running.Wait()
+}
+
+// claim fails if the shard has a journal.
+func (g *Guard) claim() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if g.claimed {
+		return errOpen
+	}
+	g.claimed = true
+	return nil
+}
+
+// unclaim undoes claim.
+func (g *Guard) unclaim() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	g.claimed = false
+}
+
+// start runs fn in a goroutine. It returns false, and does nothing, after Close.
+func (g *Guard) start(fn func()) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if !g.closed {
+		g.running.Go(fn)
+	}
+	return !g.closed
+}
