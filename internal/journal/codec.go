@@ -1,0 +1,164 @@
+package journal
+
+import (
+	"bytes"
+	"cmp"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// encode returns the JSON of a value, and the value as the next owner will decode it. It fails if
+// that encodes to more or fewer bytes. It does not compare the bytes, because a MarshalJSON method may
+// write the elements of a set in any order.
+func encode[T any](value *T) (data []byte, decoded T, err error) {
+	var again []byte
+	err = protect(func() (err error) {
+		if data, err = json.Marshal(value); err != nil {
+			return err
+		}
+		if err = decode(data, &decoded); err != nil {
+			return err
+		}
+		again, err = json.Marshal(&decoded)
+		return err
+	})
+
+	switch {
+	case err != nil || len(again) == len(data):
+	case bytes.Contains(data, []byte(`\ufffd`)):
+		err = errors.New("a string is not valid UTF-8: use []byte")
+	default:
+		err = errors.New("it is different after encoding and decoding")
+	}
+	return data, decoded, err
+}
+
+// decode is json.Unmarshal, but refuses fields that T does not have. The next snapshot would drop
+// them.
+func decode[T any](data []byte, value *T) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	if err := d.Decode(value); err != nil {
+		return err
+	}
+
+	if len(bytes.TrimSpace(data[d.InputOffset():])) > 0 {
+		return errors.New("text follows the JSON value")
+	}
+	return nil
+}
+
+// checkType returns an error if JSON would lose a part of a value of type t, which is called name.
+func checkType(name string, t reflect.Type) error {
+	return typeChecker{}.check(name, typeUse{t, true})
+}
+
+// typeChecker has the types that were visited.
+type typeChecker map[typeUse]bool
+
+// typeUse is a type in a value. In maps it is not addressable, and encoding/json ignores methods
+// with a pointer receiver.
+type typeUse struct {
+	reflect.Type
+	addressable bool
+}
+
+func (c typeChecker) check(path string, t typeUse) error {
+	if c[t] {
+		return nil
+	}
+	c[t] = true
+
+	switch kind := t.Kind(); {
+	case kind == reflect.Interface:
+		return fmt.Errorf("%s is an interface, whose type JSON does not keep: use a concrete type, or json.RawMessage", path)
+	case kind == reflect.Pointer:
+		return c.check(path, typeUse{t.Elem(), true})
+	case encodes(t) != decodes(t.Type):
+		return fmt.Errorf("%s (%v) needs a method for encoding and one for decoding; in a map, use a pointer", path, t.Type)
+	case encodes(t):
+		return nil
+	case kind == reflect.Slice || kind == reflect.Array:
+		return c.check(path+"[]", typeUse{t.Elem(), t.addressable || kind == reflect.Slice})
+	case kind == reflect.Map:
+		if !isKey(t.Key()) {
+			return fmt.Errorf("%s has keys of type %v, which JSON cannot encode", path, t.Key())
+		}
+		return c.check(path+"[]", typeUse{t.Elem(), false})
+	case kind == reflect.Struct:
+		return c.checkFields(path, t, make(map[string]bool))
+	case kind == reflect.String || kind <= reflect.Float64: // or a bool or an integer
+		return nil
+	}
+	return fmt.Errorf("%s has the type %v, which JSON cannot encode", path, t.Type)
+}
+
+// checkFields checks a struct. names are those of the JSON object, which embedded structs share.
+func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) error {
+	for field := range t.Fields() {
+		tag := field.Tag.Get("json")
+		if tag == "-" || field.Name == "_" {
+			continue
+		}
+
+		path := path + "." + field.Name
+		use := typeUse{field.Type, t.addressable}
+		if use.Kind() == reflect.Pointer {
+			use = typeUse{use.Elem(), true}
+		}
+		name, _, _ := strings.Cut(tag, ",")
+		inline := field.Anonymous && name == "" && use.Kind() == reflect.Struct
+		name = cmp.Or(name, field.Name)
+
+		if !field.IsExported() && !(field.Anonymous && field.Type.Kind() == reflect.Struct) {
+			return fmt.Errorf("%s is not exported, so JSON would lose it: export it, or mark it with `json:\"-\"`", path)
+		}
+		if inline {
+			name = "embedded " + use.String()
+		}
+		if names[name] {
+			return fmt.Errorf("%s has the same name in JSON as another field", path)
+		}
+		names[name] = true
+
+		var err error
+		if inline {
+			err = c.checkFields(path, use, names)
+		} else {
+			err = c.check(path, use)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func encodes(use typeUse) bool {
+	t := use.Type
+	if use.addressable {
+		t = reflect.PointerTo(t)
+	}
+	return implements[json.Marshaler](t) || implements[encoding.TextMarshaler](t)
+}
+
+// decodes reports whether t decodes itself. A type that only checks its input, or reads former
+// versions, does not count: its fields are encoded as usual.
+func decodes(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return encodes(typeUse{t, true}) && (implements[json.Unmarshaler](p) || implements[encoding.TextUnmarshaler](p))
+}
+
+func isKey(t reflect.Type) bool {
+	kind := t.Kind()
+	return kind == reflect.String || reflect.Int <= kind && kind <= reflect.Uintptr ||
+		implements[encoding.TextMarshaler](t) && implements[encoding.TextUnmarshaler](reflect.PointerTo(t))
+}
+
+func implements[Interface any](t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[Interface]())
+}

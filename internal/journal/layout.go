@@ -1,0 +1,197 @@
+package journal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/kith-go/kith/kv"
+)
+
+// ErrUnreadable is shard.ErrUnreadable.
+var ErrUnreadable = errors.New("shard: the journal cannot be read")
+
+// unreadable returns an ErrUnreadable about a key.
+func unreadable(key string, cause error) error {
+	return fmt.Errorf("%w: key %q: %w", ErrUnreadable, key, cause)
+}
+
+// SetPrefix returns the prefix of the keys of all journals of a set. The name is escaped, so that
+// the prefix of "a" does not cover "a/b".
+func SetPrefix(set string) string { return "kith/journals/" + url.PathEscape(set) + "/" }
+
+// countOf returns the count of shards in a key of a set's journals.
+func countOf(set, key string) (int, error) {
+	text, _, _ := strings.Cut(strings.TrimPrefix(key, SetPrefix(set)), "/")
+	count, err := strconv.Atoi(text)
+	if err != nil {
+		return 0, unreadable(key, errForeignKey)
+	}
+	return count, nil
+}
+
+// keys is the prefix of the keys of one journal. Numbers that change have a fixed width, so that
+// they sort, and so that a new snapshot of the same size needs no more of the quota.
+type keys string
+
+func keysOf(set string, count, index int) keys {
+	return keys(fmt.Sprintf("%s%d/%d/", SetPrefix(set), count, index))
+}
+
+func (k keys) head() string { return string(k) + "head" }
+
+// generation returns the prefix of a snapshot and of the events that follow it.
+func (k keys) generation(g uint64) string { return fmt.Sprintf("%s%010d/", string(k), g) }
+
+func (k keys) chunk(g uint64, n int) string {
+	return fmt.Sprintf("%s%010d/snapshot/%010d", string(k), g, n)
+}
+
+func (k keys) record(g uint64, n int) string {
+	return fmt.Sprintf("%s%010d/events/%010d", string(k), g, n)
+}
+
+const (
+	format     = 1
+	headFormat = "format=%d generation=%010d bytes=%010d crc32c=%08x"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// head names the current generation, and describes its snapshot. Generation 0 has none.
+type head struct {
+	generation uint64
+	bytes      int
+	checksum   uint32
+}
+
+func headOf(generation uint64, snapshot []byte) head {
+	return head{generation: generation, bytes: len(snapshot), checksum: crc32.Checksum(snapshot, castagnoli)}
+}
+
+func (h head) encode() []byte {
+	return fmt.Appendf(nil, headFormat, format, h.generation, h.bytes, h.checksum)
+}
+
+func decodeHead(value []byte) (h head, _ error) {
+	var found int
+	_, err := fmt.Sscanf(string(value), "format=%d generation=%d bytes=%d crc32c=%x", &found, &h.generation, &h.bytes, &h.checksum)
+
+	switch {
+	case found > format:
+		return head{}, fmt.Errorf("a later release of kith has written format %d, and this one reads %d", found, format)
+	case err != nil || !bytes.Equal(value, h.encode()):
+		return head{}, fmt.Errorf("%.80q is not the head of a journal", value)
+	}
+	return h, nil
+}
+
+// contents is what the keys of a journal hold.
+type contents struct {
+	head     head
+	revision kv.Revision // of the head, 0 if the journal has no keys
+	snapshot []byte      // empty in generation 0
+	records  [][]byte    // one for each write, with an event on each line
+	garbage  bool        // the next generation has chunks of an unfinished snapshot
+}
+
+var (
+	errForeignKey = errors.New("it is not part of a journal")
+	errMissing    = errors.New("it is missing")
+)
+
+// parse returns the contents of a journal, given all its keys in order. Errors are ErrUnreadable.
+func (k keys) parse(entries []kv.Entry) (c contents, err error) {
+	if len(entries) == 0 {
+		return c, nil
+	}
+
+	for _, e := range entries {
+		if e.Key == k.head() {
+			if c.head, err = decodeHead(e.Value); err != nil {
+				return contents{}, unreadable(e.Key, err)
+			}
+			c.revision = e.Revision
+		}
+	}
+	if c.revision == 0 {
+		return contents{}, unreadable(k.head(), errMissing)
+	}
+
+	g := c.head.generation
+	events, snapshot, next := k.generation(g)+"events/", k.generation(g)+"snapshot/", k.generation(g+1)+"snapshot/"
+	var chunks [][]byte
+	for _, e := range entries {
+		want := e.Key
+		switch {
+		case strings.HasPrefix(e.Key, events):
+			want, c.records = k.record(g, len(c.records)), append(c.records, e.Value)
+		case strings.HasPrefix(e.Key, snapshot):
+			want, chunks = k.chunk(g, len(chunks)), append(chunks, e.Value)
+		case strings.HasPrefix(e.Key, next):
+			c.garbage = true
+		case e.Key != k.head():
+			return contents{}, unreadable(e.Key, errForeignKey)
+		}
+
+		if e.Key != want {
+			return contents{}, unreadable(want, errMissing)
+		}
+	}
+
+	if len(chunks) == 1 {
+		c.snapshot = chunks[0]
+	} else {
+		c.snapshot = bytes.Join(chunks, nil)
+	}
+	if got := headOf(g, c.snapshot); got != c.head {
+		const text = "the snapshot has %d bytes and the checksum %08x; want %d and %08x"
+		return contents{}, unreadable(k.head(), fmt.Errorf(text, got.bytes, got.checksum, c.head.bytes, c.head.checksum))
+	}
+	return c, nil
+}
+
+const (
+	// maxValue bounds chunks, and records of more than one event.
+	maxValue = 256 << 10
+	// maxTxn bounds the chunks of one transaction. It also fits into a request of the HTTP API.
+	maxTxn = 4 << 20
+)
+
+// planSnapshot returns the operations of the transactions that write a snapshot as the generation
+// after g, without those on the head. The last one deletes generation g. It has as many chunks as
+// possible, because only the others need room beside g.
+func (k keys) planSnapshot(g uint64, snapshot []byte, limits Limits) (txns [][]Op) {
+	const otherOps = 3 // two deletions and the head
+	size := max(min(limits.ValueBytes, maxValue), 1)
+	perTxn := max(min(limits.TxnOps-otherOps, maxTxn/size), 1)
+	chunks := (len(snapshot) + size - 1) / size
+
+	ops := []Op{{Kind: OpDeletePrefix, Key: k.generation(g + 1)}}
+	for n := range chunks {
+		if n > 0 && (chunks-n)%perTxn == 0 {
+			txns, ops = append(txns, ops), nil
+		}
+		ops = append(ops, Op{Kind: OpSet, Key: k.chunk(g+1, n), Value: snapshot[n*size : min((n+1)*size, len(snapshot))]})
+	}
+	return append(txns, append(ops, Op{Kind: OpDeletePrefix, Key: k.generation(g)}))
+}
+
+const (
+	// recordOverhead is about what the key of a record takes of the quota.
+	recordOverhead = 200
+	// minRecords is the number of small records from which a snapshot pays.
+	minRecords = 64
+)
+
+// isSnapshotDue reports whether a snapshot of this size should be replaced, if so many records with
+// so many bytes follow it. So the records stay below half of a large snapshot, and snapshots cost a
+// constant number of bytes for each byte of an event.
+func isSnapshotDue(snapshot, records, recordBytes int) bool {
+	tail := recordBytes + records*recordOverhead
+	return tail >= snapshot/2 && (records >= minRecords || tail >= maxValue)
+}

@@ -1,0 +1,264 @@
+package journal
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/kv"
+)
+
+const minRetryPause, maxRetryPause = 10 * time.Millisecond, time.Second
+
+// errChanged ends a shard whose journal was changed or deleted from outside.
+var errChanged = errors.New("another writer has changed or deleted the journal's keys")
+
+// CountError means that the journals of the set were written with another number of shards.
+type CountError struct{ Stored int }
+
+// Error implements error.
+func (e *CountError) Error() string { return fmt.Sprintf("the journals are for %d", e.Stored) }
+
+// log writes the keys of a journal, and keeps a copy of their values. It is not safe for concurrent
+// use. Its methods block until the outcome is known. An error has the outcome NotDone, unless the
+// shard's context has ended.
+type log struct {
+	host Host
+	keys keys
+	contents
+	recordBytes int // of all records
+	recordLimit int // for records of more than one event
+}
+
+// readLog reads a journal, and writes nothing.
+func readLog(ctx context.Context, host Host) (*log, error) {
+	l := &log{host: host, keys: keysOf(host.Set, host.Count, host.Index), recordLimit: maxValue}
+	entries, err := host.Store.List(ctx, string(l.keys), 0)
+	if err == nil && len(entries) == 0 {
+		err = checkCount(ctx, host)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if l.contents, err = l.keys.parse(entries); err != nil {
+		return nil, err
+	}
+	for _, record := range l.records {
+		l.recordBytes += len(record)
+	}
+	return l, nil
+}
+
+// checkCount fails if the set has journals for another count. Each new journal passes this check,
+// and workers with different counts never run together, so one key stands for all.
+func checkCount(ctx context.Context, host Host) error {
+	first, err := host.Store.List(ctx, SetPrefix(host.Set), 1)
+	if err != nil || len(first) == 0 {
+		return err
+	}
+
+	stored, err := countOf(host.Set, first[0].Key)
+	if err == nil && stored != host.Count {
+		return &CountError{Stored: stored}
+	}
+	return err
+}
+
+func (l *log) isSnapshotDue() bool {
+	return isSnapshotDue(len(l.snapshot), len(l.records), l.recordBytes)
+}
+
+// append adds a record.
+func (l *log) append(record []byte) error {
+	if err := l.create(); err != nil {
+		return err
+	}
+
+	set := Op{Kind: OpSet, Key: l.keys.record(l.head.generation, len(l.records)), Value: record}
+	if err := l.commit(set); err != nil {
+		return err
+	}
+
+	l.records, l.recordBytes = append(l.records, record), l.recordBytes+len(record)
+	return nil
+}
+
+// amend replaces the last record by a shorter one. It fails only if the shard's context has ended.
+func (l *log) amend(record []byte) error {
+	last := len(l.records) - 1
+	set := Op{Kind: OpSet, Key: l.keys.record(l.head.generation, last), Value: record}
+	if err := l.insist(func() error { return l.commit(set, l.setHead(l.head)) }); err != nil {
+		return err
+	}
+
+	l.recordBytes += len(record) - len(l.records[last])
+	l.records[last] = record
+	return nil
+}
+
+// replace replaces the snapshot and all records by a new snapshot.
+func (l *log) replace(snapshot []byte) error {
+	if err := l.create(); err != nil {
+		return err
+	}
+	limits, err := l.host.Store.Limits(l.host.Context)
+	if err != nil {
+		return refused(err)
+	}
+	l.recordLimit = min(limits.ValueBytes, maxValue)
+
+	txns := l.keys.planSnapshot(l.head.generation, snapshot, limits)
+	for _, ops := range txns[:len(txns)-1] {
+		l.garbage = true
+		if err := l.commit(append(ops, l.setHead(l.head))...); err != nil {
+			return refused(err) // chunks have no effect without their head
+		}
+	}
+
+	next := headOf(l.head.generation+1, snapshot)
+	if err := l.commit(append(txns[len(txns)-1], l.setHead(next))...); err != nil {
+		return err
+	}
+
+	l.contents, l.recordBytes = contents{head: next, revision: l.revision, snapshot: snapshot}, 0
+	return nil
+}
+
+// clean deletes the chunks of an unfinished snapshot, if there are any. If that fails, the next call
+// or the next snapshot does it.
+func (l *log) clean() {
+	if l.garbage {
+		remove := Op{Kind: OpDeletePrefix, Key: l.keys.generation(l.head.generation + 1)}
+		l.garbage = l.commit(remove, l.setHead(l.head)) != nil
+	}
+}
+
+// create writes the head of a new journal. That is a change of its own, because settle needs a head.
+func (l *log) create() error {
+	if l.revision != 0 {
+		return nil
+	}
+	return refused(l.commit(l.setHead(l.head)))
+}
+
+func (l *log) setHead(h head) Op { return Op{Kind: OpSet, Key: l.keys.head(), Value: h.encode()} }
+
+// commit applies a transaction once. Its last operation is on a record or the head. Transactions
+// that must not be repeated after a later one rewrite the head, so that no copy of them applies.
+func (l *log) commit(ops ...Op) error {
+	ctx := l.host.Context
+	backoff := retry.Backoff{Min: minRetryPause, Max: maxRetryPause}
+
+	for ctx.Err() == nil {
+		result, err := l.host.Store.Commit(ctx, l.txn(ops...))
+		switch {
+		case err == nil && result.Succeeded:
+			if ops[len(ops)-1].Key == l.keys.head() {
+				l.revision = result.Revision
+			}
+			return nil
+		case err != nil && outcome.Of(err) == outcome.NotDone:
+			return err
+		}
+
+		done, ended := l.settle(ops[len(ops)-1])
+		switch {
+		case ended != nil && err != nil:
+			return outcome.AtLeast(ended, outcome.Unknown)
+		case ended != nil || done:
+			return ended
+		}
+		backoff.Sleep(ctx)
+	}
+	return lost(ctx)
+}
+
+func (l *log) txn(ops ...Op) Txn {
+	return Txn{Fence: l.host.Fence, Key: l.keys.head(), Revision: l.revision, Ops: ops}
+}
+
+// settle follows a transaction that has an unknown outcome, or whose conditions have failed. last is
+// its last operation. Afterwards the transaction cannot take effect any more. It has done so if done
+// is true; otherwise repeating it is safe. settle fails only if the shard's context has ended, and
+// ends it if the journal cannot continue.
+func (l *log) settle(last Op) (done bool, err error) {
+	// Whether or not its conditions hold, the head is at another revision afterwards.
+	if l.revision != 0 {
+		if _, err := l.decide(l.txn(l.setHead(l.head))); err != nil {
+			return false, err
+		}
+	}
+
+	read := Txn{Fence: l.host.Fence, Ops: []Op{{Kind: OpGet, Key: l.keys.head()}, {Kind: OpGet, Key: last.Key}}}
+	result, err := l.decide(read)
+	if err != nil {
+		return false, err
+	}
+	if !result.Succeeded {
+		l.host.GiveUp(errors.New("the shard has another owner"))
+		return false, lost(l.host.Context)
+	}
+
+	stored, written := result.Results[0], result.Results[1]
+	unchanged := bytes.Equal(stored.Value, l.head.encode()) || !stored.Found && l.revision == 0
+	done = written.Found && bytes.Equal(written.Value, last.Value)
+	if last.Key == l.keys.head() && unchanged { // which proves nothing
+		done = false
+	}
+
+	if !unchanged && !(done && last.Key == l.keys.head()) {
+		l.giveUp(errChanged)
+		return false, lost(l.host.Context)
+	}
+	l.revision = stored.Revision
+	return done, nil
+}
+
+// decide sends a transaction until it gets a result, or the shard's context ends.
+func (l *log) decide(t Txn) (result kv.TxnResult, _ error) {
+	err := l.insist(func() (err error) {
+		result, err = l.host.Store.Commit(l.host.Context, t)
+		return err
+	})
+	return result, err
+}
+
+// insist calls attempt until it succeeds, or the shard's context ends.
+func (l *log) insist(attempt func() error) error {
+	backoff := retry.Backoff{Min: minRetryPause, Max: maxRetryPause}
+	for attempt() != nil {
+		if !backoff.Sleep(l.host.Context) {
+			return lost(l.host.Context)
+		}
+	}
+	return nil
+}
+
+// giveUp passes the shard on, so that its next owner loads the journal as it is stored.
+func (l *log) giveUp(cause error) {
+	l.report("giving up a shard, because its journal cannot continue", cause)
+	l.host.GiveUp(cause)
+}
+
+// report logs an error.
+func (l *log) report(message string, err error) {
+	l.host.Log.Error(message, "shards", l.host.Set, "shard", l.host.Index, "error", err)
+}
+
+// lost returns the error of a call that had no effect, because the shard's context has ended.
+func lost(shard context.Context) error {
+	return &outcome.Error{Outcome: outcome.NotDone, Err: fmt.Errorf("%w: %w", kv.ErrNotHeld, context.Cause(shard))}
+}
+
+// refused returns err with the outcome NotDone, and nil for nil.
+func refused(err error) error {
+	if e, ok := errors.AsType[*outcome.Error](err); ok {
+		return &outcome.Error{Outcome: outcome.NotDone, Err: e.Err, Hint: e.Hint}
+	}
+	return outcome.With("", "", err, outcome.NotDone)
+}

@@ -1,0 +1,129 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kv"
+)
+
+// MaxEvent limits the JSON of one event of a [Journal], in bytes. The cluster's limit value_bytes
+// may be lower.
+const MaxEvent = journal.MaxEvent
+
+// ErrUnreadable is returned by [OpenJournal] if a key of the journal is missing or damaged, if the
+// snapshot or an event does not fit your types, or if your function panics at a stored event. The
+// text names the key. Nothing was changed, so a worker of another release may be able to read it.
+var ErrUnreadable = journal.ErrUnreadable
+
+// Owned is a shard that this program owns: a [*Shard], or a *client.Shard. Only kith implements it.
+type Owned interface {
+	// JournalHost is for [OpenJournal].
+	JournalHost() journal.Host
+}
+
+// Journal is the state of a shard, which follows the shard from owner to owner. The cluster's keys
+// hold a snapshot of the state and the events since, both as JSON. Every node has all keys in
+// memory, so a journal is for state of up to some megabytes.
+//
+// [OpenJournal] returns one. It is safe for concurrent use, and ends with its shard.
+type Journal[State, Event any] struct {
+	name    string // SET/INDEX
+	journal *journal.Journal[State, Event]
+}
+
+// OpenJournal loads the state that the former owners of s have recorded. Call it once in the
+// function of the shard, before Handle. It blocks until the state is loaded, or until ctx or the
+// shard ends. ctx has no effect afterwards. On a node it only reads memory.
+//
+// A new state is the zero value or, if State is a map, an empty one. apply changes the state by one
+// event. It runs again for the same events on later owners, and sometimes on a copy of the state. So
+// it must have no other effect, must not depend on clocks or chance, and must not call the journal.
+// It never runs twice at a time for one shard.
+//
+// Errors:
+//   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,
+//     such as an unexported field or an interface. A field with the tag `json:"-"` is allowed, and
+//     is zero after a snapshot is loaded.
+//   - [ErrUnreadable], also for a stored field that State or Event does not have.
+//   - [ErrCount]: the set's journals were written with another number of shards.
+//   - kv.ErrNotHeld: the shard is lost.
+//
+// Return the error from the shard's function, so that another worker tries.
+func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(state *State, event Event)) (*Journal[State, Event], error) {
+	const op = "open journal"
+
+	var host journal.Host
+	if s != nil {
+		host = s.JournalHost()
+	}
+	if host.Store == nil {
+		return nil, notDone(op, "", fmt.Errorf("%w: the shard is not one that a worker has passed to its function", ErrInvalid))
+	}
+
+	name := fmt.Sprintf("%s/%d", host.Set, host.Index)
+	if apply == nil {
+		return nil, notDone(op, name, fmt.Errorf("%w: the function is nil", ErrInvalid))
+	}
+
+	j, err := journal.Open(ctx, host, apply)
+	if other, ok := errors.AsType[*journal.CountError](err); ok {
+		err = &outcome.Error{
+			Err:  fmt.Errorf("%w: this worker uses %d shards, but %v", ErrCount, host.Count, other),
+			Hint: "use that count, move the state to a set with another name, or delete the journals",
+		}
+	}
+	if err != nil {
+		return nil, notDone(op, name, err)
+	}
+	return &Journal[State, Event]{name: name, journal: j}, nil
+}
+
+// Append records an event and applies it. When it returns nil, the event is on the disks of a
+// majority, [Journal.Read] shows it, and every later owner has it once. Concurrent calls share a
+// write. Append does not retain event: the function gets a copy that was decoded from its JSON.
+//
+// Append blocks until then, or until ctx or the shard ends. It works while the shard drains. If a
+// reply of the cluster is lost, it finds out what has happened. So the outcome of an error is unknown
+// only if ctx or the shard ends during the write. Then the event takes effect once or never, and
+// before that of any later Append.
+//
+// After other errors the event has no effect:
+//   - [ErrInvalid]: the event cannot be encoded, or the function has panicked at it.
+//   - kv.ErrTooLarge: see [MaxEvent].
+//   - kv.ErrQuota: the cluster's quota has no room, even with a snapshot in place of the events.
+//   - kv.ErrNotHeld: the shard is lost.
+//   - those of all calls to the cluster.
+func (j *Journal[State, Event]) Append(ctx context.Context, event Event) error {
+	return outcome.With("append to journal", j.name, j.journal.Append(ctx, event), outcome.Unknown)
+}
+
+// Read calls fn with the state, which has all events for which Append has returned nil, and only
+// events that are stored. It does not ask the cluster; after the shard is lost, the state is old.
+//
+// Several calls of fn can run at a time, and events wait for them. fn must not change the state, keep
+// maps, slices or pointers of it, or call the journal.
+func (j *Journal[State, Event]) Read(fn func(state *State)) { j.journal.Read(fn) }
+
+// DeleteJournals deletes the journals of all shards of the set in one change, whatever count they
+// were written with. It blocks as kv.Store.DeletePrefix does. While the set has workers it fails
+// with [ErrInvalid].
+func (s *Set) DeleteJournals(ctx context.Context) error {
+	const op = "delete journals"
+	if s.invalid != nil {
+		return notDone(op, s.name, s.invalid)
+	}
+
+	switch _, err := s.manager.Find(ctx, s.name); {
+	case err == nil:
+		return notDone(op, s.name, fmt.Errorf("%w: the set has workers: stop them first", ErrInvalid))
+	case !errors.Is(err, ErrNoWorkers):
+		return notDone(op, s.name, err)
+	}
+
+	_, _, err := kv.NewStore(s.queues.Replica()).DeletePrefix(ctx, journal.SetPrefix(s.name))
+	return outcome.With(op, s.name, err, outcome.Unknown)
+}
