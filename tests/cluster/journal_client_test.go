@@ -1,0 +1,89 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/shard"
+)
+
+// TestJournalOfAClient: a journal passes between a worker of package client and one that is a node.
+// Its snapshot has more chunks than a page of keys, and splits characters.
+func TestJournalOfAClient(t *testing.T) {
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		agents, stopAgents := newAgents(t, c, kithtest.Names(3))
+		defer stopAgents()
+		api := agents.connect(0)
+		defer api.Close()
+		time.Sleep(time.Second) // until they listen
+
+		node := c.Nodes()[0]
+		if err := node.SetLimits(t.Context(), kith.Limits{ValueBytes: 1024}); err != nil {
+			t.Fatal(err)
+		}
+
+		// visit is the function of the shard. It checks the state, appends, and ends its worker.
+		var want []string
+		add := func(all *[]string, n int) { *all = append(*all, strings.Repeat("€", n)) }
+		visit := func(ctx context.Context, s shard.Owned, stop func(), events int) error {
+			defer stop()
+			j, err := shard.OpenJournal(ctx, s, add)
+			if err != nil {
+				t.Error(err)
+				return nil
+			}
+
+			j.Read(func(all *[]string) {
+				if !slices.Equal(*all, want) {
+					t.Errorf("got %d events, want %d", len(*all), len(want))
+				}
+			})
+			for range events {
+				if err := j.Append(ctx, 5500); err != nil {
+					t.Error(err)
+				}
+				add(&want, 5500)
+			}
+			return nil
+		}
+
+		overHTTP := func(count int, fn func(context.Context, *client.Shard, func()) error) {
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+
+			own := func(ctx context.Context, s *client.Shard) error { return fn(ctx, s, stop) }
+			if err := api.Stale().RunShards(ctx, "notes", count, own, client.ShardOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		overHTTP(1, func(ctx context.Context, s *client.Shard, stop func()) error { return visit(ctx, s, stop, 66) })
+		if names, err := api.Names(t.Context(), "kith/journals/notes/", "", 0); len(names) <= kv.MaxPage {
+			t.Errorf("%d keys, error %v", len(names), err)
+		}
+
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		if err := node.Shards("notes", 1).Run(ctx, func(ctx context.Context, s *shard.Shard) error { return visit(ctx, s, stop, 2) }); err != nil {
+			t.Fatal(err)
+		}
+
+		overHTTP(1, func(ctx context.Context, s *client.Shard, stop func()) error { return visit(ctx, s, stop, 0) })
+		overHTTP(2, func(ctx context.Context, s *client.Shard, stop func()) error {
+			defer stop()
+			if _, err := shard.OpenJournal(ctx, s, add); !errors.Is(err, shard.ErrCount) {
+				t.Errorf("with another count: %v", err)
+			}
+			return nil
+		})
+	})
+}
