@@ -93,6 +93,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			return err == nil && len(sets) == 0
 		})
 
+		s.checkJournals()
 		t.Log(s.history.Summary())
 		if err := s.history.Check(); err != nil {
 			t.Errorf("%v\nrepeat: go test ./tests/cluster -run TestRandomFaultsWithShards -faults.from %d -faults.seeds 1 -faults.log", err, seed)
@@ -109,6 +110,7 @@ type shardService struct {
 	shared  *sharedClient
 	api     *client.Client
 	history check.Shards
+	journal journalModel
 
 	mu      sync.Mutex // guards the fields below
 	chance  *rand.Rand
@@ -181,6 +183,8 @@ func (s *shardService) work(ctx context.Context, name string, asClient bool) {
 // own is the function of a shard.
 func (s *shardService) own(ctx context.Context, node *kith.Node, owned *shard.Shard) error {
 	owner := s.history.Own(owned.Index(), node.Name(), owned.Token(), func() bool { return ctx.Err() == nil && !s.isStopped(node) })
+
+	defer s.useJournal(ctx, owned)()
 
 	// It ignores the end of ctx, as a paused process does.
 	write := func() {
