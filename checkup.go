@@ -2,6 +2,7 @@ package kith
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/doctor"
@@ -21,7 +22,8 @@ type Checkup struct {
 	// SyncP99 duplicates Consensus.SyncP99, which JSON omits.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
 
-	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum.
+	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum,
+	// and the other reasons why it is not ready.
 	Faults []string `json:"faults"`
 	// Warnings describe parts of this node's configuration that work now and may fail later.
 	Warnings []string `json:"warnings,omitempty"`
@@ -37,7 +39,8 @@ type Checkup struct {
 	MaxFiles int `json:"max_files"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
-	// are the first nine, the voters, and up to 16 more that are missing or unreachable.
+	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a
+	// cluster of up to nine nodes, the observers follow.
 	Peers []PeerCheckup `json:"peers"`
 	// Time is the node's clock at the end of the checkup.
 	Time time.Time `json:"time"`
@@ -51,10 +54,18 @@ type PeerCheckup struct {
 	Gossip string `json:"gossip"`
 	// Control is the control port over TCP.
 	Control PortCheckup `json:"control"`
-	// Packets is the control port over UDP. It is tried only if Control answers.
+	// Packets is the control port over UDP. It is empty if no port of the peer answers.
 	Packets PortCheckup `json:"packets"`
-	// Messages is the message port. It is tried only if Control answers.
+	// Messages is the message port. It is empty if no port of the peer answers.
 	Messages PortCheckup `json:"messages"`
+	// Large is the control port over TCP with large packets. It is empty unless Control answers,
+	// and for a peer of an earlier release.
+	Large PortCheckup `json:"large,omitzero"`
+	// Lookup is the peer's host name in DNS, empty if it is listed by its IP address. Its Failure
+	// can also be "unknown" (there is no such name) or "stale" (the peer runs at another address).
+	Lookup PortCheckup `json:"lookup,omitzero"`
+	// Observer reports whether the peer is an observer.
+	Observer bool `json:"observer,omitempty"`
 }
 
 // PortCheckup is the result of an attempt to reach a port.
@@ -67,11 +78,22 @@ type PortCheckup struct {
 	Failure string `json:"failure,omitempty"`
 	// Error is the text of the error, "" if the peer has answered.
 	Error string `json:"error,omitempty"`
+	// Accepted reports whether a "silent" control port has accepted the TCP connection.
+	Accepted bool `json:"accepted,omitempty"`
+	// Took is how long the attempt took. It is set only in PeerCheckup.Large.
+	Took time.Duration `json:"took_ns,omitzero"`
 }
 
+const (
+	// probeLimit bounds all probes of a checkup, so that it arrives before its caller gives up.
+	probeLimit = 6 * time.Second
+	// readyLimit is how long a checkup waits for a read, and for the conditions of the program.
+	readyLimit = 3 * time.Second
+)
+
 // Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
-// blocks until that is done, seven seconds at most for a small cluster, or until ctx ends; then
-// ports that were not reached count as silent.
+// blocks until that is done, six seconds at most, or until ctx ends; then ports that were being
+// tried count as silent.
 func (n *Node) Checkup(ctx context.Context) Checkup {
 	raft := n.raft.Status()
 	status, faults := n.status(&raft)
@@ -81,10 +103,17 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 		SyncP99:   raft.SyncP99,
 		Faults:    faults,
 		DiskFree:  -1,
-		Peers:     n.checkPeers(ctx, &raft),
 	}
 
-	c.Warnings = n.raft.CheckJoinAddrs(ctx)
+	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
+	var probes sync.WaitGroup
+	probes.Go(func() { c.Faults = append(c.Faults, n.readinessFaults(ctx, &raft)...) })
+	probes.Go(func() { c.Warnings = n.raft.CheckJoinAddrs(ctx) })
+	examiner := n.examiner(&raft)
+	c.Peers = newPeerCheckups(examiner.Peers(ctx, examiner.Tried()))
+	probes.Wait()
+
 	if own, _, _ := n.PeersLists(); !n.cfg.NoBootstrap && !n.cfg.Observer {
 		if warning := doctor.SecondCluster(own, n.Name(), &raft); warning != "" {
 			c.Warnings = append(c.Warnings, warning)
@@ -109,30 +138,74 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 	return c
 }
 
-// checkPeers tries the ports of the listed peers.
-func (n *Node) checkPeers(ctx context.Context, raft *kithtype.ConsensusStatus) []PeerCheckup {
+// readinessFaults returns the reasons why this node is not ready that its status does not have.
+func (n *Node) readinessFaults(ctx context.Context, raft *kithtype.ConsensusStatus) (faults doctor.Problems) {
+	probing, cancel := context.WithTimeout(ctx, readyLimit)
+	defer cancel()
+
+	var unmet []error
+	var checking sync.WaitGroup
+	checking.Go(func() { unmet = n.conditions.Unmet(probing) })
+	late := raft.Leader != "" && raft.Problem == "" && n.raft.Barrier(probing) != nil && probing.Err() != nil
+	checking.Wait()
+	if ctx.Err() != nil { // the caller has not waited long enough
+		return nil
+	}
+
+	if late {
+		faults.Add("a read has not completed within %v, so this node does not keep up: check its disk, and its link to the leader", readyLimit)
+	}
+	for _, err := range unmet {
+		faults.Add("not ready: %v", err)
+	}
+	return faults
+}
+
+// CheckPeers tries to reach the named peers or observers on each port, as [Node.Checkup] does. It
+// leaves out this node. It blocks until that is done or ctx ends; the ports of a node that is
+// unknown, or whose turn has not come by then, have no address.
+func (n *Node) CheckPeers(ctx context.Context, names ...string) []PeerCheckup {
+	raft := n.raft.Status()
+	return newPeerCheckups(n.examiner(&raft).Peers(ctx, names))
+}
+
+// examiner returns the parts of this node that try the ports of others.
+func (n *Node) examiner(raft *kithtype.ConsensusStatus) doctor.Node {
 	node := doctor.Node{
-		Name:     n.Name(),
-		Fleet:    doctor.Fleet{List: n.Peers(), Members: n.Members(), Voters: doctor.Voters(raft)},
+		Name: n.Name(),
+		Fleet: doctor.Fleet{
+			List:       n.Peers(),
+			Members:    n.Members(),
+			Voters:     doctor.Voters(raft),
+			Registered: raft.Observers,
+		},
 		Link:     n.link,
+		Network:  n.cfg.Network,
 		Ping:     n.gossip.Ping,
 		Endpoint: func(name string) string { return n.Peer(name).Status().Endpoint },
 	}
+
 	if n.messages.Port() != 0 {
 		node.Request = func(ctx context.Context, name string) error {
 			_, err := n.Request(ctx, name, transport.SubjectPing, nil)
 			return err
 		}
 	}
+	return node
+}
 
+func newPeerCheckups(all []kithtype.PeerCheckup) []PeerCheckup {
 	checked := []PeerCheckup{}
-	for _, p := range node.Peers(ctx) {
+	for _, p := range all {
 		checked = append(checked, PeerCheckup{
 			Name:     p.Name,
 			Gossip:   p.Gossip,
 			Control:  PortCheckup(p.Control),
 			Packets:  PortCheckup(p.Packets),
 			Messages: PortCheckup(p.Messages),
+			Large:    PortCheckup(p.Large),
+			Lookup:   PortCheckup(p.Lookup),
+			Observer: p.Observer,
 		})
 	}
 	return checked

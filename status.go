@@ -129,16 +129,17 @@ func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string
 	list, members := n.Peers(), n.Members()
 	s.countMembers(members)
 
-	missing := doctor.Missing(list, members, n.gossip.SeedPeers())
+	missing := doctor.WithoutConnected(doctor.Missing(list, members, n.gossip.SeedPeers()), raft)
 	for _, m := range missing {
 		s.Missing = append(s.Missing, MissingPeer(m.MissingPeer))
 	}
 
-	problems := n.faults(s, raft)
+	advice := doctor.MajorityAdvice(doctor.MajorityStopped(raft, missing, len(list.Peers)))
+	problems := n.faults(s, raft, advice)
 	faults = slices.Clone(problems)
 	problems.AddMissing(missing, raft)
 	problems.AddMembers(list, members)
-	problems.AddQuorum(raft, members)
+	problems.AddQuorum(raft, missing, advice)
 	s.Problems = problems
 
 	return s, faults
@@ -188,8 +189,8 @@ func (s *Status) countMembers(members []membership.Member) {
 	}
 }
 
-// faults returns the problems of this node itself.
-func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus) doctor.Problems {
+// faults returns the problems of this node itself. advice is the remedy for a lost majority.
+func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus, advice string) doctor.Problems {
 	var found doctor.Problems
 	if n.running.Err() != nil {
 		found.Add("this node has ended: %v", cmp.Or(context.Cause(n.ctx), ErrClosed))
@@ -226,7 +227,7 @@ func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus) doctor.Problems 
 		found.Add("an edit of the peers list was not applied: %s", c)
 	}
 
-	found.AddConsensus(raft)
+	found.AddConsensus(raft, advice)
 	if n.cfg.Problems != nil {
 		found = append(found, n.cfg.Problems()...)
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kith-go/kith"
@@ -51,24 +52,59 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 	status := h.node.Status()
 	fleet := h.fleet(status)
 	asked := fleet.Asked(status.Name, all)
+
+	var observers []kith.PeerCheckup
+	var trying sync.WaitGroup
+	trying.Go(func() { observers = h.tryObservers(ctx, fleet.Untried(all)) })
 	nodes, silent := h.checkups(ctx, asked)
+	trying.Wait()
 	silent, silentObservers := fleet.SplitObservers(silent)
 
 	d := Diagnosis{Node: status.Name, Checkups: []kith.Checkup{}}
 	var reports []doctor.Report
 	for _, n := range nodes {
+		if n.Status.Name == status.Name {
+			n.Peers = slices.Concat(n.Peers, observers)
+		}
 		reports = append(reports, n.report())
 
 		c := n.Checkup
+		c.Peers = orEmpty(c.Peers)
 		c.Status, c.Faults, c.Consensus.Members = withLists(c.Status), orEmpty(c.Faults), orEmpty(c.Consensus.Members)
 		d.Checkups = append(d.Checkups, c)
 	}
 
 	d.Findings = doctor.Diagnose(reports, silent)
-	d.Findings = append(d.Findings, h.shardFindings()...)
+	d.Findings = append(d.Findings, h.currentShardFindings(status)...)
 	d.Findings = append(d.Findings, fleet.Coverage(asked, silentObservers)...)
 	d.Healthy = Healthy(d.Findings)
 	return reply(w, d)
+}
+
+// currentShardFindings returns the findings about shards, unless the node's copy of the state is
+// old. Then it can confirm nothing about them.
+func (h *Handler) currentShardFindings(s kith.Status) []Finding {
+	findings := h.shardFindings()
+	if c := s.Consensus; len(findings) == 0 || c == nil || c.Leader != "" && c.Behind == 0 {
+		return findings
+	}
+
+	return []Finding{{
+		Level: LevelWarning,
+		About: "shards",
+		Text:  "their owners are unknown, because the state of " + s.Name + " is old; the other findings say why",
+	}}
+}
+
+// tryObservers tries the ports of observers, if the node can: the interface Node does not require it.
+func (h *Handler) tryObservers(ctx context.Context, names []string) []kith.PeerCheckup {
+	node, ok := h.node.(interface {
+		CheckPeers(context.Context, ...string) []kith.PeerCheckup
+	})
+	if !ok || len(names) == 0 {
+		return nil
+	}
+	return node.CheckPeers(ctx, names...)
 }
 
 // examined is a node's checkup.

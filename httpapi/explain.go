@@ -107,7 +107,7 @@ func (p *comparison) compareGossip(wanted *peers.Peer, m membership.Member, seen
 	alive := seen && m.Status == membership.StatusAlive
 	remedy := fmt.Sprintf("start it, or run `kith peers remove %s`", p.Name)
 	if noQuorum {
-		remedy = "start it; " + doctor.RecoverAdvice
+		remedy = "start it; without a majority it cannot be removed"
 	}
 
 	switch {

@@ -3,11 +3,18 @@ package httpapi
 import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/kithtype"
 )
 
 // fleet returns what the node, whose status is s, knows about the others.
 func (h *Handler) fleet(s kith.Status) doctor.Fleet {
-	return doctor.Fleet{List: h.node.Peers(), Members: h.node.Members(), Voters: voterNames(s.Consensus)}
+	f := doctor.Fleet{List: h.node.Peers(), Members: h.node.Members(), Voters: voterNames(s.Consensus)}
+	if s.Consensus != nil {
+		for _, o := range s.Consensus.Observers {
+			f.Registered = append(f.Registered, kithtype.ConsensusObserver(o))
+		}
+	}
+	return f
 }
 
 // voterNames returns the names of the voters. s may be nil.

@@ -14,7 +14,8 @@ type Checkup struct {
 	// SyncP99 duplicates Consensus.SyncP99, which JSON omits.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
 
-	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum.
+	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum,
+	// and the other reasons why it is not ready.
 	Faults []string `json:"faults"`
 	// Warnings describe parts of this node's configuration that work now and may fail later.
 	Warnings []string `json:"warnings,omitempty"`
@@ -30,7 +31,8 @@ type Checkup struct {
 	MaxFiles int `json:"max_files"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
-	// are the first nine, the voters, and up to 16 more that are missing or unreachable.
+	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a
+	// cluster of up to nine nodes, the observers follow.
 	Peers []PeerCheckup `json:"peers"`
 	// Time is the node's clock at the end of the checkup.
 	Time time.Time `json:"time"`
@@ -44,10 +46,18 @@ type PeerCheckup struct {
 	Gossip string `json:"gossip"`
 	// Control is the control port over TCP.
 	Control PortCheckup `json:"control"`
-	// Packets is the control port over UDP. It is tried only if Control answers.
+	// Packets is the control port over UDP. It is empty if no port of the peer answers.
 	Packets PortCheckup `json:"packets"`
-	// Messages is the message port. It is tried only if Control answers.
+	// Messages is the message port. It is empty if no port of the peer answers.
 	Messages PortCheckup `json:"messages"`
+	// Large is the control port over TCP with large packets. It is empty unless Control answers,
+	// and for a peer of an earlier release.
+	Large PortCheckup `json:"large,omitzero"`
+	// Lookup is the peer's host name in DNS, empty if it is listed by its IP address. Its Failure
+	// can also be "unknown" (there is no such name) or "stale" (the peer runs at another address).
+	Lookup PortCheckup `json:"lookup,omitzero"`
+	// Observer reports whether the peer is an observer.
+	Observer bool `json:"observer,omitempty"`
 }
 
 // PortCheckup is the result of an attempt to reach a port.
@@ -60,4 +70,8 @@ type PortCheckup struct {
 	Failure string `json:"failure,omitempty"`
 	// Error is the text of the error, "" if the peer has answered.
 	Error string `json:"error,omitempty"`
+	// Accepted reports whether a "silent" control port has accepted the TCP connection.
+	Accepted bool `json:"accepted,omitempty"`
+	// Took is how long the attempt took. It is set only in PeerCheckup.Large.
+	Took time.Duration `json:"took_ns,omitzero"`
 }

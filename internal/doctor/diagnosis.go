@@ -27,6 +27,15 @@ func Healthy(findings []kithtype.Finding) bool {
 type diagnosis struct {
 	nodes    []Report
 	findings []kithtype.Finding
+	blocked  []string // nodes that run, and whose control port no other one reaches
+}
+
+// report returns the checkup of a node, nil if it has sent none.
+func (d *diagnosis) report(name string) *Report {
+	if i := slices.IndexFunc(d.nodes, func(n Report) bool { return n.Status.Name == name }); i >= 0 {
+		return &d.nodes[i]
+	}
+	return nil
 }
 
 // Diagnose compares the checkups of the nodes that have answered, of which there is at least one.
@@ -84,6 +93,7 @@ func (d *diagnosis) faults() {
 	}
 
 	d.warnings()
+	d.leaderless()
 
 	d.fine("nodes", "%s: no problems of their own", phrase.Some(names))
 }

@@ -43,11 +43,17 @@ func peer(nodes []Report, i int, name string) *kithtype.PeerCheckup {
 	return &all[slices.IndexFunc(all, func(p kithtype.PeerCheckup) bool { return p.Name == name })]
 }
 
+// fail makes all ports of a peer fail for the node number i.
+func fail(nodes []Report, i int, name, failure string) *kithtype.PeerCheckup {
+	p := peer(nodes, i, name)
+	p.Control.Failure, p.Control.Error, p.Packets, p.Messages = failure, "an error", Port{}, Port{}
+	return p
+}
+
 // stop makes charlie fail for the others.
 func stop(nodes []Report, failure string) []Report {
 	for i := range 2 {
-		p := peer(nodes, i, "charlie")
-		p.Control.Failure, p.Control.Error, p.Gossip = failure, "an error", "failed"
+		fail(nodes, i, "charlie", failure).Gossip = "failed"
 		nodes[i].Consensus.Members[2].Connected = false
 	}
 	return nodes[:2]
@@ -67,7 +73,7 @@ func TestDiagnose(t *testing.T) {
 		}},
 		{"a lost majority", func(n []Report) []Report {
 			n = stop(n, "refused")[:1]
-			peer(n, 0, "bravo").Control.Failure = "refused"
+			fail(n, 0, "bravo", "refused")
 			n[0].Consensus.State, n[0].Consensus.Leader, n[0].Consensus.Members[1].Connected = "candidate", "", false
 			return n
 		}, "", []string{
@@ -125,7 +131,80 @@ func TestDiagnose(t *testing.T) {
 				n[i].Consensus.Members[1].Connected, n[i].Consensus.Members[2].Connected = false, false
 			}
 			return n
-		}, "", []string{"problem quorum: there is no leader: writes wait for a majority of the voters alpha, bravo and charlie; not answering: bravo and charlie"}},
+		}, "", []string{"problem quorum: there is no leader, although a majority of the voters alpha, bravo and charlie runs|taking part: bravo and charlie"}},
+		{"a majority that is silent", func(n []Report) []Report {
+			n = stop(n, "silent")[:1]
+			fail(n, 0, "bravo", "silent")
+			n[0].Consensus.State, n[0].Consensus.Leader, n[0].Consensus.Members[1].Connected = "candidate", "", false
+			return n
+		}, "bravo charlie", []string{
+			"problem connections: bravo does not answer|The majority is lost", "problem connections: charlie does not answer",
+			"problem quorum: there is no leader: writes wait|not answering: bravo and charlie|repair the network",
+		}},
+		{"a paused process", func(n []Report) []Report {
+			n = stop(n, "silent")
+			peer(n, 0, "charlie").Control.Accepted, peer(n, 1, "charlie").Control.Accepted = true, true
+			return n
+		}, "charlie", []string{"problem connections: charlie accepts connections|paused", "warning quorum: if one more voter fails"}},
+		{"a paused voter, whom a leader of an earlier release counts", func(n []Report) []Report {
+			n = stop(n, "silent")
+			n[0].Consensus.Members[2].Connected, n[0].Status.Missing = true, []kithtype.MissingPeer{{Name: "charlie"}}
+			return n
+		}, "charlie", []string{"problem connections: charlie does not answer", "warning quorum: if one more voter fails"}},
+		{"a stalled voter", func(n []Report) []Report {
+			n[2].Consensus.State, n[2].Consensus.Leader, n[2].Consensus.Stalled = "stalled", "", time.Minute
+			n[2].Faults = []string{"its disk hangs"}
+			return n
+		}, "", []string{"problem nodes: charlie: its disk hangs", "warning quorum: if one more voter fails|without taking part: charlie"}},
+		{"a node without the leader", func(n []Report) []Report {
+			n[1].Consensus.Leader = ""
+			return n
+		}, "", []string{"problem nodes: bravo: no contact with the leader|network to alpha"}},
+		{"large packets of one node", func(n []Report) []Report {
+			peer(n, 2, "alpha").Large.Failure, peer(n, 2, "bravo").Large.Failure = "silent", "silent"
+			peer(n, 0, "charlie").Messages.Failure = "silent"
+			return n
+		}, "", []string{"problem connections: large packets from charlie to alpha and bravo vanish|MTU"}},
+		{"large packets to one node", func(n []Report) []Report {
+			peer(n, 0, "charlie").Large.Failure, peer(n, 1, "charlie").Large.Failure = "silent", "silent"
+			return n
+		}, "", []string{"problem connections: large packets to charlie from alpha and bravo vanish"}},
+		{"a handshake that is too large", func(n []Report) []Report {
+			for i := range 2 {
+				p := peer(n, i, "charlie")
+				p.Control.Failure, p.Control.Accepted, p.Messages.Failure = "silent", true, "silent"
+			}
+			return n[:2]
+		}, "charlie", []string{"problem connections: large packets between charlie and its peers (alpha and bravo) vanish"}},
+		{"nodes that are far apart", func(n []Report) []Report {
+			peer(n, 0, "charlie").Large.Took = time.Second
+			return n
+		}, "", nil},
+		{"a link that is too slow", func(n []Report) []Report {
+			peer(n, 0, "charlie").Large.Took, n[2].Consensus.Behind = time.Second, time.Minute
+			return n
+		}, "", []string{"problem connections: the link from alpha to charlie is too slow", "warning quorum: if one more voter fails"}},
+		{"a blocked control port", func(n []Report) []Report {
+			fail(n, 0, "charlie", "silent")
+			fail(n, 1, "charlie", "silent")
+			peer(n, 2, "alpha").Packets.Failure = "silent"
+			return n
+		}, "", []string{"problem connections: charlie runs, but alpha and bravo cannot reach its control port|firewall"}},
+		{"DNS is down, and the addresses are known", func(n []Report) []Report {
+			peer(n, 1, "alpha").Lookup = Port{Address: "a.example", Failure: "silent", Error: "DNS does not answer"}
+			return n
+		}, "", []string{"warning DNS: bravo cannot look up a.example: DNS does not answer|getent hosts a.example"}},
+		{"DNS is down, and an address is not known", func(n []Report) []Report {
+			fail(n, 1, "alpha", "other").Lookup = Port{Address: "a.example", Failure: "silent", Error: "DNS does not answer"}
+			return n
+		}, "", []string{"problem DNS: bravo cannot look up a.example"}},
+		{"DNS has no name for a peer that is down", func(n []Report) []Report {
+			n = stop(n, "other")
+			for i := range n {
+				peer(n, i, "charlie").Lookup = Port{Address: "c.example", Failure: "unknown"}
+			}
+			return n
+		}, "charlie", []string{"problem connections: charlie does not answer, and DNS has no host c.example", "warning quorum: "}},
 		{"a change that waits", func(n []Report) []Report {
 			n[0].Consensus.Pending = []string{"a reason"}
 			return n

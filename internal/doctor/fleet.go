@@ -14,12 +14,17 @@ import (
 // open a connection between every two of them.
 const SmallCluster = 9
 
+// maxTroubled is how many further nodes that are missing or unreachable a node examines.
+const maxTroubled = 16
+
 // Fleet is what a node knows about the others.
 type Fleet struct {
 	List    *peers.Peers
 	Members []membership.Member
 	// Voters are the names of the voters.
 	Voters []string
+	// Registered are the observers in the replicated state.
+	Registered []kithtype.ConsensusObserver
 }
 
 // Voters returns the names of the voters in s.
@@ -44,7 +49,7 @@ func (f Fleet) Examined() (names []string) {
 	for i, p := range f.List.Sorted() {
 		switch {
 		case i < SmallCluster || slices.Contains(f.Voters, p.Name):
-		case !well[p.Name] && troubled < maxProbes:
+		case !well[p.Name] && troubled < maxTroubled:
 			troubled++
 		default:
 			continue
@@ -52,6 +57,33 @@ func (f Fleet) Examined() (names []string) {
 		names = append(names, p.Name)
 	}
 	return names
+}
+
+// Tried returns the nodes whose ports a node tries: those of [Fleet.Examined], and the observers of
+// a small cluster.
+func (f Fleet) Tried() []string {
+	names := f.Examined()
+	if observers := f.Observers(); len(names)+len(observers) <= SmallCluster {
+		names = append(names, observers...)
+	}
+	return names
+}
+
+// Untried returns the observers that are not in [Fleet.Tried], and whose ports the node that
+// collects the checkups tries in addition: some that are registered and not alive, and with all,
+// those that are alive.
+func (f Fleet) Untried(all bool) (names []string) {
+	alive, tried := f.Observers(), f.Tried()
+	for _, o := range f.Registered {
+		if !slices.Contains(alive, o.Name) && !slices.Contains(names, o.Name) && len(names) < maxTroubled {
+			names = append(names, o.Name)
+		}
+	}
+
+	if all {
+		names = append(names, alive...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(tried, name) })
 }
 
 // Asked returns the nodes that are asked for their checkups or events: this one, those of
@@ -99,8 +131,8 @@ func (f Fleet) SplitObservers(names []string) (others, observers []string) {
 }
 
 // Coverage returns a finding that says how much of a fleet was examined, or none for a cluster
-// without observers of which all nodes were asked. An observer that has not answered is no problem:
-// it may have just gone.
+// without observers of which all nodes were asked. An observer that has not answered is no problem
+// by itself: it may have just gone. If it runs, the findings about its ports say more.
 func (f Fleet) Coverage(asked, silentObservers []string) []kithtype.Finding {
 	listed, observers := len(f.List.Sorted()), len(f.Observers())
 	skipped := listed + observers - len(asked)

@@ -27,7 +27,7 @@ func halfDown() Fleet {
 func TestExaminedPeersAreBounded(t *testing.T) {
 	f := halfDown()
 	names := f.Examined()
-	if len(names) != SmallCluster+maxProbes+2 || !slices.Contains(names, "n40") || !slices.Contains(names, "n99") || slices.Contains(names, "n20") {
+	if len(names) != SmallCluster+maxTroubled+2 || !slices.Contains(names, "n40") || !slices.Contains(names, "n99") || slices.Contains(names, "n20") {
 		t.Errorf("examined: %v", names)
 	}
 	if all := f.Asked("n20", true); len(all) != 100 {

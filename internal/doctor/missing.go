@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"cmp"
+	"errors"
+	"net"
 	"slices"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -16,7 +18,9 @@ import (
 type MissingPeer struct {
 	kithtype.MissingPeer
 
-	notRunning bool // LastError is what a peer causes that does not run
+	notRunning bool          // LastError is what a peer causes that does not run
+	stopped    bool          // it has left, or its host says that nothing listens
+	lookup     *net.DNSError // the cause of LastError, if that is DNS
 }
 
 // Missing returns the listed peers that are not alive, sorted by PID.
@@ -34,11 +38,13 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 		out := MissingPeer{notRunning: true}
 		out.Name, out.PID, out.Addr = p.Name, p.PID, p.ControlEndpoint()
 		if known {
-			out.Status = m.Status
+			out.Status, out.stopped = m.Status, m.Status == membership.StatusLeft
 		}
 		i := slices.IndexFunc(seeds, func(c membership.SeedPeerState) bool { return c.Name == p.Name })
 		if i >= 0 && seeds[i].LastError != nil {
 			out.LastError, out.notRunning = link.DescribeDialError(seeds[i].LastError)
+			out.stopped = link.Refused(seeds[i].LastError)
+			out.lookup, _ = errors.AsType[*net.DNSError](seeds[i].LastError)
 		}
 		if i >= 0 {
 			out.Attempts, out.LastTry, out.NextTry = seeds[i].Attempts, seeds[i].LastTry, seeds[i].NextTry
@@ -46,6 +52,16 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 		missing = append(missing, out)
 	}
 	return missing
+}
+
+// WithoutConnected returns missing without the peers that gossip has not seen yet, although this
+// node has a Raft connection to them. They run, and gossip is about to meet them.
+func WithoutConnected(missing []MissingPeer, s *consensus.Status) []MissingPeer {
+	return slices.DeleteFunc(missing, func(p MissingPeer) bool {
+		return p.Status == 0 && slices.ContainsFunc(s.Members, func(m kithtype.ConsensusMember) bool {
+			return m.Name == p.Name && m.Connected
+		})
+	})
 }
 
 // AddMissing adds peers that are missing. Of many, the voters come first, and those beyond
@@ -66,7 +82,12 @@ func (p *Problems) AddMissing(missing []MissingPeer, s *consensus.Status) {
 		if m.Status != 0 {
 			status = m.Status.String()
 		}
-		if m.notRunning {
+		switch {
+		case m.lookup != nil && m.lookup.IsNotFound:
+			reason += "; DNS does not have its name: correct that if it runs, else" + remedy[1:]
+		case m.lookup != nil:
+			reason += "; DNS fails here, so it may well run: repair DNS"
+		case m.notRunning:
 			reason += remedy
 		}
 		p.Add("%s at %s is missing (%s): %s", m.Name, m.Addr, status, reason)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/raft/consensus"
@@ -17,9 +18,6 @@ type Problems []string
 
 // Add adds a sentence.
 func (p *Problems) Add(format string, args ...any) { *p = append(*p, fmt.Sprintf(format, args...)) }
-
-// RecoverAdvice is the remedy for a lost majority.
-const RecoverAdvice = "if a majority of the voters is lost for good, stop the other nodes and run `kith recover` on the one with the newest state"
 
 // LacksQuorum reports whether a cluster exists and this node knows no leader. Then edits of the
 // peers list have no effect.
@@ -50,27 +48,34 @@ func SecondCluster(own *peers.Peers, self string, s *consensus.Status) string {
 		"update the list, also where machines are set up from, or start it with Config.NoBootstrap (--no-bootstrap)", strings.Join(others, ", "))
 }
 
-// AddConsensus adds what keeps the node from taking part in consensus.
-func (p *Problems) AddConsensus(s *consensus.Status) {
+// AddConsensus adds what keeps the node from taking part in consensus. advice is the result of
+// [MajorityAdvice].
+func (p *Problems) AddConsensus(s *consensus.Status, advice string) {
 	switch s.State {
 	case "bootstrapping", "joining":
 		waiting := cmp.Or(strings.Join(s.Waiting, "; "), "this node is about to take part")
 		if LacksQuorum(s) && len(s.Waiting) > 0 {
-			waiting += "; " + RecoverAdvice
+			waiting += "; " + advice
 		}
 		p.Add("the cluster is not complete yet: %s", waiting)
 	case "not a member":
 		p.Add("the cluster was formed without this node: %s", s.Problem)
 		return
 	case "lost":
-		p.Add("this node takes no part in consensus: %s; it returns when a majority of the voters admits it; %s", s.Problem, RecoverAdvice)
+		p.Add("this node takes no part in consensus: %s; it returns when a majority of the voters admits it; %s", s.Problem, advice)
 		return
 	case "halted":
 		p.Add("this node takes no part in consensus: %s", s.Problem)
 		return
 	}
-	if s.Problem != "" {
+
+	switch {
+	case s.Problem != "":
 		p.Add("consensus: %s", s.Problem)
+	case s.Stalled > 0:
+		p.Add("consensus: the Raft loop has not run for %v: check the disk, or restart the node", s.Stalled.Round(time.Second))
+	case s.Behind > 0:
+		p.Add("consensus: this node is %v behind the cluster: check its disk, and its link to the leader", s.Behind.Round(time.Second))
 	}
 }
 
@@ -88,26 +93,40 @@ func (p *Problems) AddMembers(list *peers.Peers, members []membership.Member) {
 	}
 }
 
-// AddQuorum adds that there is no leader, or that the next failure stops writes.
-func (p *Problems) AddQuorum(s *consensus.Status, members []membership.Member) {
-	if !slices.Contains([]string{"leader", "follower", "candidate", "learner", "observer"}, s.State) {
+// AddQuorum adds that there is no leader, or that the next failure stops writes. advice is the
+// result of [MajorityAdvice]. A stalled node adds nothing: what it knows is old.
+func (p *Problems) AddQuorum(s *consensus.Status, missing []MissingPeer, advice string) {
+	if s.State == "stalled" || !slices.Contains(takingPart, s.State) {
 		return
 	}
-	if s.Leader == "" {
-		p.Add("there is no leader: writes wait until a majority of the voters is available; %s", RecoverAdvice)
-	}
+
 	var down []string
-	voters, view := 0, membership.View{Members: members}
+	voters, alive := 0, 0
 	for _, m := range s.Members {
 		if !m.Voter {
 			continue
 		}
+
+		gone := slices.ContainsFunc(missing, func(other MissingPeer) bool { return other.Name == m.Name })
 		voters++
-		if known, _ := view.Find(m.Name); known.Status != membership.StatusAlive || !m.Connected {
+		if !gone {
+			alive++
+		}
+		if gone || !m.Connected {
 			down = append(down, m.Name)
 		}
 	}
-	if len(down) > 0 && len(down) == (voters-1)/2 {
+
+	switch {
+	case s.Leader == "" && 2*alive > voters && len(down) > 0:
+		p.Add("there is no leader: writes wait; a majority of the voters is alive, but this node does not hear from %s: "+
+			"if that lasts, `kith doctor` finds the cause", strings.Join(down, ", "))
+	case s.Leader == "" && 2*alive > voters:
+		p.Add("there is no leader: writes wait; the voters are alive, so an election should end within seconds: " +
+			"if not, `kith doctor` finds the cause")
+	case s.Leader == "":
+		p.Add("there is no leader: writes wait until a majority of the voters is available; %s", advice)
+	case len(down) > 0 && len(down) >= (voters-1)/2:
 		p.Add("voters down: %s; if one more fails, writes stop", strings.Join(down, ", "))
 	}
 }

@@ -8,60 +8,112 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
+const aboutQuorum = "quorum"
+
+// takingPart are the states of a node that takes part in consensus, from the one that knows least
+// about the voters to the one that knows most.
+var takingPart = []string{"stalled", "observer", "learner", "candidate", "follower", "leader"}
+
 // quorum adds how many failures the cluster tolerates.
 func (d *diagnosis) quorum() {
-	const about = "quorum"
-	best := slices.MaxFunc(d.nodes, func(a, b Report) int { // the leader knows most
-		rank := func(n Report) int {
-			return slices.Index([]string{"observer", "learner", "candidate", "follower", "leader"}, n.Consensus.State)
-		}
-		return cmp.Compare(rank(a), rank(b))
-	})
-	c := best.Consensus
-	var voters, missing, empty []string
-	for _, m := range c.Members {
-		waits := func(n Report) bool {
-			return n.Status.Name == m.Name && n.Consensus.RaftID == 0 && slices.Contains([]string{"joining", "lost"}, n.Consensus.State)
-		}
-		if m.Voter && slices.ContainsFunc(d.nodes, waits) {
-			empty = append(empty, m.Name)
-		}
-		if m.Voter {
-			voters = append(voters, m.Name)
-		}
-		if m.Voter && !m.Connected {
-			missing = append(missing, m.Name)
-		}
-	}
-
+	best := d.bestInformed()
+	c, voters := best.Consensus, Voters(best.Consensus)
 	if len(voters) == 0 {
 		return // the nodes say what they wait for
 	}
 
-	left := (len(voters)-1)/2 - len(missing)
+	var missing, impaired, empty []string
+	for _, m := range c.Members {
+		own := d.report(m.Name)
+		if m.Voter && own.hasLostState() {
+			empty = append(empty, m.Name)
+		}
+
+		isIt := func(p kithtype.MissingPeer) bool { return p.Name == m.Name }
+		switch {
+		case !m.Voter:
+		case own != nil && (!m.Connected || own.Consensus.Stalled > 0 || own.Consensus.Behind > 0):
+			impaired = append(impaired, m.Name)
+		case !m.Connected || own == nil && d.fails(m.Name) && slices.ContainsFunc(best.Status.Missing, isIt):
+			missing = append(missing, m.Name)
+		}
+	}
+
+	absent := describeAbsent(missing, impaired)
+	left := (len(voters)-1)/2 - len(missing) - len(impaired)
 	switch {
-	case c.Leader == "" && len(missing) == 0:
-		d.add(kithtype.LevelProblem, about, "there is no leader, and all voters answer: an election should end within seconds; if not, see the logs")
+	case c.Leader == "" && absent == "":
+		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader, and all voters answer: an election should end within seconds; if not, see the logs")
 	case c.Leader == "" && 2*len(empty) >= len(voters):
-		d.add(kithtype.LevelProblem, about, "there is no leader, because these voters run without their former state: %s; unless they get it back, "+
+		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader, because these voters run without their former state: %s; unless they get it back, "+
 			"stop all nodes, and run `kith recover` on the one with the newest state", phrase.List(empty))
+	case c.Leader == "" && 2*len(missing) < len(voters) && !d.majorityStopped():
+		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader, although a majority of the voters %s runs; %s; the other findings say why",
+			phrase.List(voters), absent)
 	case c.Leader == "":
-		d.add(kithtype.LevelProblem, about, "there is no leader: writes wait for a majority of the voters %s; not answering: %s; start them; %s",
-			phrase.List(voters), phrase.List(missing), RecoverAdvice)
-	case len(missing) > 0 && left <= 0:
-		d.add(kithtype.LevelWarning, about, "if one more voter fails, writes stop; not answering: %s; start them, or see `kith peers explain`", phrase.List(missing))
+		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader: writes wait for a majority of the voters %s; %s; start them, or repair the network; %s",
+			phrase.List(voters), absent, d.majorityAdvice())
+	case absent != "" && left <= 0:
+		d.add(kithtype.LevelWarning, aboutQuorum, "if one more voter fails, writes stop; %s; start or repair them, or see `kith peers explain`", absent)
 	}
 
 	for _, p := range c.Pending {
-		d.add(kithtype.LevelWarning, about, "the leader waits before it changes the members: %s", p)
+		d.add(kithtype.LevelWarning, aboutQuorum, "the leader waits before it changes the members: %s", p)
 	}
 
 	if c.RefusalsForged {
-		d.add(kithtype.LevelWarning, about, "the locks of crashed nodes are free only after a time-out, because something has refused connections in the name of a live node: "+
+		d.add(kithtype.LevelWarning, aboutQuorum, "the locks of crashed nodes are free only after a time-out, because something has refused connections in the name of a live node: "+
 			"look for firewall rules that reject with TCP resets (`nft list ruleset`)")
 	}
 
-	d.fine(about, "%s leads; voters: %s; %d of them may fail", c.Leader, phrase.List(voters), max(0, left))
+	d.fine(aboutQuorum, "%s leads; voters: %s; %d of them may fail", c.Leader, phrase.List(voters), max(0, left))
+}
+
+// describeAbsent names the voters that do not count, "" if there are none.
+func describeAbsent(missing, impaired []string) string {
+	switch {
+	case len(impaired) > 0 && len(missing) > 0:
+		return describeAbsent(missing, nil) + "; " + describeAbsent(nil, impaired)
+	case len(impaired) > 0:
+		return "running without taking part: " + phrase.List(impaired)
+	case len(missing) > 0:
+		return "not answering: " + phrase.List(missing)
+	}
+	return ""
+}
+
+// leaderless adds the nodes that know no leader while the cluster has one. A stalled node says so
+// itself.
+func (d *diagnosis) leaderless() {
+	leader := d.bestInformed().Consensus.Leader
+	var names []string
+	for _, n := range d.nodes {
+		if c := n.Consensus; c.Leader == "" && c.State != "stalled" && slices.Contains(takingPart, c.State) {
+			names = append(names, n.Status.Name)
+		}
+	}
+
+	if leader != "" && len(names) > 0 {
+		d.add(kithtype.LevelProblem, "nodes", "%s: no contact with the leader, so writes and locks wait there; check the network to %s",
+			phrase.Some(names), leader)
+	}
+}
+
+// bestInformed returns the node that knows most about the voters: the latest leader, if it answers.
+func (d *diagnosis) bestInformed() Report {
+	return slices.MaxFunc(d.nodes, func(a, b Report) int {
+		x, y := a.Consensus, b.Consensus
+		return cmp.Or(
+			cmp.Compare(slices.Index(takingPart, x.State), slices.Index(takingPart, y.State)),
+			cmp.Compare(x.Term, y.Term),
+			cmp.Compare(min(len(x.Leader), 1), min(len(y.Leader), 1)),
+		)
+	})
+}
+
+// hasLostState reports whether a node runs without a state. n may be nil.
+func (n *Report) hasLostState() bool {
+	return n != nil && n.Consensus != nil && n.Consensus.RaftID == 0 && slices.Contains([]string{"joining", "lost"}, n.Consensus.State)
 }
 
 // lacksQuorum reports whether no node knows a leader. Without any node, it goes by the ports that
@@ -74,4 +126,47 @@ func (d *diagnosis) lacksQuorum() bool {
 		answering := slices.DeleteFunc(slices.Clone(n.Peers), func(p kithtype.PeerCheckup) bool { return p.Control.Failure != "" })
 		return 2*len(answering) > len(n.Peers)
 	})
+}
+
+// majorityAdvice returns the remedy for a majority that does not return.
+func (d *diagnosis) majorityAdvice() string { return MajorityAdvice(d.majorityStopped()) }
+
+// majorityStopped reports whether so many voters have certainly stopped, or lost their state, that
+// the others are no majority. If no node knows the voters, all peers count.
+func (d *diagnosis) majorityStopped() bool {
+	var voters []string
+	if first := d.nodes[0]; first.Consensus != nil {
+		voters = Voters(d.bestInformed().Consensus)
+	}
+	if len(voters) == 0 {
+		for _, p := range d.nodes[0].Peers {
+			voters = append(voters, p.Name)
+		}
+	}
+
+	stopped := 0
+	for _, name := range voters {
+		refuses := slices.ContainsFunc(d.triedBy(name), func(p Peer) bool { return p.Control.Failure == failureRefused })
+		if own := d.report(name); own.hasLostState() || own == nil && refuses && d.fails(name) {
+			stopped++
+		}
+	}
+	return len(voters) > 0 && 2*stopped >= len(voters)
+}
+
+// fails reports whether no node has had an answer from any port of a peer.
+func (d *diagnosis) fails(name string) bool {
+	return !slices.ContainsFunc(d.triedBy(name), func(p Peer) bool {
+		return answers(p.Control) || answers(p.Packets) || answers(p.Messages)
+	})
+}
+
+// triedBy returns how each node reaches a peer.
+func (d *diagnosis) triedBy(name string) (all []Peer) {
+	for _, n := range d.nodes {
+		if i := slices.IndexFunc(n.Peers, func(p Peer) bool { return p.Name == name }); i >= 0 {
+			all = append(all, n.Peers[i])
+		}
+	}
+	return all
 }

@@ -357,7 +357,10 @@ func TestSeenClusterIsRemembered(t *testing.T) {
 		id := c.Node("bravo").Status().Consensus.ClusterID
 		rebuild(c, "alpha")
 		alpha := c.Restart("alpha")
-		awaitProblem(t, c, alpha, "did not admit", "kith recover")
+		awaitProblem(t, c, alpha, "did not admit", "The majority is lost")
+		if found := faultsText(diagnose(t, c, alpha)); !strings.Contains(found, "kith recover") {
+			t.Errorf("doctor finds:\n%s", found)
+		}
 
 		c.Leave("bravo")
 		c.Kill("alpha")

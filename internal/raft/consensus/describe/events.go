@@ -65,10 +65,11 @@ func describeLosses(losses []state.Event) (timeline.Kind, string) {
 
 // sessionOwner returns whose session an event is about.
 func sessionOwner(e state.Event) string {
+	node := cmp.Or(e.Node, "a former node") // the session of a client can outlast an observer
 	if e.Client {
-		return "a client of " + e.Node
+		return "a client of " + node
 	}
-	return e.Node
+	return node
 }
 
 func describeEvent(e state.Event) (kind timeline.Kind, text, cause string) {

@@ -1,0 +1,101 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/kithtype"
+)
+
+// slowProbe is the time for a probe with large packets from which a link explains why a node does
+// not keep up.
+const slowProbe = 500 * time.Millisecond
+
+// losesLarge reports whether small packets reach the peer and large ones do not. The TLS handshake
+// itself has large packets in both directions, so it may be the one that fails.
+func (v view) losesLarge() bool {
+	return v.Large.Failure != "" || v.Control.Accepted && answers(v.Packets)
+}
+
+// joins reports whether one of the two nodes of the view is called name.
+func (v view) joins(name string) bool { return v.Name == name || v.origin() == name }
+
+// largePackets adds the links that lose large packets, by the node that most of them have in
+// common. It returns the views of the other links.
+func (d *diagnosis) largePackets(views []view) (rest []view) {
+	lossy := where(views, view.losesLarge)
+	for left := lossy; len(left) > 0; {
+		node := commonNode(left)
+		d.add(kithtype.LevelProblem, aboutConnections, "large packets %s vanish or take seconds, while small ones arrive: "+
+			"compare the MTU along the path (`ping -M do -s 1472`), or look for an overloaded link",
+			describeLinks(node, where(left, func(v view) bool { return v.joins(node) })))
+		left = where(left, func(v view) bool { return !v.joins(node) })
+	}
+
+	// All else between two such nodes waits behind the packets that are lost.
+	affected := make(map[[2]string]bool)
+	for _, v := range lossy {
+		affected[[2]string{v.origin(), v.Name}], affected[[2]string{v.Name, v.origin()}] = true, true
+	}
+	return where(views, func(v view) bool { return !affected[[2]string{v.origin(), v.Name}] })
+}
+
+// commonNode returns the node that occurs in most views, of which there is at least one.
+func commonNode(views []view) string {
+	count, nodes := make(map[string]int), []string{}
+	for _, v := range views {
+		count[v.origin()]++
+		count[v.Name]++
+		nodes = append(nodes, v.origin(), v.Name)
+	}
+	return slices.MaxFunc(nodes, func(a, b string) int { return cmp.Compare(count[a], count[b]) })
+}
+
+// describeLinks names the links of one node that lose large packets, with their direction if that
+// is known.
+func describeLinks(node string, links []view) string {
+	others := names(links, func(v view) string {
+		if v.Name == node {
+			return v.origin()
+		}
+		return v.Name
+	})
+
+	outbound := len(where(links, func(v view) bool { return !v.cutOff() && v.origin() == node }))
+	inbound := len(where(links, func(v view) bool { return !v.cutOff() && v.Name == node }))
+	switch len(links) {
+	case outbound:
+		return fmt.Sprintf("from %s to %s", node, others)
+	case inbound:
+		return fmt.Sprintf("to %s from %s", node, others)
+	}
+
+	if !slices.ContainsFunc(links, func(v view) bool { return !v.joins(others) }) { // it is one link
+		return fmt.Sprintf("between %s and %s", node, others)
+	}
+	return fmt.Sprintf("between %s and its peers (%s)", node, others)
+}
+
+// slowLinks adds the slow links of nodes that do not keep up. Otherwise a slow link is no fault:
+// the nodes may be far apart.
+func (d *diagnosis) slowLinks(views []view) {
+	for _, n := range d.nodes {
+		if !n.lags() {
+			continue
+		}
+
+		slow := where(views, func(v view) bool { return v.joins(n.Status.Name) && v.Large.Took >= slowProbe })
+		if len(slow) > 0 {
+			v := slices.MaxFunc(slow, func(a, b view) int { return cmp.Compare(a.Large.Took, b.Large.Took) })
+			d.add(kithtype.LevelProblem, aboutConnections, "the link from %s to %s is too slow: a new connection takes %v to carry 16 KiB; "+
+				"give it more bandwidth, or write less", v.origin(), v.Name, v.Large.Took.Round(100*time.Millisecond))
+		}
+	}
+}
+
+// lags reports whether a node runs, and does not keep up with the cluster.
+func (n Report) lags() bool {
+	return n.Consensus != nil && n.Consensus.Stalled == 0 && n.Consensus.Behind > 0
+}
