@@ -1466,8 +1466,11 @@ components:
         control: {$ref: '#/components/schemas/PortCheckup'}
         packets: {$ref: '#/components/schemas/PortCheckup'}
         messages: {$ref: '#/components/schemas/PortCheckup'}
+        large: {$ref: '#/components/schemas/PortCheckup'}
+        lookup: {$ref: '#/components/schemas/PortCheckup'}
+        observer: {type: boolean, description: Whether the peer is an observer}
     PortCheckup:
-      description: The control port over TCP (`control`) or UDP (`packets`), or the message port (`messages`)
+      description: The control port over TCP (`control`) or UDP (`packets`) or with large packets (`large`), the message port (`messages`), or the host name in DNS (`lookup`)
       type: object
       properties:
         address: {type: string, description: Missing if the port was not tried}
@@ -1475,8 +1478,10 @@ components:
           type: string
           description: |
             Missing if the node has answered; otherwise `refused` (no program listens there), `silent`, `key` (another cluster key), `program` (another program
-            listens there) or `other`
+            listens there) or `other`; of a lookup also `unknown` (no such name) or `stale` (the peer runs at another address)
         error: {type: string}
+        accepted: {type: boolean, description: Whether a silent control port has accepted the TCP connection}
+        took_ns: {type: integer, description: How long the attempt with large packets took}
 
     Peers:
       description: A list of peers and its source. It also has the other fields of the peers file.
