@@ -49,6 +49,14 @@ const (
 	ShardOutlivesSession Kind = "shard-outlives-session"
 	// ShardCallRepeated sends a call by key again although it may have run.
 	ShardCallRepeated Kind = "shard-call-repeated"
+	// TrustHeartbeats takes a link for sound if small packets pass.
+	TrustHeartbeats Kind = "trust-heartbeats"
+	// KeepLeader keeps leadership although more nodes reach another voter.
+	KeepLeader Kind = "keep-leader"
+	// RenewWithoutApplying renews the sessions of a node that does not apply the log.
+	RenewWithoutApplying Kind = "renew-without-applying"
+	// RenewWithoutWriting renews the sessions of a node whose proposals do not reach the leader.
+	RenewWithoutWriting Kind = "renew-without-writing"
 	// HandlesShareNames lets all handles of a client generate the same names for their slots.
 	HandlesShareNames Kind = "handles-share-names"
 	// ClientWithoutDeadline keeps the contexts of a client until its node applies the session's end.

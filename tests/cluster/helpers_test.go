@@ -51,12 +51,15 @@ func awaitLeader(t *testing.T, c *kithtest.Cluster) *kith.Node {
 	return found
 }
 
-// nodeByRole returns the "leader", a "follower" that votes, or a "learner".
+// nodeByRole returns the "leader", a "follower" that votes, a "learner" or an "observer".
 func nodeByRole(t *testing.T, c *kithtest.Cluster, role string) *kith.Node {
 	t.Helper()
 	lead := awaitLeader(t, c)
 	if role == "leader" {
 		return lead
+	}
+	if observers := lead.Status().Consensus.Observers; role == "observer" && len(observers) > 0 {
+		return c.Node(observers[0].Name)
 	}
 	for _, m := range lead.Status().Consensus.Members {
 		if n := c.Node(m.Name); n != lead && m.Voter == (role == "follower") {

@@ -47,7 +47,7 @@ const (
 	KindEntries
 	// KindRead asks the leader for a read index, and is its answer.
 	KindRead
-	// KindPing is answered with KindBeat.
+	// KindPing is answered with KindReport or, up to release 0.4.0, with KindBeat.
 	KindPing
 	// KindInterests names the changes that callers on the sender wait for.
 	KindInterests
@@ -55,6 +55,10 @@ const (
 	KindRaise
 	// KindSilence is the last frame of a sender that closes the connection because it hears nothing.
 	KindSilence
+	// KindReport describes the sender's links, and what it knows to be committed.
+	KindReport
+	// KindMark is a number that follows the entries and proposals of a voter.
+	KindMark
 
 	// KindBeat has no body and keeps a connection from being idle. Readers skip it.
 	KindBeat Kind = 255

@@ -18,6 +18,7 @@ func (c *core) applyEntries(entries []*pb.Entry) (state.Outcome, error) {
 	}
 
 	c.applied = entries[len(entries)-1].GetIndex()
+	c.lastApplied.Store(c.applied)
 	if c.machine.Cluster() != before {
 		c.updateCluster()
 	}
@@ -94,6 +95,7 @@ func (c *core) replaceState(machine *state.Machine) {
 	c.rememberPeers()
 	c.mu.Unlock()
 	c.conf, c.applied = confState(machine.Cluster()), machine.Index()
+	c.lastApplied.Store(c.applied)
 	c.updateCluster()
 	c.updateObservers()
 

@@ -31,6 +31,9 @@ const (
 	keptReports = 64
 )
 
+// errStalled ends the connection of an observer, which must not count on this member.
+var errStalled = errors.New("the Raft loop of this node is stalled")
+
 // servedObservers are the observers that a member serves. It belongs to the Raft loop.
 type servedObservers struct {
 	*core
@@ -60,6 +63,9 @@ func (m *member) serveObserver(conn net.Conn, hello link.Hello) {
 	defer d.fail(errHungUp)
 	if hello.ClusterID != m.cfg.Cluster.GetId() || hello.ToID != 0 && hello.ToID != m.id {
 		return // the observer has seen that in the handshake
+	}
+	if m.isStalled() {
+		return // its request would wait, and keep the connection, until the Raft loop runs again
 	}
 
 	done := make(chan struct{})
@@ -125,9 +131,13 @@ func (s *servedObservers) serveAttached(d *duplex, id uint64, hello link.Hello) 
 }
 
 func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link.Kind, body []byte) error {
+	if s.isStalled() {
+		return errStalled
+	}
+
 	switch kind {
 	case link.KindPing:
-		d.send(link.KindBeat, nil)
+		d.send(link.KindReport, encodeValues(report{Committed: s.lastApplied.Load()}))
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:
@@ -141,7 +151,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link
 			})
 		})
 		s.tryProcess()
-	case link.KindRenew, link.KindTransfer:
+	case link.KindRenew, link.KindTransfer, link.KindReport:
 		if err := s.member.accept(kind, body, a.GetRaftId()); err != nil {
 			return fmt.Errorf("%w: %w", errFrame, err)
 		}

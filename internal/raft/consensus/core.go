@@ -43,6 +43,7 @@ type core struct {
 	reads     reads
 	sessions  sessions
 	renewals  pendingRenewals
+	backlog   backlog
 
 	// The Raft loop publishes these for other goroutines.
 	status      atomic.Pointer[Status]
@@ -52,6 +53,9 @@ type core struct {
 	announces   atomic.Bool // this node may be paced, so it announces its interests
 	hasState    atomic.Bool // see HasState
 	hadLeader   atomic.Bool
+	lastApplied atomic.Uint64 // a copy of applied
+	// writesOverdue: there is a leader, and this node's proposals have had no result for too long.
+	writesOverdue atomic.Bool
 
 	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
 	machine    *state.Machine
@@ -91,6 +95,8 @@ type driver interface {
 	requestRenewal(request renewal) bool
 	// diskProblem says why the node cannot write at present, "" if it can. It does not need raftMu.
 	diskProblem() string
+	// describeStall says why the Raft loop has not run for so long. It does not need raftMu.
+	describeStall(idle time.Duration) string
 }
 
 // newCore returns a core without a state and a driver.
@@ -151,6 +157,8 @@ func (c *core) setLeader(term, lead uint64) {
 	}
 
 	c.hadLeader.Store(true)
+	c.writesOverdue.Store(false)
+	c.proposals.NewLeader()
 	c.proposals.RetryRegistration()
 	c.proposals.Retry(c.tick)
 	c.reads.retryNow()
@@ -230,7 +238,7 @@ func (c *core) failed(err error, result outcome.Outcome) error {
 // timedOut returns the error of a call whose context ended.
 func (c *core) timedOut(ctx context.Context) error {
 	cause := context.Cause(ctx)
-	if c.status.Load().Leader == "" && cause != context.Canceled {
+	if c.currentStatus().Leader == "" && cause != context.Canceled {
 		return fmt.Errorf("%w: %w", outcome.ErrNoQuorum, cause)
 	}
 	return cause
@@ -250,7 +258,7 @@ func (c *core) wait(ctx context.Context, ready <-chan struct{}) error {
 
 // hint returns what prevents success, such as the voters that do not answer.
 func (c *core) hint(err error) string {
-	s := c.status.Load()
+	s := c.currentStatus()
 	if problem := cmp.Or(s.Problem, c.driver.diskProblem()); problem != "" {
 		return problem
 	}

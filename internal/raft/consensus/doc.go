@@ -18,9 +18,9 @@
 //
 // Each is a type with a file of that name, and embeds the core. The core calls its role only
 // through the interface driver, so neither it nor an observer has a path to Raft or the log. A
-// member creates a new leader for each election that it wins, and never resets one. It leaves four
-// jobs to types of their own: crashDetector, transfers (of snapshots), settling (of roles at a
-// start or stop) and servedObservers.
+// member creates a new leader for each election that it wins, and never resets one. It leaves five
+// jobs to types of their own: crashDetector, links, transfers (of snapshots), settling (of roles at
+// a start or stop) and servedObservers.
 //
 // What needs none of their fields is in packages: planner decides about the voters, proposal keeps
 // pending proposals, notify calls subscribers, and describe writes the texts of the timeline. All
@@ -78,6 +78,13 @@
 // When a process dies its kernel closes its connections and refuses new ones. Followers that see
 // that of the leader campaign within milliseconds (S15, campaign.go), and the leader ends the
 // sessions of a crashed node at once (S12, crash_detection.go). Silence waits for time-outs.
+//
+// # Half failures
+//
+// A duty stays only with a node that performs it. Voters exchange reports about their links
+// (report.go, links.go), and the leader hands over to a voter that more nodes reach
+// (leader_choice.go). A node that does not apply the log, or whose proposals do not arrive, does not
+// renew sessions, and its status says why (progress.go).
 //
 // # Nodes that do not vote
 //

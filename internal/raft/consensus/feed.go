@@ -54,7 +54,7 @@ func (s *servedObservers) serveFeed(d *duplex, request feedRequest) error {
 
 	d.silence = 0 // the connection by which it is attached shows whether it lives
 	return d.readAll(func(kind link.Kind, body []byte) error {
-		if kind != link.KindPropose && kind != link.KindInterests {
+		if kind != link.KindPropose && kind != link.KindInterests && kind != link.KindRenew {
 			return nil
 		}
 		if err := s.member.accept(kind, body, request.Observer); err != nil {
@@ -101,7 +101,7 @@ func (f *feed) run(request feedRequest) error {
 
 	for continues := false; ; {
 		var err error
-		switch applied := f.source.feedable.Load(); {
+		switch applied := f.source.lastApplied.Load(); {
 		case continues:
 			err = f.sendEntries(applied)
 		case request.Index <= applied:
@@ -194,7 +194,7 @@ func (w chunkWriter) Write(p []byte) (int, error) {
 		if err := w.feed.write(link.KindSnapshot, chunk); err != nil {
 			return len(p) - len(rest), err
 		}
-		w.turn.progress()
+		w.turn.progress(len(chunk))
 		rest = rest[len(chunk):]
 	}
 	return len(p), nil

@@ -53,6 +53,11 @@ type follower struct {
 	paced      bool // see pacing.go
 	pace       pace
 	interests  interests
+
+	// better counts its consecutive reports that show it as the better leader. committedAtReport is
+	// what this node had applied at the last one.
+	better            int
+	committedAtReport uint64
 }
 
 func newLeader(m *member) *leader {
@@ -145,6 +150,22 @@ func (l *leader) isActive(f *follower) bool {
 		patience += 2 * pacedHeartbeatTicks
 	}
 	return f.heard+patience > l.tick
+}
+
+// reportToLearners sends a report to the learners that lack committed entries, or that it does not
+// hear. Raft tells them neither.
+func (l *leader) reportToLearners() {
+	if len(l.conf.GetLearners()) == 0 {
+		return
+	}
+
+	links := &l.member.links
+	for id, progress := range l.progress() {
+		p := l.member.peer(id)
+		if p != nil && progress.IsLearner && (progress.Match < l.applied || !links.hears(p)) {
+			links.sendReport(p)
+		}
+	}
 }
 
 // progress returns Raft's view of the voters and learners, by Raft ID.

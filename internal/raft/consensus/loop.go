@@ -95,6 +95,9 @@ func (m *member) onTick() {
 		m.detector.probeLost(false)
 	}
 
+	m.checkWrites()
+	m.links.onTick()
+	m.links.forgetSilentLeader()
 	m.checkPipes()
 	m.served.checkObservers()
 	m.ifLeading((*leader).onTick)
@@ -252,7 +255,10 @@ func (m *member) persist(rd raft.Ready) error {
 // write appends to the log on disk, and measures how long a sync takes.
 func (m *member) write(entries []*pb.Entry, sync bool) error {
 	began := m.clock()
+	m.writing.Store(true)
 	waited, err := m.store.write(entries, sync)
+	m.writing.Store(false)
+
 	switch {
 	case waited: // a disk that was full is not slow: elections can be fast again
 		m.timing.since = m.tick

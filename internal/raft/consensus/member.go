@@ -37,8 +37,8 @@ type member struct {
 	// peers has the other members, by Raft ID. The Raft loop replaces it, never modifies it.
 	peers        atomic.Pointer[map[uint64]*peer]
 	transfers    transfers
-	feedable     atomic.Uint64 // a copy of applied, for feeds
-	manyLearners atomic.Bool   // the leader paces some learners
+	manyLearners atomic.Bool // the leader paces some learners
+	writing      atomic.Bool // the Raft loop writes to the log
 
 	node *raft.RawNode
 	// leader exists from this node's election until it loses that leadership.
@@ -51,6 +51,8 @@ type member struct {
 	timing     timing
 	campaign   campaign
 	detector   crashDetector
+	links      links
+	moves      moves
 	settling   settling
 	lostClaims lostClaims
 	history    history
@@ -75,6 +77,7 @@ func Start(cfg Config) (*Replica, error) {
 	}
 
 	m.committedAtStart = m.store.hard.GetCommit()
+	m.lastApplied.Store(m.applied)
 	m.rememberPeers()
 	m.agreedTime = agreedClock{base: m.machine.Time(), at: m.clock(), heard: m.machine.Time()}
 	if err := m.startRaft(); err != nil {
@@ -97,6 +100,7 @@ func newMember(c *core) *member {
 	m := &member{core: c, store: newStore(c)}
 	m.transfers = newTransfers(m)
 	m.detector = crashDetector{core: c, member: m}
+	m.links = links{core: c, member: m, stranded: make(map[uint64]uint64)}
 	m.settling = settling{core: c, member: m}
 	m.served = servedObservers{core: c, member: m, attached: make(map[uint64]*attachment)}
 	m.peers.Store(new(make(map[uint64]*peer)))
@@ -161,6 +165,17 @@ func (m *member) close() error {
 func (m *member) unregister(context.Context) error { return nil }
 
 func (m *member) diskProblem() string { return m.store.logProblem.String() }
+
+// describeStall implements driver.
+func (m *member) describeStall(idle time.Duration) string {
+	if problem := m.diskProblem(); problem != "" {
+		return problem
+	}
+	if m.writing.Load() {
+		return fmt.Sprintf("a write or fsync of the log has not returned for %v: check the disk", idle)
+	}
+	return describeIdleLoop(idle)
+}
 
 // ifLeading calls fn if this node leads. Requests that only a leader answers are dropped on other
 // nodes: their senders repeat them.

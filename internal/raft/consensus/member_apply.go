@@ -57,7 +57,6 @@ func (m *member) entryApplied(e *pb.Entry, answers []state.Answer) {
 
 // stateChanged is called after each change of the state, by entries or by a snapshot.
 func (m *member) stateChanged(clusterChanged bool) {
-	m.feedable.Store(m.applied)
 	if clusterChanged {
 		m.updatePeers()
 	}

@@ -21,6 +21,7 @@ func (m *member) publish() {
 	s := m.newStatus()
 	s.State, s.RaftID, s.Members = m.describeState(basic.RaftState), m.id, m.memberList
 	s.Committed, s.SnapshotIndex = basic.GetCommit(), m.store.snapshots.index
+	s.Problem = m.links.problem()
 	if m.leader != nil {
 		s.Pending = m.leader.pending
 	}
@@ -47,7 +48,7 @@ func (m *member) memberStatus() (all []MemberStatus) {
 		if p := m.peer(s.RaftID); p == nil { // this node
 			s.Connected, s.FeatureLevel = true, state.Feature
 		} else {
-			s.Connected = p.pipes.Load().up() && (m.lead != raft.None || p.heard > m.leaderLost)
+			s.Connected = m.links.answers(p)
 			if p.contact.connected {
 				s.FeatureLevel = max(p.feature, 1)
 			}

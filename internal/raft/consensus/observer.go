@@ -156,14 +156,28 @@ func (o *observer) pass(tick bool) {
 func (o *observer) onTick() {
 	if o.tick-o.pinged >= uint64(pingInterval/tickInterval)-1 {
 		o.pinged = o.tick
-		for _, v := range o.voters {
-			v.conn.send(link.KindPing, nil)
-		}
+		o.pingVoters()
 	}
 
+	o.checkWrites()
 	o.proposals.RetryOverdue(o.tick)
 	o.seekIfLost()
 	o.publish()
+}
+
+// pingVoters also tells the voters if this observer cannot use the leader.
+func (o *observer) pingVoters() {
+	r := report{Linked: true, Gap: o.writesOverdue.Load()}
+	if o.isStranded() {
+		r.Stranded = 1
+	}
+
+	for _, v := range o.voters {
+		v.conn.send(link.KindPing, nil)
+		if r.Stranded > 0 || r.Gap {
+			v.conn.send(link.KindReport, encodeValues(r))
+		}
+	}
 }
 
 // sendToLeader implements driver.
@@ -176,8 +190,20 @@ func (o *observer) sendToLeader(kind link.Kind, body []byte) bool {
 
 // requestRenewal implements driver.
 func (o *observer) requestRenewal(request renewal) bool {
-	return o.control.Load().send(link.KindRenew, encodeValues(request))
+	if !o.renewsBehindWrites() {
+		return o.control.Load().send(link.KindRenew, encodeValues(request))
+	}
+
+	o.inbox.do(func() {
+		if o.feed != nil {
+			o.feed.conn.send(link.KindRenew, encodeValues(request))
+		}
+	})
+	return true
 }
+
+// describeStall implements driver.
+func (o *observer) describeStall(idle time.Duration) string { return describeIdleLoop(idle) }
 
 // requestTransfer implements role.
 func (o *observer) requestTransfer(to uint64) {

@@ -90,19 +90,20 @@ func TestSnapshotsTakeTurns(t *testing.T) {
 
 		first, second := await(time.Millisecond), await(time.Millisecond)
 		for range 10 {
-			if await(slowChunk/2) != nil {
+			if await(sliceTime/2) != nil {
 				t.Fatal("a third transfer began while two made progress")
 			}
-			first.progress()
-			second.progress()
+			first.progress(sliceBytes)
+			second.progress(sliceBytes)
 		}
 
 		first.end()
 		third := await(time.Millisecond)
-		time.Sleep(slowChunk / 2)
-		third.progress()
-		if fourth := await(slowChunk/2 + time.Millisecond); third == nil || fourth == nil {
-			t.Errorf("after one has ended and one has stalled: %v, %v", third, fourth)
+		time.Sleep(sliceTime / 2)
+		second.progress(sliceBytes / 4)
+		third.progress(sliceBytes)
+		if fourth := await(sliceTime/2 + time.Millisecond); third == nil || fourth == nil {
+			t.Errorf("after one has ended and one is slow: %v, %v", third, fourth)
 		}
 	})
 }

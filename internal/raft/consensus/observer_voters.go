@@ -246,6 +246,10 @@ func (o *observer) acceptFromVoter(from process, kind link.Kind, body []byte) er
 	switch kind {
 	case link.KindRenewed:
 		return o.acceptRenewed(body)
+	case link.KindReport:
+		r, err := decodeReport(body)
+		o.noteCommitted(r.Committed)
+		return err
 	case link.KindRead:
 		answers, err := decodeValues[readRequest](body)
 		if err != nil || len(answers) != 1 {

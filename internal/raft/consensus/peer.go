@@ -26,6 +26,7 @@ type peer struct {
 	bulkIncarnation, newest uint64
 	heard                   uint64 // tick of its last message
 	contact                 contact
+	link                    peerLink
 
 	// feature is the feature level in its last handshake, 0 for release 0.3.0.
 	feature uint64

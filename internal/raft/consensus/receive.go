@@ -25,11 +25,11 @@ func (m *member) serve(conn net.Conn, hello link.Hello) {
 	}
 
 	if hello.Purpose == link.Snapshot {
-		m.transfers.receiveSnapshot(conn, hello)
+		m.transfers.receiveSnapshot(conn, hello, &p.link.arrivals)
 		return
 	}
 	done := make(chan struct{})
-	if !m.spawn(func() { defer close(done); m.receive(conn, hello) }) {
+	if !m.spawn(func() { defer close(done); m.receive(conn, hello, &p.link.arrivals) }) {
 		return
 	}
 
@@ -42,7 +42,7 @@ func (m *member) serve(conn net.Conn, hello link.Hello) {
 
 // receive reads frames until the connection ends. An invalid one ends it (S2); those before it
 // count.
-func (m *member) receive(conn net.Conn, hello link.Hello) {
+func (m *member) receive(conn net.Conn, hello link.Hello, arrived *arrivals) {
 	from := hello.RaftID
 	m.inbox.do(func() {
 		if p := m.peer(from); p != nil {
@@ -52,10 +52,13 @@ func (m *member) receive(conn net.Conn, hello link.Hello) {
 			m.detector.heardOf(from, hello.Incarnation)
 		}
 	})
-	frames := link.NewFrameReader(conn, hello.Route())
+
+	counter := &countingReader{conn, arrived}
+	frames := link.NewFrameReader(counter, hello.Route())
 	for {
 		kind, body, err := frames.Read()
 		if err == nil {
+			counter.saw(kind)
 			if err = m.accept(kind, body, from); err != nil {
 				m.log.Warn("invalid frame from a member", "from", m.name(from), "error", err)
 			}
@@ -92,6 +95,11 @@ func (m *member) accept(kind link.Kind, body []byte, from uint64) error {
 		toLeader(func(l *leader) { l.renew(from, received, requests) })
 	case link.KindRenewed:
 		return m.acceptRenewed(body)
+
+	case link.KindReport:
+		return m.acceptReport(body, from)
+	case link.KindMark:
+		return m.acceptMark(body, from)
 
 	case link.KindTransfer:
 		to, n := binary.Uvarint(body)

@@ -88,6 +88,10 @@ func (m *member) requestRenewal(request renewal) bool {
 		})
 		return true
 	default:
+		if p := m.peer(lead); p != nil && m.renewsBehindWrites() {
+			pipes := p.pipes.Load()
+			return pipes != nil && pipes.bulk.Send(link.KindRenew, encodeValues(request))
+		}
 		return m.send(lead, link.KindRenew, encodeValues(request))
 	}
 }

@@ -50,7 +50,7 @@ func (m *member) sendAfterSync(messages []*pb.Message) {
 // repeats what is needed.
 func (m *member) sendMessage(msg *pb.Message) bool {
 	to := m.peer(msg.GetTo())
-	if to == nil {
+	if to == nil || msg.GetType() == pb.MsgPreVote && m.abstains() {
 		return false
 	}
 

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type Session struct {
 	// is closed when the cluster has ended the session too.
 	until atomic.Int64
 	ended chan struct{}
+	// owed is the index that the node must apply before the next renewal.
+	owed atomic.Uint64
 }
 
 func (c *core) newSession(id uint64, ttl time.Duration) *Session {
@@ -68,11 +71,12 @@ func (s *Session) endAtDeadline() {
 	for s.ctx.Err() == nil {
 		left := time.Duration(s.until.Load()) - s.core.clock()
 		if left <= 0 {
-			s.core.log.Warn("session was not renewed in time", "session", s.ID)
+			cause := cmp.Or(s.core.currentStatus().Problem, fmt.Sprintf("no leader has renewed it within %v", s.TTL))
+			s.core.log.Warn("session was not renewed in time", "session", s.ID, "cause", cause)
 			s.core.cfg.Timeline.Add(timeline.Event{
 				Kind:  timeline.Session,
 				Text:  "it has given up its session, with its locks",
-				Cause: fmt.Sprintf("no leader has renewed it within %v", s.TTL),
+				Cause: cause,
 			})
 			s.cancel(fmt.Errorf("%w: it was not renewed through this node within %v", outcome.ErrSessionEnded, s.TTL))
 			return
@@ -87,12 +91,18 @@ func (s *Session) endAtDeadline() {
 // on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
 // 1 %.
 //
+// It first waits until this node has applied what it knew to be committed at the last renewal.
+//
 // Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
 // ErrClosed or ErrStateLost. Their outcome is Unknown if a leader was asked.
 func (s *Session) Renew(ctx context.Context) error {
 	c := s.core
 	if s.ctx.Err() != nil {
 		return c.failed(context.Cause(s.ctx), outcome.NotDone)
+	}
+
+	if err := s.awaitApplied(ctx); err != nil {
+		return err
 	}
 
 	requested := c.clock()
@@ -105,6 +115,7 @@ func (s *Session) Renew(ctx context.Context) error {
 		select {
 		case <-confirmed:
 			s.renewed(requested)
+			s.owed.Store(c.backlog.newest())
 			return nil
 		case <-s.ctx.Done():
 			return c.failed(context.Cause(s.ctx), outcome.NotDone)

@@ -188,7 +188,7 @@ func (s *transfers) sendChunks(conn net.Conn, t *transfer, msg *pb.Message, file
 			err = send(chunk)
 		}
 		t.sent.Add(int64(len(chunk)))
-		t.turn.progress()
+		t.turn.progress(len(chunk))
 	}
 	if err != nil {
 		return err

@@ -9,15 +9,17 @@ import (
 const (
 	// maxTransfers is how many snapshots a node sends at full speed to paced nodes.
 	maxTransfers = 2
-	// slowChunk is how long a transfer may take for a chunk before it stops counting: it costs
-	// little, and must not keep others waiting.
-	slowChunk = 500 * time.Millisecond
+	// A transfer that takes longer than sliceTime for sliceBytes stops counting: it costs little,
+	// and must not keep others waiting.
+	sliceTime  = 500 * time.Millisecond
+	sliceBytes = 4 << 20
 )
 
 // turn is the right to send a snapshot. The nil turn is that of a member which need not wait.
 type turn struct {
 	slow    *time.Timer
 	release func()
+	sent    int // bytes of the current slice
 }
 
 // turns limits the snapshots that are sent at a time. It contains a token for each of them.
@@ -35,7 +37,7 @@ func (t turns) await(ctx context.Context, waiting func() error) (*turn, error) {
 		select {
 		case t <- struct{}{}:
 			release := sync.OnceFunc(func() { <-t })
-			return &turn{slow: time.AfterFunc(slowChunk, release), release: release}, nil
+			return &turn{slow: time.AfterFunc(sliceTime, release), release: release}, nil
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-ticker.C:
@@ -50,9 +52,14 @@ func (t turns) await(ctx context.Context, waiting func() error) (*turn, error) {
 }
 
 // progress is called after each chunk.
-func (t *turn) progress() {
-	if t != nil {
-		t.slow.Reset(slowChunk)
+func (t *turn) progress(bytes int) {
+	if t == nil {
+		return
+	}
+
+	if t.sent += bytes; t.sent >= sliceBytes {
+		t.sent = 0
+		t.slow.Reset(sliceTime)
 	}
 }
 

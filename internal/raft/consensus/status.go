@@ -20,7 +20,7 @@ type MemberStatus = kithtype.ConsensusMember
 
 // Status does not block.
 func (r *Replica) Status() Status {
-	s := *r.status.Load()
+	s := r.currentStatus()
 	s.Members, s.Observers = slices.Clone(s.Members), r.Observers()
 	r.role.completeStatus(&s)
 	return s

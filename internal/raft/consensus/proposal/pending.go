@@ -68,6 +68,7 @@ type Pending struct {
 	// latency is the recent time until a result, in ticks; follows slow ones at once and fast ones
 	// slowly.
 	latency uint64
+	silence silence
 }
 
 // NewPending returns the proposals of a process that is not registered yet.
@@ -143,11 +144,15 @@ func (p *Pending) Answer(answers []state.Answer) (known bool) {
 		if a.Registration != nil || a.Proposer != p.proposer {
 			continue
 		}
+		p.silence.since = 0
 		known = known && a.Result.GetCode() != statepb.Result_UNKNOWN_PROPOSER
 		if c := p.calls[a.Seq]; c != nil {
 			p.latency = max(p.tick-min(c.firstSent, p.tick), p.latency-p.latency/4)
 			p.remove(c)
 			c.done <- a.Result
+		}
+		if len(p.calls) == 0 {
+			p.silence.largest = 0
 		}
 	}
 	return known
@@ -178,6 +183,7 @@ func (p *Pending) NextBatch(tick uint64) []byte {
 		}
 	}
 	p.queue = slices.Delete(p.queue, 0, n)
+	p.silence.largest = max(p.silence.largest, len(batch))
 	return batch
 }
 

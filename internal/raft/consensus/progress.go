@@ -1,0 +1,149 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// A node can be connected and still not work: its Raft loop waits for the disk, entries arrive more
+// slowly than they are written, or its proposals are lost. This file finds that out without the
+// Raft loop. The status then says so, and the node's sessions are not renewed.
+
+const (
+	// staleAfter is the delay, of the Raft loop or of entries, from which the status reports it.
+	staleAfter = 3 * time.Second
+	// maxNotices limits the committed indexes that a backlog remembers.
+	maxNotices = 64
+)
+
+// backlog has the committed indexes that other nodes have reported and this one has not applied. It
+// is safe for concurrent use.
+type backlog struct {
+	mu      sync.Mutex
+	notices []notice // by index
+}
+
+type notice struct {
+	index uint64
+	at    time.Duration
+}
+
+func (b *backlog) add(n notice, applied uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.notices = slices.DeleteFunc(b.notices, func(n notice) bool { return n.index <= applied })
+	count := len(b.notices)
+	if n.index > applied && (count == 0 || n.index > b.notices[count-1].index) {
+		b.notices = append(b.notices[:min(count, maxNotices-1)], n)
+	}
+}
+
+// newest returns the highest index, 0 if there is none.
+func (b *backlog) newest() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if len(b.notices) == 0 {
+		return 0
+	}
+	return b.notices[len(b.notices)-1].index
+}
+
+// age returns the time since the oldest notice that is not applied, 0 if there is none.
+func (b *backlog) age(applied uint64, now time.Duration) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	for _, n := range b.notices {
+		if n.index > applied {
+			return now - n.at
+		}
+	}
+	return 0
+}
+
+// noteCommitted takes an index that another node knows to be committed. It does not need raftMu.
+func (c *core) noteCommitted(index uint64) {
+	c.backlog.add(notice{index, c.clock()}, c.lastApplied.Load())
+}
+
+// awaitApplied blocks until the node has applied what it knew to be committed at the session's last
+// renewal. A node that never learns of the locks that it is granted must not keep them.
+func (s *Session) awaitApplied(ctx context.Context) error {
+	c, owed := s.core, s.owed.Load()
+	for c.lastApplied.Load() < owed && !mutation.Bug(mutation.RenewWithoutApplying) {
+		if s.ctx.Err() != nil {
+			return c.failed(context.Cause(s.ctx), outcome.NotDone)
+		}
+		if !wakeup.Sleep(ctx, tickInterval) {
+			return c.failed(c.timedOut(ctx), outcome.NotDone)
+		}
+	}
+	return nil
+}
+
+// checkWrites notes whether this node's proposals are overdue. It is called on each tick.
+func (c *core) checkWrites() {
+	c.writesOverdue.Store(c.proposals.Overdue(c.tick) && c.lead != raft.None)
+}
+
+// renewsBehindWrites reports whether renewals take the connection of proposals. If that does not
+// deliver, the node cannot release its locks, so its sessions must end.
+func (c *core) renewsBehindWrites() bool {
+	return c.writesOverdue.Load() && !mutation.Bug(mutation.RenewWithoutWriting)
+}
+
+// isStranded reports whether this node has had no leader for longer than an election or a start
+// takes.
+func (c *core) isStranded() bool {
+	patience := uint64(retryTicks)
+	if !c.HadLeader() {
+		patience = 5 * retryTicks
+	}
+	return c.lead == raft.None && c.tick-c.leaderLost >= patience
+}
+
+// isStalled reports whether the Raft loop has not run for a while. It does not need raftMu.
+func (c *core) isStalled() bool { return time.Since(c.status.Load().Ticked) >= staleAfter }
+
+// currentStatus returns the status of the last tick, corrected by what has not happened since.
+func (c *core) currentStatus() Status {
+	s := *c.status.Load()
+	if c.ctx.Err() != nil {
+		return s
+	}
+
+	if behind := c.backlog.age(c.lastApplied.Load(), c.clock()); behind >= staleAfter {
+		s.Behind = behind
+	}
+
+	switch idle := time.Since(s.Ticked); {
+	case idle >= staleAfter:
+		s.State, s.Leader, s.Feeder, s.Stalled = "stalled", "", "", idle
+		s.Problem = c.driver.describeStall(idle.Truncate(time.Second))
+	case s.Leader == "": // that explains the rest
+	case s.Behind > 0:
+		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("this node is %v behind the leader %s: "+
+			"its disk, or the link between them, is slower than the writers or loses packets",
+			s.Behind.Truncate(time.Second), s.Leader))
+	case c.writesOverdue.Load():
+		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("the writes of this node are not committed: "+
+			"they do not reach the leader %s, or its entries do not reach a majority", s.Leader))
+	}
+	return s
+}
+
+func describeIdleLoop(idle time.Duration) string {
+	return fmt.Sprintf("the Raft loop has not run for %v: the process is overloaded or stuck", idle)
+}

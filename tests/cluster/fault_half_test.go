@@ -1,0 +1,203 @@
+package cluster_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
+)
+
+// withRoles runs fn with three voters, a learner and an observer.
+func withRoles(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster)) {
+	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}, Patience: time.Minute}
+	if !*faultsLog {
+		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+
+	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		addObservers(c, 1)
+		awaitReady(t, c)
+		time.Sleep(2 * time.Second) // for the first reports
+		fn(t, c)
+	})
+}
+
+// Each half fault on each role, and on each link of the leader.
+func TestHalfFailures(t *testing.T) {
+	long.Test(t)
+	roles := []string{"follower", "learner", "observer"}
+	for _, fault := range halfFaults {
+		pairs := [][2]string{{"leader", "follower"}}
+		for _, role := range roles {
+			if !fault.disk || role != "observer" {
+				pairs = append(pairs, [2]string{role, "leader"})
+			}
+			if fault.link && role != "follower" {
+				pairs = append(pairs, [2]string{"leader", role})
+			}
+		}
+
+		for _, pair := range pairs {
+			t.Run(fmt.Sprintf("%s/%s,%s", fault.name, pair[0], pair[1]), func(t *testing.T) {
+				withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+					halfFailure{fault, nodeByRole(t, c, pair[0]), nodeByRole(t, c, pair[1])}.check(t, c)
+				})
+			})
+		}
+	}
+}
+
+// Leadership moves before the session of the voter ends, and stays where it is then.
+func TestVoterCutFromLeaderKeepsItsLocks(t *testing.T) {
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		leader, cut := awaitLeader(t, c), nodeByRole(t, c, "follower")
+		before, lost := term(leader), holdLocks(t, c)
+
+		c.CutBoth(leader.Name(), cut.Name())
+		time.Sleep(20 * time.Second)
+
+		if all := lost(); len(all) > 0 {
+			t.Errorf("locks were lost: %q", all)
+		}
+		if now := awaitLeader(t, c); now == leader || now == cut || term(now) != before+1 {
+			t.Errorf("%s leads in term %d; want the third voter in term %d", now.Name(), term(now), before+1)
+		}
+	})
+}
+
+// A fault that no other leader would avoid causes few elections or none.
+func TestNoStormOfElections(t *testing.T) {
+	long.Test(t)
+	for _, test := range []struct {
+		name  string
+		apply func(t *testing.T, c *kithtest.Cluster)
+		most  uint64
+	}{
+		{"no fault", func(*testing.T, *kithtest.Cluster) {}, 0},
+		{"a follower is paused", func(t *testing.T, c *kithtest.Cluster) {
+			c.Pause(nodeByRole(t, c, "follower").Name())
+		}, 0},
+		{"the disk of a follower hangs", func(t *testing.T, c *kithtest.Cluster) {
+			c.HangDisk(nodeByRole(t, c, "follower").Name())
+		}, 0},
+		{"the disk of a follower is slow", func(t *testing.T, c *kithtest.Cluster) {
+			slowSyncs(c, []string{nodeByRole(t, c, "follower").Name()}, 2*time.Second)
+		}, 0},
+		{"large packets of an observer are lost", func(t *testing.T, c *kithtest.Cluster) {
+			c.DropLargePackets(nodeByRole(t, c, "observer").Name())
+		}, 0},
+		{"all large packets are lost", func(_ *testing.T, c *kithtest.Cluster) {
+			for _, n := range c.Nodes() {
+				c.DropLargePackets(n.Name())
+			}
+		}, 3},
+		{"each voter is cut from an observer", func(_ *testing.T, c *kithtest.Cluster) {
+			for _, voter := range kithtest.Names(3) {
+				c.CutBoth(voter, c.AddObserver("cut-from-"+voter).Name())
+			}
+		}, 12},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+				before := term(awaitLeader(t, c))
+				test.apply(t, c)
+				defer slowSyncs(c, kithtest.Names(3), 0)
+
+				stop := writeOnAllNodes(t, c)
+				time.Sleep(45 * time.Second)
+				stop()
+
+				if n := term(awaitLeader(t, c)) - before; n > test.most {
+					t.Errorf("%d elections, want %d at most", n, test.most)
+				}
+			})
+		})
+	}
+}
+
+func TestStalledLeaderSaysSo(t *testing.T) {
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		hung := awaitLeader(t, c)
+		c.HangDisk(hung.Name())
+		_, _ = hung.KV().Set(withTimeout(t, 5*time.Second), "k", nil)
+
+		s := hung.Status().Consensus
+		if s.State != "stalled" || s.Leader != "" || s.Stalled < 4*time.Second || !strings.Contains(s.Problem, "fsync") {
+			t.Errorf("status: %+v", s)
+		}
+		_, err := hung.KV().Set(withTimeout(t, time.Second), "k", nil)
+		checkError(t, "Set", err, kith.NotDone, kith.ErrNoQuorum, "check the disk")
+
+		c.Heal()
+		c.Await("it follows", func() bool { return hung.Status().Consensus.State == "follower" })
+	})
+}
+
+// Voters and observers count a voter as connected only while its Raft loop runs.
+func TestSilentVoterIsNotConnected(t *testing.T) {
+	for name, fault := range map[string]func(*kithtest.Cluster, string){
+		"paused":    (*kithtest.Cluster).Pause,
+		"full disk": (*kithtest.Cluster).FillDisk,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+				silent := nodeByRole(t, c, "follower")
+				fault(c, silent.Name())
+				mustSet(t, awaitLeader(t, c), "k", "v")
+				time.Sleep(8 * time.Second)
+
+				for _, n := range otherNodes(c, silent) {
+					s := n.Status().Consensus
+					i := slices.IndexFunc(s.Members, func(m kith.ConsensusMember) bool { return m.Name == silent.Name() })
+					if s.State != "learner" && s.Members[i].Connected {
+						t.Errorf("the %s counts it as connected", s.State)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestLearnerForgetsSilentLeader(t *testing.T) {
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		learner := nodeByRole(t, c, "learner")
+		for _, voter := range kithtest.Names(3) {
+			c.PowerOff(voter)
+		}
+
+		_, err := learner.KV().Get(withTimeout(t, 4*time.Second), "k")
+		checkError(t, "Get", err, kith.NotDone, kith.ErrNoQuorum, "not answering: alpha, bravo, charlie")
+		if leader := learner.Status().Consensus.Leader; leader != "" {
+			t.Errorf("it names %s as the leader", leader)
+		}
+	})
+}
+
+func TestStalledVoterKeepsNoConnectionsOfObservers(t *testing.T) {
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		c.FillDisk(nodeByRole(t, c, "follower").Name())
+		mustSet(t, awaitLeader(t, c), "k", "v")
+		goroutines := func() int {
+			var stacks bytes.Buffer
+			pprof.Lookup("goroutine").WriteTo(&stacks, 2)
+			return strings.Count(stacks.String(), ").serveObserver(")
+		}
+
+		time.Sleep(10 * time.Second)
+		before := goroutines()
+		time.Sleep(30 * time.Second)
+		if after := goroutines(); before == 0 || after > before+2 {
+			t.Errorf("the voters served %d connections, and %d half a minute later", before, after)
+		}
+	})
+}
