@@ -62,6 +62,7 @@ func (e *Engine) Start(setup transport.Setup) (err error) {
 	if err == nil {
 		e.node, err = peering.NewNode(peering.Config{
 			Key: e.cfg.Key, Clients: e.cfg.Clients, Heartbeat: e.cfg.Heartbeat, ProbeREQ: true, Dial: e.dial,
+			Resolve: e.cfg.Resolve,
 		}, setup)
 	}
 	if err != nil {

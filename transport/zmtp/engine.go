@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,9 @@ type Config struct {
 	Heartbeat time.Duration
 	// Network opens the sockets; nil means the operating system's network.
 	Network Network
+	// Resolve returns the addresses of a peer's host name, in the order in which to try them; nil
+	// means the resolver of Network. A node also returns addresses that it remembers.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
 var errUnknownKey = errors.New("zmtp: unknown key")
@@ -55,6 +59,9 @@ type Engine struct {
 func New(cfg Config) *Engine {
 	if cfg.Network == nil {
 		cfg.Network = system{}
+	}
+	if cfg.Resolve == nil {
+		cfg.Resolve = cfg.Network.Resolve
 	}
 	return &Engine{cfg: cfg, limit: connlimit.New(connlimit.Budget()/2, connlimit.Budget())}
 }
@@ -79,7 +86,7 @@ func (e *Engine) Start(setup transport.Setup) error {
 		Key:       e.cfg.Key,
 		Clients:   e.cfg.Clients,
 		Heartbeat: e.cfg.Heartbeat,
-		Resolve:   e.cfg.Network.Resolve,
+		Resolve:   e.cfg.Resolve,
 		Dial:      e.dial,
 	}, setup)
 	if err != nil {
