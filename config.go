@@ -125,7 +125,10 @@ type Config struct {
 	// Problems, if not nil, returns what is wrong with the rest of the program, in sentences, for
 	// [Status] and `kith doctor`. It must not block, and may be called concurrently.
 	Problems func() []string
-	// Logger receives log messages. Nil means slog.Default(), from slog.LevelWarn on.
+	// Logger receives log messages. Nil means slog.Default(), from slog.LevelWarn on. The node
+	// never waits for it: up to 4,096 records wait in a queue, and further ones are dropped and
+	// counted. [Status].Problems reports a record that has waited for five seconds. A change of the
+	// handler's level takes effect within a second.
 	Logger *slog.Logger
 	// Network opens the node's sockets, those for messages too. Nil means the operating system's
 	// network; package kithtest has one for tests. The engine of transport/zmq does not use it,

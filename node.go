@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/endpoint"
@@ -35,7 +36,8 @@ const Version = "0.5.0"
 type Node struct {
 	cfg  Config
 	host host.Host
-	log  *slog.Logger
+	log  *slog.Logger // Config.Logger behind logs
+	logs *logqueue.Queue
 
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip

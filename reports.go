@@ -2,8 +2,13 @@ package kith
 
 import "log/slog"
 
-// Logger returns the logger of this node: Config.Logger, or its default.
-func (n *Node) Logger() *slog.Logger { return n.log }
+// Logger returns Config.Logger, or its default. Calls go straight to its handler, not through the
+// node's queue.
+func (n *Node) Logger() *slog.Logger { return n.cfg.Logger }
+
+// DroppedLogRecords returns how many log records this node has dropped since its start, because
+// Config.Logger was blocked or too slow.
+func (n *Node) DroppedLogRecords() uint64 { return n.logs.Dropped() }
 
 // KeyFingerprint returns a text that identifies the node's cluster key without revealing it, or ""
 // if it has no key.

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/detach"
@@ -56,10 +57,11 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg:     cfg,
 		host:    cfg.host(),
-		log:     cfg.Logger,
 		list:    peerlist.New(),
 		started: make(chan struct{}),
 	}
+	n.log, n.logs = logqueue.Wrap(cfg.Logger)
+	n.problems.Add(n.logs.Problems)
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	n.running, n.stop = context.WithCancel(n.ctx)
 
@@ -67,6 +69,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.end(err)
 		return nil, err
 	}
+
+	n.logs.Flush() // warnings about the configuration precede the program's own output
 	return n, nil
 }
 

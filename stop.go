@@ -8,7 +8,8 @@ import (
 
 // Close ends the node at once. Other nodes see it as failed: use [Node.Leave] for an orderly end.
 // Close waits for everything that the node has started, including message handlers, so handlers
-// must not call it. A second Close returns the result of the first.
+// must not call it. It waits one second at most for the log. A second Close returns the result of
+// the first.
 func (n *Node) Close() error { return n.end(ErrClosed) }
 
 // Leave finishes the work in progress, leaves the cluster and closes the node. Requests from other
@@ -99,6 +100,7 @@ func (n *Node) end(cause error) error {
 		if n.queues != nil {
 			n.queues.Close()
 		}
+		n.logs.Close()
 		n.closeErr = errors.Join(errs...)
 	})
 	return n.closeErr

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/drain"
+	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/retry"
@@ -109,7 +110,9 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	defer withdraw()
 	base := context.WithValue(context.WithValue(requests, openKey{}, open), offeringKey{}, offering)
 
-	sessions := newSessionKeeper(h.node, h.sessionPlaces, h.sessionTTL, h.log)
+	log, logs := logqueue.Wrap(h.log) // renewals must not wait for it
+	defer logs.Close()
+	sessions := newSessionKeeper(h.node, h.sessionPlaces, h.sessionTTL, log)
 	keeping, stopKeeping := context.WithCancel(context.WithoutCancel(ctx))
 	var keeper, conns sync.WaitGroup
 	keeper.Go(func() { sessions.run(keeping) })

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/apidir"
 	"github.com/kith-go/kith/metrics"
@@ -56,10 +57,15 @@ type Server struct {
 func Start(ctx context.Context, node *kith.Node, cfg Config) (*Server, error) {
 	s := &Server{
 		node:    node,
-		log:     cmp.Or(cfg.Options.Logger, node.Logger()),
 		drained: make(chan struct{}),
 		done:    make(chan struct{}),
 	}
+
+	log, logs := logqueue.Wrap(cmp.Or(cfg.Options.Logger, node.Logger()))
+	s.log = log
+	s.atEnd(logs.Close)
+	s.atEnd(node.AddProblems(logs.Problems))
+
 	s.running, s.stop = context.WithCancel(node.Context())
 	s.serving, s.drain = context.WithCancel(s.running)
 	if cfg.Listener != nil {
@@ -72,6 +78,7 @@ func Start(ctx context.Context, node *kith.Node, cfg Config) (*Server, error) {
 		return nil, err
 	}
 
+	logs.Flush()
 	go s.run(handler, listeners)
 	return s, nil
 }

@@ -21,6 +21,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/kith-go/kith/internal/logqueue"
+
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -72,7 +74,7 @@ func (t Timing) Validate() error {
 type Config struct {
 	// Timing sets the intervals and timeouts of gossip.
 	Timing Timing
-	Log    *slog.Logger // nil discards
+	Log    *slog.Logger // nil discards; gossip never waits for it
 }
 
 // Self describes this node to the others.
@@ -150,6 +152,7 @@ const (
 type Gossip struct {
 	timing      Timing
 	log         *slog.Logger
+	logs        *logqueue.Queue
 	members     *memberTable
 	seeds       *seedPeers
 	coordinates *coordinates
@@ -182,7 +185,6 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	g := &Gossip{
 		timing:      cfg.Timing.WithDefaults(),
-		log:         cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 		members:     newMemberTable(),
 		seeds:       newSeedPeers(),
 		coordinates: newCoordinates(cfg.Timing.WithDefaults()),
@@ -194,6 +196,7 @@ func New(cfg Config) (*Gossip, error) {
 		ending:      make(chan struct{}, 1),
 		joined:      make(chan struct{}),
 	}
+	g.log, g.logs = logqueue.Wrap(cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)))
 	g.joinedOnce = sync.OnceFunc(func() { close(g.joined) })
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g, nil
@@ -348,6 +351,7 @@ func (g *Gossip) Close() {
 	}
 	g.wg.Wait()
 	g.members.close()
+	g.logs.Close()
 }
 
 // Fatal delivers the error that obliges this node to stop: *NameTakenError. The owner should then call Close.

@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/statedir"
@@ -65,9 +66,10 @@ state directory. Other programs use --http: without a cluster key, every user of
 machine has all rights there. With one, requests need a token, see --http-token-file.
 --http-cert-file adds TLS.
 
-Logs go to standard error. When the node is ready, the agent prints one line with its
-addresses on standard output. If the node ends by itself, for example because another
-node has taken its name, the agent fails with the reason.`,
+Logs go to standard error. If that blocks, the node continues, drops records and reports
+a problem. When the node is ready, the agent prints one line with its addresses on
+standard output. If the node ends by itself, for example because another node has taken
+its name, the agent fails with the reason.`,
 		Example: `  kith agent
   kith agent --name alpha --peers ./peers.json --http 127.0.0.1:0
   kith agent --join 10.0.0.1:7000 --key-file key            on a new machine
@@ -128,6 +130,11 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	if err != nil {
 		return usageError(err)
 	}
+	log, logs := logqueue.Wrap(log) // one queue for the node and all around it
+	defer func() {
+		logs.Close()
+		a.stderr = impatientWriter{a.stderr}
+	}()
 	o.config.Logger = log
 	var keyWarnings func() []string // the node knows only the key files that it reads itself
 	if o.keyFile != "" {
@@ -203,7 +210,17 @@ func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.Wai
 	}
 	defer api.Close()
 
-	if err := a.printReady(node.Status(), api.URL()); err != nil {
+	// Standard output may block for ever, and the agent must still stop.
+	status, printed := node.Status(), make(chan error, 1)
+	go func() { printed <- a.printReady(status, api.URL()) }()
+	select {
+	case err = <-printed:
+	case <-ctx.Done():
+		err = awaitBriefly(printed)
+	case <-api.Done():
+		err = awaitBriefly(printed)
+	}
+	if err != nil {
 		return errors.Join(fmt.Errorf("writing the ready line: %w", err), api.Close())
 	}
 

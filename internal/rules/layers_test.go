@@ -188,6 +188,7 @@ var layers = map[string][]string{
 	},
 	"internal/drain":     {},
 	"internal/filewatch": {},
+	"internal/logqueue":  {},
 	"internal/outcome":   {},
 	"internal/phrase":    {},
 	"internal/redact":    {"internal/storage/textfile"},
@@ -247,6 +248,7 @@ var layers = map[string][]string{
 var leaves = []string{
 	"clusterkey",
 	"internal/drain",
+	"internal/logqueue",
 	"internal/phrase",
 	"internal/redact",
 	"internal/retry",

@@ -132,7 +132,7 @@ func TestNewVotersMissStartOfChange(t *testing.T) {
 	}
 }
 
-// logHook is called with each line that a node logs, before the node continues.
+// logHook is called with each line that a node logs, before virtual time passes.
 type logHook func(node, line string)
 
 type hookedLog struct {
@@ -165,6 +165,17 @@ func missStartOfChange(t *testing.T, c *kithtest.Cluster, hook *atomic.Pointer[l
 		}
 	}
 
+	var slow atomic.Pointer[string] // the node whose disk is slow
+	for _, name := range removed {
+		c.Disk(name).OnOp(func(memdisk.Op) error {
+			time.Sleep(time.Nanosecond) // the hook runs first
+			if node := slow.Load(); node != nil && *node == name {
+				time.Sleep(200 * time.Millisecond)
+			}
+			return nil
+		})
+	}
+
 	elected := make(chan string, 1)
 	hook.Store(new(logHook(func(node, line string) {
 		switch {
@@ -177,7 +188,7 @@ func missStartOfChange(t *testing.T, c *kithtest.Cluster, hook *atomic.Pointer[l
 					c.CutBoth(node, other)
 				}
 			}
-			c.Disk(node).OnOp(func(memdisk.Op) error { time.Sleep(200 * time.Millisecond); return nil })
+			slow.Store(&node)
 			elected <- node
 		}
 	})))
