@@ -1241,6 +1241,8 @@ components:
         state_quota: {type: integer, format: int64, description: The limit of `state_bytes`}
         log_bytes: {type: integer, format: int64, description: The size of the log on disk}
         stalled_ns: {type: integer, format: int64, description: "How long the Raft loop has not run; absent below 3 s"}
+        write_wait_ns: {type: integer, format: int64, description: "How long writes through the node have waited without any being committed; absent below 5 s"}
+        disk_full: {type: boolean, description: The node waits for space to write its log}
         behind_ns: {type: integer, format: int64, description: "How long the node has known of committed entries that it has not applied; absent below 3 s"}
         snapshot_bytes: {type: integer, format: int64, description: The size of the last snapshot on disk}
         snapshot_index: {type: integer, format: int64, description: The index of the last log entry in that snapshot}

@@ -69,6 +69,12 @@ type ConsensusStatus struct {
 	// Behind is how long this node has known of committed entries that it has not applied, 0 if
 	// that is less than three seconds. Its local reads and watches are at least that old.
 	Behind time.Duration `json:"behind_ns,omitzero"`
+	// WriteWait is how long writes through this node have waited without any being committed,
+	// although there is a leader. It is 0 for the first five seconds, and longer for large values.
+	WriteWait time.Duration `json:"write_wait_ns,omitzero"`
+	// DiskFull reports whether the node waits for space on its disk, or for another resource that
+	// it needs to write its log.
+	DiskFull bool `json:"disk_full,omitempty"`
 	// AgreedTime is this node's estimate of the cluster's clock, in milliseconds. TTLs count in
 	// that time.
 	AgreedTime uint64 `json:"-"`

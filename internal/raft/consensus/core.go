@@ -54,8 +54,7 @@ type core struct {
 	hasState    atomic.Bool // see HasState
 	hadLeader   atomic.Bool
 	lastApplied atomic.Uint64 // a copy of applied
-	// writesOverdue: there is a leader, and this node's proposals have had no result for too long.
-	writesOverdue atomic.Bool
+	writeWait   atomic.Int64  // see Status.WriteWait
 
 	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
 	machine    *state.Machine
@@ -157,7 +156,7 @@ func (c *core) setLeader(term, lead uint64) {
 	}
 
 	c.hadLeader.Store(true)
-	c.writesOverdue.Store(false)
+	c.writeWait.Store(0)
 	c.proposals.NewLeader()
 	c.proposals.RetryRegistration()
 	c.proposals.Retry(c.tick)

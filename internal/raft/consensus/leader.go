@@ -21,6 +21,8 @@ type leader struct {
 	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
 	termCommitted bool
 	ledSince      uint64
+	// Its pending entries have waited since the tick waitingSince, after the index waitingAt.
+	waitingAt, waitingSince uint64
 
 	queue       batchQueue
 	refused     bool // raft accepts no proposals until the next tick
@@ -70,6 +72,7 @@ func newLeader(m *member) *leader {
 		feeds:        make(map[uint64]*feed),
 		pending:      []string{"a majority must confirm the new leader, and the changes of the voters that are under way"},
 		featureSince: m.tick,
+		waitingSince: m.tick,
 	}
 }
 

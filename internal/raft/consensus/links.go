@@ -132,7 +132,7 @@ func (s *links) onTick() {
 	maps.DeleteFunc(s.stranded, func(_, at uint64) bool { return s.tick-at > gapTicks })
 
 	votes := s.votes(s.id)
-	complains := !votes && (s.isStranded() || s.isUnheard() || s.writesOverdue.Load())
+	complains := !votes && (s.isStranded() || s.isUnheard() || s.writesOverdue())
 	for id, p := range *s.member.peers.Load() {
 		s.lookAtArrivals(p)
 		switch {
@@ -178,7 +178,7 @@ func (s *links) sendReport(to *peer) {
 	if s.votes(s.id) {
 		r.Stranded, r.Reach = uint32(len(s.stranded)), uint8(max(1, s.count(s.surelyReaches)))
 		r.Gap = to.link.arrivals.skipped.Swap(false) || to.link.heard >= to.link.bulkHeard+gapTicks
-	} else if r.Gap = s.writesOverdue.Load(); s.isStranded() || s.isUnheard() {
+	} else if r.Gap = s.writesOverdue(); s.isStranded() || s.isUnheard() {
 		r.Stranded = 1
 	}
 	to.pipes.Load().send(link.KindReport, encodeValues(r))

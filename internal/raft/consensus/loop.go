@@ -95,7 +95,7 @@ func (m *member) onTick() {
 		m.detector.probeLost(false)
 	}
 
-	m.checkWrites()
+	m.checkWrites(m.uncommittedTicks())
 	m.links.onTick()
 	m.links.forgetSilentLeader()
 	m.checkPipes()

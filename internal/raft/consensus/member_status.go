@@ -76,6 +76,7 @@ func (l *leader) addProgress(members []MemberStatus) {
 // completeStatus implements role.
 func (m *member) completeStatus(s *Status) {
 	s.Problem = cmp.Or(s.Problem, m.store.logProblem.String(), m.store.snapshotProblem.String())
+	s.DiskFull = m.store.logProblem.String() != ""
 	if m.store.wal == nil {
 		return
 	}

@@ -159,7 +159,7 @@ func (o *observer) onTick() {
 		o.pingVoters()
 	}
 
-	o.checkWrites()
+	o.checkWrites(0)
 	o.proposals.RetryOverdue(o.tick)
 	o.seekIfLost()
 	o.publish()
@@ -167,7 +167,7 @@ func (o *observer) onTick() {
 
 // pingVoters also tells the voters if this observer cannot use the leader.
 func (o *observer) pingVoters() {
-	r := report{Linked: true, Gap: o.writesOverdue.Load()}
+	r := report{Linked: true, Gap: o.writesOverdue()}
 	if o.isStranded() {
 		r.Stranded = 1
 	}

@@ -22,6 +22,8 @@ import (
 const (
 	// staleAfter is the delay, of the Raft loop or of entries, from which the status reports it.
 	staleAfter = 3 * time.Second
+	// commitOverdue is the same for a leader that commits nothing.
+	commitOverdue = 5 * time.Second
 	// maxNotices limits the committed indexes that a backlog remembers.
 	maxNotices = 64
 )
@@ -93,15 +95,38 @@ func (s *Session) awaitApplied(ctx context.Context) error {
 	return nil
 }
 
-// checkWrites notes whether this node's proposals are overdue. It is called on each tick.
-func (c *core) checkWrites() {
-	c.writesOverdue.Store(c.proposals.Overdue(c.tick) && c.lead != raft.None)
+// checkWrites notes how long this node's proposals are overdue, or the entries of a leader, which
+// have waited for uncommitted ticks. It is called on each tick.
+func (c *core) checkWrites(uncommitted uint64) {
+	wait := time.Duration(c.proposals.Overdue(c.tick)) * tickInterval
+	if entries := time.Duration(uncommitted) * tickInterval; entries > commitOverdue {
+		wait = max(wait, entries)
+	}
+	if c.lead == raft.None {
+		wait = 0
+	}
+	c.writeWait.Store(int64(wait))
+}
+
+func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
+
+// uncommittedTicks returns how long this node has led with pending entries and committed none.
+func (m *member) uncommittedTicks() uint64 {
+	l := m.leader
+	if l == nil {
+		return 0
+	}
+
+	if l.waitingAt != m.applied || m.applied == m.store.lastIndex() {
+		l.waitingAt, l.waitingSince = m.applied, m.tick
+	}
+	return m.tick - l.waitingSince
 }
 
 // renewsBehindWrites reports whether renewals take the connection of proposals. If that does not
 // deliver, the node cannot release its locks, so its sessions must end.
 func (c *core) renewsBehindWrites() bool {
-	return c.writesOverdue.Load() && !mutation.Bug(mutation.RenewWithoutWriting)
+	return c.writesOverdue() && !mutation.Bug(mutation.RenewWithoutWriting)
 }
 
 // isStranded reports whether this node has had no leader for longer than an election or a start
@@ -124,6 +149,7 @@ func (c *core) currentStatus() Status {
 		return s
 	}
 
+	s.WriteWait = time.Duration(c.writeWait.Load())
 	if behind := c.backlog.age(c.lastApplied.Load(), c.clock()); behind >= staleAfter {
 		s.Behind = behind
 	}
@@ -137,7 +163,7 @@ func (c *core) currentStatus() Status {
 		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("this node is %v behind the leader %s: "+
 			"its disk, or the link between them, is slower than the writers or loses packets",
 			s.Behind.Truncate(time.Second), s.Leader))
-	case c.writesOverdue.Load():
+	case s.WriteWait > 0:
 		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("the writes of this node are not committed: "+
 			"they do not reach the leader %s, or its entries do not reach a majority", s.Leader))
 	}

@@ -15,9 +15,9 @@ type silence struct {
 	largest int    // bytes of a batch
 }
 
-// Overdue reports whether no command has had a result for too long. The Raft loop calls it on each
-// tick.
-func (p *Pending) Overdue(now uint64) bool {
+// Overdue returns for how many ticks no command has had a result, 0 unless that is too long. The
+// Raft loop calls it on each tick.
+func (p *Pending) Overdue(now uint64) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -30,7 +30,11 @@ func (p *Pending) Overdue(now uint64) bool {
 	case now-s.pending > overdueTicks:
 		*s = silence{}
 	}
-	return s.since != 0 && s.pending > s.since+overdueTicks+uint64(s.largest/slowBytesPerTick)
+
+	if s.since == 0 || s.pending <= s.since+overdueTicks+uint64(s.largest/slowBytesPerTick) {
+		return 0
+	}
+	return s.pending - s.since
 }
 
 // NewLeader gives the pending commands their full time again.

@@ -24,7 +24,7 @@ func firstOverdue(t *testing.T, size int, timeout, pause uint64) uint64 {
 			p.Abandon(call)
 		}
 
-		if p.Overdue(tick) {
+		if p.Overdue(tick) > 0 {
 			return tick
 		}
 	}
