@@ -14,7 +14,7 @@ import (
 const maxFunctions = 100
 
 // consensusStates are the values of [kith.ConsensusStatus].State.
-var consensusStates = []string{"bootstrapping", "joining", "leader", "follower", "candidate", "learner", "observer", "not a member", "lost", "halted"}
+var consensusStates = []string{"bootstrapping", "joining", "leader", "follower", "candidate", "learner", "observer", "stalled", "not a member", "lost", "halted"}
 
 type collector struct {
 	node   Node
@@ -32,6 +32,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(out, "kith_info", "The node that answers; always 1.", 1, "node", s.Name, "cluster", s.Cluster, "version", s.Version)
 	gauge(out, "kith_problems", "Problems that need attention; kith status describes them.", len(s.Problems))
+	if node, ok := c.node.(interface{ DroppedLogRecords() uint64 }); ok {
+		counter(out, "kith_dropped_log_records_total", "Log records that were dropped because the log was blocked.", node.DroppedLogRecords())
+	}
 
 	members := c.node.Members()
 	named := namedPeers(s, members)
@@ -66,6 +69,9 @@ func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 		gauge(o, "kith_consensus_state", "1 for the state of this node in consensus, 0 for the others.", truth(s.State == state), "state", state)
 	}
 	gauge(o, "kith_consensus_has_leader", "Whether this node knows a leader.", truth(s.Leader != ""))
+	gauge(o, "kith_consensus_stalled_seconds", "Time since the Raft loop last ran; 0 below three seconds.", s.Stalled.Seconds())
+	gauge(o, "kith_consensus_behind_seconds", "Age of the oldest committed entry that this node has not applied; 0 below three seconds.", s.Behind.Seconds())
+	gauge(o, "kith_consensus_write_wait_seconds", "Time for which no write of this node was committed; 0 unless they are overdue.", s.WriteWait.Seconds())
 	gauge(o, "kith_consensus_term", "Raft term. It grows with each election.", s.Term)
 	counter(o, "kith_consensus_committed_entries_total", "Log index up to which entries are committed.", s.Committed)
 	counter(o, "kith_consensus_applied_entries_total", "Log index up to which this node has applied the entries.", s.Applied)
@@ -73,14 +79,14 @@ func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 	for _, m := range s.Members {
 		if m.Voter {
 			voters++
-			connected += truth(m.Connected)
+			connected += truth(m.Connected && s.Stalled == 0) // a stalled node hears none
 		}
 	}
 	if s.State == "leader" {
 		o.lags(s.Members, named)
 	}
 	gauge(o, "kith_consensus_voters", "Voters of the cluster.", voters)
-	gauge(o, "kith_consensus_connected_voters", "Voters that this node is connected to, including itself.", connected)
+	gauge(o, "kith_consensus_connected_voters", "Voters that this node hears from, including itself.", connected)
 	if s.Syncs > 0 {
 		quantiles := map[float64]float64{0.5: s.SyncP50.Seconds(), 0.99: s.SyncP99.Seconds()}
 		desc := prometheus.NewDesc("kith_disk_sync_seconds", "Time that fsyncs of the log take; the quantiles are of the last 1024.", nil, nil)

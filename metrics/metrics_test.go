@@ -32,6 +32,8 @@ func (fakeNode) Status() kith.Status {
 	}
 }
 
+func (fakeNode) DroppedLogRecords() uint64 { return 6 }
+
 func (fakeNode) Members() []membership.Member {
 	return []membership.Member{{Name: "alpha", Status: membership.StatusAlive}, {Name: "bravo", Status: membership.StatusAlive, RTT: time.Millisecond}}
 }
@@ -57,7 +59,7 @@ func scrape(node metrics.Node) string {
 func TestValues(t *testing.T) {
 	text := scrape(fakeNode{functions: 1000})
 	for _, want := range []string{
-		`kith_info{cluster="test",node="alpha",version="1"} 1`, "kith_problems 3", "kith_missing_peers 1",
+		`kith_info{cluster="test",node="alpha",version="1"} 1`, "kith_problems 3", "kith_missing_peers 1", "kith_dropped_log_records_total 6",
 		`kith_gossip_members{status="alive"} 2`, `kith_gossip_rtt_seconds{peer="bravo"} 0.001`,
 		`kith_consensus_state{state="leader"} 1`, `kith_consensus_state{state="follower"} 0`, "kith_consensus_has_leader 1",
 		"kith_consensus_voters 2", "kith_consensus_connected_voters 1", `kith_consensus_lag_entries{peer="bravo"} 5`, `kith_consensus_lag_entries{peer="charlie"} 2`,
@@ -76,6 +78,35 @@ func TestValues(t *testing.T) {
 	}
 	if t.Failed() {
 		t.Log(text)
+	}
+}
+
+// impairedNode is a fakeNode with another part in consensus.
+type impairedNode struct {
+	fakeNode
+	impair func(*kith.ConsensusStatus)
+}
+
+func (n impairedNode) Status() kith.Status {
+	s := n.fakeNode.Status()
+	n.impair(s.Consensus)
+	return s
+}
+
+func TestImpairedNode(t *testing.T) {
+	text := scrape(impairedNode{impair: func(s *kith.ConsensusStatus) {
+		s.State, s.Leader, s.Stalled, s.Behind = "stalled", "", 25*time.Second, 20*time.Second
+		s.WriteWait = 7 * time.Second
+	}})
+
+	for _, want := range []string{
+		`kith_consensus_state{state="stalled"} 1`, `kith_consensus_state{state="leader"} 0`, "kith_consensus_has_leader 0",
+		"kith_consensus_stalled_seconds 25", "kith_consensus_behind_seconds 20", "kith_consensus_connected_voters 0",
+		"kith_consensus_write_wait_seconds 7",
+	} {
+		if !strings.Contains(text, "\n"+want+"\n") {
+			t.Errorf("%s is missing", want)
+		}
 	}
 }
 

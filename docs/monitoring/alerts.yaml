@@ -10,7 +10,7 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "Look at the log of the node: journalctl -u kith"
       - alert: KithNoLeader
-        expr: kith_consensus_has_leader == 0
+        expr: kith_consensus_has_leader == 0 unless kith_consensus_stalled_seconds > 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -25,7 +25,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reaches {{ $value }} voters: if one more fails, writes stop"
-          description: "Run kith status, and start the voters that it names or replace their machines."
+          description: "Run kith doctor. It names the voters that are down, paused or stalled, and what to do."
+      - alert: KithStalled
+        expr: kith_consensus_stalled_seconds > 15
+        labels: {severity: critical}
+        annotations:
+          summary: "The Raft loop of {{ $labels.instance }} has not run for {{ $value | humanizeDuration }}"
+          description: "Its disk hangs or is full, or the process is stuck. Run kith status there: it names the cause."
+      - alert: KithBehind
+        expr: kith_consensus_behind_seconds > 0 unless kith_consensus_stalled_seconds > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind the cluster, and loses its locks"
+          description: "Its disk or its link to the leader is slower than the writers, or loses large packets. Run kith doctor."
+      - alert: KithWritesStuck
+        expr: kith_consensus_write_wait_seconds > 15 unless kith_consensus_stalled_seconds > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "No write through {{ $labels.instance }} was committed for {{ $value | humanizeDuration }}"
+          description: "It has a leader all the same. Run kith doctor: it finds links that lose large packets or are overloaded."
       - alert: KithNodeOut
         expr: kith_consensus_state{state=~"not a member|lost|halted"} == 1
         for: 2m

@@ -20,7 +20,7 @@ tests:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
               summary: "a reaches 2 voters: if one more fails, writes stop"
-              description: "Run kith status, and start the voters that it names or replace their machines."
+              description: "Run kith doctor. It names the voters that are down, paused or stalled, and what to do."
       - alertname: KithNoLeader
         eval_time: 5m
         exp_alerts:
@@ -28,3 +28,37 @@ tests:
             exp_annotations:
               summary: "b knows no leader: writes, locks and elections wait"
               description: "Run kith status there. It names the voters that are missing: start them, or repair the network."
+  - interval: 30s
+    input_series:
+      - {series: 'kith_consensus_stalled_seconds{instance="a"}', values: "0 30+30x9"} # its disk hangs
+      - {series: 'kith_consensus_behind_seconds{instance="a"}', values: "0 30+30x9"}
+      - {series: 'kith_consensus_has_leader{instance="a"}', values: "1 0x9"}
+      - {series: 'kith_consensus_stalled_seconds{instance="b"}', values: "0x10"} # its link is slow
+      - {series: 'kith_consensus_behind_seconds{instance="b"}', values: "0 10x9"}
+      - {series: 'kith_consensus_stalled_seconds{instance="c"}', values: "0x3 5 0x5"} # it installs a snapshot
+      - {series: 'kith_consensus_behind_seconds{instance="c"}', values: "0x2 4 5 0x5"}
+      - {series: 'kith_consensus_write_wait_seconds{instance="c"}', values: "0x3 6 0x5"}
+      - {series: 'kith_consensus_write_wait_seconds{instance="d"}', values: "0x3 30+30x5"} # it loses large packets
+    alert_rule_test:
+      - {alertname: KithNoLeader, eval_time: 2m, exp_alerts: []}
+      - alertname: KithStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "The Raft loop of a has not run for 2m 0s"
+              description: "Its disk hangs or is full, or the process is stuck. Run kith status there: it names the cause."
+      - alertname: KithBehind
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations:
+              summary: "b is 10s behind the cluster, and loses its locks"
+              description: "Its disk or its link to the leader is slower than the writers, or loses large packets. Run kith doctor."
+      - alertname: KithWritesStuck
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: d}
+            exp_annotations:
+              summary: "No write through d was committed for 30s"
+              description: "It has a leader all the same. Run kith doctor: it finds links that lose large packets or are overloaded."
