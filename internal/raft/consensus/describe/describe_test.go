@@ -18,6 +18,7 @@ func TestDescribeEvent(t *testing.T) {
 		{state.Event{Node: "alpha", End: state.SessionLost}, timeline.Session, "the session of alpha was lost", ""},
 		{state.Event{Node: "alpha", End: state.SessionReplaced}, timeline.Session, "alpha has restarted", ""},
 		{state.Event{Node: "alpha", Client: true, End: state.SessionLost}, timeline.Session, "the session of a client of alpha was lost", ""},
+		{state.Event{Client: true, End: state.SessionLost}, timeline.Session, "the session of a client of a former node was lost", ""},
 		{
 			state.Event{Node: "alpha", End: state.SessionLost, Kind: group, Queue: "db", Member: "alpha", Next: "bravo"},
 			timeline.Group, "group db: bravo leads instead of alpha", "the session of alpha was lost",
