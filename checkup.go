@@ -2,6 +2,7 @@ package kith
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -87,13 +88,13 @@ type PortCheckup struct {
 const (
 	// probeLimit bounds all probes of a checkup, so that it arrives before its caller gives up.
 	probeLimit = 6 * time.Second
-	// readyLimit is how long a checkup waits for a read, and for the conditions of the program.
+	// readyLimit is how long a checkup waits for a read, the disk, and the conditions of the program.
 	readyLimit = 3 * time.Second
 )
 
 // Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
 // blocks until that is done, six seconds at most, or until ctx ends; then ports that were being
-// tried count as silent.
+// tried count as silent. It waits three seconds for a disk that hangs, whatever ctx says.
 func (n *Node) Checkup(ctx context.Context) Checkup {
 	raft := n.raft.Status()
 	status, faults := n.status(&raft)
@@ -107,7 +108,11 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()
+
+	var files fileCheckup
+	var filesErr error
 	var probes sync.WaitGroup
+	probes.Go(func() { files, filesErr = n.checkFiles(ctx) })
 	probes.Go(func() { c.Faults = append(c.Faults, n.readinessFaults(ctx, &raft)...) })
 	probes.Go(func() { c.Warnings = n.raft.CheckJoinAddrs(ctx) })
 	examiner := n.examiner(&raft)
@@ -121,21 +126,43 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 	}
 
 	c.Warnings = append(c.Warnings, doctor.KeyRotation(n.endpoint.Key)...)
-	c.Warnings = append(c.Warnings, doctor.KeyFile(n.endpoint.KeyFile(), n.endpoint.Key)...)
-	c.Warnings = append(c.Warnings, n.warnings.Report()...)
-
-	c.OpenFiles, c.MaxFiles = host.Descriptors()
-	if status.Dir != "" {
-		if free, ok := host.FreeSpace(status.Dir); ok {
-			c.DiskFree = free
-		}
+	c.Warnings = append(c.Warnings, files.warnings...)
+	if filesErr != nil {
+		c.Faults = append(c.Faults, fmt.Sprintf("cannot examine its files: %v; look for a disk that hangs", filesErr))
+	} else {
+		c.DiskFree = files.diskFree
 	}
+	c.OpenFiles, c.MaxFiles = host.Descriptors()
 
 	// View fails while there is no state, and then the limit stays 0.
 	_ = n.raft.View(func(m *state.Machine) { c.StateLimit = m.Limits().GetStateBytes() })
 
 	c.Time = n.host.Now()
 	return c
+}
+
+// fileCheckup is the part of a checkup that needs the disk.
+type fileCheckup struct {
+	warnings []string
+	diskFree int64 // -1 if it is unknown
+}
+
+// checkFiles examines the node's files. It fails if that takes seconds, as on a disk that hangs.
+func (n *Node) checkFiles(ctx context.Context) (fileCheckup, error) {
+	// A caller that is in a hurry proves nothing about the disk.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyLimit)
+	defer cancel()
+
+	return n.files.Do(ctx, func() (fileCheckup, error) {
+		c := fileCheckup{diskFree: -1}
+		c.warnings = append(doctor.KeyFile(n.endpoint.KeyFile(), n.endpoint.Key), n.warnings.Report()...)
+		if n.dir != "" {
+			if free, ok := host.FreeSpace(n.dir); ok {
+				c.diskFree = free
+			}
+		}
+		return c, nil
+	})
 }
 
 // readinessFaults returns the reasons why this node is not ready that its status does not have.

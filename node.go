@@ -70,6 +70,8 @@ type Node struct {
 	problems, warnings doctor.Sources
 	conditions         doctor.Conditions
 
+	files doctor.Guard[fileCheckup] // of checkups
+
 	applying  sync.Mutex // serialises new peers lists
 	closeOnce sync.Once
 	closeErr  error

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// ErrNotReady is returned by [Node.CheckReady] if the node has a leader and should get no work all
-// the same. The text says why.
+// ErrNotReady is returned by [Node.CheckReady] if the node does not keep up, or does not meet a
+// condition of the program. The text says why.
 var ErrNotReady = errors.New("kith: not ready")
 
 // RequireForReady adds a condition to [Node.CheckReady], and so to /readyz: the node is ready only
@@ -28,12 +29,17 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 	return n.conditions.Add(name, check)
 }
 
-// CheckReady is the readiness probe, which /readyz serves. It returns nil if [Node.Ready] does, and
-// all conditions of [Node.RequireForReady] are met. It writes nothing. It blocks until it has the
-// result or ctx ends, so give ctx a deadline.
+// CheckReady is the readiness probe, which /readyz serves. It returns nil if [Node.Ready] does, the
+// node is neither stalled nor behind, its writes are not stuck, and all conditions of
+// [Node.RequireForReady] are met. It writes nothing. It blocks until it has the result or ctx ends,
+// so give ctx a deadline.
 //
-// Errors: those of Ready, and else [ErrNotReady], which wraps the errors of the conditions.
+// Errors: those of Ready, and [ErrNotReady], which wraps the errors of the conditions.
 func (n *Node) CheckReady(ctx context.Context) error {
+	if raft := n.raft.Status(); n.running.Err() == nil && doctor.Impaired(&raft) {
+		return notReady([]error{errors.New(raft.Problem)})
+	}
+
 	var checking sync.WaitGroup
 	defer checking.Wait()
 	ctx, cancel := context.WithCancel(ctx)

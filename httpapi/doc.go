@@ -14,8 +14,9 @@
 //
 //	GET /         the routes, and whether the token of the request allows only to read
 //	GET /livez    status 200 unless a restart helps; see Health below
-//	GET /readyz   status 200 while it serves reads and writes and has the vote that it is due; with
-//	              bootstrap=ok also while it waits for other nodes to start: [Readiness]
+//	GET /readyz   status 200 while it serves reads and writes, has the vote that it is due, and
+//	              meets the conditions of [kith.Node.RequireForReady]; with bootstrap=ok also while
+//	              it waits for other nodes to start: [Readiness]
 //	GET /metrics  metrics for Prometheus, as docs/monitoring.md lists them
 //	GET /ui       the status page, for a browser; its files are below it
 //	GET /nodes    the nodes of the cluster and the missing peers: [Nodes]; as a stream, also

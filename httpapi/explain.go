@@ -78,9 +78,16 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 	if e.agreed != nil {
 		p.compareLists(file, agreed, wanted, e.file != nil)
 	}
-	p.compareGossip(wanted, member, seen, doctor.LacksQuorum(leadership(e.consensus)))
+	if seen || !e.isConnected(name) { // otherwise it runs, and gossip is about to meet it
+		p.compareGossip(wanted, member, seen, doctor.LacksQuorum(leadership(e.consensus)))
+	}
 	p.compareConsensus(wanted != nil, e.consensus)
 	return p.PeerExplanation
+}
+
+// isConnected reports whether the node has a Raft connection to a peer.
+func (e explainer) isConnected(name string) bool {
+	return slices.ContainsFunc(e.consensus.Members, func(m kith.ConsensusMember) bool { return m.Name == name && m.Connected })
 }
 
 // compareLists describes how this node's file differs from the agreed list. wanted has the edits

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -66,8 +67,8 @@ func isOpen(r *http.Request) bool {
 }
 
 // livez serves /livez. It fails if a restart of the process helps: when the node has ended, which
-// [Handler.serve] checks, its Raft loop is stuck, or it is an observer that has halted. Another
-// problem that the node knows, such as a full disk, is not a reason.
+// [Handler.serve] checks, its Raft loop is stuck, or it is an observer that has halted. A loop
+// that waits for space on the disk is not a reason: it continues by itself.
 func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 	if p := parse(r); p.err != nil {
 		return p.err
@@ -78,13 +79,24 @@ func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 	if c != nil && s.Observer && c.State == "halted" {
 		return refuse(http.StatusServiceUnavailable, "this observer has halted: %s", c.Problem)
 	}
-	if c != nil && c.Problem == "" && !c.Ticked.IsZero() && time.Since(c.Ticked) > stalledAfter {
-		return refuse(http.StatusServiceUnavailable, "the Raft loop has been stuck since %s", c.Ticked.Format(time.RFC3339))
+	if c != nil && isStuck(c) {
+		return refuse(http.StatusServiceUnavailable, "the Raft loop has been stuck since %s: %s",
+			c.Ticked.Format(time.RFC3339), cmp.Or(c.Problem, "the cause is unknown"))
 	}
 
 	return reply(w, struct {
 		Alive bool `json:"alive"`
 	}{true})
+}
+
+// isStuck reports whether the Raft loop should run, and has not for a long time.
+func isStuck(c *kith.ConsensusStatus) bool {
+	if c.Stalled > 0 {
+		return c.Stalled > stalledAfter && !c.DiskFull
+	}
+
+	// A member that has halted has a problem, and a restart does not help.
+	return c.Problem == "" && !c.Ticked.IsZero() && time.Since(c.Ticked) > stalledAfter
 }
 
 // readyz serves /readyz. The node is ready when it has applied everything that was acknowledged

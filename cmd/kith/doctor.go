@@ -21,15 +21,17 @@ func (a *app) doctorCommand() *cobra.Command {
 		GroupID: groupNode,
 		Short:   "find out what is wrong with the cluster, or soon will be",
 		Long: `Examines the cluster, and says in words what is wrong, with the command that helps: the
-peers file and the key, the ports of each node as seen from each other one, the quorum,
-versions, clocks, disks, file descriptors, and how much the cluster stores.
+peers file and the key, the ports of each node as seen from each other one, large packets,
+DNS, nodes that are stalled or behind, the quorum, versions, clocks, disks, file
+descriptors, and how much the cluster stores.
 
 One agent asks all nodes, which takes some seconds if a port does not answer. Without an
 agent, kith doctor examines the files of this machine, and tries the control ports of all
 peers itself.
 
 Of more than nine nodes, the agent asks only the voters, the first nine of the peers list,
-and peers that are missing. With --all it asks every node, observers included.
+and peers that are missing. With --all it asks every node, and tries the ports of each
+observer.
 
 Ends with code 0 if all is well, and with code 3 if there is a problem or a warning.
 Warnings are about what works now and may fail soon.`,

@@ -172,10 +172,16 @@ func roleAndTerm(c *client.ConsensusStatus) string {
 	switch {
 	case c.Term == 0:
 		return text
+	case c.Stalled > 0:
+		return fmt.Sprintf("%s for %s; what follows is that old", text, span(c.Stalled))
 	case c.Leader == "":
 		text += ", there is no leader"
 	case c.State != "leader":
 		text += " of " + c.Leader
+	}
+
+	if c.Behind > 0 {
+		text += ", " + span(c.Behind) + " behind"
 	}
 	return fmt.Sprintf("%s, term %d", text, c.Term)
 }

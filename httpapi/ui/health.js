@@ -59,7 +59,7 @@ export function verdict({ status, nodes, peers, diagnosis, lost, unconfirmed }) 
 	if (found.length) {
 		const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
 		const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];
-		const impaired = consensus.problem || diagnosis?.findings.some(({ level, about }) => level === "problem" && about === "quorum");
+		const impaired = consensus.write_wait_ns || diagnosis?.findings.some(({ level, about }) => level === "problem" && about === "quorum");
 		return { level: found[0].level, text: [impaired ? "Writes may fail: " : "The cluster works, but ", ...who, " attention"] };
 	}
 	const well = diagnosis ? "healthy" : "alive"; // until they are examined

@@ -97,5 +97,5 @@ func (d *diagnosis) slowLinks(views []view) {
 
 // lags reports whether a node runs, and does not keep up with the cluster.
 func (n Report) lags() bool {
-	return n.Consensus != nil && n.Consensus.Stalled == 0 && n.Consensus.Behind > 0
+	return n.Consensus != nil && n.Consensus.Stalled == 0 && !n.Consensus.DiskFull && Impaired(n.Consensus)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/raft/consensus"
@@ -23,6 +22,12 @@ func (p *Problems) Add(format string, args ...any) { *p = append(*p, fmt.Sprintf
 // peers list have no effect.
 func LacksQuorum(s *consensus.Status) bool {
 	return s != nil && s.Leader == "" && s.State != "bootstrapping" && s.State != "not a member"
+}
+
+// Impaired reports whether a node cannot apply or write, although it may answer reads. s.Problem
+// says why. Other problems, such as a snapshot that cannot be written, leave it working.
+func Impaired(s *consensus.Status) bool {
+	return s.Stalled > 0 || s.DiskFull || s.Leader != "" && (s.Behind > 0 || s.WriteWait > 0)
 }
 
 // SecondCluster returns a warning if a node with this list of its own, and an empty disk, would
@@ -70,12 +75,10 @@ func (p *Problems) AddConsensus(s *consensus.Status, advice string) {
 	}
 
 	switch {
+	case s.DiskFull:
+		p.Add("consensus: %s; free some, and the node continues by itself", s.Problem)
 	case s.Problem != "":
 		p.Add("consensus: %s", s.Problem)
-	case s.Stalled > 0:
-		p.Add("consensus: the Raft loop has not run for %v: check the disk, or restart the node", s.Stalled.Round(time.Second))
-	case s.Behind > 0:
-		p.Add("consensus: this node is %v behind the cluster: check its disk, and its link to the leader", s.Behind.Round(time.Second))
 	}
 }
 

@@ -32,7 +32,7 @@ func (d *diagnosis) quorum() {
 		isIt := func(p kithtype.MissingPeer) bool { return p.Name == m.Name }
 		switch {
 		case !m.Voter:
-		case own != nil && (!m.Connected || own.Consensus.Stalled > 0 || own.Consensus.Behind > 0):
+		case own != nil && (!m.Connected || Impaired(own.Consensus)):
 			impaired = append(impaired, m.Name)
 		case !m.Connected || own == nil && d.fails(m.Name) && slices.ContainsFunc(best.Status.Missing, isIt):
 			missing = append(missing, m.Name)

@@ -1,0 +1,297 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+)
+
+var allRoles = flag.Bool("doctor.all", false, "give each fault of TestDoctorNamesTheFault to each role, not to one")
+
+// truthTime is how long a fault may last before doctor must name its node.
+const truthTime = 15 * time.Second
+
+// truthCase is a fault of one node, and what doctor must say about it.
+type truthCase struct {
+	name string
+	// begin starts the fault of the node called sick. other is the leader, or if that is the sick
+	// one, a follower.
+	begin func(c *kithtest.Cluster, sick, other string)
+	cause string   // the finding that names the node has this text
+	not   []string // roles to which the fault does not apply
+	// lingers is how long the fault outlasts Heal.
+	lingers time.Duration
+}
+
+var truthCases = []truthCase{
+	{
+		name:  "large packets to all",
+		begin: func(c *kithtest.Cluster, sick, _ string) { c.DropLargePackets(sick) },
+		cause: "MTU",
+	},
+	{
+		name: "large packets from all",
+		begin: func(c *kithtest.Cluster, sick, _ string) {
+			for _, n := range otherNodes(c, c.Node(sick)) {
+				c.DropLargePackets(n.Name(), sick)
+			}
+		},
+		cause: "MTU",
+	},
+	{
+		name:  "large packets to one",
+		begin: func(c *kithtest.Cluster, sick, other string) { c.DropLargePackets(sick, other) },
+		cause: "MTU",
+	},
+	{
+		name:  "large packets from one",
+		begin: func(c *kithtest.Cluster, sick, other string) { c.DropLargePackets(other, sick) },
+		cause: "MTU",
+	},
+	{
+		name:  "one link cut",
+		begin: func(c *kithtest.Cluster, sick, other string) { c.CutBoth(sick, other) },
+		cause: "and others can",
+	},
+	{
+		name:  "slow link",
+		begin: func(c *kithtest.Cluster, sick, other string) { c.SlowLink(other, sick, 8<<10) },
+		cause: "link",
+		not:   []string{"leader"},
+
+		lingers: 45 * time.Second, // what was sent is still on its way
+	},
+	{
+		name:  "control port",
+		begin: func(c *kithtest.Cluster, sick, _ string) { c.BlockControlPort(sick) },
+		cause: "in its firewall",
+	},
+	{
+		name:  "message port",
+		begin: func(c *kithtest.Cluster, sick, _ string) { c.BlockMessagePort(sick) },
+		cause: "cannot send messages to",
+	},
+	{
+		name:  "paused",
+		begin: func(c *kithtest.Cluster, sick, _ string) { c.Pause(sick) },
+		cause: "paused",
+		not:   []string{"observer"}, // it is gone, which is no fault
+	},
+	{
+		name:  "hung disk",
+		begin: func(c *kithtest.Cluster, sick, _ string) { c.HangDisk(sick) },
+		cause: "disk",
+		not:   []string{"observer"},
+	},
+	{
+		name:  "full disk",
+		begin: func(c *kithtest.Cluster, sick, _ string) { c.FillDisk(sick) },
+		cause: "space",
+		not:   []string{"observer"},
+	},
+	{
+		name: "blocked log",
+		begin: func(c *kithtest.Cluster, sick, _ string) {
+			c.BlockLog(sick)
+			c.Kill(sick)
+			c.Restart(sick) // so that it has something to log
+		},
+		cause: "the log is blocked",
+	},
+	{
+		name:  "silent DNS",
+		begin: func(c *kithtest.Cluster, sick, _ string) { c.SilenceDNS(sick) },
+		cause: "DNS does not answer",
+	},
+}
+
+// TestDoctorNamesTheFault: while a node half works, doctor on a sound node fails, and names that
+// node and the cause. The node is not ready unless it can write. Soon after the fault has ended,
+// doctor finds nothing.
+func TestDoctorNamesTheFault(t *testing.T) {
+	long.Test(t)
+	for i, fault := range truthCases {
+		roles := slices.DeleteFunc([]string{"leader", "follower", "learner", "observer"}, func(role string) bool {
+			return slices.Contains(fault.not, role)
+		})
+		for j, role := range roles {
+			if *allRoles || j == i%len(roles) {
+				t.Run(fault.name+"/"+role, func(t *testing.T) { testTruth(t, fault, role) })
+			}
+		}
+	}
+}
+
+func testTruth(t *testing.T, fault truthCase, role string) {
+	opts := kithtest.Options{Conditions: lan, HostNames: true, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
+	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
+		sick, other, sound := castRoles(t, c, role)
+		if found := faultsText(diagnose(t, c, sound)); found != "" {
+			t.Fatalf("before the fault:\n%s", found)
+		}
+
+		stop := keepWriting(t, sound)
+		defer stop()
+		fault.begin(c, sick, other)
+		time.Sleep(truthTime)
+
+		findings := diagnose(t, c, sound)
+		t.Logf("%s is sick, the other one is %s, and %s finds:\n%s", sick, other, sound.Name(), faultsText(findings))
+		if !blames(findings, sick, fault.cause) {
+			t.Errorf("no finding has %s and %q", sick, fault.cause)
+		}
+		for _, n := range c.Nodes() {
+			if text := faultsText(findings) + strings.Join(n.Status().Problems, "\n"); strings.Contains(text, "kith recover") {
+				t.Errorf("all voters are alive, and %s advises:\n%s", n.Name(), text)
+			}
+		}
+
+		checkReadiness(t, c.Node(sick))
+
+		stop()
+		c.Heal()
+		c.Resume(sick)
+		time.Sleep(fault.lingers + truthTime)
+		if found := faultsText(diagnose(t, c, sound)); found != "" {
+			t.Errorf("after the fault:\n%s", found)
+		}
+	})
+}
+
+// checkReadiness checks that a node whose write fails is neither ready nor healthy.
+func checkReadiness(t *testing.T, n *kith.Node) {
+	_, err := n.KV().Set(withTimeout(t, 8*time.Second), "probe", randomBytes(4<<10))
+	if err == nil {
+		return
+	}
+
+	if w := askAPI(t, n, "/readyz"); w.Code != http.StatusServiceUnavailable || n.Status().Healthy() {
+		t.Errorf("%s cannot write: %v\n/readyz: %d %s\nproblems: %q", n.Name(), err, w.Code, w.Body, n.Status().Problems)
+	}
+}
+
+// castRoles adds an observer to a cluster of three voters and a learner. It returns a node with the
+// role, the other end of its link to or from the leader, and a third node that is a voter.
+func castRoles(t *testing.T, c *kithtest.Cluster, role string) (sick, other string, sound *kith.Node) {
+	sick = c.AddObserver("web").Name()
+	awaitReady(t, c)
+	c.AwaitAlive()
+
+	leader := awaitLeader(t, c)
+	if role != "observer" {
+		sick = nodeByRole(t, c, role).Name()
+	}
+	if other = leader.Name(); role == "leader" {
+		other = nodeByRole(t, c, "follower").Name()
+	}
+
+	for _, m := range leader.Status().Consensus.Members {
+		if m.Voter && m.Name != sick && m.Name != other {
+			sound = c.Node(m.Name)
+		}
+	}
+	return sick, other, sound
+}
+
+// keepWriting writes 16 KiB per second through a node, until stop is called.
+func keepWriting(t *testing.T, n *kith.Node) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for ctx.Err() == nil {
+			n.KV().Set(ctx, "load", randomBytes(16<<10)) // the tests of progress check the results
+			time.Sleep(time.Second)
+		}
+	})
+
+	return func() {
+		cancel()
+		writing.Wait()
+	}
+}
+
+// TestStalledLeaderIsNotHealthy: all that a leader with a hung or full disk says about itself is
+// true. Only the disk that hangs fails /livez, because a full one needs no restart.
+func TestStalledLeaderIsNotHealthy(t *testing.T) {
+	for _, tt := range []struct {
+		begin func(*kithtest.Cluster, string)
+		cause string
+		livez int
+	}{
+		{(*kithtest.Cluster).HangDisk, "fsync", http.StatusServiceUnavailable},
+		{(*kithtest.Cluster).FillDisk, "no space", http.StatusOK},
+	} {
+		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+			awaitReady(t, c)
+			sick := awaitLeader(t, c)
+			tt.begin(c, sick.Name())
+			defer c.Heal()
+
+			var writing sync.WaitGroup
+			t.Cleanup(writing.Wait)
+			writing.Go(func() { sick.KV().Set(withTimeout(t, time.Second), "k", nil) })
+			time.Sleep(truthTime)
+
+			if s := sick.Status(); s.Consensus.State != "stalled" || !strings.Contains(strings.Join(s.Problems, ""), tt.cause) {
+				t.Errorf("the state is %s, with the problems %q", s.Consensus.State, s.Problems)
+			}
+			if w := askAPI(t, sick, "/readyz"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), tt.cause) {
+				t.Errorf("/readyz: %d %s", w.Code, w.Body)
+			}
+			if found := diagnose(t, c, sick); !blames(found, sick.Name(), tt.cause) || !blames(found, sick.Name(), "if one more voter fails") {
+				t.Errorf("doctor finds:\n%s", faultsText(found))
+			}
+
+			time.Sleep(time.Minute)
+			if w := askAPI(t, sick, "/livez"); w.Code != tt.livez {
+				t.Errorf("/livez: %d %s, want %d", w.Code, w.Body, tt.livez)
+			}
+		})
+	}
+}
+
+// TestDoctorTriesObserversOfFleet: in a fleet the nodes do not try the observers, but the agent
+// does for kith doctor --all.
+func TestDoctorTriesObserversOfFleet(t *testing.T) {
+	long.Test(t)
+	kithtest.Virtual(t, 1, kithtest.Options{Logger: slog.New(slog.DiscardHandler)}, func(t *testing.T, c *kithtest.Cluster) {
+		for i := range 9 {
+			c.AddObserver(fmt.Sprint("web-", i))
+		}
+		awaitReady(t, c)
+		c.AwaitAlive()
+
+		c.BlockMessagePort("web-7")
+		if found := diagnose(t, c, c.Node("alpha")); !blames(found, "web-7", "cannot send messages to web-7") {
+			t.Errorf("doctor finds:\n%s", faultsText(found))
+		}
+	})
+}
+
+// TestCheckupOutlastsHungFiles: a checkup does not hang with a check that waits for the disk.
+func TestCheckupOutlastsHungFiles(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		node, release := c.Node("alpha"), make(chan struct{})
+		defer close(release)
+		node.AddWarnings(func() []string { <-release; return nil })
+		node.RequireForReady("cache", func() error { return errors.New("loading") })
+
+		if found := diagnose(t, c, node); !blames(found, "alpha", "disk that hangs") || !blames(found, "alpha", "not ready: cache: loading") {
+			t.Errorf("doctor finds:\n%s", faultsText(found))
+		}
+	})
+}
