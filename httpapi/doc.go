@@ -129,7 +129,7 @@
 //
 // After a 503 whose outcome is "not done", another agent may be able to help, unless the session has ended.
 // A client that knows several agents can set the header X-Leader-Within to the number of milliseconds after
-// which an agent without a leader replies with 503.
+// which an agent that has no leader, or is behind, replies with 503.
 //
 // # Locks and groups
 //
@@ -199,6 +199,10 @@
 //
 // Streams consist of server-sent events. A comment is sent every 15 seconds, so that both sides notice a lost connection. The
 // last event is "end" with {"reason": "…"}. A client that does not read is disconnected.
+//
+// While the agent cannot confirm that its state is current, all streams but /nodes have the event
+// "stale" every five seconds, and "current" afterwards. Long polls then end with the status 503
+// after ten seconds, and waits for locks after the TTL of their session.
 //
 //   - /nodes: first "view" with the present state, then "change" after every change, with the changes and the new state. A
 //     slow client misses changes, which "skipped" counts, but not the latest state.

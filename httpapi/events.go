@@ -8,9 +8,11 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // wantsEvents reports whether the client accepts server-sent events.
@@ -67,34 +69,45 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 	s.open()
 
 	type item struct {
-		value T
-		err   error
+		value  T
+		err    error
+		notice []byte // if not nil, it is written instead of an event for value
 	}
 
 	items := make(chan item, streamBuffer)
+	queue := func(i item) bool {
+		select {
+		case items <- i:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+
 	for _, source := range sources {
 		running.Go(func() {
 			for value, err := range source(ctx) {
-				select {
-				case items <- item{value, err}:
-				case <-ctx.Done():
+				if !queue(item{value: value, err: err}) {
 					return
 				}
 			}
 		})
 	}
+	running.Go(func() {
+		for notice := range h.notices(ctx, r) {
+			queue(item{notice: notice})
+		}
+	})
 
-	heartbeat := time.NewTicker(h.heartbeat)
-	defer heartbeat.Stop()
 	for err == nil && s.err == nil {
 		select {
 		case <-ctx.Done():
 			err = context.Cause(ctx)
-		case <-heartbeat.C:
-			s.write([]byte(": heartbeat\n\n"))
 		case i := <-items:
 			s.more = len(items) > 0
-			if err = i.err; err == nil {
+			if err = i.err; i.notice != nil {
+				s.write(i.notice)
+			} else if err == nil {
 				err = send(s, i.value)
 			}
 			s.flush() // send may have written nothing after an event that was held back
@@ -108,6 +121,50 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 		s.send("", httpwire.EventEnd, httpwire.Ending{Reason: err.Error()})
 	}
 	return nil
+}
+
+// heartbeatComment shows both sides of a stream that the connection works.
+const heartbeatComment = ": heartbeat\n\n"
+
+// notices returns what a stream says about the agent, until ctx ends: heartbeats, and whether its
+// state is stale. The nodes are known from gossip, so their stream has only heartbeats.
+func (h *Handler) notices(ctx context.Context, r *http.Request) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		heartbeat := time.NewTicker(h.heartbeat)
+		defer heartbeat.Stop()
+
+		var latest atomic.Pointer[staleness]
+		changed := make(chan struct{}, 1)
+		if r.URL.Path != "/nodes" {
+			defer h.monitor.listen(func(s staleness) {
+				latest.Store(&s)
+				wakeup.Signal(changed)
+			})()
+		}
+
+		for ok := true; ok; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-heartbeat.C:
+				ok = yield([]byte(heartbeatComment))
+			case <-changed:
+				ok = yield(encodeNotice(latest.Load().err))
+			}
+		}
+	}
+}
+
+// encodeNotice returns the event for a state that is stale because of err, or current with nil.
+func encodeNotice(err error) []byte {
+	notice := httpwire.Notice{Kind: httpwire.EventCurrent}
+	if err != nil {
+		_, p := encodeError(err)
+		notice = httpwire.Notice{Kind: httpwire.EventStale, Error: p.Error, Reason: p.Reason}
+	}
+
+	event, _ := encodeEvent("", notice.Kind, notice) // strings always encode
+	return event.parts[0]
 }
 
 // eventStream writes server-sent events.

@@ -100,6 +100,7 @@ type Handler struct {
 	// wait for others.
 	bodies, waitingBodies bodyMemory
 	events                eventCache
+	monitor               staleMonitor
 	// results has a chan functionResult for each call that a client serves, by its ID. served is
 	// their number.
 	results sync.Map
@@ -151,6 +152,7 @@ func newHandler(node Node, opts Options) *Handler {
 	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	h := &Handler{
 		node:     node,
+		monitor:  staleMonitor{node: node},
 		auth:     newAuthorizer(opts),
 		log:      logger,
 		errorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
@@ -315,6 +317,8 @@ func (h *Handler) checkOpen(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// awaitLeader refuses the request of a client that knows other agents, if this node has no leader
+// or is behind, and that does not change in time. A change that it proposed would end as unknown.
 func (h *Handler) awaitLeader(r *http.Request) error {
 	within, err := strconv.ParseUint(r.Header.Get(httpwire.LeaderHeader), 10, 31)
 	if err != nil {

@@ -54,6 +54,12 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 
 	ctx, cancel := waitContext(w, r, timeout)
 	defer cancel()
+
+	// After a TTL the client has lost its session, or renews it through another agent. Then it would
+	// not learn that it holds the lock. A shorter outage does not cost it its position.
+	ctx, stop := q.monitor.untilStale(ctx, q.requesterTTL())
+	defer stop()
+
 	err = q.leaveAttempts(ctx, name, p.text("instead"))
 	var slot Slot
 	var revision kv.Revision
@@ -80,6 +86,21 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 		q.abandon(slot)
 	}
 	return nil
+}
+
+// requesterTTL returns the TTL of the session in which the requester takes slots.
+func (q *queueRequest) requesterTTL() time.Duration {
+	ttl := q.sessionTTL
+	if q.by.id == "" {
+		return ttl
+	}
+
+	_ = q.View(func(m *state.Machine) { // without a state, the default applies
+		if s, ok := m.ClientSession(q.by.id); ok {
+			ttl = time.Duration(s.TTL) * time.Millisecond
+		}
+	})
+	return ttl
 }
 
 // take takes a slot in the requester's session. If it holds the slot already, it gets that one.

@@ -11,13 +11,15 @@ info:
     **Durations** in parameters are milliseconds, or have a unit, as in `ttl=30s`. In JSON they are numbers, and the name of the field ends in the unit.
 
     **Errors** have the status 400 or more, and an `Error` as body. A request waits 8 seconds for the cluster, or as long as its parameter `timeout` says.
-    With the header `X-Leader-Within`, a number of milliseconds, an agent that has no leader for so long replies with 503, so that the client can ask another agent.
+    With the header `X-Leader-Within`, a number of milliseconds, an agent that has no leader or is behind for so long replies with 503, so that the client can ask another agent.
 
     **Sessions:** a request that changes something, on any route, may have the header `X-Session`. If that session has ended, nothing is changed, and the status
     is 503 with the reason `session ended`.
 
     **Event streams** require the header `Accept: text/event-stream`. The schema of `text/event-stream` is that of the data of one event, in JSON. The last event
-    is called `end`, and its data is a `StreamEnd`. Comments keep the connection alive.
+    is called `end`, and its data is a `StreamEnd`. Comments keep the connection alive. While the agent cannot confirm that its state is current, all streams
+    but /nodes have the event `stale` every five seconds, and `current` afterwards. Their data has that name as `kind`; that of `stale`
+    also has the `error` and the `reason` of an `Error`. Other requests that wait end with 503 if that lasts.
 
     **HEAD** returns the headers of GET. It is not supported by /backup, /watches, /serve, /serve-shards and /subscribe.
 

@@ -261,6 +261,8 @@ func waitError(ctx context.Context, err error) error {
 		return nil
 	case errors.Is(cause, errShutdown):
 		return notDone(fmt.Errorf("%w: %w", kith.ErrClosed, cause))
+	case errors.Is(cause, httpwire.ErrStale):
+		return cause
 	case errors.Is(cause, httpwire.ErrTimeout) && (errors.Is(err, cause) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)):
 		return notDone(httpwire.ErrTimeout)
 	}

@@ -157,7 +157,7 @@ func (w *shardWorker) check() error {
 // sendShardEvent writes an event. One without a kind is a heartbeat.
 func sendShardEvent(s *eventStream, e client.ShardEvent) error {
 	if e.Kind == "" {
-		return s.write([]byte(": heartbeat\n\n"))
+		return s.write([]byte(heartbeatComment))
 	}
 	return s.send("", e.Kind, e)
 }
@@ -182,8 +182,13 @@ func (w *shardWorker) all(stream context.Context) iter.Seq2[client.ShardEvent, e
 		defer close(w.ended)
 		defer w.client.Close() // first: from now on nothing is released
 
-		heartbeat := time.NewTicker(time.Duration(w.session.TTL) * time.Millisecond / 5)
+		ttl := time.Duration(w.session.TTL) * time.Millisecond
+		heartbeat := time.NewTicker(ttl / 5)
 		defer heartbeat.Stop()
+
+		// Other agents may keep the session alive, while this one no longer follows the plan.
+		current, cancel := w.monitor.untilStale(context.WithoutCancel(stream), ttl)
+		defer cancel()
 
 		reason := errors.New("the worker has handed its shards over")
 		for closing := w.closing; ; {
@@ -194,6 +199,8 @@ func (w *shardWorker) all(stream context.Context) iter.Seq2[client.ShardEvent, e
 			case event = <-w.events:
 			case <-heartbeat.C:
 				err = w.checkSession()
+			case <-current.Done():
+				err = errors.New(errorText(context.Cause(current)))
 			case <-withdrawn:
 				stop()
 			case <-closing:

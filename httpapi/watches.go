@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -47,6 +48,9 @@ func (h *Handler) watchKey(w http.ResponseWriter, r *http.Request) error {
 
 	ctx, cancel := waitContext(w, r, timeout)
 	defer cancel()
+	ctx, stop := h.monitor.untilStale(ctx, httpwire.ClusterTimeout)
+	defer stop()
+
 	revision, err = h.node.KV().WaitChange(ctx, keyOf(r), revision)
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(h.writeTimeout))
 	return replyRevision(w, revision, waitError(ctx, err))

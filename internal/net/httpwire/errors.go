@@ -25,6 +25,8 @@ var (
 	ErrInvalidReply = errors.New("did not answer as a kith agent does")
 	// ErrTimeout means that the time that the client has set is over.
 	ErrTimeout = errors.New("timed out")
+	// ErrStale means that the agent cannot confirm that it has all committed changes.
+	ErrStale = errors.New("the agent's state may be stale")
 	// ErrNoSessions means that the handler runs behind a server that does not report the end of
 	// connections, so it keeps no sessions.
 	ErrNoSessions = errors.New("this server keeps no sessions for clients; use httpapi.Serve")

@@ -17,6 +17,21 @@ const (
 	EventEnd      = "end"    // the last event of a stream
 )
 
+// Events about the agent, in every stream but that of the nodes. Their data is a [Notice].
+const (
+	EventStale   = "stale"   // the agent may lack changes; repeated every StaleAfter
+	EventCurrent = "current" // it has caught up
+)
+
+// Notice is the data of EventStale and EventCurrent.
+type Notice struct {
+	// Kind is the name of the event. Clients of earlier releases skip kinds that they do not know.
+	Kind string `json:"kind"`
+	// Error and Reason are those of a Problem. EventCurrent has neither.
+	Error  string `json:"error,omitempty"`
+	Reason string `json:"reason,omitempty"`
+}
+
 // Ending is the data of the last event of a stream.
 type Ending struct {
 	Reason string `json:"reason"`

@@ -46,6 +46,9 @@ const (
 	ClusterTimeout = 8 * time.Second
 	// HeartbeatInterval is the time between two comments on a stream.
 	HeartbeatInterval = 15 * time.Second
+	// StaleAfter is how long a linearizable read may take before the agent counts as stale. It
+	// outlasts several elections.
+	StaleAfter = 5 * time.Second
 )
 
 // Published is the reply to POST /publish/{topic}.
