@@ -38,10 +38,16 @@ const (
 //
 // A client with several addresses uses the agent that replied last. If that cannot be reached, is
 // closing or has no majority, it sends the request to the next one. A change that may have been
-// made is never sent again; its outcome is unknown.
+// made is never sent again; its outcome is unknown. So before a change, the client makes sure that
+// the agent answers, unless the connection was used before and the agent has replied in the last
+// two seconds.
+//
+// Such a client also checks the agent of each watch or wait every five seconds. If that agent is
+// silent or stale and another one is not, the request continues there.
 type Client struct {
-	bases   []string      // scheme://host:port[/path], without a slash at the end, or unix:PATH
-	current *atomic.Int32 // index of the address in use
+	agents  []*agent
+	current *atomic.Int32 // index of the agent in use
+	onStale func(error)   // may be nil
 	token   *bearer
 	id      string // X-Client-Id, "" for none
 	session uint64 // X-Session, 0 for none
@@ -96,11 +102,15 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 		option(c)
 	}
 
-	var err error
-	if c.bases, err = parseAddresses(addresses, c.setup.wantsTLS()); err != nil {
+	bases, err := parseAddresses(addresses, c.setup.wantsTLS())
+	if err != nil {
 		return nil, fmt.Errorf("kith: invalid address of an API (want host:port or a URL, such as %s): %w",
 			DefaultAddr, err)
 	}
+	for _, base := range bases {
+		c.agents = append(c.agents, newAgent(base))
+	}
+
 	if c.token, err = newBearer(token, c.setup.tokenFile); err != nil {
 		return nil, err
 	}
@@ -148,7 +158,7 @@ func newTransport() *http.Transport {
 }
 
 // URL returns the address of the API in use, such as "http://127.0.0.1:2033".
-func (c *Client) URL() string { return c.bases[c.current.Load()] }
+func (c *Client) URL() string { return c.agents[c.current.Load()].base }
 
 // As returns a client with this ID, for which lists mark the slots of the client with the same ID.
 // It shares c's connections. "" means no ID.
@@ -164,6 +174,19 @@ func (c *Client) Stale() *Client {
 	stale := *c
 	stale.stale = true
 	return &stale
+}
+
+// OnStale returns a client that calls fn when a watch or wait may be missing changes, because its
+// agent is silent or stale and there is no better one, and with nil when it is served again. The
+// error matches [ErrStale]. Watches and [Client.WaitChange] then return no such error, and keep
+// trying.
+//
+// fn must not block. Calls for different requests may be concurrent. The client shares c's
+// connections.
+func (c *Client) OnStale(fn func(error)) *Client {
+	notified := *c
+	notified.onStale = fn
+	return &notified
 }
 
 // Close closes idle connections. The client stays usable.

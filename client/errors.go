@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"time"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
@@ -58,6 +59,49 @@ var (
 // reason.
 var ErrStreamEnded = errors.New("ended the stream")
 
+// ErrStale means that a watch or wait may be missing changes: its agent is silent, or cannot confirm
+// that it has all committed changes, for example because it is cut off from the majority.
+var ErrStale = httpwire.ErrStale
+
+// sessionClosed is the cause of a session's context after Close. It matches [ErrClosed], whose text
+// is about a node.
+type sessionClosed struct{}
+
+func (sessionClosed) Error() string { return "kith: session closed" }
+
+func (sessionClosed) Is(target error) bool { return target == ErrClosed }
+
+// staleError matches [ErrStale], and its cause unless that is nil.
+type staleError struct {
+	text  string
+	cause error
+}
+
+// asStale returns err as an error that matches [ErrStale].
+func asStale(err error) error {
+	if errors.Is(err, ErrStale) {
+		return err
+	}
+	if e, ok := errors.AsType[*outcome.Error](err); ok {
+		err = e.Err // the operation may be a check of the client's own
+	}
+	return &staleError{err.Error(), err}
+}
+
+func (e *staleError) Error() string { return e.text }
+
+func (e *staleError) Is(target error) bool { return target == ErrStale }
+
+func (e *staleError) Unwrap() error { return e.cause }
+
+// silence means that an agent has sent nothing for some time.
+type silence struct {
+	missing string // such as "no reply within"
+	time    time.Duration
+}
+
+func (e silence) Error() string { return fmt.Sprint(e.missing, " ", e.time.Round(time.Millisecond)) }
+
 // OutcomeOf returns the outcome of a call from the error that it returned: [kithtype.Done] for nil,
 // [kithtype.Unknown] for errors that contain none.
 func OutcomeOf(err error) kithtype.Outcome { return outcome.Of(err) }
@@ -102,7 +146,8 @@ type ReplyError struct {
 	// there is none.
 	Err error
 
-	reason string // "" if the reply is not of this API
+	reason  string // "" if the reply has none
+	foreign bool   // the reply is not of this API
 }
 
 // Error returns the address, the status and the text of the reply.

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/drain"
@@ -113,14 +112,22 @@ func (o FunctionOptions) query() url.Values {
 // [Client.WatchNodes]; then the contexts of all calls end. It returns when no call of fn is
 // running.
 //
+// If the agent is silent or stale and the client has a better one, the calls in progress end, the
+// function moves there, and o.Ready is called again.
+//
 // fn runs on a goroutine of its own for each call; a panic ends the program. An error of fn reaches
 // the caller with the code of a *transport.RemoteError, or none. If the node has a handler for the
 // subject, the error is [transport.ErrHandled].
 func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Handler, o FunctionOptions) error {
-	own := *c // the agent that has sent a call needs its result
-	own.current = new(atomic.Int32)
-	own.current.Store(c.current.Load())
+	for {
+		if err := c.serveFunction(ctx, name, fn, o); !errors.Is(err, ErrStale) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
 
+// serveFunction is ServeFunction with one agent.
+func (c *Client) serveFunction(ctx context.Context, name string, fn transport.Handler, o FunctionOptions) error {
 	s := &functionServer{name: name, handler: fn, slots: make(chan struct{}, max(o.Concurrency, 0))}
 	serving, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.running.Wait()
@@ -143,15 +150,16 @@ func (c *Client) ServeFunction(ctx context.Context, name string, fn transport.Ha
 	})
 
 	r := request{op: "serve", name: name, path: namePath("/serve/", name), query: o.query()}
-	for event, err := range readStream(serving, &own, r, decodeFunctionEvent) {
+	r.outage = c.newOutage()
+	r.opened = func(from *agent) { s.c = c.only(from) } // the agent that sends a call needs its result
+
+	for event, err := range readStream(serving, c, r, decodeFunctionEvent) {
 		switch {
 		case ctx.Err() != nil && err != nil:
 			return context.Cause(ctx)
 		case err != nil:
 			return err
 		case event.Kind == FunctionReady:
-			s.c = own
-			s.c.bases, s.c.current = []string{own.URL()}, new(atomic.Int32)
 			ready <- event.ID
 			if o.Ready != nil {
 				o.Ready()
@@ -174,7 +182,7 @@ func decodeFunctionEvent(_, data string) (event FunctionEvent, known bool, err e
 
 // functionServer runs the calls of one stream.
 type functionServer struct {
-	c       Client // for the agent that has sent the calls
+	c       *Client // for the agent that has sent the calls
 	name    string
 	handler transport.Handler
 	slots   chan struct{} // holds a token for each running call, if their number is limited

@@ -99,8 +99,8 @@ func (m Member) First(n int) kv.Holder {
 func (m Member) Position() int { return int(m.position.Load()) }
 
 // Lock waits until the session holds the lock, first come, first served. It blocks until ctx or the
-// session ends, and then leaves nothing in the queue. If the agent cannot be reached, it continues
-// with the client's next address, at the end of the queue.
+// session ends, and then leaves nothing in the queue. If the agent cannot be reached, or is silent
+// or stale, it continues with another of the client's addresses, at the end of the queue.
 func (s *Session) Lock(ctx context.Context, name string, o LockOptions) (Held, error) {
 	return s.lock(ctx, name, o, false)
 }
@@ -150,7 +150,7 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 	defer cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { cancel(context.Cause(s.ctx)) })()
 
-	r.method, r.wait, r.once = http.MethodPost, true, true
+	r.method, r.wait, r.once, r.outage = http.MethodPost, true, true, s.c.newOutage()
 	if name != "" {
 		r.query.Set("name", name)
 	}
@@ -178,7 +178,7 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 		if refusals++; !replied || errors.Is(err, ErrClosed) {
 			refusals = 0
 		}
-		if again && refusals < len(s.c.bases) && backoff.Sleep(waitCtx) {
+		if again && refusals < len(s.c.agents) && backoff.Sleep(waitCtx) {
 			continue
 		}
 

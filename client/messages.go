@@ -174,7 +174,8 @@ const (
 type Publication struct {
 	// Kind is [PublicationMessage], [PublicationLag] or [PublicationReady].
 	Kind string `json:"kind"`
-	// Peer is the publisher. Of a lag it is "" if this stream was read too slowly.
+	// Peer is the publisher. Of a lag it is "" if this stream was read too slowly, or has changed
+	// agents.
 	Peer string `json:"peer,omitempty"`
 	// Topic is the topic of a message.
 	Topic string `json:"topic,omitempty"`
@@ -187,17 +188,36 @@ type Publication struct {
 }
 
 // Subscribe returns the messages that any node publishes under topics with the prefix. The first
-// event is a PublicationReady; no later message is missed without a PublicationLag. It ends like
-// [Client.WatchNodes].
+// event is a PublicationReady; no later message is missed without a PublicationLag.
+//
+// It changes agents like [Client.Watch]; a PublicationLag marks that position. Messages need no
+// majority, so it yields no [ErrStale]. It ends like [Client.WatchNodes].
 func (c *Client) Subscribe(ctx context.Context, prefix string) iter.Seq2[Publication, error] {
 	r := request{op: "subscribe", name: prefix, path: "/subscribe"}
 	if prefix != "" {
 		r.path = namePath("/subscribe/", prefix)
 	}
+	return follow(ctx, c.Stale(), r, decodePublication, func() cursor[Publication] { return new(publicationCursor) })
+}
 
-	return readStream(ctx, c, r, func(_, data string) (event Publication, known bool, err error) {
-		err = json.Unmarshal([]byte(data), &event)
-		known = event.Kind == PublicationMessage || event.Kind == PublicationLag || event.Kind == PublicationReady
-		return event, known, err
-	})
+func decodePublication(_, data string) (event Publication, known bool, err error) {
+	err = json.Unmarshal([]byte(data), &event)
+	known = event.Kind == PublicationMessage || event.Kind == PublicationLag || event.Kind == PublicationReady
+	return event, known, err
+}
+
+// publicationCursor is the position of a subscription. Messages are not stored, so those between
+// two streams are lost.
+type publicationCursor struct{ ready bool }
+
+func (*publicationCursor) resume(url.Values) {}
+
+func (c *publicationCursor) advance(p Publication, yield func(Publication) bool) bool {
+	if p.Kind == PublicationReady {
+		if c.ready {
+			p.Kind = PublicationLag
+		}
+		c.ready = true
+	}
+	return yield(p)
 }

@@ -43,10 +43,10 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
+	defer resp.close()
 
 	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("kith: the backup from %s is incomplete: %w", c.URL(), causeOr(ctx, err))
+		return fmt.Errorf("kith: the backup from %s is incomplete: %w", resp.from.base, causeOr(ctx, err))
 	}
 	return nil
 }

@@ -129,7 +129,7 @@ func (c *Client) explain(ctx context.Context, path, name string) (queue Queue, e
 }
 
 // WatchLock returns the holders and waiters of the lock, and again after every change. A slow
-// reader misses states, but not the last one. It ends like [Client.WatchNodes].
+// reader misses states, but not the last one. It changes agents, and ends, like [Client.Watch].
 func (c *Client) WatchLock(ctx context.Context, lock string) iter.Seq2[Queue, error] {
 	return c.watchQueue(ctx, namePath("/locks/", lock), url.Values{})
 }
@@ -147,12 +147,29 @@ func (c *Client) watchQueue(ctx context.Context, path string, query url.Values) 
 		query: query,
 	}
 
-	return readStream(ctx, c, r, func(event, data string) (queue Queue, known bool, err error) {
-		if event != httpwire.EventView {
-			return queue, false, nil
-		}
-		return queue, true, json.Unmarshal([]byte(data), &queue)
-	})
+	return follow(ctx, c, r, decodeQueue, func() cursor[Queue] { return new(queueCursor) })
+}
+
+func decodeQueue(event, data string) (queue Queue, known bool, err error) {
+	if event != httpwire.EventView {
+		return queue, false, nil
+	}
+	return queue, true, json.Unmarshal([]byte(data), &queue)
+}
+
+// queueCursor is the position of a watch of a lock or a group. Each stream begins with the present
+// state.
+type queueCursor struct {
+	last    *kv.Revision // of the last state, nil before the first
+	resumed bool         // the current stream has had no event yet
+}
+
+func (c *queueCursor) resume(url.Values) { c.resumed = true }
+
+func (c *queueCursor) advance(q Queue, yield func(Queue) bool) bool {
+	repeated := c.resumed && c.last != nil && *c.last == q.Revision
+	c.last, c.resumed = new(q.Revision), false
+	return repeated || yield(q)
 }
 
 // RevokeLock asks the holder with this token to release the lock, and does not wait for that. A

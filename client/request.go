@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,8 +30,11 @@ type problem struct {
 	Holder *Slot `json:"holder,omitempty"` // of a lock that others hold
 }
 
-// leastShare is the least time that one of several agents has for its reply.
-const leastShare = 500 * time.Millisecond
+// The least and the most time that one of several agents has for its reply, unless it is the last.
+const (
+	leastShare = 500 * time.Millisecond
+	maxShare   = httpwire.ClusterTimeout
+)
 
 // request describes a request, for whichever agent gets it.
 type request struct {
@@ -49,6 +53,24 @@ type request struct {
 	stream     bool          // the reply is a stream of events
 	repeatable bool          // a change that may be made twice
 	once       bool          // the caller repeats the request itself
+	bare       bool          // the route has no parameter timeout
+
+	outage *outage      // if not nil, the request is long-lived, and its agent is checked
+	opened func(*agent) // if not nil, it is called with the agent that has accepted the stream
+}
+
+// response is a reply with the status 200.
+type response struct {
+	*http.Response
+	from  *agent
+	ctx   context.Context // of the request; its cause says why reading the body has failed
+	guard *guard          // may be nil
+}
+
+// close ends the request.
+func (r *response) close() {
+	r.guard.stop()
+	r.Body.Close()
 }
 
 // namePath returns the path for a name below route, which ends with a slash.
@@ -71,11 +93,14 @@ func (c *Client) do(ctx context.Context, r request) (http.Header, []byte, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer resp.Body.Close()
+	defer resp.close()
 
 	body, err := io.ReadAll(io.LimitReader(resp.Body, httpwire.MaxReply))
 	if err != nil {
-		err = fmt.Errorf("kith: reading the reply of %s%s: %w", c.URL(), r.path, causeOr(ctx, err))
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			c.leave(resp.from)
+		}
+		err = fmt.Errorf("kith: reading the reply of %s%s: %w", resp.from.base, r.path, causeOr(ctx, err))
 		return nil, nil, r.fail(err, r.lost())
 	}
 	return resp.Header, body, nil
@@ -112,7 +137,7 @@ func (r *request) revision(c *Client, header http.Header) (kv.Revision, error) {
 
 // open sends a request to one agent after the other, until one replies. ctx must end after the
 // response was read.
-func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
+func (c *Client) open(ctx context.Context, r request) (*response, error) {
 	if r.err != nil {
 		return nil, r.fail(r.err, outcome.NotDone)
 	}
@@ -125,12 +150,13 @@ func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
 	}
 
 	maybeDone := false
-	for left := len(c.bases); ; left-- {
-		current := c.current.Load()
+	var noQuorum error // of a read; it says more than that the other agents are down
+	for left := len(c.agents); ; left-- {
+		to := c.agents[c.current.Load()]
 		token := c.token.get()
-		resp, err := c.send(ctx, c.bases[current], r, left)
+		resp, err := c.send(ctx, to, r, left)
 		if err != nil && c.token.renew(token, err) {
-			resp, err = c.send(ctx, c.bases[current], r, left)
+			resp, err = c.send(ctx, to, r, left)
 		}
 		if err == nil {
 			return resp, nil
@@ -142,16 +168,23 @@ func (c *Client) open(ctx context.Context, r request) (*http.Response, error) {
 		if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() == nil && !otherAgentMayHelp(err) {
 			return nil, err
 		}
-		c.current.CompareAndSwap(current, (current+1)%int32(len(c.bases)))
-		if left == 1 || ctx.Err() != nil || r.once || maybeDone && !r.canRepeat() {
+		c.leave(to)
+		if ctx.Err() != nil || r.once || maybeDone && !r.canRepeat() {
 			return nil, err
+		}
+
+		if r.method == "" && errors.Is(err, ErrNoQuorum) {
+			noQuorum = err
+		}
+		if left == 1 {
+			return nil, cmp.Or(noQuorum, error(err))
 		}
 	}
 }
 
 // otherAgentMayHelp reports whether another agent may be able to do what one has not done.
 func otherAgentMayHelp(err error) bool {
-	if _, ok := errors.AsType[*UnreachableError](err); ok {
+	if _, ok := errors.AsType[*UnreachableError](err); ok || errors.Is(err, ErrStale) {
 		return true
 	}
 
@@ -170,28 +203,113 @@ func otherAgentMayHelp(err error) bool {
 }
 
 // send sends a request to one agent. The agents that are left, this one included, share the time.
-func (c *Client) send(ctx context.Context, base string, r request, left int) (*http.Response, *outcome.Error) {
+func (c *Client) send(ctx context.Context, to *agent, r request, left int) (*response, *outcome.Error) {
+	check := c.newWriteCheck(ctx, to, r, left)
+	if err := check.before(ctx); err != nil {
+		return nil, r.unanswered(ctx, to, err, outcome.NotDone)
+	}
+
+	times := r.times(ctx, left)
+	replyCtx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(times.reply, func() { cancel(silence{"no reply within", times.reply}) })
+	defer timer.Stop()
+
+	var sent atomic.Bool
+	traced := httptrace.WithClientTrace(replyCtx, &httptrace.ClientTrace{
+		GotConn: func(conn httptrace.GotConnInfo) {
+			err := check.connection(replyCtx, conn)
+			if err != nil {
+				cancel(err)
+				conn.Conn.Close() // package http would still write the request
+			}
+			sent.Store(err == nil) // it repeats a change only if it has written none of it
+		},
+	})
+
+	req, err := c.newHTTPRequest(traced, to, r, times, left)
+	if err != nil {
+		cancel(nil)
+		return nil, &outcome.Error{Op: r.op, Name: r.name, Err: err}
+	}
+
+	g := c.startGuard(replyCtx, cancel, to, r.outage)
+	resp, err := c.http.Do(req)
+	if err == nil && resp.StatusCode == http.StatusOK {
+		to.answers(true)
+		return &response{resp, to, replyCtx, g}, nil // replyCtx ends with ctx
+	}
+	defer cancel(nil)
+	g.stop()
+
+	if err == nil {
+		defer resp.Body.Close()
+		failed := r.refused(to.base+r.path, resp)
+		to.answers(!fromProxy(failed))
+		return nil, failed
+	}
+
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		err = e.Err // without the address
+	}
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		to.answers(false)
+	}
+	if sent.Load() {
+		return nil, r.unanswered(ctx, to, causeOr(replyCtx, err), r.lost())
+	}
+	return nil, r.unanswered(ctx, to, causeOr(replyCtx, err), outcome.NotDone)
+}
+
+// requestTimes are the time limits of a request to one agent.
+type requestTimes struct {
+	agent time.Duration // the parameter timeout, 0 for none
+	share time.Duration // the agent's part of the time that is left
+	reply time.Duration // after which the client no longer waits for the reply to begin
+}
+
+// times returns the limits for the first of the agents that are left.
+func (r *request) times(ctx context.Context, left int) (t requestTimes) {
 	timeout, limited := r.timeout, !r.wait
 	if timeout == 0 {
 		_, ends := ctx.Deadline()
 		timeout, limited = patience(ctx), limited || ends
 	}
 
+	// A distant deadline is no reason to wait longer for one agent.
+	t.share = timeout
+	if left > 1 {
+		t.share = min(timeout, max(timeout/time.Duration(left), leastShare), maxShare)
+		if !r.wait && r.timeout == 0 && r.canRepeat() {
+			timeout = t.share
+		}
+	}
+	if limited && !r.stream && !r.bare {
+		t.agent = max(timeout, time.Millisecond)
+	}
+
+	t.reply = timeout + timeout/4
+	if r.timeout > 0 { // it may be short, and is not for the way to the agent
+		t.reply = timeout + max(timeout, httpwire.ClusterTimeout)/4
+	}
+	if deadline, ok := ctx.Deadline(); r.wait || ok && time.Until(deadline) <= t.reply {
+		t.reply = math.MaxInt64 // ctx ends the request
+	}
+	return t
+}
+
+func (c *Client) newHTTPRequest(ctx context.Context, to *agent, r request, t requestTimes, left int) (*http.Request, error) {
 	header, query := http.Header{}, url.Values{}
 	maps.Copy(header, r.header)
 	maps.Copy(query, r.query)
-	if left > 1 {
-		share := min(timeout, max(timeout/time.Duration(left), leastShare))
-		header.Set(httpwire.LeaderHeader, strconv.FormatInt(share.Milliseconds(), 10))
-		if !r.wait && r.timeout == 0 && r.canRepeat() {
-			timeout = share
-		}
-	}
 
+	if left > 1 {
+		header.Set(httpwire.LeaderHeader, strconv.FormatInt(t.share.Milliseconds(), 10))
+	}
 	if r.stream {
 		header.Set("Accept", "text/event-stream")
-	} else if limited {
-		query.Set("timeout", strconv.FormatInt(max(1, timeout.Milliseconds()), 10))
+	}
+	if t.agent > 0 {
+		query.Set("timeout", strconv.FormatInt(t.agent.Milliseconds(), 10))
 	}
 
 	if token := c.token.get(); token != "" {
@@ -204,62 +322,34 @@ func (c *Client) send(ctx context.Context, base string, r request, left int) (*h
 		header.Set(httpwire.SessionHeader, strconv.FormatUint(c.session, 10))
 	}
 
-	var sent atomic.Bool
-	replyCtx, cancel := context.WithCancelCause(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
-	}))
-
-	most := timeout + timeout/4
-	if r.timeout > 0 { // it may be short, and is not for the way to the agent
-		most = timeout + max(timeout, httpwire.ClusterTimeout)/4
-	}
-
-	if deadline, ok := ctx.Deadline(); r.wait || ok && time.Until(deadline) <= most {
-		most = math.MaxInt64 // ctx ends the request
-	}
-	timer := time.AfterFunc(most, func() {
-		cancel(fmt.Errorf("no reply within %v", most.Round(time.Millisecond)))
-	})
-	defer timer.Stop()
-
-	target := requestURL(base) + r.path + "?" + query.Encode()
-	req, err := http.NewRequestWithContext(replyCtx, r.method, target, bytes.NewReader(r.body))
+	target := requestURL(to.base) + r.path + "?" + query.Encode()
+	req, err := http.NewRequestWithContext(ctx, r.method, target, bytes.NewReader(r.body))
 	if err != nil {
-		cancel(nil)
-		return nil, &outcome.Error{Op: r.op, Name: r.name, Err: err}
+		return nil, err
 	}
 
 	req.Header = header
-	if strings.HasPrefix(base, socketScheme) {
+	if strings.HasPrefix(to.base, socketScheme) {
 		req.Host = "localhost"
 	}
+	return req, nil
+}
 
-	resp, err := c.http.Do(req)
-	if err == nil && resp.StatusCode == http.StatusOK {
-		return resp, nil // replyCtx ends with ctx
+// unanswered returns the error of a request to which no agent has replied, because of cause or the
+// end of ctx.
+func (r *request) unanswered(ctx context.Context, to *agent, cause error, o outcome.Outcome) *outcome.Error {
+	failed := &outcome.Error{Op: r.op, Name: r.name, Outcome: o}
+	switch ended := context.Cause(ctx); {
+	case errors.Is(ended, context.Canceled), errors.Is(ended, context.DeadlineExceeded):
+		failed.Err = fmt.Errorf("kith: waiting for %s: %w", to.base, ended)
+	case ended != nil: // such as a lost lock, which has nothing to do with the agent
+		failed.Err = ended
+	case errors.Is(cause, ErrStale):
+		failed.Err = cause
+	default:
+		failed.Err, failed.Hint = &UnreachableError{URL: to.base, Err: cause}, remedyFor(to.base, cause)
 	}
-	defer cancel(nil)
-
-	if err == nil {
-		defer resp.Body.Close()
-		return nil, r.refused(base+r.path, resp)
-	}
-
-	failed := &outcome.Error{Op: r.op, Name: r.name}
-	if sent.Load() {
-		failed.Outcome = r.lost()
-	}
-	if ctx.Err() != nil {
-		failed.Err = fmt.Errorf("kith: waiting for %s: %w", base, context.Cause(ctx))
-		return nil, failed
-	}
-
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		err = e.Err // without the address
-	}
-	failed.Err = &UnreachableError{URL: base, Err: causeOr(replyCtx, err)}
-	failed.Hint = remedyFor(base, err)
-	return nil, failed
+	return failed
 }
 
 // patience is how long agents may take for a request without a timeout of its own: a little less
@@ -292,7 +382,8 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	var p problem
-	if json.Unmarshal(text, &p) != nil || p.Error == "" { // not of this API
+	foreign := json.Unmarshal(text, &p) != nil || p.Error == ""
+	if foreign {
 		p.Error, _, _ = strings.Cut(strings.TrimSpace(string(text)), "\n")
 	}
 
@@ -322,6 +413,7 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 			Message: p.Error,
 			Err:     httpwire.DecodeError(p.Reason),
 			reason:  p.Reason,
+			foreign: foreign,
 		}
 	}
 	return failed

@@ -186,7 +186,7 @@ func (s *Session) Number() uint64 { return s.c.session }
 func (s *Session) Client() *Client { return s.c }
 
 // Context ends when the session can no longer be relied on: with ErrSessionEnded if it was lost,
-// and with ErrClosed after Close.
+// and with an error that matches ErrClosed after Close.
 func (s *Session) Context() context.Context { return s.ctx }
 
 // Deadline returns when Context ends unless the session is renewed. On Linux it is a reading of

@@ -27,7 +27,7 @@ func (s *Session) Close(ctx context.Context) error { return s.close(ctx, s.share
 func (s *Session) close(ctx context.Context, shared bool) error {
 	s.closeOnce.Do(func() {
 		lost := s.ctx.Err() != nil
-		s.end(ErrClosed)
+		s.end(sessionClosed{})
 		s.wg.Wait()
 		if lost {
 			return // it has ended, or will, as nothing renews it

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/journal"
@@ -158,8 +157,9 @@ const closeShardsTimeout = 5 * time.Second
 // shard. After an error the shard goes to its successor, and may come back after a pause.
 //
 // When ctx ends, RunShards hands all shards over and returns nil. Otherwise it returns why the
-// worker has ended, such as shard.ErrCount, [ErrSessionEnded] or an [*UnreachableError]; it does not
-// join again. In any case it returns when no call of fn is running, and ends the session.
+// worker has ended, such as shard.ErrCount, [ErrSessionEnded], [ErrStale] or an [*UnreachableError].
+// It does not join again: call it again, and it uses the next agent. In any case it returns when no
+// call of fn is running, and ends the session.
 func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(context.Context, *Shard) error, o ShardOptions) error {
 	session, err := c.Session(ctx, o.Session)
 	if err != nil {
@@ -210,22 +210,23 @@ func (w *shardWorker) run(stop context.Context, count int) error {
 	w.ctx, w.end = context.WithCancelCause(w.session.Context())
 	defer w.running.Wait()
 
-	agent := *w.session.Client()
-	agent.current = new(atomic.Int32)
-	agent.current.Store(w.session.Client().current.Load())
-	agent.silence = w.session.ttl // other agents may keep the session alive while this one hangs
+	c := *w.session.Client()
+	c.silence = w.session.ttl // other agents may keep the session alive while this one hangs
 
 	abort := context.AfterFunc(stop, func() { w.end(context.Cause(stop)) }) // until the worker is ready
 	defer abort()
 
 	r := request{op: "run shards", name: w.name, path: namePath("/serve-shards/", w.name), query: w.options.query(count)}
-	for event, err := range readStream(w.ctx, &agent, r, decodeShardEvent) {
+	r.outage = c.newOutage()
+	r.opened = func(from *agent) { w.replies.c, w.replies.name = c.only(from), w.name }
+
+	for event, err := range readStream(w.ctx, &c, r, decodeShardEvent) {
 		switch {
 		case err != nil:
 			w.end(err)
 		case event.Kind == ShardReady:
 			abort()
-			w.ready(stop, agent, event.ID)
+			w.ready(stop, event.ID)
 		default:
 			w.handle(event)
 		}
@@ -239,9 +240,8 @@ func decodeShardEvent(_, data string) (event ShardEvent, known bool, err error) 
 }
 
 // ready begins the work with the agent that has opened the stream.
-func (w *shardWorker) ready(stop context.Context, agent Client, id string) {
-	agent.bases, agent.current = []string{agent.URL()}, new(atomic.Int32)
-	w.replies.c, w.replies.name, w.joined = agent, w.name, true
+func (w *shardWorker) ready(stop context.Context, id string) {
+	w.joined = true
 
 	if w.options.Ready != nil {
 		w.options.Ready(w.session)

@@ -24,12 +24,12 @@ func FuzzEventReader(f *testing.F) {
 			return httpwire.NewEventReader(bufio.NewReaderSize(strings.NewReader(string(data)), 16), httpwire.MaxReply, func() { lines++ })
 		}
 		for r := read(); ; {
-			if _, err := nextKnown(r, decodeChange); err != nil {
+			if _, _, err := nextKnown(r, decodeChange); err != nil {
 				break
 			}
 		}
 		for r := read(); ; {
-			if _, err := nextKnown(r, decodeNodes); err != nil {
+			if _, _, err := nextKnown(r, decodeNodes); err != nil {
 				break
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"maps"
 	"net/url"
 	"time"
 
@@ -36,14 +37,30 @@ func (c *Client) TimelineAll(ctx context.Context, since time.Time) (t Timeline, 
 }
 
 // WatchTimeline returns what has happened after a time, as the agent's node has seen it, and then
-// each new event. It ends like [Client.WatchNodes].
+// each new event. It changes agents, and ends, like [Client.Watch]. The next agent continues after
+// the time of the last event, with what its own node has seen.
 func (c *Client) WatchTimeline(ctx context.Context, since time.Time) iter.Seq2[kithtype.TimelineEvent, error] {
-	return readStream(ctx, c, timelineRequest(since), func(name, data string) (e kithtype.TimelineEvent, known bool, err error) {
-		if name != httpwire.EventHappened {
-			return e, false, nil
-		}
-		return e, true, json.Unmarshal([]byte(data), &e)
-	})
+	start := func() cursor[kithtype.TimelineEvent] { return &timelineCursor{since} }
+	return follow(ctx, c, timelineRequest(since), decodeTimelineEvent, start)
+}
+
+func decodeTimelineEvent(name, data string) (e kithtype.TimelineEvent, known bool, err error) {
+	if name != httpwire.EventHappened {
+		return e, false, nil
+	}
+	return e, true, json.Unmarshal([]byte(data), &e)
+}
+
+// timelineCursor is the position of a watch of the timeline.
+type timelineCursor struct{ since time.Time }
+
+func (c *timelineCursor) resume(query url.Values) { maps.Copy(query, timelineRequest(c.since).query) }
+
+func (c *timelineCursor) advance(e kithtype.TimelineEvent, yield func(kithtype.TimelineEvent) bool) bool {
+	if e.Time.After(c.since) {
+		c.since = e.Time
+	}
+	return yield(e)
 }
 
 func timelineRequest(since time.Time) request {

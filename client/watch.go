@@ -78,23 +78,17 @@ func (c *Client) Fire(ctx context.Context, name string, ifRevision kv.Revision) 
 	return c.revision(ctx, WriteOptions{IfRevision: ifRevision}.write("fire", http.MethodPost, "/watches/", name, nil))
 }
 
-// WaitChange waits until the key, lock, group or event of that name is no longer at the revision,
-// like [kv.Store.WaitChange]. It blocks until ctx ends.
-func (c *Client) WaitChange(ctx context.Context, name string, at kv.Revision) (kv.Revision, error) {
-	r := request{
-		op:    "wait",
-		name:  name,
-		path:  namePath("/watches/", name),
-		query: url.Values{"rev": {format(at)}},
-		wait:  true,
-	}
-	return c.revision(ctx, r)
-}
-
 // Watch returns the changes of all keys with the prefix, like [kv.Store.Watch]: first the present
-// keys, or, if after is not 0, the changes after that revision. It does not connect again after an
-// error; to continue, pass the revision of the last change whose field Last was set. It ends like
-// [Client.WatchNodes].
+// keys, or, if after is not 0, the changes after that revision.
+//
+// If the client has several addresses and the agent fails, or is silent or stale, the watch
+// continues at another one. It neither loses nor repeats a change. If it was interrupted among the
+// present keys, a Resync precedes them again.
+//
+// If no agent is current, the watch yields an error that matches [ErrStale], unless the client is
+// from [Client.OnStale] or [Client.Stale]. Continue the loop to resume when an agent has caught up.
+// Every other error is the last element, as for [Client.WatchNodes]. To continue after it, pass the
+// revision of the last change whose field Last was set.
 func (c *Client) Watch(ctx context.Context, prefix string, after kv.Revision) iter.Seq2[kv.Change, error] {
 	r := request{op: "watch", name: prefix, path: "/watches", query: c.reading()}
 	r.query.Set("prefix", prefix)
@@ -113,8 +107,43 @@ func (c *Client) WatchKey(ctx context.Context, key string, after kv.Revision) it
 }
 
 func (c *Client) watchChanges(ctx context.Context, r request, after kv.Revision) iter.Seq2[kv.Change, error] {
-	r.query.Set("after", format(after))
-	return readStream(ctx, c, r, decodeChange)
+	return follow(ctx, c, r, decodeChange, func() cursor[kv.Change] { return &changeCursor{after: after} })
+}
+
+// unreachedRevision makes an agent begin a watch with a Resync.
+const unreachedRevision kv.Revision = 1 << 62
+
+// changeCursor is the position of a watch of keys.
+type changeCursor struct {
+	after   kv.Revision // the caller has all changes up to it
+	partial int         // how many changes of the next revision it has
+	repeats int         // how many of those the current stream has yet to repeat
+	resync  bool        // it has a part of the state, or all at revision 0: no revision continues that
+}
+
+func (c *changeCursor) resume(query url.Values) {
+	query.Set("after", format(c.after))
+	if c.repeats = c.partial; c.resync {
+		query.Set("after", format(unreachedRevision))
+	}
+}
+
+func (c *changeCursor) advance(change kv.Change, yield func(kv.Change) bool) bool {
+	switch {
+	case change.Kind == kv.Resync:
+		change.Previous = c.after
+		c.partial, c.repeats, c.resync = 0, 0, true
+	case change.Existing:
+		c.resync = true
+	case c.repeats > 0:
+		c.repeats--
+		return true
+	case change.Last:
+		c.after, c.partial, c.resync = change.Revision, 0, change.Revision == 0
+	default:
+		c.partial++
+	}
+	return yield(change)
 }
 
 // decodeChange decodes an event of a stream of keys.

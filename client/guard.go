@@ -1,0 +1,159 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+)
+
+const (
+	// guardInterval is the time between two checks of the agent of a long-lived request.
+	guardInterval = 5 * time.Second
+	// guardResultAge is how long other requests use the result of such a check.
+	guardResultAge = guardInterval - time.Second
+	// guardTimeout leaves the agent time to say why it is stale.
+	guardTimeout = httpwire.StaleAfter + 500*time.Millisecond
+)
+
+// outage tracks whether a long-lived request is without a current agent, for [Client.OnStale]. One
+// goroutine at a time uses it: the request's guard while there is one.
+type outage struct {
+	notify func(error) // may be nil
+	active bool
+}
+
+func (c *Client) newOutage() *outage { return &outage{notify: c.onStale} }
+
+// set records why the request is not served, or nil if it is, and reports each change of that.
+func (o *outage) set(stale error) {
+	if was := o.active; was != (stale != nil) {
+		if o.active = !was; o.notify != nil {
+			o.notify(stale)
+		}
+	}
+}
+
+// guard checks the agent of a long-lived request. If that is silent or stale and another one is
+// current, it ends the request. Otherwise the request stays, so an outage of the whole cluster costs
+// no waiter its position, and no worker its shards.
+//
+// The checks are linearizable reads, which agents of all releases answer. A nil guard does nothing.
+type guard struct {
+	notices chan error // the latest that the agent has said about itself
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// startGuard guards a request to an agent, until stop is called or ctx ends. It returns nil if the
+// request is not long-lived, or if a bad agent would have no consequence.
+func (c *Client) startGuard(ctx context.Context, end context.CancelCauseFunc, to *agent, o *outage) *guard {
+	if o == nil || len(c.agents) == 1 && o.notify == nil {
+		return nil
+	}
+
+	g := &guard{notices: make(chan error, 1)}
+	ctx, g.cancel = context.WithCancel(ctx)
+	g.running.Go(func() {
+		for {
+			stale := g.next(ctx, c, to, o)
+			if stale != nil && c.moveToCurrent(ctx, to) {
+				end(stale)
+				return
+			}
+			if ctx.Err() != nil {
+				return
+			}
+			o.set(stale)
+		}
+	})
+	return g
+}
+
+// next waits for a notice or the next check, and returns why the agent is stale, nil if it is not.
+func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error {
+	pause := guardInterval
+	if o.active {
+		pause = time.Second // to report the end of the outage soon
+	}
+
+	select {
+	case <-ctx.Done():
+		return nil
+	case stale := <-g.notices:
+		return stale
+	case <-time.After(pause):
+		err := c.checkCurrent(ctx, to, min(pause, guardResultAge))
+		select {
+		case <-g.notices: // older than the result
+		default:
+		}
+		if !otherAgentMayHelp(err) { // a refused token, for example, says nothing about the state
+			return nil
+		}
+		return asStale(err)
+	}
+}
+
+// notify passes on that the agent has said that it is stale, or with nil that it is current. It
+// does not block. Only one goroutine calls it.
+func (g *guard) notify(stale error) {
+	if g == nil {
+		return
+	}
+
+	select {
+	case <-g.notices:
+	default:
+	}
+	g.notices <- stale
+}
+
+// stop ends the guard and waits for it.
+func (g *guard) stop() {
+	if g != nil {
+		g.cancel()
+		g.running.Wait()
+	}
+}
+
+// checkCurrent returns nil if the agent has answered a linearizable read, at most maxAge ago.
+func (c *Client) checkCurrent(ctx context.Context, a *agent, maxAge time.Duration) error {
+	return a.current.result(ctx, time.Now().Add(-maxAge), func() error {
+		silent := &UnreachableError{URL: a.base, Err: silence{"no reply within", guardTimeout}}
+		ctx, cancel := context.WithTimeoutCause(ctx, guardTimeout, silent)
+		defer cancel()
+
+		return c.ask(ctx, a, request{op: "check", path: "/limits", timeout: httpwire.StaleAfter})
+	})
+}
+
+// errFound ends the checks of other agents.
+var errFound = errors.New("an agent is current")
+
+// moveToCurrent makes further requests go to another agent than from, and reports whether one is
+// current. It asks all at once, and takes the first that confirms it.
+func (c *Client) moveToCurrent(ctx context.Context, from *agent) bool {
+	ctx, found := context.WithCancelCause(ctx)
+	defer found(nil)
+
+	var asking sync.WaitGroup
+	var move sync.Once
+	for i, other := range c.agents {
+		if other == from {
+			continue
+		}
+
+		asking.Go(func() {
+			if c.checkCurrent(ctx, other, time.Second) == nil {
+				move.Do(func() { c.current.Store(int32(i)) })
+				found(errFound)
+			}
+		})
+	}
+
+	asking.Wait()
+	return context.Cause(ctx) == errFound
+}

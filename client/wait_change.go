@@ -1,0 +1,132 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kv"
+)
+
+// recheckInterval is how often a resumed wait for the next change reads the name's revision.
+const recheckInterval = 5 * time.Second
+
+// WaitChange waits until the key, lock, group or event of that name is no longer at the revision,
+// like [kv.Store.WaitChange]. It blocks until ctx ends.
+//
+// If the client has several addresses and the agent fails, or is silent or stale, the wait
+// continues at another one, and misses no change. If no agent has a majority for about ten seconds,
+// the error matches [ErrNoQuorum], unless the client is from [Client.OnStale].
+func (c *Client) WaitChange(ctx context.Context, name string, at kv.Revision) (kv.Revision, error) {
+	w := changeWait{c: c, name: name, at: at, attempts: c.newAttempts()}
+	for {
+		began := time.Now()
+		revision, err := w.attempt(ctx)
+		if err == nil {
+			w.attempts.outage.set(nil)
+		}
+		if err == nil || ctx.Err() != nil {
+			return revision, err
+		}
+
+		lasted := time.Since(began)
+		stale, final := w.attempts.failed(err, waitWasAccepted(err, lasted), lasted)
+		if final != nil || stale != nil && c.onStale == nil {
+			return 0, err
+		}
+		if !w.attempts.pause(ctx) {
+			return 0, outcome.With("wait", name, context.Cause(ctx), outcome.NotDone)
+		}
+	}
+}
+
+// waitWasAccepted reports whether an agent had begun a wait that has failed. Agents do not
+// acknowledge that, so it infers it from a connection that has lasted.
+func waitWasAccepted(err error, lasted time.Duration) bool {
+	if errors.Is(err, ErrStale) {
+		return true
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "dial" {
+		return false
+	}
+
+	_, silent := errors.AsType[silence](err)
+	return lasted >= briefAttempt && !silent && !errors.Is(err, ErrNoQuorum)
+}
+
+// changeWait is one call of [Client.WaitChange].
+//
+// The revision 0 means the next change that the agent sees, so a second request could miss one. If
+// there may be a second, the wait begins by reading the revision of the name's last change.
+type changeWait struct {
+	c        *Client
+	name     string
+	at       kv.Revision
+	attempts *attempts
+
+	before *kv.Revision // that revision, nil until it has been read
+}
+
+// attempt blocks until there is a change, or until no agent continues the wait at once.
+func (w *changeWait) attempt(ctx context.Context) (kv.Revision, error) {
+	if w.at != 0 || !w.attempts.patient {
+		return w.c.revision(ctx, w.request())
+	}
+	if w.before != nil {
+		return w.resume(ctx)
+	}
+
+	before, err := w.lastChange(ctx)
+	if err != nil {
+		return 0, err
+	}
+	w.before = &before
+
+	r := w.request()
+	r.once = true
+	revision, err := w.c.revision(ctx, r)
+	if len(w.c.agents) > 1 && ctx.Err() == nil && otherAgentMayHelp(err) {
+		return w.resume(ctx)
+	}
+	return revision, err
+}
+
+// resume waits for a change after w.before. No request expresses that, so it reads the revision
+// between waits for the next change.
+func (w *changeWait) resume(ctx context.Context) (kv.Revision, error) {
+	r := w.request()
+	r.timeout, r.wait = recheckInterval, false
+
+	for {
+		if revision, err := w.lastChange(ctx); err != nil || revision > *w.before {
+			return revision, err
+		}
+		w.attempts.outage.set(nil)
+
+		revision, err := w.c.revision(ctx, r)
+		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return revision, err
+		}
+	}
+}
+
+func (w *changeWait) request() request {
+	return request{
+		op:     "wait",
+		name:   w.name,
+		path:   namePath("/watches/", w.name),
+		query:  url.Values{"rev": {format(w.at)}},
+		wait:   true,
+		outage: w.attempts.outage,
+	}
+}
+
+// lastChange returns the revision of the last change of anything with the name, 0 if there is none.
+// The list of a lock's holders has it, also if there is no such lock.
+func (w *changeWait) lastChange(ctx context.Context) (kv.Revision, error) {
+	r := request{op: "wait", name: w.name, path: namePath("/locks/", w.name), query: limitQuery(1)}
+	return w.c.revision(ctx, r)
+}
