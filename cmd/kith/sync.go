@@ -56,8 +56,9 @@ Further changes wait while the command runs, and kith warns after ten seconds. A
 --exec-timeout the command has failed: it and everything in its process group get SIGTERM,
 and SIGKILL ten seconds later.
 
-If the agent cannot be reached, kith tries again until it can, and catches up. With
---once it writes the file once, and errors are in the exit code.`,
+If the agent cannot be reached, is silent or has lost the majority, kith continues with
+another one of --api. If there is none, it says so, waits, and catches up. With --once it
+writes the file once, and errors are in the exit code.`,
 		Example: `  kith sync openstack.config --output /etc/nova/nova.conf --exec restart-nova.sh
   kith sync app/secret --output /run/app/secret --mode 0600
   kith sync app/config --output config.yaml --once`,
@@ -118,6 +119,8 @@ func (s *keySync) run(ctx context.Context, c *client.Client) error {
 		}
 		return s.apply(ctx, entry, 0)
 	}
+
+	c = s.notingOutages(c)
 	r := newRetrier(maxSyncDelay)
 	for {
 		err := s.follow(ctx, c, func() {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +28,10 @@ change, but never misses one. After --timeout the exit code is 124.
 With --prefix: prints the keys that begin with it, and then every change, one on a line,
 until it is interrupted, which is exit code 0, or until the agent ends (code 4). With
 --json a line is an object; "last" marks the last one of a revision, and --after
-continues after a revision.`,
+continues after a revision.
+
+If the agent is silent or has lost the majority, kith continues with another one of --api,
+and misses nothing. If there is none, it says so on standard error, and waits.`,
 		Example: `  kith watch motd && kith get motd
   rev=0; while rev=$(kith watch motd --rev $rev); do kith get motd; done
   kith watch --prefix app/ --json`,
@@ -41,6 +43,7 @@ continues after a revision.`,
 	f.StringVar(&prefix, "prefix", "", "follow all keys that begin with this `text`; \"\" is all keys")
 	numberFlag(f, &after, "after", "begin with the first change after revision `N` instead of the present keys")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		c = a.notingOutages(c)
 		stream := f.Changed("prefix")
 		switch {
 		case stream == (len(args) == 1):
@@ -62,44 +65,20 @@ continues after a revision.`,
 	})
 }
 
-// watchPrefix prints every change until ctx is done. When an agent ends the stream, it continues after
-// the last revision, with another agent if there is one.
+// watchPrefix prints every change until ctx is done.
 func (a *app) watchPrefix(ctx context.Context, c *client.Client, prefix string, after kv.Revision) error {
-	var ended error // of the stream before
-	for {
-		began := time.Now()
-		last, err := a.printChanges(ctx, c, prefix, after)
-		_, unreachable := errors.AsType[*client.UnreachableError](err)
-		switch {
-		case err == nil:
-			return nil
-		case last == after && time.Since(began) < time.Second: // no agent continues it
-			return cmp.Or(ended, err)
-		case last == 0 || !unreachable && !errors.Is(err, client.ErrStreamEnded):
-			return err
-		}
-		after, ended = last, err
-	}
-}
-
-// printChanges prints one stream of changes and returns the last complete revision.
-func (a *app) printChanges(ctx context.Context, c *client.Client, prefix string, after kv.Revision) (last kv.Revision, err error) {
-	last = after
 	for change, err := range c.Watch(ctx, prefix, after) {
 		if ctx.Err() != nil {
-			return last, nil
+			return nil
 		}
 		if err != nil {
-			return last, err
+			return err
 		}
 		if err := a.printLine(client.NewKeyChange(change), func() string { return changeLine(change) }); err != nil {
-			return last, err
-		}
-		if change.Last {
-			last = change.Revision
+			return err
 		}
 	}
-	return last, nil
+	return nil
 }
 
 func changeLine(c kv.Change) string {

@@ -1,0 +1,18 @@
+package main
+
+import (
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/phrase"
+)
+
+// notingOutages returns a client whose watches and waits outlast a time without a current agent. It
+// prints a note when that begins and ends.
+func (a *app) notingOutages(c *client.Client) *client.Client {
+	return c.OnStale(func(err error) {
+		if err != nil {
+			a.note("kith: %s; changes may be missing until an agent is current", phrase.Error(err))
+		} else {
+			a.note("the agent at %s is current", c.URL())
+		}
+	})
+}
