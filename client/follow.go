@@ -70,7 +70,10 @@ func (f *follower[T]) run(ctx context.Context, r request, decode decoder[T]) err
 		if err != nil {
 			return err
 		}
-		if stale != nil && !f.report(stale) {
+		if stale == nil {
+			continue
+		}
+		if !f.report(stale) {
 			return nil
 		}
 		if !f.attempts.pause(ctx) {
@@ -126,7 +129,8 @@ func (c *Client) newAttempts() *attempts {
 }
 
 // failed records an attempt that has ended with err after some time. It returns the final error,
-// or nil for another attempt. stale is not nil if no agent can serve the request at present.
+// or nil for another attempt. If stale is not nil, no agent can serve the request at present, and
+// that attempt follows a pause.
 //
 // Agents that run without a majority, or are silent, are worth waiting for. If all refuse
 // connections, the request ends.

@@ -37,7 +37,7 @@ func (c *Client) WaitChange(ctx context.Context, name string, at kv.Revision) (k
 		if final != nil || stale != nil && c.onStale == nil {
 			return 0, err
 		}
-		if !w.attempts.pause(ctx) {
+		if stale != nil && !w.attempts.pause(ctx) {
 			return 0, outcome.With("wait", name, context.Cause(ctx), outcome.NotDone)
 		}
 	}

@@ -325,7 +325,7 @@ func (h *Handler) awaitLeader(r *http.Request) error {
 		return nil
 	}
 
-	if s := h.node.Status().Consensus; s == nil || s.Leader != "" {
+	if s := h.node.Status().Consensus; s == nil || s.Leader != "" && s.Behind == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(within)*time.Millisecond)
