@@ -115,8 +115,8 @@ type attempts struct {
 	patient bool // the caller wants to continue: it has other agents, or is notified of outages
 
 	backoff retry.Backoff
-	brief   int   // attempts in a row that an agent accepted and ended at once
-	lost    error // why the last attempt that an agent accepted has ended
+	brief   int  // attempts in a row that an agent accepted and ended at once
+	begun   bool // an agent has accepted an attempt
 }
 
 func (c *Client) newAttempts() *attempts {
@@ -140,23 +140,23 @@ func (a *attempts) failed(err error, accepted bool, lasted time.Duration) (stale
 	case !a.patient, !otherAgentMayHelp(err) && !errors.Is(err, ErrStreamEnded):
 		return nil, err
 
+	case accepted && a.agents == 1 && !silent: // it has ended, and may not return
+		return nil, err
+
 	case accepted:
 		if a.brief++; lasted >= briefAttempt {
 			a.brief = 0
 			a.backoff.Reset()
 		}
-		if a.lost = err; a.brief > a.agents {
+		if a.begun = true; a.brief > a.agents {
 			return nil, err
 		}
 		return nil, nil
 
-	case errors.Is(err, ErrNoQuorum), silent && a.lost != nil:
+	case errors.Is(err, ErrNoQuorum), silent && a.begun:
 		stale = asStale(err)
 		a.outage.set(stale)
 		return stale, nil
-
-	case a.lost != nil && a.agents == 1:
-		return nil, a.lost // it says more than the refused connection that follows
 	}
 	return nil, err
 }

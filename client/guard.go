@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (
@@ -16,6 +17,8 @@ const (
 	guardResultAge = guardInterval - time.Second
 	// guardTimeout leaves the agent time to say why it is stale.
 	guardTimeout = httpwire.StaleAfter + 500*time.Millisecond
+	// returnDelay is how much later than the others an agent may return from an outage.
+	returnDelay = 3 * time.Second
 )
 
 // outage tracks whether a long-lived request is without a current agent, for [Client.OnStale]. One
@@ -59,7 +62,7 @@ func (c *Client) startGuard(ctx context.Context, end context.CancelCauseFunc, to
 	g.running.Go(func() {
 		for {
 			stale := g.next(ctx, c, to, o)
-			if stale != nil && c.moveToCurrent(ctx, to) {
+			if stale != nil && c.shouldLeave(ctx, to, o) {
 				end(stale)
 				return
 			}
@@ -128,6 +131,20 @@ func (c *Client) checkCurrent(ctx context.Context, a *agent, maxAge time.Duratio
 
 		return c.ask(ctx, a, request{op: "check", path: "/limits", timeout: httpwire.StaleAfter})
 	})
+}
+
+// shouldLeave reports whether another agent is current while from, which was stale, still is.
+func (c *Client) shouldLeave(ctx context.Context, from *agent, o *outage) bool {
+	began := time.Now()
+	if !c.moveToCurrent(ctx, from) {
+		return false
+	}
+	if !o.active && time.Since(began) < time.Second {
+		return true
+	}
+
+	// The whole cluster may have been out, and its nodes do not all return at the same moment.
+	return wakeup.Sleep(ctx, returnDelay) && c.checkCurrent(ctx, from, 0) != nil && ctx.Err() == nil
 }
 
 // errFound ends the checks of other agents.

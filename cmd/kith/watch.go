@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,20 +66,53 @@ and misses nothing. If there is none, it says so on standard error, and waits.`,
 	})
 }
 
-// watchPrefix prints every change until ctx is done.
+// watchPrefix prints every change until ctx is done. If the connection is lost and the agent still
+// answers, it continues after the last revision.
 func (a *app) watchPrefix(ctx context.Context, c *client.Client, prefix string, after kv.Revision) error {
+	var ended error // of the stream before
+	for {
+		began := time.Now()
+		last, err := a.printChanges(ctx, c, prefix, after)
+		_, unreachable := errors.AsType[*client.UnreachableError](err)
+		switch {
+		case err == nil:
+			return nil
+		case last == after && time.Since(began) < time.Second: // no agent continues it
+			return cmp.Or(ended, err)
+		case last == 0 || !unreachable && !errors.Is(err, client.ErrStreamEnded):
+			return err
+		}
+		after, ended = last, err
+	}
+}
+
+// printChanges prints one stream of changes and returns the last complete revision. It prints no
+// part of a transaction, which the next stream would repeat.
+func (a *app) printChanges(ctx context.Context, c *client.Client, prefix string, after kv.Revision) (last kv.Revision, err error) {
+	last = after
+	var pending []kv.Change
 	for change, err := range c.Watch(ctx, prefix, after) {
 		if ctx.Err() != nil {
-			return nil
+			return last, nil
 		}
 		if err != nil {
-			return err
+			return last, err
 		}
-		if err := a.printLine(client.NewKeyChange(change), func() string { return changeLine(change) }); err != nil {
-			return err
+
+		if pending = append(pending, change); !change.Last && !change.Existing {
+			continue
+		}
+		for _, change := range pending {
+			if err := a.printLine(client.NewKeyChange(change), func() string { return changeLine(change) }); err != nil {
+				return last, err
+			}
+		}
+
+		if pending = pending[:0]; change.Last {
+			last = change.Revision
 		}
 	}
-	return nil
+	return last, nil
 }
 
 func changeLine(c kv.Change) string {
