@@ -90,12 +90,17 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.list.Set(list, "")
+	addresses := upkeep.LoadAddressFile(n.host.FS, n.dir)
+	n.endpoint.Recall(addresses.Own)
 
 	if err := n.assemble(lists.Joined, self.Joined); err != nil {
 		return err
 	}
 	if err := n.listen(ctx); err != nil {
 		return err
+	}
+	for name, addr := range addresses.Peers {
+		n.link.Addresses().Add(name, addr)
 	}
 	if n.source.Standalone {
 		list.Peers[0] = n.Self() // with the ports that the system has chosen
@@ -109,7 +114,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 
-	n.run()
+	n.run(addresses)
 	if len(list.Peers) == 1 && !n.cfg.Observer {
 		n.awaitSingle(ctx)
 	}
@@ -294,7 +299,7 @@ func (n *Node) handleStream(conn net.Conn, h link.Hello) {
 
 func (n *Node) listenForMessages() error {
 	m := n.cfg.Messages
-	port := messaging.Port{Off: m.Off, Engine: m.Engine, Clients: m.Clients}
+	port := messaging.Port{Off: m.Off, Engine: m.Engine, Clients: m.Clients, Resolve: messaging.Resolver(n.link, n.list)}
 	if port.Engine == nil {
 		port.Engine = n.host.Engine
 	}
@@ -365,7 +370,7 @@ func (n *Node) gossipError(ctx context.Context, err error) error {
 }
 
 // run starts the goroutines of the node. Node.end waits for them.
-func (n *Node) run() {
+func (n *Node) run(addresses upkeep.AddressFile) {
 	// A call right after Start must find the nodes that gossip has reported already.
 	n.router.Update()
 
@@ -377,14 +382,16 @@ func (n *Node) run() {
 	if !n.cfg.Observer { // its own list only provides contacts
 		n.wg.Go(func() { n.source.Refresh(n.running, n.raft) })
 	}
-	n.wg.Go(func() { n.upkeep().Run(n.running) })
+	keeper := n.upkeep(addresses)
+	n.problems.Add(keeper.DNS.Problems)
+	n.wg.Go(func() { keeper.Run(n.running) })
 	n.wg.Go(n.awaitConflict)
 	if n.cfg.ForgetAfter > 0 {
 		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter, n.alive) })
 	}
 }
 
-func (n *Node) upkeep() upkeep.Node {
+func (n *Node) upkeep(addresses upkeep.AddressFile) upkeep.Node {
 	return upkeep.Node{
 		Endpoint: n.endpoint,
 		Link:     n.link,
@@ -394,6 +401,10 @@ func (n *Node) upkeep() upkeep.Node {
 		Router:   n.router,
 		Timeline: n.timeline,
 		Log:      n.log,
+
+		Network:   n.cfg.Network,
+		Addresses: addresses,
+		DNS:       new(upkeep.DNSHealth),
 	}
 }
 

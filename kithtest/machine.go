@@ -39,7 +39,7 @@ func (c *Cluster) simulate(name string) *kith.Simulation {
 	}
 	h.Engine = func(cfg zmtp.Config) transport.Engine {
 		engine := c.messages.Engine(publicEndpoint(addr, cfg.Endpoint))
-		engine.SetResolver(c.network.Host(addr).Resolve)
+		engine.SetResolver(cfg.Resolve)
 		return engine
 	}
 	return kith.NewSimulation(h)

@@ -148,6 +148,7 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 	if err := hello.validate(); err != nil {
 		return fail(Hello{}, err)
 	}
+	l.noteCaller(hello.Identity, raw.RemoteAddr())
 	self := l.identity()
 	if r := l.judge(self, f); r != nil {
 		l.refuse(secured, r)
@@ -274,7 +275,8 @@ func addrPort(a net.Addr) (netip.AddrPort, error) {
 		ap := udp.AddrPort()
 		return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()), nil
 	}
-	return netip.ParseAddrPort(a.String())
+	ap, err := netip.ParseAddrPort(a.String())
+	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()), err
 }
 
 // WritePacket sends one datagram. It does not block for long: a full socket buffer is an error, and the datagram lost.

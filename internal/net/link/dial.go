@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -24,10 +25,15 @@ type Call struct {
 	Purpose Purpose
 	// RaftID is the member to reach with Raft and Snapshot connections; any other one refuses.
 	RaftID uint64
+	// Advertise replaces this node's IP address in the hello, unless it is zero.
+	Advertise netip.Addr
 }
 
 // Dial connects to a control port, and returns the connection and the identity of the
 // node there. A Probe or LargeProbe returns no connection.
+//
+// If the call has a name and a host name, Dial also tries the addresses of that member in the
+// [AddressBook]. The error is then that of the host name, unless the member itself has refused.
 //
 // It blocks until the handshake is over, at most five seconds and no longer than ctx. Every error is a *PeerError
 // around the network's error, a *Refusal, or one of the errors of this package.
@@ -36,16 +42,24 @@ func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 	defer cancel()
 	stop := context.AfterFunc(l.ctx, cancel)
 	defer stop()
-	conn, id, err := l.dial(ctx, l.identity(), call)
+
+	self := l.identity()
+	if call.Advertise.IsValid() {
+		self.Addr = netip.AddrPortFrom(call.Advertise, self.Addr.Port())
+	}
+
+	conn, id, err := l.dial(ctx, self, call)
 	if err == nil {
 		return conn, id, nil
 	}
 	if errors.Is(err, errNoWelcome) && l.isTooOld(ctx, call.Addr) {
 		err = ErrOldRelease
 	}
-	switch {
+	switch lookup, failed := errors.AsType[*net.DNSError](err); {
 	case l.ctx.Err() != nil:
 		err = ErrClosed
+	case failed && ctx.Err() != nil:
+		err = fmt.Errorf("no answer from DNS: %w", lookup)
 	case ctx.Err() != nil:
 		err = fmt.Errorf("no answer: %w", context.Cause(ctx))
 	}
@@ -55,10 +69,19 @@ func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 var errSlowHandshake = fmt.Errorf("the handshake took longer than %v", handshakeTimeout)
 
 func (l *Link) dial(ctx context.Context, self Identity, call Call) (net.Conn, Identity, error) {
+	if l.hasDetours(self, call) {
+		return l.dialWithDetours(ctx, self, call)
+	}
+
 	raw, err := l.cfg.Network.Dial(ctx, call.Addr)
 	if err != nil {
 		return nil, Identity{}, err
 	}
+	return l.shakeHands(ctx, raw, self, call)
+}
+
+// shakeHands takes over a connection that was dialled for a call.
+func (l *Link) shakeHands(ctx context.Context, raw net.Conn, self Identity, call Call) (net.Conn, Identity, error) {
 	peer := connlimit.Host(raw.RemoteAddr().String())
 	l.handshakes.Reserve(peer)
 	l.open.Reserve(peer)
@@ -70,6 +93,7 @@ func (l *Link) dial(ctx context.Context, self Identity, call Call) (net.Conn, Id
 	stop := context.AfterFunc(ctx, func() { tracked.SetDeadline(time.Unix(1, 0)) })
 	secured, id, err := l.greet(tracked, self, call)
 	l.old.dialled(raw.RemoteAddr(), err)
+	l.noteAnswer(id, raw.RemoteAddr())
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}

@@ -30,6 +30,12 @@
 // listener accepts Raft and Snapshot connections only between members of one cluster that mean each other, and the
 // dialler checks the welcome (S2). Before bootstrap there are only Probe, Gossip and Bootstrap (S1).
 //
+// # Host names
+//
+// A link remembers where it has seen the members of its cluster ([AddressBook]). If a member's host
+// name does not lead to it within a quarter of a second, these addresses are tried too, so that the
+// cluster survives a DNS that is down or stale.
+//
 // # Frames
 //
 // Raft and Snapshot connections carry a sequence of frames:

@@ -86,6 +86,7 @@ type Link struct {
 	log     *slog.Logger
 	reports throttle
 	old     oldNodes
+	book    *AddressBook
 
 	observeReads atomic.Uint64 // see ObserveReads
 
@@ -163,6 +164,7 @@ func newLink(cfg Config) (*Link, error) {
 		handshakes: connlimit.New(maxPerHost, maxHandshaking),
 		turns:      connlimit.NewTurns(maxPerHost),
 		open:       connlimit.New(connlimit.Budget()/2, connlimit.Budget()),
+		book:       newAddressBook(),
 		conns:      make(map[net.Conn]struct{}),
 	}
 	if !cfg.Key.IsZero() {

@@ -66,7 +66,8 @@ type Endpoint struct {
 	FormerHost string
 
 	cfg         Config
-	provisional bool // Advertise is not known to be right; see FollowName
+	provisional bool       // Advertise is not known to be right; see FollowName
+	stale       netip.Addr // of an earlier run, to which the name has resolved; see Recall
 }
 
 // Find determines the endpoint from the list. It waits for DNS, three seconds at most.
@@ -168,7 +169,7 @@ func (e *Endpoint) resolve(ctx context.Context) (netip.Addr, error) {
 
 	addr := e.choose(ips)
 	_, notIP := netip.ParseAddr(e.Self.Host())
-	e.provisional = notIP != nil && !e.isOwn(addr)
+	e.provisional = notIP != nil && !e.IsOwn(addr)
 	return addr, nil
 }
 

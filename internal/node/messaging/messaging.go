@@ -2,8 +2,10 @@
 package messaging
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,8 +35,9 @@ type Port struct {
 	Off bool
 	// Engine creates the engine.
 	Engine func(zmtp.Config) transport.Engine
-	// Network and Clients are passed to the engine.
+	// Network, Resolve and Clients are passed to the engine.
 	Network zmtp.Network
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	Clients []string
 }
 
@@ -51,6 +54,7 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		Key:      e.Key,
 		Clients:  port.Clients,
 		Network:  port.Network,
+		Resolve:  port.Resolve,
 	})
 	var err error
 	m.Messenger, err = transport.New(cfg)

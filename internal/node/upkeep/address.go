@@ -4,6 +4,9 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // maintainAddress corrects and checks the address at which other nodes reach this one. It blocks
@@ -18,15 +21,28 @@ func (n Node) maintainAddress(ctx context.Context) {
 	if n.Endpoint.IsDoubtful() {
 		wg.Go(func() { n.Raft.CheckAddress(ctx) })
 	}
-	n.Endpoint.FollowName(ctx, func(ip netip.Addr) { n.readvertise(ctx, ip) })
+
+	ask := func(ip netip.Addr) endpoint.Reach { return n.askReach(ctx, ip) }
+	n.Endpoint.FollowName(ctx, ask, func(ip netip.Addr) { n.readvertise(ctx, ip) })
 }
 
-// readvertise announces the address that this node's name resolves to now.
+func (n Node) askReach(ctx context.Context, ip netip.Addr) endpoint.Reach {
+	switch reached, err := n.Raft.TryAddress(ctx, ip); {
+	case err != nil:
+		return endpoint.ReachUnknown
+	case reached:
+		return endpoint.Reachable
+	}
+	return endpoint.Unreachable
+}
+
+// readvertise announces another address of this node.
 func (n Node) readvertise(ctx context.Context, ip netip.Addr) {
-	n.Log.Info("this node's name resolves to another address now",
+	n.Log.Info("this node advertises another address now",
 		"host", n.Endpoint.Self.Host(), "from", n.Link.Addr().Addr(), "to", ip)
 
 	n.Link.Advertise(ip)
+	wakeup.Signal(n.addressChanged)
 	if err := n.Gossip.Readvertise(); err != nil && ctx.Err() == nil {
 		n.Log.Error("cannot announce the new address: restart this node", "error", err)
 	}

@@ -26,6 +26,10 @@ func (n Node) watchGossip(ctx context.Context) {
 		}
 		n.Router.GossipChanged(view)
 
+		if len(view.Changes) == 0 || view.Skipped > 0 {
+			n.rememberAll(view.Members)
+		}
+
 		for _, c := range view.Changes {
 			switch m := c.Member; {
 			case m.Local:
@@ -34,11 +38,21 @@ func (n Node) watchGossip(ctx context.Context) {
 			default:
 				gossip.Record(n.Timeline, c)
 				if m.Status == membership.StatusAlive {
+					n.Link.Addresses().Add(m.Name, m.Addr)
 					n.Raft.Reconnect(m.Name)
 				}
 			}
 		}
 		missing = n.logMissing(missing, view.Members)
+	}
+}
+
+// rememberAll gives the link the addresses of the listed nodes that are alive.
+func (n Node) rememberAll(members []membership.Member) {
+	for _, m := range members {
+		if m.Status == membership.StatusAlive && !m.Local && !m.Observer {
+			n.Link.Addresses().Add(m.Name, m.Addr)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/membership"
 )
@@ -15,7 +16,42 @@ const (
 	verifyEvery = 10 * time.Second
 	// verifyAtOnce limits the connections that verifyObservers opens.
 	verifyAtOnce = 256
+
+	// greetObservers looks for observers every greetEvery for greetTime, and opens greetAtOnce
+	// connections at a time.
+	greetEvery  = 250 * time.Millisecond
+	greetTime   = 10 * time.Second
+	greetAtOnce = 16
 )
+
+// greetObservers probes the observers of the replicated state that gossip does not know, once each,
+// while this node is new. If all voters have moved and DNS is stale or down, that is how observers
+// learn an address. The probe names no node, so that it recruits none.
+func (n Node) greetObservers(ctx context.Context) {
+	if self, _ := n.Gossip.Member(n.Endpoint.Self.Name); self.Observer || !hasHostName(n.Endpoint.Self) {
+		return
+	}
+
+	var dials sync.WaitGroup
+	defer dials.Wait()
+	slots := make(chan struct{}, greetAtOnce)
+
+	greeted := make(map[uint64]bool)
+	for began := time.Now(); time.Since(began) < greetTime && wakeup.Sleep(ctx, greetEvery); {
+		for _, o := range n.Raft.Observers() {
+			if _, known := n.Gossip.Member(o.Name); known || greeted[o.Incarnation] {
+				continue
+			}
+
+			greeted[o.Incarnation] = true
+			slots <- struct{}{}
+			dials.Go(func() {
+				defer func() { <-slots }()
+				_, _, _ = n.Link.Dial(ctx, link.Call{Addr: o.Addr.String(), Purpose: link.Probe}) // it may be gone
+			})
+		}
+	}
+}
 
 // verifyObservers has gossip dial the observers that it lists and the replicated state does not.
 // Otherwise many that die at once stay in Members for minutes, and use up the probes that would

@@ -1,5 +1,6 @@
 // Package upkeep keeps the parts of a running node in step: it passes on what gossip reports, keeps
-// the node's address correct, and finds observers that have died.
+// the node's address correct, saves those of its peers, watches DNS, and finds observers that have
+// died.
 package upkeep
 
 import (
@@ -26,6 +27,14 @@ type Node struct {
 	Router   *messaging.Router
 	Timeline *timeline.Log
 	Log      *slog.Logger
+
+	Network link.Network
+	// Addresses is the file as the node has found it at its start.
+	Addresses AddressFile
+	// DNS receives the results of lookups.
+	DNS *DNSHealth
+
+	addressChanged chan struct{} // capacity 1: this node advertises another address
 }
 
 // Run blocks until ctx has ended, and with it all work that Run has started.
@@ -33,7 +42,11 @@ func (n Node) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 
+	n.addressChanged = make(chan struct{}, 1)
+	wg.Go(func() { n.saveAddresses(ctx) })
+	wg.Go(func() { n.watchDNS(ctx) })
 	wg.Go(func() { n.Router.Run(ctx) })
+	wg.Go(func() { n.greetObservers(ctx) })
 	wg.Go(func() { n.verifyObservers(ctx) })
 	wg.Go(func() { n.maintainAddress(ctx) })
 	n.watchGossip(ctx)

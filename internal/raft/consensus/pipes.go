@@ -104,8 +104,8 @@ func (m *member) checkPipes() {
 // newPipe keeps a connection to a member. up and down run in the Raft loop, while the member has
 // the pipes of owner.
 //
-// It dials the name only. A member's dial recruits an empty node of that name, and a former address
-// may belong to another cluster by now.
+// It has no LastAddr: a member's dial recruits an empty node of that name, and a former address may
+// belong to another cluster by now. The link tries such addresses, and first checks who runs there.
 func (m *member) newPipe(to *peer, owner *pipes, up func(addr string, other link.Identity), down func(error)) *link.Pipe {
 	inLoop := func(fn func()) {
 		m.inbox.do(func() {

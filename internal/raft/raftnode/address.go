@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -82,6 +83,23 @@ func (n *Node) CheckAddress(ctx context.Context) {
 			n.reportAddress(peer.Name, reply.Error)
 		}
 	}
+}
+
+// TryAddress asks a random peer whether it reaches this node's control port at an IP address. It
+// blocks until that peer has tried, five seconds if nothing answers there. An error says nothing
+// about the address.
+func (n *Node) TryAddress(ctx context.Context, ip netip.Addr) (reached bool, err error) {
+	others := n.others()
+	if len(others) == 0 {
+		return false, errors.New("there is no other peer")
+	}
+	peer := others[rand.IntN(len(others))]
+
+	ctx, cancel := context.WithTimeout(ctx, 2*joinTimeout)
+	defer cancel()
+	call := link.Call{Name: peer.Name, Addr: peer.ControlEndpoint(), Purpose: link.Join, Advertise: ip}
+	reply, err := n.request(ctx, call, peerlist.JoinRequest{DialBack: true})
+	return err == nil && reply.Error == "", err
 }
 
 func (n *Node) askPeer(ctx context.Context, peer *peers.Peer, request peerlist.JoinRequest) (peerlist.JoinReply, error) {

@@ -1,0 +1,220 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A host name is one of several ways to a member. If DNS is down, slow or stale, the member's
+// addresses in the AddressBook are tried as well: these are detours.
+//
+// Such an address may belong to another cluster by now, and a member's hello recruits an empty node
+// (S1). So a detour begins with a probe that names neither this node nor its cluster. The call is
+// made only where the member itself has answered that. Failures of these probes are never
+// reported: a refusal there is no evidence of a crash (S12).
+
+const (
+	// nameHeadStart is how long a host name is tried alone.
+	nameHeadStart = 250 * time.Millisecond
+	// locatePatience is how long Resolve checks other addresses when DNS has answered.
+	locatePatience = time.Second
+	// anonymous is the name in the hello of a detour's probe. No node can have it.
+	anonymous = "(address check)"
+)
+
+// hasDetours reports whether a call goes to a host name, and other addresses are known.
+func (l *Link) hasDetours(self Identity, call Call) bool {
+	host, _, err := net.SplitHostPort(call.Addr)
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil {
+		return false
+	}
+	return self.ClusterID != "" && len(l.book.get(call.Name).besides(nil)) > 0
+}
+
+// dialWithDetours dials a host name and, if that fails or is slow, the other addresses of the
+// member. The first connection wins. The error is the member's own refusal, else that of the name.
+func (l *Link) dialWithDetours(ctx context.Context, self Identity, call Call) (net.Conn, Identity, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	var ledTo atomic.Pointer[netip.Addr] // by the name
+	byName, byDetour := make(chan dialled, 1), make(chan dialled, 1)
+	go func() {
+		var d dialled
+		raw, err := l.cfg.Network.Dial(ctx, call.Addr)
+		ledTo.Store(dialledAddr(raw, err))
+		if d.err = err; err == nil {
+			d.conn, d.other, d.err = l.shakeHands(ctx, raw, self, call)
+		}
+		byName <- d
+	}()
+
+	headStart := time.NewTimer(nameHeadStart)
+	defer headStart.Stop()
+
+	var name, detour dialled
+	settle := func(d dialled) {
+		if d.err == nil || l.isRefusalBy(d.err, call.Name) {
+			cancel()
+		}
+	}
+
+	// Each channel is nil once it has delivered, or will not.
+	for names, detours, due := byName, (chan dialled)(nil), headStart.C; names != nil || detours != nil || due != nil; {
+		select {
+		case name = <-names:
+			names = nil
+			settle(name)
+			headStart.Reset(0) // after a success, the detour ends at once
+
+		case <-due:
+			due, detours = nil, byDetour
+			var tried []netip.Addr
+			if ip := ledTo.Load(); ip != nil {
+				tried = append(tried, *ip)
+			}
+			go func() { byDetour <- l.dialDetour(ctx, self, call, tried) }()
+
+		case detour = <-detours:
+			detours = nil
+			settle(detour)
+		}
+	}
+
+	switch {
+	case name.err == nil:
+		if detour.conn != nil {
+			HangUp(detour.conn)
+		}
+	case detour.err == nil || l.isRefusalBy(detour.err, call.Name):
+		return detour.conn, detour.other, detour.err
+	}
+	return name.conn, name.other, name.err
+}
+
+// dialledAddr returns the IP address that a dial has gone to, nil if it has not got that far.
+func dialledAddr(raw net.Conn, err error) *netip.Addr {
+	var to net.Addr
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		to = op.Addr
+	} else if err == nil {
+		to = raw.RemoteAddr()
+	}
+
+	if to != nil {
+		if at, err := addrPort(to); err == nil {
+			return new(at.Addr())
+		}
+	}
+	return nil
+}
+
+// isRefusalBy reports whether the member with this name has refused a call.
+func (l *Link) isRefusalBy(err error, name string) bool {
+	refuser := RefuserOf(err)
+	refusal, _ := errors.AsType[*Refusal](err)
+	return refuser.Name == name && l.isMember(refuser) && refusal.Code != CodeRaftID
+}
+
+var errNoDetour = errors.New("it answers at no other address")
+
+// dialDetour makes a call at the address where its member is found.
+func (l *Link) dialDetour(ctx context.Context, self Identity, call Call, tried []netip.Addr) (d dialled) {
+	addr := l.find(ctx, call.Name, tried)
+	if !addr.IsValid() {
+		return dialled{err: errNoDetour}
+	}
+
+	call.Addr = addr.String()
+	d.conn, d.other, d.err = l.dial(ctx, self, call)
+	return d
+}
+
+// find probes the addresses of a member beside those of its host name, and returns the first at
+// which it answers. It returns zero when all have failed, or ctx has ended.
+func (l *Link) find(ctx context.Context, name string, byName []netip.Addr) netip.AddrPort {
+	if ctx.Err() != nil {
+		return netip.AddrPort{}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	var probes sync.WaitGroup
+	found := make(chan netip.AddrPort, 1)
+	for _, addr := range l.book.get(name).besides(byName) {
+		probes.Go(func() {
+			if l.runsAt(ctx, name, addr) {
+				select {
+				case found <- addr:
+				default:
+				}
+				cancel()
+			}
+		})
+	}
+
+	probes.Wait()
+	close(found)
+	return <-found
+}
+
+// runsAt reports whether the member with this name answers at addr. The node there learns nothing
+// about this one.
+func (l *Link) runsAt(ctx context.Context, name string, addr netip.AddrPort) bool {
+	nobody := Identity{Cluster: l.self.Cluster, Name: anonymous, Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), 0)}
+	_, other, err := l.dial(ctx, nobody, Call{Addr: addr.String(), Purpose: Probe})
+
+	other = cmp.Or(other, RefuserOf(err))
+	if other.Name != "" && other.Name != name || other.RaftID != 0 && !l.isMember(other) {
+		l.book.update(name, func(s *sightings) { s.forget(addr) })
+	}
+	return other.Name == name && l.isMember(other)
+}
+
+// Resolve returns the addresses of a host on which the members with these names run, for another of
+// their ports. If DNS does not lead to one of them, or is slow, an address at which it answers comes
+// first. Resolve blocks until there is an address, all ways have failed, or ctx ends. The errors are
+// those of the lookup.
+func (l *Link) Resolve(ctx context.Context, host string, names []string) ([]netip.Addr, error) {
+	var lookup sync.WaitGroup
+	defer lookup.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	var ips []netip.Addr
+	var err error
+	answered := make(chan struct{})
+	lookup.Go(func() {
+		defer close(answered)
+		ips, err = l.cfg.Network.Resolve(ctx, host)
+	})
+
+	finding, byName := ctx, []netip.Addr(nil)
+	select {
+	case <-time.After(nameHeadStart):
+	case <-answered:
+		for _, ip := range ips {
+			byName = append(byName, ip.Unmap())
+		}
+		if len(byName) > 0 {
+			var stop context.CancelFunc
+			finding, stop = context.WithTimeout(ctx, locatePatience)
+			defer stop()
+		}
+	}
+
+	for _, name := range names {
+		if addr := l.find(finding, name, byName); addr.IsValid() {
+			return slices.Insert(byName, 0, addr.Addr()), nil
+		}
+	}
+	<-answered
+	return ips, err
+}

@@ -1,0 +1,23 @@
+package messaging
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
+)
+
+// Resolver returns the function with which an engine finds the host of a listed peer. Like the
+// control port, it does without DNS if that is down or stale.
+func Resolver(control *link.Link, list *peerlist.List) func(context.Context, string) ([]netip.Addr, error) {
+	return func(ctx context.Context, host string) ([]netip.Addr, error) {
+		var names []string
+		for _, p := range list.Get().Peers {
+			if p.Host() == host {
+				names = append(names, p.Name)
+			}
+		}
+		return control.Resolve(ctx, host, names)
+	}
+}

@@ -1,0 +1,130 @@
+package upkeep
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/peers"
+)
+
+const (
+	// addressFileName is that of the AddressFile in a state directory.
+	addressFileName = "addresses.json"
+	// maxOwnAddresses is how many addresses of this node the file has. A cache can be several moves
+	// behind.
+	maxOwnAddresses = 4
+	// savePause is how long changes are collected, and saveRetry the time after a failed one.
+	savePause = time.Second
+	saveRetry = 10 * time.Second
+)
+
+// AddressFile has the addresses behind the host names of the peers list, for a start at which DNS
+// is down or stale. They are hints, and the node can do without them. A cluster that is listed by
+// IP addresses has no such file.
+type AddressFile struct {
+	// Own are the addresses of its machine that this node has advertised, the latest first.
+	Own []netip.Addr `json:"own,omitempty"`
+	// Peers are the control addresses of other nodes, by name.
+	Peers map[string]netip.AddrPort `json:"peers,omitempty"`
+
+	fs   disk.FS
+	path string // "" without a state directory
+}
+
+// LoadAddressFile reads the file of a state directory, which is "" if there is none. A missing or
+// damaged file is empty.
+func LoadAddressFile(fs disk.FS, dir string) AddressFile {
+	if dir == "" {
+		return AddressFile{}
+	}
+
+	empty := AddressFile{fs: fs, path: filepath.Join(dir, addressFileName)}
+	file, err := fs.Open(empty.path)
+	if err != nil {
+		return empty
+	}
+	defer file.Close()
+
+	loaded := empty
+	if json.NewDecoder(io.NewSectionReader(file, 0, 1<<20)).Decode(&loaded) != nil {
+		return empty
+	}
+	return loaded
+}
+
+func (f AddressFile) encode() []byte {
+	text, _ := json.Marshal(f) // addresses and text
+	return text
+}
+
+// saveAddresses keeps the address file up to date, until ctx ends.
+func (n Node) saveAddresses(ctx context.Context) {
+	saved := n.Addresses
+	if saved.path == "" {
+		return
+	}
+
+	// A node that stops just after its first connections must know them, too.
+	defer func() { n.save(&saved) }()
+
+	for {
+		var retry <-chan time.Time
+		if !n.save(&saved) {
+			retry = time.After(saveRetry)
+		}
+
+		select {
+		case <-n.Link.Addresses().Changed():
+		case <-n.addressChanged:
+		case <-retry:
+		case <-ctx.Done():
+			return
+		}
+
+		if !wakeup.Sleep(ctx, savePause) {
+			return
+		}
+	}
+}
+
+// save writes the present addresses if they differ from saved, and reports whether the file has them.
+func (n Node) save(saved *AddressFile) bool {
+	next := *saved
+	next.Peers = make(map[string]netip.AddrPort)
+	for _, p := range n.List.Get().Peers {
+		if addr := n.Link.Addresses().Latest(p.Name); addr.IsValid() && hasHostName(p) {
+			next.Peers[p.Name] = addr
+		}
+	}
+
+	if own := n.Link.Addr().Addr(); hasHostName(n.Endpoint.Self) && n.Endpoint.IsOwn(own) {
+		former := slices.DeleteFunc(slices.Clone(saved.Own), func(ip netip.Addr) bool { return ip == own })
+		next.Own = slices.Insert(former[:min(len(former), maxOwnAddresses-1)], 0, own)
+	}
+
+	text := next.encode()
+	if bytes.Equal(text, saved.encode()) {
+		return true
+	}
+	if err := disk.WriteFile(next.fs, next.path, text); err != nil {
+		n.Log.Debug("cannot save the addresses of the peers", "error", err)
+		return false
+	}
+
+	*saved = next
+	return true
+}
+
+// hasHostName reports whether a peer is found through DNS.
+func hasHostName(p *peers.Peer) bool {
+	_, err := netip.ParseAddr(p.Host())
+	return err != nil && !p.IsLoopback()
+}

@@ -1,0 +1,115 @@
+package upkeep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+)
+
+// Connections outlive DNS, and remembered addresses replace it, so nothing else shows that it is
+// down. A node looks up one host name of its list after the other, and repeats one that fails.
+const (
+	// lookupPause is the time between two lookups. A large cluster makes lookupsPerSecond in all.
+	lookupPause      = 4 * time.Second
+	lookupsPerSecond = 10
+	// lookupTimeout is that of the message engines.
+	lookupTimeout = 2 * time.Second
+	// lookupRetry is the pause after a failure, and dnsPatience how long they may continue.
+	lookupRetry = time.Second
+	dnsPatience = 5 * time.Second
+	// unknownPatience replaces it for an unknown name. A name may vanish with its machine, and
+	// gossip takes a while to notice that.
+	unknownPatience = 10 * time.Second
+)
+
+// DNSHealth is the result of a node's lookups. The zero value is healthy. It is safe for concurrent
+// use.
+type DNSHealth struct{ problem atomic.Pointer[string] }
+
+// Problems returns a sentence while lookups fail.
+func (h *DNSHealth) Problems() []string {
+	if problem := h.problem.Load(); problem != nil {
+		return []string{*problem}
+	}
+	return nil
+}
+
+// watchDNS keeps n.DNS up to date, until ctx ends.
+func (n Node) watchDNS(ctx context.Context) {
+	for turn := rand.IntN(1 << 16); ; turn++ {
+		pause := max(lookupPause, time.Duration(len(n.Gossip.Members()))*time.Second/lookupsPerSecond)
+		if !wakeup.Sleep(ctx, pause) {
+			return
+		}
+
+		if named := n.namedPeers(); len(named) > 0 {
+			n.awaitLookup(ctx, named[turn%len(named)])
+		}
+	}
+}
+
+// namedPeers returns the other peers that have a host name.
+func (n Node) namedPeers() []*peers.Peer {
+	return slices.DeleteFunc(n.List.Get().Peers, func(p *peers.Peer) bool {
+		return !hasHostName(p) || p.Name == n.Endpoint.Self.Name
+	})
+}
+
+// awaitLookup looks up the host of a peer until that succeeds, the list has it no more, or ctx ends.
+// Meanwhile it reports the failure.
+func (n Node) awaitLookup(ctx context.Context, p *peers.Peer) {
+	listed := func(other *peers.Peer) bool { return other.Host() == p.Host() }
+	for began := time.Now(); slices.ContainsFunc(n.namedPeers(), listed); {
+		looking, cancel := context.WithTimeout(ctx, lookupTimeout)
+		_, err := n.Network.Resolve(looking, p.Host())
+		cancel()
+
+		m, _ := n.Gossip.Member(p.Name)
+		problem, patience := describeLookup(p, err, m.Status == membership.StatusAlive)
+		if ctx.Err() != nil {
+			return
+		}
+		if problem == "" {
+			break
+		}
+
+		if time.Since(began) >= patience && n.DNS.problem.Swap(&problem) == nil {
+			n.Log.Warn("DNS fails", "host", p.Host(), "error", err)
+		}
+		if !wakeup.Sleep(ctx, lookupRetry) {
+			return
+		}
+	}
+
+	if n.DNS.problem.Swap(nil) != nil {
+		n.Log.Info("DNS works again")
+	}
+}
+
+// describeLookup returns the problem that the result of a lookup shows, "" if none, and how long it
+// must last to be reported. A peer that does not run needs no name.
+func describeLookup(p *peers.Peer, err error, alive bool) (problem string, patience time.Duration) {
+	const effect = "; only peers whose address is known can be reached: "
+
+	failure, _ := errors.AsType[*net.DNSError](err)
+	switch unknown := failure != nil && failure.IsNotFound; {
+	case err == nil, unknown && !alive:
+		return "", 0
+	case unknown:
+		return fmt.Sprintf("DNS does not have the host %s, although %s runs%scorrect DNS or the peers list",
+			p.Host(), p.Name, effect), unknownPatience
+	case errors.Is(err, context.DeadlineExceeded) || failure != nil && failure.IsTimeout:
+		return fmt.Sprintf("DNS does not answer the lookup of %s within %v%scheck this machine's name servers",
+			p.Host(), lookupTimeout, effect), dnsPatience
+	}
+	return fmt.Sprintf("DNS fails: %v%scheck this machine's name servers", err, effect), dnsPatience
+}
