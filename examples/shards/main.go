@@ -1,27 +1,24 @@
-// Command shards counts visits by key, in memory, spread over all replicas. Ask any replica:
+// Command shards counts visits by key, spread over all replicas. Ask any replica:
 //
-//	curl -X POST localhost:8080/acme
+//	curl -X POST localhost:8080/acme    # counts a visit
+//	curl localhost:8080/acme            # only reads the count
 //
-// A replica that is stopped saves its counts and hands them over. One that is killed loses the
-// visits since it got its shards.
+// The counts of each shard are in its journal. No visit that was answered is lost, also when
+// replicas are killed.
 package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"log"
-	"maps"
 	"net/http"
 	"os"
 	"os/signal"
-	"strconv"
-	"sync"
 	"syscall"
+	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -40,44 +37,51 @@ func main() {
 	defer node.Leave(context.Background())
 
 	visits := node.Shards("visits", 64)
-	http.HandleFunc("POST /{key}", func(w http.ResponseWriter, r *http.Request) {
-		reply, err := visits.Call(r.Context(), r.PathValue("key"), nil)
+	forward := func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
+		defer cancel()
+
+		reply, err := visits.Call(ctx, r.PathValue("key"), []byte(r.Method))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		fmt.Fprintf(w, "%s on %s\n", reply.Body, reply.Peer)
-	})
+	}
+	http.HandleFunc("GET /{key}", forward)
+	http.HandleFunc("POST /{key}", forward)
 	go func() { log.Fatal(http.ListenAndServe(*addr, nil)) }()
 
-	saved := kv.Typed[map[string]int](node.KV(), "visits/", nil)
-	err = visits.Run(ctx, func(ctx context.Context, s *shard.Shard) error { return count(ctx, s, saved) })
-	if err != nil {
+	if err := visits.Run(ctx, count); err != nil {
 		log.Print(err)
 	}
 }
 
+// counts is the state of a shard: the visits of each of its keys.
+type counts map[string]int
+
+// visit is the event that changes it.
+type visit struct{ Key string }
+
 // count runs for each shard that this replica owns.
-func count(ctx context.Context, s *shard.Shard, saved *kv.View[map[string]int]) error {
-	last, err := saved.Get(ctx, strconv.Itoa(s.Index()))
-	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+func count(ctx context.Context, s *shard.Shard) error {
+	journal, err := shard.OpenJournal(ctx, s, func(state *counts, v visit) { (*state)[v.Key]++ })
+	if err != nil {
 		return err // another replica takes the shard
 	}
-	counts := make(map[string]int)
-	maps.Copy(counts, last.Value)
 
-	var mu sync.Mutex
-	s.Handle(func(_ context.Context, r transport.Message) (transport.Message, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		counts[r.Subject]++ // the subject is the key
-		return transport.Message{Body: fmt.Append(nil, counts[r.Subject])}, nil
+	s.Handle(func(ctx context.Context, r transport.Message) (reply transport.Message, _ error) {
+		key := r.Subject
+		if string(r.Body) == http.MethodPost {
+			if err := journal.Append(ctx, visit{Key: key}); err != nil {
+				return reply, err
+			}
+		}
+
+		journal.Read(func(state *counts) { reply.Body = fmt.Append(nil, (*state)[key]) })
+		return reply, nil
 	})
 
 	<-s.Draining()
-	if ctx.Err() != nil {
-		return nil // the shard is lost
-	}
-	_, err = saved.Set(ctx, strconv.Itoa(s.Index()), counts, kv.IfHeld(s))
-	return err
+	return nil // there is nothing to save
 }

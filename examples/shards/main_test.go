@@ -13,9 +13,9 @@ import (
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
 
-// TestCountsSurviveAStop: every replica owns keys. When one is terminated no visit fails or is
-// lost, and when one is killed the others take its keys.
-func TestCountsSurviveAStop(t *testing.T) {
+// TestCountsSurvive: every replica owns keys. When one is terminated no visit fails or is lost, and
+// when one is killed the others continue with its counts.
+func TestCountsSurvive(t *testing.T) {
 	long.Test(t)
 	c := replicas.New(t, "alpha", "bravo", "charlie")
 	start := func(name string) (*replicas.Process, string) {
@@ -26,8 +26,12 @@ func TestCountsSurviveAStop(t *testing.T) {
 	bravo, _ := start("bravo")
 	charlie, _ := start("charlie")
 
-	visit := func(key string) (count int, owner string, err error) {
-		response, err := http.Post("http://"+addr+"/"+key, "", nil)
+	ask := func(method, key string) (count int, owner string, err error) {
+		request, err := http.NewRequest(method, "http://"+addr+"/"+key, nil)
+		if err != nil {
+			return 0, "", err
+		}
+		response, err := http.DefaultClient.Do(request)
 		if err != nil {
 			return 0, "", err
 		}
@@ -39,7 +43,7 @@ func TestCountsSurviveAStop(t *testing.T) {
 		}
 		return count, owner, nil
 	}
-	replicas.Await(t, "alpha answers", func() bool { _, _, err := visit("first"); return err == nil })
+	replicas.Await(t, "alpha answers", func() bool { _, _, err := ask(http.MethodGet, "first"); return err == nil })
 
 	// round visits 30 keys, and returns the number of their owners.
 	rounds := 0
@@ -47,7 +51,7 @@ func TestCountsSurviveAStop(t *testing.T) {
 		rounds++
 		owners := make(map[string]bool)
 		for i := range 30 {
-			count, owner, err := visit(fmt.Sprint("key-", i))
+			count, owner, err := ask(http.MethodPost, fmt.Sprint("key-", i))
 			if err != nil || count != rounds {
 				t.Fatalf("visit %d of key-%d: count %d on %s, error %v", rounds, i, count, owner, err)
 			}
@@ -65,8 +69,9 @@ func TestCountsSurviveAStop(t *testing.T) {
 	charlie.Kill()
 	for i := range 30 {
 		replicas.Await(t, "another owner", func() bool {
-			_, owner, err := visit(fmt.Sprint("key-", i))
+			_, owner, err := ask(http.MethodGet, fmt.Sprint("key-", i))
 			return err == nil && owner != "charlie"
 		})
 	}
+	round()
 }

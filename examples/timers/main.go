@@ -1,0 +1,152 @@
+// Command timers keeps durable timers, spread over all replicas. Ask any replica:
+//
+//	curl -X PUT 'localhost:8080/invoice-17?after=30s'    # sets or moves a timer
+//	curl -X DELETE localhost:8080/invoice-17             # cancels it
+//
+// The owner of a timer prints a line when it is due, by its wall clock. A timer that was set fires
+// also if replicas are killed, or all of them are stopped meanwhile. It fires again if its owner
+// fails between firing and recording that, so its action must be safe to repeat. A timer that is
+// canceled while it is due may still fire.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
+)
+
+func main() {
+	name := flag.String("name", "", "name of this replica in peers.json; default: the only peer on this host")
+	addr := flag.String("http", "localhost:8080", "address of the service")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	node, err := kith.Start(ctx, kith.Config{Name: *name})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Leave(context.Background())
+
+	set := node.Shards("timers", 64)
+	http.HandleFunc("PUT /{id}", func(w http.ResponseWriter, r *http.Request) {
+		after, err := time.ParseDuration(r.FormValue("after"))
+		if err != nil {
+			http.Error(w, "parameter after: "+err.Error(), http.StatusBadRequest)
+			return
+		}
+		forward(w, r, set, event{Set: &timer{ID: r.PathValue("id"), Due: time.Now().Add(after)}})
+	})
+	http.HandleFunc("DELETE /{id}", func(w http.ResponseWriter, r *http.Request) {
+		forward(w, r, set, event{Cancel: r.PathValue("id")})
+	})
+	go func() { log.Fatal(http.ListenAndServe(*addr, nil)) }()
+
+	if err := set.Run(ctx, own); err != nil {
+		log.Print(err)
+	}
+}
+
+// forward sends an event to the owner of the request's timer, and replies with the owner's name.
+func forward(w http.ResponseWriter, r *http.Request, set *shard.Set, e event) {
+	ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
+	defer cancel()
+
+	id := r.PathValue("id")
+	if _, err := transport.TypedCall[struct{}](ctx, set.Call, id, e); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+
+	owner, _ := set.Owner(id) // no name if the shard has just moved
+	fmt.Fprintln(w, owner.Node)
+}
+
+// timers is the state of a shard: when each of its timers is due.
+type timers map[string]time.Time
+
+type timer struct {
+	ID  string
+	Due time.Time
+}
+
+// event has one field for each kind of event, of which one is set. So a release that does not know
+// a new kind refuses the journal, and does not ignore the event.
+type event struct {
+	Set    *timer `json:",omitzero"`
+	Cancel string `json:",omitzero"`
+	Fired  *timer `json:",omitzero"`
+}
+
+// apply does not read the clock, because later owners run it again.
+func (t *timers) apply(e event) {
+	switch {
+	case e.Set != nil:
+		(*t)[e.Set.ID] = e.Set.Due
+	case e.Cancel != "":
+		delete(*t, e.Cancel)
+	case e.Fired != nil && e.Fired.Due.Equal((*t)[e.Fired.ID]): // unless it was moved meanwhile
+		delete(*t, e.Fired.ID)
+	}
+}
+
+// first returns the timer that is due first, nil if there is none.
+func (t *timers) first() (first *timer) {
+	for id, due := range *t {
+		if first == nil || due.Before(first.Due) {
+			first = &timer{ID: id, Due: due}
+		}
+	}
+	return first
+}
+
+// own runs for each shard that this replica owns.
+func own(ctx context.Context, s *shard.Shard) error {
+	journal, err := shard.OpenJournal(ctx, s, (*timers).apply)
+	if err != nil {
+		return err // another replica takes the shard
+	}
+
+	changed := make(chan struct{}, 1)
+	s.Handle(transport.TypedHandler(func(_ context.Context, e event) (struct{}, error) {
+		// With the shard's context, Append returns only when the state is final, even if the caller
+		// has given up. So the loop below misses no timer.
+		err := journal.Append(ctx, e)
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+		return struct{}{}, err
+	}))
+
+	for {
+		var next *timer
+		journal.Read(func(t *timers) { next = t.first() })
+
+		var due <-chan time.Time
+		if next != nil {
+			due = time.After(time.Until(next.Due))
+		}
+
+		select {
+		case <-s.Draining():
+			return nil
+		case <-changed:
+		case <-due:
+			fmt.Printf("%s fires, %v late\n", next.ID, time.Since(next.Due).Round(time.Millisecond))
+			if err := journal.Append(ctx, event{Fired: next}); err != nil {
+				return err
+			}
+		}
+	}
+}
