@@ -32,6 +32,7 @@ type cluster struct {
 	processes  []*harness.Child // in the same order
 	journals   []*journalReader
 
+	job     workJob   // of workers that start
 	working workerSet // the workers that should have shards
 	owners  *ownership
 	records []record  // since they were last cleared
@@ -121,7 +122,8 @@ func (c *cluster) call(worker int, method string, job, result any) error {
 // work makes workers take shards.
 func (c *cluster) work(these workerSet) error {
 	c.working |= these
-	return each(these, func(w int) error { return c.call(w, "work", workJob{Shards: len(c.owners.claims)}, nil) })
+	c.job.Shards = len(c.owners.claims)
+	return each(these, func(w int) error { return c.call(w, "work", c.job, nil) })
 }
 
 // each calls do for each of the workers, all at the same time.

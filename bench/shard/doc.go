@@ -2,9 +2,10 @@
 // kith, for mutexes in etcd, and for a gossip ring (grafana/ckit). It needs Linux. Run it in the
 // bench directory:
 //
-//	go run ./shard -time 500ms      (about three minutes, as "make bench-shard")
+//	go run ./shard -time 500ms      (about five minutes, as "make bench-shard")
 //	go run ./shard -systems kith    (without the rivals)
 //	go run ./shard -only restart    (only the rolling restart)
+//	go run ./shard -only 'state|appends|release'
 //	go run ./shard -quick           (a minute; a smoke test without meaningful results)
 //
 // # Systems
@@ -38,6 +39,24 @@
 // that failed, without those that the killed or paused worker made; the number of times that a
 // shard got a new owner; and the spread, which is the difference between the most and the fewest
 // shards of a worker afterwards. "owner killed" is the time until all shards are served again.
+//
+// # State
+//
+// In "takeover with state" each shard has 80 items, 10 KiB of JSON, and is served when they are
+// decoded. kith's workers open a journal with a snapshot and 32 events. Those of etcd read one key
+// after they have taken the mutex. The figure is the time from a kill until all shards are served
+// again; then the benchmark checks that they have their items.
+//
+// In "appends" 64 callers in one worker replace items through the journal of one shard, and in
+// "appends on many shards" each through another shard. The rival "puts" writes the JSON of the same
+// items with kv.IfHeld, each caller to a key of its own.
+//
+// # A bad release
+//
+// Five workers share the shards, and three of them make calls. The other two are restarted, one
+// after the other, with a function that fails for every shard. The calls continue for 20 seconds
+// after that. The figures are the calls that fail, and those that fail later than ten seconds after
+// the first stop. With etcd the hash decides alone, so the shards of the two stay without an owner.
 //
 // # kith alone
 //

@@ -31,7 +31,9 @@ const (
 // etcdWorker holds a mutex in etcd for each of its shards.
 type etcdWorker struct {
 	*router
-	etcd *clientv3.Client
+	etcd   *clientv3.Client
+	job    workJob
+	states sync.Map // of shardState, by shard
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -51,8 +53,9 @@ func startEtcd(_ context.Context, s harness.Spec, j *journal) (system, error) {
 	return &etcdWorker{router: r, etcd: client, cancel: func() {}}, err
 }
 
-func (w *etcdWorker) work(ctx context.Context, shards int) error {
-	w.setCount(shards)
+func (w *etcdWorker) work(ctx context.Context, job workJob) error {
+	w.job = job
+	w.setCount(job.Shards)
 	ctx, w.cancel = context.WithCancel(ctx)
 	w.running.Go(func() {
 		for ctx.Err() == nil {
@@ -172,10 +175,11 @@ func (s *etcdShards) hold(ctx context.Context, index int) {
 		time.Sleep(lockRetry)
 	}
 
-	if err == nil {
+	if err == nil && s.worker.load(ctx, index) == nil {
 		s.worker.setOwned(index, true)
 		<-ctx.Done()
 		s.worker.setOwned(index, false)
+		s.worker.states.Delete(index)
 	}
 
 	// An attempt that has failed may have written the key, too. The end of the session deletes it.

@@ -66,6 +66,11 @@ type step func(*harness.System, *cluster) error
 
 // withWorkers starts a cluster, and runs the steps when its workers have their shards.
 func (b *bench) withWorkers(sys *harness.System, steps ...step) error {
+	return b.withSome(sys, allWorkers, workJob{}, steps...)
+}
+
+// withSome is withWorkers for these workers, with the options in job.
+func (b *bench) withSome(sys *harness.System, these workerSet, job workJob, steps ...step) error {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -76,7 +81,9 @@ func (b *bench) withWorkers(sys *harness.System, steps ...step) error {
 	if err != nil {
 		return err
 	}
-	if err := c.work(allWorkers); err != nil {
+
+	c.job = job
+	if err := c.work(these); err != nil {
 		return err
 	}
 	if err := c.settle(); err != nil {
@@ -94,27 +101,32 @@ func (b *bench) withWorkers(sys *harness.System, steps ...step) error {
 // killAndJoin kills the n-th victim, and starts it again when the others have its shards and
 // awaitQuiet has returned.
 func (b *bench) killAndJoin(sys *harness.System, c *cluster, n int, awaitQuiet func()) error {
-	victim, err := c.victim(n)
-	if err != nil {
-		return err
-	}
-
-	var at time.Time
-	s, err := b.observe(sys, c, killEvent, 1<<victim, func() error {
-		at = time.Now()
-		return c.kill(victim)
-	})
+	victim, took, err := b.killOwner(sys, c, killEvent, n)
 	if err != nil {
 		return err
 	}
 
 	for _, name := range b.ownerKilledNames(sys) {
-		b.addMetric(name, "ms", sys, harness.Milliseconds(s.served.Sub(at)))
+		b.addMetric(name, "ms", sys, harness.Milliseconds(took))
 	}
 
 	awaitQuiet()
 	_, err = b.observe(sys, c, joinEvent, 0, func() error { return c.restart(victim) })
 	return err
+}
+
+// killOwner observes the kill of the n-th victim. It returns the time until all shards are served.
+func (b *bench) killOwner(sys *harness.System, c *cluster, event string, n int) (victim int, took time.Duration, err error) {
+	if victim, err = c.victim(n); err != nil {
+		return 0, 0, err
+	}
+
+	var at time.Time
+	s, err := b.observe(sys, c, event, 1<<victim, func() error {
+		at = time.Now()
+		return c.kill(victim)
+	})
+	return victim, s.served.Sub(at), err
 }
 
 // ownerKilledNames returns the names of the comparisons in which a system takes part.

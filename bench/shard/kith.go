@@ -22,6 +22,8 @@ type kithWorker struct {
 	node    *servers.KithNode
 	journal *journal
 	set     *shard.Set // nil before work
+	job     workJob
+	states  sync.Map // of kithState, by shard
 	running sync.WaitGroup
 }
 
@@ -40,14 +42,27 @@ func echo(_ context.Context, m transport.Message) (transport.Message, error) {
 	return transport.Message{Body: m.Body}, nil
 }
 
-func (w *kithWorker) work(ctx context.Context, shards int) error {
-	w.set = w.node.Shards("bench", shards)
+func (w *kithWorker) work(ctx context.Context, job workJob) error {
+	w.job, w.set = job, w.node.Shards("bench", job.Shards)
 	w.running.Go(func() { log.Print("Run has returned: ", w.set.Run(ctx, w.own)) })
 	return nil
 }
 
 // own serves a shard.
-func (w *kithWorker) own(_ context.Context, s *shard.Shard) error {
+func (w *kithWorker) own(ctx context.Context, s *shard.Shard) error {
+	if w.job.Fails {
+		return errBadRelease
+	}
+	if w.job.State {
+		j, err := shard.OpenJournal(ctx, s, (*shardState).put)
+		if err != nil {
+			return err
+		}
+
+		w.states.Store(s.Index(), kithState{s, j})
+		defer w.states.Delete(s.Index())
+	}
+
 	s.Handle(echo)
 	w.journal.add(gained, s.Index())
 

@@ -107,7 +107,13 @@ func (b *bench) measure() error {
 
 func (b *bench) measureSystem(name string) error {
 	sys := &harness.System{Name: name}
-	if err := b.events(sys); err != nil || !sys.IsKith() {
+	if err := b.events(sys); err != nil || name == "ring" {
+		return err
+	}
+	if err := b.state(sys); err != nil {
+		return err
+	}
+	if err := b.badRelease(sys); err != nil || !sys.IsKith() {
 		return err
 	}
 	if err := b.calls(sys); err != nil {

@@ -43,8 +43,8 @@ func startRing(_ context.Context, s harness.Spec, j *journal) (system, error) {
 	return w, nil
 }
 
-func (w *ringWorker) work(ctx context.Context, shards int) error {
-	w.setCount(shards)
+func (w *ringWorker) work(ctx context.Context, job workJob) error {
+	w.setCount(job.Shards)
 	w.node.Observe(ckit.FuncObserver(func([]peer.Peer) bool {
 		w.update()
 		return true

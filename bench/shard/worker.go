@@ -24,7 +24,7 @@ var payload = make([]byte, 64)
 type system interface {
 	// work takes shards until the worker stops, and records that in the journal. It does not wait
 	// for any.
-	work(ctx context.Context, shards int) error
+	work(ctx context.Context, job workJob) error
 	// call calls the owner of a key.
 	call(ctx context.Context, key string) error
 	// stop hands the shards over, and leaves the cluster.
@@ -58,6 +58,9 @@ var registry = harness.Registry[*worker]{
 		"load":        func() harness.Job[*worker] { return new(loadJob) },
 		"raft leader": func() harness.Job[*worker] { return new(leaderJob) },
 		"rate":        func() harness.Job[*worker] { return new(rateJob) },
+		"fill":        func() harness.Job[*worker] { return new(fillJob) },
+		"complete":    func() harness.Job[*worker] { return new(completeJob) },
+		"append":      func() harness.Job[*worker] { return new(appendJob) },
 		"memory":      func() harness.Job[*worker] { return new(memoryJob) },
 	},
 }
@@ -83,10 +86,14 @@ func workerOf(start func(context.Context, harness.Spec, *journal) (system, error
 }
 
 // workJob makes the worker take shards.
-type workJob struct{ Shards int }
+type workJob struct {
+	Shards int
+	State  bool // a shard is served when its state is loaded
+	Fails  bool // no shard can be loaded
+}
 
 func (j *workJob) Run(ctx context.Context, w *worker) (any, error) {
-	return nil, w.system.work(ctx, j.Shards)
+	return nil, w.system.work(ctx, *j)
 }
 
 // loadJob replaces the worker's load. Its result is the number of calls of the former load that
