@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,14 +11,17 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
 )
 
 // TestJournalOfAClient: a journal passes between a worker of package client and one that is a node.
 // Its snapshot has more chunks than a page of keys, and splits characters.
 func TestJournalOfAClient(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		agents, stopAgents := newAgents(t, c, kithtest.Names(3))
@@ -85,5 +89,46 @@ func TestJournalOfAClient(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+// TestCallsWaitForTheJournalOfAClient: each owner loads slowly, and gets a call before it has a
+// handler.
+func TestCallsWaitForTheJournalOfAClient(t *testing.T) {
+	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		agents, stopAgents := newAgents(t, c, kithtest.Names(2))
+		defer stopAgents()
+		api := agents.connect(0)
+		defer api.Close()
+		time.Sleep(time.Second) // until they listen
+
+		var handlers client.ShardHandlers
+		own := func(ctx context.Context, s *client.Shard) error {
+			time.Sleep(time.Second)
+			j, err := shard.OpenJournal(ctx, s, func(sum *int, n int) { *sum += n })
+			if err != nil {
+				return err
+			}
+
+			handlers.Handle(s, func(ctx context.Context, _ transport.Message) (reply transport.Message, err error) {
+				err = j.Append(ctx, 1)
+				j.Read(func(sum *int) { reply.Body = fmt.Append(nil, *sum) })
+				return reply, err
+			})
+			return nil
+		}
+
+		for _, want := range []string{"1", "2"} {
+			ctx, stop := context.WithCancel(t.Context())
+			result := make(chan error, 1)
+			go func() { result <- api.RunShards(ctx, "sums", 1, own, client.ShardOptions{Handler: handlers.Serve}) }()
+
+			reply, err := c.Nodes()[0].Shards("sums", 1).Call(withTimeout(t, time.Minute), "key", nil)
+			stop()
+			if err = errors.Join(err, <-result); err != nil || string(reply.Body) != want {
+				t.Fatalf("got %q and the error %v, want %s", reply.Body, err, want)
+			}
+		}
 	})
 }
