@@ -22,6 +22,9 @@ type Host struct {
 	GiveUp  context.CancelCauseFunc
 
 	Guard *Guard
+
+	// MinRecords, if not 0, replaces the constant minRecords. Tests lower it.
+	MinRecords int
 }
 
 // Store is the cluster's keys, on a node or over HTTP. Its errors are *outcome.Error.

@@ -191,7 +191,7 @@ const (
 // isSnapshotDue reports whether a snapshot of this size should be replaced, if so many records with
 // so many bytes follow it. So the records stay below half of a large snapshot, and snapshots cost a
 // constant number of bytes for each byte of an event.
-func isSnapshotDue(snapshot, records, recordBytes int) bool {
+func isSnapshotDue(snapshot, records, recordBytes, minRecords int) bool {
 	tail := recordBytes + records*recordOverhead
 	return tail >= snapshot/2 && (records >= minRecords || tail >= maxValue)
 }

@@ -187,7 +187,7 @@ func TestSnapshotIsDue(t *testing.T) {
 		{1 << 20, 1000, 100 << 10, false},
 		{1 << 20, 2000, 200 << 10, true},
 	} {
-		if isSnapshotDue(c.snapshot, c.records, c.recordBytes) != c.due {
+		if isSnapshotDue(c.snapshot, c.records, c.recordBytes, minRecords) != c.due {
 			t.Errorf("%+v: got the opposite", c)
 		}
 	}

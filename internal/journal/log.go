@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func checkCount(ctx context.Context, host Host) error {
 }
 
 func (l *log) isSnapshotDue() bool {
-	return isSnapshotDue(len(l.snapshot), len(l.records), l.recordBytes)
+	return isSnapshotDue(len(l.snapshot), len(l.records), l.recordBytes, cmp.Or(l.host.MinRecords, minRecords))
 }
 
 // append adds a record.

@@ -18,13 +18,7 @@ import (
 // ledger is the state of a journal: the IDs of its events, in order.
 type ledger []int
 
-func (l *ledger) add(e ledgerEvent) { *l = append(*l, e.ID) }
-
-// ledgerEvent sometimes has so much padding that it makes a snapshot due.
-type ledgerEvent struct {
-	ID      int
-	Padding string `json:",omitzero"`
-}
+func (l *ledger) add(id int) { *l = append(*l, id) }
 
 // journalModel records what the owners of shards append and see. The zero value is ready.
 type journalModel struct {
@@ -78,7 +72,7 @@ func (m *journalModel) begin(owned *shard.Shard) (id int, end func(error)) {
 }
 
 // see records the state of a journal.
-func (m *journalModel) see(owned *shard.Shard, j *shard.Journal[ledger, ledgerEvent]) {
+func (m *journalModel) see(owned *shard.Shard, j *shard.Journal[ledger, int]) {
 	view := ledgerView{shard: owned.Index(), token: owned.Token(), began: m.now()}
 	j.Read(func(state *ledger) { view.state = slices.Clone(*state) })
 
@@ -103,7 +97,7 @@ func (s *shardService) useJournal(ctx context.Context, owned *shard.Shard) (stop
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
-			for s.faults.Err() == nil && wakeup.Sleep(ctx, s.randomTime(250*s.count)) {
+			for s.faults.Err() == nil && wakeup.Sleep(ctx, s.randomTime(200*s.count)) {
 				s.appendOnce(ctx, owned, j)
 			}
 		})
@@ -111,22 +105,17 @@ func (s *shardService) useJournal(ctx context.Context, owned *shard.Shard) (stop
 	return func() { cancel(); wg.Wait() }
 }
 
-func (s *shardService) appendOnce(ctx context.Context, owned *shard.Shard, j *shard.Journal[ledger, ledgerEvent]) {
+func (s *shardService) appendOnce(ctx context.Context, owned *shard.Shard, j *shard.Journal[ledger, int]) {
 	ctx, cancel := context.WithTimeout(ctx, s.randomTime(3000))
 	defer cancel()
 
 	id, end := s.journal.begin(owned)
-	event := ledgerEvent{ID: id}
-	if s.random(16) == 0 {
-		event.Padding = fmt.Sprintf("%*d", 270_000, 0)
-	}
-
-	end(j.Append(ctx, event))
+	end(j.Append(ctx, id))
 	s.journal.see(owned, j)
 }
 
 // unreliableShard gives a journal a store in which replies are lost, writes arrive late, and
-// snapshots take several transactions.
+// snapshots are frequent and take several transactions.
 type unreliableShard struct {
 	*shard.Shard
 	service *shardService
@@ -134,7 +123,7 @@ type unreliableShard struct {
 
 func (u unreliableShard) JournalHost() journal.Host {
 	host := u.Shard.JournalHost()
-	host.Store = unreliableStore{host.Store, u.service}
+	host.Store, host.MinRecords = unreliableStore{host.Store, u.service}, 4
 	return host
 }
 
