@@ -12,7 +12,8 @@ import (
 // journalTimeout bounds one request of a journal, so that an agent that hangs does not stop it.
 const journalTimeout = 15 * time.Second
 
-// JournalHost implements shard.Owned. Applications call shard.OpenJournal.
+// JournalHost implements shard.Owned. Applications call shard.OpenJournal. The journal logs its
+// failures to slog.Default.
 func (s *Shard) JournalHost() journal.Host {
 	if s == nil || s.client == nil {
 		return journal.Host{}

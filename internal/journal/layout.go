@@ -60,8 +60,6 @@ const (
 	headFormat = "format=%d generation=%010d bytes=%010d crc32c=%08x"
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // head names the current generation, and describes its snapshot. Generation 0 has none.
 type head struct {
 	generation uint64
@@ -70,7 +68,8 @@ type head struct {
 }
 
 func headOf(generation uint64, snapshot []byte) head {
-	return head{generation: generation, bytes: len(snapshot), checksum: crc32.Checksum(snapshot, castagnoli)}
+	checksum := crc32.Checksum(snapshot, crc32.MakeTable(crc32.Castagnoli))
+	return head{generation: generation, bytes: len(snapshot), checksum: checksum}
 }
 
 func (h head) encode() []byte {
