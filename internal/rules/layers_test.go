@@ -18,6 +18,7 @@ var layers = map[string][]string{
 		"internal/net/secret",
 		"internal/net/httpwire", "internal/node/boottime", "internal/outcome", "internal/raft/queue",
 		"kv", "lock", "peers", "transport",
+		"internal/journal",
 	},
 	"clusterkey": {"internal/storage/textfile"},
 	"cron": {
@@ -61,6 +62,7 @@ var layers = map[string][]string{
 	"shard": {
 		"internal/mutation", "internal/node/timeline", "internal/outcome", "internal/raft/queue",
 		"internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "transport",
+		"internal/journal", "kv",
 	},
 	"transport":                  {"internal/outcome"},
 	"transport/enginetest":       {},
@@ -189,6 +191,7 @@ var layers = map[string][]string{
 	"internal/drain":     {},
 	"internal/filewatch": {},
 	"internal/logqueue":  {},
+	"internal/journal":   {"internal/outcome", "kv"},
 	"internal/outcome":   {},
 	"internal/phrase":    {},
 	"internal/redact":    {"internal/storage/textfile"},
@@ -217,8 +220,9 @@ var layers = map[string][]string{
 		"internal/testutil/leak", "internal/testutil/ports", "internal/testutil/wait", "peers",
 	},
 	"examples/replica":    {"."},
-	"examples/shards":     {".", "kv", "shard", "transport"},
+	"examples/shards":     {".", "shard", "transport"},
 	"examples/three-of-n": {".", "group"},
+	"examples/timers":     {".", "shard", "transport"},
 
 	// Tests and their helpers.
 	"internal/mutation":        {},

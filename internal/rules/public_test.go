@@ -26,6 +26,9 @@ var mayExposeInternals = []string{
 	"shard.NewManager",
 	"shard.Parts",
 	"shard.Manager.ClientSet",
+	"shard.Owned.JournalHost",
+	"shard.Shard.JournalHost",
+	"client.Shard.JournalHost",
 	"kith.Node.Sys",
 	"httpapi.Node.Sys",
 
