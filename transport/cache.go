@@ -19,6 +19,7 @@ const (
 type replyCache struct {
 	ttl     time.Duration
 	handler Handler
+	byKey   bool // requests are equal only if the header ShardKey is, too
 
 	mu      sync.Mutex
 	entries map[[sha256.Size]byte]*cachedReply
@@ -41,6 +42,10 @@ func newReplyCache(ttl time.Duration, h Handler) *replyCache {
 // handle is a Handler. Errors are not kept, but returned to all requests that wait for the call.
 func (c *replyCache) handle(ctx context.Context, r Message) (Message, error) {
 	key := sha256.Sum256(r.Body)
+	if c.byKey {
+		key = sha256.Sum256(append(key[:], r.Header[ShardKey]...))
+	}
+
 	for {
 		e, isNew := c.entry(key)
 		if isNew {

@@ -20,6 +20,8 @@ type handleOptions struct {
 	concurrency, queue, priority int
 
 	timeLimit, cacheFor time.Duration
+
+	shards *Shards // nil unless the requests are calls by key
 }
 
 const (
@@ -54,14 +56,26 @@ func (m *Messenger) Handle(subject string, h Handler, opts ...HandleOption) erro
 		return errors.New("kith: nil handler")
 	}
 	s := newService(m, subject, h, nil, opts)
+
+	showKey := s.shards != nil && (len(m.config.Handlers) > 0 || s.cacheFor > 0)
+	if showKey {
+		s.handler = hideKey(s.handler)
+	}
 	if s.timeLimit > 0 {
 		s.handler = limitTime(s.timeLimit, s.handler)
 	}
 	if s.cacheFor > 0 {
-		s.handler = newReplyCache(s.cacheFor, s.handler).handle
+		cache := newReplyCache(s.cacheFor, s.handler)
+		cache.byKey, s.handler = s.shards != nil, cache.handle
 	}
 	for _, wrap := range slices.Backward(m.config.Handlers) {
 		s.handler = wrap(s.handler)
+	}
+
+	if s.shards != nil {
+		s.handler = s.shards.admit(s.handler, showKey)
+	} else if m.config.Outermost != nil {
+		s.handler = m.config.Outermost(s.handler)
 	}
 	return m.services.add(s)
 }
@@ -152,7 +166,7 @@ func (s *services) busy() bool {
 	return slices.ContainsFunc(s.all(), func(v *service) bool {
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		return v.handler != nil && v.running > 0
+		return v.handler != nil && v.calls.running > 0
 	})
 }
 
@@ -168,10 +182,9 @@ type service struct {
 	failed, refused atomic.Uint64
 	latency         histogram
 
-	mu      sync.Mutex
-	closed  status // not 0: new calls are refused with this status
-	running int    // calls that have begun and are not finished, including their answers
-	waiting fifo[*call]
+	mu     sync.Mutex
+	closed status // not 0: new calls are refused with this status
+	calls  scheduler
 }
 
 func newService(m *Messenger, subject string, h Handler, stream StreamHandler, opts []HandleOption) *service {
@@ -180,28 +193,37 @@ func newService(m *Messenger, subject string, h Handler, stream StreamHandler, o
 	for _, opt := range opts {
 		opt(&s.handleOptions)
 	}
+
+	lanes := 1
+	if s.shards != nil {
+		lanes = max(s.shards.Count, 1)
+	}
+	s.calls = scheduler{concurrency: s.concurrency, queue: s.queue, lanes: make([]lane, lanes)}
 	return s
 }
 
 // start runs a call now, queues it, or refuses it.
 func (s *service) start(c *call) {
+	c.lane = &s.calls.lanes[0]
+	if s.shards != nil {
+		c.lane = &s.calls.lanes[s.shards.Index(c.request.Body)%len(s.calls.lanes)]
+	}
+
 	var ended []*call
 	s.mu.Lock()
-	if s.waiting.len() >= s.queue {
-		ended = s.removeEnded()
+	if !s.calls.mayWait(c.lane) {
+		ended = s.calls.remove(func(c *call) bool { return c.Err() != nil })
 	}
 	refusal := s.closed
 	switch {
 	case refusal != 0:
-	case s.running < s.concurrency:
-		s.running++
+	case s.calls.begin(c):
 		s.m.workers.run(c)
-	case c.stream == nil && s.waiting.len() < s.queue:
-		s.waiting.push(c)
-	default:
+	case c.stream != nil || !s.calls.enqueue(c):
 		refusal = statusOverloaded
 	}
 	s.mu.Unlock()
+
 	if refusal != 0 {
 		c.refuse(refusal, "")
 	}
@@ -210,40 +232,30 @@ func (s *service) start(c *call) {
 	}
 }
 
-// removeEnded removes and returns the queued calls whose callers have gone. mu is held.
-func (s *service) removeEnded() (ended []*call) {
-	for range s.waiting.len() {
-		if c, _ := s.waiting.pop(); c.Err() != nil {
-			ended = append(ended, c)
-		} else {
-			s.waiting.push(c)
-		}
-	}
-	return ended
-}
-
 // work runs a call, then the queued ones.
 func (s *service) work(c *call) {
 	defer func() {
 		if c != nil { // the handler called runtime.Goexit, as testing.T.FailNow does
-			if c = s.next(); c != nil {
+			if c = s.next(c); c != nil {
 				s.m.workers.run(c)
 			}
 		}
 	}()
 	for c != nil {
 		c.run()
-		c = s.next()
+		c = s.next(c)
 	}
 }
 
-// next returns the first queued call, or nil after giving up its place.
-func (s *service) next() *call {
+// next frees the place of a call that has run, and returns a queued one that takes it, or nil.
+func (s *service) next(finished *call) *call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c, ok := s.waiting.pop()
-	if !ok {
-		s.running--
+
+	s.calls.finish(finished)
+	c := s.calls.next()
+	for more := s.calls.next(); more != nil; more = s.calls.next() { // its lane may have room again, too
+		s.m.workers.run(more)
 	}
 	return c
 }
@@ -252,10 +264,10 @@ func (s *service) next() *call {
 func (s *service) close(refusal status) {
 	s.mu.Lock()
 	s.closed = refusal
-	waiting := s.waiting
-	s.waiting = fifo[*call]{}
+	waiting := s.calls.remove(func(*call) bool { return true })
 	s.mu.Unlock()
-	for c, ok := waiting.pop(); ok; c, ok = waiting.pop() {
+
+	for _, c := range waiting {
 		c.refuse(refusal, "")
 	}
 }
@@ -268,7 +280,7 @@ func (s *service) summary() SubjectStats {
 	out.Handled, out.Latency = s.latency.summary()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out.Waiting = s.waiting.len()
+	out.Waiting = s.calls.waiting
 	return out
 }
 

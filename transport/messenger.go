@@ -31,6 +31,8 @@ type Config struct {
 	// Handlers wrap every handler, and Callers every request; the first is the outermost.
 	Handlers []Middleware
 	Callers  []CallerMiddleware
+	// Outermost, if not nil, wraps Handlers, except for calls by key. It is for the node itself.
+	Outermost Middleware
 	// Leader returns the name of the peer that leads a group, for LeaderOf. Nil means that there are no groups.
 	Leader func(ctx context.Context, group string) (peer string, err error)
 	// RTT estimates the round trip to a peer, for Nearest; ok is false without an estimate. It must

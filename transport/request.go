@@ -40,15 +40,32 @@ func (p *Peer) Request(ctx context.Context, subject string, body []byte, opts ..
 // request sends a request through the middleware.
 func (m *Messenger) request(ctx context.Context, peer string, request Message, failFast bool) (Message, error) {
 	if len(m.config.Callers) == 0 {
-		return m.roundTrip(ctx, peer, request, failFast)
+		return m.countFailure(m.roundTrip(ctx, peer, request, failFast))
 	}
 
+	return m.intercept(ctx, peer, request, func(ctx context.Context, peer string, request Message) (Message, error) {
+		reply, err := m.countFailure(m.roundTrip(ctx, peer, request, failFast))
+		return reply, requestError(peer, request.Subject, err)
+	})
+}
+
+// countFailure returns the result of a request, and counts an error for the Peer of the reply.
+func (m *Messenger) countFailure(reply Message, err error) (Message, error) {
+	if err != nil && reply.Peer != "" {
+		if p := m.findPeer(reply.Peer); p != nil {
+			p.stats.failed.Add(1)
+		}
+	}
+	return reply, err
+}
+
+// intercept passes a request through the middleware to send, whose errors have an outcome.
+func (m *Messenger) intercept(ctx context.Context, peer string, request Message, send Caller) (Message, error) {
 	// A middleware may return an error of its own after the handler has run.
 	var sent atomic.Uint32 // the highest outcome of an attempt; Unknown during one
 	next := func(ctx context.Context, peer string, request Message) (Message, error) {
 		before := sent.Swap(uint32(outcome.Unknown))
-		reply, err := m.roundTrip(ctx, peer, request, failFast)
-		err = requestError(peer, request.Subject, err)
+		reply, err := send(ctx, peer, request)
 		sent.Store(max(before, uint32(outcome.Of(err))))
 		return reply, err
 	}
@@ -77,9 +94,6 @@ func (m *Messenger) roundTrip(ctx context.Context, peer string, request Message,
 		return sent, a.err
 	})
 	if err != nil {
-		if p := m.findPeer(peer); p != nil {
-			p.stats.failed.Add(1)
-		}
 		return Message{Peer: peer}, err
 	}
 	conn.peer.stats.latency.add(m.uptime() - begun)

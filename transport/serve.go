@@ -16,6 +16,7 @@ type call struct {
 	callContext
 	conn    *peerConn
 	service *service
+	lane    *lane  // of the service
 	id      uint64 // of a request; 0 if no reply is expected
 	request Message
 	size    int64   // of the body, while it is counted in Messenger.inbound
@@ -119,10 +120,7 @@ func (c *call) run() {
 			s.m.log.Error("handler did not return", "subject", s.subject, "err", err, "stack", string(debug.Stack()))
 		}
 		s.executing.Add(-1)
-		s.latency.add(c.conn.m.uptime() - begun)
-		if err != nil {
-			s.failed.Add(1)
-		}
+		s.count(c.conn.m.uptime()-begun, err)
 		c.release()
 		switch {
 		case c.stream != nil && err != nil:
@@ -139,6 +137,21 @@ func (c *call) run() {
 		err = s.stream(c, c.stream)
 	} else {
 		reply, err = s.handler(c, c.request)
+	}
+}
+
+// count records a call whose handler has returned. A shard refuses calls while it moves, and their
+// callers repeat them, so those are neither calls nor failures.
+func (s *service) count(took time.Duration, err error) {
+	if err != nil && s.shards != nil {
+		if _, refused := refusal(err); refused {
+			return
+		}
+	}
+
+	s.latency.add(took)
+	if err != nil {
+		s.failed.Add(1)
 	}
 }
 

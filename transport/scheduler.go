@@ -1,0 +1,114 @@
+package transport
+
+// scheduler decides which calls of a handler run, wait or are refused. It is not safe for concurrent
+// use.
+//
+// Calls are divided into lanes, and keep their order within one. With several lanes, none can take
+// all handlers or the whole queue; see [scheduler.hasRoom].
+type scheduler struct {
+	concurrency, queue int
+	running, waiting   int // calls of all lanes
+
+	lanes []lane
+	turns fifo[*lane] // the lanes in which calls wait
+}
+
+// lane has the calls of one shard, or all calls of a handler without shards.
+type lane struct {
+	running int // calls that have begun and are not finished, including their answers
+	waiting fifo[*call]
+}
+
+// laneShare is how many times the free places one lane may use.
+const laneShare = 3
+
+// hasRoom reports whether a lane that uses own of the places may take another one, while so many are
+// free. The last place is for a lane that has none.
+//
+// So one busy lane gets about three quarters, and each further one leaves less, but still some for
+// the others. This is the dynamic threshold with which switches share buffers among ports.
+func (s *scheduler) hasRoom(own, free int) bool {
+	return free > 0 && (own == 0 || len(s.lanes) == 1 || own < laneShare*(free-1))
+}
+
+func (s *scheduler) mayRun(l *lane) bool { return s.hasRoom(l.running, s.concurrency-s.running) }
+
+func (s *scheduler) mayWait(l *lane) bool { return s.hasRoom(l.waiting.len(), s.queue-s.waiting) }
+
+// begin reports whether a new call runs at once. If so, the caller must call finish.
+func (s *scheduler) begin(c *call) bool {
+	if c.lane.waiting.len() > 0 || !s.mayRun(c.lane) {
+		return false
+	}
+
+	s.running++
+	c.lane.running++
+	return true
+}
+
+// enqueue reports whether there is room for a call to wait.
+func (s *scheduler) enqueue(c *call) bool {
+	if !s.mayWait(c.lane) {
+		return false
+	}
+
+	if c.lane.waiting.len() == 0 {
+		s.turns.push(c.lane)
+	}
+	c.lane.waiting.push(c)
+	s.waiting++
+	return true
+}
+
+// finish frees the place of a call that has run.
+func (s *scheduler) finish(c *call) {
+	s.running--
+	c.lane.running--
+}
+
+// next returns a waiting call that runs now, nil if there is none. The lanes take turns.
+func (s *scheduler) next() *call {
+	if s.running >= s.concurrency {
+		return nil
+	}
+
+	// Only lanes with running calls are passed over, so at most as many as there are handlers.
+	for range s.turns.len() {
+		l, _ := s.turns.pop()
+		if !s.mayRun(l) {
+			s.turns.push(l)
+			continue
+		}
+
+		c, _ := l.waiting.pop()
+		if l.waiting.len() > 0 {
+			s.turns.push(l)
+		}
+		s.waiting--
+		s.running++
+		l.running++
+		return c
+	}
+	return nil
+}
+
+// remove takes the waiting calls that match out of their lanes, and returns them.
+func (s *scheduler) remove(match func(*call) bool) (removed []*call) {
+	for range s.turns.len() {
+		l, _ := s.turns.pop()
+		for range l.waiting.len() {
+			if c, _ := l.waiting.pop(); match(c) {
+				removed = append(removed, c)
+			} else {
+				l.waiting.push(c)
+			}
+		}
+
+		if l.waiting.len() > 0 {
+			s.turns.push(l)
+		}
+	}
+
+	s.waiting -= len(removed)
+	return removed
+}

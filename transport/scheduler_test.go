@@ -1,0 +1,76 @@
+package transport
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestSchedulerShares(t *testing.T) {
+	for name, tt := range map[string]struct {
+		concurrency, lanes int
+		want               []int // running calls of lanes that become busy one after the other
+	}{
+		"no shards":         {256, 1, []int{256}},
+		"busy shards":       {256, 64, []int{192, 48, 12, 3, 1, 0}},
+		"two handlers":      {2, 64, []int{1, 1, 0}},
+		"a single handler":  {1, 64, []int{1, 0}},
+		"a handful of them": {8, 64, []int{6, 1, 1}},
+	} {
+		s := scheduler{concurrency: tt.concurrency, queue: tt.concurrency, lanes: make([]lane, tt.lanes)}
+		var running, waiting []int
+		for i := range tt.want {
+			l := &s.lanes[i]
+			for s.begin(&call{lane: l}) || s.enqueue(&call{lane: l}) {
+			}
+			running, waiting = append(running, l.running), append(waiting, l.waiting.len())
+		}
+
+		if !slices.Equal(running, tt.want) || !slices.Equal(waiting, tt.want) {
+			t.Errorf("%s: %v run and %v wait, want %v", name, running, waiting, tt.want)
+		}
+	}
+}
+
+// TestSchedulerRunsEveryCall: in any order of events, the limits hold, each lane keeps its order,
+// and no call is left waiting.
+func TestSchedulerRunsEveryCall(t *testing.T) {
+	for seed := range uint64(200) {
+		chance := rand.New(rand.NewPCG(seed, 0))
+		s := scheduler{concurrency: 1 + chance.IntN(12), queue: chance.IntN(30), lanes: make([]lane, 1+chance.IntN(5))}
+
+		var running []*call
+		last, accepted, ended := make(map[*lane]uint64), 0, 0
+		run := func(c *call) {
+			if running = append(running, c); c.id < last[c.lane] || len(running) > s.concurrency {
+				t.Fatalf("seed %d: call %d runs after %d, as one of %d", seed, c.id, last[c.lane], len(running))
+			}
+			last[c.lane] = c.id
+		}
+
+		for id := uint64(1); id < 300 || len(running) > 0; id++ {
+			switch step := chance.IntN(20); {
+			case step == 0:
+				ended += len(s.remove(func(*call) bool { return chance.IntN(2) == 0 }))
+			case step < 12 && id < 300:
+				if c := (&call{id: id, lane: &s.lanes[chance.IntN(len(s.lanes))]}); s.begin(c) {
+					accepted++
+					run(c)
+				} else if s.enqueue(c) {
+					accepted++
+				}
+			case len(running) > 0:
+				i := chance.IntN(len(running))
+				s.finish(running[i])
+				running, ended = slices.Delete(running, i, i+1), ended+1
+				for c := s.next(); c != nil; c = s.next() {
+					run(c)
+				}
+			}
+		}
+
+		if ended != accepted || s.waiting != 0 || s.running != 0 || s.turns.len() != 0 {
+			t.Fatalf("seed %d: %d of %d calls have ended: %+v", seed, ended, accepted, s)
+		}
+	}
+}
