@@ -144,6 +144,10 @@ func (s *Shard) finish() {
 	s.journal.Close()
 }
 
+// maxReleases is how many shards a worker releases at a time. Each release needs a connection, and
+// thousands of new ones would delay the renewals of the session.
+const maxReleases = 16
+
 // closeShardsTimeout bounds the attempt to end the session of a worker.
 const closeShardsTimeout = 5 * time.Second
 
@@ -166,7 +170,15 @@ func (c *Client) RunShards(ctx context.Context, name string, count int, fn func(
 		return err
 	}
 
-	w := &shardWorker{name: name, count: count, fn: fn, options: o, session: session, shards: make(map[uint64]*Shard)}
+	w := &shardWorker{
+		name:     name,
+		count:    count,
+		fn:       fn,
+		options:  o,
+		session:  session,
+		releases: make(chan struct{}, maxReleases),
+		shards:   make(map[uint64]*Shard),
+	}
 	err = w.run(ctx, count)
 
 	// If the agent has refused the worker, another one may run in the session.
@@ -199,6 +211,8 @@ type shardWorker struct {
 	replies functionServer // sends replies to the agent of the stream
 	running sync.WaitGroup
 	calls   sync.Map // of context.CancelFunc, by the ID of the call
+
+	releases chan struct{} // has an element for each release in progress
 
 	mu     sync.Mutex        // guards shards
 	shards map[uint64]*Shard // by token
@@ -310,6 +324,13 @@ func (w *shardWorker) own(e ShardEvent) {
 // release replies to an event. If that fails, the worker ends, because the agent would wait for
 // ever.
 func (w *shardWorker) release(id string, failure error) {
+	select {
+	case w.releases <- struct{}{}:
+		defer func() { <-w.releases }()
+	case <-w.ctx.Done():
+		return
+	}
+
 	err := w.reply(w.ctx, id, transport.Message{}, failure)
 	if refusal, ok := errors.AsType[*ReplyError](err); ok && refusal.Code == http.StatusNotFound {
 		return // the stream is ending
