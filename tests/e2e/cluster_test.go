@@ -34,6 +34,8 @@ type cluster struct {
 	Dir       string // has the peers file, the key, and a directory for each node
 	// Command returns the first words of a node's command line, such as "nice". Nil means none.
 	Command func(name string) []string
+	// Stderr returns the standard error of a node. Nil means its log file.
+	Stderr func(name string) *os.File
 	// Programs has the test binaries of nodes that do not run this one. It must not change while a node starts.
 	Programs map[string]string
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"strings"
 	"time"
 )
 
@@ -24,7 +23,11 @@ var faults = []fault{
 	{"holder cut off", func(c *hosts, rng *rand.Rand) string { return c.cut("drop", c.holder(rng)) }},
 	{"one-way partition", (*hosts).cutOneWay},
 	{"ring", (*hosts).cutRing},
-	{"packet loss", func(c *hosts, rng *rand.Rand) string { c.loss = 20; return "20 %" }},
+	{"packet loss", func(c *hosts, rng *rand.Rand) string {
+		c.loss = 20
+		c.impair(c.Names...)
+		return "20 %"
+	}},
 	{"firewall refuses", func(c *hosts, rng *rand.Rand) string { return c.refuse(c.holder(rng)) }},
 	{"firewall closes and refuses", func(c *hosts, rng *rand.Rand) string {
 		name := c.refuse(c.holder(rng))
@@ -45,7 +48,7 @@ var faults = []fault{
 	{"observers cut off", func(c *hosts, rng *rand.Rand) string { return c.cut("drop", c.Observers...) }},
 	{"observer cut off from the leader", func(c *hosts, rng *rand.Rand) string {
 		c.blocked[[2]string{c.leader(), c.Observers[0]}] = "drop"
-		return c.Observers[0]
+		return c.impair(c.Observers[0])
 	}},
 	{"all killed", func(c *hosts, rng *rand.Rand) string { return c.kill(c.Names...) }},
 	{"disks of a minority full", func(c *hosts, rng *rand.Rand) string { return c.fill(c.minority(rng)...) }},
@@ -120,6 +123,7 @@ func (c *hosts) cutRing(rng *rand.Rand) string {
 			c.blocked[[2]string{b, a}] = "drop"
 		}
 	}
+	c.impair(c.Names...)
 	return fmt.Sprint(order)
 }
 
@@ -127,7 +131,7 @@ func (c *hosts) cutRing(rng *rand.Rand) string {
 func (c *hosts) loseDisk(name string) string {
 	c.Kill(name)
 	c.sh("find %s -mindepth 1 -delete", c.NodeDir(name))
-	return name
+	return c.impair(name)
 }
 
 // remove removes a peer from the list until endFaults. Its node runs on, and returns as a new member.
@@ -138,10 +142,10 @@ func (c *hosts) remove(name string) string {
 	}
 	c.WritePeers(reduced)
 	c.heals = append(c.heals, func() { c.WritePeers(c.list) })
-	return name
+	return c.impair(name)
 }
 
 func (c *hosts) kill(names ...string) string {
 	c.Kill(names...)
-	return strings.Join(names, " ")
+	return c.impair(names...)
 }

@@ -18,16 +18,17 @@ var (
 	hostsSeed   = flag.Uint64("hosts.seed", 1, "the first `seed`, which determines the faults")
 	hostsSeeds  = flag.Int("hosts.seeds", 1, "how many `n` seeds TestHosts runs")
 	hostsNumber = flag.Int("hosts.n", 5, "how many `hosts` there are: 3 or 5")
-	hostsFaults = flag.String("hosts.faults", "", "inject only the faults with these `names`, separated by commas")
+	hostsOnce   = flag.Bool("hosts.once", false, "inject each fault once and alone, however long that takes")
+	hostsFaults = flag.String("hosts.faults", "", "inject only the faults with these `names`, separated by commas; \"half\" is all half failures")
 )
 
 // isolate runs the test binary again, in the same process, with a network and mounts of its
 // own, for all tests. Whatever ends the process, the kernel then removes all links, namespaces
 // and mounts, and kills the nodes.
 func isolate() error {
-	for _, command := range []string{"ip", "nft", "ss", "mkfs.ext4", "mount"} {
+	for _, command := range []string{"ip", "nft", "ss", "mkfs.ext4", "mount", "findmnt", "fsfreeze"} {
 		if _, err := exec.LookPath(command); err != nil {
-			return fmt.Errorf("%w; on Debian: apt-get install iproute2 nftables e2fsprogs", err)
+			return fmt.Errorf("%w; on Debian: apt-get install iproute2 nftables e2fsprogs util-linux", err)
 		}
 	}
 	runtime.LockOSThread() // the namespaces are those of one thread until exec

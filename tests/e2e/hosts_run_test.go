@@ -55,6 +55,9 @@ type figures struct {
 	// hosts have written, until all have acquired and released a lock of their own, and until
 	// the first and the last one has acquired the shared lock.
 	noWrite, noLock, writes, ownLocks, firstShared, allShared time.Duration
+	// soundStall is the longest time that a sound host could not write during the fault, 0 if no host
+	// had to.
+	soundStall time.Duration
 }
 
 func newRun(t *testing.T, seed uint64) *run {
@@ -80,9 +83,12 @@ func (r *run) run() {
 		watchers.Go(func() { r.Watch(name, "k", "k-end") })
 	}
 	r.use(ctx)
-	r.recovered("start", "")
+	r.recovered(figures{fault: "start"}, "")
 	var next []fault
-	for end := time.Now().Add(*hostsFor); time.Now().Before(end); {
+	if *hostsOnce {
+		next = chosen()
+	}
+	for end := time.Now().Add(*hostsFor); *hostsOnce && len(next) > 0 || !*hostsOnce && time.Now().Before(end); {
 		if len(next) == 0 { // use all faults equally often
 			next = chosen()
 			r.rng.Shuffle(len(next), func(i, j int) { next[i], next[j] = next[j], next[i] })
@@ -106,7 +112,10 @@ func (r *run) run() {
 // chosen returns the faults that the flag names.
 func chosen() []fault {
 	names := strings.Split(*hostsFaults, ",")
-	return slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return *hostsFaults != "" && !slices.Contains(names, f.name) })
+	if *hostsFaults == "half" {
+		return slices.Clone(halfFaults)
+	}
+	return slices.DeleteFunc(slices.Concat(faults, halfFaults), func(f fault) bool { return *hostsFaults != "" && !slices.Contains(names, f.name) })
 }
 
 // use runs clients on all hosts until ctx ends.
@@ -154,8 +163,9 @@ func (r *run) inject(f fault) {
 		p.begin()
 	}
 	name, hosts := f.name, f.begin(r.hosts, r.rng)
-	if r.rng.IntN(6) == 0 {
-		second := chosen()[r.rng.IntN(len(chosen()))]
+	second := chosen()[r.rng.IntN(len(chosen()))]
+	if r.rng.IntN(6) == 0 && !*hostsOnce && !f.isExclusive() && !second.isExclusive() {
+		r.impair(r.Names...) // together they may leave no majority
 		name, hosts = "two at once", fmt.Sprintf("%s (%s) and %s (%s)", name, hosts, second.name, second.begin(r.hosts, r.rng))
 	}
 	r.filter()
@@ -164,18 +174,36 @@ func (r *run) inject(f fault) {
 		lasts += 15 * time.Second // until the log needs another segment
 	}
 	sleep(r.T.Context(), lasts)
+	stall := r.awaitProgress(name + " " + hosts)
 	r.endFaults()
 	for _, p := range r.probes() {
 		p.heal()
 	}
-	r.recovered(name, hosts)
+	r.recovered(figures{fault: name, soundStall: stall}, hosts)
 	r.awaitVoters(r.voters...) // before another one is lost
 }
 
+// progressLimit is how long a fault may keep a sound host from writing; see docs/guarantees.md.
+const progressLimit = 15 * time.Second
+
+// awaitProgress waits, while a fault lasts, until each sound host has written. It returns the longest
+// time that one could not, and fails the test if that exceeds progressLimit.
+func (r *run) awaitProgress(fault string) time.Duration {
+	for since := time.Now(); ; sleep(r.T.Context(), 20*time.Millisecond) {
+		host, stall, served := r.writes.stall(r.sound(), since)
+		if stall > progressLimit {
+			r.T.Errorf("%s: %s is sound, and has not written for %v", fault, host, stall)
+		}
+		if served || stall > progressLimit {
+			return stall
+		}
+	}
+}
+
 // recovered waits until all hosts serve, and prints how long that took.
-func (r *run) recovered(name, hosts string) {
+func (r *run) recovered(f figures, hosts string) {
 	r.T.Helper()
-	f := figures{fault: name}
+	name := f.fault
 	r.Eventually("all hosts to serve after "+name+" "+hosts, func() bool {
 		var ok [3]bool
 		f.noWrite, _, f.writes, ok[0] = r.writes.result(len(r.Names))
@@ -184,8 +212,8 @@ func (r *run) recovered(name, hosts string) {
 		return ok[0] && ok[1] && ok[2]
 	})
 	r.figures = append(r.figures, f)
-	r.T.Logf("%s %s: %s: no write for %.2fs, no shared lock for %.2fs; after its end all hosts wrote in %.2fs, had a lock of their own in %.2fs, and the shared one in %.2fs to %.2fs",
-		r.writes.healed.Format("15:04:05.000"), name, hosts, f.noWrite.Seconds(), f.noLock.Seconds(), f.writes.Seconds(), f.ownLocks.Seconds(), f.firstShared.Seconds(), f.allShared.Seconds())
+	r.T.Logf("%s %s: %s: a sound host waited %.2fs, no write for %.2fs, no shared lock for %.2fs; after its end all hosts wrote in %.2fs, had a lock of their own in %.2fs, and the shared one in %.2fs to %.2fs",
+		r.writes.healed.Format("15:04:05.000"), name, hosts, f.soundStall.Seconds(), f.noWrite.Seconds(), f.noLock.Seconds(), f.writes.Seconds(), f.ownLocks.Seconds(), f.firstShared.Seconds(), f.allShared.Seconds())
 }
 
 // summary returns a table of the worst figures of each fault.
@@ -196,15 +224,19 @@ func summary(all []figures) string {
 		count[f.fault]++
 		worst[f.fault] = figures{
 			f.fault, max(w.noWrite, f.noWrite), max(w.noLock, f.noLock), max(w.writes, f.writes), max(w.ownLocks, f.ownLocks),
-			max(w.firstShared, f.firstShared), max(w.allShared, f.allShared),
+			max(w.firstShared, f.firstShared), max(w.allShared, f.allShared), max(w.soundStall, f.soundStall),
 		}
 	}
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "fault\ttimes\tno write for\tno shared lock for\tthen all write in\town locks in\tshared lock in\tby all in")
+	fmt.Fprintln(w, "fault\ttimes\tsound hosts write in\tno write for\tno shared lock for\tthen all write in\town locks in\tshared lock in\tby all in")
 	for _, fault := range slices.Sorted(maps.Keys(worst)) {
 		f := worst[fault]
-		fmt.Fprintf(w, "%s\t%d\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\n", fault, count[fault],
+		sound := "-"
+		if f.soundStall > 0 {
+			sound = fmt.Sprintf("%.2fs", f.soundStall.Seconds())
+		}
+		fmt.Fprintf(w, "%s\t%d\t%s\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\n", fault, count[fault], sound,
 			f.noWrite.Seconds(), f.noLock.Seconds(), f.writes.Seconds(), f.ownLocks.Seconds(), f.firstShared.Seconds(), f.allShared.Seconds())
 	}
 	w.Flush()

@@ -18,13 +18,17 @@ import (
 // hosts is a cluster that has one host for each node. All hosts are on one bridge.
 type hosts struct {
 	*cluster
-	list    *peers.Peers
-	voters  []string
-	all     []*peers.Peer        // the entries of list, and the names and addresses of the observers
-	blocked map[[2]string]string // drop or reject what one host sends to another
-	loss    int                  // per cent of all packets
-	heals   []func()             // end faults
-	clients sync.WaitGroup
+	list     *peers.Peers
+	voters   []string
+	all      []*peers.Peer        // the names, ports and present addresses of all hosts
+	blocked  map[[2]string]string // drop or reject what one host sends to another
+	dropped  map[string][]string  // by host: nft expressions for incoming packets to drop
+	impaired map[string]bool      // hosts that need not serve during the present fault
+	dns      nameServer
+	logPipes map[string]*logPipe
+	loss     int      // per cent of all packets
+	heals    []func() // end faults
+	clients  sync.WaitGroup
 }
 
 // newHosts creates the hosts of n voters and two observers, which end with the test, and starts no node.
@@ -34,15 +38,41 @@ func newHosts(t *testing.T, n int) *hosts {
 	for i, name := range []string{"alpha", "bravo", "charlie", "delta", "echo"}[:n] {
 		list.Peers = append(list.Peers, &peers.Peer{PID: uint32(i + 1), Name: name, IPAddr: fmt.Sprint("10.77.0.", i+1), Port: 6001})
 	}
-	c := &hosts{cluster: clusterOf(t, list), list: list, blocked: make(map[[2]string]string)}
-	c.voters, c.all, c.Observers = slices.Clone(c.Names), slices.Clone(list.Peers), []string{"web-1", "web-2"}
+	all := list.Clone().Peers
+	for _, p := range list.Peers[:n-1] { // the last one keeps its IP address in the list
+		p.Hostname, p.IPAddr = p.Name+domain, ""
+	}
+
+	c := &hosts{
+		cluster:  clusterOf(t, list),
+		list:     list,
+		all:      all,
+		blocked:  make(map[[2]string]string),
+		dropped:  make(map[string][]string),
+		impaired: make(map[string]bool),
+		logPipes: make(map[string]*logPipe),
+	}
+	c.voters, c.Observers = slices.Clone(c.Names), []string{"web-1", "web-2"}
 	for i, name := range c.Observers {
 		c.Names, c.all = append(c.Names, name), append(c.all, &peers.Peer{Name: name, IPAddr: fmt.Sprint("10.77.0.", 101+i)})
 	}
-	c.Command = func(name string) []string {
-		return []string{"ip", "netns", "exec", name, "env", clock + "=" + c.clockPath(name)}
+	for _, name := range c.Names {
+		c.logPipes[name] = c.newLogPipe(name)
 	}
+	c.Stderr = func(name string) *os.File { return c.logPipes[name].w }
+
+	// "ip netns exec" gives each process mounts of its own.
+	resolvConf := c.startNameServer()
+	c.Command = func(name string) []string {
+		return []string{
+			"ip", "netns", "exec", name,
+			"sh", "-euc", `mount --bind "$0" /etc/resolv.conf; exec "$@"`, resolvConf,
+			"env", "GODEBUG=netdns=go", clock + "=" + c.clockPath(name),
+		}
+	}
+
 	t.Cleanup(func() {
+		c.heal() // a node cannot stop on a frozen disk
 		c.Stop()
 		for _, name := range c.Names {
 			c.sh("ip link del %[1]s; ip netns del %[1]s; umount %[2]s", name, c.NodeDir(name)) // without the first the link would go later
@@ -85,6 +115,24 @@ func (c *hosts) peer(name string) *peers.Peer {
 	return c.all[i]
 }
 
+// impair notes that hosts need not serve until endFaults, and returns their names as one text.
+func (c *hosts) impair(names ...string) string {
+	for _, name := range names {
+		c.impaired[name] = true
+	}
+	return strings.Join(names, " ")
+}
+
+// sound returns the hosts that must serve during the present fault: none, unless a majority of the
+// voters is among them.
+func (c *hosts) sound() []string {
+	impaired := func(name string) bool { return c.impaired[name] }
+	if len(slices.DeleteFunc(slices.Clone(c.voters), impaired)) <= len(c.voters)/2 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.Names), impaired)
+}
+
 // cut separates hosts from the others. How is "drop" or "reject".
 func (c *hosts) cut(how string, names ...string) string {
 	for _, name := range names {
@@ -95,15 +143,18 @@ func (c *hosts) cut(how string, names ...string) string {
 			}
 		}
 	}
-	return strings.Join(names, " ")
+	return c.impair(names...)
 }
 
-// filter applies loss and blocked. Packets are dropped where they arrive, and rejected
+// filter applies loss, dropped and blocked. Packets are dropped where they arrive, and rejected
 // where they are sent, so that the kernel there closes the connection.
 func (c *hosts) filter() {
 	c.T.Helper()
 	for _, name := range c.Names {
 		in, out := fmt.Sprintf("iif eth0 numgen random mod 100 < %d drop; ", c.loss), ""
+		for _, match := range c.dropped[name] {
+			in += match + " drop; "
+		}
 		for pair, how := range c.blocked {
 			if pair[1] == name && how == "drop" {
 				in += "ip saddr " + c.peer(pair[0]).IPAddr + " drop; "
@@ -127,7 +178,7 @@ func (c *hosts) pause(names ...string) string {
 			c.ClientsStopped(name)
 		}
 	}
-	return strings.Join(names, " ")
+	return c.impair(names...)
 }
 
 // fill fills the disks of hosts until endFaults.
@@ -139,34 +190,52 @@ func (c *hosts) fill(names ...string) string {
 			cat /dev/zero >>%[2]s 2>/dev/null || true`, c.NodeDir(name), ballast)
 		c.heals = append(c.heals, func() { os.Remove(ballast) })
 	}
-	return strings.Join(names, " ")
+	return c.impair(names...)
 }
 
-// move gives a host another address. The list of peers follows when the fault ends, and then the
-// node starts again, since it keeps its address for as long as it runs.
+// move gives a host another address. The list of peers or DNS follows when the fault ends, and then
+// the node starts again, since it keeps its address for as long as it runs.
 func (c *hosts) move(name string) string {
-	p := c.peer(name)
-	old := p.IPAddr
-	var subnet, host int
-	fmt.Sscanf(old, "10.77.%d.%d", &subnet, &host)
-	p.IPAddr = fmt.Sprintf("10.77.%d.%d", subnet+1, host)
-	c.sh("ip -n %[1]s addr del %[2]s/16 dev eth0; ip -n %[1]s addr add %[3]s/16 dev eth0", name, old, p.IPAddr)
+	addr := c.changeAddress(name)
+	if p := c.list.Peers[slices.Index(c.voters, name)]; p.IPAddr != "" {
+		p.IPAddr = addr
+	}
+
 	c.heals = append(c.heals, func() {
 		c.WritePeers(c.list)
 		c.Kill(name)
 	})
-	return name + " to " + p.IPAddr
+	return c.impair(name) + " to " + addr
+}
+
+// changeAddress replaces the address of a host's interface, and returns the new one.
+func (c *hosts) changeAddress(name string) string {
+	p := c.peer(name)
+	old := p.IPAddr
+	var subnet, host int
+	fmt.Sscanf(old, "10.77.%d.%d", &subnet, &host)
+	p.IPAddr = fmt.Sprintf("10.77.%d.%d", (subnet+1)%255, host)
+	c.sh("ip -n %[1]s addr del %[2]s/16 dev eth0; ip -n %[1]s addr add %[3]s/16 dev eth0", name, old, p.IPAddr)
+	return p.IPAddr
+}
+
+// heal calls the functions that end faults.
+func (c *hosts) heal() {
+	for _, heal := range c.heals {
+		heal()
+	}
+	c.heals = nil
 }
 
 // endFaults ends all faults. It does not wait until the hosts serve again.
 func (c *hosts) endFaults() {
 	clear(c.blocked)
+	clear(c.dropped)
+	clear(c.impaired)
 	c.loss = 0
 	c.filter()
-	for _, heal := range c.heals {
-		heal()
-	}
-	c.heals = nil
+	c.publishNames()
+	c.heal()
 	for _, name := range c.Names {
 		if p := c.Node(name); p != nil {
 			p.Resume()

@@ -71,6 +71,9 @@ func (c *cluster) launch(config Config) (*Node, error) {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), configVariable+"="+string(text), "PEERS_SYNC_URL=", "KITH_KEY_FILE=")
 	cmd.Stderr = log
+	if c.Stderr != nil {
+		cmd.Stderr = c.Stderr(config.Name)
+	}
 	cmd.SysProcAttr = sysProcAttr()
 	in, err := cmd.StdinPipe()
 	if err != nil {
