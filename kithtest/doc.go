@@ -27,8 +27,25 @@
 //		})
 //	}
 //
+// # Half failures
+//
+// A node that half works still answers heartbeats. These faults last until [Cluster.Heal], or the
+// end of the test:
+//
+//   - network: [Cluster.DropLargePackets], [Cluster.SlowLink], [Cluster.CutBoth],
+//     [Cluster.BlockControlPort] and [Cluster.BlockMessagePort]
+//   - disk: [Cluster.HangDisk] and [Cluster.FillDisk]
+//   - log: [Cluster.BlockLog], which also works on loopback
+//   - DNS, with [Options.HostNames]: [Cluster.SilenceDNS], [Cluster.FailDNS] and [Cluster.FreezeDNS]
+//
+// Open connections need no DNS. [Cluster.ResetConnections] makes a node dial again, and
+// [Cluster.Move] gives it another address.
+//
+// # Messages, waiting and names
+//
 // Messages between virtual nodes use another network in memory. The faults of [Cluster] (Kill,
-// Pause, Cut and so on) affect both, those of package memnet only gossip and consensus.
+// Pause, Cut and so on) affect both, those of package memnet only gossip and consensus, and so do
+// DropLargePackets and SlowLink.
 //
 // Tests wait on conditions, not for a fixed time: the Await methods return as soon as theirs holds. If
 // it does not within [Options.Patience], they fail the test and print what each node sees. Nodes log

@@ -15,7 +15,8 @@
 // of the [Network] or of one path ([Network.SetPath]), cuts paths ([Network.Cut],
 // [Network.Partition], [Network.Isolate], [Network.Heal], [Network.HealPath]), lets them half work
 // ([Network.LimitPackets], [Network.LimitBandwidth], [Network.BlockPort]), breaks hosts
-// ([Host.Kill], [Host.PowerOff], [Host.Pause]) and counts the traffic ([Network.Stats]).
+// ([Host.Kill], [Host.PowerOff], [Host.Pause], [Host.ResetConnections]) and their DNS
+// ([Host.SetDNS]), and counts the traffic ([Network.Stats]).
 //
 // # Time
 //

@@ -207,6 +207,32 @@ func TestAllNodesMoveWithStaleDNS(t *testing.T) {
 	})
 }
 
+// The names of all pods are stale. That of their service is not.
+func TestMovedVotersMeetAtJoinAddress(t *testing.T) {
+	opts := kithtest.Options{HostNames: true, Conditions: lan}
+	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Join = "service:8318" }
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		cache := c.Network().Names()
+		for _, name := range kithtest.Names(3) {
+			c.Kill(name)
+			c.Move(name)
+			cache["service"] = append(cache["service"], c.Addr(name))
+		}
+		for name, addrs := range cache {
+			c.Network().SetName(name, addrs...)
+		}
+
+		for _, name := range kithtest.Names(3) {
+			c.Restart(name)
+		}
+		takesAtMost(t, 5*time.Second, "the cluster works", func() {
+			checkCluster(t, c)
+			awaitMessages(t, c)
+		})
+	})
+}
+
 // A node without state cannot know that its name leads to its predecessor. Members find that out.
 func TestEmptyNodeMovesWithStaleDNS(t *testing.T) {
 	withHostNames(t, func(t *testing.T, c *kithtest.Cluster) {

@@ -165,13 +165,16 @@ func (l *Link) find(ctx context.Context, name string, byName []netip.Addr) netip
 	return <-found
 }
 
-// runsAt reports whether the member with this name answers at addr. The node there learns nothing
-// about this one.
-func (l *Link) runsAt(ctx context.Context, name string, addr netip.AddrPort) bool {
+// identify returns the node at an address, zero if none answers. It learns nothing about this one.
+func (l *Link) identify(ctx context.Context, addr string) Identity {
 	nobody := Identity{Cluster: l.self.Cluster, Name: anonymous, Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), 0)}
-	_, other, err := l.dial(ctx, nobody, Call{Addr: addr.String(), Purpose: Probe})
+	_, other, err := l.dial(ctx, nobody, Call{Addr: addr, Purpose: Probe})
+	return cmp.Or(other, RefuserOf(err))
+}
 
-	other = cmp.Or(other, RefuserOf(err))
+// runsAt reports whether the member with this name answers at addr.
+func (l *Link) runsAt(ctx context.Context, name string, addr netip.AddrPort) bool {
+	other := l.identify(ctx, addr.String())
 	if other.Name != "" && other.Name != name || other.RaftID != 0 && !l.isMember(other) {
 		l.book.update(name, func(s *sightings) { s.forget(addr) })
 	}

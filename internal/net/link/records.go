@@ -46,14 +46,11 @@ func Records(ctx context.Context, network Network, address string) ([]string, er
 // returns the nodes that answer, by name. It leaves out the records in skip, which are IP:PORT. It
 // blocks until all have answered or failed, or ctx ends.
 func (l *Link) ProbeAll(ctx context.Context, addresses []string, skip ...string) map[string]Identity {
-	var (
-		wg    sync.WaitGroup
-		begun sync.Map   // of records
-		mu    sync.Mutex // guards found
-		found = make(map[string]Identity)
-	)
-	probe := func(record string) {
-		if _, repeated := begun.LoadOrStore(record, true); repeated || slices.Contains(skip, record) {
+	var mu sync.Mutex // guards found
+	found := make(map[string]Identity)
+
+	l.eachRecord(ctx, addresses, func(record string) {
+		if slices.Contains(skip, record) {
 			return
 		}
 		if _, id, err := l.Dial(ctx, Call{Addr: record, Purpose: Probe}); err == nil {
@@ -61,16 +58,30 @@ func (l *Link) ProbeAll(ctx context.Context, addresses []string, skip ...string)
 			defer mu.Unlock()
 			found[id.Name] = id
 		}
-	}
+	})
+	return found
+}
 
+// Survey adds the members of this node's cluster that answer at the addresses to the [AddressBook].
+// Other nodes learn nothing about this one. It blocks until all have answered or failed, or ctx ends.
+func (l *Link) Survey(ctx context.Context, addresses []string) {
+	l.eachRecord(ctx, addresses, func(record string) { l.identify(ctx, record) })
+}
+
+// eachRecord calls fn concurrently, once for each record of the addresses, and waits for the calls.
+func (l *Link) eachRecord(ctx context.Context, addresses []string, fn func(record string)) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+
+	var begun sync.Map // of records
 	for _, address := range addresses {
 		wg.Go(func() {
 			records, _ := Records(ctx, l.cfg.Network, address)
 			for _, record := range records[:min(len(records), maxProbedRecords)] {
-				wg.Go(func() { probe(record) })
+				if _, repeated := begun.LoadOrStore(record, true); !repeated {
+					wg.Go(func() { fn(record) })
+				}
 			}
 		})
 	}
-	wg.Wait()
-	return found
 }

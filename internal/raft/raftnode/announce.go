@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -54,7 +55,8 @@ func (n *Node) announce() {
 			continue
 		}
 		if s := replica.Status(); s.State == "leader" || s.Leader == "" {
-			n.dialAll(unconnected(n.announcesTo(s), s))
+			missing := unconnected(n.announcesTo(s), s)
+			n.dialAll(missing, s.Leader == "" && s.State != "learner" && slices.ContainsFunc(missing, hasHostName))
 		}
 	}
 }
@@ -89,11 +91,21 @@ func unconnected(list []*peers.Peer, s consensus.Status) []*peers.Peer {
 	return list[:min(len(list), maxAnnouncements)]
 }
 
-func (n *Node) dialAll(list []*peers.Peer) {
+func hasHostName(p *peers.Peer) bool {
+	_, err := netip.ParseAddr(p.Host())
+	return err != nil
+}
+
+// dialAll probes the peers. With survey it also looks for members at the addresses to join, whose
+// DNS records may be newer than those of the peers.
+func (n *Node) dialAll(list []*peers.Peer, survey bool) {
 	ctx, cancel := context.WithTimeout(n.running, announcePause)
 	defer cancel()
 
 	var wg sync.WaitGroup
+	if survey {
+		wg.Go(func() { n.link.Survey(ctx, n.cfg.JoinAddrs) })
+	}
 	for _, p := range list {
 		wg.Go(func() {
 			_, id, err := n.link.Dial(ctx, link.Call{Name: p.Name, Addr: p.ControlEndpoint(), Purpose: link.Probe})
