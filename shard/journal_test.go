@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -172,6 +173,7 @@ func TestJournalSizeFollowsTheState(t *testing.T) {
 }
 
 func TestStateLargerThanATransaction(t *testing.T) {
+	long.Test(t)
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		first := s.hold("alpha")
 		repeat := func(state *string, n int) { *state += strings.Repeat("x", n) }

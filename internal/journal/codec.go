@@ -81,7 +81,7 @@ func (c typeChecker) check(path string, t typeUse) error {
 	case encodes(t) != decodes(t.Type):
 		return fmt.Errorf("%s (%v) needs a method for encoding and one for decoding; in a map, use a pointer", path, t.Type)
 	case encodes(t):
-		return nil
+		return checkEmbedded(path, t)
 	case kind == reflect.Slice || kind == reflect.Array:
 		return c.check(path+"[]", typeUse{t.Elem(), t.addressable || kind == reflect.Slice})
 	case kind == reflect.Map:
@@ -133,6 +133,21 @@ func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) 
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkEmbedded checks a type that encodes itself. If it has that method from an embedded field, as
+// from a time.Time, the method ignores its other fields.
+func checkEmbedded(path string, t typeUse) error {
+	if t.Kind() != reflect.Struct || t.NumField() == 1 {
+		return nil
+	}
+
+	for field := range t.Fields() {
+		if field.Anonymous && encodes(typeUse{field.Type, field.Type.Kind() != reflect.Pointer}) {
+			return fmt.Errorf("%s embeds %v, whose encoding would replace that of the other fields: name the field", path, field.Type)
 		}
 	}
 	return nil

@@ -43,6 +43,10 @@ func TestTypesThatLoseData(t *testing.T) {
 		{struct{ n int }{}, "state.n is not exported"},
 		{map[string][]struct{ A struct{ b int } }{}, "state[][].A.b is not exported"},
 		{struct{ *base }{}, "state.base is not exported"},
+		{struct {
+			time.Time
+			N int
+		}{}, "state embeds time.Time"},
 		{map[string]any{}, "state[] is an interface"},
 		{map[string]big.Int{}, "in a map, use a pointer"},
 		{map[base]int{}, "keys of type journal.base"},
