@@ -82,7 +82,7 @@
 // # Half failures
 //
 // A duty stays only with a node that performs it. Voters exchange reports about their links
-// (report.go, links.go), and the leader hands over to a voter that more nodes reach
+// (report.go, links.go, large_packets.go), and the leader hands over to a voter that more nodes reach
 // (leader_choice.go). A node that does not apply the log, or whose proposals do not arrive, does not
 // renew sessions, and its status says why (progress.go).
 //

@@ -21,8 +21,9 @@ type leader struct {
 	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
 	termCommitted bool
 	ledSince      uint64
-	// Its pending entries have waited since the tick waitingSince, after the index waitingAt.
-	waitingAt, waitingSince uint64
+	// Its pending entries have waited since waitingSince, after the index waitingAt.
+	waitingAt    uint64
+	waitingSince time.Duration
 
 	queue       batchQueue
 	refused     bool // raft accepts no proposals until the next tick
@@ -72,7 +73,7 @@ func newLeader(m *member) *leader {
 		feeds:        make(map[uint64]*feed),
 		pending:      []string{"a majority must confirm the new leader, and the changes of the voters that are under way"},
 		featureSince: m.tick,
-		waitingSince: m.tick,
+		waitingSince: m.clock(),
 	}
 }
 

@@ -17,10 +17,10 @@ import (
 // voters report, and hands over to one that more nodes reach. If none is better, nothing moves.
 
 const (
-	// forgetMovesTicks is how long all must be well before earlier moves delay no further one.
-	forgetMovesTicks = uint64(30 * time.Second / tickInterval)
-	// abstainTicks is how long a voter with blocked links leaves an election to the others.
-	abstainTicks = 5 * retryTicks
+	// forgetMoves is how long all must be well before earlier moves delay no further one.
+	forgetMoves = 30 * time.Second
+	// maxAbstention is how long a voter with blocked links leaves an election to the others.
+	maxAbstention = 10 * time.Second
 )
 
 // reach is how many nodes a voter reaches.
@@ -46,11 +46,11 @@ func reportsToMove(leader, other reach, moves int) int {
 // moves counts how often this node has handed over to a better voter recently.
 type moves struct {
 	count  int
-	latest uint64 // the tick of the last one, or of the last sign of a stranded node
+	latest time.Duration // the time of the last one, or of the last sign of a stranded node
 }
 
-func (m *moves) note(trouble bool, now uint64) {
-	if now-m.latest > forgetMovesTicks {
+func (m *moves) note(trouble bool, now time.Duration) {
+	if now-m.latest > forgetMoves {
 		m.count = 0
 	}
 	if trouble {
@@ -92,7 +92,7 @@ func (l *leader) moveTo(to *follower, hasMajority bool) {
 		f.better = 0
 	}
 	l.member.moves.count++
-	l.member.moves.latest = l.tick
+	l.member.moves.latest = l.member.links.now
 
 	cause := l.describeReach()
 	l.log.Warn("transferring leadership to a voter that more nodes reach", "to", to.GetName(), "reason", cause)
@@ -140,7 +140,7 @@ func (l *leader) describeReach() string {
 // entries that it could not commit make its log the longest: it would win, and fail again.
 func (m *member) abstains() bool {
 	links := &m.links
-	if m.lead != raft.None || m.tick-m.leaderLost > abstainTicks || links.describeBlocked() == "" {
+	if m.lead != raft.None || links.now-links.leaderSeen > maxAbstention || links.describeBlocked() == "" {
 		return false
 	}
 

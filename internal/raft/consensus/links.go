@@ -1,36 +1,30 @@
 package consensus
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"go.etcd.io/raft/v3"
 
-	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
 const (
-	// silentTicks is how long a member may be silent before its link counts as broken. It grows
+	// linkSilence is how long a member may be silent before its link counts as broken. It grows
 	// with Raft's ticks where a majority is slow.
-	silentTicks = 25
-	// freshReport is the age up to which a report proves a link. It is shorter than silentTicks and
+	linkSilence = 1250 * time.Millisecond
+	// freshReport is the age up to which a report proves a link. It is less than linkSilence and
 	// does not grow, so no voter seems to reach a dead member that the leader has given up.
 	freshReport = time.Second
-	// gapTicks is how long reports may arrive without marks before their sender is told.
-	gapTicks = uint64(3 * reportInterval / tickInterval)
+	// markSilence is how long reports may arrive without marks before their sender is told.
+	markSilence = 3 * reportInterval
+	// complaintAge is how long the report of a stranded node counts. Observers send one per second.
+	complaintAge = 1500 * time.Millisecond
 	// busyBytes is more than the beats of an idle connection add up to between two reports.
 	busyBytes = 1 << 10
-	// A link is probed every retryTicks while it loses large packets, else every recheckTicks at most.
-	recheckTicks = 5 * retryTicks
-	// largeProbeTimeout limits a probe, beside five round trips.
-	largeProbeTimeout = 2 * time.Second
 )
 
 // links is what a member knows about its links to other nodes, from reports (report.go). Its state
@@ -39,9 +33,15 @@ type links struct {
 	*core
 	member *member
 
-	// stranded has the tick of the last report of each node without a vote and without a leader.
-	stranded map[uint64]uint64
-	reported time.Duration // when the last reports were sent
+	// now is the time for which the Raft loop has run, at the last tick. It skips the loop's long
+	// pauses, during which other nodes were not silent but unheard. All times here are of it.
+	now        time.Duration
+	ticked     time.Duration // by the replica's clock
+	reported   time.Duration // when the last reports were sent
+	leaderSeen time.Duration // when there last was a leader
+
+	// stranded has the time of the last report of each node without a vote and without a leader.
+	stranded map[uint64]time.Duration
 }
 
 // peerLink is the link to one member. Apart from arrivals it belongs to the Raft loop.
@@ -54,30 +54,27 @@ type peerLink struct {
 	// unlinked and gaps count the consecutive reports without Linked, and with Gap.
 	unlinked, gaps int
 
-	heard     uint64 // the tick of the last report, or at which much has arrived
-	bulkHeard uint64 // the tick at which a mark or much has arrived
+	heard     time.Duration // a message or report, or much on the bulk connection
+	bulkHeard time.Duration // a mark, or much on the bulk connection
 	// bytes and lastMark are those of arrivals at the last look.
 	bytes, lastMark uint64
 	marksSent       uint64
 
-	// blocked: a large probe has failed, although the member is heard.
+	// blocked: a large probe has failed, although the member is heard; see large_packets.go.
 	blocked, probing bool
-	nextProbe        uint64 // tick
+	nextProbe        time.Duration
 }
 
 // sendsReports reports whether the member's process is known to be of a release that sends them.
 func (p *peer) sendsReports() bool { return p.link.incarnation != 0 && p.link.incarnation == p.newest }
 
-// lastHeard returns the tick of the member's last message or report.
-func (p *peer) lastHeard() uint64 { return max(p.heard, p.link.heard) }
-
-// hears reports whether a member has shown recently that it works.
-func (s *links) hears(p *peer) bool {
-	return p.lastHeard()+s.patience() > s.tick
+// patience returns how long a member may be silent.
+func (s *links) patience() time.Duration {
+	return linkSilence * time.Duration(s.member.timing.ratio(s.tick, false))
 }
 
-// patience returns for how many ticks a member may be silent.
-func (s *links) patience() uint64 { return silentTicks * s.member.timing.ratio(s.tick, false) }
+// hears reports whether a member has shown recently that it works.
+func (s *links) hears(p *peer) bool { return s.now-p.link.heard < s.patience() }
 
 // mayReach reports whether the link to a voter works in both directions, or is not known to fail.
 func (s *links) mayReach(p *peer) bool {
@@ -86,7 +83,7 @@ func (s *links) mayReach(p *peer) bool {
 
 // surelyReaches reports whether a fresh report shows that the link to a voter works.
 func (s *links) surelyReaches(p *peer) bool {
-	return p.sendsReports() && s.clock()-p.link.reportedAt < freshReport && s.mayReach(p)
+	return p.sendsReports() && s.now-p.link.reportedAt < freshReport && s.mayReach(p)
 }
 
 // count returns the number of voters that match. This node always does.
@@ -103,11 +100,10 @@ func (s *links) isMajority(voters int) bool { return 2*voters > len(s.conf.GetVo
 
 // answers reports whether a member counts as connected in the status.
 func (s *links) answers(p *peer) bool {
-	id := p.GetRaftId()
 	switch {
-	case !p.pipes.Load().up(), s.lead == raft.None && p.lastHeard() <= s.leaderLost:
+	case !p.pipes.Load().up(), s.lead == raft.None && p.link.heard <= s.leaderSeen:
 		return false
-	case p.sendsReports() && s.votes(s.id) && s.votes(id):
+	case p.sendsReports() && s.votes(s.id) && s.votes(p.GetRaftId()):
 		// One report without Linked is normal after a start.
 		return s.hears(p) && !p.link.blocked && p.link.unlinked < 2
 	case s.lead == s.id:
@@ -119,44 +115,62 @@ func (s *links) answers(p *peer) bool {
 // isUnheard reports whether the leader keeps reporting that it has no link to this node.
 func (s *links) isUnheard() bool {
 	p := s.member.peer(s.lead)
-	return p != nil && p.link.unlinked > 1 && s.clock()-p.link.reportedAt < freshReport
+	return p != nil && p.link.unlinked > 1 && s.now-p.link.reportedAt < freshReport
 }
 
-// onTick sends the reports that are due.
-func (s *links) onTick() {
-	now := s.clock()
-	if now-s.reported < reportInterval-tickInterval/2 {
-		return
+// problem returns "" unless a link keeps this node from working.
+func (s *links) problem() string {
+	lost := s.describeBlocked()
+	if lost == "" && s.isUnheard() {
+		return fmt.Sprintf("the leader %s reports that its link to this node does not work: "+
+			"check the network between the two", s.name(s.lead))
 	}
-	s.reported = now
-	maps.DeleteFunc(s.stranded, func(_, at uint64) bool { return s.tick-at > gapTicks })
+	return lost
+}
+
+func (s *links) onTick() {
+	clock := s.clock()
+	s.now, s.ticked = s.now+min(clock-s.ticked, reportInterval), clock
+	if s.lead != raft.None {
+		s.leaderSeen = s.now
+	}
+
+	if s.now-s.reported >= reportInterval-tickInterval/2 {
+		s.reported = s.now
+		s.sendReports()
+		s.forgetSilentLeader()
+	}
+}
+
+func (s *links) sendReports() {
+	maps.DeleteFunc(s.stranded, func(_ uint64, at time.Duration) bool { return s.now-at > complaintAge })
 
 	votes := s.votes(s.id)
 	complains := !votes && (s.isStranded() || s.isUnheard() || s.writesOverdue())
 	for id, p := range *s.member.peers.Load() {
-		s.lookAtArrivals(p)
-		switch {
-		case !s.votes(id):
-			p.link.blocked = false
-		case votes:
+		s.lookAtArrivals(&p.link)
+		if votes && s.votes(id) {
 			s.sendMark(p)
 			s.sendReport(p)
 			s.recheck(p)
-		case complains:
+			continue
+		}
+
+		p.link.blocked = false
+		if complains && s.votes(id) {
 			s.sendReport(p)
 		}
 	}
 	s.member.ifLeading((*leader).reportToLearners)
 }
 
-func (s *links) lookAtArrivals(p *peer) {
-	l := &p.link
+func (s *links) lookAtArrivals(l *peerLink) {
 	bytes, lastMark := l.arrivals.bytes.Load(), l.arrivals.lastMark.Load()
 	if bytes-l.bytes >= busyBytes {
-		l.heard, l.bulkHeard = s.tick, s.tick
+		l.heard, l.bulkHeard = s.now, s.now
 	}
 	if lastMark != l.lastMark {
-		l.bulkHeard = s.tick
+		l.bulkHeard = s.now
 	}
 	l.bytes, l.lastMark = bytes, lastMark
 }
@@ -169,17 +183,21 @@ func (s *links) sendMark(to *peer) {
 }
 
 func (s *links) sendReport(to *peer) {
+	l := &to.link
 	r := report{
 		Committed:     s.applied,
 		Configuration: s.machine.Cluster().GetConfiguration().GetIndex(),
-		Linked:        s.hears(to) && !to.link.blocked,
+		Linked:        s.hears(to) && !l.blocked,
 	}
 
 	if s.votes(s.id) {
 		r.Stranded, r.Reach = uint32(len(s.stranded)), uint8(max(1, s.count(s.surelyReaches)))
-		r.Gap = to.link.arrivals.skipped.Swap(false) || to.link.heard >= to.link.bulkHeard+gapTicks
-	} else if r.Gap = s.writesOverdue(); s.isStranded() || s.isUnheard() {
-		r.Stranded = 1
+		r.Gap = l.arrivals.skipped.Swap(false) || l.reportedAt-l.bulkHeard >= markSilence
+	} else {
+		r.Gap = s.writesOverdue()
+		if s.isStranded() || s.isUnheard() {
+			r.Stranded = 1
+		}
 	}
 	to.pipes.Load().send(link.KindReport, encodeValues(r))
 }
@@ -195,16 +213,8 @@ func (s *links) takeReport(from uint64, r report) {
 		return
 	}
 
-	l := &p.link
 	isNew := !p.sendsReports() || !s.hears(p)
-	l.report, l.reportedAt, l.incarnation, l.heard = r, s.clock(), p.newest, s.tick
-	if l.unlinked++; r.Linked {
-		l.unlinked = 0
-	}
-	if l.gaps++; !r.Gap {
-		l.gaps = 0
-	}
-
+	p.link.record(r, p.newest, s.now)
 	switch {
 	case !s.votes(s.id):
 	case r.Reach == 0: // it takes itself for a learner, and needs an answer to know of the link
@@ -212,100 +222,37 @@ func (s *links) takeReport(from uint64, r report) {
 		s.sendReport(p)
 	case !s.votes(from):
 	case isNew: // it need not wait for the next report to learn that it is heard
-		l.bulkHeard = s.tick
+		p.link.bulkHeard = s.now
 		s.sendReport(p)
 	default:
 		if r.Gap && r.Linked {
 			s.probe(p)
 		}
-		s.member.moves.note(r.Stranded > 0 || len(s.stranded) > 0, s.tick)
+		s.member.moves.note(r.Stranded > 0 || len(s.stranded) > 0, s.now)
 		s.member.ifLeading(func(l *leader) { l.compareReach(p) })
+	}
+}
+
+func (l *peerLink) record(r report, incarnation uint64, now time.Duration) {
+	l.report, l.incarnation, l.reportedAt, l.heard = r, incarnation, now, now
+	if l.unlinked++; r.Linked {
+		l.unlinked = 0
+	}
+	if l.gaps++; !r.Gap {
+		l.gaps = 0
 	}
 }
 
 // takeComplaint takes the report of a node that has no vote and cannot use the leader.
 func (s *links) takeComplaint(from uint64, r report) {
 	if r.Stranded > 0 && r.Linked {
-		s.stranded[from] = s.tick
+		s.stranded[from] = s.now
 	}
 
 	// If the fault is the leader's, large packets from this node are lost too.
 	if leader := s.member.peer(s.lead); r.Gap && leader != nil && leader.sendsReports() {
 		s.probe(leader)
 	}
-}
-
-// recheck finds out when a blocked link works again.
-func (s *links) recheck(p *peer) {
-	if p.link.blocked = p.link.blocked && s.hears(p); p.link.blocked {
-		s.probe(p)
-	}
-}
-
-// probe checks on a new connection whether large packets reach a member, unless it is too early.
-func (s *links) probe(p *peer) {
-	l := &p.link
-	if l.probing || s.tick < l.nextProbe || mutation.Bug(mutation.TrustHeartbeats) {
-		return
-	}
-
-	l.probing = true
-	addr, timeout := p.contact.addr, largeProbeTimeout+5*s.member.timing.round()
-	s.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(s.ctx, timeout)
-		defer cancel()
-
-		_, _, err := s.cfg.Dial(ctx, p.Member, addr, link.LargeProbe)
-		s.inbox.do(func() { s.probed(p, err) })
-	})
-}
-
-func (s *links) probed(p *peer, err error) {
-	l := &p.link
-	was := l.blocked
-	l.probing, l.blocked = false, link.FailureOf(err) == link.FailureSilent && s.hears(p)
-	l.nextProbe = s.tick + recheckTicks
-	if l.blocked {
-		l.nextProbe = s.tick + retryTicks
-	}
-
-	switch pipes := p.pipes.Load(); {
-	case l.blocked && !was:
-		s.log.Warn("large packets do not arrive; check the MTU", "to", p.GetName(), "error", err)
-	case !l.blocked && was:
-		s.log.Info("large packets arrive again", "to", p.GetName())
-	case err == nil && l.gaps > 1 && pipes != nil: // the path works, and this connection does not
-		pipes.bulk.Renew()
-	}
-}
-
-// problem returns "" unless a link keeps this node from working.
-func (s *links) problem() string {
-	lost := s.describeBlocked()
-	if lost == "" && s.isUnheard() {
-		return fmt.Sprintf("the leader %s reports that its link to this node does not work: "+
-			"check the network between the two", s.name(s.lead))
-	}
-	return lost
-}
-
-// describeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
-func (s *links) describeBlocked() string {
-	var blocked []string
-	severe := false
-	for _, id := range s.conf.GetVoters() {
-		if p := s.member.peer(id); p != nil && p.link.blocked {
-			blocked = append(blocked, s.name(id))
-			severe = severe || id == s.lead || !s.isMajority(s.count(s.mayReach))
-		}
-	}
-	if !severe {
-		return ""
-	}
-
-	slices.Sort(blocked)
-	return fmt.Sprintf("large packets from this node to %s are lost, and small ones arrive: "+
-		"check the MTU of that path", strings.Join(blocked, ", "))
 }
 
 // forgetSilentLeader gives a learner the time-out that Raft has only for voters.
@@ -315,7 +262,7 @@ func (s *links) forgetSilentLeader() {
 		return
 	}
 
-	if s.tick-p.lastHeard() > s.patience()+2*pacedHeartbeatTicks {
+	if s.now-p.link.heard > s.patience()+2*pacedHeartbeatTicks*tickInterval {
 		s.member.history.lost = p.GetName() + " did not answer"
 		_ = s.member.node.ForgetLeader() // fails only for messages of other nodes
 	}

@@ -95,9 +95,8 @@ func (m *member) onTick() {
 		m.detector.probeLost(false)
 	}
 
-	m.checkWrites(m.uncommittedTicks())
+	m.checkWrites(m.commitWait())
 	m.links.onTick()
-	m.links.forgetSilentLeader()
 	m.checkPipes()
 	m.served.checkObservers()
 	m.ifLeading((*leader).onTick)
@@ -112,7 +111,7 @@ func (m *member) step(msg *pb.Message) {
 		return // it has left the cluster since
 	}
 
-	from.heard = m.tick
+	from.heard, from.link.heard = m.tick, m.links.now
 	if index := m.store.contradicts(msg); index != 0 {
 		m.store.diverge(msg.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
 	}

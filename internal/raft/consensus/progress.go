@@ -95,12 +95,13 @@ func (s *Session) awaitApplied(ctx context.Context) error {
 	return nil
 }
 
-// checkWrites notes how long this node's proposals are overdue, or the entries of a leader, which
-// have waited for uncommitted ticks. It is called on each tick.
-func (c *core) checkWrites(uncommitted uint64) {
-	wait := time.Duration(c.proposals.Overdue(c.tick)) * tickInterval
-	if entries := time.Duration(uncommitted) * tickInterval; entries > commitOverdue {
-		wait = max(wait, entries)
+// checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with
+// pending entries and committed none. It is called on each tick.
+func (c *core) checkWrites(commitWait time.Duration) {
+	// By the clock: a slow disk swallows ticks.
+	wait := time.Duration(c.proposals.Overdue(uint64(c.clock()/tickInterval))) * tickInterval
+	if commitWait > commitOverdue {
+		wait = max(wait, commitWait)
 	}
 	if c.lead == raft.None {
 		wait = 0
@@ -110,17 +111,17 @@ func (c *core) checkWrites(uncommitted uint64) {
 
 func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
 
-// uncommittedTicks returns how long this node has led with pending entries and committed none.
-func (m *member) uncommittedTicks() uint64 {
+// commitWait returns how long this node has led with pending entries and committed none.
+func (m *member) commitWait() time.Duration {
 	l := m.leader
 	if l == nil {
 		return 0
 	}
 
 	if l.waitingAt != m.applied || m.applied == m.store.lastIndex() {
-		l.waitingAt, l.waitingSince = m.applied, m.tick
+		l.waitingAt, l.waitingSince = m.applied, m.clock()
 	}
-	return m.tick - l.waitingSince
+	return m.clock() - l.waitingSince
 }
 
 // renewsBehindWrites reports whether renewals take the connection of proposals. If that does not

@@ -1,0 +1,87 @@
+package consensus
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/net/link"
+)
+
+// On a path with a wrong MTU the first large entry or proposal stops the bulk connection, and the
+// marks behind it. When the receiver reports that, the sender probes the path with large packets. If
+// those are lost too, the link counts as blocked until a probe passes.
+
+const (
+	// largeProbeTimeout limits a probe, beside five round trips.
+	largeProbeTimeout = 2 * time.Second
+	// The pauses after a probe that has failed, and after one that has passed.
+	blockedPause = time.Second
+	passedPause  = 5 * time.Second
+)
+
+// recheck finds out when a blocked link works again.
+func (s *links) recheck(p *peer) {
+	if p.link.blocked = p.link.blocked && s.hears(p); p.link.blocked {
+		s.probe(p)
+	}
+}
+
+// probe checks on a new connection whether large packets reach a member, unless it is too early.
+func (s *links) probe(p *peer) {
+	l := &p.link
+	if l.probing || s.now < l.nextProbe || mutation.Bug(mutation.TrustHeartbeats) {
+		return
+	}
+
+	l.probing = true
+	addr, timeout := p.contact.addr, largeProbeTimeout+5*s.member.timing.response
+	s.wg.Go(func() {
+		ctx, cancel := context.WithTimeout(s.ctx, timeout)
+		defer cancel()
+
+		_, _, err := s.cfg.Dial(ctx, p.Member, addr, link.LargeProbe)
+		s.inbox.do(func() { s.probed(p, err) })
+	})
+}
+
+func (s *links) probed(p *peer, err error) {
+	l := &p.link
+	was := l.blocked
+	l.probing, l.blocked = false, link.FailureOf(err) == link.FailureSilent && s.hears(p)
+	l.nextProbe = s.now + passedPause
+	if l.blocked {
+		l.nextProbe = s.now + blockedPause
+	}
+
+	switch pipes := p.pipes.Load(); {
+	case l.blocked && !was:
+		s.log.Warn("large packets do not arrive; check the MTU", "to", p.GetName(), "error", err)
+	case !l.blocked && was:
+		s.log.Info("large packets arrive again", "to", p.GetName())
+	case err == nil && l.gaps > 1 && pipes != nil: // the path works, and this connection does not
+		pipes.bulk.Renew()
+	}
+}
+
+// describeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
+func (s *links) describeBlocked() string {
+	var blocked []string
+	severe := false
+	for _, id := range s.conf.GetVoters() {
+		if p := s.member.peer(id); p != nil && p.link.blocked {
+			blocked = append(blocked, s.name(id))
+			severe = severe || id == s.lead || !s.isMajority(s.count(s.mayReach))
+		}
+	}
+	if !severe {
+		return ""
+	}
+
+	slices.Sort(blocked)
+	return fmt.Sprintf("large packets from this node to %s are lost, and small ones arrive: "+
+		"check the MTU of that path", strings.Join(blocked, ", "))
+}
