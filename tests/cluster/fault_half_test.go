@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -18,9 +17,11 @@ import (
 
 // withRoles runs fn with three voters, a learner and an observer.
 func withRoles(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster)) {
-	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}, Patience: time.Minute}
-	if !*faultsLog {
-		opts.Logger = slog.New(slog.DiscardHandler)
+	opts := kithtest.Options{
+		Conditions: memnet.Conditions{Delay: time.Millisecond},
+		Patience:   time.Minute,
+		HostNames:  true,
+		Logger:     faultsLogger(),
 	}
 
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"
 )
 
@@ -28,6 +30,10 @@ type halfFault struct {
 	disk bool
 	// harmless: the node must keep writing.
 	harmless bool
+	// slow: doctor need not report it unless the node cannot write.
+	slow bool
+	// dns: it needs nodes that are listed by host name.
+	dns bool
 }
 
 var halfFaults = []halfFault{
@@ -67,6 +73,7 @@ var halfFaults = []halfFault{
 				c.SlowLink(n.Name(), node, 12<<10)
 			}
 		},
+		slow: true,
 	},
 	{
 		name:  "its disk hangs",
@@ -87,6 +94,34 @@ var halfFaults = []halfFault{
 		apply:    func(c *kithtest.Cluster, node, _ string) { c.BlockMessagePort(node) },
 		harmless: true,
 	},
+	{
+		name: "its log is blocked",
+		apply: func(c *kithtest.Cluster, node, _ string) {
+			c.BlockLog(node)
+			provokeWarning(c, node)
+			c.ResetConnections(node) // so that consensus and gossip log too
+		},
+		harmless: true,
+	},
+	{
+		name: "DNS is silent, and its connections are reset",
+		apply: func(c *kithtest.Cluster, node, other string) {
+			c.SilenceDNS(node, other)
+			c.ResetConnections(node)
+		},
+		harmless: true,
+		dns:      true,
+	},
+}
+
+// provokeWarning makes a node log that it has rejected a connection.
+func provokeWarning(c *kithtest.Cluster, node string) {
+	addr := c.Node(node).Status().ControlAddr
+	if conn, err := c.Network().Host(c.Addr(node)).Dial(context.Background(), addr.String()); err == nil {
+		conn.Write([]byte("GET / HTTP/1.0\r\n\r\n"))
+		time.Sleep(time.Millisecond)
+		conn.Close()
+	}
 }
 
 // halfFailure is a half fault in a running cluster.
@@ -103,10 +138,26 @@ func (f halfFailure) String() string {
 	return fmt.Sprintf("%s: %s", describe(f.node), f.name)
 }
 
+// checkHalfFailure checks Progress and Truth under a random half failure, in a cluster whose other
+// faults have ended.
+func checkHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
+	t.Helper()
+	for _, n := range c.Nodes() {
+		c.SetWallClock(n.Name(), 0)
+	}
+
+	awaitCleanDoctor(t, c, c.Nodes()[0])
+	if !t.Failed() {
+		randomHalfFailure(t, c, chance).check(t, c)
+	}
+}
+
 // randomHalfFailure chooses a fault and its nodes. One of them is often the leader.
 func randomHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) halfFailure {
 	t.Helper()
-	fault, leader := halfFaults[chance.IntN(len(halfFaults))], awaitLeader(t, c)
+	byName := c.Peers().Peers[0].IPAddr == ""
+	faults := slices.DeleteFunc(slices.Clone(halfFaults), func(f halfFault) bool { return f.dns && !byName })
+	fault, leader := faults[chance.IntN(len(faults))], awaitLeader(t, c)
 
 	nodes := otherNodes(c, leader)
 	if fault.disk {
@@ -153,21 +204,67 @@ func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
 	var checks sync.WaitGroup
 	for _, n := range sound {
 		checks.Go(func() {
-			if _, err := n.KV().Set(withTimeout(t, 5*time.Second), "half/progress", nil); err != nil {
+			if err := tryWrite(t, n); err != nil {
 				t.Errorf("Progress: %s cannot write after %v: %v", n.Name(), recoveryTime, err)
 			}
 		})
 	}
+	impaired := true
+	if f.slow {
+		checks.Go(func() { impaired = tryWrite(t, f.node) != nil })
+	}
 	checks.Go(func() { locks.check(t, witness) })
+	findings := findFaults(t, c, witness)
 	checks.Wait()
+
+	if impaired && !blames(findings, f.node.Name()) && !(f.link && blames(findings, f.other.Name())) {
+		t.Errorf("Truth: doctor on %s does not name %s:\n%s", witness.Name(), f.node.Name(), faultsText(findings))
+	}
 
 	stop()
 	c.Heal()
 	locks.end()
-	awaitReady(t, c)
+	awaitCleanDoctor(t, c, witness)
 }
 
-// writeOnAllNodes writes about 50 KiB per second, in values that need several packets.
+// callTime is the time that a write or an acquisition may take on the slowest cluster.
+const callTime = 6 * time.Second
+
+func tryWrite(t *testing.T, n *kith.Node) error {
+	_, err := n.KV().Set(withTimeout(t, callTime), "half/progress", nil)
+	return err
+}
+
+// findFaults returns the findings of doctor, without the warnings about disks that a seed has made
+// slow for its whole run.
+func findFaults(t *testing.T, c *kithtest.Cluster, on *kith.Node) []kithtype.Finding {
+	t.Helper()
+	slow := slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
+		return n.Status().Consensus.SyncP50 >= 50*time.Millisecond
+	})
+	return slices.DeleteFunc(diagnose(t, c, on), func(f kithtype.Finding) bool {
+		return slow && f.About == "disks" && f.Level == kithtype.LevelWarning
+	})
+}
+
+// awaitCleanDoctor fails the test unless doctor finds nothing soon.
+func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, on *kith.Node) {
+	t.Helper()
+	deadline := time.Now().Add(2 * recoveryTime)
+	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
+		time.Sleep(pause)
+		faults := faultsText(findFaults(t, c, on))
+		if faults == "" {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Errorf("Truth: all is well, and doctor on %s finds:\n%s", on.Name(), faults)
+			return
+		}
+	}
+}
+
+// writeOnAllNodes writes up to 50 KiB per second, in values that need several packets.
 func writeOnAllNodes(t *testing.T, c *kithtest.Cluster) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	nodes, value := c.Nodes(), randomBytes(10<<10)
@@ -176,10 +273,11 @@ func writeOnAllNodes(t *testing.T, c *kithtest.Cluster) (stop func()) {
 	for i, n := range nodes {
 		writers.Go(func() {
 			for time.Sleep(time.Duration(i) * 200 * time.Millisecond); ctx.Err() == nil; {
-				turn, cancel := context.WithTimeout(ctx, time.Duration(len(nodes))*200*time.Millisecond)
-				_, _ = n.KV().Set(turn, "half/load", value)
-				<-turn.Done()
+				next := time.Now().Add(time.Duration(len(nodes)) * 200 * time.Millisecond)
+				call, cancel := context.WithTimeout(ctx, callTime)
+				_, _ = n.KV().Set(call, "half/load", value)
 				cancel()
+				wakeup.Sleep(ctx, time.Until(next))
 			}
 		})
 	}
@@ -228,7 +326,7 @@ func (l *halfLocks) check(t *testing.T, witness *kith.Node) {
 			continue
 		}
 
-		ctx := withTimeout(t, 5*time.Second)
+		ctx := withTimeout(t, callTime)
 		held, err := witness.Lock(name).Acquire(ctx)
 		if err != nil {
 			t.Errorf("Progress: %s is neither in use nor free after %v: %v", name, recoveryTime, err)

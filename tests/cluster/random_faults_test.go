@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -28,6 +29,7 @@ var (
 
 // TestRandomFaults runs clients that write, read and hold locks, while nodes are killed, lose power, are paused and
 // partitioned, lose their disks, leave the peers list for a while and have wrong clocks, and checks the results.
+// Nodes also half work. After that, one half failure lasts long enough to check Progress and Truth.
 // Locks are held by nodes, by several handles of one client, and over HTTP.
 // Every other seed has observers, and a few have so many learners that some are paced. make soak runs thousands of seeds.
 func TestRandomFaults(t *testing.T) {
@@ -59,7 +61,7 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 	}
 	snapshots := []int64{0, 4 << 10, 32 << 10}[chance.IntN(3)] // small values make nodes catch up by snapshot
 	noCrashDetection := chance.IntN(4) == 0
-	opts.SnapshotBytes = snapshots
+	opts.SnapshotBytes, opts.HostNames = snapshots, seed%3 == 0
 	opts.Configure = func(_ string, cfg *kith.Config) {
 		cfg.NoCrashDetection = noCrashDetection
 		if slowDisk == 0 {
@@ -69,11 +71,18 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 	for _, name := range kithtest.Names(size) {
 		opts.Drift[name] = []float64{-0.01, 0, 0.01}[chance.IntN(3)]
 	}
-	if !*faultsLog {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = faultsLogger()
 	t.Logf("%d nodes, %+v, syncs take %v", size, opts.Conditions, slowDisk)
 	return size, opts, slowDisk
+}
+
+// faultsLogger returns nil with -faults.log. Otherwise the log is discarded, but by a handler that
+// takes warnings, so that it can block.
+func faultsLogger() *slog.Logger {
+	if *faultsLog {
+		return nil
+	}
+	return slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
 func randomFaults(t *testing.T, seed uint64) {
@@ -129,6 +138,7 @@ func randomFaults(t *testing.T, seed uint64) {
 		readAllKeys(t, c, h)
 		stopWatching()
 		watchers.Wait()
+		checkHalfFailure(t, c, chance)
 		t.Log(h.History().Summary())
 		check.Verify(t, fmt.Sprintf("go test -run TestRandomFaults -faults.from %d -faults.seeds 1 -faults.log -artifacts ./tests/cluster", seed), h)
 	})
@@ -162,7 +172,7 @@ func (m *nemesis) run(ctx context.Context) {
 
 func (m *nemesis) injectFault() {
 	name := m.randomNode()
-	switch m.chance.IntN(17) {
+	switch m.chance.IntN(21) {
 	case 0, 1:
 		m.stop(name, m.c.Kill)
 	case 2, 3:
@@ -204,6 +214,10 @@ func (m *nemesis) injectFault() {
 		m.loseDisk(name)
 	case 15, 16:
 		m.removePeer(name)
+	case 17, 18, 19:
+		m.failInPart(name)
+	case 20:
+		m.replaceBehindStaleDNS(name)
 	}
 	for _, n := range m.names {
 		switch {
@@ -217,6 +231,29 @@ func (m *nemesis) injectFault() {
 			_, _ = m.c.TryStart(n) // the leader may have been about to step down; healAll starts it then
 		}
 	}
+}
+
+// failInPart applies a half fault, for up to twice as long as other faults.
+func (m *nemesis) failInPart(name string) {
+	fault, other := halfFaults[m.chance.IntN(len(halfFaults))], m.randomNode()
+	if m.running(name) && other != name {
+		fault.apply(m.c, name, other)
+		time.Sleep(time.Duration(m.chance.IntN(3000)) * time.Millisecond)
+		m.afterWhile(m.c.Heal)
+	}
+}
+
+// replaceBehindStaleDNS starts a member at another address, while its name leads to the former one.
+func (m *nemesis) replaceBehindStaleDNS(name string) {
+	if p, err := m.c.Peers().Get(name); err != nil || p.IPAddr != "" {
+		return
+	}
+
+	m.c.FreezeDNS()
+	m.stop(name, m.c.Kill)
+	m.c.Move(name)
+	m.c.Restart(name)
+	m.afterWhile(m.c.Heal)
 }
 
 func isObserver(c *kithtest.Cluster, name string) bool {
