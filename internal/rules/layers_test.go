@@ -97,6 +97,7 @@ var layers = map[string][]string{
 		"transport/zmtp",
 	},
 	"internal/node/messaging": {
+		"internal/net/link",
 		"internal/node/endpoint", "internal/node/gossip", "internal/node/peerlist", "internal/outcome",
 		"internal/raft/raftnode", "membership", "peers", "transport", "transport/zmtp",
 	},
@@ -109,7 +110,7 @@ var layers = map[string][]string{
 	"internal/node/upkeep": {
 		"internal/doctor", "internal/net/link", "internal/node/endpoint", "internal/node/gossip",
 		"internal/node/messaging", "internal/node/peerlist", "internal/node/timeline",
-		"internal/raft/raftnode", "membership",
+		"internal/raft/raftnode", "internal/storage/disk", "membership", "peers",
 	},
 
 	// The replicated state.
