@@ -52,12 +52,13 @@ var models = []model{
 	},
 	{
 		name:   "sessions",
-		bounds: []string{"CLOCKS TTL=6", "CRASHES"},
-		large:  []string{"CLOCKS TTL=10"},
+		bounds: []string{"CLOCKS TTL=6", "CRASHES", "CLOCKS STALLS"},
+		large:  []string{"CLOCKS TTL=10", "CLOCKS STALLS TTL=8"},
 		faults: []fault{
 			{"TIMEOUT_IS_EVIDENCE", "CRASHES", "holderStopsFirst"},
 			{"SILENCE_NOT_ANNOUNCED", "CRASHES", "holderStopsFirst"},
 			{"CLIENT_WITHOUT_DEADLINE", "CLOCKS", "holderStopsFirst"},
+			{"RENEW_WITHOUT_APPLYING", "CLOCKS STALLS", "lockIsUsedOrFree"},
 			{"RENEW_ALONE", "CLOCKS", "holderStopsFirst"},
 			{"NO_CLOCK_MARGIN", "CLOCKS", "holderStopsFirst"},
 			{"LEADER_REPORT_SUFFICES", "CRASHES", "holderStopsFirst"},

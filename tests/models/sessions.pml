@@ -1,12 +1,16 @@
-// Sessions, with renewals, drifting clocks, leader changes and crash detection (S11, S12).
+// Sessions, with renewals, drifting clocks, leader changes, crash detection (S11, S12), and a node
+// that stops applying the log.
 //
 // One process holds a lock through its session, and three voters decide when that session ends and
 // the lock passes on. Any message may be lost or late, and a leader that was deposed continues
 // until it is elected again. Raft is reduced to this: one leader at a time can reach a majority,
 // and an entry that it has proposed may be committed by it, by a later leader, or never.
 //
-// Property:
+// Properties:
 //   holderStopsFirst  when the session ends in the log, the holder's work has stopped
+//   lockIsUsedOrFree  a lock that was granted to a node that does not apply the grant passes on: the
+//                     lease runs out within PATIENCE ticks after the node was told its index. The
+//                     count begins again with a new leader, who gives each session a full lease.
 //
 // Faults that a switch brings back:
 //   TIMEOUT_IS_EVIDENCE      A connection that has timed out counts as closed. If the holder's host
@@ -17,6 +21,8 @@
 //                            86a94192.
 //   CLIENT_WITHOUT_DEADLINE  The context of a lock of Node.Client ends only when the node applies
 //                            the end of the session. Release 0.4.0 has this fault.
+//   RENEW_WITHOUT_APPLYING   A node renews its session although it applies nothing. It keeps locks
+//                            that it never learns of. Release 0.4.0 has this fault.
 //
 // Switches that break a rule, to show that the model needs it:
 //   RENEW_ALONE              The leader confirms a renewal without a read round.
@@ -30,8 +36,13 @@
 
 // With CLOCKS time passes and the holder renews its session. With CRASHES it can crash and start
 // again, and its connections can fail. Both together have too many states for the tests.
+// STALLS adds to CLOCKS that the session is granted another lock, which its node applies at any
+// later time, or never. It is the node's own session, so no other node renews it.
 #if !defined(CLOCKS) && !defined(CRASHES)
 #error "define CLOCKS, CRASHES or both"
+#endif
+#if defined(STALLS) && (!defined(CLOCKS) || defined(CRASHES))
+#error "STALLS needs CLOCKS, and excludes CRASHES"
 #endif
 
 // Times are in ticks. Within TTL ticks, the holder's clock may lose DRIFT ticks (0 or 1) and a
@@ -55,6 +66,10 @@
 #define LONGEST  (TTL + DRIFT)
 #endif
 
+// The node may get one more renewal confirmed until its deadline, and the leader may receive the
+// request of that renewal just before then. The holder's clock may lose a tick meanwhile.
+#define PATIENCE (SHORTEST - GRACE + DRIFT + LONGEST)
+
 // State. Each timer counts down to 0, by the clock of its owner.
 
 // The holder.
@@ -67,6 +82,12 @@ byte requested                 // timer: the deadline that the open renewal woul
 bool asksAge                   // the open renewal is only a question
 bool confirmed                 // the answer is on its way
 byte age                       // in that answer
+
+// How far the holder's node is with the entry that grants it another lock.
+mtype = { NO_GRANT, COMMITTED, REPORTED, OWED, APPLIED }
+mtype grant = NO_GRANT
+byte unused // ticks since it was REPORTED, or since the last election
+#define isBehind (grant == REPORTED || grant == OWED)
 
 // The leader that can reach a majority, and its predecessor, which may not know that it is deposed.
 mtype = { NONE, RECEIVED, ROUND_DONE }
@@ -105,7 +126,7 @@ bool othersGetResets
 #define forgesResets(v)   ((v) == 0 || othersGetResets)
 #define forgesRefusals(v) ((v) == 0 || !othersGetResets)
 
-hidden byte i, reports, holderStopsFirst
+hidden byte i, reports, holderStopsFirst, lockIsUsedOrFree
 
 // Helpers
 
@@ -150,6 +171,15 @@ inline tick(holderTicks, leaderTicks) {
 #if DRIFT > 0
 	phase = (phase + 1) % TTL
 #endif
+
+#ifdef STALLS
+	// A lease that has run out is proposed as ended, and committed, without further ticks.
+	when (isBehind && leader[CURRENT].deadline > 0)
+		unused++
+		check(lockIsUsedOrFree, unused < PATIENCE)
+	done
+#endif
+
 	for (i : CURRENT .. DEPOSED) {
 		countDown(leader[i].deadline, leaderTicks)
 		countDown(leader[i].received, leaderTicks)
@@ -166,7 +196,13 @@ inline tick(holderTicks, leaderTicks) {
 
 // The holder reads its clock and requests a renewal. A node that holds for a client may instead ask
 // how long ago the session was renewed through another node. The model keeps the latest request.
-// Go: consensus.Renew, consensus.Refresh, consensus.requestRenewal
+// A node sends none before it has applied the index that it knew at its last confirmed renewal.
+// Go: consensus.Renew, consensus.awaitApplied, consensus.Refresh, consensus.requestRenewal
+#ifdef RENEW_WITHOUT_APPLYING
+#define mayRenew holds
+#else
+#define mayRenew (holds && grant != OWED)
+#endif
 inline requestRenewal(onlyAsks) {
 	printf("the holder requests a renewal (only its age: %d)\n", onlyAsks)
 	forgetRequest()
@@ -210,11 +246,33 @@ inline confirmOtherRenewal() {
 	leader[CURRENT].deadline = LONGEST
 }
 
-// Go: consensus.renewed
+// Go: consensus.renewed, consensus.newest
 inline receiveConfirmation() {
 	printf("the holder receives the confirmation\n")
 	until = max(until, requested - age)
+	when (grant == REPORTED) grant = OWED done
 	forgetRequest()
+}
+
+// The holder of another lock releases it, and this session is next in the queue.
+// Go: state.leave
+inline commitGrant() {
+	printf("another lock is granted to the session\n")
+	grant = COMMITTED
+}
+
+// The leader reports its commit index. The node notes that even while its Raft loop is stalled.
+// Go: consensus.acceptReport, consensus.noteCommitted
+inline receiveCommitIndex() {
+	printf("the node learns the index of the grant\n")
+	grant = REPORTED
+}
+
+// Go: state.Apply
+inline applyGrant() {
+	printf("the node applies the grant\n")
+	grant = APPLIED
+	unused = 0
 }
 
 // A leader proposes the end of the session. The entry of a deposed one is never committed.
@@ -255,6 +313,7 @@ inline beginLeading(v) {
 #endif
 	newLease(CURRENT)
 	endProposed = false
+	unused = 0
 
 	leaderID = v
 	for (i : 0 .. N - 1) {
@@ -396,9 +455,19 @@ init {
 	:: d_step { phase == 0 -> tick(1, 2) }
 	:: d_step { phase == 0 -> tick(0, 2) }
 #endif
-	:: d_step { holds -> requestRenewal(false) }
+	:: d_step { mayRenew -> requestRenewal(false) }
+#ifdef STALLS
+	:: d_step { grant == NO_GRANT -> commitGrant() }
+	:: d_step { grant == COMMITTED -> receiveCommitIndex() }
+	:: d_step { grant == COMMITTED || isBehind -> applyGrant() }
+	:: milestone("the lease of a node that is behind expires", grant == OWED && leader[CURRENT].ending)
+	:: milestone("a node renews after it has applied", grant == APPLIED && confirmed)
+	:: milestone("the bound is tight", unused == PATIENCE - 1)
+#else
 	:: d_step { holds -> requestRenewal(true) }
 	:: d_step { !leader[CURRENT].ending -> confirmOtherRenewal() }
+	:: milestone("an age moves the deadline", age > 0 && requested - age > until)
+#endif
 	:: d_step { confirmed -> receiveConfirmation() }
 	:: d_step { alive && working == 0 -> endLostSession() }
 	STEPS_OF_LEADER(CURRENT)
@@ -406,7 +475,6 @@ init {
 	:: d_step { beginLeading(leaderID) }
 	:: milestone("renewals keep a session beyond the lease of a deposed leader",
 		holds && leader[DEPOSED].ending)
-	:: milestone("an age moves the deadline", age > 0 && requested - age > until)
 	:: milestone("a lease expires", leader[CURRENT].ending && alive)
 #endif
 #ifdef CRASHES
