@@ -12,11 +12,15 @@ import (
 
 // routes caches the owners of a set for calls, so that a call takes no lock and allocates nothing to
 // find its owner. Any change of the set invalidates all of them. Its subscription also makes a node
-// without a vote learn of new owners at once, not with the next batch. It lasts as long as the node.
+// without a vote learn of new owners at once, not with the next batch. It lasts until the set has no
+// workers.
 type routes struct {
 	changed <-chan uint64
 	epoch   atomic.Uint64 // counts the changes that were taken from changed
 	owners  []atomic.Pointer[route]
+
+	forgotten   atomic.Bool // the manager no longer has these routes, and they learn of no change
+	unsubscribe []func()    // guarded by Manager.mu
 
 	mu     sync.Mutex       // guards shared
 	shared map[route]*route // of one epoch
@@ -33,29 +37,59 @@ type routesKey struct {
 	count int
 }
 
-// follow returns the routes of the set. Call it only when the set is known to exist.
-func (s *Set) follow() *routes {
-	if r := s.routes.Load(); r != nil {
-		return r
+// follow begins to cache the routes of the set. Call it only when the set is known to exist.
+func (s *Set) follow() {
+	if s.currentRoutes() != nil {
+		return
 	}
 
-	m, key := s.manager, routesKey{s.name, s.count}
+	m, key, group := s.manager, routesKey{s.name, s.count}, s.group
 	m.mu.Lock()
 	r := m.routes[key]
 	if r == nil {
 		r = &routes{owners: make([]atomic.Pointer[route], s.count), shared: make(map[route]*route)}
-		r.changed, _ = m.replica.Subscribe(s.group)
+		changed, unsubscribe := m.replica.Subscribe(group)
+		stopListening := m.replica.Listen(group, func() { m.forgetRoutes(key, group) })
+		r.changed, r.unsubscribe = changed, []func(){unsubscribe, stopListening}
 		m.routes[key] = r
 	}
 	m.mu.Unlock()
 
 	s.routes.Store(r)
-	return r
+	m.forgetRoutes(key, group) // the last worker may have left before Listen
+}
+
+// currentRoutes returns the routes of the set, nil if they are not cached.
+func (s *Set) currentRoutes() *routes {
+	if r := s.routes.Load(); r != nil && !r.forgotten.Load() {
+		return r
+	}
+	return nil
+}
+
+// forgetRoutes drops the routes of a set if it has no workers. Some programs use a set for each job.
+func (m *Manager) forgetRoutes(key routesKey, group string) {
+	exists := true // a node without a state is notified when it has one again
+	_ = m.replica.View(func(machine *state.Machine) { exists = head(machine, statepb.QueueName_GROUP, group) != nil })
+	if exists {
+		return
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if r := m.routes[key]; r != nil {
+		delete(m.routes, key)
+		r.forgotten.Store(true)
+		for _, unsubscribe := range r.unsubscribe {
+			unsubscribe()
+		}
+	}
 }
 
 // cachedOwner is readOwner, but may miss a change that this node is just applying.
 func (s *Set) cachedOwner(index int) (node string, err error) {
-	r := s.routes.Load()
+	r := s.currentRoutes()
 	if r == nil {
 		return s.readOwner(index)
 	}
