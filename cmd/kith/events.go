@@ -48,7 +48,7 @@ it is interrupted, which is exit code 0, or until the agent ends (code 4).`,
 	f.BoolVar(&a.allNodes, "all", false, "ask every node of a large cluster")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
 		if follow {
-			return a.followEvents(ctx, c, since)
+			return a.followEvents(ctx, a.notingOutages(c), since)
 		}
 		t, err := either(a.allNodes, c.TimelineAll, c.Timeline)(ctx, since)
 		if err != nil {

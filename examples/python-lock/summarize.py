@@ -81,7 +81,7 @@ class Agents:
         try:
             with self.open(index, "GET", path, query, None, headers, SILENCE) as reply:
                 for line in reply:
-                    if index != self.current or name == b"end" or not line.endswith(b"\n"):
+                    if index != self.current or name in (b"end", b"stale") or not line.endswith(b"\n"):
                         break
                     field, _, value = line.rstrip().partition(b": ")
                     if field == b"event":
