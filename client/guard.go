@@ -88,11 +88,18 @@ func (g *guard) next(ctx context.Context, c *Client, to *agent, o *outage) error
 	case stale := <-g.notices:
 		return stale
 	case <-time.After(pause):
-		err := c.checkCurrent(ctx, to, min(pause, guardResultAge))
-		select {
-		case <-g.notices: // older than the result
-		default:
-		}
+	}
+
+	// The check of a stale agent takes as long as the agent needs for its next notice.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	checked := make(chan error, 1)
+	g.running.Go(func() { checked <- c.checkCurrent(ctx, to, min(pause, guardResultAge)) })
+
+	select {
+	case stale := <-g.notices:
+		return stale
+	case err := <-checked:
 		if !otherAgentMayHelp(err) { // a refused token, for example, says nothing about the state
 			return nil
 		}

@@ -129,7 +129,8 @@
 //
 // After a 503 whose outcome is "not done", another agent may be able to help, unless the session has ended.
 // A client that knows several agents can set the header X-Leader-Within to the number of milliseconds after
-// which an agent that has no leader, or is behind, replies with 503.
+// which an agent that has no leader, or is behind, replies with 503. One whose writes do not commit
+// refuses changes at once.
 //
 // # Locks and groups
 //

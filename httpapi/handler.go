@@ -291,7 +291,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := h.checkOpen(w, r); err != nil && !(r.Method == http.MethodPost && rt.Path == servePath) { // results of calls in progress
 		return err
 	}
-	if err := h.awaitLeader(r); err != nil {
+	if err := h.checkFit(r); err != nil {
 		return err
 	}
 
@@ -315,22 +315,6 @@ func (h *Handler) checkOpen(w http.ResponseWriter, r *http.Request) error {
 		return notDone(fmt.Errorf("%w: %w", kith.ErrClosed, errShutdown))
 	}
 	return nil
-}
-
-// awaitLeader refuses the request of a client that knows other agents, if this node has no leader
-// or is behind, and that does not change in time. A change that it proposed would end as unknown.
-func (h *Handler) awaitLeader(r *http.Request) error {
-	within, err := strconv.ParseUint(r.Header.Get(httpwire.LeaderHeader), 10, 31)
-	if err != nil {
-		return nil
-	}
-
-	if s := h.node.Status().Consensus; s == nil || s.Leader != "" && s.Behind == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(within)*time.Millisecond)
-	defer cancel()
-	return h.node.Sys().Barrier(ctx)
 }
 
 // index is the reply to GET /.

@@ -59,6 +59,8 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	// not learn that it holds the lock. A shorter outage does not cost it its position.
 	ctx, stop := q.monitor.untilStale(ctx, q.requesterTTL())
 	defer stop()
+	ctx, stopChecks := q.whileWritesCommit(ctx, r, request.Member)
+	defer stopChecks()
 
 	err = q.leaveAttempts(ctx, name, p.text("instead"))
 	var slot Slot

@@ -261,7 +261,7 @@ func waitError(ctx context.Context, err error) error {
 		return nil
 	case errors.Is(cause, errShutdown):
 		return notDone(fmt.Errorf("%w: %w", kith.ErrClosed, cause))
-	case errors.Is(cause, httpwire.ErrStale):
+	case errors.Is(cause, httpwire.ErrStale), errors.Is(cause, errCannotCommit):
 		return cause
 	case errors.Is(cause, httpwire.ErrTimeout) && (errors.Is(err, cause) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)):
 		return notDone(httpwire.ErrTimeout)

@@ -170,9 +170,11 @@ func (b *bubble) set(node, key string) {
 func TestClientsLeaveBadAgent(t *testing.T) {
 	long.Test(t)
 	for name, fault := range map[string]func(*bubble, *atomic.Bool){
-		"cut off": func(b *bubble, _ *atomic.Bool) { b.Partition([]string{"alpha", "bravo"}, []string{"charlie"}) },
-		"deaf":    func(b *bubble, _ *atomic.Bool) { b.Cut("alpha", "charlie"); b.Cut("bravo", "charlie") },
-		"silent":  func(_ *bubble, frozen *atomic.Bool) { frozen.Store(true) },
+		"cut off":   func(b *bubble, _ *atomic.Bool) { b.Partition([]string{"alpha", "bravo"}, []string{"charlie"}) },
+		"deaf":      func(b *bubble, _ *atomic.Bool) { b.Cut("alpha", "charlie"); b.Cut("bravo", "charlie") },
+		"silent":    func(_ *bubble, frozen *atomic.Bool) { frozen.Store(true) },
+		"hung disk": func(b *bubble, _ *atomic.Bool) { b.HangDisk("charlie") },
+		"full disk": func(b *bubble, _ *atomic.Bool) { b.FillDisk("charlie") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 3, func(t *testing.T, b *bubble) { testClientsLeave(t, b, fault) })
@@ -188,6 +190,7 @@ func testClientsLeave(t *testing.T, b *bubble, fault func(*bubble, *atomic.Bool)
 
 	r := newRecorder(b)
 	defer r.stop()
+	defer b.Heal()
 	r.watch("watch", connect())
 	r.waitChange("wait", connect())
 	r.start("holders", func(saw func(...any)) {
@@ -243,6 +246,41 @@ func testClientsLeave(t *testing.T, b *bubble, fault func(*bubble, *atomic.Bool)
 
 	must(b.Node("alpha").Lock("other").Acquire(t.Context()))(t)
 	r.expect(time.Second, map[string]string{"holders": "1 <nil>"})
+}
+
+// TestClientsLeaveAgentThatCannotWrite: reads through it work, and its proposals are lost.
+func TestClientsLeaveAgentThatCannotWrite(t *testing.T) {
+	inBubble(t, 3, func(t *testing.T, b *bubble) {
+		b.set("alpha", "first")
+		if err := b.Node("alpha").TransferLeader(t.Context(), "alpha"); err != nil {
+			t.Fatal(err)
+		}
+		connect := func() *client.Client { return b.client("charlie", "alpha", "bravo").Client }
+		large := make([]byte, 10_000)
+		b.DropLargePackets("charlie")
+
+		r := newRecorder(b)
+		defer r.stop()
+		r.start("lock", func(saw func(...any)) {
+			s := must(connect().Session(r.ctx, client.SessionOptions{TTL: time.Minute}))(t)
+			defer s.Close(r.ctx)
+			_, err := s.Lock(r.ctx, "job", client.LockOptions{Data: large})
+			saw(err)
+		})
+		r.start("writer", func(saw func(...any)) {
+			c := connect()
+			time.Sleep(time.Second)
+			for range 2 {
+				_, err := c.Set(r.ctx, "k", large, client.WriteOptions{})
+				saw(client.OutcomeOf(err))
+			}
+		})
+		r.expect(15*time.Second, map[string]string{"lock": "<nil>", "writer": "unknown, done"})
+
+		if _, err := connect().Set(t.Context(), "k", large, client.WriteOptions{}); err != nil {
+			t.Errorf("a new client: %v", err)
+		}
+	})
 }
 
 // TestStaleAgentSaysSo: clients with one address, in any language, learn of the outage and its end.

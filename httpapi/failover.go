@@ -1,0 +1,104 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// A client that knows other agents sends the header X-Leader-Within. An agent that is unlikely to
+// complete its request refuses it: a change that it proposed would end as unknown, and could not be
+// sent to another one.
+
+// errCannotCommit means that changes through this node do not complete, although it has a leader.
+var errCannotCommit = errors.New("this agent cannot complete writes")
+
+// leaderWithin returns the header X-Leader-Within of r, false if the client has no other agent.
+func leaderWithin(r *http.Request) (time.Duration, bool) {
+	ms, err := strconv.ParseUint(r.Header.Get(httpwire.LeaderHeader), 10, 31)
+	return time.Duration(ms) * time.Millisecond, err == nil
+}
+
+// checkFit returns an error if the client of r should use another agent. It blocks for the time in
+// the header at most.
+func (h *Handler) checkFit(r *http.Request) error {
+	within, ok := leaderWithin(r)
+	if !ok {
+		return nil
+	}
+
+	s := h.node.Status().Consensus
+	if s == nil {
+		return nil
+	}
+	if err := commitError(s.WriteWait, s.DiskFull); err != nil && changesState(r) {
+		return err
+	}
+	if s.Leader != "" && s.Behind == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(r.Context(), within)
+	defer cancel()
+	return h.node.Sys().Barrier(ctx)
+}
+
+// changesState reports whether r always needs a write. Renewals and messages need none.
+func changesState(r *http.Request) bool {
+	segment, _ := cutPath(r.URL.Path)
+	return isChange(r) && slices.Contains([]string{"data", "txn", "watches", "locks", "groups"}, segment)
+}
+
+// commitError returns why a node with these fields in its status cannot complete a write, or nil.
+func commitError(writeWait time.Duration, diskFull bool) error {
+	switch {
+	case diskFull:
+		return refuse(http.StatusServiceUnavailable, "%w: its disk is full", errCannotCommit)
+	case writeWait > 0:
+		const format = "%w: none was committed for %v"
+		return refuse(http.StatusServiceUnavailable, format, errCannotCommit, writeWait.Round(time.Second))
+	}
+	return nil
+}
+
+// whileWritesCommit returns a context that ends if the client has other agents, and this one turns
+// out to be unable to add the member to the queue. A request for a lock has no time limit that would
+// end it.
+func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, member string) (context.Context, context.CancelFunc) {
+	if _, ok := leaderWithin(r); !ok {
+		return ctx, func() {}
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	var checking sync.WaitGroup
+	checking.Go(func() {
+		for wakeup.Sleep(ctx, time.Second) && !q.has(member) {
+			s := q.Status()
+			if err := commitError(s.WriteWait, s.DiskFull); err != nil {
+				cancel(err)
+			}
+		}
+	})
+
+	return ctx, func() {
+		cancel(nil)
+		checking.Wait()
+	}
+}
+
+// has reports whether this node's copy of the queue has a slot of the requester with that name.
+func (q *queueRequest) has(member string) (found bool) {
+	_ = q.View(func(m *state.Machine) { // without a state it has none
+		all, _ := m.Queue(q.name.Kind, q.name.Name)
+		found = slices.ContainsFunc(ownOnly.positions(m, all, q.by), func(i int) bool { return all.Slots[i].Member == member })
+	})
+	return found
+}
