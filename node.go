@@ -70,7 +70,9 @@ type Node struct {
 	problems, warnings doctor.Sources
 	conditions         doctor.Conditions
 
-	files doctor.Guard[fileCheckup] // of checkups
+	files       doctor.Guard[fileCheckup] // of checkups
+	stuckWrites doctor.StuckWrites
+	greetings   doctor.Greetings
 
 	applying  sync.Mutex // serialises new peers lists
 	closeOnce sync.Once

@@ -39,6 +39,9 @@ func (n *Node) CheckReady(ctx context.Context) error {
 	if raft := n.raft.Status(); n.running.Err() == nil && doctor.Impaired(&raft) {
 		return notReady([]error{errors.New(raft.Problem)})
 	}
+	if stuck := n.stuckWrites.Problems(); n.running.Err() == nil && len(stuck) > 0 {
+		return notReady([]error{errors.New(stuck[0])})
+	}
 
 	var checking sync.WaitGroup
 	defer checking.Wait()
@@ -53,6 +56,14 @@ func (n *Node) CheckReady(ctx context.Context) error {
 
 	checking.Wait()
 	return notReady(unmet)
+}
+
+// watchWrites keeps n.stuckWrites up to date until the node begins to close.
+func (n *Node) watchWrites() {
+	n.stuckWrites.Watch(n.running, n.raft.Status, func(ctx context.Context, name string) doctor.Port {
+		raft := n.raft.Status()
+		return n.examiner(&raft).TryLarge(ctx, name)
+	})
 }
 
 // notReady returns the error of CheckReady for these reasons, nil if there is none.

@@ -129,7 +129,7 @@ func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string
 	list, members := n.Peers(), n.Members()
 	s.countMembers(members)
 
-	missing := doctor.WithoutConnected(doctor.Missing(list, members, n.gossip.SeedPeers()), raft)
+	missing := doctor.WithoutRunning(doctor.Missing(list, members, n.gossip.SeedPeers()), raft, &n.greetings)
 	for _, m := range missing {
 		s.Missing = append(s.Missing, MissingPeer(m.MissingPeer))
 	}
@@ -228,6 +228,7 @@ func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus, advice string) d
 	}
 
 	found.AddConsensus(raft, advice)
+	found = append(found, n.stuckWrites.Problems()...)
 	if n.cfg.Problems != nil {
 		found = append(found, n.cfg.Problems()...)
 	}

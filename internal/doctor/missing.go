@@ -54,13 +54,12 @@ func Missing(list *peers.Peers, members []membership.Member, seeds []membership.
 	return missing
 }
 
-// WithoutConnected returns missing without the peers that gossip has not seen yet, although this
-// node has a Raft connection to them. They run, and gossip is about to meet them.
-func WithoutConnected(missing []MissingPeer, s *consensus.Status) []MissingPeer {
+// WithoutRunning returns missing without the peers that gossip has not seen yet, although this node
+// has a Raft connection to them or was just greeted by them. Gossip is about to meet them.
+func WithoutRunning(missing []MissingPeer, s *consensus.Status, greetings *Greetings) []MissingPeer {
 	return slices.DeleteFunc(missing, func(p MissingPeer) bool {
-		return p.Status == 0 && slices.ContainsFunc(s.Members, func(m kithtype.ConsensusMember) bool {
-			return m.Name == p.Name && m.Connected
-		})
+		connected := slices.ContainsFunc(s.Members, func(m kithtype.ConsensusMember) bool { return m.Name == p.Name && m.Connected })
+		return p.Status == 0 && (connected || p.notRunning && greetings.Recent(p.Name))
 	})
 }
 
@@ -78,6 +77,11 @@ func (p *Problems) AddMissing(missing []MissingPeer, s *consensus.Status) {
 	}
 
 	for _, m := range missing {
+		if m.Status == 0 && m.LastError == "" { // nothing says that it does not run
+			p.Add("%s at %s is not contacted yet", m.Name, m.Addr)
+			continue
+		}
+
 		status, reason := "never seen", cmp.Or(m.LastError, "not contacted yet")
 		if m.Status != 0 {
 			status = m.Status.String()

@@ -27,7 +27,15 @@ func LacksQuorum(s *consensus.Status) bool {
 // Impaired reports whether a node cannot apply or write, although it may answer reads. s.Problem
 // says why. Other problems, such as a snapshot that cannot be written, leave it working.
 func Impaired(s *consensus.Status) bool {
-	return s.Stalled > 0 || s.DiskFull || s.Leader != "" && (s.Behind > 0 || s.WriteWait > 0)
+	if s.Stalled > 0 || s.DiskFull {
+		return true
+	}
+
+	// A link that loses large packets still carries reads, and WriteWait is 0 between two attempts.
+	cutOff := s.Problem != "" && slices.ContainsFunc(s.Members, func(m consensus.MemberStatus) bool {
+		return m.Name == s.Leader && m.Voter && !m.Connected
+	})
+	return s.Leader != "" && (s.Behind > 0 || s.WriteWait > 0 || cutOff)
 }
 
 // SecondCluster returns a warning if a node with this list of its own, and an empty disk, would
@@ -129,7 +137,9 @@ func (p *Problems) AddQuorum(s *consensus.Status, missing []MissingPeer, advice 
 			"if not, `kith doctor` finds the cause")
 	case s.Leader == "":
 		p.Add("there is no leader: writes wait until a majority of the voters is available; %s", advice)
-	case len(down) > 0 && len(down) >= (voters-1)/2:
+	case len(down) > (voters-1)/2: // the leader has a majority, so the fault is here
+		p.Add("this node does not hear from the voters %s: `kith doctor` finds the cause", strings.Join(down, ", "))
+	case len(down) > 0 && len(down) == (voters-1)/2:
 		p.Add("voters down: %s; if one more fails, writes stop", strings.Join(down, ", "))
 	}
 }

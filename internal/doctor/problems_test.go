@@ -57,7 +57,7 @@ func TestProblemsOfOtherVoters(t *testing.T) {
 			}
 		}
 
-		missing := WithoutConnected(Missing(list, members, seeds), s)
+		missing := WithoutRunning(Missing(list, members, seeds), s, new(Greetings))
 		advice := MajorityAdvice(MajorityStopped(s, missing, len(list.Peers)))
 		var p Problems
 		p.AddConsensus(s, advice)
@@ -69,6 +69,30 @@ func TestProblemsOfOtherVoters(t *testing.T) {
 			if !strings.Contains(text, part) || strings.Contains(text, tt.not) || (tt.want == "") != (text == "") {
 				t.Errorf("%s: want %q and not %q in\n%s", tt.name, part, tt.not, text)
 			}
+		}
+	}
+}
+
+func TestImpaired(t *testing.T) {
+	unheard := []kithtype.ConsensusMember{{Name: "alpha", Voter: true}}
+	heard := []kithtype.ConsensusMember{{Name: "alpha", Voter: true, Connected: true}, {Name: "bravo", Voter: true}}
+	for _, tt := range []struct {
+		name string
+		s    kithtype.ConsensusStatus
+		want bool
+	}{
+		{"well", kithtype.ConsensusStatus{Leader: "alpha", Members: heard}, false},
+		{"no snapshot", kithtype.ConsensusStatus{Leader: "alpha", Members: heard, Problem: "snapshot"}, false},
+		{"a new leader", kithtype.ConsensusStatus{Leader: "alpha", Members: unheard}, false},
+		{"no leader", kithtype.ConsensusStatus{Members: unheard, Behind: 1}, false},
+		{"large packets are lost", kithtype.ConsensusStatus{Leader: "alpha", Members: unheard, Problem: "MTU"}, true},
+		{"behind", kithtype.ConsensusStatus{Leader: "alpha", Behind: 1}, true},
+		{"writes wait", kithtype.ConsensusStatus{Leader: "alpha", WriteWait: 1}, true},
+		{"stalled", kithtype.ConsensusStatus{Stalled: 1}, true},
+		{"a full disk", kithtype.ConsensusStatus{Leader: "alpha", DiskFull: true}, true},
+	} {
+		if got := Impaired(&tt.s); got != tt.want {
+			t.Errorf("%s: %v", tt.name, got)
 		}
 	}
 }

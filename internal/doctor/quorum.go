@@ -32,7 +32,7 @@ func (d *diagnosis) quorum() {
 		isIt := func(p kithtype.MissingPeer) bool { return p.Name == m.Name }
 		switch {
 		case !m.Voter:
-		case own != nil && (!m.Connected || Impaired(own.Consensus)):
+		case own != nil && Impaired(own.Consensus), !m.Connected && (own != nil || !d.fails(m.Name)):
 			impaired = append(impaired, m.Name)
 		case !m.Connected || own == nil && d.fails(m.Name) && slices.ContainsFunc(best.Status.Missing, isIt):
 			missing = append(missing, m.Name)
