@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"syscall"
 	"time"
 
@@ -312,14 +313,15 @@ func (n *Node) listenForMessages() error {
 
 	var err error
 	n.messages, err = messaging.Start(transport.Config{
-		Cluster:  n.fence,
-		Limits:   m.Limits,
-		Handlers: append([]transport.Middleware{scheduled.Wrap}, m.Handlers...),
-		Callers:  m.Callers,
-		Leader:   n.leaderOf,
-		RTT:      n.gossip.RTT,
-		Version:  Version,
-		Log:      n.log,
+		Cluster:   n.fence,
+		Limits:    m.Limits,
+		Handlers:  slices.Clone(m.Handlers),
+		Callers:   m.Callers,
+		Outermost: scheduled.Wrap,
+		Leader:    n.leaderOf,
+		RTT:       n.gossip.RTT,
+		Version:   Version,
+		Log:       n.log,
 		Builtin: map[string]transport.Handler{
 			transport.SubjectTimeline:  n.handleTimeline,
 			transport.SubjectCheckup:   n.handleCheckup,
