@@ -284,7 +284,12 @@ func (n *Node) admit(ctx context.Context, h link.Hello) *link.Refusal {
 	if refusal := n.raft.Refuse(h); refusal != nil {
 		return refusal
 	}
-	return n.fence.Admit(ctx, h)
+	if refusal := n.fence.Admit(ctx, h); refusal != nil {
+		return refusal
+	}
+
+	n.greetings.Add(h.Name)
+	return nil
 }
 
 // handleStream passes a connection of the control port to the part that it is for.
@@ -388,6 +393,7 @@ func (n *Node) run(addresses upkeep.AddressFile) {
 	n.problems.Add(keeper.DNS.Problems)
 	n.wg.Go(func() { keeper.Run(n.running) })
 	n.wg.Go(n.awaitConflict)
+	n.wg.Go(n.watchWrites)
 	if n.cfg.ForgetAfter > 0 {
 		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter, n.alive) })
 	}

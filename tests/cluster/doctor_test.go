@@ -116,6 +116,17 @@ var truthCases = []truthCase{
 		begin: func(c *kithtest.Cluster, sick, _ string) { c.SilenceDNS(sick) },
 		cause: "DNS does not answer",
 	},
+	{
+		name: "stale DNS",
+		begin: func(c *kithtest.Cluster, sick, _ string) {
+			c.FreezeDNS()
+			c.Kill(sick)
+			c.Move(sick)
+			c.Restart(sick)
+		},
+		cause: "DNS",
+		not:   []string{"observer"}, // it has no host name
+	},
 }
 
 // TestDoctorNamesTheFault: while a node half works, doctor on a sound node fails, and names that
@@ -171,15 +182,21 @@ func testTruth(t *testing.T, fault truthCase, role string) {
 	})
 }
 
-// checkReadiness checks that a node whose write fails is neither ready nor healthy.
+// checkReadiness checks that a node whose write fails is neither ready nor healthy, also after its
+// callers have given up.
 func checkReadiness(t *testing.T, n *kith.Node) {
-	_, err := n.KV().Set(withTimeout(t, 8*time.Second), "probe", randomBytes(4<<10))
-	if err == nil {
+	write := func() error {
+		_, err := n.KV().Set(withTimeout(t, 8*time.Second), "probe", randomBytes(4<<10))
+		return err
+	}
+	if write() == nil {
 		return
 	}
 
-	if w := askAPI(t, n, "/readyz"); w.Code != http.StatusServiceUnavailable || n.Status().Healthy() {
-		t.Errorf("%s cannot write: %v\n/readyz: %d %s\nproblems: %q", n.Name(), err, w.Code, w.Body, n.Status().Problems)
+	time.Sleep(truthTime)
+	w, status := askAPI(t, n, "/readyz"), n.Status()
+	if err := write(); err != nil && (w.Code != http.StatusServiceUnavailable || status.Healthy()) {
+		t.Errorf("%s cannot write: %v\n/readyz: %d %s\nproblems: %q", n.Name(), err, w.Code, w.Body, status.Problems)
 	}
 }
 
@@ -294,4 +311,27 @@ func TestCheckupOutlastsHungFiles(t *testing.T) {
 			t.Errorf("doctor finds:\n%s", faultsText(found))
 		}
 	})
+}
+
+// TestFirstStartMissesNoVoter: while a cluster forms, no status calls a voter that runs "never
+// seen", or advises kith recover.
+func TestFirstStartMissesNoVoter(t *testing.T) {
+	names := kithtest.Names(3)
+	for _, gap := range []time.Duration{0, 300 * time.Millisecond, 10 * time.Second} {
+		kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan, Absent: names}, func(t *testing.T, c *kithtest.Cluster) {
+			for _, name := range names {
+				time.Sleep(gap)
+				c.Restart(name)
+			}
+
+			time.Sleep(20 * time.Millisecond) // until the first packets of the last one have arrived
+			for began := time.Now(); time.Since(began) < 4*time.Second; time.Sleep(5 * time.Millisecond) {
+				for _, n := range c.Nodes() {
+					if text := strings.Join(n.Status().Problems, "\n"); strings.Contains(text, "never seen") || strings.Contains(text, "recover") {
+						t.Fatalf("%v after the last start, %s says:\n%s", time.Since(began), n.Name(), text)
+					}
+				}
+			}
+		})
+	}
 }
