@@ -26,6 +26,7 @@ var rivalNames = map[string]string{
 	"libzmq":     "libzmq",
 	"memberlist": "memberlist",
 	"nats":       "NATS",
+	"puts":       "fenced puts",
 	"request":    "`Request`",
 	"ring":       "ring",
 	"tcp":        "TCP",
@@ -177,6 +178,15 @@ var tables = []table{
 		{label: "the same with ten times the shards", figure: "idle CPU of six workers, ten times the shards"},
 		{label: "factor between the two", figure: "idle CPU of six workers, growth"},
 	}},
+	{"shards with state", "state", []string{"etcd"}, []row{
+		{label: "owner killed until all its shards serve again with their state", figure: "takeover with state"},
+		{label: "bad release: failed calls after the first 10 s", figure: lateFailures},
+		{label: "bad release: failed calls from the start", figure: "bad release, failed calls"},
+	}},
+	{"appends", "state", []string{"puts"}, []row{
+		{label: "appends to one journal", figure: "appends", callers: []int{64}},
+		{label: "appends, a journal for each caller", figure: "appends on many shards", callers: []int{64}},
+	}},
 	{"start", "start", nil, []row{
 		{label: "start of a standalone node, p50", figure: "start of a node of one, p50"},
 		{label: "resident memory of examples/replica", figure: "resident memory of examples/replica, a node of one"},
@@ -188,6 +198,8 @@ var tables = []table{
 const (
 	editP50 = "edit of the peers list applied on all nodes, p50"
 	editP99 = "edit of the peers list applied on all nodes, p99"
+
+	lateFailures = "bad release, failed calls after 10 s"
 
 	watchersP99    = "change to 99 % of 1000 watchers of its key over HTTP"
 	watchersMemory = "memory of a write of 1 MB with 200 paused watchers over HTTP"
@@ -226,6 +238,8 @@ var targets = []target{
 	{"etcd", "owner killed", nil, []float64{20}},
 	{"ring", "owner killed", nil, []float64{20}},
 	{"request", "calls by key", []int{1, 64}, []float64{0.8, 0.8}},
+	{"etcd", "takeover with state", nil, []float64{10}},
+	{"puts", "appends", []int{64}, []float64{0.8}},
 	{"celery", "calls through Redis", callCallers, []float64{5, 5, 5}},
 }
 
@@ -238,4 +252,5 @@ type ceiling struct {
 var ceilings = []ceiling{
 	{handoverGrowth, figure{value: 2}},
 	{watchersMemory, figure{value: 40, unit: "MiB"}},
+	{lateFailures, figure{value: 1}},
 }

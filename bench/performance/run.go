@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"debug/buildinfo"
 	"errors"
@@ -44,7 +45,7 @@ func (r runner) build(ctx context.Context, s suite) error {
 	if s.test {
 		args = []string{"test", "-c", "-vet=off"}
 	}
-	args = append(args, "-buildvcs=false", "-o", r.path(s.name), "./"+s.name)
+	args = append(args, "-buildvcs=false", "-o", r.path(s.name), "./"+cmp.Or(s.dir, s.name))
 	if err := r.command(ctx, "go", args...).Run(); err != nil {
 		return fmt.Errorf("build: %w", err)
 	}

@@ -5,6 +5,8 @@ import "time"
 // suite is a benchmark in a directory of this module.
 type suite struct {
 	name string
+	// dir is the directory, if that is not the name.
+	dir string
 	// test means that the suite is a Go test and not a command.
 	test bool
 	// needsCgo means that a second build with cgo runs a rival, and is passed as -cgo.
@@ -69,11 +71,21 @@ var suites = []suite{
 		limit: 6 * time.Minute,
 	},
 	{
-		name:  "shard",
-		short: "-shards 1024 -rate 200 -kills 3 -time 1s -rounds 9",
-		long:  "-shards 1024 -rate 200 -kills 5 -time 5s -rounds 3",
-		smoke: "-shards 96 -rate 20 -kills 1 -time 100ms -rounds 1",
-		limit: 6 * time.Minute,
+		name:      "shard",
+		selection: []string{"-only", `kill|join|pause|restart|calls by key|memory|idle`},
+		short:     "-shards 1024 -rate 200 -kills 3 -time 1s -rounds 9",
+		long:      "-shards 1024 -rate 200 -kills 5 -time 5s -rounds 3",
+		smoke:     "-shards 96 -rate 20 -kills 1 -time 100ms -rounds 1",
+		limit:     6 * time.Minute,
+	},
+	{
+		name:      "state",
+		dir:       "shard",
+		selection: []string{"-systems", "kith,etcd", "-only", `state|appends|release`},
+		short:     "-shards 1024 -rate 200 -kills 3 -time 1s -rounds 5",
+		long:      "-shards 1024 -rate 200 -kills 5 -time 5s -rounds 3",
+		smoke:     "-quick",
+		limit:     6 * time.Minute,
 	},
 	{
 		name:  "start",
