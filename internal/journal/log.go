@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/kv"
@@ -180,7 +181,11 @@ func (l *log) commit(ops ...Op) error {
 }
 
 func (l *log) txn(ops ...Op) Txn {
-	return Txn{Fence: l.host.Fence, Key: l.keys.head(), Revision: l.revision, Ops: ops}
+	t := Txn{Fence: l.host.Fence, Key: l.keys.head(), Revision: l.revision, Ops: ops}
+	if mutation.Bug(mutation.JournalUnfenced) {
+		t.Fence = nil
+	}
+	return t
 }
 
 // settle follows a transaction that has an unknown outcome, or whose conditions have failed. last is

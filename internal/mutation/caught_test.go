@@ -47,6 +47,7 @@ var detections = []struct {
 	{KeepLeader, "./tests/cluster", "^TestVoterCutFromLeaderKeepsItsLocks$", nil},
 	{RenewWithoutApplying, "./tests/cluster", "^TestHalfFailures$/^large_packets_to/^observer", nil},
 	{RenewWithoutWriting, "./tests/cluster", "^TestHalfFailures$/^large_packets_from/^follower", nil},
+	{JournalUnfenced, "./shard", "^TestFormerOwnerCannotAppend$", nil},
 	{HandlesShareNames, "./tests/cluster", "^TestHandlesAreSeparateHolders$", nil},
 	{ClientWithoutDeadline, "./tests/cluster", "^TestClientContextsEndFirst$/^paused$", nil},
 	{EndIgnoresHandles, "./tests/cluster", "^TestClientContextsEndFirst$/^paused$", nil},

@@ -49,6 +49,8 @@ const (
 	ShardOutlivesSession Kind = "shard-outlives-session"
 	// ShardCallRepeated sends a call by key again although it may have run.
 	ShardCallRepeated Kind = "shard-call-repeated"
+	// JournalUnfenced appends to a journal without the fence of its shard.
+	JournalUnfenced Kind = "journal-unfenced"
 	// TrustHeartbeats takes a link for sound if small packets pass.
 	TrustHeartbeats Kind = "trust-heartbeats"
 	// KeepLeader keeps leadership although more nodes reach another voter.

@@ -192,7 +192,7 @@ var layers = map[string][]string{
 	"internal/drain":     {},
 	"internal/filewatch": {},
 	"internal/logqueue":  {},
-	"internal/journal":   {"internal/outcome", "kv"},
+	"internal/journal":   {"internal/mutation", "internal/outcome", "kv"},
 	"internal/outcome":   {},
 	"internal/phrase":    {},
 	"internal/redact":    {"internal/storage/textfile"},
