@@ -94,6 +94,15 @@ func TestNoStormOfElections(t *testing.T) {
 		{"the disk of a follower is slow", func(t *testing.T, c *kithtest.Cluster) {
 			slowSyncs(c, []string{nodeByRole(t, c, "follower").Name()}, 2*time.Second)
 		}, 0},
+		{"large packets from a follower are lost", func(t *testing.T, c *kithtest.Cluster) {
+			c.DropLargePackets(nodeByRole(t, c, "follower").Name())
+		}, 0},
+		{"large packets to a follower are lost", func(t *testing.T, c *kithtest.Cluster) {
+			follower := nodeByRole(t, c, "follower")
+			for _, n := range c.Nodes() {
+				c.DropLargePackets(n.Name(), follower.Name())
+			}
+		}, 0},
 		{"large packets of an observer are lost", func(t *testing.T, c *kithtest.Cluster) {
 			c.DropLargePackets(nodeByRole(t, c, "observer").Name())
 		}, 0},
@@ -101,7 +110,7 @@ func TestNoStormOfElections(t *testing.T) {
 			for _, n := range c.Nodes() {
 				c.DropLargePackets(n.Name())
 			}
-		}, 3},
+		}, 0},
 		{"each voter is cut from an observer", func(_ *testing.T, c *kithtest.Cluster) {
 			for _, voter := range kithtest.Names(3) {
 				c.CutBoth(voter, c.AddObserver("cut-from-"+voter).Name())

@@ -13,7 +13,8 @@ import (
 
 // On a path with a wrong MTU the first large entry or proposal stops the bulk connection, and the
 // marks behind it. When the receiver reports that, the sender probes the path with large packets. If
-// those are lost too, the link counts as blocked until a probe passes.
+// those are lost too, the link counts as blocked until a probe passes. Meanwhile all voters probe all
+// their links: a link that has carried nothing large must not make a voter look better.
 
 const (
 	// largeProbeTimeout limits a probe, beside five round trips.
@@ -27,6 +28,15 @@ const (
 func (s *links) recheck(p *peer) {
 	if p.link.blocked = p.link.blocked && s.hears(p); p.link.blocked {
 		s.probe(p)
+	}
+}
+
+// probeAll probes the links to the other voters.
+func (s *links) probeAll() {
+	for _, id := range s.conf.GetVoters() {
+		if p := s.member.peer(id); p != nil && p.sendsReports() && s.hears(p) {
+			s.probe(p)
+		}
 	}
 }
 
@@ -60,6 +70,8 @@ func (s *links) probed(p *peer, err error) {
 	switch pipes := p.pipes.Load(); {
 	case l.blocked && !was:
 		s.log.Warn("large packets do not arrive; check the MTU", "to", p.GetName(), "error", err)
+		s.probeAll()
+		s.sendReports() // so that the others probe before the leader compares
 	case !l.blocked && was:
 		s.log.Info("large packets arrive again", "to", p.GetName())
 	case err == nil && l.gaps > 1 && pipes != nil: // the path works, and this connection does not
@@ -67,20 +79,27 @@ func (s *links) probed(p *peer, err error) {
 	}
 }
 
-// describeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
-func (s *links) describeBlocked() string {
-	var blocked []string
-	severe := false
+// blockedVoters returns the Raft IDs of the voters that this node's large packets do not reach.
+func (s *links) blockedVoters() (blocked []uint64) {
 	for _, id := range s.conf.GetVoters() {
 		if p := s.member.peer(id); p != nil && p.link.blocked {
-			blocked = append(blocked, s.name(id))
-			severe = severe || id == s.lead || !s.isMajority(s.count(s.mayReach))
+			blocked = append(blocked, id)
 		}
 	}
-	if !severe {
+	return blocked
+}
+
+// describeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
+func (s *links) describeBlocked() string {
+	ids := s.blockedVoters()
+	if len(ids) == 0 || !slices.Contains(ids, s.lead) && s.isMajority(s.count(s.mayReach)) {
 		return ""
 	}
 
+	var blocked []string
+	for _, id := range ids {
+		blocked = append(blocked, s.name(id))
+	}
 	slices.Sort(blocked)
 	return fmt.Sprintf("large packets from this node to %s are lost, and small ones arrive: "+
 		"check the MTU of that path", strings.Join(blocked, ", "))

@@ -83,7 +83,7 @@ func (s *links) mayReach(p *peer) bool {
 
 // surelyReaches reports whether a fresh report shows that the link to a voter works.
 func (s *links) surelyReaches(p *peer) bool {
-	return p.sendsReports() && s.now-p.link.reportedAt < freshReport && s.mayReach(p)
+	return p.sendsReports() && s.now-p.link.reportedAt < freshReport && !p.link.probing && s.mayReach(p)
 }
 
 // count returns the number of voters that match. This node always does.
@@ -192,6 +192,7 @@ func (s *links) sendReport(to *peer) {
 
 	if s.votes(s.id) {
 		r.Stranded, r.Reach = uint32(len(s.stranded)), uint8(max(1, s.count(s.surelyReaches)))
+		r.Blocked = len(s.blockedVoters()) > 0
 		r.Gap = l.arrivals.skipped.Swap(false) || l.reportedAt-l.bulkHeard >= markSilence
 	} else {
 		r.Gap = s.writesOverdue()
@@ -227,6 +228,9 @@ func (s *links) takeReport(from uint64, r report) {
 	default:
 		if r.Gap && r.Linked {
 			s.probe(p)
+		}
+		if r.Blocked {
+			s.probeAll()
 		}
 		s.member.moves.note(r.Stranded > 0 || len(s.stranded) > 0, s.now)
 		s.member.ifLeading(func(l *leader) { l.compareReach(p) })

@@ -33,6 +33,8 @@ type report struct {
 	Linked bool
 	// Gap: marks of the receiver are missing. From a node without a vote: its writes are overdue.
 	Gap bool
+	// Blocked: the sender's large packets to some voter are lost.
+	Blocked bool
 }
 
 func decodeReport(body []byte) (r report, err error) {
