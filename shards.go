@@ -33,12 +33,34 @@ func (n *Node) FindShards(ctx context.Context, name string) (*shard.Set, error) 
 // block: it reads this node's copy of the state, and fails while there is none.
 func (n *Node) ShardSets() ([]shard.Status, error) { return n.shards.Sets() }
 
-// ShardStats returns the counters of each set of shards that this node has run, sorted by name.
+// ShardStats returns the counters of each set of shards that this node runs, sorted by name. A set
+// stays in the list for about a minute after its last worker on this node has ended.
 func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
+
+// DrainShards makes the workers of all sets on a node hand their shards over, and keeps them from
+// getting others until [Node.UndrainShards], also after restarts. It works from any node, and needs
+// no message to the drained one. A shard for which no other worker has room stays where it runs.
+//
+// It blocks until the cluster has recorded that, or until ctx or the node ends. It does not wait for
+// the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the cluster has no such
+// node, and those of writing a key.
+func (n *Node) DrainShards(ctx context.Context, node string) error {
+	return n.shards.SetDrained(ctx, node, true)
+}
+
+// UndrainShards lets a node have shards again after [Node.DrainShards], and blocks and fails as that
+// does. It changes nothing for a node that is not drained.
+func (n *Node) UndrainShards(ctx context.Context, node string) error {
+	return n.shards.SetDrained(ctx, node, false)
+}
+
+// DrainedNodes returns the names of the nodes that [Node.DrainShards] has drained, sorted. It does
+// not block: it reads this node's copy of the state, and fails while there is none.
+func (n *Node) DrainedNodes() ([]string, error) { return n.shards.Drained() }
 
 // newShards returns the manager of this node's shards.
 func (n *Node) newShards() *shard.Manager {
-	return shard.NewManager(shard.Parts{
+	m := shard.NewManager(shard.Parts{
 		Queues:       n.queues,
 		Messages:     n.messages.Messenger,
 		Timeline:     n.timeline,
@@ -47,6 +69,9 @@ func (n *Node) newShards() *shard.Manager {
 		RaiseFeature: n.raiseFeature,
 		HandlerTime:  n.cfg.DrainTimeout,
 	})
+
+	n.RequireForReady("shards", m.Ready)
+	return m
 }
 
 // raiseFeature raises the feature level as an observer does when it starts. Shards also work at

@@ -13,34 +13,47 @@ type assignment struct {
 	owners, successors []int
 }
 
+// constraints restrict an assignment. The zero value has none.
+type constraints struct {
+	limits []int  // the most shards of each worker
+	fixed  []bool // for each shard, whether it keeps its owner if it has one
+
+	// spread rounds shares up in the order of the workers, even if that takes a move.
+	spread bool
+}
+
 // assign distributes shards over workers with these weights, of which there is at least one. It is
 // a pure function.
 //
 // Each worker gets its exact share, rounded up or down, and as few shards as possible change their
 // owner. A shard that moves goes to its current successor if that has room. The successors of each
 // worker's shards are chosen so that the shards are balanced again when that worker is gone.
-func assign(weights []int, current assignment) assignment {
-	owners := assignOwners(weights, current)
-	return assignment{owners: owners, successors: assignSuccessors(weights, owners, current.successors)}
+// Shards for which no worker has room get no owner, or no successor.
+func assign(weights []int, c constraints, current assignment) assignment {
+	owners := assignOwners(weights, c, current)
+	return assignment{owners: owners, successors: assignSuccessors(weights, c, owners, current.successors)}
 }
 
-func assignOwners(weights []int, current assignment) []int {
+func assignOwners(weights []int, c constraints, current assignment) []int {
 	owners := slices.Clone(current.owners)
 	counts := countOwned(len(weights), owners)
 
 	// room is negative for workers that have too many.
-	room := shares(len(owners), weights, counts)
+	room := c.shares(len(owners), weights, counts)
 	for w := range room {
 		room[w] -= counts[w]
 	}
 
-	mustMove := func(i int) bool { return owners[i] == none || room[owners[i]] < 0 }
+	mustMove := func(i int) bool {
+		return owners[i] == none || room[owners[i]] < 0 && (c.fixed == nil || !c.fixed[i])
+	}
 	move := func(i, to int) {
 		if from := owners[i]; from != none {
 			room[from]++
 		}
-		owners[i] = to
-		room[to]--
+		if owners[i] = to; to != none {
+			room[to]--
+		}
 	}
 
 	for i, successor := range current.successors {
@@ -58,7 +71,7 @@ func assignOwners(weights []int, current assignment) []int {
 	return owners
 }
 
-func assignSuccessors(weights, owners, current []int) []int {
+func assignSuccessors(weights []int, c constraints, owners, current []int) []int {
 	successors := slices.Repeat([]int{none}, len(owners))
 	if len(weights) == 1 {
 		return successors
@@ -67,7 +80,9 @@ func assignSuccessors(weights, owners, current []int) []int {
 	counts := countOwned(len(weights), owners)
 	owned := make([][]int, len(weights))
 	for i, owner := range owners {
-		owned[owner] = append(owned[owner], i)
+		if owner != none {
+			owned[owner] = append(owned[owner], i)
+		}
 	}
 
 	for owner, shards := range owned {
@@ -78,7 +93,7 @@ func assignSuccessors(weights, owners, current []int) []int {
 		// What each of the others would gain without this owner.
 		others := slices.Clone(weights)
 		others[owner] = 0
-		room := shares(len(owners), others, counts)
+		room := c.shares(len(owners), others, counts)
 		for w := range room {
 			room[w] -= counts[w]
 		}
@@ -93,8 +108,9 @@ func assignSuccessors(weights, owners, current []int) []int {
 		next := roundRobin(room)
 		for _, i := range shards {
 			if successors[i] == none {
-				successors[i] = next()
-				room[successors[i]]--
+				if successors[i] = next(); successors[i] != none {
+					room[successors[i]]--
+				}
 			}
 		}
 	}
@@ -111,13 +127,46 @@ func countOwned(workers int, owners []int) []int {
 	return counts
 }
 
-// shares returns how many of total shards each worker gets. Shares are rounded up first for workers
-// that have so many shards already, since that saves a move.
-func shares(total int, weights, counts []int) []int {
-	sum := 0
+// shares returns how many of total shards each worker gets. A worker whose share is above its limit
+// gets that, and the others divide the rest.
+func (c constraints) shares(total int, weights, counts []int) []int {
+	if c.spread {
+		counts = make([]int, len(weights))
+	}
+
+	weights = slices.Clone(weights)
+	var full []int
+	for before := -1; len(full) > before; {
+		before = len(full)
+		rest, sum := total, sumOf(weights)
+		for w, limit := range c.limits {
+			if rest*weights[w] > limit*sum {
+				full, total, weights[w] = append(full, w), total-limit, 0
+			}
+		}
+	}
+
+	result := make([]int, len(weights))
+	if sumOf(weights) > 0 {
+		result = divide(total, weights, counts)
+	}
+	for _, w := range full {
+		result[w] = c.limits[w]
+	}
+	return result
+}
+
+func sumOf(weights []int) (sum int) {
 	for _, weight := range weights {
 		sum += weight
 	}
+	return sum
+}
+
+// divide returns how many of total shards each worker gets. Shares are rounded up first for workers
+// that have so many shards already, since that saves a move.
+func divide(total int, weights, counts []int) []int {
+	sum := sumOf(weights)
 
 	type fraction struct{ worker, saved, remainder int }
 	var fractions []fraction
@@ -141,8 +190,8 @@ func shares(total int, weights, counts []int) []int {
 	return result
 }
 
-// roundRobin returns a function that returns the workers with room in turn. The caller reduces the
-// room, and calls the function only while some is left.
+// roundRobin returns a function that returns the workers with room in turn, and none when no room
+// is left. The caller reduces the room.
 func roundRobin(room []int) (next func() int) {
 	turn := make([]int, len(room))
 	for w := range turn {
@@ -150,8 +199,11 @@ func roundRobin(room []int) (next func() int) {
 	}
 
 	return func() int {
-		for room[turn[0]] <= 0 {
+		for len(turn) > 0 && room[turn[0]] <= 0 {
 			turn = turn[1:]
+		}
+		if len(turn) == 0 {
+			return none
 		}
 
 		w := turn[0]

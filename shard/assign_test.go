@@ -7,10 +7,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-func unassigned(count int) assignment {
-	return assignment{slices.Repeat([]int{none}, count), slices.Repeat([]int{none}, count)}
-}
-
 func drawWeights(t *rapid.T, least int) []int {
 	most := rapid.SampledFrom([]int{1, 1, 4, MaxWeight}).Draw(t, "highest weight")
 	return rapid.SliceOfN(rapid.IntRange(1, most), least, 12).Draw(t, "weights")
@@ -71,7 +67,7 @@ func without(a assignment, gone int) assignment {
 func TestAssignIsBalanced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		weights := drawWeights(t, 1)
-		a := assign(weights, drawAssignment(t, len(weights)))
+		a := assign(weights, constraints{}, drawAssignment(t, len(weights)))
 
 		low, high := bounds(len(a.owners), weights)
 		for w, n := range countOwned(len(weights), a.owners) {
@@ -108,7 +104,7 @@ func TestAssignMovesFewest(t *testing.T) {
 			}
 		}
 
-		if n := moves(current, assign(weights, current)); n != fewest {
+		if n := moves(current, assign(weights, constraints{}, current)); n != fewest {
 			t.Fatalf("%d moves, but %d are enough", n, fewest)
 		}
 	})
@@ -123,11 +119,11 @@ func TestAssignIsPureAndStable(t *testing.T) {
 			return slices.Equal(a.owners, b.owners) && slices.Equal(a.successors, b.successors)
 		}
 
-		a := assign(weights, current)
-		if !equal(current, saved) || !equal(a, assign(weights, current)) {
+		a := assign(weights, constraints{}, current)
+		if !equal(current, saved) || !equal(a, assign(weights, constraints{}, current)) {
 			t.Fatal("assign is not pure")
 		}
-		if again := assign(weights, a); !equal(a, again) {
+		if again := assign(weights, constraints{}, a); !equal(a, again) {
 			t.Fatalf("%v became %v", a, again)
 		}
 	})
@@ -137,7 +133,7 @@ func TestAssignIsPureAndStable(t *testing.T) {
 func TestAssignThroughJoinsAndLosses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		count, workers := rapid.IntRange(1, 300).Draw(t, "count"), 1
-		replan := func(a assignment) assignment { return assign(slices.Repeat([]int{1}, workers), a) }
+		replan := func(a assignment) assignment { return assign(slices.Repeat([]int{1}, workers), constraints{}, a) }
 		a := replan(unassigned(count))
 
 		join := func(t *rapid.T) {
@@ -179,7 +175,7 @@ func TestAssignThroughJoinsAndLosses(t *testing.T) {
 func TestSuccessorsFollowWeights(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		weights := drawWeights(t, 2)
-		a := assign(weights, drawAssignment(t, len(weights)))
+		a := assign(weights, constraints{}, drawAssignment(t, len(weights)))
 
 		gone := rapid.IntRange(0, len(weights)-1).Draw(t, "gone")
 		weights = slices.Delete(weights, gone, gone+1)
@@ -196,9 +192,9 @@ func TestSuccessorsFollowWeights(t *testing.T) {
 
 func BenchmarkAssign(b *testing.B) {
 	weights := slices.Repeat([]int{1}, 100)
-	current := assign(weights[1:], unassigned(MaxCount))
+	current := assign(weights[1:], constraints{}, unassigned(MaxCount))
 
 	for b.Loop() {
-		assign(weights, current)
+		assign(weights, constraints{}, current)
 	}
 }

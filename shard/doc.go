@@ -25,6 +25,10 @@
 // of a session passes all its shards on at once, without the planner. A wrong or old plan costs
 // balance, never safety.
 //
+// Each worker reports in its slot of the group which shards have failed there, and which nodes it
+// cannot call. The planner keeps shards away from workers that fail, cannot be called, are drained,
+// or are at their [MaxShards].
+//
 // # Two signals
 //
 // [Shard.Draining] asks the owner to finish. The shard is still owned, so a last write under

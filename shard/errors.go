@@ -24,6 +24,9 @@ var (
 	// ErrDrainTimeout is the cause with which the context of a shard, or of a call that it handles,
 	// ends if draining takes too long. See [DrainTimeout].
 	ErrDrainTimeout = errors.New("shard: draining took too long")
+	// ErrLoadTimeout is the cause with which the context of a shard ends if loading takes too long,
+	// and another worker can take the shard. See [LoadTimeout].
+	ErrLoadTimeout = errors.New("shard: loading took too long")
 )
 
 // CountError contains the two counts of an [ErrCount].

@@ -25,7 +25,7 @@ const (
 
 // localMember is a worker of this node from joining the group to leaving it, within one session.
 // One goroutine runs it, and never waits for the cluster or for a function: commands run in the
-// background and report to the mailbox. Without changes it sleeps.
+// background and report to the mailbox. Without changes it writes nothing.
 type localMember struct {
 	*worker
 	session replica.Session
@@ -40,7 +40,17 @@ type localMember struct {
 	planRevision  uint64 // of the slot that was last searched for a plan
 	plan          *plan  // the last one seen; it stays when its planner has gone
 
+	// What follows from the group and the keys.
+	drained      map[string]bool // by node
+	unreachable  map[string]bool // by node
+	reported     map[string]bool // the same before reportsSettle is over
+	reportedAt   time.Time
+	excused      bitmap // see failedElsewhere
+	probeTargets []string
+	loadLimit    time.Duration
+
 	parts    map[int]*part // shards that this worker has, waits for, or is planned for
+	owned    int           // parts that have their shard
 	moving   int           // parts that count towards MaxMoves
 	deferred []int         // parts that wait until fewer are moving
 
@@ -51,8 +61,15 @@ type localMember struct {
 	leaving time.Time // since when; zero before
 	hurry   bool      // shards are drained also without a successor
 
-	planner planner
-	next    time.Time // when to wake without a signal; zero for never
+	tight        bool      // see checkQuota
+	tightEnd     time.Time // it stays so until then
+	quotaChecked time.Time // last
+	complained   time.Time // last; see complaintPause
+
+	progress progress
+	prober   prober
+	planner  planner
+	next     time.Time // when to wake without a signal; zero for never
 }
 
 // member is a worker in the group.
@@ -71,6 +88,10 @@ func newLocalMember(w *worker, session replica.Session, slot *queue.Slot) *local
 		id:      slot.Token(),
 		table:   w.server.tableFor(w.set.count),
 		parts:   make(map[int]*part),
+
+		loadLimit: w.set.loadLimitOf(nil),
+		progress:  progress{reportOld: true},
+		planner:   planner{record: w.set.record()},
 	}
 }
 
@@ -86,6 +107,10 @@ func (m *localMember) run() {
 	defer context.AfterFunc(m.worker.ctx, m.mailbox.signal)()
 	defer context.AfterFunc(m.slot.Context(), m.mailbox.signal)()
 
+	drainedChanged, unsubscribe := m.replica.Subscribe(drainedPrefix)
+	defer unsubscribe()
+	m.readDrained()
+
 	for m.hasSession() {
 		m.next = time.Time{}
 		m.work()
@@ -100,6 +125,8 @@ func (m *localMember) run() {
 
 		select {
 		case <-m.mailbox.wake:
+		case <-drainedChanged:
+			m.readDrained()
 		case <-timer:
 		case <-m.session.Context.Done():
 		}
@@ -130,6 +157,10 @@ func (m *localMember) work() {
 		m.markParts()
 	}
 
+	m.checkProgress()
+	m.watchQuota()
+	m.probe()
+	m.settleUnreachable()
 	m.publish()
 }
 
@@ -174,8 +205,8 @@ func (m *localMember) checkLeaving() {
 	}
 
 	if m.isLeaving() && !m.hurry {
-		stays := func(other member) bool { return other.id != m.id && m.wantsShards(other) }
-		if !slices.ContainsFunc(m.members, stays) || m.due(m.leaving.Add(successorPatience)) {
+		stays := func(other member) bool { return !m.drained[other.Node] }
+		if !m.anyOther(stays) || m.due(m.leaving.Add(successorPatience)) {
 			m.hurry = true
 			m.markParts()
 		}
@@ -183,6 +214,31 @@ func (m *localMember) checkLeaving() {
 }
 
 func (m *localMember) wantsShards(w member) bool { return w.Count == m.set.count && !w.Leaving }
+
+func (m *localMember) isDrained() bool { return m.drained[m.set.manager.queues.Name()] }
+
+func (m *localMember) standingOf(w member) standing {
+	switch {
+	case m.drained[w.Node]:
+		return drained
+	case m.unreachable[w.Node]:
+		return unreachable
+	case w.Failing:
+		return failing
+	}
+	return good
+}
+
+// readDrained brings the drained nodes up to date.
+func (m *localMember) readDrained() {
+	before := m.isDrained()
+	m.replica.View(func(machine *state.Machine) { m.drained = drainedNodes(machine) })
+
+	m.planner.settled = false
+	if m.isDrained() != before {
+		m.markParts()
+	}
+}
 
 func (m *localMember) maxMoves() int {
 	if m.set.maxMoves > 0 {
@@ -238,6 +294,7 @@ func (m *localMember) setMembers(slots []*state.Slot) {
 	}
 
 	m.members = nil
+	var records []workerRecord
 	for _, slot := range slots {
 		w, known := before[slot.Token]
 		if !known {
@@ -245,11 +302,22 @@ func (m *localMember) setMembers(slots []*state.Slot) {
 		}
 		if w.revision != slot.Revision {
 			w.workerRecord, w.revision = decodeWorker(slot), slot.Revision
-			w.Leaving = w.Leaving || slot.Revoked
 		}
 		m.members = append(m.members, w)
+		if w.Count == m.set.count {
+			records = append(records, w.workerRecord)
+		}
 	}
+
+	m.noteUnreachable(unreachableNodes(records))
+	m.probeTargets = probeTargets(m.set.manager.queues.Name(), records)
+	m.loadLimit = m.set.loadLimitOf(m.members)
 	m.planner.settled = false
+
+	wasFailing := m.health.failing
+	m.excused = m.failedElsewhere()
+	m.health.excuse(m.excused.has)
+	m.progress.reportOld = m.progress.reportOld || m.health.failing != wasFailing
 }
 
 // adopt makes p the plan that this worker follows.
@@ -265,7 +333,7 @@ func (m *localMember) adopt(p *plan) {
 	if p.Revision >= m.id && p.Moves > 0 { // otherwise it is older than this worker, or changes no owner
 		m.set.manager.timeline.Add(timeline.Event{
 			Kind:  timeline.Shards,
-			Text:  fmt.Sprintf("shards %s: new owners for %d of %d, on %s", m.set.name, p.Moves, m.set.count, phrase.Count(len(p.Workers), "worker")),
+			Text:  fmt.Sprintf("shards %s: new owners for %d of %d, on %s", m.set.name, p.Moves, m.set.count, phrase.Count(len(p.workerIDs()), "worker")),
 			Cause: p.Cause,
 			ID:    fmt.Sprint("plan ", p.Revision),
 		})

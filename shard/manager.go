@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -35,8 +36,19 @@ type Manager struct {
 	mu       sync.Mutex // guards the fields below
 	draining bool
 	workers  map[*worker]bool
-	servers  map[string]*server // by name of the set; they stay, for their counters
+	servers  map[string]*server // by name of the set
+	idle     []idleServer       // oldest first
 	routes   map[routesKey]*routes
+}
+
+// A server without workers stays for a last look at its counters: for idleTime, and only the last
+// maxIdle. Some programs use another set for each job.
+const idleTime, maxIdle = time.Minute, 16
+
+// idleServer is a server whose last worker has ended.
+type idleServer struct {
+	name  string
+	since time.Time
 }
 
 // Parts are the parts of a node that its shards need. Only kith itself has them.
@@ -154,6 +166,7 @@ func (m *Manager) add(w *worker) error {
 	}
 
 	s.workers++
+	m.idle = slices.DeleteFunc(m.idle, func(idle idleServer) bool { return idle.name == w.set.name })
 	m.servers[w.set.name], m.workers[w] = s, true
 	w.server = s
 	return nil
@@ -167,5 +180,41 @@ func (m *Manager) remove(w *worker) {
 	delete(m.workers, w)
 	if w.server.workers--; w.server.workers == 0 {
 		m.messages.Unhandle(w.set.group)
+		m.idle = append(m.idle, idleServer{w.set.name, time.Now()})
 	}
+	m.forgetIdle()
+}
+
+// forgetIdle removes the servers that have been idle for long enough. mu is held.
+func (m *Manager) forgetIdle() {
+	for len(m.idle) > maxIdle || len(m.idle) > 0 && time.Since(m.idle[0].since) >= idleTime {
+		delete(m.servers, m.idle[0].name)
+		m.idle = m.idle[1:]
+	}
+}
+
+// runningSets returns the number of sets that have workers on this node.
+func (m *Manager) runningSets() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	return len(m.servers) - len(m.idle)
+}
+
+// Ready returns an error if all shards of a worker of this node fail. It does not block.
+// Applications call Node.CheckReady.
+func (m *Manager) Ready() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	var reasons []string
+	for w := range m.workers {
+		if text := w.unready.Load(); text != nil {
+			reasons = append(reasons, fmt.Sprintf("all shards of %q fail on this node: %s", w.set.name, *text))
+		}
+	}
+	if reasons == nil {
+		return nil
+	}
+	return errors.New(slices.Min(reasons))
 }

@@ -16,6 +16,7 @@ const (
 
 	maxNameBytes        = 128
 	defaultDrainTimeout = 10 * time.Second
+	defaultLoadTimeout  = 20 * time.Second
 	maxDrainTimeout     = 24 * time.Hour
 )
 
@@ -41,6 +42,44 @@ func DrainTimeout(d time.Duration) Option {
 		s.drainTimeout = d
 		if d <= 0 || d > maxDrainTimeout {
 			s.invalid = fmt.Errorf("%w: a drain timeout of %v; want more than 0 and at most %v", ErrInvalid, d, maxDrainTimeout)
+		}
+	}
+}
+
+// LoadTimeout limits how long a shard loads, up to 24 hours: the time until its function calls
+// [Shard.Handle] or [Shard.Draining]. A shard that takes longer is reported, and no longer holds up
+// other moves. If another worker is likely to do better, the shard's context ends with
+// [ErrLoadTimeout], and it moves there. The default is 20 seconds, or at least twice as long as any
+// worker of the set has taken.
+func LoadTimeout(d time.Duration) Option {
+	return func(s *Set) {
+		s.loadTimeout = d
+		if d <= 0 || d > maxDrainTimeout {
+			s.invalid = fmt.Errorf("%w: a load timeout of %v; want more than 0 and at most %v", ErrInvalid, d, maxDrainTimeout)
+		}
+	}
+}
+
+// MaxShards limits how many shards this worker has at a time, also when others fail. The other
+// workers divide the rest. Shards for which no worker has room stay without an owner, and are
+// reported. By default there is no limit.
+func MaxShards(n int) Option {
+	return func(s *Set) {
+		s.maxShards = n
+		if n < 1 {
+			s.invalid = fmt.Errorf("%w: at most %d shards for a worker; want at least 1", ErrInvalid, n)
+		}
+	}
+}
+
+// MinWorkers keeps a set from starting until it has n workers, so that the first one does not get
+// all shards. It applies again after all workers were gone, but a set that runs continues with
+// fewer. If the workers differ, the highest number counts. The default is 1.
+func MinWorkers(n int) Option {
+	return func(s *Set) {
+		s.minWorkers = n
+		if n < 1 {
+			s.invalid = fmt.Errorf("%w: at least %d workers; want 1 or more", ErrInvalid, n)
 		}
 	}
 }

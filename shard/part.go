@@ -20,6 +20,9 @@ const (
 	// slowDrain is when a shard that drains says so in its slot. Most are gone by then, and save
 	// the write.
 	slowDrain = time.Second
+
+	// complaintPause is the least time between two log messages about queues that cannot be entered.
+	complaintPause = 10 * time.Second
 )
 
 // part is what a localMember knows about one shard.
@@ -33,11 +36,7 @@ type part struct {
 	command *command    // entering or leaving, nil if there is none
 	slot    *queue.Slot // nil if it is not in the queue, or is leaving
 
-	shard     *Shard    // nil unless the slot holds and the function was started
-	started   time.Time // by this node's clock
-	since     uint64    // the same in agreed time
-	announced bool      // the slot's data is written, or being written
-	draining  bool
+	ownership
 
 	moving   *time.Timer // not nil while the part counts towards MaxMoves
 	moveEnd  time.Time   // when it does not count any more
@@ -47,13 +46,31 @@ type part struct {
 	pauseEnd time.Time // it does not enter the queue before
 }
 
+// ownership is the state of a part while this worker has the shard, and zero otherwise.
+type ownership struct {
+	shard      *Shard    // nil unless the slot holds and the function was started
+	started    time.Time // by this node's clock
+	since      uint64    // the same in agreed time
+	announced  bool      // the slot's data is written, or being written
+	annotating *command  // the last write of that data, nil before the first
+	draining   bool
+	asked      bool // it drains because it moves, not because its context has ended
+
+	// See progress.
+	loaded time.Time // zero while it loads
+	proven bool      // it runs well
+	struck bool      // its loading has counted as a failure
+	failed bool
+}
+
 // lockView is the queue of a shard's lock, as one worker sees it. Positions are none for slots that
 // are not in the queue.
 type lockView struct {
 	self, owner, successor int // positions of this worker's slot, and of the planned workers'
 	length                 int
-	revoked                bool   // this worker's slot
-	holderStarted          bool   // the first slot has data
+	revoked                bool // this worker's slot
+	holderStarted          bool // the first slot has data
+	usage                  state.Usage
 	time                   uint64 // agreed time of the last change in the cluster
 }
 
@@ -77,6 +94,7 @@ func (m *localMember) step(index int) {
 		return // the session ends, too
 	}
 	m.checkMove(p, lock)
+	m.checkQuota(lock.usage)
 
 	switch {
 	case p.shard != nil:
@@ -115,21 +133,29 @@ func (m *localMember) collect(p *part) bool {
 
 		p.command, p.slot = nil, c.slot
 		if c.err != nil {
-			if !queue.Temporary(c.err) && m.replica.Context().Err() == nil {
+			if !queue.Temporary(c.err) && m.replica.Context().Err() == nil && time.Since(m.complained) >= complaintPause {
+				m.complained = time.Now()
 				m.log.Error("cannot wait for a shard", "shard", p.index, "error", c.err)
 			}
 			p.pause()
 		}
 	}
 
-	if p.shard == nil || !isClosed(p.shard.done) {
+	if p.shard == nil {
+		return true
+	}
+
+	done := isClosed(p.shard.done)
+	m.followFailure(p)
+	m.followLoading(p)
+	if !done {
 		return true
 	}
 
 	if time.Since(p.started) >= maxFailurePause {
 		p.failures = 0
 	}
-	if p.shard.failed {
+	if p.failed {
 		p.pause()
 	}
 
@@ -161,6 +187,7 @@ func (m *localMember) viewLock(p *part) (v lockView, ok bool) {
 			}
 			v = lockView{self: none, owner: find(owner), successor: find(successor), length: len(q.Slots), time: machine.Time()}
 			v.holderStarted = v.length > 0 && len(q.Slots[0].Data) > 0
+			v.usage = machine.Usage()
 
 			if p.slot != nil {
 				v.self, _ = q.Find(p.slot.Token())
@@ -187,6 +214,7 @@ func (m *localMember) stepAbsent(p *part, lock lockView) {
 		}
 	case time.Now().Before(p.pauseEnd):
 	case m.isRunning(p.index): // the function of an earlier session has not returned
+	case m.declines(p, lock.length == 0):
 	case owner == m.id || lock.owner != none || givenUp || m.impatient:
 		m.enter(p)
 	}
@@ -203,12 +231,37 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 	switch {
 	case lock.self == none || lock.revoked || p.slot.Context().Err() != nil || m.isLeaving() || inTheWay:
 		m.leave(p)
+	case m.declines(p, holds):
+		m.leave(p)
 	case holds:
 		m.own(p, lock)
 	case replaced:
 		m.leave(p)
 	}
 }
+
+// declines reports whether this worker stays out of a shard's queue, whatever the plan says. first
+// is whether it would get the shard at once.
+func (m *localMember) declines(p *part, first bool) bool {
+	if m.isDrained() {
+		return true
+	}
+	if owner, _ := m.plan.of(p.index); first || owner == m.id {
+		return m.isFull() || m.hangsUnnoticed()
+	}
+	return m.tight
+}
+
+// hangsUnnoticed reports whether loading has hung on this worker, and the plan does not know yet.
+// The next shard would make its calls wait for the whole time limit again.
+func (m *localMember) hangsUnnoticed() bool {
+	h := &m.health
+	unnoticed := func(w planWorker) bool { return w.ID == m.id && w.Standing == good }
+	return h.failing && h.last.hung && !h.onTrial(time.Now()) && m.plan != nil && slices.ContainsFunc(m.plan.Workers, unnoticed)
+}
+
+// isFull reports whether this worker has as many shards as it may.
+func (m *localMember) isFull() bool { return m.set.maxShards > 0 && m.owned >= m.set.maxShards }
 
 // stepOwned is the step of a worker that runs the function.
 func (m *localMember) stepOwned(p *part, lock lockView) {
@@ -229,11 +282,22 @@ func (m *localMember) stepOwned(p *part, lock lockView) {
 		m.deferred = append(m.deferred, p.index)
 	}
 
-	if !p.draining && !p.announced && p.shard.started.Load() {
+	if !p.draining && !p.announced && !p.loaded.IsZero() {
 		p.announced = true
-		slot, data := p.slot, encode(ownerRecord{Since: p.since})
-		m.wg.Go(func() { _ = slot.Update(m.ctx, data) }) // see checkMove for the effect of a failure
+		m.annotate(p, ownerRecord{Since: p.since})
 	}
+}
+
+// annotate writes the data of a shard's slot in the background, after the write before. See
+// checkMove for the effect of a failure.
+func (m *localMember) annotate(p *part, record ownerRecord) {
+	slot, before := p.slot, p.annotating
+	p.annotating = m.background(func() {}, func() (*queue.Slot, error) {
+		if before != nil {
+			<-before.done
+		}
+		return nil, slot.Update(m.ctx, encode(record))
+	})
 }
 
 func (m *localMember) enter(p *part) {
@@ -275,6 +339,12 @@ func (m *localMember) own(p *part, lock lockView) {
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
 	p.started, p.since = time.Now(), lock.time
+	p.shard.onTrial.Store(m.health.failsAtOnce())
+	m.progress.loading = append(m.progress.loading, attempt{p, p.shard, p.started})
+	if m.owned++; m.isFull() {
+		m.markParts()
+	}
+
 	m.server.owned.Add(1)
 	m.server.acquired.Add(1)
 	m.start(p.shard, &m.table[p.index])
@@ -282,6 +352,12 @@ func (m *localMember) own(p *part, lock lockView) {
 
 // disown counts the end of an ownership.
 func (m *localMember) disown(p *part) {
+	if m.isFull() {
+		m.markParts()
+	}
+	m.owned--
+	m.endProgress(p)
+
 	m.server.owned.Add(-1)
 	if p.draining {
 		m.server.draining.Add(-1)
@@ -290,16 +366,16 @@ func (m *localMember) disown(p *part) {
 	switch {
 	case p.slot.Context().Err() != nil || !m.hasSession():
 		m.server.lost.Add(1)
-	case p.draining && !p.shard.failed:
+	case p.draining && !p.failed:
 		m.server.moves.Add(1)
 	}
-	p.shard, p.draining, p.announced = nil, false, false
+	p.ownership = ownership{}
 }
 
 // drain asks the function of a shard to finish, and ends its contexts if that takes too long. The
 // lock stays held until the function has returned.
 func (m *localMember) drain(p *part, lock lockView) {
-	p.draining = true
+	p.draining, p.asked = true, p.shard.ctx.Err() == nil
 	m.server.draining.Add(1)
 
 	s := p.shard
@@ -329,7 +405,7 @@ func (m *localMember) drain(p *part, lock lockView) {
 func (m *localMember) beginMove(p *part) {
 	m.endMove(p)
 
-	limit := 2 * m.set.drainTimeout // to drain here, and to start there
+	limit := m.set.drainTimeout + m.loadLimit // to drain here, and to load there
 	p.moveEnd, p.moving = time.Now().Add(limit), time.AfterFunc(limit, p.wake)
 	m.moving++
 }

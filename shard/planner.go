@@ -1,12 +1,12 @@
 package shard
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/raft/queue"
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 const (
@@ -14,102 +14,38 @@ const (
 	// together cause one rebalance.
 	settleTime = 300 * time.Millisecond
 
-	minWritePause, maxWritePause = 100 * time.Millisecond, 10 * time.Second
+	// The least time between two plans for the same workers, and for each shard on top.
+	replanPause, replanPausePerShard = 50 * time.Millisecond, 30 * time.Microsecond
+
+	// manySets is how many sets a node must run for its small ones to be spread, even by moves.
+	manySets = 4
 
 	// maxCauses is how many workers the cause of a plan names.
 	maxCauses = 4
 )
 
-// planner is the state of a localMember that concerns its slot in the group: its own record and, if
-// it is the first worker, the plan. Only the owner of a slot writes it, under the slot's token, so
-// a planner that has lost its session changes nothing.
-type planner struct {
-	settled bool  // the slot is up to date with the members
-	plan    *plan // in the slot
-	leaving bool  // in the slot
-
-	writing  *command // nil if there is none
-	failures int
-	pauseEnd time.Time
-}
-
-// publish updates this worker's slot if it has begun to leave, or must write a plan.
-func (m *localMember) publish() {
-	w := &m.planner
-	if c := w.writing; c != nil {
-		if !isClosed(c.done) {
-			return
-		}
-		m.finishWrite(c.err)
-	}
-
-	if w.settled && w.leaving == m.isLeaving() || !m.due(w.pauseEnd) {
-		return
-	}
-
-	p := w.plan
-	w.settled = true
-	if len(m.members) > 0 && m.members[0].id == m.id {
-		p, w.settled = m.nextPlan()
-	}
-	if p == w.plan && w.leaving == m.isLeaving() {
-		return
-	}
-
-	w.plan, w.leaving = p, m.isLeaving()
-	data := encodeWorker(m.set.record(w.leaving), p)
-	w.writing = m.background(m.mailbox.signal, func() (*queue.Slot, error) { return nil, m.slot.Update(m.ctx, data) })
-}
-
-func (m *localMember) finishWrite(err error) {
-	w := &m.planner
-	w.writing = nil
-	if err == nil {
-		w.failures = 0
-		m.readGroup() // it has what was written
-		return
-	}
-
-	if !queue.Temporary(err) && m.slot.Context().Err() == nil {
-		m.log.Error("cannot write the plan of shards", "error", err)
-	}
-
-	failures := w.failures + 1
-	pause := retry.Backoff{Min: minWritePause, Max: maxWritePause}.After(failures)
-	*w = planner{failures: failures, pauseEnd: time.Now().Add(pause)} // write everything again
-}
-
 // nextPlan returns the plan that should be in the slot now, and whether it stays so until the
-// members change. It returns the current plan as long as that has the right workers.
+// members change. It returns the current plan as long as that has the right workers, and nothing
+// has changed about them.
 func (m *localMember) nextPlan() (p *plan, settled bool) {
 	planned := m.plan.workerIDs()
+	workers, complete := m.eligible(planned)
 
-	var workers, flapping []member
-	kept := 0
-	for _, w := range m.members {
-		switch {
-		case !m.wantsShards(w) || w.id == m.id && m.isLeaving():
-		case planned[w.id]:
-			workers = append(workers, w)
-			kept++
-		case m.due(w.seen.Add(m.flaps.delay(w.Node, w.seen))):
-			workers = append(workers, w)
-		default:
-			flapping = append(flapping, w)
-		}
-	}
-	if len(workers) == 0 { // any owner is better than none
-		workers, flapping = flapping, nil
-	}
-
+	all := m.candidates(workers)
+	kept := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !planned[c.id] })
 	first := slices.IndexFunc(workers, func(w member) bool { return !planned[w.id] })
+	joins := first >= 0 && m.due(workers[first].seen.Add(settleTime))
+	pause := replanPause + time.Duration(m.set.count)*replanPausePerShard
+
 	switch {
 	case len(workers) == 0:
 		return m.plan, true
-	case kept < len(planned): // a worker has gone
-	case first < 0:
-		return m.plan, len(flapping) == 0
-	case !m.due(workers[first].seen.Add(settleTime)):
+	case len(kept) == 0 && m.awaitsWorkers(workers):
+		return m.plan, complete
+	case joins || len(kept) < len(planned): // or a worker has gone
+	case slices.EqualFunc(kept, m.planner.basis, candidate.equal):
+		return m.plan, complete && first < 0
+	case !m.due(m.planner.made.Add(pause)):
 		return m.plan, false
 	}
 
@@ -117,39 +53,88 @@ func (m *localMember) nextPlan() (p *plan, settled bool) {
 	if err != nil {
 		return m.plan, false // the session ends, too
 	}
-	return makePlan(c, workers, m.plan), len(flapping) == 0
+
+	spread := m.set.count < 2*len(all) && m.set.manager.runningSets() >= manySets
+	p = makePlan(m.set.name, c, all, m.plan, spread)
+	m.planner.basis, m.planner.made, m.planner.blocked = all, time.Now(), describeUnplaced(p)
+	if p.isLike(m.plan) {
+		p = m.plan
+	}
+	return p, complete
+}
+
+// eligible returns the members that a plan should have now, and whether no others wait for that.
+func (m *localMember) eligible(planned map[uint64]bool) (workers []member, complete bool) {
+	var all []member
+	for _, w := range m.members {
+		if !m.wantsShards(w) || w.id == m.id && m.isLeaving() {
+			continue
+		}
+
+		all = append(all, w)
+		if planned[w.id] || m.due(w.seen.Add(m.flaps.delay(w.Node, w.seen))) {
+			workers = append(workers, w)
+		}
+	}
+
+	if !slices.ContainsFunc(workers, func(w member) bool { return m.standingOf(w) == good }) {
+		return all, true // a node that flaps is better than none
+	}
+	return workers, len(workers) == len(all)
+}
+
+// awaitsWorkers reports whether a set that starts has fewer workers than MinWorkers asks for.
+func (m *localMember) awaitsWorkers(workers []member) bool {
+	wanted, present := 0, 0
+	for _, w := range workers {
+		wanted = max(wanted, w.Min)
+		if !m.drained[w.Node] {
+			present++
+		}
+	}
+
+	m.planner.blocked = ""
+	if present < wanted {
+		m.planner.blocked = fmt.Sprintf("the set starts with %s and has %d: start more, or lower MinWorkers (--min-workers)",
+			phrase.Count(wanted, "worker"), present)
+	}
+	return present < wanted
+}
+
+func (m *localMember) candidates(workers []member) (all []candidate) {
+	for _, w := range workers {
+		c := candidate{id: w.id, node: w.Node, weight: w.Weight, limit: w.Max, standing: m.standingOf(w), failed: w.Failed}
+		if c.standing == failing {
+			c.trial = w.Trial
+		}
+		all = append(all, c)
+	}
+	return all
 }
 
 // makePlan returns a plan for workers that starts from the locks as they are. before may be nil.
-func makePlan(c content, workers []member, before *plan) *plan {
-	p := &plan{Revision: c.revision, Time: c.time}
-	weights, indexOf := make([]int, len(workers)), make(map[uint64]int, len(workers))
+func makePlan(set string, c content, workers []candidate, before *plan, spread bool) *plan {
+	input := placement{workers: workers, takers: takers(set, workers), tries: before.trials(workers), spread: spread}
+	input.holders, input.current = locate(c, input, before)
+	next := input.place()
+
+	p := &plan{Revision: c.revision, Time: c.time, Owners: next.owners, Successors: next.successors}
 	for i, w := range workers {
-		p.Workers = append(p.Workers, planWorker{ID: w.id, Node: w.Node})
-		weights[i], indexOf[w.id] = w.Weight, i
-	}
-
-	current := assignment{owners: make([]int, len(c.locks)), successors: make([]int, len(c.locks))}
-	var candidates []uint64
-	for i, slots := range c.locks {
-		owner, successor := before.of(i)
-
-		// The first of the workers in the queue has the shard, or is about to get it.
-		candidates = candidates[:0]
-		for _, slot := range slots {
-			candidates = append(candidates, workerOf(slot))
+		entry := planWorker{ID: w.id, Node: w.node, Standing: w.standing}
+		if input.tries[i] != none {
+			entry.Trial, entry.Tries = w.trial, input.tries[i]
 		}
-		candidates = append(candidates, owner, successor)
-		current.owners[i] = firstWorker(candidates, indexOf, none)
-
-		// A move that has begun should continue.
-		candidates = slices.Insert(candidates, 0, owner)
-		current.successors[i] = firstWorker(candidates, indexOf, current.owners[i])
+		p.Workers = append(p.Workers, entry)
 	}
 
-	next := assign(weights, current)
-	p.Owners, p.Successors = next.owners, next.successors
-	for i := range c.locks {
+	if slices.Contains(p.Owners, none) {
+		p.Workers = append(p.Workers, planWorker{})
+	}
+	for i, owner := range p.Owners {
+		if owner == none {
+			p.Owners[i] = len(workers)
+		}
+
 		was, _ := before.of(i)
 		if now, _ := p.of(i); now != was {
 			p.Moves++
@@ -158,6 +143,79 @@ func makePlan(c content, workers []member, before *plan) *plan {
 
 	p.Cause = describeChange(before, p)
 	return p
+}
+
+// locate returns the fields holders and current of a placement.
+func locate(c content, p placement, before *plan) (holders []int, current assignment) {
+	indexOf, takerIndexOf := make(map[uint64]int), make(map[uint64]int)
+	for i, w := range p.workers {
+		indexOf[w.id] = i
+	}
+	for _, i := range p.takers {
+		takerIndexOf[p.workers[i].id] = i
+	}
+
+	holders, current = slices.Repeat([]int{none}, len(c.locks)), unassigned(len(c.locks))
+	var ids []uint64
+	for i, slots := range c.locks {
+		owner, successor := before.of(i)
+
+		// The first of the workers in the queue has the shard, or is about to get it. One on which
+		// it has failed may only not have left yet.
+		ids = ids[:0]
+		for position, slot := range slots {
+			if w, ok := indexOf[workerOf(slot)]; ok && !p.workers[w].failed.has(i) {
+				ids = append(ids, p.workers[w].id)
+				if position == 0 {
+					holders[i] = w
+				}
+			}
+		}
+		ids = append(ids, owner, successor)
+		current.owners[i] = firstWorker(ids, takerIndexOf, none)
+
+		// A move that has begun should continue.
+		ids = slices.Insert(ids, 0, owner)
+		current.successors[i] = firstWorker(ids, takerIndexOf, current.owners[i])
+	}
+	return holders, current
+}
+
+// trials returns for each worker the shard of the trial that it is still in, or none. p may be nil.
+func (p *plan) trials(workers []candidate) []int {
+	tries := slices.Repeat([]int{none}, len(workers))
+	for i, c := range workers {
+		if p == nil || c.trial == 0 {
+			continue
+		}
+
+		for _, w := range p.Workers {
+			if w.ID == c.id && w.Trial == c.trial && w.Tries >= 0 && w.Tries < len(p.Owners) {
+				tries[i] = w.Tries
+			}
+		}
+	}
+	return tries
+}
+
+// isLike reports whether other, which may be nil, asks the same of the same workers.
+func (p *plan) isLike(other *plan) bool {
+	return other != nil && slices.Equal(p.Workers, other.Workers) &&
+		slices.Equal(p.Owners, other.Owners) && slices.Equal(p.Successors, other.Successors)
+}
+
+// describeUnplaced says why a plan gives shards no owner, "" if all have one.
+func describeUnplaced(p *plan) string {
+	unplaced := p.ownerIDs()[0]
+	if unplaced == 0 {
+		return ""
+	}
+
+	remedy := "start more workers, or raise MaxShards (--max-shards)"
+	if slices.ContainsFunc(p.Workers, func(w planWorker) bool { return w.Standing == drained }) {
+		remedy = "start more workers, or use `kith shards undrain`"
+	}
+	return fmt.Sprintf("no worker has room for %s: %s", phrase.Count(unplaced, "shard"), remedy)
 }
 
 // firstWorker returns the index of the first candidate that has one other than except, or none.
@@ -170,7 +228,7 @@ func firstWorker(candidates []uint64, indexOf map[uint64]int, except int) int {
 	return none
 }
 
-// describeChange names the workers that only one of two plans has.
+// describeChange names the workers that only one of two plans has, or that they treat differently.
 func describeChange(before, now *plan) string {
 	var causes []string
 	compare := func(p, other *plan, text string) {
@@ -180,7 +238,7 @@ func describeChange(before, now *plan) string {
 
 		ids := other.workerIDs()
 		for _, w := range p.Workers {
-			if !ids[w.ID] {
+			if w.ID != 0 && !ids[w.ID] {
 				causes = append(causes, w.Node+text)
 			}
 		}
@@ -188,8 +246,34 @@ func describeChange(before, now *plan) string {
 
 	compare(before, now, " is gone")
 	compare(now, before, " has joined")
+	causes = append(causes, describeStandings(before, now)...)
 	if len(causes) > maxCauses {
 		causes = append(causes[:maxCauses], "and others")
 	}
 	return strings.Join(causes, ", ")
+}
+
+// describeStandings names the workers that two plans treat differently. before may be nil.
+func describeStandings(before, now *plan) (causes []string) {
+	if before == nil {
+		return nil
+	}
+
+	former := make(map[uint64]planWorker)
+	for _, w := range before.Workers {
+		former[w.ID] = w
+	}
+
+	for _, w := range now.Workers {
+		switch was, ok := former[w.ID]; {
+		case !ok || was == w:
+		case w.Trial > 0:
+			causes = append(causes, w.Node+" is tried again")
+		case w.Standing == good:
+			causes = append(causes, fmt.Sprintf("%s is no longer %s", w.Node, was.Standing))
+		default:
+			causes = append(causes, fmt.Sprintf("%s is %s", w.Node, w.Standing))
+		}
+	}
+	return causes
 }

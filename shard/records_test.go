@@ -12,6 +12,11 @@ import (
 const (
 	goldenWorker = `{"node":"alpha","client":"c1","count":2,"weight":3,"leaving":true}` + "\n" +
 		`{"revision":9,"time":1500,"workers":[{"id":4,"node":"alpha"}],"owners":[0,0],"successors":[-1,-1],"moves":2,"cause":"alpha has joined"}`
+	goldenReport = `{"node":"alpha","count":2,"weight":1,"leaving":true,"stays":true,"reports":true,"max":5,"min":3,` +
+		`"serves":true,"handles":true,"load":16,"late":true,"failing":true,"trial":2,"failed":"AgE=","error":"no",` +
+		`"unreached":["bravo"],"isolated":true,"blocked":"why"}` + "\n" +
+		`{"revision":0,"time":0,"workers":[{"id":4,"node":"alpha","standing":"failing","trial":2,"tries":1},{"id":0,"node":""}],` +
+		`"owners":[1,0],"successors":[-1,-1],"moves":0,"cause":""}`
 	goldenOwner = `{"since":1500,"draining":2500}`
 	goldenCall  = "\x40\x00\x01\x02\x00\x00\x00\x03keybody"
 )
@@ -39,13 +44,27 @@ func TestFormats(t *testing.T) {
 	}
 
 	later := &state.Slot{Data: []byte(strings.ReplaceAll(goldenWorker, "{", `{"new":1,`))}
-	if decodeWorker(later) != w || !reflect.DeepEqual(decodePlan(later, 2), p) {
+	if !reflect.DeepEqual(decodeWorker(later), w) || !reflect.DeepEqual(decodePlan(later, 2), p) {
 		t.Errorf("decoded %+v and %+v", decodeWorker(later), decodePlan(later, 2))
+	}
+}
+
+func TestFormatOfReports(t *testing.T) {
+	slot := &state.Slot{Data: []byte(goldenReport)}
+	w, p := decodeWorker(slot), decodePlan(slot, 2)
+	if owner, _ := p.of(0); w.Leaving || !w.Failed.has(1) || !w.Failed.has(8) || w.Failed.has(0) || w.Failed.has(99) || owner != 0 {
+		t.Errorf("decoded %+v and %+v", w, p)
+	}
+
+	w.Leaving = true
+	if got := string(encodeWorker(w, p)); got != goldenReport {
+		t.Errorf("got %s", got)
 	}
 }
 
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(goldenWorker))
+	f.Add([]byte(goldenReport))
 	f.Add([]byte(goldenCall))
 	f.Add([]byte(strings.Replace(goldenWorker, "[0,0]", "[0,1]", 1)))
 	f.Add([]byte(strings.Replace(goldenWorker, "[-1,-1]", "[-2,0]", 1)))

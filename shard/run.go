@@ -33,20 +33,22 @@ const (
 //
 // fn should return when [Shard.Draining] is closed. Its context has the values of ctx. It ends when
 // the shard is lost, before another owner starts, with the causes of a lock's context or with
-// [ErrDrainTimeout]. The next owner starts only after fn has returned, or after the node's session
-// has ended. A worker never runs fn twice at the same time for one shard.
+// [ErrDrainTimeout] or [ErrLoadTimeout]. The next owner starts only after fn has returned, or after
+// the node's session has ended. A worker never runs fn twice at the same time for one shard.
 //
 // If fn returns nil earlier, the worker keeps the shard, and its handler keeps serving. If fn
-// returns an error or panics, Run logs that and passes the shard to its successor. It takes the
-// shard back after a pause, which grows from 100 ms to 30 s. If the node loses its session, Run
-// joins again.
+// returns an error or panics, Run logs that and passes the shard to its successor. A worker whose
+// shards keep failing gets no others, and is tried again with one shard after a growing pause. While
+// none of its shards runs, its node is not ready. A shard that fails on all workers is tried again
+// after a pause that grows from 100 ms to 30 s. If the node loses its session, Run joins again.
 //
 // Run blocks until ctx ends or the node leaves. Then it drains all its shards, and returns nil. It
 // waits for that up to four seconds longer than [DrainTimeout]. If functions are still running
 // then, the error is [ErrStuck], and their shards stay owned until they return or the session ends.
 //
 // Other errors: [ErrCount], [ErrInvalid], kith.ErrClosed, and the errors of joining a group that
-// are not temporary.
+// are not temporary. A set that does not fit the limits of the cluster fails at once, with
+// kv.ErrQuota or kv.ErrTooLarge and the limit to raise.
 func (s *Set) Run(ctx context.Context, fn func(ctx context.Context, s *Shard) error) error {
 	const op = "run shards"
 	if s.invalid != nil {
@@ -87,7 +89,11 @@ type worker struct {
 
 	mailbox *mailbox
 	flaps   flaps           // belongs to the current localMember
+	health  health          // likewise
 	session replica.Session // of the latest attempt to join
+	joined  bool            // it has been a member
+
+	unready atomic.Pointer[string] // the last error, while all its shards fail
 
 	mu      sync.Mutex   // guards the fields below
 	running map[int]bool // shards whose function or handlers have not returned
@@ -153,6 +159,7 @@ func (w *worker) serve() error {
 		case err == nil || w.ctx.Err() != nil:
 		case w.set.client && (w.hasLostSession() || errors.Is(err, outcome.ErrSessionEnded)): // only its program can renew it
 			return err
+		case m == nil && w.joined && errors.Is(err, outcome.ErrQuota): // others may free some
 		case m == nil && !queue.Temporary(err):
 			return err
 		}
@@ -169,7 +176,7 @@ func (w *worker) join() (*localMember, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := w.checkLimits(); err != nil {
+	if err := w.checkLimits(0); err != nil {
 		return nil, err
 	}
 
@@ -178,7 +185,7 @@ func (w *worker) join() (*localMember, error) {
 	slot, err := s.queues.Enter(w.ctx, "join", queue.Request{
 		Kind:  statepb.QueueName_GROUP,
 		Queue: s.group,
-		Data:  encodeWorker(s.record(false), nil),
+		Data:  encodeWorker(s.record(), nil),
 	})
 	if err != nil {
 		return nil, err
@@ -188,10 +195,15 @@ func (w *worker) join() (*localMember, error) {
 	if slot.Session() == session.ID {
 		err = w.agreeOnCount(slot)
 	}
+	if err == nil {
+		err = w.checkLimits(slot.Token()) // other sets and workers may have come first
+	}
 	if err != nil {
 		_ = slot.Leave(w.ctx) // continues in the background if it fails
 		return nil, err
 	}
+
+	w.joined = true
 	return newLocalMember(w, session, slot), nil
 }
 
@@ -213,13 +225,11 @@ func (w *worker) hasLostSession() bool {
 	return w.session.ID != 0 && w.session.Context.Err() != nil
 }
 
-// checkLimits returns an error if the plan does not fit into the data of a slot.
-func (w *worker) checkLimits() (err error) {
-	w.replica.View(func(m *state.Machine) {
-		if size, limit := planBytes(w.set.count), m.Limits().GetValueBytes(); uint64(size) > limit {
-			err = fmt.Errorf("%w: the plan for %d shards needs %d bytes, the limit value_bytes is %d", outcome.ErrTooLarge, w.set.count, size, limit)
-		}
-	})
+// checkLimits calls Set.checkLimits, unless the worker only returns after a loss of its session.
+func (w *worker) checkLimits(id uint64) (err error) {
+	if !w.joined {
+		w.replica.View(func(m *state.Machine) { err = w.set.checkLimits(m, id) })
+	}
 	return err
 }
 
@@ -303,9 +313,7 @@ func (e panicError) Error() string { return string(e) }
 // ended.
 func (w *worker) fail(s *Shard, err error) {
 	if _, panicked := err.(panicError); panicked || s.ctx.Err() == nil {
-		s.failed = true
-		w.server.failures.Add(1)
-		w.log.Error("the function of a shard has failed", "shard", s.index, "error", err)
+		s.failed.Store(&err)
 	}
 	s.cancel(queue.ErrLeft)
 }

@@ -32,7 +32,10 @@ type Set struct {
 
 	weight         int
 	drainTimeout   time.Duration
-	maxMoves       int // 0: the default
+	loadTimeout    time.Duration // 0: the default
+	maxMoves       int           // 0: the default
+	maxShards      int           // 0: any number
+	minWorkers     int
 	handlerOptions []transport.HandleOption
 }
 

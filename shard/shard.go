@@ -33,13 +33,15 @@ type Shard struct {
 	endCalls context.CancelCauseFunc
 
 	started        atomic.Bool // the function has called Handle or Draining, or has returned
+	awaited        atomic.Bool // a call has found no handler
+	onTrial        atomic.Bool // calls wait, because the function is likely to fail at once
 	draining       chan struct{}
 	signalDraining func()
 	idle           chan struct{} // closed when calls are refused and none is running
 
-	// done is closed when the function has returned and the shard is idle. failed is set before.
+	// done is closed when the function has returned and the shard is idle.
 	done   chan struct{}
-	failed bool
+	failed atomic.Pointer[error] // of the function; see failure
 }
 
 // newShard returns a shard whose context is a child of parent.
@@ -60,6 +62,7 @@ func newShard(parent context.Context, index int, lock string, slot *queue.Slot, 
 	context.AfterFunc(s.ctx, func() {
 		s.refuseCalls()
 		s.signalDraining()
+		wake()
 	})
 	return s
 }
@@ -97,6 +100,13 @@ func (s *Shard) Handle(h transport.Handler) {
 	s.setStarted()
 }
 
+func (s *Shard) hasHandler() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.handler != nil
+}
+
 func (s *Shard) setStarted() {
 	if !s.started.Load() && s.started.CompareAndSwap(false, true) {
 		s.wake()
@@ -115,6 +125,9 @@ func (s *Shard) beginCall() (transport.Handler, error) {
 	case s.closed:
 		return nil, errDraining
 	case s.handler == nil:
+		s.awaited.Store(true)
+		return nil, errNotHandled
+	case s.onTrial.Load():
 		return nil, errNotHandled
 	}
 

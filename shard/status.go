@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,9 @@ type Status struct {
 	PlanAge time.Duration
 	Workers []Worker // in the order in which they joined; the first one plans
 	Shards  []Info   // by index
+	// Blocked says why shards get no owner and what to do about it, such as that no worker has room.
+	// It is "" if nothing keeps them from the workers.
+	Blocked string
 }
 
 // Worker describes one call of [Set.Run].
@@ -34,6 +38,14 @@ type Worker struct {
 	Owned, Planned int
 	Leaving        bool          // it drains its shards and gets no others
 	Age            time.Duration // since it joined
+
+	MaxShards   int  // see [MaxShards]; 0 for no limit
+	Failing     bool // its shards keep failing, so it gets no others
+	Unreachable bool // the other workers cannot call its node, so it hands its shards over
+	Drained     bool // its node is drained; see kith's Node.DrainShards
+	// Error is the last error of its function. It is "" unless the worker is failing, or a shard has
+	// failed there recently.
+	Error string
 }
 
 // Info describes a shard.
@@ -49,6 +61,10 @@ type Info struct {
 	Moving    bool   // the shard has an owner, and the plan names another worker
 	// Draining is how long the owner has been draining the shard. It is 0 in the first second.
 	Draining time.Duration
+	// Loading is how long the owner has been loading the shard. It is 0 within the [LoadTimeout].
+	Loading time.Duration
+	// Failed is the number of workers on which the shard has failed recently.
+	Failed int
 }
 
 // Status describes the set. It does not block: it reads this node's copy of the state, which can be
@@ -80,6 +96,8 @@ type content struct {
 	revision, time uint64
 	workers        []*state.Slot
 	locks          [][]*state.Slot // by index
+	drained        map[string]bool // by node
+	usage          state.Usage
 }
 
 // read copies the slots of the set from this node's state.
@@ -88,6 +106,7 @@ func (s *Set) read() (c content, err error) {
 	err = s.manager.replica.View(func(m *state.Machine) {
 		group, _ := m.Queue(statepb.QueueName_GROUP, s.group)
 		c.revision, c.time, c.workers = m.Revision(), m.Time(), slices.Clone(group.Slots)
+		c.drained, c.usage = drainedNodes(m), m.Usage()
 
 		for i := range c.locks {
 			lock, _ := m.Queue(statepb.QueueName_LOCK, s.lock(i))
@@ -140,36 +159,85 @@ func (s *Set) describe(c content) Status {
 		if json.Unmarshal(holder.Data, &record) == nil {
 			info.Age = since(record.Since)
 		}
+		if record.Loading {
+			info.Age, info.Loading = 0, info.Age
+		}
 		if record.Draining > 0 {
 			info.Draining = since(record.Draining)
 		}
 	}
 
+	var records []workerRecord
 	for _, slot := range c.workers {
-		if record := decodeWorker(slot); record.Count == s.count { // others are about to fail
-			status.Workers = append(status.Workers, Worker{
-				Node:    record.Node,
-				Client:  record.Client,
-				Token:   slot.Token,
-				Weight:  record.Weight,
-				Owned:   owned[slot.Token],
-				Planned: planned[slot.Token],
-				Leaving: record.Leaving || slot.Revoked,
-				Age:     since(slot.Since),
-			})
+		record := decodeWorker(slot)
+		if record.Count != s.count { // it is about to fail
+			continue
+		}
+
+		records = append(records, record)
+		status.Workers = append(status.Workers, Worker{
+			Node:      record.Node,
+			Client:    record.Client,
+			Token:     slot.Token,
+			Weight:    record.Weight,
+			Owned:     owned[slot.Token],
+			Planned:   planned[slot.Token],
+			Leaving:   record.Leaving,
+			Age:       since(slot.Since),
+			MaxShards: record.Max,
+			Failing:   record.Failing,
+			Drained:   c.drained[record.Node],
+			Error:     record.Error,
+		})
+	}
+
+	status.addReports(records, c.usage)
+	return status
+}
+
+// addReports adds what follows from the records of all workers together.
+func (s *Status) addReports(records []workerRecord, usage state.Usage) {
+	unreachable := unreachableNodes(records)
+	for w, record := range records {
+		s.Workers[w].Unreachable = unreachable[record.Node]
+		s.Blocked = cmp.Or(s.Blocked, record.Blocked)
+
+		for i := range min(8*len(record.Failed), s.Count) {
+			if record.Failed.has(i) {
+				s.Shards[i].Failed++
+			}
 		}
 	}
-	return status
+
+	if isFull(usage) && slices.ContainsFunc(s.Shards, func(i Info) bool { return i.Owner == "" }) {
+		s.Blocked = fmt.Sprintf("locks have used up their part of the quota: raise the limit with `kith limits state_bytes=%dMiB`",
+			state.StateBytesFor(2*usage.Other)>>20)
+	}
 }
 
 // Sets describes all sets that have workers, by name. Applications call Node.ShardSets.
 func (m *Manager) Sets() ([]Status, error) {
-	var firsts []*state.Slot
+	return m.describeSets(func([]*state.Slot, state.Usage) bool { return true })
+}
+
+// TroubledSets is Sets for the sets that may have a problem. It costs little while there are none.
+// Applications call Node.Status.
+func (m *Manager) TroubledSets() ([]Status, error) {
+	return m.describeSets(func(workers []*state.Slot, usage state.Usage) bool {
+		return isFull(usage) || slices.ContainsFunc(workers, needsAttention)
+	})
+}
+
+// describeSets describes the sets that match, by name.
+func (m *Manager) describeSets(match func(workers []*state.Slot, usage state.Usage) bool) ([]Status, error) {
+	var groups [][]*state.Slot
+	var usage state.Usage
 	var names []string
 	err := m.replica.View(func(machine *state.Machine) {
 		for q := range machine.Queues(statepb.QueueName_GROUP, state.ShardPrefix, "") {
-			firsts, names = append(firsts, q.Slots[0]), append(names, strings.TrimPrefix(q.Name, state.ShardPrefix))
+			groups, names = append(groups, slices.Clone(q.Slots)), append(names, strings.TrimPrefix(q.Name, state.ShardPrefix))
 		}
+		usage = machine.Usage()
 	})
 	if err != nil {
 		return nil, notDone("list shards", "", err)
@@ -177,7 +245,11 @@ func (m *Manager) Sets() ([]Status, error) {
 
 	var all []Status
 	for i, name := range names {
-		status, err := m.Set(name, decodeWorker(firsts[i]).Count).Status()
+		if !match(groups[i], usage) {
+			continue
+		}
+
+		status, err := m.Set(name, decodeWorker(groups[i][0]).Count).Status()
 		switch {
 		case err == nil:
 			all = append(all, status)
@@ -190,7 +262,8 @@ func (m *Manager) Sets() ([]Status, error) {
 	return all, nil
 }
 
-// Stats counts what the workers of a set have done on one node since it started.
+// Stats counts what the workers of a set have done on one node. The counters end about a minute
+// after its last worker of the set.
 type Stats struct {
 	Name  string // of the set
 	Count int    // of its shards
@@ -199,14 +272,16 @@ type Stats struct {
 	Acquired        uint64 // shards for which the function was started
 	Moves           uint64 // shards that were drained and handed over
 	Lost            uint64 // shards that ended with the session, or were revoked
-	Failures        uint64 // errors and panics of the function
+	Failures        uint64 // errors and panics of the function, and loads that were given up
 }
 
-// Stats returns the counters of each set that this node has run, by name. Applications call
+// Stats returns the counters of each set that this node runs or has just run, by name. Applications call
 // Node.ShardStats.
 func (m *Manager) Stats() []Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
+	m.forgetIdle()
 
 	var all []Stats
 	for name, s := range m.servers {

@@ -32,3 +32,41 @@ func ShardOfLock(name string) (set string, index int, ok bool) {
 }
 
 func isShardQueue(name string) bool { return strings.HasPrefix(name, ShardPrefix) }
+
+// Usage is what the state takes of its two quotas, in bytes.
+type Usage struct {
+	Keys, KeysQuota int64
+	// Other is the size of sessions, queues and events.
+	Other, OtherQuota int64
+}
+
+// Usage returns what the state takes of its quotas.
+func (m *Machine) Usage() Usage {
+	quota := int64(m.limits.StateBytes)
+	return Usage{
+		Keys:       m.keyBytes,
+		KeysQuota:  quota,
+		Other:      m.otherBytes,
+		OtherQuota: max(quota/otherQuotaShare, minOtherQuota),
+	}
+}
+
+// StateBytesFor returns the value of state_bytes that gives sessions, queues and events this quota.
+func StateBytesFor(otherQuota int64) int64 { return otherQuota * otherQuotaShare }
+
+// QueueBytes returns what a queue takes of the quota, from the length of its name, the number of its
+// slots, and the length of their member names and data together.
+func QueueBytes(name, slots, content int) int64 {
+	return int64(name) + queueOverhead + int64(slots)*slotOverhead + int64(content)
+}
+
+// Size returns what the queue takes of the quota, 0 if it does not exist.
+func (q Queue) Size() (size int64) {
+	for _, s := range q.Slots {
+		size += s.size()
+	}
+	if size == 0 {
+		return 0
+	}
+	return size + queueSize(q.Name)
+}

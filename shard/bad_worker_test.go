@@ -1,0 +1,369 @@
+package shard_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
+)
+
+var errNoDatabase = errors.New("cannot reach the database")
+
+func failAtOnce(context.Context, *shard.Shard) error { return errNoDatabase }
+
+// failAfterHandle is a function that takes calls, and fails after d.
+func failAfterHandle(d time.Duration) function {
+	return func(_ context.Context, owned *shard.Shard) error {
+		owned.Handle(func(ctx context.Context, _ transport.Message) (transport.Message, error) {
+			<-ctx.Done()
+			return transport.Message{}, errNoDatabase
+		})
+		time.Sleep(d)
+		return errNoDatabase
+	}
+}
+
+func hang(ctx context.Context, _ *shard.Shard) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// until is bad while fixed is false, and then echo.
+func until(fixed *atomic.Bool, bad function) function {
+	return func(ctx context.Context, owned *shard.Shard) error {
+		if fixed.Load() {
+			return echo(ctx, owned)
+		}
+		return bad(ctx, owned)
+	}
+}
+
+// callAll calls each shard from a node every 250 ms for d, and returns how many calls have failed
+// or taken more than a second.
+func (s *service) callAll(node string, d time.Duration) int64 {
+	var failed atomic.Int64
+	var calling sync.WaitGroup
+	set, end := s.set(node), time.Now().Add(d)
+
+	for index := range s.count {
+		key := s.keyOf(index)
+		calling.Go(func() {
+			for ; time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+				if _, err := set.Call(within(s.t, time.Second), key, nil); err != nil {
+					failed.Add(1)
+				}
+			}
+		})
+	}
+
+	calling.Wait()
+	return failed.Load()
+}
+
+func (s *service) worker(node string) shard.Worker {
+	s.t.Helper()
+
+	workers := s.status().Workers
+	i := slices.IndexFunc(workers, func(w shard.Worker) bool { return w.Node == node })
+	if i < 0 {
+		s.t.Fatalf("%s is not among %+v", node, workers)
+	}
+	return workers[i]
+}
+
+func (s *service) checkReady(node string) error {
+	return s.Node(node).CheckReady(within(s.t, time.Second))
+}
+
+func TestBadReleaseFailsNoCall(t *testing.T) {
+	long.Test(t)
+	for name, c := range map[string]struct {
+		bad   function
+		grace time.Duration // in which calls may fail
+	}{
+		"while it loads": {failAtOnce, 0},
+		"after Handle":   {failAfterHandle(100 * time.Millisecond), 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withService(t, 5, 10, func(t *testing.T, s *service) {
+				for _, node := range []string{"alpha", "bravo", "charlie"} {
+					s.run(node, echo)
+				}
+				s.awaitBalanced(3)
+
+				var fixed atomic.Bool
+				s.run("delta", until(&fixed, c.bad))
+				s.run("echo", until(&fixed, c.bad))
+				time.Sleep(c.grace)
+				if n := s.callAll("alpha", 20*time.Second); n > 0 {
+					t.Errorf("%d calls have failed", n)
+				}
+
+				// Each of the two is tried once more, and the shard returns.
+				before := s.started()
+				if time.Sleep(30 * time.Second); s.started()-before > 4 {
+					t.Errorf("%d starts within 30 s", s.started()-before)
+				}
+
+				if w := s.worker("delta"); !w.Failing || w.Owned > 0 || !strings.Contains(w.Error, errNoDatabase.Error()) {
+					t.Errorf("%+v", w)
+				}
+				if err := s.checkReady("delta"); !errors.Is(err, kith.ErrNotReady) || !strings.Contains(err.Error(), errNoDatabase.Error()) {
+					t.Errorf("CheckReady returned %v", err)
+				}
+
+				fixed.Store(true)
+				s.awaitBalanced(5)
+				if err := s.checkReady("delta"); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+func TestFailingPlannerAndOnlyWorker(t *testing.T) {
+	withService(t, 2, 8, func(t *testing.T, s *service) {
+		s.run("alpha", failAtOnce)
+		time.Sleep(5 * time.Second)
+		if err := s.checkReady("alpha"); !errors.Is(err, kith.ErrNotReady) {
+			t.Errorf("CheckReady returned %v", err)
+		}
+
+		s.run("bravo", echo)
+		if n := s.callAll("bravo", 3*time.Second); n > 0 {
+			t.Errorf("%d calls have failed", n)
+		}
+	})
+}
+
+func TestShardThatFailsEverywhereCountsAgainstNoWorker(t *testing.T) {
+	long.Test(t)
+	for _, count := range []int{2, 12} {
+		withService(t, 3, count, func(t *testing.T, s *service) {
+			var fixed atomic.Bool
+			fn := func(ctx context.Context, owned *shard.Shard) error {
+				if owned.Index()%3 == 1 && !fixed.Load() {
+					return errNoDatabase
+				}
+				return echo(ctx, owned)
+			}
+			for _, n := range s.Nodes() {
+				s.runOn(n, fn)
+			}
+
+			time.Sleep(20 * time.Second)
+			before := s.status()
+			for range 30 {
+				time.Sleep(time.Second)
+				for _, w := range s.status().Workers {
+					if err := s.checkReady(w.Node); w.Failing || err != nil {
+						t.Fatalf("%+v, error %v", w, err)
+					}
+				}
+			}
+
+			for i, now := range s.status().Shards {
+				if i%3 == 1 && now.Failed == 0 || i%3 != 1 && (now.Token == 0 || now.Token != before.Shards[i].Token) {
+					t.Errorf("%+v has become %+v", before.Shards[i], now)
+				}
+			}
+
+			fixed.Store(true)
+			s.awaitBalanced(3)
+		})
+	}
+}
+
+func TestShardFindsTheWorkerOnWhichItRuns(t *testing.T) {
+	withService(t, 4, 8, func(t *testing.T, s *service) {
+		s.run("alpha", echo)
+		for _, n := range s.Nodes()[1:] {
+			s.runOn(n, func(ctx context.Context, owned *shard.Shard) error {
+				if owned.Index() < 3 {
+					return errNoDatabase
+				}
+				return echo(ctx, owned)
+			})
+		}
+
+		if n := s.callAll("alpha", 5*time.Second); n > 0 {
+			t.Errorf("%d calls have failed", n)
+		}
+	})
+}
+
+func TestAllWorkersReturnAfterSharedFault(t *testing.T) {
+	long.Test(t)
+	withService(t, 3, 12, func(t *testing.T, s *service) {
+		var fixed atomic.Bool
+		for _, n := range s.Nodes() {
+			s.runOn(n, until(&fixed, failAtOnce))
+		}
+
+		time.Sleep(time.Minute)
+		if s.started() > 40*s.count {
+			t.Errorf("%d starts within a minute", s.started())
+		}
+
+		fixed.Store(true)
+		time.Sleep(31 * time.Second)
+		if n := s.callAll("alpha", time.Second); n > 0 {
+			t.Errorf("%d calls have failed", n)
+		}
+		s.awaitBalanced(3)
+	})
+}
+
+func TestShardThatDoesNotLoadMoves(t *testing.T) {
+	long.Test(t)
+	withService(t, 3, 12, func(t *testing.T, s *service) {
+		s.run("alpha", echo)
+		s.awaitBalanced(1)
+
+		var cause atomic.Value
+		s.run("bravo", func(ctx context.Context, owned *shard.Shard) error {
+			defer func() { cause.Store(context.Cause(ctx)) }()
+			return hang(ctx, owned)
+		})
+		time.Sleep(time.Second)
+		s.run("charlie", echo)
+
+		time.Sleep(25 * time.Second)
+		if n := s.callAll("alpha", 5*time.Second); n > 0 || s.worker("charlie").Owned != 6 {
+			t.Errorf("%d calls have failed; %+v", n, s.status().Workers)
+		}
+		if err, _ := cause.Load().(error); !errors.Is(err, shard.ErrLoadTimeout) || !s.worker("bravo").Failing || s.checkReady("bravo") == nil {
+			t.Errorf("the cause is %v; %+v", err, s.worker("bravo"))
+		}
+	})
+}
+
+// A function that never calls Handle or Draining may be working.
+func TestLateShardStaysWithoutBetterWorker(t *testing.T) {
+	withService(t, 2, 1, func(t *testing.T, s *service) {
+		s.runAll(hang)
+		time.Sleep(25 * time.Second)
+
+		info := s.status().Shards[0]
+		if err := s.checkReady(info.Owner); info.Loading < 20*time.Second || info.Age != 0 || s.started() != 1 || err != nil {
+			t.Errorf("%d starts, error %v; %+v", s.started(), err, info)
+		}
+
+		// A call shows that it should have a handler. Each worker gets a try.
+		s.callAll("alpha", 45*time.Second)
+		if s.started() != 2 || s.checkReady("alpha") == nil || s.checkReady("bravo") == nil {
+			t.Errorf("%d starts; %+v", s.started(), s.status())
+		}
+	})
+}
+
+func TestDefaultLoadTimeoutFollowsTheWorkers(t *testing.T) {
+	long.Test(t)
+	withService(t, 2, 2, func(t *testing.T, s *service) {
+		slow := func(ctx context.Context, owned *shard.Shard) error {
+			time.Sleep(30 * time.Second)
+			return echo(ctx, owned)
+		}
+		s.run("alpha", slow)
+		time.Sleep(35 * time.Second)
+
+		s.run("bravo", slow)
+		time.Sleep(35 * time.Second)
+		if n := s.callAll("alpha", time.Second); n > 0 || s.started() != 3 {
+			t.Errorf("%d starts, %d calls have failed", s.started(), n)
+		}
+	})
+}
+
+func TestOwnerThatCannotBeCalledLosesItsShards(t *testing.T) {
+	long.Test(t)
+	for _, c := range []struct{ workers, blocked []string }{
+		{[]string{"alpha", "bravo"}, []string{"alpha"}}, // the planner
+		{[]string{"alpha", "bravo", "charlie"}, []string{"bravo"}},
+		{[]string{"alpha", "bravo", "charlie"}, []string{"alpha", "bravo"}},
+	} {
+		withService(t, 4, 6, func(t *testing.T, s *service) {
+			for _, node := range c.workers {
+				s.run(node, echo)
+				time.Sleep(10 * time.Millisecond)
+			}
+			s.awaitBalanced(len(c.workers))
+
+			for _, node := range c.blocked {
+				s.BlockMessagePort(node)
+			}
+			time.Sleep(18 * time.Second)
+			if n := s.callAll("delta", 2*time.Second); n > 0 {
+				t.Errorf("%d calls have failed: %+v", n, s.status().Workers)
+			}
+			for _, node := range c.workers {
+				if w := s.worker(node); w.Unreachable != slices.Contains(c.blocked, node) {
+					t.Errorf("%+v", w)
+				}
+			}
+
+			s.Heal()
+			s.awaitBalanced(len(c.workers))
+		})
+	}
+}
+
+func TestNothingMovesIfNoOwnerCanBeCalled(t *testing.T) {
+	withService(t, 2, 4, func(t *testing.T, s *service) {
+		s.runAll(echo)
+		s.BlockMessagePort("alpha")
+
+		if time.Sleep(20 * time.Second); s.started() != 4 {
+			t.Errorf("%d starts", s.started())
+		}
+	})
+}
+
+func TestDrainShards(t *testing.T) {
+	withService(t, 3, 6, func(t *testing.T, s *service) {
+		operator := s.Node("charlie")
+		stopAlpha := s.run("alpha", echo)
+		s.run("bravo", echo)
+		s.awaitBalanced(2)
+
+		drain := func(node string) {
+			if err := operator.DrainShards(t.Context(), node); err != nil {
+				t.Fatal(err)
+			}
+		}
+		drain("alpha")
+		if n := s.callAll("charlie", 2*time.Second); n > 0 || s.worker("bravo").Owned != 6 || !s.worker("alpha").Drained {
+			t.Errorf("%d calls have failed; %+v", n, s.status().Workers)
+		}
+
+		// It lasts beyond the worker, and the last shards stay where they run.
+		stopAlpha()
+		s.run("alpha", echo)
+		drain("bravo")
+		time.Sleep(2 * time.Second)
+		if nodes, err := operator.DrainedNodes(); !slices.Equal(nodes, []string{"alpha", "bravo"}) || err != nil || s.started() != 9 || s.running() != 6 {
+			t.Errorf("drained: %v, error %v; %d starts, %d shards run", nodes, err, s.started(), s.running())
+		}
+
+		if err := operator.UndrainShards(t.Context(), "alpha"); err != nil {
+			t.Fatal(err)
+		}
+		s.Await("alpha to own all", func() bool { return s.worker("alpha").Owned == 6 })
+
+		for _, err := range []error{operator.DrainShards(t.Context(), "alhpa"), operator.UndrainShards(t.Context(), "")} {
+			if !errors.Is(err, shard.ErrInvalid) || kith.OutcomeOf(err) != kith.NotDone {
+				t.Errorf("got %v", err)
+			}
+		}
+	})
+}

@@ -1,0 +1,277 @@
+package shard
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+)
+
+// standing says how the planner treats a worker. The texts are part of the plan.
+type standing string
+
+const (
+	good        standing = ""            // gets its share
+	failing     standing = "failing"     // keeps what it runs, and gets one shard in each trial
+	unreachable standing = "unreachable" // hands its shards over
+	drained     standing = "drained"     // hands its shards over, and gets none in any case
+)
+
+// candidate is what the planner knows about a worker.
+type candidate struct {
+	id       uint64
+	node     string
+	weight   int
+	limit    int // of its shards; 0 for none
+	standing standing
+	trial    int    // the number of the trial that it asks for; 0 for none
+	failed   bitmap // shards that have failed there
+}
+
+func (c candidate) equal(other candidate) bool {
+	return c.id == other.id && c.standing == other.standing && c.trial == other.trial && slices.Equal(c.failed, other.failed)
+}
+
+func (c candidate) hasRoom(count int) bool { return c.limit == 0 || count < c.limit }
+
+// takers returns the indexes of the workers that share the shards: the good ones or, without any,
+// all that are not drained. Their order, which breaks ties, differs from set to set.
+func takers(set string, workers []candidate) []int {
+	anyGood := slices.ContainsFunc(workers, func(c candidate) bool { return c.standing == good })
+
+	var indexes []int
+	ranks := make([]uint64, len(workers))
+	for i, c := range workers {
+		if c.standing == good || !anyGood && c.standing != drained {
+			sum := sha256.Sum256([]byte(set + "\n" + c.node))
+			indexes, ranks[i] = append(indexes, i), binary.BigEndian.Uint64(sum[:])
+		}
+	}
+
+	slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(ranks[a], ranks[b]) })
+	return indexes
+}
+
+// placement is the input of place. Workers are indexes into workers, or none.
+type placement struct {
+	workers []candidate
+	takers  []int
+
+	// For each shard: the worker that has it and has not failed with it, and the takers that are
+	// closest to having it.
+	holders []int
+	current assignment
+
+	tries  []int // for each worker, the shard of its trial, or none; place fills in new trials
+	spread bool  // see constraints
+}
+
+// place returns the owner and the successor of each shard. It has no effects other than on p.tries.
+//
+// The takers get balanced shares of all shards but those that run on failing workers, those of
+// trials, and those that have failed on a taker. These last ones go from taker to taker until they
+// run, and must not displace others each time. What the takers have no room for stays where it is,
+// or goes to any worker that is not drained, or gets no owner.
+func (p placement) place() assignment {
+	next := unassigned(len(p.holders))
+	healthy := len(p.takers) > 0 && p.workers[p.takers[0]].standing == good
+
+	var failed bitmap
+	if healthy {
+		failed = p.failedOnTakers()
+		p.keepOnFailing(next.owners)
+		p.beginTrials(next.owners, failed)
+		p.keepFailed(next.owners, failed)
+	}
+
+	p.balance(next, failed, healthy)
+	p.placeFailed(next.owners, failed)
+	p.placeRest(next.owners)
+	p.completeSuccessors(next, failed)
+	return next
+}
+
+func unassigned(count int) assignment {
+	return assignment{slices.Repeat([]int{none}, count), slices.Repeat([]int{none}, count)}
+}
+
+// keepOnFailing leaves the failing workers the shards that they run or try.
+func (p placement) keepOnFailing(owners []int) {
+	for i, holder := range p.holders {
+		if holder != none && p.workers[holder].standing == failing {
+			owners[i] = holder
+		}
+	}
+	for w, i := range p.tries {
+		if i != none {
+			owners[i] = w
+		}
+	}
+}
+
+// beginTrials gives a shard to each worker that asks for a trial and has none yet. It prefers one
+// that has no owner anyway, then one that has not failed there. Each trial takes another.
+func (p placement) beginTrials(owners []int, failed bitmap) {
+	counts := countOwned(len(p.workers), owners)
+	for w, c := range p.workers {
+		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) {
+			continue
+		}
+
+		bestCost := 0
+		for n := range owners {
+			i := (n + c.trial + w) % len(owners)
+			cost := 1
+			switch {
+			case owners[i] != none:
+				continue
+			case failed.has(i):
+				cost = 4
+			case c.failed.has(i):
+				cost = 3
+			case p.current.owners[i] != none:
+				cost = 2
+			}
+
+			if p.tries[w] == none || cost < bestCost {
+				p.tries[w], bestCost = i, cost
+			}
+		}
+
+		if i := p.tries[w]; i != none {
+			owners[i] = w
+		}
+	}
+}
+
+// failedOnTakers returns the shards that have failed on any taker.
+func (p placement) failedOnTakers() (failed bitmap) {
+	for _, w := range p.takers {
+		failed = failed.union(p.workers[w].failed)
+	}
+	return failed
+}
+
+// keepFailed leaves the takers the shards that have failed on another one.
+func (p placement) keepFailed(owners []int, failed bitmap) {
+	for i, holder := range p.holders {
+		if owners[i] == none && failed.has(i) && holder != none && p.workers[holder].standing == good {
+			owners[i] = holder
+		}
+	}
+}
+
+// balance divides the shards that have no owner in next among the takers, except for those in
+// failed. Unless the takers are healthy, no shard that runs moves.
+func (p placement) balance(next assignment, failed bitmap, healthy bool) {
+	if len(p.takers) == 0 {
+		return
+	}
+
+	rules, counts := constraints{spread: p.spread}, countOwned(len(p.workers), next.owners)
+	var weights []int
+	takerOf := map[int]int{none: none}
+	for t, w := range p.takers {
+		room := max(cmp.Or(p.workers[w].limit, MaxCount)-counts[w], 0)
+		weights, rules.limits = append(weights, p.workers[w].weight), append(rules.limits, room)
+		takerOf[w] = t
+	}
+
+	var shards []int
+	var current assignment
+	for i, owner := range p.current.owners {
+		if next.owners[i] != none || failed.has(i) {
+			continue
+		}
+
+		shards, rules.fixed = append(shards, i), append(rules.fixed, !healthy && owner == p.holders[i])
+		current.owners = append(current.owners, takerOf[owner])
+		current.successors = append(current.successors, takerOf[p.current.successors[i]])
+	}
+
+	result := assign(weights, rules, current)
+	for n, i := range shards {
+		if t := result.owners[n]; t != none {
+			next.owners[i] = p.takers[t]
+		}
+		if t := result.successors[n]; t != none {
+			next.successors[i] = p.takers[t]
+		}
+	}
+}
+
+// placeFailed gives each shard that has failed to a taker on which it has not, if there is one.
+// Otherwise it stays with its taker, whose pauses keep growing.
+func (p placement) placeFailed(owners []int, failed bitmap) {
+	counts := countOwned(len(p.workers), owners)
+	for i := range owners {
+		if owners[i] != none || !failed.has(i) {
+			continue
+		}
+
+		cost := func(w int) int {
+			cost := counts[w] + 1
+			if w == p.current.owners[i] {
+				cost = 0
+			}
+			if p.workers[w].failed.has(i) {
+				cost += 2 * MaxCount
+			}
+			return cost
+		}
+		for _, w := range p.takers {
+			if p.workers[w].hasRoom(counts[w]) && (owners[i] == none || cost(w) < cost(owners[i])) {
+				owners[i] = w
+			}
+		}
+
+		if owners[i] != none {
+			counts[owners[i]]++
+		}
+	}
+}
+
+// placeRest finds owners for the shards for which the takers have no room.
+func (p placement) placeRest(owners []int) {
+	counts := countOwned(len(p.workers), owners)
+	for i, holder := range p.holders {
+		if owners[i] == none && holder != none && p.workers[holder].hasRoom(counts[holder]) {
+			owners[i] = holder
+			counts[holder]++
+		}
+	}
+
+	for i := range owners {
+		if owners[i] != none {
+			continue
+		}
+
+		for n := range p.workers {
+			if w := (i + n) % len(p.workers); p.workers[w].standing != drained && p.workers[w].hasRoom(counts[w]) {
+				owners[i] = w
+				counts[w]++
+				break
+			}
+		}
+	}
+}
+
+// completeSuccessors chooses the successors of the shards that balance has not placed: takers on
+// which they have not failed. The former owner of a shard that is on trial takes it back.
+func (p placement) completeSuccessors(next assignment, failed bitmap) {
+	counts := countOwned(len(p.workers), next.owners)
+	for i, owner := range next.owners {
+		if owner == none || next.successors[i] != none || !failed.has(i) && slices.Contains(p.takers, owner) {
+			continue
+		}
+
+		fits := func(w int) bool {
+			return w != none && w != owner && !p.workers[w].failed.has(i) && p.workers[w].hasRoom(counts[w])
+		}
+		at := i % max(len(p.takers), 1)
+		choices := slices.Concat([]int{p.current.owners[i], p.current.successors[i]}, p.takers[at:], p.takers[:at])
+		if n := slices.IndexFunc(choices, fits); n >= 0 {
+			next.successors[i] = choices[n]
+		}
+	}
+}

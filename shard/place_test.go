@@ -1,0 +1,82 @@
+package shard
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// drawSet returns workers in any standing, and locks that they hold within their limits.
+func drawSet(t *rapid.T) (workers []candidate, c content) {
+	count := rapid.IntRange(1, 30).Draw(t, "count")
+	for id := range rapid.Uint64Range(1, 6).Draw(t, "workers") {
+		w := candidate{
+			id:       id + 1,
+			node:     fmt.Sprint("node-", id),
+			weight:   rapid.IntRange(1, 3).Draw(t, "weight"),
+			limit:    rapid.SampledFrom([]int{0, 0, 1, 4, 9}).Draw(t, "limit"),
+			standing: rapid.SampledFrom([]standing{good, good, failing, unreachable, drained}).Draw(t, "standing"),
+		}
+		if w.standing == failing {
+			w.trial = rapid.IntRange(0, 2).Draw(t, "trial")
+		}
+		for _, i := range rapid.SliceOfN(rapid.IntRange(0, count-1), 0, 2).Draw(t, "failed") {
+			w.failed = w.failed.with(i)
+		}
+		workers = append(workers, w)
+	}
+
+	c.locks = make([][]*state.Slot, count)
+	held := make([]int, len(workers))
+	for i := range c.locks {
+		if w := rapid.IntRange(none, len(workers)-1).Draw(t, "holder"); w != none && workers[w].hasRoom(held[w]) {
+			c.locks[i] = []*state.Slot{{Member: queue.MemberName(workers[w].node, workers[w].id)}}
+			held[w]++
+		}
+	}
+	return workers, c
+}
+
+func TestPlansRespectTheWorkers(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		workers, c := drawSet(t)
+		p := makePlan("tenants", c, workers, nil, rapid.Bool().Draw(t, "spread"))
+		if decodePlan(&state.Slot{Data: encodeWorker(workerRecord{}, p)}, len(c.locks)) == nil {
+			t.Fatalf("invalid: %+v", p)
+		}
+
+		counts := p.ownerIDs()
+		hasRoom := func(w candidate) bool { return w.standing != drained && w.hasRoom(counts[w.id]) }
+		goodRoom := slices.ContainsFunc(workers, func(w candidate) bool { return w.standing == good && hasRoom(w) })
+		for _, w := range workers {
+			if w.limit > 0 && counts[w.id] > w.limit {
+				t.Fatalf("%+v gets %d shards", w, counts[w.id])
+			}
+		}
+
+		for i, slots := range c.locks {
+			owner, successor := p.of(i)
+			if owner == 0 {
+				if slices.ContainsFunc(workers, hasRoom) {
+					t.Fatalf("shard %d has no owner, although there is room: %+v", i, p)
+				}
+				continue
+			}
+
+			w, entry := workers[owner-1], p.Workers[owner-1]
+			stays := len(slots) > 0 && workerOf(slots[0]) == owner
+			switch {
+			case successor == owner, successor != 0 && workers[successor-1].standing == drained:
+				t.Fatalf("shard %d has the successor %d: %+v", i, successor, p)
+			case w.standing == good, w.standing == failing && (stays || entry.Trial > 0 && entry.Tries == i):
+			case goodRoom, w.standing == drained && !stays:
+				t.Fatalf("shard %d goes to %+v: %+v", i, w, p)
+			}
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package shard
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/retry"
+)
+
+const (
+	minWritePause, maxWritePause = 100 * time.Millisecond, 10 * time.Second
+
+	// The least time between two writes of a worker's record, and if only the text of its error has
+	// changed. All workers read each write.
+	recordPause, errorPause = 50 * time.Millisecond, 10 * time.Second
+)
+
+// planner is the state of a localMember that concerns its slot in the group: its own record and, if
+// it is the first worker, the plan. Only the owner of a slot writes it, under the slot's token, so
+// a planner that has lost its session changes nothing.
+type planner struct {
+	settled bool        // the plan is up to date with the members
+	basis   []candidate // what the last plan was made from
+	made    time.Time   // when
+	blocked string      // why it gives shards no owner
+
+	// What the slot has, or is getting. The record is zero if that is unknown.
+	record  workerRecord
+	plan    *plan
+	written time.Time
+
+	writing  *command // nil if there is none
+	size     int      // of its data
+	failures int
+	pauseEnd time.Time // it writes nothing before
+
+	refusal    string    // why the cluster has refused the plan
+	refusalEnd time.Time // it writes no plan before
+}
+
+// publish updates this worker's slot if it has something to report, or must write a plan.
+func (m *localMember) publish() {
+	w := &m.planner
+	if c := w.writing; c != nil && isClosed(c.done) {
+		m.finishWrite(c.err)
+	}
+
+	m.updateReadiness()
+	if w.writing != nil || !m.due(w.pauseEnd) {
+		return
+	}
+
+	p := w.plan
+	if !w.settled && m.isPlanner() && m.due(w.refusalEnd) {
+		w.refusal = ""
+		p, w.settled = m.nextPlan()
+	}
+
+	record := m.record()
+	if p.revision() == w.plan.revision() && !m.isDue(record) {
+		return
+	}
+
+	data := encodeWorker(record, p)
+	w.record, w.plan, w.written, w.size = record, p, time.Now(), len(data)
+	w.writing = m.background(m.mailbox.signal, func() (*queue.Slot, error) { return nil, m.slot.Update(m.ctx, data) })
+}
+
+func (m *localMember) isPlanner() bool { return len(m.members) > 0 && m.members[0].id == m.id }
+
+// record returns what this worker has to report.
+func (m *localMember) record() workerRecord {
+	r, g := m.set.record(), &m.progress
+	r.failureReport = m.failures()
+	r.Serves, r.Handles, r.Load, r.Late = g.proven > 0, g.handles, loadSeconds(g.slowest), len(g.late) > 0
+	r.Unreached, r.Isolated = m.prober.report()
+	if r.Blocked = m.planner.refusal; r.Blocked == "" {
+		r.Blocked = m.planner.blocked
+	}
+
+	oldPlanner := len(m.members) > 0 && !m.members[0].Reports
+	aside := m.isDrained() || m.unreachable[r.Node] || r.Failing && r.Trial == 0
+	r.Stays = oldPlanner && aside && !m.isLeaving()
+	r.Leaving = r.Stays || m.isLeaving()
+	return r
+}
+
+// isDue reports whether record differs from that in the slot, and may be written now.
+func (m *localMember) isDue(record workerRecord) bool {
+	stored := m.planner.record
+	if record.Leaving != stored.Leaving || record.Stays != stored.Stays {
+		return true
+	}
+	if m.isLeaving() { // the rest no longer matters
+		return false
+	}
+
+	text := record.Error
+	record.Error = stored.Error
+	if !bytes.Equal(encode(record), encode(stored)) {
+		return m.due(m.planner.written.Add(recordPause))
+	}
+	return text != stored.Error && m.due(m.planner.written.Add(errorPause))
+}
+
+// updateReadiness publishes to Manager.Ready whether all shards of this worker fail.
+func (m *localMember) updateReadiness() {
+	if report := m.failures(); report.Failing && m.progress.proven == 0 && !m.isDrained() {
+		m.unready.Store(new(report.Error))
+	} else {
+		m.unready.Store(nil)
+	}
+}
+
+func (m *localMember) finishWrite(err error) {
+	w := &m.planner
+	w.writing = nil
+	if err == nil {
+		if w.refusal == "" {
+			w.failures = 0
+		}
+		m.readGroup() // it has what was written
+		return
+	}
+
+	if !queue.Temporary(err) && m.slot.Context().Err() == nil {
+		m.log.Error("cannot write the plan of shards", "error", err)
+	}
+
+	next := planner{failures: w.failures + 1} // write everything again
+	retryAt := time.Now().Add(retry.Backoff{Min: minWritePause, Max: maxWritePause}.After(next.failures))
+	if w.plan != nil && errors.Is(err, outcome.ErrTooLarge) { // meanwhile the record alone says so
+		next.refusal = fmt.Sprintf("the plan exceeds the limit value_bytes: %s", raiseValueLimit(w.size))
+		next.refusalEnd = retryAt
+	} else {
+		next.pauseEnd = retryAt
+	}
+	*w = next
+}

@@ -1,0 +1,223 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// Workers check each other's message ports, so that an owner that cannot be called loses its shards.
+// Each checks its neighbors in the order of names, and all check a node that one of them has
+// reported. A check sends nothing while there is a connection, which has heartbeats of its own.
+
+const (
+	probeInterval, probeTimeout = 2 * time.Second, 2 * time.Second
+
+	// A node is reported after so many failed checks in a row, until so many have succeeded.
+	probesToReport, probesToClear = 2, 4
+
+	// reportsSettle is how long the reports must agree before shards move. The reports of two nodes
+	// that have lost each other arrive one after the other, and the first must not decide.
+	reportsSettle = probeInterval + probeTimeout
+
+	probedNeighbors = 2
+	maxWitnesses    = 3
+)
+
+// prober is the state of a localMember that concerns the message ports of other workers.
+type prober struct {
+	nodes    map[string]probed
+	isolated bool // it reaches no node, so the fault is probably its own
+
+	probing *command        // nil if there is none
+	results map[string]bool // of probing: whether each node was reached
+	targets []string        // of probing; the other results are those of witnesses
+	next    time.Time
+}
+
+// probed is a node whose last checks have not all succeeded.
+type probed struct {
+	reported bool
+	streak   int // of results that contradict reported
+}
+
+// after returns the state after another check.
+func (p probed) after(reached bool) probed {
+	switch p.streak++; {
+	case reached != p.reported:
+		return probed{reported: p.reported}
+	case p.reported && p.streak >= probesToClear, !p.reported && p.streak >= probesToReport:
+		return probed{reported: !p.reported}
+	}
+	return p
+}
+
+// record takes the results of a round of checks.
+func (p *prober) record(targets []string, reached map[string]bool) {
+	nodes := make(map[string]probed)
+	for _, node := range targets {
+		if state := p.nodes[node].after(reached[node]); state != (probed{}) {
+			nodes[node] = state
+		}
+	}
+
+	hasWitness := len(reached) > len(targets)
+	p.nodes, p.isolated = nodes, hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true)
+}
+
+// report returns the nodes that this worker cannot call, sorted, and whether it can call none.
+func (p *prober) report() (unreached []string, isolated bool) {
+	for node, state := range p.nodes {
+		if state.reported {
+			unreached = append(unreached, node)
+		}
+	}
+
+	if p.isolated && unreached != nil {
+		return nil, true
+	}
+	slices.Sort(unreached)
+	return unreached, false
+}
+
+// probe begins the next round of checks when it is due.
+func (m *localMember) probe() {
+	p := &m.prober
+	if p.probing != nil {
+		if !isClosed(p.probing.done) {
+			return
+		}
+		p.record(p.targets, p.results)
+		p.probing = nil
+	}
+
+	if m.probeTargets == nil || m.isLeaving() {
+		*p = prober{}
+		return
+	}
+	if !m.due(p.next) {
+		return
+	}
+
+	targets, results := m.probeTargets, make(map[string]bool)
+	p.targets, p.results, p.next = targets, results, time.Now().Add(probeInterval)
+	p.probing = m.background(m.mailbox.signal, func() (*queue.Slot, error) {
+		manager := m.set.manager
+		if !manager.reach(m.ctx, targets, results) {
+			manager.reach(m.ctx, manager.witnesses(targets), results)
+		}
+		return nil, nil
+	})
+}
+
+// noteUnreachable takes the nodes that are unreachable according to the latest reports.
+func (m *localMember) noteUnreachable(nodes map[string]bool) {
+	if !maps.Equal(nodes, m.reported) {
+		m.reported, m.reportedAt = nodes, time.Now()
+	}
+}
+
+// settleUnreachable acts on reports that have stayed the same for long enough.
+func (m *localMember) settleUnreachable() {
+	if !maps.Equal(m.unreachable, m.reported) && m.due(m.reportedAt.Add(reportsSettle)) {
+		m.unreachable, m.planner.settled = m.reported, false
+	}
+}
+
+// reach adds to results whether each node can be called, and reports whether any can.
+func (m *Manager) reach(ctx context.Context, nodes []string, results map[string]bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+
+	reached := make([]bool, len(nodes))
+	var checks sync.WaitGroup
+	for i, node := range nodes {
+		checks.Go(func() {
+			err := m.messages.Peer(node).Await(ctx)
+			reached[i] = err == nil || errors.Is(err, outcome.ErrNoMessages) // this node cannot know
+		})
+	}
+	checks.Wait()
+
+	for i, node := range nodes {
+		results[node] = reached[i]
+	}
+	return slices.Contains(reached, true)
+}
+
+// witnesses returns a few members of the cluster other than this node and the targets.
+func (m *Manager) witnesses(targets []string) (nodes []string) {
+	_ = m.replica.View(func(machine *state.Machine) { // without a state there are none
+		for _, other := range machine.Cluster().GetMembers() {
+			if len(nodes) < maxWitnesses && other.Name != m.queues.Name() && !slices.Contains(targets, other.Name) {
+				nodes = append(nodes, other.Name)
+			}
+		}
+	})
+	return nodes
+}
+
+// probeTargets returns the nodes that a worker on self checks. A set that takes no calls has none.
+func probeTargets(self string, workers []workerRecord) (targets []string) {
+	if !slices.ContainsFunc(workers, func(w workerRecord) bool { return w.Handles }) {
+		return nil
+	}
+
+	probes, suspect := map[string]bool{self: true}, make(map[string]bool)
+	for _, w := range workers {
+		probes[w.Node] = probes[w.Node] || w.Reports && !w.Isolated
+		for _, node := range w.Unreached {
+			suspect[node] = true
+		}
+	}
+
+	ring := slices.Sorted(maps.Keys(probes))
+	at, neighbors := slices.Index(ring, self), 0
+	for _, node := range slices.Concat(ring[at+1:], ring[:at]) {
+		if suspect[node] || neighbors < probedNeighbors {
+			targets = append(targets, node)
+		}
+		if probes[node] && !suspect[node] {
+			neighbors++
+		}
+	}
+	return targets
+}
+
+// unreachableNodes returns the nodes that more than half of the other nodes cannot call. Nodes that
+// check nothing, or reach none, have no say.
+func unreachableNodes(workers []workerRecord) map[string]bool {
+	reporters, judges := make(map[string]map[string]bool), make(map[string]bool)
+	for _, w := range workers {
+		if !w.Reports || w.Isolated || w.Leaving {
+			continue
+		}
+
+		judges[w.Node] = true
+		for _, node := range w.Unreached {
+			if reporters[node] == nil {
+				reporters[node] = make(map[string]bool)
+			}
+			reporters[node][w.Node] = true
+		}
+	}
+
+	unreachable := make(map[string]bool)
+	for node, by := range reporters {
+		others := len(judges)
+		if judges[node] {
+			others--
+		}
+		if 2*len(by) > others {
+			unreachable[node] = true
+		}
+	}
+	return unreachable
+}
