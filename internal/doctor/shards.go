@@ -22,10 +22,12 @@ const (
 	maxDrain = 10 * time.Second
 	// maxNamedShards is how many shards one finding names.
 	maxNamedShards = 8
+	// maxShardProblems is how many problems with shards a status has.
+	maxShardProblems = 10
 )
 
-// DiagnoseShards names the shards that have no owner or do not drain. Without sets it returns
-// nothing.
+// DiagnoseShards names the workers that fail or cannot be called, and the shards that have no owner,
+// do not load or do not drain. Without sets it returns nothing.
 func DiagnoseShards(sets []shard.Status) []kithtype.Finding {
 	if len(sets) == 0 {
 		return nil
@@ -33,8 +35,8 @@ func DiagnoseShards(sets []shard.Status) []kithtype.Finding {
 
 	d, total := new(diagnosis), 0
 	for _, set := range sets {
-		d.unownedShards(set)
-		d.stuckShards(set)
+		d.shardSet(set)
+		d.drainedWorkers(set)
 		total += set.Count
 	}
 
@@ -42,17 +44,120 @@ func DiagnoseShards(sets []shard.Status) []kithtype.Finding {
 	return d.findings
 }
 
-// unownedShards adds the shards that no worker has taken, by the node that should have.
-func (d *diagnosis) unownedShards(set shard.Status) {
-	if set.PlanAge < maxUnowned {
-		return
+// AddShards adds the first problems of these sets.
+func (p *Problems) AddShards(sets []shard.Status) {
+	d := new(diagnosis)
+	for _, set := range sets {
+		d.shardSet(set)
 	}
 
+	for _, f := range d.findings[:min(len(d.findings), maxShardProblems)] {
+		p.Add("%s", f.Text)
+	}
+	if more := len(d.findings) - maxShardProblems; more > 0 {
+		p.Add("there are %d more problems with shards: `kith doctor` lists them", more)
+	}
+}
+
+// shardSet adds the problems of a set, causes before their effects.
+func (d *diagnosis) shardSet(set shard.Status) {
+	d.failingWorkers(set)
+	d.unreachableWorkers(set)
+	d.lateShards(set)
+	d.unownedShards(set)
+	d.stuckShards(set)
+}
+
+// workerNodes returns the nodes of the workers that match, sorted.
+func workerNodes(set shard.Status, match func(shard.Worker) bool) (nodes []string) {
+	for _, w := range set.Workers {
+		if match(w) {
+			nodes = append(nodes, w.Node)
+		}
+	}
+
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// lastError returns the last error of the newest worker that matches and has one, with its node.
+func lastError(set shard.Status, match func(shard.Worker) bool) string {
+	for _, w := range slices.Backward(set.Workers) {
+		if match(w) && w.Error != "" {
+			return fmt.Sprintf("the last error on %s is %q", w.Node, w.Error)
+		}
+	}
+	return "the logs of the workers have the errors"
+}
+
+// failingWorkers adds the workers whose shards keep failing.
+func (d *diagnosis) failingWorkers(set shard.Status) {
+	failing := func(w shard.Worker) bool { return w.Failing && !w.Drained && !w.Leaving }
+	if nodes := workerNodes(set, failing); nodes != nil {
+		d.add(kithtype.LevelProblem, aboutShards, "the shards of %q fail on %s: %s; fix the cause or roll back",
+			set.Name, phrase.Some(nodes), lastError(set, failing))
+	}
+}
+
+// unreachableWorkers adds the workers that the others cannot call.
+func (d *diagnosis) unreachableWorkers(set shard.Status) {
+	if nodes := workerNodes(set, func(w shard.Worker) bool { return w.Unreachable && !w.Drained }); nodes != nil {
+		d.add(kithtype.LevelProblem, aboutShards,
+			"the other workers of %q cannot call %s, and take the shards over if they can: check the firewalls for the message port",
+			set.Name, phrase.Some(nodes))
+	}
+}
+
+// drainedWorkers adds the nodes that are drained and still have shards, which is no problem while
+// these move.
+func (d *diagnosis) drainedWorkers(set shard.Status) {
+	if nodes := workerNodes(set, func(w shard.Worker) bool { return w.Drained && w.Planned > 0 }); nodes != nil && set.PlanAge >= maxUnowned {
+		d.add(kithtype.LevelWarning, aboutShards,
+			"shards of %q stay on %s, although drained: no other worker has room, or the first worker runs an older release",
+			set.Name, phrase.Some(nodes))
+	}
+}
+
+// lateShards adds the shards that have been loading for too long, by their owner.
+func (d *diagnosis) lateShards(set shard.Status) {
+	byNode, longest := make(map[string][]int), make(map[string]time.Duration)
+	for _, s := range set.Shards {
+		if s.Loading > 0 {
+			byNode[s.Owner] = append(byNode[s.Owner], s.Index)
+			longest[s.Owner] = max(longest[s.Owner], s.Loading)
+		}
+	}
+
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		d.add(kithtype.LevelProblem, aboutShards,
+			"%s has been loading %s of %q for %v, and calls wait: the function must call Handle or Draining; if it needs longer, raise LoadTimeout",
+			node, nameShards(byNode[node]), set.Name, longest[node].Round(time.Second))
+	}
+}
+
+// unownedShards adds the shards that no worker has: those that fail, those that are kept from the
+// workers, and the others by the node that should have taken them.
+func (d *diagnosis) unownedShards(set shard.Status) {
+	var failed, blocked []int
 	byNode := make(map[string][]int)
 	for _, s := range set.Shards {
-		if s.Owner == "" {
+		switch {
+		case s.Failed > 0 && s.Age == 0 && (s.Owner == "" || s.Failed > 1): // also during another attempt
+			failed = append(failed, s.Index)
+		case s.Owner != "":
+		case set.Blocked != "":
+			blocked = append(blocked, s.Index)
+		case set.PlanAge >= maxUnowned:
 			byNode[s.Planned] = append(byNode[s.Planned], s.Index)
 		}
+	}
+
+	if failed != nil {
+		d.add(kithtype.LevelProblem, aboutShards, "no owner for %s of %q, because the function fails: %s",
+			nameShards(failed), set.Name, lastError(set, func(shard.Worker) bool { return true }))
+	}
+	if blocked != nil {
+		d.add(kithtype.LevelProblem, aboutShards, "no owner for %s of %q: %s", nameShards(blocked), set.Name, set.Blocked)
 	}
 
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
