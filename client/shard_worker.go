@@ -42,6 +42,9 @@ type ShardEvent struct {
 	// [ShardReady].
 	Index int    `json:"index"`
 	Token uint64 `json:"token"`
+	// LoadedID is set in [ShardOwn] for a worker with a load timeout. A reply with this ID says that
+	// the shard has loaded.
+	LoadedID string `json:"loaded_id,omitempty"`
 	// Cause says why the worker must stop its work.
 	Cause string `json:"cause,omitempty"`
 	// Key is the key of a call, and Peer the calling node. Header and Body are those of the request.
@@ -58,9 +61,15 @@ type ShardOptions struct {
 	// Weight and DrainTimeout are the options of package shard with these names.
 	Weight       int
 	DrainTimeout time.Duration
+	// MaxShards and MinWorkers are, too. They and LoadTimeout need an agent of release 0.5.0.
+	MaxShards, MinWorkers int
+	// LoadTimeout is shard.LoadTimeout. If you set it, the function must call [Shard.Loaded], and
+	// calls wait until then. Otherwise a shard counts as loaded at once.
+	LoadTimeout time.Duration
 	// Handler answers the calls by key for a shard whose function runs, each on a goroutine of its
-	// own. The subject of a request is its key. Without a handler, such calls fail. A call can arrive
-	// before the function has loaded the shard's state. Calls whose key is not UTF-8 fail.
+	// own. The subject of a request is its key. Without a handler, such calls fail. Without a
+	// LoadTimeout, a call can arrive before the function has loaded the shard's state. Calls whose
+	// key is not UTF-8 fail.
 	Handler func(ctx context.Context, s *Shard, request transport.Message) (transport.Message, error)
 	// Ready, if not nil, is called with the session before the worker gets any shard.
 	Ready func(*Session)
@@ -76,6 +85,15 @@ func (o ShardOptions) query(count int) url.Values {
 	}
 	if o.DrainTimeout != 0 {
 		query.Set("drain", o.DrainTimeout.String())
+	}
+	if o.LoadTimeout != 0 {
+		query.Set("load", o.LoadTimeout.String())
+	}
+	if o.MaxShards != 0 {
+		query.Set("max-shards", strconv.Itoa(o.MaxShards))
+	}
+	if o.MinWorkers != 0 {
+		query.Set("min-workers", strconv.Itoa(o.MinWorkers))
 	}
 	return query
 }
@@ -94,6 +112,7 @@ type Shard struct {
 	cancel   context.CancelCauseFunc
 	draining context.Context // a child of ctx
 	drain    context.CancelFunc
+	loaded   func() // nil without a load timeout
 
 	mu       sync.Mutex // guards finished, and calls of calls.Add
 	finished bool       // no more calls are started
@@ -118,6 +137,14 @@ func (s *Shard) Fence() (kind, name string, token, first uint64) {
 // Draining returns a channel that is closed when the function should finish and return, and also
 // when its context ends.
 func (s *Shard) Draining() <-chan struct{} { return s.draining.Done() }
+
+// Loaded reports that the function has loaded the shard's state, so that calls can begin. It does
+// not block. It has no effect without [ShardOptions].LoadTimeout, or a second time.
+func (s *Shard) Loaded() {
+	if s.loaded != nil {
+		s.loaded()
+	}
+}
 
 // DrainContext returns a context that ends when Draining is closed.
 func (s *Shard) DrainContext() context.Context { return s.draining }
@@ -298,6 +325,9 @@ func (w *shardWorker) own(e ShardEvent) {
 	s := &Shard{set: w.name, index: e.Index, token: e.Token, count: w.count, client: w.session.Client()}
 	s.ctx, s.cancel = context.WithCancelCause(w.ctx)
 	s.draining, s.drain = context.WithCancel(s.ctx)
+	if e.LoadedID != "" {
+		w.reportLoading(s, e.LoadedID)
+	}
 
 	w.mu.Lock()
 	w.shards[s.token] = s
@@ -309,6 +339,7 @@ func (w *shardWorker) own(e ShardEvent) {
 			err = w.fn(s.ctx, s)
 		}
 		if err == nil {
+			s.Loaded()
 			<-s.Draining()
 		}
 		s.finish()
@@ -318,6 +349,18 @@ func (w *shardWorker) own(e ShardEvent) {
 		w.mu.Unlock()
 
 		w.release(e.ID, err)
+	})
+}
+
+// reportLoading replies with this ID when the shard has loaded.
+func (w *shardWorker) reportLoading(s *Shard, id string) {
+	var loading context.Context
+	loading, s.loaded = context.WithCancel(s.ctx)
+
+	w.running.Go(func() {
+		if <-loading.Done(); s.ctx.Err() == nil {
+			w.release(id, nil)
+		}
 	})
 }
 

@@ -18,9 +18,12 @@ type ShardSet struct {
 	Workers []ShardWorker `json:"workers"`
 	// Owners has the indexes of the shards of each node that owns any, by the name of the node.
 	Owners map[string][]int `json:"owners"`
-	// Shards are sorted by index. In [ShardSets] they are only those that move, drain or have no
-	// owner.
+	// Shards are sorted by index. In [ShardSets] they are only those that move, drain, load too
+	// long, or have no owner.
 	Shards []ShardInfo `json:"shards"`
+	// Blocked says why shards get no owner and what to do about it, "" if nothing keeps them from
+	// the workers.
+	Blocked string `json:"blocked,omitempty"`
 }
 
 // ShardWorker describes a worker of a set.
@@ -40,6 +43,16 @@ type ShardWorker struct {
 	Leaving bool `json:"leaving"`
 	// Age is the time since it joined.
 	Age Millis `json:"age_ms"`
+	// MaxShards is the most shards that it takes, 0 for any number.
+	MaxShards int `json:"max_shards,omitempty"`
+	// Failing means that its shards keep failing, so it gets no others.
+	Failing bool `json:"failing,omitempty"`
+	// Unreachable means that the other workers cannot call its node, so it hands its shards over.
+	Unreachable bool `json:"unreachable,omitempty"`
+	// Drained means that its node is drained; see [Client.DrainShards].
+	Drained bool `json:"drained,omitempty"`
+	// Error is the last error of its function, if it is failing or a shard has failed there recently.
+	Error string `json:"error,omitempty"`
 }
 
 // ShardInfo describes one shard.
@@ -60,6 +73,10 @@ type ShardInfo struct {
 	Moving bool `json:"moving,omitempty"`
 	// Draining is how long the owner has been draining the shard. It is 0 in the first second.
 	Draining Millis `json:"draining_ms,omitzero"`
+	// Loading is how long the owner has been loading the shard. It is 0 within the time limit.
+	Loading Millis `json:"loading_ms,omitzero"`
+	// Failed is the number of workers on which the shard has failed recently.
+	Failed int `json:"failed,omitempty"`
 }
 
 // ShardOwner is the reply to GET /shard-of/{name}.

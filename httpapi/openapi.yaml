@@ -817,7 +817,7 @@ paths:
       tags: [shards]
       operationId: listShardSets
       summary: The sets of shards that have workers
-      description: In this reply, `shards` has only those that move, drain or have no owner.
+      description: In this reply, `shards` has only those that move, drain, load too long, or have no owner.
       parameters:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Stale'
@@ -855,6 +855,36 @@ paths:
         - $ref: '#/components/parameters/CallTimeout'
       requestBody: {$ref: '#/components/requestBodies/Message'}
       responses: *reply
+  /drained:
+    get:
+      tags: [shards]
+      operationId: listDrainedNodes
+      summary: The nodes that get no shards
+      parameters:
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/Stale'
+      responses: &drainedNodes
+        '200':
+          description: All nodes that are drained
+          content: {application/json: {schema: {$ref: '#/components/schemas/DrainedNodes'}}}
+        default: {$ref: '#/components/responses/Error'}
+  /drained/{name}:
+    parameters:
+      - {name: name, in: path, required: true, description: The name of the node, schema: {type: string}, example: alpha}
+      - $ref: '#/components/parameters/Timeout'
+    put:
+      tags: [shards]
+      operationId: drainShards
+      summary: Move all shards away from a node
+      description: |
+        The node gets no shards until it is undrained, also after a restart. The reply does not wait for the moves. A shard for which no other worker has room stays
+        where it runs. The status is 400 if the cluster has no such node.
+      responses: *drainedNodes
+    delete:
+      tags: [shards]
+      operationId: undrainShards
+      summary: Let a node have shards again
+      responses: *drainedNodes
   /shard-of/{name}:
     get:
       tags: [shards]
@@ -889,6 +919,9 @@ paths:
         - {name: count, in: query, required: true, description: The number of shards. All workers must use the same., schema: {type: integer, minimum: 1, maximum: 16384}}
         - {name: weight, in: query, description: The share of this worker, schema: {type: integer, minimum: 1, maximum: 1000, default: 1}}
         - {name: drain, in: query, description: 'The time from when a shard begins to drain until `stop`. Default: 10 s', schema: {$ref: '#/components/schemas/Duration'}}
+        - {name: load, in: query, description: 'The time limit for loading a shard. With it, reply to the `loaded_id` of `own` when the shard has loaded; calls wait until then.', schema: {$ref: '#/components/schemas/Duration'}}
+        - {name: max-shards, in: query, description: The most shards that this worker takes, schema: {type: integer, minimum: 1}}
+        - {name: min-workers, in: query, description: The set starts only with so many workers, schema: {type: integer, minimum: 1, default: 1}}
         - {name: calls, in: query, description: The client answers calls by key. Otherwise they fail., schema: {type: boolean}}
       responses:
         '200':
@@ -1735,6 +1768,11 @@ components:
         timeout_ms: {type: number, format: double, description: 'The milliseconds until the call is canceled, missing without a limit'}
       example: {kind: call, id: LK4T6Q, peer: bravo, body: 1+2, timeout_ms: 8000}
 
+    DrainedNodes:
+      type: object
+      required: [nodes]
+      properties:
+        nodes: {type: array, items: {type: string}, description: 'Their names, sorted'}
     ShardSets:
       type: object
       required: [sets]
@@ -1749,6 +1787,7 @@ components:
         workers: {type: array, items: {$ref: '#/components/schemas/ShardWorker'}, description: In the order in which they joined. The first one plans.}
         owners: {type: object, additionalProperties: {type: array, items: {type: integer}}, description: The shards of each node that owns any}
         shards: {type: array, items: {$ref: '#/components/schemas/ShardInfo'}, description: Sorted by index}
+        blocked: {type: string, description: 'Why shards get no owner, and what to do about it'}
     ShardWorker:
       type: object
       required: [node, token, weight, owned, planned, leaving, age_ms]
@@ -1761,6 +1800,11 @@ components:
         planned: {type: integer, description: The number of shards that it is to have}
         leaving: {type: boolean, description: It hands all its shards over.}
         age_ms: {type: number, format: double, description: The milliseconds since it joined}
+        max_shards: {type: integer, description: 'The most shards that it takes, missing for any number'}
+        failing: {type: boolean, description: 'Its shards keep failing, so it gets no others.'}
+        unreachable: {type: boolean, description: 'The other workers cannot call its node, so it hands its shards over.'}
+        drained: {type: boolean, description: Its node is drained.}
+        error: {type: string, description: 'The last error of its function, if it is failing or a shard has failed there recently'}
     ShardInfo:
       type: object
       required: [index]
@@ -1773,6 +1817,8 @@ components:
         planned: {type: string, description: 'The node that is to own it, missing while there is no plan'}
         moving: {type: boolean, description: 'It has an owner, and is to go to another worker.'}
         draining_ms: {type: number, format: double, description: 'The milliseconds for which it has been draining, missing in the first second'}
+        loading_ms: {type: number, format: double, description: 'The milliseconds for which it has been loading, missing within the time limit'}
+        failed: {type: integer, description: The number of workers on which it has failed recently}
     ShardOwner:
       type: object
       required: [index]
@@ -1790,6 +1836,7 @@ components:
         id: {type: string, description: 'Identifies the worker, the ownership or the call in the reply'}
         index: {type: integer, description: 'The number of the shard, 0 in `ready`'}
         token: {type: integer, format: int64, description: 'The fencing token, 0 in `ready`'}
+        loaded_id: {type: string, description: 'In `own` with the parameter `load`: the ID of the reply that says that the shard has loaded'}
         cause: {type: string, description: Why the work must stop}
         key: {type: string, description: The key of a call}
         peer: {type: string, description: The calling node}

@@ -34,6 +34,7 @@ type shardWorker struct {
 	set     *shard.Set
 	session state.Session
 	calls   bool // the client answers calls by key
+	loads   bool // the client reports when a shard has loaded
 
 	closing <-chan struct{}        // closed when the server begins to shut down; may be nil
 	events  chan client.ShardEvent // for the client
@@ -52,11 +53,12 @@ func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	p := parse(r, "count", "weight", "drain", "calls")
+	p := parse(r, "count", "weight", "drain", "calls", "load", "max-shards", "min-workers")
 	count, options := shardOptions(p)
 	worker := &shardWorker{
 		Handler: h,
 		calls:   p.flag("calls"),
+		loads:   p.values.Has("load"),
 		events:  make(chan client.ShardEvent),
 		ended:   make(chan struct{}),
 	}
@@ -116,6 +118,15 @@ func shardOptions(p *parameters) (count int, options []shard.Option) {
 	if p.values.Has("drain") {
 		options = append(options, shard.DrainTimeout(p.duration("drain")))
 	}
+	if p.values.Has("load") {
+		options = append(options, shard.LoadTimeout(p.duration("load")))
+	}
+	if p.values.Has("max-shards") {
+		options = append(options, shard.MaxShards(number("max-shards")))
+	}
+	if p.values.Has("min-workers") {
+		options = append(options, shard.MinWorkers(number("min-workers")))
+	}
 	return number("count"), options
 }
 
@@ -151,7 +162,10 @@ func (w *shardWorker) check() error {
 	if joined {
 		return secondWorker()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return w.set.CheckLimits()
 }
 
 // sendShardEvent writes an event. One without a kind is a heartbeat.
@@ -254,21 +268,38 @@ func (w *shardWorker) own(ctx context.Context, s *shard.Shard) error {
 	defer w.results.Delete(id)
 
 	event := client.ShardEvent{ID: id, Index: s.Index(), Token: s.Token()}
-	w.send(client.ShardOwn, event)
-	s.Handle(func(ctx context.Context, m transport.Message) (transport.Message, error) { return w.call(ctx, s, m) })
+	own := event
 
-	for draining, stopped := s.Draining(), ctx.Done(); ; {
+	var loaded <-chan functionResult
+	if w.loads {
+		own.LoadedID, loaded = w.expectResult()
+		defer w.results.Delete(own.LoadedID)
+	}
+	w.send(client.ShardOwn, own)
+
+	var draining <-chan struct{} // nil while the shard loads
+	serve := func() {
+		s.Handle(func(ctx context.Context, m transport.Message) (transport.Message, error) { return w.call(ctx, s, m) })
+		draining = s.Draining()
+	}
+	if !w.loads {
+		serve()
+	}
+
+	for stopped, asked := ctx.Done(), false; ; {
 		select {
+		case <-loaded:
+			serve()
 		case r := <-released:
-			if r.err == nil && draining != nil && stopped != nil {
+			if r.err == nil && !asked {
 				return errors.New("the client has released the shard without being asked to")
 			}
 			return r.err
 		case <-draining:
-			draining = nil
+			draining, asked = nil, true
 			w.send(client.ShardDrain, event)
 		case <-stopped:
-			stopped, event.Cause = nil, context.Cause(ctx).Error()
+			stopped, asked, event.Cause = nil, true, context.Cause(ctx).Error()
 			w.send(client.ShardStop, event)
 		case <-w.ended:
 			<-ctx.Done() // with the closed client's session; until then a return could release the lock

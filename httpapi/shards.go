@@ -17,6 +17,9 @@ type shardNode interface {
 	ShardSets() ([]shard.Status, error)
 	FindShards(ctx context.Context, name string) (*shard.Set, error)
 	ClientInSession(id string, session uint64) *kith.Client
+	DrainShards(ctx context.Context, node string) error
+	UndrainShards(ctx context.Context, node string) error
+	DrainedNodes() ([]string, error)
 }
 
 var _ shardNode = (*kith.Node)(nil)
@@ -56,7 +59,7 @@ func (h *Handler) shardSets(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	unsettled := func(s shard.Info) bool { return s.Owner == "" || s.Moving || s.Draining > 0 }
+	unsettled := func(s shard.Info) bool { return s.Owner == "" || s.Moving || s.Draining > 0 || s.Loading > 0 }
 	all := client.ShardSets{Sets: []client.ShardSet{}}
 	for _, status := range sets {
 		all.Sets = append(all.Sets, describeShards(status, unsettled))
@@ -93,6 +96,7 @@ func describeShards(status shard.Status, listed func(shard.Info) bool) client.Sh
 		Workers: []client.ShardWorker{},
 		Owners:  make(map[string][]int),
 		Shards:  []client.ShardInfo{},
+		Blocked: status.Blocked,
 	}
 
 	for _, w := range status.Workers {
@@ -105,6 +109,12 @@ func describeShards(status shard.Status, listed func(shard.Info) bool) client.Sh
 			Planned: w.Planned,
 			Leaving: w.Leaving,
 			Age:     Millis(w.Age),
+
+			MaxShards:   w.MaxShards,
+			Failing:     w.Failing,
+			Unreachable: w.Unreachable,
+			Drained:     w.Drained,
+			Error:       w.Error,
 		})
 	}
 
@@ -125,6 +135,8 @@ func describeShards(status shard.Status, listed func(shard.Info) bool) client.Sh
 			Planned:   s.Planned,
 			Moving:    s.Moving,
 			Draining:  Millis(s.Draining),
+			Loading:   Millis(s.Loading),
+			Failed:    s.Failed,
 		})
 	}
 	return set

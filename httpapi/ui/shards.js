@@ -21,13 +21,18 @@ export const shards = {
 
 const unowned = (set) => set.shards.filter((shard) => !shard.owner).map((shard) => shard.index);
 
+const moves = (shard) => shard.moving || shard.draining_ms;
+
 function summary(set, { old }) {
 	const missing = unowned(set).length;
-	const moving = set.shards.length - missing;
+	const moving = set.shards.filter(moves).length;
+	const late = set.shards.filter((shard) => shard.loading_ms).length;
 	const owned = old ? mark("old", "owners not confirmed") : mark("ok", "each has an owner");
 	return el("p", { class: "facts" },
 		el("span", {}, count(set.count, "shard"), " on ", count(set.workers.length, "worker")),
 		moving > 0 && mark("warning", `${count(moving, "shard")} moving`),
+		late > 0 && mark("problem", `${count(late, "shard")} loading too long`),
+		set.blocked && mark("problem", set.blocked),
 		missing > 0 ? mark("problem", `${count(missing, "shard")} without an owner`) : owned);
 }
 
@@ -45,9 +50,12 @@ function map(set) {
 			workers.length > 1 && count(workers.length, "worker"),
 			workers.length === 1 && workers[0].weight > 1 && `weight ${workers[0].weight}`,
 			workers.every((worker) => worker.leaving) && "leaving",
+			workers.some((worker) => worker.drained) && "drained",
 		].filter(Boolean);
+		const failing = workers.find((worker) => worker.failing);
+		const fault = workers.some((worker) => worker.unreachable) ? "cannot be called" : failing && `failing: ${failing.error}`;
 		return [
-			[name(node), notes.length > 0 && el("small", {}, notes.join(", "))],
+			[name(node), notes.length > 0 && el("small", {}, notes.join(", ")), fault && el("small", {}, mark("problem", fault))],
 			[owned.length, planned !== owned.length && el("small", {}, `${planned} planned`)],
 			draw(set, owned, (index) => (moving.has(index) ? "moving" : "owned")),
 		];
@@ -74,7 +82,7 @@ function draw(set, indexes, state) {
 
 /** changes lists the shards that move, those that have been draining longest first. */
 function changes(set, context) {
-	const moving = set.shards.filter((shard) => shard.owner).sort((a, b) => (b.draining_ms ?? 0) - (a.draining_ms ?? 0));
+	const moving = set.shards.filter(moves).sort((a, b) => (b.draining_ms ?? 0) - (a.draining_ms ?? 0));
 	if (!moving.length) {
 		return undefined;
 	}

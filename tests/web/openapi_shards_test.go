@@ -8,6 +8,7 @@ import (
 )
 
 func init() {
+	documentedTypes["DrainedNodes"] = []any{kithclient.DrainedNodes{}}
 	documentedTypes["ShardEvent"] = []any{kithclient.ShardEvent{}}
 	documentedTypes["ShardInfo"] = []any{kithclient.ShardInfo{}}
 	documentedTypes["ShardOwner"] = []any{kithclient.ShardOwner{}}
@@ -18,7 +19,7 @@ func init() {
 
 // shards is a worker with one shard, as a program without package client would be.
 func (c *client) shards() {
-	const serve, id = "/serve-shards/a%2Fb?count=1&weight=2&drain=1m&calls=true", "X-Client-Id"
+	const serve, id = "/serve-shards/a%2Fb?count=1&weight=2&drain=1m&calls=true&load=1m&max-shards=5&min-workers=1", "X-Client-Id"
 	answer := func(event map[string]any, body string) {
 		c.do(200, "POST", fmt.Sprint("/serve/a%2Fb?id=", event["id"]), body)
 	}
@@ -34,6 +35,12 @@ func (c *client) shards() {
 	ready, own := events.next("ready"), events.next("own")
 	c.do(409, "GET", serve, "", id, "sharder", "Accept", "text/event-stream")
 	c.do(406, "GET", serve, "", id, "sharder")
+
+	c.do(200, "POST", fmt.Sprint("/serve/a%2Fb?id=", own["loaded_id"]), "")
+	c.do(200, "PUT", "/drained/alpha", "")
+	c.do(400, "PUT", "/drained/nobody", "")
+	c.get("/drained")
+	c.do(200, "DELETE", "/drained/alpha", "")
 
 	c.get("/shards")
 	c.get("/shards/a%2Fb?stale=true")
