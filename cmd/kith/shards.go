@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -30,13 +31,14 @@ workers. For a set that is named like one of the commands below, write "--" firs
 		Example: `  kith shards
   kith shards tenants --json | jq .owners
   kith shards run tenants --count 64 -- ./worker.sh
+  kith shards drain web-2
   kith shards owner tenants acme
   kith shards call tenants acme '{"add": 5}'`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	a.asksAgent(cmd, a.listShards)
 
-	cmd.AddCommand(a.shardsRunCommand(), a.shardsOwnerCommand(), a.shardsCallCommand())
+	cmd.AddCommand(a.shardsRunCommand(), a.shardsOwnerCommand(), a.shardsCallCommand(), a.shardsDrainCommand(), a.shardsUndrainCommand())
 	flagsFirst(cmd)
 	return cmd
 }
@@ -62,7 +64,11 @@ func (a *app) listShards(ctx context.Context, c *client.Client, args []string) e
 	if err != nil {
 		return err
 	}
+	drained, _ := c.DrainedNodes(ctx) // agents before 0.5.0 cannot list them
 	return a.print(client.ShardSets{Sets: sets}, func() {
+		if len(drained) > 0 {
+			a.note("drained: %s; `kith shards undrain NODE` ends that", phrase.Some(drained))
+		}
 		if len(sets) == 0 {
 			a.note("no set of shards has workers")
 		}
@@ -81,12 +87,21 @@ func (a *app) printShardSet(set client.ShardSet) {
 	for _, indexes := range set.Owners {
 		unowned -= len(indexes)
 	}
-	a.say("%s: %d shards, %d moving, %d without an owner", set.Name, set.Count, len(set.Shards)-unowned, unowned)
+	moving := 0
+	for _, s := range set.Shards {
+		if s.Moving || s.Draining > 0 {
+			moving++
+		}
+	}
+
+	a.say("%s: %d shards, %d moving, %d without an owner", set.Name, set.Count, moving, unowned)
+	if set.Blocked != "" {
+		a.say("%s", set.Blocked)
+	}
 
 	t := newTable("NODE", "OWNS", "PLANNED", "WEIGHT", "FOR", "STATE")
 	for _, w := range set.Workers {
-		state := either(w.Leaving, cell{"leaving", doubt}, cell{"working", good})
-		t.add(w.Node, w.Owned, w.Planned, w.Weight, span(time.Duration(w.Age)), state)
+		t.add(w.Node, w.Owned, w.Planned, w.Weight, span(time.Duration(w.Age)), workerState(w))
 	}
 	a.printTable(t)
 
@@ -96,6 +111,24 @@ func (a *app) printShardSet(set client.ShardSet) {
 	if more := len(set.Shards) - maxListedMoves; more > 0 {
 		a.say("and %d more", more)
 	}
+}
+
+func workerState(w client.ShardWorker) cell {
+	switch {
+	case w.Leaving:
+		return cell{"leaving", doubt}
+	case w.Drained:
+		return cell{"drained", doubt}
+	case w.Unreachable:
+		return cell{"cannot be called", bad}
+	case w.Failing:
+		return cell{"failing: " + w.Error, bad}
+	case w.Error != "":
+		return cell{"working; last error: " + w.Error, doubt}
+	case w.MaxShards > 0 && w.Owned >= w.MaxShards:
+		return cell{"working, full", good}
+	}
+	return cell{"working", good}
 }
 
 func (a *app) printShards(shards []client.ShardInfo) {
@@ -113,6 +146,10 @@ func (a *app) printShards(shards []client.ShardInfo) {
 func shardState(s client.ShardInfo) cell {
 	draining := fmt.Sprintf("draining for %s", span(time.Duration(s.Draining)))
 	switch {
+	case s.Owner == "" && s.Failed > 0:
+		return cell{"no owner, has failed on " + phrase.Count(s.Failed, "worker"), bad}
+	case s.Loading > 0:
+		return cell{"loading for " + span(time.Duration(s.Loading)), bad}
 	case s.Owner == "" && s.Planned == "":
 		return cell{"no owner", bad}
 	case s.Owner == "":

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/supervise"
+	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -40,6 +43,10 @@ type shardsRun struct {
 	count, weight uint32
 	ttl, drain    time.Duration
 
+	maxShards, minWorkers uint32 // 0: not given
+	ready                 string
+	load                  time.Duration // 0: not given
+
 	env   []string        // added to kith's own environment
 	calls chan struct{}   // has an element for each running call
 	pool  *supervise.Pool // of the current session
@@ -57,7 +64,11 @@ $KITH_SHARD, from 0, and the fencing token in $KITH_TOKEN. It has no standard in
 
 When a shard moves, or kith is interrupted, the process group of its COMMAND gets SIGTERM,
 and SIGKILL after --drain. The next owner starts when the group has ended. If COMMAND ends
-by itself, the shard goes to another worker, and returns after a pause of 0.1 to 30 s.
+by itself, the shard goes to another worker. A worker whose commands keep ending gets no
+shards, and is tried again with one after a growing pause.
+
+--ready is a shell command that succeeds when COMMAND has loaded its shard. Calls wait until
+then. A shard that takes longer than --load-timeout is reported, and goes to a better worker.
 
 When the agent or the session is lost, all commands are ended before others get their
 shards, and kith joins again as soon as it can. That also holds when kith is killed or
@@ -89,6 +100,10 @@ as the command of "kith serve" does. It also gets $KITH_SHARD_KEY and $KITH_CALL
 	timeFlag(f, &r.drain, "drain", "the `time` between SIGTERM and SIGKILL (default "+r.drain.String()+")")
 	timeFlag(f, &r.ttl, "ttl", "how long the cluster waits for a worker that does not answer, a `time` (default "+r.ttl.String()+")")
 	f.StringVar(&r.onCall, "on-call", "", "answer calls by key with this shell `command`")
+	f.StringVar(&r.ready, "ready", "", "a shard has loaded when this shell `command` succeeds")
+	timeFlag(f, &r.load, "load-timeout", "how long a shard may load, a `time`; needs --ready (default "+defaultShardLoad.String()+")")
+	numberFlag(f, &r.maxShards, "max-shards", "take at most this `number` of shards; 0: any")
+	numberFlag(f, &r.minWorkers, "min-workers", "start the set only with this `number` of workers (default 1)")
 	a.agentFlags(f)
 	return cmd
 }
@@ -102,6 +117,8 @@ func (r *shardsRun) check() error {
 		return usageError(fmt.Errorf("--weight must be from 1 to %d", shard.MaxWeight))
 	case r.ttl == 0 || r.drain == 0:
 		return usageError(errors.New("--ttl and --drain must be longer than 0"))
+	case r.load != 0 && r.ready == "":
+		return usageError(errors.New("--load-timeout needs --ready"))
 	case len(r.argv) > 0:
 		return checkProgram(r.argv[0])
 	case r.onCall == "":
@@ -115,16 +132,18 @@ func (r *shardsRun) keep(ctx context.Context) error {
 	r.calls = make(chan struct{}, maxShardCalls)
 	debug.SetMaxThreads(spareThreads + int(r.count))
 
+	worked := false
 	for retrier := newRetrier(maxRejoinDelay); ; retrier.wait(ctx) {
 		err := r.work(ctx, func() {
 			r.note("working on the shards of %s", r.name)
 			retrier.reset()
+			worked = true
 		})
 
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case !temporary(err):
+		case !temporary(err), !worked && errors.Is(err, kv.ErrQuota):
 			return err
 		case !retrier.failed:
 			r.note("kith: %s; retrying", phrase.Error(err))
@@ -149,6 +168,11 @@ func (r *shardsRun) work(ctx context.Context, ready func()) error {
 		Session:      client.SessionOptions{TTL: r.ttl, Grace: r.ttl / graceShare},
 		Weight:       int(r.weight),
 		DrainTimeout: r.drain,
+		MaxShards:    int(r.maxShards),
+		MinWorkers:   int(r.minWorkers),
+	}
+	if r.ready != "" {
+		options.LoadTimeout = cmp.Or(r.load, defaultShardLoad)
 	}
 	if r.onCall != "" {
 		options.Handler = r.answer
@@ -189,11 +213,20 @@ func (r *shardsRun) shardEnv(s *client.Shard, more ...string) []string {
 
 // own runs the command for a shard until that drains.
 func (r *shardsRun) own(_ context.Context, s *client.Shard) error {
+	running := s.DrainContext()
+	var loading sync.WaitGroup
+	defer loading.Wait()
+
+	checking, stop := context.WithCancel(running)
+	defer stop()
+	if r.ready != "" {
+		loading.Go(func() { r.awaitLoaded(checking, s) })
+	}
 	if len(r.argv) == 0 {
+		loading.Wait()
 		return nil
 	}
 
-	running := s.DrainContext()
 	cmd := supervise.Command{Argv: r.argv}.Process(r.shardEnv(s))
 	cmd.Stdout, cmd.Stderr = r.childOutput(), r.stderr
 	state, err := r.pool.Run(running, cmd, r.drain)

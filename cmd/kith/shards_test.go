@@ -19,13 +19,15 @@ import (
 
 func TestShardsUsage(t *testing.T) {
 	for line, text := range map[string]string{
-		"shards run tenants true":                        "--count",
-		"shards run tenants --count 16385 true":          "16384",
-		"shards run tenants --count 4":                   "nothing to run",
-		"shards run tenants --count 4 --weight 0 true":   "--weight",
-		"shards run tenants --count 4 --drain 0 -- true": "--drain",
-		"shards owner tenants":                           "2 arg",
-		"shards a b":                                     "at most 1",
+		"shards run tenants true":                             "--count",
+		"shards run tenants --count 16385 true":               "16384",
+		"shards run tenants --count 4":                        "nothing to run",
+		"shards run tenants --count 4 --weight 0 true":        "--weight",
+		"shards run tenants --count 4 --drain 0 -- true":      "--drain",
+		"shards run tenants --count 4 --load-timeout 1s true": "--ready",
+		"shards drain":         "1 arg",
+		"shards owner tenants": "2 arg",
+		"shards a b":           "at most 1",
 	} {
 		cli(t, strings.Fields(line)...).want(t, exitUsage, text)
 	}
@@ -72,6 +74,31 @@ func TestShardsCommands(t *testing.T) {
 		t.Errorf("after SIGTERM the code is %d", code)
 	}
 	kith("shards", "tenants").want(t, exitAbsent)
+}
+
+func TestShardsDrainAndReady(t *testing.T) {
+	long.Test(t)
+	kith, api, dir := startAgentForLocks(t)
+	shows := func(text string) {
+		wait.Until(t, "kith shards shows "+text, func() bool { return strings.Contains(kith("shards").out, text) })
+	}
+
+	launch(t, dir, "shards", "run", "tenants", "--api", api, "--ttl", "1m", "--count", "2", "--max-shards", "1",
+		"--ready", "test -e loaded", "--load-timeout", "100ms", "--drain", "100ms", "sleep", "600")
+	shows("no worker has room for 1 shard")
+	shows("loading took too long")
+
+	if err := os.WriteFile(filepath.Join(dir, "loaded"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	shows("working, full")
+
+	node := decode[client.ShardSet](t, kith("shards", "tenants", "--json").out).Workers[0].Node
+	kith("shards", "drain", "nobody").want(t, exitUsage, "no node with this name")
+	kith("shards", "drain", node, "--wait", "1").want(t, exitFailed, `still has 1 shard of "tenants"`)
+	kith("shards", "drain", node, "--wait", "0").want(t, exitOK, "is drained")
+	kith("shards").want(t, exitOK, "drained: "+node)
+	kith("shards", "undrain", node).want(t, exitOK, "takes shards again")
 }
 
 // shardJob ignores SIGTERM, and so does its child. It reports the processes of the shard's earlier
