@@ -22,9 +22,10 @@ import (
 )
 
 // TestRandomFaultsWithShards runs workers and callers of shards under the faults of TestRandomFaults.
-// The workers also stop and start, and their functions fail, panic and drain slowly. Afterwards all
-// shards must serve and be balanced. Some fenced writes go over HTTP. In half of the seeds, two of
-// the workers are handles of one client.
+// The workers also stop and start, and their functions fail, panic and drain slowly. Some get a bad
+// release, during the faults or after them, and the others must serve all shards, also with a tight
+// quota. In the end all shards must serve and be balanced. Some fenced writes go over HTTP. In half
+// of the seeds, two of the workers are handles of one client.
 func TestRandomFaultsWithShards(t *testing.T) {
 	long.Test(t)
 	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
@@ -58,6 +59,12 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			stopped: make(map[*kith.Node]bool),
 		}
 
+		defects := rand.New(rand.NewPCG(seed, 3))
+		s.release = newBadRelease(t.Context(), defects, names, s.count)
+		if defects.IntN(2) == 0 {
+			s.release.deploy()
+		}
+
 		agents, stopAgents := newAgents(t, c, names)
 		defer stopAgents()
 		s.api = agents.connect(0)
@@ -84,6 +91,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 		(&nemesis{c: c, names: names, chance: chance, onStop: s.nodeStopped}).run(faults)
 		healAll(t, c, names)
 		s.shared.end(t)
+		s.surviveBadRelease(defects.IntN(2) == 0 && opts.Conditions.Bandwidth == 0)
 		s.awaitBalance(len(names))
 
 		stopWorking()
@@ -109,6 +117,7 @@ type shardService struct {
 	faults  context.Context // workers and functions misbehave until it ends
 	shared  *sharedClient
 	api     *client.Client
+	release *badRelease
 	history check.Shards
 	journal journalModel
 
@@ -146,7 +155,7 @@ func (s *shardService) isStopped(node *kith.Node) bool {
 }
 
 func (s *shardService) set(o owner) *shard.Set {
-	return o.Shards("random", s.count, shard.DrainTimeout(2*time.Second))
+	return o.Shards("random", s.count, shard.DrainTimeout(2*time.Second), shard.LoadTimeout(3*time.Second), shard.MaxShards(s.release.maxShards))
 }
 
 // work runs one worker after another on a node, until ctx ends. With asClient, each is a new handle
@@ -165,16 +174,23 @@ func (s *shardService) work(ctx context.Context, name string, asClient bool) {
 			}
 		})
 
+		detach := context.AfterFunc(s.release.restarts(name), stop)
+
 		handle, set := s.shared.handle(node), s.set(node)
 		if asClient {
 			set = s.set(handle)
 		}
 
-		err := set.Run(running, func(ctx context.Context, owned *shard.Shard) error { return s.own(ctx, node, owned) })
+		var counter shardCounter
+		err := set.Run(running, func(ctx context.Context, owned *shard.Shard) error {
+			counter.add(ctx, s)
+			return s.own(ctx, node, owned)
+		})
 		if errors.Is(err, shard.ErrStuck) || errors.Is(err, shard.ErrCount) {
 			s.t.Errorf("%s: %v", name, err)
 		}
 		handle.Close()
+		detach()
 		timer.Stop()
 		stop()
 	}
@@ -183,6 +199,10 @@ func (s *shardService) work(ctx context.Context, name string, asClient bool) {
 // own is the function of a shard.
 func (s *shardService) own(ctx context.Context, node *kith.Node, owned *shard.Shard) error {
 	owner := s.history.Own(owned.Index(), node.Name(), owned.Token(), func() bool { return ctx.Err() == nil && !s.isStopped(node) })
+
+	if err := s.misbehave(ctx, node.Name(), owned); err != nil {
+		return err
+	}
 
 	defer s.useJournal(ctx, owned)()
 
@@ -264,9 +284,14 @@ func (s *shardService) awaitBalance(workers int) {
 		}
 	}
 
+	s.callEachShard(set, "last-")
+}
+
+// callEachShard fails the test unless each shard answers a call. The keys begin with prefix.
+func (s *shardService) callEachShard(set *shard.Set, prefix string) {
 	var wg sync.WaitGroup
 	for i, called := 0, make(map[int]bool); len(called) < s.count; i++ {
-		key := fmt.Sprint("last-", i)
+		key := fmt.Sprint(prefix, i)
 		if called[set.Of(key)] {
 			continue
 		}

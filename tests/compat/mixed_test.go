@@ -3,6 +3,7 @@ package compat
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os/exec"
 	"slices"
 	"strings"
@@ -22,25 +23,17 @@ const (
 	firstWithFleets = "62dfee4"
 )
 
-// TestMixedFleet upgrades voters and observers one by one. After each step, functions, shards and
+// TestMixedFleet runs this release together with an earlier one.
+func TestMixedFleet(t *testing.T) {
+	t.Run("upgrade", testFleetUpgrade)
+	t.Run("workers", testMixedWorkers)
+}
+
+// testFleetUpgrade upgrades voters and observers one by one. After each step, functions, shards and
 // publications work between all of them. The programs that serve keep the earlier release, and those
 // that call have this one, so each release is also a client of the other.
-func TestMixedFleet(t *testing.T) {
-	if *previous == "" {
-		t.Skip(`no earlier version to test with; use "make mixed"`)
-	}
-	if exec.Command("git", "merge-base", "--is-ancestor", firstWithFleets, *previous).Run() != nil {
-		t.Skip("that release has no observers and no shards")
-	}
-	if err := buildCommit(*previous, previousProgram); err != nil {
-		t.Fatal(err)
-	}
-
-	f := &fleet{shell: newShell(t), stop: make(map[string]func()), observers: make(map[string]string)}
-	f.kith("keygen", "--output", "key")
-	for _, name := range nodes {
-		f.addPeer(name)
-	}
+func testFleetUpgrade(t *testing.T) {
+	f := newFleet(t)
 	for _, name := range []string{"web-1", "web-2"} {
 		f.observers[name] = fmt.Sprint("127.0.0.1:", ports.Reserve(t))
 	}
@@ -64,11 +57,87 @@ func TestMixedFleet(t *testing.T) {
 	}
 }
 
+// testMixedWorkers has workers of both releases share sets, with each release as the planner.
+// The workers of this release fail, have limits and are drained, which the earlier one cannot know.
+func testMixedWorkers(t *testing.T) {
+	f := newFleet(t)
+	const earlier, current = "alpha", "bravo"
+	f.startNode(previousProgram, earlier)
+	f.startNode("kith", current)
+	f.startNode("kith", "charlie")
+	for _, name := range nodes {
+		f.await("limits", "--api", f.address(name))
+	}
+
+	work := func(program, node, set string, args ...string) {
+		f.startProgram(program, append([]string{"shards", "run", "--api=" + f.address(node), set, "--count=6", "--on-call=cat"}, args...)...)
+	}
+	for _, set := range []string{"old-planner", "new-planner"} {
+		if set == "new-planner" {
+			work("kith", current, set, "--max-shards=2")
+			f.awaitOwners(set, earlier, map[string]int{current: 2}) // a plan that leaves shards without an owner
+			work(previousProgram, earlier, set)
+		} else {
+			work(previousProgram, earlier, set)
+			f.awaitOwners(set, current, map[string]int{earlier: 6})
+			work("kith", current, set, "--max-shards=2")
+		}
+		f.awaitOwners(set, earlier, map[string]int{earlier: 4, current: 2})
+
+		work("kith", "charlie", set, "false")
+		wait.Until(t, "a worker is failing", func() bool {
+			return strings.Contains(f.await("shards", set, "--json", "--api", f.address(current)), `"failing"`)
+		})
+		f.awaitOwners(set, current, map[string]int{earlier: 4, current: 2})
+	}
+
+	f.kith("shards", "drain", current, "--api", f.address("charlie"))
+	f.kith("shards", "undrain", current, "--api", f.address("charlie"))
+	for _, set := range []string{"old-planner", "new-planner"} {
+		f.awaitOwners(set, earlier, map[string]int{earlier: 4, current: 2})
+		f.awaitOutput("echoed", previousProgram, "shards", "call", "--api", f.address(earlier), set, "key", "echoed")
+	}
+}
+
+// awaitOwners waits until an agent sees that the nodes own so many shards of a set.
+func (f *fleet) awaitOwners(set, agent string, want map[string]int) {
+	f.t.Helper()
+
+	wait.NoError(f.t, func() error {
+		out := f.await("shards", set, "--json", "--api", f.address(agent))
+		got := decode[struct{ Owners map[string][]int }](f.t, out).Owners
+		if !maps.EqualFunc(got, want, func(shards []int, n int) bool { return len(shards) == n }) {
+			return fmt.Errorf("want %v: %s", want, out)
+		}
+		return nil
+	})
+}
+
 // fleet is a cluster of agents, each with a function and a worker.
 type fleet struct {
 	*shell
 	observers map[string]string // the HTTP address of each
 	stop      map[string]func() // kills the programs of a node
+}
+
+// newFleet builds the earlier release and lists the voters, or skips the test.
+func newFleet(t *testing.T) *fleet {
+	if *previous == "" {
+		t.Skip(`no earlier version to test with; use "make mixed"`)
+	}
+	if exec.Command("git", "merge-base", "--is-ancestor", firstWithFleets, *previous).Run() != nil {
+		t.Skip("that release has no observers and no shards")
+	}
+	if err := buildCommit(*previous, previousProgram); err != nil {
+		t.Fatal(err)
+	}
+
+	f := &fleet{shell: newShell(t), stop: make(map[string]func()), observers: make(map[string]string)}
+	f.kith("keygen", "--output", "key")
+	for _, name := range nodes {
+		f.addPeer(name)
+	}
+	return f
 }
 
 func (f *fleet) address(name string) string {
