@@ -108,9 +108,9 @@ func TestBadReleaseFailsNoCall(t *testing.T) {
 					t.Errorf("%d calls have failed", n)
 				}
 
-				// Each of the two is tried once more, and the shard returns.
+				// Each of the two is tried once more. The shard returns, and one more may move for balance.
 				before := s.started()
-				if time.Sleep(30 * time.Second); s.started()-before > 4 {
+				if time.Sleep(30 * time.Second); s.started()-before > 8 {
 					t.Errorf("%d starts within 30 s", s.started()-before)
 				}
 
