@@ -45,10 +45,14 @@ func Diagnose(nodes []Report, silent []string) []kithtype.Finding {
 	d.faults()
 	d.connections(silent)
 	d.untried(silent)
-	if d.partial() {
+	switch {
+	case slices.ContainsFunc(d.findings, func(f kithtype.Finding) bool { return f.About == aboutDNS && f.Level == kithtype.LevelProblem }):
+	case d.partial():
 		d.fine(aboutConnections, "the nodes that were asked reach the voters on all ports")
+	default:
+		d.fine(aboutConnections, "all nodes reach each other on all ports")
 	}
-	d.fine(aboutConnections, "all nodes reach each other on all ports")
+
 	d.quorum()
 	d.versions()
 	d.clocks()

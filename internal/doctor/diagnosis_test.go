@@ -112,6 +112,11 @@ func TestDiagnose(t *testing.T) {
 			peer(n, 1, "charlie").Control.Failure = "silent"
 			return n
 		}, "", []string{"problem connections: bravo cannot reach charlie at 10.0.0.3:7000, and others can"}},
+		{"a link between two followers", func(n []Report) []Report {
+			fail(n, 1, "charlie", "silent")
+			n[1].Consensus.Members[2].Connected = false
+			return n
+		}, "", []string{"problem connections: bravo cannot reach charlie", "warning quorum: the link between the voters bravo and charlie does not work"}},
 		{"UDP is blocked", func(n []Report) []Report {
 			peer(n, 0, "charlie").Packets.Failure, peer(n, 1, "charlie").Packets.Failure = "silent", "silent"
 			return n
@@ -263,6 +268,19 @@ func TestDiagnose(t *testing.T) {
 		}
 		if len(about) < 7 {
 			t.Errorf("%s: only %d subjects: %+v", tt.name, len(about), findings)
+		}
+	}
+}
+
+// TestNoFalseComfort: doctor calls nothing OK that another finding contradicts.
+func TestNoFalseComfort(t *testing.T) {
+	nodes := healthyCluster()
+	nodes[2].Consensus.Stalled = time.Minute
+	fail(nodes, 1, "alpha", "other").Lookup = Port{Address: "a.example", Failure: "silent"}
+
+	for _, f := range Diagnose(nodes, nil) {
+		if f.Level == kithtype.LevelOK && slices.Contains([]string{"disks", "connections", "quorum"}, f.About) {
+			t.Errorf("%+v", f)
 		}
 	}
 }

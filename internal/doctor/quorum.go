@@ -55,6 +55,8 @@ func (d *diagnosis) quorum() {
 			phrase.List(voters), absent, d.majorityAdvice())
 	case absent != "" && left <= 0:
 		d.add(kithtype.LevelWarning, aboutQuorum, "if one more voter fails, writes stop; %s; start or repair them, or see `kith peers explain`", absent)
+	default:
+		d.brokenVoterLink(voters, slices.Concat(missing, impaired))
 	}
 
 	for _, p := range c.Pending {
@@ -67,6 +69,26 @@ func (d *diagnosis) quorum() {
 	}
 
 	d.fine(aboutQuorum, "%s leads; voters: %s; %d of them may fail", c.Leader, phrase.List(voters), max(0, left))
+}
+
+// brokenVoterLink adds that two voters which count do not reach each other. Then the cluster
+// depends on those that reach both.
+func (d *diagnosis) brokenVoterLink(voters, absent []string) {
+	counts := func(name string) bool { return slices.Contains(voters, name) && !slices.Contains(absent, name) }
+	for i, n := range d.nodes {
+		for _, p := range n.Peers {
+			if v := (view{&d.nodes[i], p}); counts(v.origin()) && counts(v.Name) && (v.cutOff() || v.losesLarge()) && !hears(n, v.Name) {
+				d.add(kithtype.LevelWarning, aboutQuorum, "the link between the voters %s and %s does not work, so fewer voters may fail before writes stop",
+					v.origin(), v.Name)
+				return
+			}
+		}
+	}
+}
+
+// hears reports whether a node has a working Raft connection to a member.
+func hears(n Report, name string) bool {
+	return slices.ContainsFunc(n.Consensus.Members, func(m kithtype.ConsensusMember) bool { return m.Name == name && m.Connected })
 }
 
 // describeAbsent names the voters that do not count, "" if there are none.

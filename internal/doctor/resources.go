@@ -66,6 +66,9 @@ func (d *diagnosis) disks() {
 		}
 	}
 
+	if slices.ContainsFunc(d.nodes, func(n Report) bool { return n.Consensus.Stalled > 0 || n.Consensus.DiskFull }) {
+		return // the node names the cause, and the figures are of the writes that have returned
+	}
 	if least < 0 {
 		d.fine("disks", "not used, or unknown")
 	}
