@@ -23,8 +23,8 @@ func (n *Network) LimitPackets(from, to netip.Addr, size int) {
 	n.change(func() { n.filters.maxPacket[pair{canonical(from), canonical(to)}] = size })
 }
 
-// LimitBandwidth replaces the Bandwidth of the path from one host to another until Heal. What was
-// sent before Heal still takes its time.
+// LimitBandwidth replaces the Bandwidth of the path from one host to another until Heal. Streams
+// that it has delayed are then sent again at the full speed.
 func (n *Network) LimitBandwidth(from, to netip.Addr, bytesPerSecond int) {
 	n.change(func() { n.filters.bandwidth[pair{canonical(from), canonical(to)}] = max(bytesPerSecond, 0) })
 }
@@ -33,6 +33,21 @@ func (n *Network) LimitBandwidth(from, to netip.Addr, bytesPerSecond int) {
 // vanish, streams are held, and dials hang. The host's own dials still work.
 func (n *Network) BlockPort(at netip.AddrPort) {
 	n.change(func() { n.filters.ports[netip.AddrPortFrom(canonical(at.Addr()), at.Port())] = true })
+}
+
+// liftBandwidthLocked empties the queues of the paths that LimitBandwidth has slowed down.
+func (n *Network) liftBandwidthLocked() {
+	for limited := range n.filters.bandwidth {
+		n.pathLocked(limited.from, limited.to).free = 0
+	}
+
+	for _, c := range n.conns {
+		for _, h := range []*halfConn{&c.out, &c.peer.out} {
+			if _, limited := n.filters.bandwidth[h.path.pair]; limited {
+				h.sent, h.scheduled = 0, false
+			}
+		}
+	}
 }
 
 // drops reports whether a filter stops size bytes for an address.

@@ -45,9 +45,13 @@ func TestLimitBandwidth(t *testing.T) {
 		if took := transfer(); took != 2*time.Second {
 			r.Errorf("10 bytes took %v, want 2s", took)
 		}
+
+		r.write(near, "waiting")
+		began := time.Now()
 		r.Heal()
-		if took := transfer(); took != 0 {
-			r.Errorf("after Heal they took %v", took)
+		r.read(far, "waiting")
+		if transfer(); time.Since(began) != 0 {
+			r.Errorf("after Heal they took %v", time.Since(began))
 		}
 	})
 }

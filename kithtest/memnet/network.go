@@ -140,6 +140,7 @@ func (n *Network) Heal() { n.change(n.healLocked) }
 
 func (n *Network) healLocked() {
 	n.cuts, n.isolated, n.groups = make(map[pair]bool), make(map[netip.Addr]bool), make(map[netip.Addr][]int)
+	n.liftBandwidthLocked()
 	n.filters = newFilters()
 }
 
