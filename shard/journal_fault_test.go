@@ -1,14 +1,18 @@
 package shard_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -209,6 +213,43 @@ func TestLargeSnapshotAtTheQuota(t *testing.T) {
 
 			first.release()
 			wantNotes(t, s.hold("alpha").open(), append(want, "more")...)
+		})
+	}
+}
+
+// TestAppendsThatWaitWhenTheShardIsLost: each fails with ErrNotHeld, also if its context ends with
+// the shard, as that of a handler does, and if the write fails with the cause of that context.
+func TestAppendsThatWaitWhenTheShardIsLost(t *testing.T) {
+	for _, handler := range []bool{true, false} {
+		withService(t, 1, 1, func(t *testing.T, s *service) {
+			held, ctx := s.hold("alpha"), t.Context()
+			if handler {
+				ctx = held.ctx
+			}
+			j := held.open()
+			appendNotes(t, j, "a")
+
+			held.intercept = func(journal.Txn, func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+				<-held.ctx.Done()
+				time.Sleep(time.Second)
+				return kv.TxnResult{}, outcome.With("commit", "", context.Cause(held.ctx), outcome.NotDone)
+			}
+
+			var wg sync.WaitGroup
+			for _, note := range []string{"sent", "queued"} {
+				wg.Go(func() {
+					want := kith.NotDone
+					if handler && note == "sent" {
+						want = kith.Unknown
+					}
+					if err := j.Append(ctx, note); !errors.Is(err, kv.ErrNotHeld) || kith.OutcomeOf(err) != want {
+						t.Errorf("handler %v, %s: got %v; want ErrNotHeld, %v", handler, note, err, want)
+					}
+				})
+				time.Sleep(time.Second)
+			}
+			held.release()
+			wg.Wait()
 		})
 	}
 }

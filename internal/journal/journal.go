@@ -2,12 +2,14 @@ package journal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"sync"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/kv"
 )
 
 // MaxEvent limits an encoded event, in bytes. One transaction must be able to read it and the head.
@@ -94,6 +96,17 @@ func (j *Journal[State, Event]) Read(fn func(*State)) {
 
 // Append is shard.Journal.Append.
 func (j *Journal[State, Event]) Append(ctx context.Context, event Event) error {
+	err := j.submit(ctx, event)
+
+	// A write and the context of a handler end with the shard, but report only its cause.
+	if err != nil && j.host.Context.Err() != nil && !errors.Is(err, kv.ErrNotHeld) {
+		return outcome.AtLeast(lost(j.host.Context), outcome.Of(err))
+	}
+	return err
+}
+
+// submit passes an event to the writer, and waits for its result.
+func (j *Journal[State, Event]) submit(ctx context.Context, event Event) error {
 	if j.host.Context.Err() != nil {
 		return lost(j.host.Context)
 	}
