@@ -42,12 +42,13 @@ type Journal[State, Event any] struct {
 // A new state is the zero value or, if State is a map, an empty one. apply changes the state by one
 // event. It runs again for the same events on later owners, and sometimes on a copy of the state. So
 // it must have no other effect, must not depend on clocks or chance, and must not call the journal.
-// It never runs twice at a time for one shard.
+// It never runs twice at a time for one shard. After each snapshot the state is what JSON has decoded
+// from it, also on the owner that wrote it.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,
 //     such as an unexported field or an interface. A field with the tag `json:"-"` is allowed, and
-//     is zero after a snapshot is loaded.
+//     is zero after each snapshot.
 //   - [ErrUnreadable], also for a stored field that State or Event does not have.
 //   - [ErrCount]: the set's journals were written with another number of shards.
 //   - kv.ErrNotHeld: the shard is lost.
@@ -89,7 +90,7 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 // Append blocks until then, or until ctx or the shard ends. It works while the shard drains. If a
 // reply of the cluster is lost, it finds out what has happened. So the outcome of an error is unknown
 // only if ctx or the shard ends during the write. Then the event takes effect once or never, and
-// before that of any later Append.
+// before that of any later Append. Once the shard has ended, every error matches kv.ErrNotHeld.
 //
 // After other errors the event has no effect:
 //   - [ErrInvalid]: the event cannot be encoded, or the function has panicked at it.

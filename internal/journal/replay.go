@@ -34,9 +34,7 @@ func (j *Journal[State, Event]) replay(records int) (*State, error) {
 			return nil, unreadable(l.keys.chunk(l.head.generation, 0), fmt.Errorf("decode the snapshot: %w", err))
 		}
 	}
-	if v := reflect.ValueOf(state).Elem(); v.Kind() == reflect.Map && v.IsNil() {
-		v.Set(reflect.MakeMap(v.Type()))
-	}
+	makeMap(state)
 
 	for n, record := range l.records[:records] {
 		number := 0
@@ -50,6 +48,13 @@ func (j *Journal[State, Event]) replay(records int) (*State, error) {
 		}
 	}
 	return state, nil
+}
+
+// makeMap replaces a state that is a nil map by an empty one.
+func makeMap[State any](state *State) {
+	if v := reflect.ValueOf(state).Elem(); v.Kind() == reflect.Map && v.IsNil() {
+		v.Set(reflect.MakeMap(v.Type()))
+	}
 }
 
 // applyEncoded decodes an event and applies it. After an error the state may be changed in part.

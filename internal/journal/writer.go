@@ -208,7 +208,7 @@ func (j *Journal[State, Event]) writeSnapshot(batch []*pending[Event], refusal e
 		return lost(j.host.Context)
 	}
 
-	snapshot, _, err := encode(state)
+	snapshot, decoded, err := encode(state)
 	if err != nil {
 		if j.crowded = false; refusal == nil {
 			return j.writeRecord(batch)
@@ -216,19 +216,20 @@ func (j *Journal[State, Event]) writeSnapshot(batch []*pending[Event], refusal e
 		return refusal
 	}
 
-	err = j.replace(snapshot)
+	err = j.replace(snapshot, &decoded)
 	if record := recordOf(batch); j.crowded && j.stateBytes()-len(snapshot) > len(record)+recordOverhead {
-		err = j.log.append(record) // it takes less room than it saves the snapshot
+		if err = j.log.append(record); err == nil { // it takes less room than it saves the snapshot
+			j.setState(state)
+		}
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
 
+func (j *Journal[State, Event]) setState(state *State) {
 	j.stateMu.Lock()
 	defer j.stateMu.Unlock()
 
 	j.state = state
-	return nil
 }
 
 // stateBytes returns the size of a snapshot of the state.
@@ -246,9 +247,9 @@ func (j *Journal[State, Event]) compact() {
 		return
 	}
 
-	snapshot, _, err := encode(j.state)
+	snapshot, decoded, err := encode(j.state)
 	if err == nil {
-		err = j.replace(snapshot)
+		err = j.replace(snapshot, &decoded)
 	}
 
 	if err != nil && j.host.Context.Err() == nil {
@@ -257,14 +258,19 @@ func (j *Journal[State, Event]) compact() {
 	}
 }
 
-// replace writes a snapshot. While one is due and does not fit, the journal is crowded: more
-// records would take the room that the snapshot waits for.
-func (j *Journal[State, Event]) replace(snapshot []byte) error {
+// replace writes a snapshot, and continues with the state that was decoded from it. JSON does not
+// restore every value exactly, and later events must meet the same state here as on the next owner.
+//
+// While a snapshot is due and does not fit, the journal is crowded: more records would take the room
+// that the snapshot waits for.
+func (j *Journal[State, Event]) replace(snapshot []byte, decoded *State) error {
 	err := j.log.replace(snapshot)
 	j.log.clean()
 
 	j.crowded = errors.Is(err, outcome.ErrQuota) && j.log.isSnapshotDue()
 	if err == nil {
+		makeMap(decoded)
+		j.setState(decoded)
 		j.postpone = 0
 	}
 	return err
