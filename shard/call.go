@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/mutation"
@@ -28,45 +27,58 @@ const minCallPause, maxCallPause = time.Millisecond, 100 * time.Millisecond
 // again only if it certainly did not run, so a handler runs at most once. If an owner fails after
 // the request was sent, the outcome is Unknown.
 //
+// Middleware sees one call on each side, however many attempts it takes: with the subject of the
+// set, the body, and the key in the header [transport.ShardKey].
+//
 // Errors: [ErrNoOwner] or [ErrNoWorkers] together with the cause of ctx, if ctx ends while the call
 // waits; [ErrCount]; [ErrInvalid]; and those of kith's Node.Request.
 func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
-	const op = "call shard"
 	if s.invalid != nil {
-		return transport.Message{}, notDone(op, s.name, s.invalid)
+		return transport.Message{}, notDone(callOp, s.name, s.invalid)
 	}
 
-	index := s.Of(key)
-	c := call{
-		set:     s,
-		index:   index,
-		request: encodeCall(address{s.count, index}, key, body),
-		options: s.manager.failFast, // a dead owner must not hold the call
-	}
-	if len(opts) > 0 {
-		c.options = slices.Concat(opts, c.options)
-	}
+	c := call{set: s, index: s.Of(key), key: key}
+	owner, _ := s.cachedOwner(c.index)
+	keyCall := transport.KeyCall{Owner: owner, Subject: s.group, Key: key, Body: body}
 
-	reply, err := c.send(ctx, (*Set).cachedOwner)
-	if mayRetry(err) {
-		reply, err = c.retry(ctx)
-	}
+	reply, err := s.manager.messages.CallByKey(ctx, keyCall, c.run, opts...)
 	if err != nil {
-		return reply, notDone(op, fmt.Sprint(s.name, "/", index), err)
+		return reply, c.failed(err)
 	}
 
 	reply.Subject = key
 	return reply, nil
 }
 
+const callOp = "call shard"
+
 // call is a call by key.
 type call struct {
 	set     *Set
 	index   int
-	request []byte
-	options []transport.CallOption
+	key     string
+	request transport.Message // as it is sent
 
 	owner string // of the last attempt, "" if there was none
+}
+
+// run makes all attempts of a request that has passed the middleware.
+func (c call) run(ctx context.Context, request transport.Message) (transport.Message, error) {
+	c.request = request
+	c.request.Subject, c.request.Body = c.set.group, encodeCall(address{c.set.count, c.index}, c.key, request.Body)
+
+	reply, err := c.send(ctx, (*Set).cachedOwner)
+	if mayRetry(err) {
+		reply, err = c.retry(ctx)
+	}
+	if err != nil {
+		return transport.Message{Peer: c.owner}, c.failed(err)
+	}
+	return reply, nil
+}
+
+func (c *call) failed(err error) error {
+	return notDone(callOp, fmt.Sprint(c.set.name, "/", c.index), err)
 }
 
 // errNoState means that this node has no copy of the state to look the owner up in.
@@ -77,7 +89,7 @@ func (c *call) send(ctx context.Context, find func(s *Set, index int) (string, e
 	if c.owner, err = find(c.set, c.index); err != nil {
 		return reply, err
 	}
-	return c.set.manager.messages.Request(ctx, c.owner, c.set.group, c.request, c.options...)
+	return c.set.manager.messages.Attempt(ctx, c.owner, c.request) // a dead owner does not hold it
 }
 
 // mayRetry reports whether the request certainly did not run, and a later attempt may succeed.
@@ -168,12 +180,20 @@ func encodeCall(to address, key string, body []byte) []byte {
 	return append(append(request, key...), body...)
 }
 
+// indexOfCall returns the index of the shard that a request is for, 0 if it is too short.
+func indexOfCall(request []byte) int {
+	if len(request) < callHead {
+		return 0
+	}
+	return int(binary.BigEndian.Uint16(request[2:]))
+}
+
 func decodeCall(request []byte) (to address, key string, body []byte, err error) {
 	if len(request) < callHead || uint64(binary.BigEndian.Uint32(request[4:])) > uint64(len(request)-callHead) {
 		return address{}, "", nil, fmt.Errorf("%w: not a call by key; use Set.Call", ErrInvalid)
 	}
 
-	to = address{count: int(binary.BigEndian.Uint16(request)), index: int(binary.BigEndian.Uint16(request[2:]))}
+	to = address{count: int(binary.BigEndian.Uint16(request)), index: indexOfCall(request)}
 	end := callHead + int(binary.BigEndian.Uint32(request[4:]))
 	return to, string(request[callHead:end]), request[end:], nil
 }

@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -264,6 +266,156 @@ func TestObserverCallsSuccessorAtOnce(t *testing.T) {
 		began := time.Now()
 		if reply, err := set.Call(t.Context(), key, nil); err != nil || reply.Peer != "bravo" || time.Since(began) > 20*time.Millisecond {
 			t.Errorf("reply of %q after %v, error %v", reply.Peer, time.Since(began), err)
+		}
+	})
+}
+
+func TestSlowKeysLeaveHandlersForOthers(t *testing.T) {
+	withService(t, 1, 16, func(t *testing.T, s *service) {
+		s.runAll(handling(func(ctx context.Context, r transport.Message) (transport.Message, error) {
+			if string(r.Body) == "slow" {
+				<-ctx.Done()
+			}
+			return transport.Message{}, nil
+		}), shard.HandlerOptions(transport.Concurrency(32), transport.Queue(32)))
+
+		set := s.set("alpha")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		defer cancel()
+
+		for i := range 200 {
+			callers.Go(func() { set.Call(ctx, s.keyOf(i%2), []byte("slow")) })
+		}
+		time.Sleep(time.Second)
+
+		began := time.Now()
+		if _, err := set.Call(ctx, s.keyOf(2), nil); err != nil || time.Since(began) > time.Millisecond {
+			t.Errorf("a call of another shard took %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestCacheKeepsKeysApart(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		s.runAll(echo, shard.HandlerOptions(transport.CacheFor(time.Hour)))
+
+		for _, key := range []string{"a", "b", "a"} {
+			if reply, err := s.set("alpha").Call(t.Context(), key, []byte("x")); err != nil || string(reply.Body) != "0 "+key+" x" {
+				t.Errorf("key %s: reply %q, error %v", key, reply.Body, err)
+			}
+		}
+	})
+}
+
+// TestWaitingCallCountsOnce: the attempts that an owner refuses reach no middleware and no counter.
+func TestWaitingCallCountsOnce(t *testing.T) {
+	seen := make(chan string, 1000)
+	see := func(side string, r transport.Message, err error) {
+		if !strings.HasPrefix(r.Subject, "kith.") {
+			seen <- fmt.Sprintf("%s %s %q %s %s %v", side, r.Subject, r.Header[transport.ShardKey], r.Header["h"], r.Body, err)
+		}
+	}
+
+	configure := func(_ string, cfg *kith.Config) {
+		cfg.Messages.Handlers = []transport.Middleware{func(next transport.Handler) transport.Handler {
+			return func(ctx context.Context, r transport.Message) (transport.Message, error) {
+				reply, err := next(ctx, r)
+				see("serve", r, err)
+				return reply, err
+			}
+		}}
+		cfg.Messages.Callers = []transport.CallerMiddleware{func(next transport.Caller) transport.Caller {
+			return func(ctx context.Context, peer string, r transport.Message) (transport.Message, error) {
+				changed := r
+				changed.Body = bytes.ToUpper(r.Body)
+				reply, err := next(ctx, peer, changed)
+				see("call "+peer, r, err)
+				return reply, err
+			}
+		}}
+	}
+
+	kithtest.Virtual(t, 2, kithtest.Options{Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
+		s := &service{Cluster: c, t: t, count: 1, owners: make(map[int]ownership)}
+		t.Cleanup(s.wg.Wait)
+		s.run("bravo", func(ctx context.Context, owned *shard.Shard) error {
+			time.Sleep(5 * time.Second)
+			return handling(func(_ context.Context, r transport.Message) (transport.Message, error) {
+				return transport.Message{Body: fmt.Appendf(nil, "%q %v %s", r.Subject, r.Header, r.Body)}, nil
+			})(ctx, owned)
+		})
+
+		set := s.set("alpha")
+		s.Await("bravo to own the shard", func() bool {
+			_, err := set.Owner("")
+			return err == nil
+		})
+		reply, err := set.Call(t.Context(), "\xff", []byte("body"), transport.WithHeader(transport.Header{"h": "1"}))
+		if want := `"\xff" map[h:1] BODY`; err != nil || string(reply.Body) != want {
+			t.Fatalf("reply %s, error %v; want %s", reply.Body, err, want)
+		}
+
+		for _, want := range []string{
+			`serve kith/shards/tenants "\xff" 1 BODY <nil>`,
+			`call bravo kith/shards/tenants "\xff" 1 body <nil>`,
+		} {
+			if got := <-seen; got != want {
+				t.Errorf("middleware saw %s, want %s", got, want)
+			}
+		}
+
+		for _, f := range s.Node("bravo").MessageStats().Subjects {
+			if f.Subject == "kith/shards/tenants" && (f.Handled != 1 || f.Failed+f.Refused != 0) {
+				t.Errorf("the owner counts %+v", f)
+			}
+		}
+		for _, p := range s.Node("alpha").MessageStats().Peers {
+			if p.Failed != 0 {
+				t.Errorf("the caller counts %d failures for %s", p.Failed, p.Name)
+			}
+		}
+	})
+}
+
+// TestCallFormat: nodes of earlier releases send and expect exactly these bytes.
+func TestCallFormat(t *testing.T) {
+	withService(t, 2, 1, func(t *testing.T, s *service) {
+		const subject, request = "kith/shards/tenants", "\x00\x01\x00\x00\x00\x00\x00\x04acmebody"
+		s.run("bravo", echo)
+		s.awaitBalanced(1)
+
+		if reply, err := s.Node("alpha").Request(t.Context(), "bravo", subject, []byte(request)); err != nil || string(reply.Body) != "0 acme body" {
+			t.Errorf("the reply to an earlier caller is %q, error %v", reply.Body, err)
+		}
+
+		s.Node("bravo").Unhandle(subject)
+		err := s.Node("bravo").Handle(subject, func(_ context.Context, r transport.Message) (transport.Message, error) { return r, nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		if reply, err := s.set("alpha").Call(t.Context(), "acme", []byte("body")); err != nil || string(reply.Body) != request || reply.Header != nil {
+			t.Errorf("an earlier owner got %q with %v, error %v", reply.Body, reply.Header, err)
+		}
+	})
+}
+
+func TestRoutesEndWithTheirSet(t *testing.T) {
+	withService(t, 2, 1, func(t *testing.T, s *service) {
+		set := s.set("alpha")
+		for _, owner := range []string{"bravo", "alpha"} {
+			stop := s.run(owner, echo)
+			for range 2 {
+				if reply, err := set.Call(t.Context(), "acme", nil); err != nil || reply.Peer != owner || shard.CachedSets(set) != 1 {
+					t.Fatalf("%q has replied, error %v; the routes of %d sets are cached", reply.Peer, err, shard.CachedSets(set))
+				}
+			}
+
+			if err := stop(); err != nil {
+				t.Fatal(err)
+			}
+			s.Await("the routes to be forgotten", func() bool { return shard.CachedSets(set) == 0 })
 		}
 	})
 }

@@ -30,8 +30,7 @@ type Manager struct {
 
 	agreedTime   func() uint64
 	raiseFeature func(context.Context)
-	drainTimeout time.Duration          // the default
-	failFast     []transport.CallOption // read-only
+	drainTimeout time.Duration // the default
 
 	mu       sync.Mutex // guards the fields below
 	draining bool
@@ -78,7 +77,6 @@ func NewManager(node Parts) *Manager {
 		agreedTime:   node.AgreedTime,
 		raiseFeature: node.RaiseFeature,
 		drainTimeout: max(defaultDrainTimeout, 2*min(node.HandlerTime, maxDrainTimeout/2)),
-		failFast:     []transport.CallOption{transport.FailFast()},
 		workers:      make(map[*worker]bool),
 		servers:      make(map[string]*server),
 		routes:       make(map[routesKey]*routes),
@@ -158,7 +156,7 @@ func (m *Manager) add(w *worker) error {
 		s = new(server)
 	}
 	if s.workers == 0 {
-		err := m.messages.Handle(w.set.group, s.serve, w.set.handlerOptions...)
+		err := s.register(w.set)
 		if err != nil && !errors.Is(err, outcome.ErrNoMessages) { // shards work without calls
 			return err
 		}

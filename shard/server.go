@@ -2,7 +2,9 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -57,8 +59,14 @@ func (s *server) find(a address) *Shard {
 	return nil
 }
 
-// serve is the handler of the set's subject.
-func (s *server) serve(ctx context.Context, request transport.Message) (transport.Message, error) {
+// register makes s the handler of the set's subject, until Unhandle.
+func (s *server) register(set *Set) error {
+	shards := transport.ForShards(transport.Shards{Count: set.count, Index: indexOfCall, Admit: s.admit})
+	return set.manager.messages.Handle(set.group, serve, append(slices.Clip(set.handlerOptions), shards)...)
+}
+
+// admit passes a call on to the middleware, and so to serve, if a shard accepts it.
+func (s *server) admit(ctx context.Context, request transport.Message, next transport.KeyHandler) (transport.Message, error) {
 	to, key, body, err := decodeCall(request.Body)
 	if err != nil {
 		return transport.Message{}, err
@@ -75,22 +83,38 @@ func (s *server) serve(ctx context.Context, request transport.Message) (transpor
 	}
 	defer shard.endCall()
 
-	call := &callContext{Context: ctx, shard: shard}
+	call := &callContext{Context: ctx, shard: shard, key: key, handler: handler}
 	defer call.end()
 
-	request.Subject, request.Body = key, body
-	reply, err := handler(call, request)
-	if err != nil && shard.calls.Err() != nil { // it may have been interrupted
+	request.Body = body
+	return next(call, key, request)
+}
+
+// serve passes an admitted call to the handler of its shard.
+func serve(ctx context.Context, request transport.Message) (transport.Message, error) {
+	call, ok := ctx.Value(callKey{}).(*callContext)
+	if !ok {
+		return transport.Message{}, errors.New("a middleware has replaced the context of a call by key: derive one from it")
+	}
+
+	request.Subject = call.key
+	reply, err := call.handler(ctx, request)
+	if err != nil && call.shard.calls.Err() != nil { // it may have been interrupted
 		err = outcome.AsUnknown(err)
 	}
 	return reply, err
 }
 
+// callKey finds the *callContext that a context is derived from.
+type callKey struct{}
+
 // callContext is the context of a request that also ends with the calls of a shard. It creates a
 // standard context only when that is needed: most handlers look at neither Done nor Value.
 type callContext struct {
 	context.Context
-	shard *Shard
+	shard   *Shard
+	key     string
+	handler transport.Handler
 
 	mu     sync.Mutex // guards the fields below
 	ended  bool
@@ -107,7 +131,12 @@ type mergedContext struct {
 func (c *callContext) Done() <-chan struct{} { return c.standard().Done() }
 
 // Value implements context.Context.
-func (c *callContext) Value(key any) any { return c.standard().Value(key) }
+func (c *callContext) Value(key any) any {
+	if _, ok := key.(callKey); ok {
+		return c
+	}
+	return c.standard().Value(key)
+}
 
 // Err implements context.Context.
 func (c *callContext) Err() error {

@@ -1,0 +1,9 @@
+package shard
+
+// CachedSets returns the number of sets whose routes the node of s keeps.
+func CachedSets(s *Set) int {
+	s.manager.mu.Lock()
+	defer s.manager.mu.Unlock()
+
+	return len(s.manager.routes)
+}
