@@ -136,7 +136,11 @@ func (c *Client) checkCurrent(ctx context.Context, a *agent, maxAge time.Duratio
 		ctx, cancel := context.WithTimeoutCause(ctx, guardTimeout, silent)
 		defer cancel()
 
-		return c.ask(ctx, a, request{op: "check", path: "/limits", timeout: httpwire.StaleAfter})
+		err := c.ask(ctx, a, request{op: "check", path: "/limits", timeout: httpwire.StaleAfter})
+		if refusal, ok := errors.AsType[*ReplyError](err); ok {
+			refusal.URL = a.base // the caller has not asked for that route
+		}
+		return err
 	})
 }
 
