@@ -270,16 +270,12 @@ func TestClientsLeaveAgentThatCannotWrite(t *testing.T) {
 		r.start("writer", func(saw func(...any)) {
 			c := connect()
 			time.Sleep(time.Second)
-			for range 2 {
+			for _, c := range []*client.Client{c, c, connect()} { // by the last one, the agent has noticed
 				_, err := c.Set(r.ctx, "k", large, client.WriteOptions{})
 				saw(client.OutcomeOf(err))
 			}
 		})
-		r.expect(15*time.Second, map[string]string{"lock": "<nil>", "writer": "unknown, done"})
-
-		if _, err := connect().Set(t.Context(), "k", large, client.WriteOptions{}); err != nil {
-			t.Errorf("a new client: %v", err)
-		}
+		r.expect(15*time.Second, map[string]string{"lock": "<nil>", "writer": "unknown, done, done"})
 	})
 }
 
