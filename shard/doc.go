@@ -33,4 +33,8 @@
 //
 // [Shard.Draining] asks the owner to finish. The shard is still owned, so a last write under
 // kv.IfHeld works. The end of the context means that the shard is lost: stop at once.
+//
+// # State
+//
+// [OpenJournal] keeps state that follows a shard to its next owner, also after a crash.
 package shard
