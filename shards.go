@@ -71,6 +71,7 @@ func (n *Node) newShards() *shard.Manager {
 	})
 
 	n.RequireForReady("shards", m.Ready)
+	n.AddWarnings(m.JournalWarnings)
 	return m
 }
 

@@ -260,6 +260,12 @@ func TestStateThatCannotBeEncoded(t *testing.T) {
 			if keys, _ := s.journalKeys(); len(keys) != step.keys {
 				t.Errorf("%+v: %d keys", step, len(keys))
 			}
+
+			warnings := strings.Join(s.Node("alpha").Checkup(t.Context()).Warnings, "\n")
+			const want = `1 journal of "tenants" cannot be compacted; the snapshot of shard 0 has failed: json: unsupported value: NaN`
+			if strings.Contains(warnings, want) != (step.event < 0) {
+				t.Errorf("%+v: warnings: %q", step, warnings)
+			}
 		}
 	})
 }

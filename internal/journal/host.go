@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kith-go/kith/kv"
 )
@@ -77,6 +78,17 @@ type Guard struct {
 	claimed bool
 	closed  bool
 	running sync.WaitGroup
+
+	snapshotErr atomic.Pointer[error]
+}
+
+// SnapshotErr returns why the last snapshot that was due has failed, nil if none has or a later one
+// has succeeded.
+func (g *Guard) SnapshotErr() error {
+	if err := g.snapshotErr.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Close waits for the journal's goroutines, and admits no more. The shard's context must have ended.

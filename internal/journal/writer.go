@@ -254,6 +254,7 @@ func (j *Journal[State, Event]) compact() {
 
 	if err != nil && j.host.Context.Err() == nil {
 		j.postpone = 2 * records
+		j.host.Guard.snapshotErr.Store(&err)
 		j.log.report("cannot write the snapshot of a journal", err)
 	}
 }
@@ -272,6 +273,7 @@ func (j *Journal[State, Event]) replace(snapshot []byte, decoded *State) error {
 		makeMap(decoded)
 		j.setState(decoded)
 		j.postpone = 0
+		j.host.Guard.snapshotErr.Store(nil)
 	}
 	return err
 }
