@@ -140,6 +140,9 @@ func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string
 	problems.AddMissing(missing, raft)
 	problems.AddMembers(list, members)
 	problems.AddQuorum(raft, missing, advice)
+	if sets, err := n.shards.TroubledSets(); err == nil { // otherwise other problems say why there is no state
+		problems.AddShards(sets)
+	}
 	s.Problems = problems
 
 	return s, faults

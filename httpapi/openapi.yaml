@@ -1488,6 +1488,8 @@ components:
         faults: {type: array, items: {type: string}, description: The problems that concern this node itself}
         warnings: {type: array, items: {type: string}, description: 'What works now and may fail later, because of the configuration of this node'}
         state_limit: {type: integer, format: int64, description: 'The quota of the state in bytes, 0 if the node does not know it'}
+        lock_bytes: {type: integer, format: int64, description: 'The bytes of the state that locks, groups, shards, sessions and events take'}
+        lock_limit: {type: integer, format: int64, description: 'Their quota, which is on top of `state_limit`'}
         disk_free: {type: integer, format: int64, description: 'How many bytes the node can still write to its disk, -1 if that is unknown'}
         open_files: {type: integer, description: 'How many file descriptors the process uses, 0 if that is unknown'}
         max_files: {type: integer, description: 'How many it may use, 0 if that is unknown'}

@@ -22,6 +22,10 @@ type Checkup struct {
 
 	// StateLimit is the quota for Consensus.StateBytes, 0 if the node does not know it.
 	StateLimit uint64 `json:"state_limit"`
+	// LockBytes is the part of Consensus.StateBytes that locks, groups, shards, sessions and events
+	// take. Their quota, LockLimit, is on top of StateLimit. Both are 0 if the node does not know them.
+	LockBytes uint64 `json:"lock_bytes,omitempty"`
+	LockLimit uint64 `json:"lock_limit,omitempty"`
 	// DiskFree is how many bytes the node can still write to the file system of its state
 	// directory, -1 if that is unknown.
 	DiskFree int64 `json:"disk_free"`

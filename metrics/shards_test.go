@@ -17,8 +17,8 @@ func (fakeNode) ShardSets() ([]shard.Status, error) {
 	return []shard.Status{{
 		Name:    "tenants",
 		Count:   3,
-		Workers: make([]shard.Worker, 2),
-		Shards:  []shard.Info{{Owner: "alpha"}, {Owner: "alpha", Moving: true, Draining: 4 * time.Second}, {}},
+		Workers: []shard.Worker{{Failing: true}, {Failing: true, Unreachable: true}},
+		Shards:  []shard.Info{{Owner: "alpha", Loading: time.Minute}, {Owner: "alpha", Moving: true, Draining: 4 * time.Second}, {}},
 	}}, nil
 }
 
@@ -31,6 +31,9 @@ func TestShardValues(t *testing.T) {
 	for name, value := range map[string]string{
 		"":                       "3",
 		"_workers":               "2",
+		"_failing_workers":       "2",
+		"_unreachable_workers":   "1",
+		"_late":                  "1",
 		"_unowned":               "1",
 		"_moving":                "1",
 		"_longest_drain_seconds": "4",

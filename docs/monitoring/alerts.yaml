@@ -86,6 +86,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} open files, more than 80 % of its limit"
           description: "Raise LimitNOFILE in the unit, or find the program that opens so many connections."
+      - alert: KithShardsUnserved
+        expr: max by (job, set) (kith_shards_unowned + kith_shards_late + (kith_shards_longest_drain_seconds > bool 60)) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shards of {{ $labels.set }} are not served"
+          description: "They have no owner, do not load or do not drain. Run kith doctor: it names them and the cause."
+      - alert: KithShardWorkersBad
+        expr: max by (job, set) (kith_shards_failing_workers + kith_shards_unreachable_workers) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Workers of {{ $labels.set }} fail or cannot be called"
+          description: "The other workers have their shards. Run kith shards: it shows the last error of each worker."
       - alert: KithProblems
         expr: kith_problems > 0
         for: 15m

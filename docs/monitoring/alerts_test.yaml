@@ -62,3 +62,28 @@ tests:
             exp_annotations:
               summary: "No write through d was committed for 30s"
               description: "It has a leader all the same. Run kith doctor: it finds links that lose large packets or are overloaded."
+  - interval: 30s
+    input_series:
+      - {series: 'kith_shards_unowned{instance="a", set="moves"}', values: "0 3 0x8"}
+      - {series: 'kith_shards_late{instance="a", set="moves"}', values: "0x10"}
+      - {series: 'kith_shards_longest_drain_seconds{instance="a", set="moves"}', values: "4x10"}
+      - {series: 'kith_shards_unowned{instance="a", set="hangs"}', values: "0x10"}
+      - {series: 'kith_shards_late{instance="a", set="hangs"}', values: "2x10"}
+      - {series: 'kith_shards_longest_drain_seconds{instance="a", set="hangs"}', values: "0x10"}
+      - {series: 'kith_shards_failing_workers{instance="a", set="hangs"}', values: "1x10"}
+      - {series: 'kith_shards_unreachable_workers{instance="a", set="hangs"}', values: "0x10"}
+    alert_rule_test:
+      - alertname: KithShardsUnserved
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, set: hangs}
+            exp_annotations:
+              summary: "Shards of hangs are not served"
+              description: "They have no owner, do not load or do not drain. Run kith doctor: it names them and the cause."
+      - alertname: KithShardWorkersBad
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, set: hangs}
+            exp_annotations:
+              summary: "Workers of hangs fail or cannot be called"
+              description: "The other workers have their shards. Run kith shards: it shows the last error of each worker."

@@ -56,6 +56,11 @@ export function verdict({ status, nodes, peers, diagnosis, lost, unconfirmed }) 
 		return { level: "problem", text: [...are, "; the cluster works without ", down.length === 1 ? "it" : "them"] };
 	}
 	const found = findings({ status, peers, diagnosis });
+	const unserved = found.find(({ level, about }) => level === "problem" && about === "shards");
+	if (unserved && found.every(({ level, about }) => level !== "problem" || about === "shards")) {
+		const text = unserved.text.replace(/; [^;"]*$/, ""); // the remedy follows below
+		return { level: "problem", text: ["The cluster works, but ", text] };
+	}
 	if (found.length) {
 		const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
 		const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];

@@ -241,6 +241,10 @@ func TestDiagnose(t *testing.T) {
 			n[1].OpenFiles, n[1].MaxFiles, n[2].MaxFiles = 9000, 10000, 1024
 			return n
 		}, "", []string{"warning files: bravo uses 9000 of 10000 file descriptors|LimitNOFILE", "warning files: charlie may use only 1024"}},
+		{"the quota of locks", func(n []Report) []Report {
+			n[0].Consensus.StateBytes, n[0].LockBytes, n[0].LockLimit = 900<<20, 128<<20, 128<<20
+			return n
+		}, "", []string{"problem quota: locks, shards and sessions take 128.0 MiB of 128.0 MiB|`kith limits state_bytes=2048MiB`"}},
 		{"the quota", func(n []Report) []Report {
 			n[0].Consensus.StateBytes = 900 << 20
 			return n

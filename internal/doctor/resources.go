@@ -1,10 +1,12 @@
 package doctor
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kithtype"
 )
 
@@ -94,18 +96,40 @@ func (d *diagnosis) files() {
 	d.fine("files", "at most %d file descriptors in use", most)
 }
 
-// quota adds that the keys have almost reached their limit.
+// quota adds that the keys or the locks have almost reached their limit.
 func (d *diagnosis) quota() {
 	for _, n := range d.nodes {
 		used, limit := uint64(n.Consensus.StateBytes), n.StateLimit
 		if limit == 0 {
 			continue
 		}
-		if used > limit/5*4 {
+
+		d.lockQuota(n.LockBytes, n.LockLimit)
+		if used -= min(n.LockBytes, used); used > limit/5*4 {
 			d.add(kithtype.LevelWarning, "quota", "the keys take %d of %d MiB, and writes fail at the limit: delete some, or raise it with `kith limits state_bytes=%dMiB` if all nodes have the memory",
 				used>>20, limit>>20, limit>>19)
 		}
-		d.fine("quota", "the keys take %d of %d MiB", used>>20, limit>>20)
+
+		locks := ""
+		if n.LockLimit > 0 { // older releases do not report it
+			locks = fmt.Sprintf(", locks and shards %d of %d MiB", n.LockBytes>>20, n.LockLimit>>20)
+		}
+		d.fine("quota", "the keys take %d of %d MiB%s", used>>20, limit>>20, locks)
 		return
 	}
+}
+
+// lockQuota adds that locks, groups, shards and sessions have almost reached their limit.
+func (d *diagnosis) lockQuota(used, limit uint64) {
+	if used <= limit/5*4 {
+		return
+	}
+
+	level := kithtype.LevelWarning
+	if used > limit/100*99 {
+		level = kithtype.LevelProblem
+	}
+	d.add(level, "quota",
+		"locks, shards and sessions take %s of %s, an eighth of state_bytes, and new ones fail at the limit: raise it with `kith limits state_bytes=%dMiB`",
+		phrase.Size(int64(used)), phrase.Size(int64(limit)), 16*max(used, limit)>>20)
 }
