@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -60,8 +61,11 @@ func (m *localMember) followFailure(p *part) {
 
 	handedOver := p.asked && !p.loaded.IsZero() // an error of its last write does not stop others
 	f := failure{hung: errors.Is(err, ErrLoadTimeout)}
-	if p.shard.hasHandler() || !p.loaded.IsZero() {
-		f.lasted = max(time.Since(p.started), 1)
+	switch {
+	case !p.loaded.IsZero():
+		f.lasted = max(time.Since(p.loaded), 1)
+	case p.shard.hasHandler(): // it has loaded and failed since the last look
+		f.lasted = 1
 	}
 
 	p.failed = true
@@ -74,7 +78,7 @@ func (m *localMember) followFailure(p *part) {
 }
 
 func (m *localMember) recordFailure(p *part, f failure, err error) {
-	f.index, f.text = p.index, shorten(fmt.Sprintf("shard %d: %v", p.index, err))
+	f.index, f.text = p.index, shorten(fmt.Sprintf("shard %d: %s", p.index, strings.TrimPrefix(err.Error(), "shard: ")))
 	f.excused, f.alone = m.excused.has(p.index), m.progress.loaded == 0
 	f.spare = m.anyOther(func(w member) bool { return m.standingOf(w) == good })
 
