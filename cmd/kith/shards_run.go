@@ -67,8 +67,9 @@ and SIGKILL after --drain. The next owner starts when the group has ended. If CO
 by itself, the shard goes to another worker. A worker whose commands keep ending gets no
 shards, and is tried again with one after a growing pause.
 
---ready is a shell command that succeeds when COMMAND has loaded its shard. Calls wait until
-then. A shard that takes longer than --load-timeout is reported, and goes to a better worker.
+--ready is a shell command that succeeds when COMMAND has loaded its shard. Calls wait
+until then. A shard that takes longer than --load-timeout is reported, and goes to another
+worker if one does better.
 
 When the agent or the session is lost, all commands are ended before others get their
 shards, and kith joins again as soon as it can. That also holds when kith is killed or

@@ -94,7 +94,7 @@ func TestShardsDrainAndReady(t *testing.T) {
 	shows("working, full")
 
 	node := decode[client.ShardSet](t, kith("shards", "tenants", "--json").out).Workers[0].Node
-	kith("shards", "drain", "nobody").want(t, exitUsage, "no node with this name")
+	kith("shards", "drain", "nobody").want(t, exitFailed, "no node with this name")
 	kith("shards", "drain", node, "--wait", "1").want(t, exitFailed, `still has 1 shard of "tenants"`)
 	kith("shards", "drain", node, "--wait", "0").want(t, exitOK, "is drained")
 	kith("shards").want(t, exitOK, "drained: "+node)
