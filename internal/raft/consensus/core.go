@@ -31,6 +31,8 @@ type core struct {
 	clock  func() time.Duration
 	driver driver
 
+	created time.Time
+
 	ctx    context.Context // ends with the replica; the cause says why
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
@@ -55,6 +57,7 @@ type core struct {
 	hadLeader   atomic.Bool
 	lastApplied atomic.Uint64 // a copy of applied
 	writeWait   atomic.Int64  // see Status.WriteWait
+	ran         atomic.Int64  // see noteRun; nanoseconds since created
 
 	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
 	machine    *state.Machine
@@ -105,6 +108,7 @@ func newCore(cfg Config) *core {
 		id:        cfg.Self,
 		log:       cfg.Log,
 		clock:     cfg.Clock,
+		created:   time.Now(),
 		inbox:     newInbox(),
 		proposals: proposal.NewPending(cfg.Incarnation),
 		sessions:  sessions{opening: make(chan struct{}, 1)},

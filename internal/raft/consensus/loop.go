@@ -64,6 +64,7 @@ func (m *member) pass(tick bool) {
 			m.fail(err)
 			return
 		}
+		m.noteRun()
 	}
 
 	m.store.snapshots.received = nil // raft has installed or ignored it

@@ -140,8 +140,15 @@ func (c *core) isStranded() bool {
 	return c.lead == raft.None && c.tick-c.leaderLost >= patience
 }
 
+// noteRun notes that the Raft loop has finished some work. Ticks alone do not show that: a busy loop
+// with a slow disk misses them for seconds.
+func (c *core) noteRun() { c.ran.Store(int64(time.Since(c.created))) }
+
+// idle returns how long the Raft loop has finished nothing. It does not need raftMu.
+func (c *core) idle() time.Duration { return time.Since(c.created) - time.Duration(c.ran.Load()) }
+
 // isStalled reports whether the Raft loop has not run for a while. It does not need raftMu.
-func (c *core) isStalled() bool { return time.Since(c.status.Load().Ticked) >= staleAfter }
+func (c *core) isStalled() bool { return c.idle() >= staleAfter }
 
 // currentStatus returns the status of the last tick, corrected by what has not happened since.
 func (c *core) currentStatus() Status {
@@ -155,7 +162,7 @@ func (c *core) currentStatus() Status {
 		s.Behind = behind
 	}
 
-	switch idle := time.Since(s.Ticked); {
+	switch idle := c.idle(); {
 	case idle >= staleAfter:
 		s.State, s.Leader, s.Feeder, s.Stalled = "stalled", "", "", idle
 		s.Problem = c.driver.describeStall(idle.Truncate(time.Second))

@@ -61,6 +61,7 @@ func (c *core) setStatus(s *Status) {
 	if c.ctx.Err() != nil {
 		s.State, s.Leader, s.Problem = "halted", "", context.Cause(c.ctx).Error()
 	}
+	c.noteRun()
 	c.status.Store(s)
 }
 
