@@ -2,15 +2,18 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"runtime/pprof"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
@@ -150,6 +153,49 @@ func TestStalledLeaderSaysSo(t *testing.T) {
 
 		c.Heal()
 		c.Await("it follows", func() bool { return hung.Status().Consensus.State == "follower" })
+	})
+}
+
+// writeFromManyCallers keeps the Raft loops busy with small writes that arrive at odd times.
+func writeFromManyCallers(t *testing.T, c *kithtest.Cluster) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+
+	var writers sync.WaitGroup
+	for i, n := range c.Nodes() {
+		for j := range 4 {
+			writers.Go(func() {
+				for wakeup.Sleep(ctx, time.Duration(130+97*i+211*j)*time.Millisecond) {
+					_, _ = n.KV().Set(ctx, "k", nil)
+				}
+			})
+		}
+	}
+	return func() {
+		cancel()
+		writers.Wait()
+	}
+}
+
+// A busy Raft loop with a slow disk misses most of its ticks, but it runs, and serves observers.
+func TestSlowDisksAreNotStalled(t *testing.T) {
+	long.Test(t)
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		lost := holdLocks(t, c)
+		slowSyncs(c, kithtest.Names(3), 500*time.Millisecond)
+		defer slowSyncs(c, kithtest.Names(3), 0)
+		defer writeFromManyCallers(t, c)()
+
+		for range 600 {
+			time.Sleep(100 * time.Millisecond)
+			for _, n := range c.Nodes() {
+				if s := n.Status().Consensus; s.Stalled > 0 {
+					t.Fatalf("%s is stalled: %s", n.Name(), s.Problem)
+				}
+			}
+		}
+		if all := lost(); len(all) > 0 {
+			t.Errorf("locks were lost: %q", all)
+		}
 	})
 }
 

@@ -37,6 +37,14 @@ func (m *member) loop() {
 		if m.ctx.Err() != nil {
 			return // and keep raftMu locked
 		}
+
+		// Select chooses at random. With a slow disk, ticks would lose against work for seconds, and
+		// paced nodes get their entries and renewals only then.
+		select {
+		case <-ticker.C:
+			tick = true
+		default:
+		}
 		m.process(tick)
 		<-m.raftMu
 	}
