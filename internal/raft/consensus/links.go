@@ -37,6 +37,7 @@ type links struct {
 	// pauses, during which other nodes were not silent but unheard. All times here are of it.
 	now        time.Duration
 	ticked     time.Duration // by the replica's clock
+	paused     time.Duration // when the last long pause was skipped
 	reported   time.Duration // when the last reports were sent
 	leaderSeen time.Duration // when there last was a leader
 
@@ -112,10 +113,11 @@ func (s *links) answers(p *peer) bool {
 	return true
 }
 
-// isUnheard reports whether the leader keeps reporting that it has no link to this node.
+// isUnheard reports whether the leader keeps reporting that it has no link to this node. After a
+// pause of this node's Raft loop that says nothing about the network.
 func (s *links) isUnheard() bool {
 	p := s.member.peer(s.lead)
-	return p != nil && p.link.unlinked > 1 && s.now-p.link.reportedAt < freshReport
+	return p != nil && p.link.unlinked > 1 && s.now-p.link.reportedAt < freshReport && s.now-s.paused > linkSilence
 }
 
 // problem returns "" unless a link keeps this node from working.
@@ -130,7 +132,11 @@ func (s *links) problem() string {
 
 func (s *links) onTick() {
 	clock := s.clock()
-	s.now, s.ticked = s.now+min(clock-s.ticked, reportInterval), clock
+	elapsed := clock - s.ticked
+	s.now, s.ticked = s.now+min(elapsed, reportInterval), clock
+	if elapsed > reportInterval {
+		s.paused = s.now
+	}
 	if s.lead != raft.None {
 		s.leaderSeen = s.now
 	}
