@@ -153,6 +153,13 @@ func TestStalledLeaderSaysSo(t *testing.T) {
 
 		c.Heal()
 		c.Await("it follows", func() bool { return hung.Status().Consensus.State == "follower" })
+
+		// The reports that have queued up meanwhile are no reason to hand over.
+		for _, e := range hung.Timeline(time.Time{}) {
+			if strings.Contains(e.Text, "hands leadership over") {
+				t.Errorf("%s: %s", e.Text, e.Cause)
+			}
+		}
 	})
 }
 

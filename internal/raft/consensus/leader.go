@@ -57,9 +57,10 @@ type follower struct {
 	pace       pace
 	interests  interests
 
-	// better counts its consecutive reports that show it as the better leader. committedAtReport is
-	// what this node had applied at the last one.
+	// better counts its consecutive reports that show it as the better leader, the last at betterAt.
+	// committedAtReport is what this node had applied at its last report.
 	better            int
+	betterAt          time.Duration
 	committedAtReport uint64
 }
 

@@ -71,6 +71,11 @@ func (l *leader) compareReach(p *peer) {
 		return
 	}
 
+	if f.better > 0 && links.now-f.betterAt < reportInterval/2 {
+		return // reports that have queued up during a pause count as one
+	}
+
+	f.betterAt = links.now
 	if f.better++; f.better >= needed {
 		l.moveTo(f, links.isMajority(own.voters))
 	}
