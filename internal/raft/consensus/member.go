@@ -78,6 +78,7 @@ func Start(cfg Config) (*Replica, error) {
 
 	m.committedAtStart = m.store.hard.GetCommit()
 	m.lastApplied.Store(m.applied)
+	m.links.ticked = m.clock()
 	m.rememberPeers()
 	m.agreedTime = agreedClock{base: m.machine.Time(), at: m.clock(), heard: m.machine.Time()}
 	if err := m.startRaft(); err != nil {
@@ -100,7 +101,7 @@ func newMember(c *core) *member {
 	m := &member{core: c, store: newStore(c)}
 	m.transfers = newTransfers(m)
 	m.detector = crashDetector{core: c, member: m}
-	m.links = links{core: c, member: m, ticked: c.clock(), stranded: make(map[uint64]time.Duration)}
+	m.links = links{core: c, member: m, stranded: make(map[uint64]time.Duration)}
 	m.settling = settling{core: c, member: m}
 	m.served = servedObservers{core: c, member: m, attached: make(map[uint64]*attachment)}
 	m.peers.Store(new(make(map[uint64]*peer)))
