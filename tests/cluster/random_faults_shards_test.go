@@ -92,7 +92,9 @@ func randomShardFaults(t *testing.T, seed uint64) {
 		healAll(t, c, names)
 		s.shared.end(t)
 		s.surviveBadRelease(defects.IntN(2) == 0 && opts.Conditions.Bandwidth == 0)
-		s.awaitBalance(len(names))
+		s.awaitBalance(len(names), "healed-")
+		checkHalfFailure(t, c, chance)
+		s.awaitBalance(len(names), "last-")
 
 		stopWorking()
 		wg.Wait()
@@ -266,8 +268,9 @@ func (s *shardService) call(name string) {
 	}
 }
 
-// awaitBalance waits until all shards are balanced, have a successor, and answer calls.
-func (s *shardService) awaitBalance(workers int) {
+// awaitBalance waits until all shards are balanced, have a successor, and answer calls, whose keys
+// begin with prefix.
+func (s *shardService) awaitBalance(workers int, prefix string) {
 	s.t.Helper()
 
 	unbalanced := func(w shard.Worker) bool { return w.Owned < s.count/workers || w.Owned > (s.count+workers-1)/workers }
@@ -284,7 +287,7 @@ func (s *shardService) awaitBalance(workers int) {
 		}
 	}
 
-	s.callEachShard(set, "last-")
+	s.callEachShard(set, prefix)
 }
 
 // callEachShard fails the test unless each shard answers a call. The keys begin with prefix.

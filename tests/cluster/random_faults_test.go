@@ -64,6 +64,9 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 	opts.SnapshotBytes, opts.HostNames = snapshots, seed%3 == 0
 	opts.Configure = func(_ string, cfg *kith.Config) {
 		cfg.NoCrashDetection = noCrashDetection
+		if seed%5 >= 2 { // without TLS, handshakes pass where large packets are lost
+			cfg.Key, cfg.Insecure = "", true
+		}
 		if slowDisk == 0 {
 			cfg.SessionTTL = kith.MinSessionTTL // slow disks need the default
 		}
