@@ -195,7 +195,11 @@ func (o *observer) requestRenewal(request renewal) bool {
 	}
 
 	o.inbox.do(func() {
-		if o.feed != nil {
+		switch leader := o.voters[o.lead]; {
+		case leader == nil:
+		case !leader.sendsReports.Load(): // up to release 0.4.0, renewals on the feed are ignored
+			leader.conn.send(link.KindRenew, encodeValues(request))
+		case o.feed != nil:
 			o.feed.conn.send(link.KindRenew, encodeValues(request))
 		}
 	})

@@ -42,10 +42,13 @@ type search struct {
 	foreign    string
 }
 
-// voterLink is an observer's connection to a voter. Apart from target it belongs to the loop.
+// voterLink is an observer's connection to a voter. Apart from the atomic fields it belongs to the
+// loop.
 type voterLink struct {
 	target atomic.Pointer[viewVoter] // its name, and the address at which it was reached last
-	end    context.CancelFunc
+	// sendsReports: the voter has answered a ping on the current connection with a report.
+	sendsReports atomic.Bool
+	end          context.CancelFunc
 
 	conn  *duplex       // nil while there is none
 	other link.Identity // of the process at the other end
@@ -218,12 +221,16 @@ func (o *observer) attachTo(ctx context.Context, v *voterLink, conn net.Conn, ot
 		return err
 	}
 
+	v.sendsReports.Store(false)
 	o.wg.Go(d.pump)
 	defer o.inbox.do(func() {
 		v.conn, v.view = nil, view{}
 		o.chooseLeader()
 	})
 	return d.readAll(func(kind link.Kind, body []byte) error {
+		if kind == link.KindReport {
+			v.sendsReports.Store(true)
+		}
 		if kind != link.KindView {
 			return o.acceptFromVoter(processOf(other), kind, body)
 		}
