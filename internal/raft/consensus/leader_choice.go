@@ -33,28 +33,42 @@ type reach struct {
 // a leader hands over to it, or 0 if that voter is no better. The number doubles with each of the
 // leader's recent moves: up to 8 s for voters, and to 9 minutes for other nodes, whose wishes may
 // contradict each other for good.
-func reportsToMove(leader, other reach, moves int) int {
+func reportsToMove(leader, other reach, recent moves) int {
 	switch {
 	case other.voters > leader.voters:
-		return 2 << min(moves, 3)
+		return 2 << min(recent.forVoters, 3)
 	case other.voters == leader.voters && other.stranded > leader.stranded:
-		return 4 << min(moves, 8)
+		return 4 << min(recent.forStranded, 8)
 	}
 	return 0
 }
 
-// moves counts how often this node has handed over to a better voter recently.
+// moves counts how often this node has handed over recently, for the sake of voters and of stranded
+// nodes.
 type moves struct {
-	count  int
-	latest time.Duration // the time of the last one, or of the last sign of a stranded node
+	forVoters, forStranded int
+	// The times of the last move for voters, and of the last sign of a stranded node.
+	voterMove, strandedSeen time.Duration
 }
 
-func (m *moves) note(trouble bool, now time.Duration) {
-	if now-m.latest > forgetMoves {
-		m.count = 0
+// update forgets the moves that are long past.
+func (m *moves) update(stranded bool, now time.Duration) {
+	if now-m.voterMove > forgetMoves {
+		m.forVoters = 0
 	}
-	if trouble {
-		m.latest = now
+	if now-m.strandedSeen > forgetMoves {
+		m.forStranded = 0
+	}
+	if stranded {
+		m.strandedSeen = now
+	}
+}
+
+func (m *moves) add(forVoters bool, now time.Duration) {
+	if forVoters {
+		m.forVoters, m.voterMove = m.forVoters+1, now
+	} else {
+		m.forStranded++
 	}
 }
 
@@ -62,7 +76,7 @@ func (m *moves) note(trouble bool, now time.Duration) {
 func (l *leader) compareReach(p *peer) {
 	f, r, links := l.follower(p.GetRaftId()), p.link.report, &l.member.links
 	own := reach{voters: links.count(links.mayReach), stranded: len(links.stranded)}
-	needed := reportsToMove(own, reach{int(r.Reach), int(r.Stranded)}, l.member.moves.count)
+	needed := reportsToMove(own, reach{int(r.Reach), int(r.Stranded)}, l.member.moves)
 
 	committed := f.committedAtReport
 	f.committedAtReport = l.applied
@@ -77,6 +91,7 @@ func (l *leader) compareReach(p *peer) {
 
 	f.betterAt = links.now
 	if f.better++; f.better >= needed {
+		l.member.moves.add(int(r.Reach) > own.voters, links.now)
 		l.moveTo(f, links.isMajority(own.voters))
 	}
 }
@@ -96,8 +111,6 @@ func (l *leader) moveTo(to *follower, hasMajority bool) {
 	for _, f := range l.followers {
 		f.better = 0
 	}
-	l.member.moves.count++
-	l.member.moves.latest = l.member.links.now
 
 	cause := l.describeReach()
 	l.log.Warn("transferring leadership to a voter that more nodes reach", "to", to.GetName(), "reason", cause)

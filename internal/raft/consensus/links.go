@@ -238,7 +238,7 @@ func (s *links) takeReport(from uint64, r report) {
 		if r.Blocked {
 			s.probeAll()
 		}
-		s.member.moves.note(r.Stranded > 0 || len(s.stranded) > 0, s.now)
+		s.member.moves.update(r.Stranded > 0 || len(s.stranded) > 0, s.now)
 		s.member.ifLeading(func(l *leader) { l.compareReach(p) })
 	}
 }
