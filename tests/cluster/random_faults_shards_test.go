@@ -22,10 +22,10 @@ import (
 )
 
 // TestRandomFaultsWithShards runs workers and callers of shards under the faults of TestRandomFaults.
-// The workers also stop and start, and their functions fail, panic and drain slowly. Some get a bad
-// release, during the faults or after them, and the others must serve all shards, also with a tight
-// quota. In the end all shards must serve and be balanced. Some fenced writes go over HTTP. In half
-// of the seeds, two of the workers are handles of one client.
+// The workers also stop and start, and their functions fail, panic and drain slowly. In half of the
+// seeds some get a bad release, during the faults or after them, and the others must serve all
+// shards, also with a tight quota. In the end all shards must serve and be balanced. Some fenced
+// writes go over HTTP. In half of the seeds, two of the workers are handles of one client.
 func TestRandomFaultsWithShards(t *testing.T) {
 	long.Test(t)
 	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
@@ -61,7 +61,8 @@ func randomShardFaults(t *testing.T, seed uint64) {
 
 		defects := rand.New(rand.NewPCG(seed, 3))
 		s.release = newBadRelease(t.Context(), defects, names, s.count)
-		if defects.IntN(2) == 0 {
+		released := defects.IntN(2) == 0 // it doubles the time of a seed
+		if released && defects.IntN(2) == 0 {
 			s.release.deploy()
 		}
 
@@ -91,7 +92,9 @@ func randomShardFaults(t *testing.T, seed uint64) {
 		(&nemesis{c: c, names: names, chance: chance, onStop: s.nodeStopped}).run(faults)
 		healAll(t, c, names)
 		s.shared.end(t)
-		s.surviveBadRelease(defects.IntN(2) == 0 && opts.Conditions.Bandwidth == 0)
+		if released {
+			s.surviveBadRelease(defects.IntN(2) == 0 && opts.Conditions.Bandwidth == 0)
+		}
 		s.awaitBalance(len(names), "healed-")
 		checkHalfFailure(t, c, chance)
 		s.awaitBalance(len(names), "last-")
