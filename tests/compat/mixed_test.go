@@ -25,6 +25,16 @@ const (
 
 // TestMixedFleet runs this release together with an earlier one.
 func TestMixedFleet(t *testing.T) {
+	if *previous == "" {
+		t.Skip(`no earlier version to test with; use "make mixed"`)
+	}
+	if exec.Command("git", "merge-base", "--is-ancestor", firstWithFleets, *previous).Run() != nil {
+		t.Skip("that release has no observers and no shards")
+	}
+	if err := buildCommit(*previous, previousProgram); err != nil {
+		t.Fatal(err)
+	}
+
 	t.Run("upgrade", testFleetUpgrade)
 	t.Run("workers", testMixedWorkers)
 }
@@ -120,18 +130,8 @@ type fleet struct {
 	stop      map[string]func() // kills the programs of a node
 }
 
-// newFleet builds the earlier release and lists the voters, or skips the test.
+// newFleet lists the voters, and starts none.
 func newFleet(t *testing.T) *fleet {
-	if *previous == "" {
-		t.Skip(`no earlier version to test with; use "make mixed"`)
-	}
-	if exec.Command("git", "merge-base", "--is-ancestor", firstWithFleets, *previous).Run() != nil {
-		t.Skip("that release has no observers and no shards")
-	}
-	if err := buildCommit(*previous, previousProgram); err != nil {
-		t.Fatal(err)
-	}
-
 	f := &fleet{shell: newShell(t), stop: make(map[string]func()), observers: make(map[string]string)}
 	f.kith("keygen", "--output", "key")
 	for _, name := range nodes {
