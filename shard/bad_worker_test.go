@@ -285,6 +285,39 @@ func TestDefaultLoadTimeoutFollowsTheWorkers(t *testing.T) {
 	})
 }
 
+func TestLargeShardLoadsAmongSmallOnes(t *testing.T) {
+	long.Test(t)
+	withService(t, 3, 6, func(t *testing.T, s *service) {
+		var attempts atomic.Int32
+		stop := make(map[string]func() error)
+		for _, n := range s.Nodes() {
+			stop[n.Name()] = s.runOn(n, func(ctx context.Context, owned *shard.Shard) error {
+				if owned.Index() == 0 {
+					attempts.Add(1)
+					select {
+					case <-time.After(30 * time.Second):
+					case <-ctx.Done():
+						return ctx.Err()
+					}
+				}
+				return echo(ctx, owned)
+			})
+		}
+
+		time.Sleep(55 * time.Second)
+		if n := s.callAll("alpha", time.Second); n > 0 || attempts.Load() != 2 {
+			t.Fatalf("%d attempts, %d calls have failed", attempts.Load(), n)
+		}
+
+		// The others remember how long it takes.
+		stop[s.status().Shards[0].Owner]()
+		time.Sleep(35 * time.Second)
+		if n := s.callAll("alpha", time.Second); n > 0 || attempts.Load() != 3 {
+			t.Errorf("%d attempts, %d calls have failed", attempts.Load(), n)
+		}
+	})
+}
+
 func TestOwnerThatCannotBeCalledLosesItsShards(t *testing.T) {
 	long.Test(t)
 	for _, c := range []struct{ workers, blocked []string }{

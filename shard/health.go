@@ -156,7 +156,7 @@ func (h *health) report(now time.Time) (r failureReport, changes time.Time) {
 	}
 
 	if r.Failing || r.Failed != nil {
-		r.Error = h.last.text
+		r.Error, r.Hung = h.last.text, h.last.hung
 	}
 	return r, changes
 }

@@ -46,6 +46,7 @@ type localMember struct {
 	reported     map[string]bool // the same before reportsSettle is over
 	reportedAt   time.Time
 	excused      bitmap // see failedElsewhere
+	large        bitmap // see noteLarge
 	probeTargets []string
 	loadLimit    time.Duration
 
@@ -311,7 +312,8 @@ func (m *localMember) setMembers(slots []*state.Slot) {
 
 	m.noteUnreachable(unreachableNodes(records))
 	m.probeTargets = probeTargets(m.set.manager.queues.Name(), records)
-	m.loadLimit = m.set.loadLimitOf(m.members)
+	m.loadLimit = max(m.loadLimit, m.set.loadLimitOf(m.members)) // a slow shard outlasts its owner
+	m.noteLarge()
 	m.planner.settled = false
 
 	wasFailing := m.health.failing

@@ -60,6 +60,7 @@ type ownership struct {
 	loaded time.Time // zero while it loads
 	proven bool      // it runs well
 	struck bool      // its loading has counted as a failure
+	large  bool // it has not loaded in time on a worker that runs others well
 	failed bool
 }
 
@@ -339,6 +340,7 @@ func (m *localMember) own(p *part, lock lockView) {
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
 	p.started, p.since = time.Now(), lock.time
+	p.large = m.large.has(p.index)
 	p.shard.onTrial.Store(m.health.failsAtOnce())
 	m.progress.loading = append(m.progress.loading, attempt{p, p.shard, p.started})
 	if m.owned++; m.isFull() {

@@ -37,8 +37,14 @@ type attempt struct {
 
 func (a attempt) isCurrent() bool { return a.part.shard == a.shard && !a.part.failed }
 
-// lateReview is how often a worker decides whether to give up the shards that load too long.
-const lateReview = time.Second
+const (
+	// lateReview is how often a worker decides whether to give up the shards that load too long.
+	lateReview = time.Second
+
+	// A large shard gets largeFactor times the default limit for loading. That doubles with each of
+	// its failures on this worker, up to maxDoublings times.
+	largeFactor, maxDoublings = 8, 6
+)
 
 // followLoading notes that a shard has loaded.
 func (m *localMember) followLoading(p *part) {
@@ -114,6 +120,23 @@ func (m *localMember) failedElsewhere() (failed bitmap) {
 	return failed
 }
 
+// noteLarge notes the shards that have not loaded in time on other workers that run shards well.
+// They probably need longer than the rest, and would never load if each worker gave them up.
+func (m *localMember) noteLarge() {
+	m.large = nil
+	for _, w := range m.members {
+		if w.id != m.id && w.Serves && w.Hung {
+			m.large = m.large.union(w.Failed)
+		}
+	}
+
+	for _, a := range m.progress.loading { // a shard can arrive before the report
+		if a.isCurrent() && m.large.has(a.part.index) {
+			a.part.large = true
+		}
+	}
+}
+
 // checkProgress acts on the shards whose time to load or to prove themselves is over.
 func (m *localMember) checkProgress() {
 	g := &m.progress
@@ -181,6 +204,11 @@ func (m *localMember) markLate(p *part) {
 // evidence to the contrary, the function may be one that never calls Handle or Draining, and works.
 // planned has the number of shards of each worker.
 func (m *localMember) reviewLate(p *part, planned map[uint64]int) {
+	patience := largeFactor * m.loadLimit << min(m.health.failed[p.index].times, maxDoublings)
+	if p.large && m.set.loadTimeout == 0 && time.Since(p.started) < patience {
+		return
+	}
+
 	takes := func(w member) bool { return w.Reports && m.standingOf(w) == good && !w.Failed.has(p.index) }
 	expected := m.set.loadTimeout > 0 || p.shard.awaited.Load()
 

@@ -49,6 +49,7 @@ type failureReport struct {
 	Trial   int    `json:"trial,omitempty"`  // the number of the trial that it asks for
 	Failed  bitmap `json:"failed,omitempty"` // shards that avoid it
 	Error   string `json:"error,omitempty"`  // the last one
+	Hung    bool   `json:"hung,omitempty"`   // that was a shard that has not loaded in time
 }
 
 // needsAttention reports whether the slot of a worker may make the status of its set show a problem.
