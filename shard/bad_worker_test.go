@@ -267,6 +267,36 @@ func TestLateShardStaysWithoutBetterWorker(t *testing.T) {
 	})
 }
 
+// failOnce is fn, but one of its calls fails for each value of failures.
+func failOnce(failures <-chan struct{}, fn function) function {
+	return func(ctx context.Context, owned *shard.Shard) error {
+		result := make(chan error, 1)
+		go func() { result <- fn(ctx, owned) }()
+
+		select {
+		case <-failures:
+			return errNoDatabase
+		case err := <-result:
+			return err
+		}
+	}
+}
+
+func TestFunctionThatOnlyUsesItsContextRecovers(t *testing.T) {
+	withService(t, 1, 4, func(t *testing.T, s *service) {
+		failures := make(chan struct{})
+		s.run("alpha", failOnce(failures, hang))
+
+		for _, after := range []time.Duration{25 * time.Second, time.Second} {
+			failures <- struct{}{}
+			time.Sleep(after)
+			if err := s.checkReady("alpha"); err != nil || s.worker("alpha").Failing {
+				t.Errorf("after %v: %+v, error %v", after, s.worker("alpha"), err)
+			}
+		}
+	})
+}
+
 func TestDefaultLoadTimeoutFollowsTheWorkers(t *testing.T) {
 	long.Test(t)
 	withService(t, 2, 2, func(t *testing.T, s *service) {

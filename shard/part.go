@@ -60,7 +60,8 @@ type ownership struct {
 	loaded time.Time // zero while it loads
 	proven bool      // it runs well
 	struck bool      // its loading has counted as a failure
-	large  bool // it has not loaded in time on a worker that runs others well
+	silent bool      // it is late, and probably works without calling Handle or Draining
+	large  bool      // it has not loaded in time on a worker that runs others well
 	failed bool
 }
 

@@ -18,6 +18,7 @@ type progress struct {
 	loading, proving []attempt // oldest first
 
 	loaded, proven int           // shards that it has
+	silent         int           // likewise
 	late           map[int]*part // shards that have been loading for too long
 	handles        bool          // a function has called Handle
 	slowest        time.Duration // that a shard has taken to load
@@ -85,7 +86,7 @@ func (m *localMember) followFailure(p *part) {
 
 func (m *localMember) recordFailure(p *part, f failure, err error) {
 	f.index, f.text = p.index, shorten(fmt.Sprintf("shard %d: %s", p.index, strings.TrimPrefix(err.Error(), "shard: ")))
-	f.excused, f.alone = m.excused.has(p.index), m.progress.loaded == 0
+	f.excused, f.alone = m.excused.has(p.index), m.progress.loaded == 0 && (f.hung || m.progress.silent == 0)
 	f.spare = m.anyOther(func(w member) bool { return m.standingOf(w) == good })
 
 	m.health.fail(f, time.Now())
@@ -100,9 +101,12 @@ func (m *localMember) endProgress(p *part) {
 	if p.proven {
 		m.progress.proven--
 	}
+	if p.silent {
+		m.progress.silent--
+	}
 
 	delete(m.progress.late, p.index)
-	p.loaded, p.proven = time.Time{}, false
+	p.loaded, p.proven, p.silent = time.Time{}, false, false
 }
 
 // anyOther reports whether another worker that wants shards matches.
@@ -225,7 +229,22 @@ func (m *localMember) reviewLate(p *part, planned map[uint64]int) {
 	case expected && !p.struck:
 		p.struck = true
 		m.recordFailure(p, failure{hung: true, kept: true}, err)
+	case !expected && !p.silent && !m.health.last.hung && !m.anyServes():
+		p.silent = true // it will give no other sign that it runs well
+		m.progress.silent++
+		m.progress.reportOld = true
+		m.health.succeed(p.index)
 	}
+}
+
+// anyServes reports whether a shard runs well on any worker.
+func (m *localMember) anyServes() bool {
+	return m.progress.proven > 0 || m.anyOther(func(w member) bool { return w.Serves })
+}
+
+// runsShards reports whether this worker has a shard that runs well, as far as it can tell.
+func (m *localMember) runsShards() bool {
+	return m.progress.proven > 0 || m.progress.silent > 0 && !m.health.last.hung
 }
 
 // loadLimitOf returns the time limit for loading among these workers.

@@ -109,7 +109,7 @@ func (m *localMember) isDue(record workerRecord) bool {
 
 // updateReadiness publishes to Manager.Ready whether all shards of this worker fail.
 func (m *localMember) updateReadiness() {
-	if report := m.failures(); report.Failing && m.progress.proven == 0 && !m.isDrained() {
+	if report := m.failures(); report.Failing && !m.runsShards() && !m.isDrained() {
 		m.unready.Store(new(report.Error))
 	} else {
 		m.unready.Store(nil)
