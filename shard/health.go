@@ -39,8 +39,8 @@ const (
 // is tried again. It has no effects and reads no clock. The zero value is a worker without failures.
 //
 // A failure is a strike until a shard runs well here, or until the shard is known to fail on a
-// worker that runs other shards well. Strikes make the worker failing if it runs no other shard, or
-// if there are maxStrikes. It is then tried with one shard after each pause.
+// worker that runs other shards well. The worker is failing after maxStrikes, or after one if it runs
+// no other shard and that one had not lasted. It is then tried with one shard after each pause.
 type health struct {
 	strikes map[int]bool // by index
 	failing bool
@@ -90,7 +90,7 @@ func (h *health) fail(f failure, now time.Time) {
 		h.strikes[f.index] = true
 	}
 
-	begins := !h.failing && !f.excused && (f.alone || len(h.strikes) >= maxStrikes)
+	begins := !h.failing && !f.excused && (f.alone && f.lasted < maxProof || len(h.strikes) >= maxStrikes)
 	if begins || h.onTrial(now) {
 		h.pause(f, now)
 	}

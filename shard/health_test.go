@@ -26,6 +26,7 @@ func TestHealth(t *testing.T) {
 		"three shards in a row":  {[]step{one, two, three}, true},
 		"a success between them": {[]step{one, two, succeed, three}, false},
 		"the only shard":         {[]step{fail(failure{alone: true})}, true},
+		"after it has lasted":    {[]step{fail(failure{alone: true, lasted: time.Hour})}, false},
 		"it fails everywhere":    {[]step{fail(failure{alone: true, excused: true})}, false},
 		"that turns out later":   {[]step{fail(failure{index: 1, alone: true}), excuse}, false},
 		"but not the others":     {[]step{one, two, three, excuse}, true},
