@@ -224,6 +224,39 @@ func TestAllWorkersReturnAfterSharedFault(t *testing.T) {
 	})
 }
 
+func TestSharedFaultLeavesNodesReady(t *testing.T) {
+	withService(t, 3, 6, func(t *testing.T, s *service) {
+		down := make(chan struct{})
+		fn := func(_ context.Context, owned *shard.Shard) error {
+			select {
+			case <-down:
+				return errNoDatabase
+			default:
+			}
+
+			select {
+			case <-down:
+				return errNoDatabase
+			case <-owned.Draining():
+				return nil
+			}
+		}
+		s.run("alpha", fn)
+		s.run("bravo", fn)
+		s.awaitBalanced(2)
+		time.Sleep(time.Second)
+
+		close(down)
+		s.run("charlie", fn) // it may be a bad release
+		time.Sleep(5 * time.Second)
+		for node, ready := range map[string]bool{"alpha": true, "bravo": true, "charlie": false} {
+			if err := s.checkReady(node); (err == nil) != ready || !s.worker(node).Failing {
+				t.Errorf("%+v, error %v", s.worker(node), err)
+			}
+		}
+	})
+}
+
 func TestShardThatDoesNotLoadMoves(t *testing.T) {
 	long.Test(t)
 	withService(t, 3, 12, func(t *testing.T, s *service) {

@@ -179,7 +179,7 @@ func (m *localMember) prove(p *part) {
 		return
 	}
 
-	p.proven = true
+	p.proven, m.served = true, true
 	p.shard.onTrial.Store(false)
 	g.proven++
 	g.handles = g.handles || p.shard.hasHandler()

@@ -109,11 +109,18 @@ func (m *localMember) isDue(record workerRecord) bool {
 
 // updateReadiness publishes to Manager.Ready whether all shards of this worker fail.
 func (m *localMember) updateReadiness() {
-	if report := m.failures(); report.Failing && !m.runsShards() && !m.isDrained() {
+	if report := m.failures(); report.Failing && !m.runsShards() && !m.isDrained() && !m.sharesFault() {
 		m.unready.Store(new(report.Error))
 	} else {
 		m.unready.Store(nil)
 	}
+}
+
+// sharesFault reports whether this worker has worked before, and all others fail, too. Then there is
+// no roll-out to stop and no better node, and their nodes must stay in service for all else.
+func (m *localMember) sharesFault() bool {
+	return m.served && m.anyOther(func(w member) bool { return w.Failing }) &&
+		!m.anyOther(func(w member) bool { return m.standingOf(w) == good })
 }
 
 func (m *localMember) finishWrite(err error) {

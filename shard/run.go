@@ -39,8 +39,9 @@ const (
 // If fn returns nil earlier, the worker keeps the shard, and its handler keeps serving. If fn
 // returns an error or panics, Run logs that and passes the shard to its successor. A worker whose
 // shards keep failing gets no others, and is tried again with one shard after a growing pause. While
-// none of its shards runs, its node is not ready. A shard that fails on all workers is tried again
-// after a pause that grows from 100 ms to 30 s. If the node loses its session, Run joins again.
+// none of its shards runs, its node is not ready, unless it has worked before and all other workers
+// fail, too. A shard that fails on all workers is tried again after a pause that grows from 100 ms
+// to 30 s. If the node loses its session, Run joins again.
 //
 // Run blocks until ctx ends or the node leaves. Then it drains all its shards, and returns nil. It
 // waits for that up to four seconds longer than [DrainTimeout]. If functions are still running
@@ -92,6 +93,7 @@ type worker struct {
 	health  health          // likewise
 	session replica.Session // of the latest attempt to join
 	joined  bool            // it has been a member
+	served  bool            // a shard has run well
 
 	unready atomic.Pointer[string] // the last error, while all its shards fail
 
