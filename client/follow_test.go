@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -95,6 +97,29 @@ func TestWatchResumes(t *testing.T) {
 				t.Errorf("got  %s\nwant %s", text, tt.want)
 			}
 		})
+	}
+}
+
+// TestWaitChangeSeesForgottenDeletion: the key is deleted while the wait is between two agents.
+func TestWaitChangeSeesForgottenDeletion(t *testing.T) {
+	var revision atomic.Uint64
+	revision.Store(5)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case strings.HasPrefix(r.URL.Path, "/locks/"):
+			w.Header().Set(httpwire.RevisionHeader, fmt.Sprint(revision.Load()))
+		case revision.Swap(0) != 0:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			<-r.Context().Done()
+		}
+	}))
+	defer server.Close()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if got, err := newTestClient(t, server.URL, server.URL).WaitChange(ctx, "k", 0); got != 0 || err != nil {
+		t.Errorf("got %d, error %v", got, err)
 	}
 }
 

@@ -95,13 +95,13 @@ func (w *changeWait) attempt(ctx context.Context) (kv.Revision, error) {
 }
 
 // resume waits for a change after w.before. No request expresses that, so it reads the revision
-// between waits for the next change.
+// between waits for the next change. That falls to 0 when the cluster forgets a deletion.
 func (w *changeWait) resume(ctx context.Context) (kv.Revision, error) {
 	r := w.request()
 	r.timeout, r.wait = recheckInterval, false
 
 	for {
-		if revision, err := w.lastChange(ctx); err != nil || revision > *w.before {
+		if revision, err := w.lastChange(ctx); err != nil || revision != *w.before {
 			return revision, err
 		}
 		w.attempts.outage.set(nil)
