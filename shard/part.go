@@ -249,17 +249,22 @@ func (m *localMember) declines(p *part, first bool) bool {
 		return true
 	}
 	if owner, _ := m.plan.of(p.index); first || owner == m.id {
-		return m.isFull() || m.hangsUnnoticed()
+		return m.isFull() || m.hangsUnnoticed(owner == m.id)
 	}
 	return m.tight
 }
 
-// hangsUnnoticed reports whether loading has hung on this worker, and the plan does not know yet.
-// The next shard would make its calls wait for the whole time limit again.
-func (m *localMember) hangsUnnoticed() bool {
-	h := &m.health
+// hangsUnnoticed reports whether loading has hung on this worker, and a shard would reach it only
+// because of a plan that did not know. Its calls would wait for the whole time limit again. planned
+// is whether the current plan makes this worker the shard's owner.
+func (m *localMember) hangsUnnoticed(planned bool) bool {
+	if h := &m.health; !h.failing || !h.last.hung || h.onTrial(time.Now()) || m.plan == nil {
+		return false
+	}
+
 	unnoticed := func(w planWorker) bool { return w.ID == m.id && w.Standing == good }
-	return h.failing && h.last.hung && !h.onTrial(time.Now()) && m.plan != nil && slices.ContainsFunc(m.plan.Workers, unnoticed)
+	better := func(w member) bool { return m.standingOf(w) == good }
+	return slices.ContainsFunc(m.plan.Workers, unnoticed) || !planned && m.anyOther(better)
 }
 
 // isFull reports whether this worker has as many shards as it may.

@@ -166,7 +166,8 @@ func locate(c content, p placement, before *plan) (holders []int, current assign
 		for position, slot := range slots {
 			if w, ok := indexOf[workerOf(slot)]; ok && !p.workers[w].failed.has(i) {
 				ids = append(ids, p.workers[w].id)
-				if position == 0 {
+				// A failing worker does not keep a shard that has only just reached it.
+				if _, takes := takerIndexOf[workerOf(slot)]; position == 0 && (takes || p.workers[w].standing != failing || len(slot.Data) > 0) {
 					holders[i] = w
 				}
 			}
