@@ -343,6 +343,7 @@ func (m *localMember) own(p *part, lock lockView) {
 		parent = m.worker.ctx
 	}
 
+	m.endMove(p) // the shard may have come back
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
 	p.started, p.since = time.Now(), lock.time
