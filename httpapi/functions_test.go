@@ -96,7 +96,10 @@ func TestFunctions(t *testing.T) {
 func TestCallFailover(t *testing.T) {
 	_, _, c, url := startMessaging(t)
 	var asked atomic.Int32
-	broken, _ := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+	broken, _ := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/livez" { // it dies at the call
+			return
+		}
 		asked.Add(1)
 		panic(http.ErrAbortHandler)
 	}), "")
