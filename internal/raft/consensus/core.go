@@ -57,7 +57,9 @@ type core struct {
 	hadLeader   atomic.Bool
 	lastApplied atomic.Uint64 // a copy of applied
 	writeWait   atomic.Int64  // see Status.WriteWait
-	ran         atomic.Int64  // see noteRun; nanoseconds since created
+	// isolated: this voter's large packets are lost, and it reaches no majority.
+	isolated atomic.Bool
+	ran      atomic.Int64 // see noteRun; nanoseconds since created
 
 	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
 	machine    *state.Machine

@@ -92,7 +92,7 @@ func (s *links) blockedVoters() (blocked []uint64) {
 // describeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
 func (s *links) describeBlocked() string {
 	ids := s.blockedVoters()
-	if len(ids) == 0 || !slices.Contains(ids, s.lead) && s.isMajority(s.count(s.mayReach)) {
+	if len(ids) == 0 || !slices.Contains(ids, s.lead) && !s.isolated.Load() {
 		return ""
 	}
 

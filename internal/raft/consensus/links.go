@@ -167,6 +167,8 @@ func (s *links) sendReports() {
 			s.sendReport(p)
 		}
 	}
+
+	s.isolated.Store(len(s.blockedVoters()) > 0 && !s.isMajority(s.count(s.mayReach)))
 	s.member.ifLeading((*leader).reportToLearners)
 }
 

@@ -127,7 +127,7 @@ func (m *member) commitWait() time.Duration {
 // renewsBehindWrites reports whether renewals take the connection of proposals. If that does not
 // deliver, the node cannot release its locks, so its sessions must end.
 func (c *core) renewsBehindWrites() bool {
-	return c.writesOverdue() && !mutation.Bug(mutation.RenewWithoutWriting)
+	return (c.writesOverdue() || c.isolated.Load()) && !mutation.Bug(mutation.RenewWithoutWriting)
 }
 
 // isStranded reports whether this node has had no leader for longer than an election or a start
