@@ -463,3 +463,24 @@ func TestDrainShards(t *testing.T) {
 		}
 	})
 }
+
+// A shard that returns from a failed move must not keep counting as moving.
+func TestFailedMoveDoesNotHoldUpOthers(t *testing.T) {
+	withService(t, 3, 4, func(t *testing.T, s *service) {
+		s.run("alpha", echo)
+		s.awaitBalanced(1)
+
+		stop := s.run("bravo", hang, shard.DrainTimeout(100*time.Millisecond))
+		s.Await("bravo to get a shard", func() bool { return len(ownedBy(s.status(), "bravo")) == 1 })
+		if err := s.Node("alpha").DrainShards(t.Context(), "bravo"); err != nil {
+			t.Fatal(err)
+		}
+		s.Await("it to return", func() bool { return len(ownedBy(s.status(), "alpha")) == 4 })
+		stop()
+
+		s.run("charlie", echo)
+		if time.Sleep(2 * time.Second); s.worker("charlie").Owned != 2 {
+			t.Errorf("%+v", s.status().Workers)
+		}
+	})
+}

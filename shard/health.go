@@ -82,9 +82,7 @@ func (h *health) fail(f failure, now time.Time) {
 	h.last, h.lastTime, h.longest = f, now, max(h.longest, f.lasted)
 
 	if !f.kept {
-		times := h.failed[f.index].times + 1
-		avoidance := retry.Backoff{Min: minAvoidance, Max: maxAvoidance}.After(times)
-		h.failed[f.index] = failedShard{times: times, until: now.Add(avoidance).Truncate(time.Second)}
+		h.avoid(f.index, now)
 	}
 	if !f.excused {
 		h.strikes[f.index] = true
@@ -94,6 +92,13 @@ func (h *health) fail(f failure, now time.Time) {
 	if begins || h.onTrial(now) {
 		h.pause(f, now)
 	}
+}
+
+// avoid asks the planner to keep a shard away from the worker for a while. Call fail before.
+func (h *health) avoid(index int, now time.Time) {
+	times := h.failed[index].times + 1
+	avoidance := retry.Backoff{Min: minAvoidance, Max: maxAvoidance}.After(times)
+	h.failed[index] = failedShard{times: times, until: now.Add(avoidance).Truncate(time.Second)}
 }
 
 // pause makes the worker failing until its next trial.

@@ -234,6 +234,10 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 	case lock.self == none || lock.revoked || p.slot.Context().Err() != nil || m.isLeaving() || inTheWay:
 		m.leave(p)
 	case m.declines(p, holds):
+		if holds && m.hangsUnnoticed(owner == m.id) { // the planner may have seen that it holds
+			m.health.avoid(p.index, time.Now())
+			m.progress.reportOld = true
+		}
 		m.leave(p)
 	case holds:
 		m.own(p, lock)
@@ -263,8 +267,8 @@ func (m *localMember) hangsUnnoticed(planned bool) bool {
 	}
 
 	unnoticed := func(w planWorker) bool { return w.ID == m.id && w.Standing == good }
-	better := func(w member) bool { return m.standingOf(w) == good }
-	return slices.ContainsFunc(m.plan.Workers, unnoticed) || !planned && m.anyOther(better)
+	better := func(w member) bool { return m.standingOf(w) == good && (!planned || w.Max == 0) }
+	return slices.ContainsFunc(m.plan.Workers, unnoticed) || m.anyOther(better)
 }
 
 // isFull reports whether this worker has as many shards as it may.
