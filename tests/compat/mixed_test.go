@@ -79,8 +79,8 @@ func testMixedWorkers(t *testing.T) {
 		f.await("limits", "--api", f.address(name))
 	}
 
-	work := func(program, node, set string, args ...string) {
-		f.startProgram(program, append([]string{"shards", "run", "--api=" + f.address(node), set, "--count=6", "--on-call=cat"}, args...)...)
+	work := func(program, node, set string, args ...string) (stop func()) {
+		return f.startProgram(program, append([]string{"shards", "run", "--api=" + f.address(node), set, "--count=6", "--on-call=cat"}, args...)...)
 	}
 	for _, set := range []string{"old-planner", "new-planner"} {
 		if set == "new-planner" {
@@ -94,11 +94,12 @@ func testMixedWorkers(t *testing.T) {
 		}
 		f.awaitOwners(set, earlier, map[string]int{earlier: 4, current: 2})
 
-		work("kith", "charlie", set, "false")
+		stop := work("kith", "charlie", set, "false")
 		wait.Until(t, "a worker is failing", func() bool {
 			return strings.Contains(f.await("shards", set, "--json", "--api", f.address(current)), `"failing"`)
 		})
 		f.awaitOwners(set, current, map[string]int{earlier: 4, current: 2})
+		stop() // each of its trials can hold up the moves of a worker of 0.4.0 for 20 s
 	}
 
 	f.kith("shards", "drain", current, "--api", f.address("charlie"))
