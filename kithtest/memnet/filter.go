@@ -23,8 +23,8 @@ func (n *Network) LimitPackets(from, to netip.Addr, size int) {
 	n.change(func() { n.filters.maxPacket[pair{canonical(from), canonical(to)}] = size })
 }
 
-// LimitBandwidth replaces the Bandwidth of the path from one host to another until Heal. Streams
-// that it has delayed are then sent again at the full speed.
+// LimitBandwidth replaces the Bandwidth of the path from one host to another until Heal. The
+// bytes of streams that it has delayed then arrive at once.
 func (n *Network) LimitBandwidth(from, to netip.Addr, bytesPerSecond int) {
 	n.change(func() { n.filters.bandwidth[pair{canonical(from), canonical(to)}] = max(bytesPerSecond, 0) })
 }
@@ -44,7 +44,10 @@ func (n *Network) liftBandwidthLocked() {
 	for _, c := range n.conns {
 		for _, h := range []*halfConn{&c.out, &c.peer.out} {
 			if _, limited := n.filters.bandwidth[h.path.pair]; limited {
-				h.sent, h.scheduled = 0, false
+				for i := range h.segs[:h.sent] {
+					h.segs[i].at = 0
+				}
+				h.scheduled = false
 			}
 		}
 	}
