@@ -109,6 +109,11 @@ func TestNoStormOfElections(t *testing.T) {
 		{"large packets of an observer are lost", func(t *testing.T, c *kithtest.Cluster) {
 			c.DropLargePackets(nodeByRole(t, c, "observer").Name())
 		}, 0},
+		{"all links to an observer are slow", func(t *testing.T, c *kithtest.Cluster) {
+			for _, n := range c.Nodes() {
+				c.SlowLink(n.Name(), nodeByRole(t, c, "observer").Name(), 16<<10)
+			}
+		}, 0},
 		{"all large packets are lost", func(_ *testing.T, c *kithtest.Cluster) {
 			for _, n := range c.Nodes() {
 				c.DropLargePackets(n.Name())

@@ -246,7 +246,7 @@ inline confirmOtherRenewal() {
 	leader[CURRENT].deadline = LONGEST
 }
 
-// Go: consensus.renewed, consensus.newest
+// Go: consensus.renewed, consensus.knownAt
 inline receiveConfirmation() {
 	printf("the holder receives the confirmation\n")
 	until = max(until, requested - age)

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -38,6 +40,11 @@ type duplex struct {
 	// silence is how long a read may wait for the next byte, 0 for no limit. It belongs to the
 	// reader.
 	silence time.Duration
+	// excused reports whether silence is no sign of a failure at present. It may be nil, and belongs
+	// to the reader.
+	excused func() bool
+	// received counts the bytes that were read.
+	received atomic.Uint64
 
 	ctx       context.Context // ends with the connection; the cause is the first error
 	fail      context.CancelCauseFunc
@@ -74,12 +81,19 @@ func (d *duplex) close() {
 type patientReader struct{ *duplex }
 
 func (r patientReader) Read(p []byte) (int, error) {
-	var deadline time.Time
-	if r.silence > 0 {
-		deadline = time.Now().Add(r.silence)
+	for {
+		var deadline time.Time
+		if r.silence > 0 {
+			deadline = time.Now().Add(r.silence)
+		}
+		r.conn.SetReadDeadline(deadline)
+
+		n, err := r.conn.Read(p)
+		r.received.Add(uint64(n))
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || r.excused == nil || !r.excused() {
+			return n, err
+		}
 	}
-	r.conn.SetReadDeadline(deadline)
-	return r.conn.Read(p)
 }
 
 // readAll passes frames to accept until the connection ends or accept returns an error, which ends

@@ -61,7 +61,14 @@ func (s *links) probe(p *peer) {
 func (s *links) probed(p *peer, err error) {
 	l := &p.link
 	was := l.blocked
-	l.probing, l.blocked = false, link.FailureOf(err) == link.FailureSilent && s.hears(p)
+	switch l.probing = false; {
+	case link.FailureOf(err) != link.FailureSilent, !s.hears(p), l.report.Flowing:
+		l.blocked = false
+	case s.flowsFrom(p) && s.lags(): // the answers have waited behind the entries for this node
+	default:
+		l.blocked = true
+	}
+
 	l.nextProbe = s.now + passedPause
 	if l.blocked {
 		l.nextProbe = s.now + blockedPause
@@ -77,6 +84,11 @@ func (s *links) probed(p *peer, err error) {
 	case err == nil && l.gaps > 1 && pipes != nil: // the path works, and this connection does not
 		pipes.bulk.Renew()
 	}
+}
+
+// flowsFrom reports whether much has just arrived from a member.
+func (s *links) flowsFrom(p *peer) bool {
+	return p.link.flowed != 0 && s.now-p.link.flowed < markSilence
 }
 
 // blockedVoters returns the Raft IDs of the voters that this node's large packets do not reach.

@@ -25,6 +25,8 @@ const (
 	complaintAge = 1500 * time.Millisecond
 	// busyBytes is more than the beats of an idle connection add up to between two reports.
 	busyBytes = 1 << 10
+	// flowingBytes is more than arrives between two reports while large packets are lost.
+	flowingBytes = 4 << 10
 )
 
 // links is what a member knows about its links to other nodes, from reports (report.go). Its state
@@ -57,6 +59,7 @@ type peerLink struct {
 
 	heard     time.Duration // a message or report, or much on the bulk connection
 	bulkHeard time.Duration // a mark, or much on the bulk connection
+	flowed    time.Duration // flowingBytes, 0 if they never have
 	// bytes and lastMark are those of arrivals at the last look.
 	bytes, lastMark uint64
 	marksSent       uint64
@@ -177,6 +180,9 @@ func (s *links) lookAtArrivals(l *peerLink) {
 	if bytes-l.bytes >= busyBytes {
 		l.heard, l.bulkHeard = s.now, s.now
 	}
+	if bytes-l.bytes >= flowingBytes {
+		l.flowed = s.now
+	}
 	if lastMark != l.lastMark {
 		l.bulkHeard = s.now
 	}
@@ -200,7 +206,7 @@ func (s *links) sendReport(to *peer) {
 
 	if s.votes(s.id) {
 		r.Stranded, r.Reach = uint32(len(s.stranded)), uint8(max(1, s.count(s.surelyReaches)))
-		r.Blocked = len(s.blockedVoters()) > 0
+		r.Flowing, r.Blocked = s.flowsFrom(to), len(s.blockedVoters()) > 0
 		r.Gap = l.arrivals.skipped.Swap(false) || l.reportedAt-l.bulkHeard >= markSilence
 	} else {
 		r.Gap = s.writesOverdue()

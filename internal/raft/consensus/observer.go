@@ -20,6 +20,9 @@ import (
 // leader feeds it (feed.go), and shares all else with members: proposals, reads, sessions and the
 // notifier. Its loop sleeps between pings while it has nothing to wait for.
 
+// saturatedFor is how long a link counts as saturated after the feed has shown that.
+const saturatedFor = 5 * time.Second
+
 // ObserverConfig is what an observer needs besides Config.
 type ObserverConfig struct {
 	// Addr is its control address, IP:PORT. MessagePort is 0 if it has none.
@@ -51,6 +54,8 @@ type observer struct {
 	feeder *feeder  // the latest leader, nil before the first
 	feed   *inbound // the connection to it, nil without one
 	tail   logTail
+	// saturatedUntil is the time, by the replica's clock, until which its link counts as saturated.
+	saturatedUntil atomic.Int64
 
 	refusal string      // why the cluster does not register it
 	leaving atomic.Bool // it does not register again
@@ -156,6 +161,7 @@ func (o *observer) pass(tick bool) {
 func (o *observer) onTick() {
 	if o.tick-o.pinged >= uint64(pingInterval/tickInterval)-1 {
 		o.pinged = o.tick
+		o.checkSaturation()
 		o.pingVoters()
 	}
 
@@ -165,10 +171,22 @@ func (o *observer) onTick() {
 	o.publish()
 }
 
+// checkSaturation notes if the feed brings much, and this observer still lags.
+func (o *observer) checkSaturation() {
+	if o.feed != nil && o.feed.conn.received.Swap(0) >= flowingBytes && (o.lags() || !o.HasState()) {
+		o.saturatedUntil.Store(int64(o.clock() + saturatedFor))
+	}
+}
+
+// isSaturated reports whether the answers to pings may be waiting behind the feed. Then their
+// absence is no reason to hang up, which would end the feed, or to ask for another leader. It does
+// not need raftMu.
+func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUntil.Load() }
+
 // pingVoters also tells the voters if this observer cannot use the leader.
 func (o *observer) pingVoters() {
 	r := report{Linked: true, Gap: o.writesOverdue()}
-	if o.isStranded() {
+	if o.isStranded() && !o.isSaturated() {
 		r.Stranded = 1
 	}
 

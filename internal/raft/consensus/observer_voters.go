@@ -221,6 +221,7 @@ func (o *observer) attachTo(ctx context.Context, v *voterLink, conn net.Conn, ot
 		return err
 	}
 
+	d.excused = o.isSaturated
 	v.sendsReports.Store(false)
 	o.wg.Go(d.pump)
 	defer o.inbox.do(func() {

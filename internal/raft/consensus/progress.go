@@ -24,6 +24,9 @@ const (
 	staleAfter = 3 * time.Second
 	// commitOverdue is the same for a leader that commits nothing.
 	commitOverdue = 5 * time.Second
+	// normalLag is how far a node may be behind without any delay of its renewals. With slow disks
+	// under load, followers lag by some fsyncs, and renewals have no time to spare.
+	normalLag = 2 * time.Second
 	// maxNotices limits the committed indexes that a backlog remembers.
 	maxNotices = 64
 )
@@ -51,15 +54,17 @@ func (b *backlog) add(n notice, applied uint64) {
 	}
 }
 
-// newest returns the highest index, 0 if there is none.
-func (b *backlog) newest() uint64 {
+// knownAt returns the highest index that was reported until a time, 0 if there is none.
+func (b *backlog) knownAt(then time.Duration) (index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	if len(b.notices) == 0 {
-		return 0
+	for _, n := range b.notices {
+		if n.at <= then {
+			index = n.index
+		}
 	}
-	return b.notices[len(b.notices)-1].index
+	return index
 }
 
 // age returns the time since the oldest notice that is not applied, 0 if there is none.
@@ -80,8 +85,12 @@ func (c *core) noteCommitted(index uint64) {
 	c.backlog.add(notice{index, c.clock()}, c.lastApplied.Load())
 }
 
-// awaitApplied blocks until the node has applied what it knew to be committed at the session's last
-// renewal. A node that never learns of the locks that it is granted must not keep them.
+// lags reports whether entries take more than a second to reach this node.
+func (c *core) lags() bool { return c.backlog.age(c.lastApplied.Load(), c.clock()) > time.Second }
+
+// awaitApplied blocks until the node has applied what it knew to be committed normalLag before the
+// session's last renewal. A node that never learns of the locks that it is granted must not keep
+// them.
 func (s *Session) awaitApplied(ctx context.Context) error {
 	c, owed := s.core, s.owed.Load()
 	for c.lastApplied.Load() < owed && !mutation.Bug(mutation.RenewWithoutApplying) {

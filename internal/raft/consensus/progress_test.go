@@ -8,7 +8,7 @@ import (
 func TestBacklog(t *testing.T) {
 	var b backlog
 	b.add(notice{5, 0}, 5)
-	if b.newest() != 0 || b.age(5, time.Hour) != 0 {
+	if b.knownAt(time.Hour) != 0 || b.age(5, time.Hour) != 0 {
 		t.Errorf("an applied index was kept: %v", b.notices)
 	}
 
@@ -16,8 +16,12 @@ func TestBacklog(t *testing.T) {
 		b.add(notice{10 + i, time.Duration(i) * time.Second}, 5)
 		b.add(notice{7, time.Duration(i) * time.Second}, 5) // of a voter that lags
 	}
-	if len(b.notices) > maxNotices || b.newest() != 1009 {
-		t.Errorf("%d notices up to index %d", len(b.notices), b.newest())
+	if len(b.notices) > maxNotices || b.knownAt(time.Hour) != 1009 {
+		t.Errorf("%d notices up to index %d", len(b.notices), b.knownAt(time.Hour))
+	}
+
+	if got := b.knownAt(2 * time.Second); got != 12 {
+		t.Errorf("after 2s it knew index %d, want 12", got)
 	}
 
 	const now = 1000 * time.Second

@@ -33,6 +33,8 @@ type report struct {
 	Linked bool
 	// Gap: marks of the receiver are missing. From a node without a vote: its writes are overdue.
 	Gap bool
+	// Flowing: so much has just arrived from the receiver that its large packets must pass.
+	Flowing bool
 	// Blocked: the sender's large packets to some voter are lost.
 	Blocked bool
 }

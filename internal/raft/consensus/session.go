@@ -91,7 +91,8 @@ func (s *Session) endAtDeadline() {
 // on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
 // 1 %.
 //
-// It first waits until this node has applied what it knew to be committed at the last renewal.
+// It first waits until this node has applied what it knew to be committed shortly before the last
+// renewal.
 //
 // Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
 // ErrClosed or ErrStateLost. Their outcome is Unknown if a leader was asked.
@@ -115,7 +116,7 @@ func (s *Session) Renew(ctx context.Context) error {
 		select {
 		case <-confirmed:
 			s.renewed(requested)
-			s.owed.Store(c.backlog.newest())
+			s.owed.Store(c.backlog.knownAt(c.clock() - normalLag))
 			return nil
 		case <-s.ctx.Done():
 			return c.failed(context.Cause(s.ctx), outcome.NotDone)
