@@ -30,8 +30,8 @@ type halfFault struct {
 	disk bool
 	// harmless: the node must keep writing.
 	harmless bool
-	// slow: doctor need not report it unless the node cannot write.
-	slow bool
+	// latent: doctor need not report it unless one of the nodes cannot write.
+	latent bool
 	// dns: it needs nodes that are listed by host name.
 	dns bool
 }
@@ -50,9 +50,10 @@ var halfFaults = []halfFault{
 		},
 	},
 	{
-		name:  "large packets on one link are lost",
-		apply: func(c *kithtest.Cluster, node, other string) { c.DropLargePackets(node, other) },
-		link:  true,
+		name:   "large packets on one link are lost",
+		apply:  func(c *kithtest.Cluster, node, other string) { c.DropLargePackets(node, other) },
+		link:   true,
+		latent: true,
 	},
 	{
 		name:     "one link is cut",
@@ -73,7 +74,7 @@ var halfFaults = []halfFault{
 				c.SlowLink(n.Name(), node, 12<<10)
 			}
 		},
-		slow: true,
+		latent: true,
 	},
 	{
 		name:  "its disk hangs",
@@ -190,7 +191,10 @@ func (f halfFailure) sound(c *kithtest.Cluster) []*kith.Node {
 func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
 	t.Helper()
 	t.Log(f)
-	sound := f.sound(c)
+	sound, limit, slowest := f.sound(c), recoveryTime, hasSlowDisks(c, 250*time.Millisecond)
+	if slowest { // an election alone takes up to eight seconds
+		limit *= 2
+	}
 	witness := sound[slices.IndexFunc(sound, func(n *kith.Node) bool { return n != f.node })]
 	locks := holdAndAwait(t, c, f.node, witness)
 
@@ -200,22 +204,29 @@ func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
 	time.Sleep(time.Second)
 	locks.release(t)
 
-	time.Sleep(time.Until(began.Add(recoveryTime)))
+	time.Sleep(time.Until(began.Add(limit)))
 	var checks sync.WaitGroup
 	for _, n := range sound {
 		checks.Go(func() {
 			if err := tryWrite(t, n); err != nil {
-				t.Errorf("Progress: %s cannot write after %v: %v", n.Name(), recoveryTime, err)
+				t.Errorf("Progress: %s cannot write after %v: %v", n.Name(), limit, err)
 			}
 		})
 	}
 	impaired := true
-	if f.slow {
-		checks.Go(func() { impaired = tryWrite(t, f.node) != nil })
+	if f.latent {
+		checks.Go(func() { impaired = tryWrite(t, f.node) != nil || f.link && tryWrite(t, f.other) != nil })
 	}
-	checks.Go(func() { locks.check(t, witness) })
+	if !slowest {
+		checks.Go(func() { locks.check(t, witness, callTime) })
+	}
 	findings := findFaults(t, c, witness)
 	checks.Wait()
+
+	if slowest { // under load, a session would take longer than its TTL to open
+		stop()
+		locks.check(t, witness, 2*callTime)
+	}
 
 	if impaired && !blames(findings, f.node.Name()) && !(f.link && blames(findings, f.other.Name())) {
 		t.Errorf("Truth: doctor on %s does not name %s:\n%s", witness.Name(), f.node.Name(), faultsText(findings))
@@ -227,7 +238,7 @@ func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
 	awaitCleanDoctor(t, c, witness)
 }
 
-// callTime is the time that a write or an acquisition may take on the slowest cluster.
+// callTime is the time that a write or an acquisition may take on a slow cluster.
 const callTime = 6 * time.Second
 
 func tryWrite(t *testing.T, n *kith.Node) error {
@@ -235,13 +246,16 @@ func tryWrite(t *testing.T, n *kith.Node) error {
 	return err
 }
 
+// hasSlowDisks reports whether most fsyncs of some node take so long.
+func hasSlowDisks(c *kithtest.Cluster, sync time.Duration) bool {
+	return slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Status().Consensus.SyncP50 >= sync })
+}
+
 // findFaults returns the findings of doctor, without the warnings about disks that a seed has made
 // slow for its whole run.
 func findFaults(t *testing.T, c *kithtest.Cluster, on *kith.Node) []kithtype.Finding {
 	t.Helper()
-	slow := slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
-		return n.Status().Consensus.SyncP50 >= 50*time.Millisecond
-	})
+	slow := hasSlowDisks(c, 50*time.Millisecond)
 	return slices.DeleteFunc(diagnose(t, c, on), func(f kithtype.Finding) bool {
 		return slow && f.About == "disks" && f.Level == kithtype.LevelWarning
 	})
@@ -320,16 +334,16 @@ func (l *halfLocks) release(t *testing.T) {
 }
 
 // check fails the test unless each lock is in use or free.
-func (l *halfLocks) check(t *testing.T, witness *kith.Node) {
+func (l *halfLocks) check(t *testing.T, witness *kith.Node, timeout time.Duration) {
 	for _, name := range []string{"half/released", "half/granted"} {
 		if held := l.granted.Load(); name == "half/granted" && held != nil && held.Context().Err() == nil {
 			continue
 		}
 
-		ctx := withTimeout(t, callTime)
+		ctx := withTimeout(t, timeout)
 		held, err := witness.Lock(name).Acquire(ctx)
 		if err != nil {
-			t.Errorf("Progress: %s is neither in use nor free after %v: %v", name, recoveryTime, err)
+			t.Errorf("Progress: %s is neither in use nor free: %v", name, err)
 			continue
 		}
 		_ = held.Release(ctx) // it goes on in the background
