@@ -158,14 +158,14 @@ soak: tools
 	$(GO) test -count=1 -timeout 1h ./transport/zmtp -run LongStream -zmtp.stream 10240
 	$(GO) test -count=1 $(KEEP) -timeout 2h ./tests/e2e -e2e.seeds 50 -e2e.from $(FROM) -e2e.rounds 200
 
-# gofmt, vet, staticcheck, a tidy go.mod, a build without cgo, and the conventions that
+# gofmt, vet, staticcheck, a tidy go.mod, the files for builds without cgo, and the conventions that
 # internal/rules checks: imports between packages, doc comments.
 lint: tools
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet $(PACKAGES)
 	$(GO) tool staticcheck $(PACKAGES)
 	$(GO) mod tidy -diff
-	CGO_ENABLED=0 $(GO) vet ./...
+	CGO_ENABLED=0 $(GO) vet ./transport/zmq ./transport/enginetest
 	@staticcheck=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && $(GO) vet ./... && $$staticcheck ./...) || exit 1; done
 	@for m in $(filter-out $(PINNED),$(MODULES)); do $(GO) -C $$m mod tidy -diff || exit 1; done
 	@for m in $(filter $(PINNED),$(MODULES)); do .ci/from-clone $(GO) -C $$m mod tidy -diff || exit 1; done

@@ -98,7 +98,8 @@ func run(onlyLong bool, modules, packages []string) error {
 // few seeds of "make faults".
 func splitSimulations(jobs []job) []job {
 	isSimulation := func(pkg string) bool {
-		return strings.HasSuffix(pkg, "/kith/tests/cluster") || strings.HasSuffix(pkg, "/kith/shard")
+		_, name, _ := strings.Cut(pkg, "/kith/")
+		return slices.Contains([]string{"tests/cluster", "shard", "cron"}, name)
 	}
 
 	var all []job
