@@ -16,6 +16,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -119,6 +120,8 @@ func (j job) run(r *report, race bool) (left job, err error) {
 	args, skipLong := []string{"test", "-json", "-vet=off", "-timeout=40m"}, "1"
 	if j.Tests != nil {
 		args, skipLong = append(args, "-run=^("+strings.Join(j.Tests, "|")+")$"), ""
+		// Many long tests wait for real processes, and would leave a processor idle.
+		args = append(args, fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1))
 	}
 	if race && !j.NoCgo && !j.NoRace {
 		args = append(args, "-race")
