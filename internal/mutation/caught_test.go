@@ -45,7 +45,7 @@ var detections = []struct {
 	{ShardCallRepeated, "./tests/cluster", "^TestRandomFaultsWithShards$", untilCaught},
 	{TrustHeartbeats, "./tests/cluster", "^TestHalfFailures$/^large_packets_from/^leader", nil},
 	{KeepLeader, "./tests/cluster", "^TestVoterCutFromLeaderKeepsItsLocks$", nil},
-	{RenewWithoutApplying, "./tests/cluster", "^TestHalfFailures$/^large_packets_to/^observer", nil},
+	{RenewWithoutApplying, "./tests/cluster", "^TestNodeThatAppliesNothingLosesItsLocks$", nil},
 	{RenewWithoutWriting, "./tests/cluster", "^TestHalfFailures$/^large_packets_from/^follower", nil},
 	{JournalUnfenced, "./shard", "^TestFormerOwnerCannotAppend$", nil},
 	{HandlesShareNames, "./tests/cluster", "^TestHandlesAreSeparateHolders$", nil},

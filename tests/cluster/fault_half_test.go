@@ -79,6 +79,28 @@ func TestVoterCutFromLeaderKeepsItsLocks(t *testing.T) {
 	})
 }
 
+// The node writes nothing, so only the entries that it lacks show that it does not work.
+func TestNodeThatAppliesNothingLosesItsLocks(t *testing.T) {
+	for _, role := range []string{"learner", "observer"} {
+		t.Run(role, func(t *testing.T) {
+			withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+				leader, deaf := awaitLeader(t, c), nodeByRole(t, c, role)
+				held := mustAcquire(t, deaf, "job")
+
+				c.DropLargePackets(leader.Name(), deaf.Name())
+				mustSet(t, leader, "large", string(randomBytes(10<<10)))
+
+				if _, err := leader.Lock("job").Acquire(withTimeout(t, recoveryTime)); err != nil {
+					t.Fatalf("the lock has not passed on: %v", err)
+				}
+				if held.Context().Err() == nil {
+					t.Error("the former holder has not stopped")
+				}
+			})
+		})
+	}
+}
+
 // A fault that no other leader would avoid causes few elections or none.
 func TestNoStormOfElections(t *testing.T) {
 	long.Test(t)
