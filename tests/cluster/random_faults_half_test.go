@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -115,12 +116,15 @@ var halfFaults = []halfFault{
 	},
 }
 
-// provokeWarning makes a node log that it has rejected a connection.
+// provokeWarning makes a node log that it has rejected a connection. The caller has another address
+// each time, because a node warns of each host only once a minute.
 func provokeWarning(c *kithtest.Cluster, node string) {
-	addr := c.Node(node).Status().ControlAddr
-	if conn, err := c.Network().Host(c.Addr(node)).Dial(context.Background(), addr.String()); err == nil {
+	ctx, cancel := context.WithTimeout(context.Background(), callTime)
+	defer cancel()
+
+	from := c.Network().Host(netip.AddrFrom4([4]byte{10, 9, 0, byte(time.Now().Unix())}))
+	if conn, err := from.Dial(ctx, c.Node(node).Status().ControlAddr.String()); err == nil {
 		conn.Write([]byte("GET / HTTP/1.0\r\n\r\n"))
-		time.Sleep(time.Millisecond)
 		conn.Close()
 	}
 }
@@ -265,6 +269,10 @@ func findFaults(t *testing.T, c *kithtest.Cluster, on *kith.Node) []kithtype.Fin
 func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, on *kith.Node) {
 	t.Helper()
 	deadline := time.Now().Add(2 * recoveryTime)
+	if hasSlowDisks(c, 250*time.Millisecond) { // the fault has lasted twice as long
+		deadline = deadline.Add(2 * recoveryTime)
+	}
+
 	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
 		time.Sleep(pause)
 		faults := faultsText(findFaults(t, c, on))
