@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -125,6 +126,8 @@ func provokeWarning(c *kithtest.Cluster, node string) {
 	from := c.Network().Host(netip.AddrFrom4([4]byte{10, 9, 0, byte(time.Now().Unix())}))
 	if conn, err := from.Dial(ctx, c.Node(node).Status().ControlAddr.String()); err == nil {
 		conn.Write([]byte("GET / HTTP/1.0\r\n\r\n"))
+		conn.SetReadDeadline(time.Now().Add(callTime))
+		io.Copy(io.Discard, conn) // until the node has hung up
 		conn.Close()
 	}
 }
