@@ -52,7 +52,7 @@ func (m *staleMonitor) listen(fn func(staleness)) (cancel func()) {
 	}
 	m.listeners[&fn] = struct{}{}
 
-	return func() {
+	return sync.OnceFunc(func() {
 		stop := func() {}
 		m.mu.Lock()
 		if delete(m.listeners, &fn); len(m.listeners) == 0 {
@@ -61,7 +61,7 @@ func (m *staleMonitor) listen(fn func(staleness)) (cancel func()) {
 		m.mu.Unlock()
 
 		stop()
-	}
+	})
 }
 
 // start runs the monitor after confirmInterval. So short waits, such as for a free lock, cost only

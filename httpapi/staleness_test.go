@@ -412,3 +412,15 @@ func TestStaleAgentEndsWorker(t *testing.T) {
 		})
 	})
 }
+
+// A context.CancelFunc may be called more than once.
+func TestUntilStaleIsCanceledTwice(t *testing.T) {
+	var m staleMonitor
+	ctx, cancel := m.untilStale(t.Context(), time.Minute)
+	cancel()
+	cancel()
+
+	if ctx.Err() == nil {
+		t.Error("the context has not ended")
+	}
+}
