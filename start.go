@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/logqueue"
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/detach"
@@ -62,6 +63,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		started: make(chan struct{}),
 	}
 	n.log, n.logs = logqueue.Wrap(cfg.Logger)
+	if mutation.Bug(mutation.WaitForLog) {
+		n.log = cfg.Logger
+	}
 	n.problems.Add(n.logs.Problems)
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	n.running, n.stop = context.WithCancel(n.ctx)

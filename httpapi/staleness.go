@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -90,7 +91,9 @@ func (m *staleMonitor) run(ctx context.Context) {
 				return
 			}
 			wasStale = true
-			m.notify(staleness{err, time.Since(began)})
+			if !mutation.Bug(mutation.HideStaleness) {
+				m.notify(staleness{err, time.Since(began)})
+			}
 		}
 
 		if wasStale {

@@ -59,6 +59,14 @@ const (
 	RenewWithoutApplying Kind = "renew-without-applying"
 	// RenewWithoutWriting renews the sessions of a node whose proposals do not reach the leader.
 	RenewWithoutWriting Kind = "renew-without-writing"
+	// HideStall reports the last status of a stalled Raft loop as current.
+	HideStall Kind = "hide-stall"
+	// WaitForLog calls the program's log handler without a queue.
+	WaitForLog Kind = "wait-for-log"
+	// DialNameOnly dials a host name, and none of the member's known addresses.
+	DialNameOnly Kind = "dial-name-only"
+	// HideStaleness keeps the streams of a stale agent silent.
+	HideStaleness Kind = "hide-staleness"
 	// HandlesShareNames lets all handles of a client generate the same names for their slots.
 	HandlesShareNames Kind = "handles-share-names"
 	// ClientWithoutDeadline keeps the contexts of a client until its node applies the session's end.

@@ -5,7 +5,7 @@ package rules
 var layers = map[string][]string{
 	// Public packages.
 	".": {
-		"group", "internal/doctor", "internal/net/link", "internal/net/secret",
+		"group", "internal/doctor", "internal/mutation", "internal/net/link", "internal/net/secret",
 		"internal/node/broadcast", "internal/node/detach", "internal/node/endpoint", "internal/node/gossip",
 		"internal/node/host", "internal/node/messaging", "internal/node/peerlist",
 		"internal/node/startlist", "internal/node/upkeep",
@@ -34,7 +34,7 @@ var layers = map[string][]string{
 		"internal/raft/state/statepb",
 	},
 	"httpapi": {
-		".", "client", "internal/doctor", "internal/net/connlimit", "internal/net/httpwire",
+		".", "client", "internal/doctor", "internal/mutation", "internal/net/connlimit", "internal/net/httpwire",
 		"internal/net/proxy", "internal/node/gossip", "internal/node/timeline", "internal/outcome",
 		"internal/raft/queue", "internal/raft/remote", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock", "membership", "metrics",
@@ -180,7 +180,7 @@ var layers = map[string][]string{
 		"internal/outcome", "internal/raft/queue", "internal/raft/state", "kv", "lock", "shard",
 		"transport",
 	},
-	"internal/net/link":   {"internal/net/connlimit"},
+	"internal/net/link":   {"internal/mutation", "internal/net/connlimit"},
 	"internal/net/proxy":  {"internal/net/httpwire"},
 	"internal/net/secret": {"internal/storage/safefile"},
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
 )
 
 // A host name is one of several ways to a member. If DNS is down, slow or stale, the member's
@@ -32,7 +34,7 @@ const (
 // hasDetours reports whether a call goes to a host name, and other addresses are known.
 func (l *Link) hasDetours(self Identity, call Call) bool {
 	host, _, err := net.SplitHostPort(call.Addr)
-	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil {
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || mutation.Bug(mutation.DialNameOnly) {
 		return false
 	}
 	return self.ClusterID != "" && len(l.book.get(call.Name).besides(nil)) > 0

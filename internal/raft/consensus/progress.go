@@ -172,7 +172,7 @@ func (c *core) currentStatus() Status {
 	}
 
 	switch idle := c.idle(); {
-	case idle >= staleAfter:
+	case idle >= staleAfter && !mutation.Bug(mutation.HideStall):
 		s.State, s.Leader, s.Feeder, s.Stalled = "stalled", "", "", idle
 		s.Problem = c.driver.describeStall(idle.Truncate(time.Second))
 	case s.Leader == "": // that explains the rest
