@@ -196,8 +196,8 @@ func (n *Node) readinessFaults(ctx context.Context, raft *kithtype.ConsensusStat
 }
 
 // CheckPeers tries to reach the named peers or observers on each port, as [Node.Checkup] does. It
-// leaves out this node. It blocks until that is done or ctx ends; the ports of a node that is
-// unknown, or whose turn has not come by then, have no address.
+// leaves out this node. It blocks until that is done or ctx ends. The ports have no address if the
+// node is unknown, or was not tried in time.
 func (n *Node) CheckPeers(ctx context.Context, names ...string) []PeerCheckup {
 	raft := n.raft.Status()
 	return newPeerCheckups(n.examiner(&raft).Peers(ctx, names))

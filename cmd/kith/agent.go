@@ -210,7 +210,7 @@ func (a *app) serveNode(ctx context.Context, node *kith.Node, services *sync.Wai
 	}
 	defer api.Close()
 
-	// Standard output may block for ever, and the agent must still stop.
+	// Standard output may block indefinitely, and the agent must still stop.
 	status, printed := node.Status(), make(chan error, 1)
 	go func() { printed <- a.printReady(status, api.URL()) }()
 	select {

@@ -135,8 +135,8 @@ func (n Node) locate(name string) (addr string, observer bool) {
 	return "", false
 }
 
-// tryAddress tries the control port at addr. If that has a host name, it also tells the faults of
-// DNS from those of the peer, with the help of last: the peer's address in gossip, if it has one.
+// tryAddress tries the control port at addr. If that has a host name, it also distinguishes
+// faults of DNS from those of the peer by trying last, the peer's address in gossip, if it is set.
 func (n Node) tryAddress(ctx context.Context, name, addr string, last netip.AddrPort) (lookup, control, large Port) {
 	host, port, _ := net.SplitHostPort(addr)
 	if _, err := netip.ParseAddr(host); err == nil {

@@ -1,6 +1,6 @@
 // Package logqueue puts a bounded queue in front of a program's log handler. The handler is user
-// code: it may block for ever, as on a full pipe, and consensus, renewals and gossip must not wait
-// for it.
+// code: it may block indefinitely, as on a full pipe, and consensus, renewals and gossip must not
+// wait for it.
 //
 // Callers never run the handler's methods, nor those of the values that they log. One goroutine
 // does that, in the order of the records. It exists only while there are records, so an idle queue
@@ -155,7 +155,7 @@ func (q *queue) next() *entry {
 }
 
 // Flush waits until the records of this moment are written, and reports whether they are. It waits
-// for one second at most, and not at all if the handler has had one of them for that long.
+// for one second at most, and returns at once if the handler has been blocked for that long.
 func (q *Queue) Flush() bool {
 	q.mu.Lock()
 	if len(q.waiting) == 0 {

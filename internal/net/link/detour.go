@@ -169,8 +169,8 @@ func (l *Link) find(ctx context.Context, name string, byName []netip.Addr) netip
 
 // identify returns the node at an address, zero if none answers. It learns nothing about this one.
 func (l *Link) identify(ctx context.Context, addr string) Identity {
-	nobody := Identity{Cluster: l.self.Cluster, Name: anonymous, Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), 0)}
-	_, other, err := l.dial(ctx, nobody, Call{Addr: addr, Purpose: Probe})
+	caller := Identity{Cluster: l.self.Cluster, Name: anonymous, Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), 0)}
+	_, other, err := l.dial(ctx, caller, Call{Addr: addr, Purpose: Probe})
 	return cmp.Or(other, RefuserOf(err))
 }
 

@@ -158,7 +158,7 @@ func (l *leader) isActive(f *follower) bool {
 }
 
 // reportToLearners sends a report to the learners that lack committed entries, or that it does not
-// hear. Raft tells them neither.
+// hear. Raft's messages show a learner neither of these.
 func (l *leader) reportToLearners() {
 	if len(l.conf.GetLearners()) == 0 {
 		return

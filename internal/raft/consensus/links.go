@@ -19,7 +19,7 @@ const (
 	// freshReport is the age up to which a report proves a link. It is less than linkSilence and
 	// does not grow, so no voter seems to reach a dead member that the leader has given up.
 	freshReport = time.Second
-	// markSilence is how long reports may arrive without marks before their sender is told.
+	// markSilence is how long reports may arrive without marks before this node reports a gap.
 	markSilence = 3 * reportInterval
 	// complaintAge is how long the report of a stranded node counts. Observers send one per second.
 	complaintAge = 1500 * time.Millisecond

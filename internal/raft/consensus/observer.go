@@ -183,7 +183,7 @@ func (o *observer) checkSaturation() {
 // not need raftMu.
 func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUntil.Load() }
 
-// pingVoters also tells the voters if this observer cannot use the leader.
+// pingVoters pings each voter, and adds a report if this observer cannot use the leader.
 func (o *observer) pingVoters() {
 	r := report{Linked: true, Gap: o.writesOverdue()}
 	if o.isStranded() && !o.isSaturated() {

@@ -18,7 +18,7 @@ import (
 // swallows most.
 const reportInterval = 500 * time.Millisecond
 
-// report is what a node tells another one about its links.
+// report describes the links of its sender.
 type report struct {
 	// Committed is an index that the sender knows to be committed.
 	Committed uint64
