@@ -5,6 +5,7 @@ GO       ?= go
 # Only transport/zmq and its tests need libzmq; without it, they are left out.
 PACKAGES ?= $(shell pkg-config --exists libzmq 2>/dev/null && echo ./... || $(GO) list ./... | grep -v -e /transport/zmq$$ -e /transport/enginetest$$)
 FUZZTIME ?= 20s
+STATICCHECK = "$$($(GO) -C internal/tools tool -n staticcheck)"
 # Modules of their own, because of their dependencies.
 MODULES  := provider openstack tests/web tests/compat
 # Those that users install. They require a commit of the root module; see "make pin".
@@ -163,11 +164,11 @@ soak: tools
 lint: tools
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet $(PACKAGES)
-	$(GO) tool staticcheck $(PACKAGES)
+	$(STATICCHECK) $(PACKAGES)
 	$(GO) mod tidy -diff
 	CGO_ENABLED=0 $(GO) vet ./transport/zmq ./transport/enginetest
-	@staticcheck=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && $(GO) vet ./... && $$staticcheck ./...) || exit 1; done
-	@for m in $(filter-out $(PINNED),$(MODULES)); do $(GO) -C $$m mod tidy -diff || exit 1; done
+	@staticcheck=$(STATICCHECK) && for m in $(MODULES); do (cd $$m && $(GO) vet ./... && "$$staticcheck" ./...) || exit 1; done
+	@for m in $(filter-out $(PINNED),$(MODULES)) internal/tools; do $(GO) -C $$m mod tidy -diff || exit 1; done
 	@for m in $(filter $(PINNED),$(MODULES)); do .ci/from-clone $(GO) -C $$m mod tidy -diff || exit 1; done
 	$(GO) test -count=1 ./internal/rules
 
