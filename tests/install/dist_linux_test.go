@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 // TestDist builds the files of a release for this machine's platform, and uses each of them.
 func TestDist(t *testing.T) {
 	long.Test(t)
+	need.Program(t, "dpkg-deb", "dpkg")
 	if _, err := os.Stat("/usr/share/ca-certificates/mozilla"); err != nil {
 		need.Missing(t, "the list of certificate authorities", "ca-certificates")
 	}
@@ -80,8 +82,11 @@ func testImage(t *testing.T, archive string) {
 	}
 
 	named := read("index.json").Manifests[0]
-	if name := named.Annotations["org.opencontainers.image.ref.name"]; !strings.HasPrefix(name, "kith:"+kith.Version) {
-		t.Errorf("the image is called %q", name)
+	qualified := regexp.MustCompile(`^ghcr\.io/kith-go/kith:` + regexp.QuoteMeta(kith.Version) + `[\w.-]*$`)
+	for _, annotation := range []string{"io.containerd.image.name", "org.opencontainers.image.ref.name"} {
+		if name := named.Annotations[annotation]; !qualified.MatchString(name) {
+			t.Errorf("%s is %q", annotation, name)
+		}
 	}
 	image := read(blob(named)).Manifests[0]
 	if image.Platform.OS != "linux" || image.Platform.Architecture != runtime.GOARCH {
