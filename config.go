@@ -115,6 +115,13 @@ type Config struct {
 	// ports can then join the cluster, and read and change everything in it.
 	Insecure bool
 
+	// Zone is the availability zone, rack or room of this node: the machines that can fail together.
+	// The leader spreads the votes so that the loss of any one zone leaves a majority, if the nodes
+	// that run allow it, and the successor of a shard is in another zone than its owner. If Zone is
+	// empty, "zone" in the node's entry of the peers list applies, else the tag "zone"; without
+	// these the node has no zone. A name has at most 63 letters, digits, dots, dashes and
+	// underscores, and begins with a letter or a digit.
+	Zone string
 	// Tags are labels of this node that others see in [membership.Member], at most
 	// membership.MaxTags bytes as JSON.
 	Tags map[string]string

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/redact"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -36,6 +37,7 @@ func (c Config) validate() error {
 		"PeersPath": c.PeersPath,
 		"Join":      c.Join,
 		"Advertise": c.Advertise,
+		"Zone":      c.Zone,
 		"Tags":      fmt.Sprint(c.Tags),
 	} {
 		if redact.HasKey(value) {
@@ -72,6 +74,7 @@ func (c Config) validate() error {
 	if c.ForgetAfter != 0 && c.ForgetAfter < time.Minute {
 		check("ForgetAfter", fmt.Errorf("%v is less than a minute", c.ForgetAfter))
 	}
+	check("Zone", kithtype.ValidateZone(c.Zone))
 	check("Tags", membership.ValidateTags(c.Tags))
 	check("Timing", c.Timing.Validate())
 	if c.SessionTTL != 0 && (c.SessionTTL < MinSessionTTL || c.SessionTTL > MaxSessionTTL) {

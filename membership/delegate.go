@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/kith-go/kith/kithtype"
 )
 
 // meta is the JSON that gossip distributes about a node besides its name and address. Nodes
@@ -19,6 +21,7 @@ type meta struct {
 	Tags        map[string]string `json:"t,omitempty"`
 	Observer    bool              `json:"o,omitempty"`
 	Feature     uint64            `json:"f,omitempty"`
+	Zone        string            `json:"z,omitempty"`
 }
 
 func (g *Gossip) encodeMeta() []byte {
@@ -31,6 +34,7 @@ func (g *Gossip) encodeMeta() []byte {
 		Tags:        g.self.Tags,
 		Observer:    g.self.Observer,
 		Feature:     g.self.Feature,
+		Zone:        g.self.Zone,
 	}) // cannot fail
 	return text
 }
@@ -46,6 +50,9 @@ func decodeMember(n *memberlist.Node) Member {
 		Name: n.Name, Addr: addrOf(n), Status: StatusAlive,
 		Incarnation: extra.Incarnation, PID: extra.PID, MessagePort: extra.MessagePort,
 		Version: extra.Version, Tags: extra.Tags, Observer: extra.Observer, Feature: extra.Feature,
+	}
+	if kithtype.ValidateZone(extra.Zone) == nil {
+		m.ownZone = extra.Zone
 	}
 	if extra.Leaving {
 		m.Status = StatusLeaving

@@ -24,6 +24,7 @@ import (
 	"github.com/kith-go/kith/internal/logqueue"
 
 	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kithtype"
 )
 
 // Timing configures failure detection. The zero value means the defaults, which suit one
@@ -95,6 +96,8 @@ type Self struct {
 	MessagePort uint16
 	// Tags are labels for others to read; see ValidateTags.
 	Tags map[string]string
+	// Zone is this node's zone, "" to leave it to the peers list and the tags; see [Member].Zone.
+	Zone string
 	// Observer announces that this node is in no peers list and never votes.
 	Observer bool
 	// Feature is the highest feature level that this node supports.
@@ -204,8 +207,8 @@ func New(cfg Config) (*Gossip, error) {
 
 // Start begins to gossip over t as self, and dials the seed peers. It returns once another member is met, each seed
 // peer was tried, or three seconds have passed; the search continues in the background. Finding no other member is no
-// error. Errors are *NameTakenError, those of ValidateCluster and ValidateTags, and ctx's cause when it ends first.
-// After an error the Gossip is closed.
+// error. Errors are *NameTakenError, those of ValidateCluster, ValidateTags and kithtype.ValidateZone, and ctx's cause
+// when it ends first. After an error the Gossip is closed.
 func (g *Gossip) Start(ctx context.Context, t Transport, self Self) error {
 	err := g.start(ctx, t, self)
 	if err != nil {
@@ -218,10 +221,18 @@ func (g *Gossip) start(ctx context.Context, t Transport, self Self) error {
 	if err := errors.Join(ValidateCluster(self.Cluster), ValidateTags(self.Tags)); err != nil {
 		return err
 	}
+	if err := kithtype.ValidateZone(self.Zone); err != nil {
+		return fmt.Errorf("membership: zone %w", err)
+	}
+	if err := kithtype.ValidateZone(self.Tags[kithtype.ZoneTag]); err != nil && self.Zone == "" {
+		g.log.Warn("the tag zone sets no zone", "error", err)
+	}
+
 	self.Tags = maps.Clone(self.Tags)
 	g.self, g.transport = self, t
-	if size := len(g.encodeMeta()); size > memberlist.MetaMaxSize {
-		return fmt.Errorf("%w: tags and version take %d bytes (limit %d)", ErrTooLarge, size, memberlist.MetaMaxSize)
+	const leaving = `,"l":true` // Leave adds it
+	if size := len(g.encodeMeta()) + len(leaving); size > memberlist.MetaMaxSize {
+		return fmt.Errorf("%w: tags, zone and version take %d bytes (limit %d)", ErrTooLarge, size, memberlist.MetaMaxSize)
 	}
 	lines := newMemberlistLog(g.log)
 	g.wg.Go(func() { lines.run(g.ctx) })

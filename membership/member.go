@@ -57,6 +57,9 @@ type Member struct {
 	Version string
 	// Tags are the member's own labels; nil when it has none.
 	Tags map[string]string
+	// Zone is the zone that the member announces, else that of its entry in the peers list, else
+	// its tag "zone" if that is a valid name; "" if it has none.
+	Zone string
 	// RTT is the round trip of this node's latest probe of the member; 0 while there is none.
 	RTT time.Duration
 	// Unreachable reports, apart from Status, that this node's own latest attempt to reach the member failed, for
@@ -71,6 +74,8 @@ type Member struct {
 	// Feature is the highest feature level that the member supports. It is 0 if unknown, and for
 	// release 0.3.0, which does not announce it.
 	Feature uint64
+
+	ownZone string // the one that it announces
 }
 
 // clone returns a copy of m that shares nothing with it.
@@ -99,7 +104,7 @@ const (
 	// Restarted: a member that was alive is alive in another incarnation. It restarted faster than
 	// failures are detected.
 	Restarted
-	// Updated: its tags, precedence, version or address changed.
+	// Updated: its tags, zone, precedence, version or address changed.
 	Updated
 	// Leaving: it announced that it leaves.
 	Leaving

@@ -30,6 +30,8 @@ type memberTable struct {
 	timeouts map[string]bool // members whose last probe timed out once, perhaps by chance
 	readers  map[*reader]struct{}
 	closed   bool // ends all streams
+
+	listedZones map[string]string // by name
 }
 
 // reader is the state of one stream; memberTable.mu guards pending and skipped.
@@ -49,7 +51,7 @@ func (t *memberTable) update(m Member, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	previous := t.members[m.Name]
-	m.Since = now
+	m.Since, m.Zone = now, zoneOf(m, t.listedZones[m.Name])
 	if previous.Status == m.Status && previous.Incarnation == m.Incarnation {
 		m.Since, m.RTT = previous.Since, previous.RTT
 		m.Unreachable, m.Reason = previous.Unreachable, previous.Reason
@@ -84,7 +86,8 @@ func kindOf(previous, next Member) ChangeKind {
 	case alive && previous.Incarnation != next.Incarnation:
 		return Restarted
 	case previous.Status != next.Status || previous.Incarnation != next.Incarnation || previous.PID != next.PID ||
-		previous.Addr != next.Addr || previous.Version != next.Version || !maps.Equal(previous.Tags, next.Tags):
+		previous.Addr != next.Addr || previous.Version != next.Version || !maps.Equal(previous.Tags, next.Tags) ||
+		previous.Zone != next.Zone:
 		return Updated
 	}
 	return 0

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/kith-go/kith/kithtype"
 )
 
 // MaxNameLen is the longest name of a peer, in bytes.
@@ -110,7 +112,10 @@ func (c *checker) peer(i int, p *Peer) {
 		fault(key, problem, hint)
 	}
 	c.checkPorts(p, fault)
-	c.keys(p.origin, p.extra, peerKeys, blank)
+	if err := kithtype.ValidateZone(p.Zone); err != nil {
+		fault(zoneKey, err.Error(), "")
+	}
+	c.keys(p.origin, p.members(), peerKeys, blank)
 }
 
 // nameProblem returns what is wrong with a name. Names are used in gossip, for directories and as
@@ -255,8 +260,15 @@ func (c *checker) keys(o *origin, extra []member, known []string, blank Fault) {
 	for _, m := range extra {
 		if meant := misspelled(known, m.key); meant != "" {
 			c.faults = appendFault(c.faults, fault(m.key, "unknown key", fmt.Sprintf("did you mean %q?", meant), o.find(m.key)))
-		} else {
-			c.warnings = appendFault(c.warnings, fault(m.key, "unknown key", "it is kept but not used", o.find(m.key)))
+			continue
+		}
+
+		problem, hint, isZone := zoneWarning(m)
+		if inPeer := blank.Index >= 0; !inPeer || !isZone {
+			problem, hint = "unknown key", "it is kept but not used"
+		}
+		if problem != "" {
+			c.warnings = appendFault(c.warnings, fault(m.key, problem, hint, o.find(m.key)))
 		}
 	}
 }

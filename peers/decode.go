@@ -254,6 +254,7 @@ func (d *decoder) peer(v value, index int) (*Peer, error) {
 			peer.extra = append(peer.extra, member{f.key, f.raw})
 		}
 	}
+	peer.Zone = peer.zoneAsRead()
 	for i := range d.faults[before:] {
 		d.faults[before+i].Peer, d.faults[before+i].PID = peer.Name, peer.PID
 	}

@@ -23,7 +23,7 @@ type Diff struct {
 type Edit struct {
 	// Name is the peer's name.
 	Name   string   `json:"name"`
-	Fields []string `json:"fields"` // JSON keys of what changed, in the order of [Peer], then unknown keys by name
+	Fields []string `json:"fields"` // JSON keys of what changed, in the order of [Peer], then zone and unknown keys by name
 	// Old is the entry before the change, and New the entry after it.
 	Old *Peer `json:"old"`
 	New *Peer `json:"new"`
@@ -72,7 +72,7 @@ func changedFields(a, b *Peer) []string {
 			fields = append(fields, key)
 		}
 	}
-	return append(fields, changedMembers(a.extra, b.extra)...)
+	return append(fields, changedMembers(a.members(), b.members())...)
 }
 
 func changedMembers(a, b []member) []string {
@@ -125,10 +125,11 @@ func (d Diff) String() string {
 // show returns the value of a JSON key, "-" if the peer has none.
 func (p *Peer) show(key string) string {
 	var value any = json.RawMessage("null")
+	members := p.members()
 	if field := p.field(key); field != nil {
 		value = field
-	} else if i := slices.IndexFunc(p.extra, func(m member) bool { return m.key == key }); i >= 0 {
-		value = p.extra[i].value
+	} else if i := slices.IndexFunc(members, func(m member) bool { return m.key == key }); i >= 0 {
+		value = members[i].value
 	}
 	text, err := marshal(value)
 	if err != nil || string(text) == `""` || string(text) == "null" {

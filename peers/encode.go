@@ -24,7 +24,9 @@ func (p Peers) MarshalJSON() ([]byte, error) {
 // MarshalJSON encodes the peer with the unknown keys that it was read with.
 func (p Peer) MarshalJSON() ([]byte, error) {
 	type fields Peer // has no MarshalJSON
-	return marshalWith(fields(p), p.extra)
+	members := p.members()
+	p.Zone = "" // it is one of the members
+	return marshalWith(fields(p), members)
 }
 
 // marshalWith encodes a struct, which has at least one field, and more members.

@@ -34,7 +34,12 @@ type Peer struct {
 	// Port+1000; use [Peer.Control] to read it.
 	ControlPort uint16 `json:"control_port,omitempty"`
 
-	extra  []member // unknown keys, in the order read; never changed in place
+	// Zone is the availability zone, rack or room whose machines can fail together; "" means none.
+	// A node's own Config.Zone takes precedence. See kithtype.ValidateZone for the syntax. A value
+	// in a file that is not a valid zone is kept, sets no zone, and is one of [Peers.Warnings].
+	Zone string `json:"zone,omitempty"`
+
+	extra  []member // unknown keys and the zone, in the order read; never changed in place
 	origin *origin  // where the peer was read; nil when built in memory; never changed
 }
 

@@ -64,6 +64,9 @@ type Parts struct {
 	RaiseFeature func(context.Context)
 	// HandlerTime is how long the node waits for its handlers when it leaves.
 	HandlerTime time.Duration
+	// Zone returns the zone of a node, and false if that is not known yet. It does not block. Nil
+	// means that no node has a zone.
+	Zone func(node string) (zone string, known bool)
 }
 
 // NewManager returns the manager of a node. Applications call Node.Shards.

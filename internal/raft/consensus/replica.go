@@ -50,6 +50,9 @@ type Config struct {
 	// ReplaceAfter is how long a voter may be silent before a learner replaces it; 0 or less: never
 	// replace.
 	ReplaceAfter time.Duration
+	// Zone returns the zone of a node, "" if it has none, and false if that is not known yet. It
+	// must not block. Nil means that no node has a zone.
+	Zone func(name string) (zone string, known bool)
 	// SegmentBytes is the size of the log's files; 0 means 16 MiB.
 	SegmentBytes int64
 	// SnapshotBytes is the size of the log that leads to a snapshot. TrailBytes of it are kept for
