@@ -75,7 +75,7 @@ its name, the agent fails with the reason.`,
   kith agent --join 10.0.0.1:7000 --key-file key            on a new machine
   kith agent --http 0.0.0.0:2033 --http-token-file token    for other machines, too
   kith agent --proxy /api7=http://127.0.0.1:8888 --proxy /admin=group:db
-  kith agent --tag zone=a --tag rack=7 --log-format json`,
+  kith agent --zone eu-west-1a --tag rack=7 --log-format json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.runAgent(cmd.Context(), o) },
 	}
@@ -99,6 +99,7 @@ its name, the agent fails with the reason.`,
 	f.StringVar(&o.keyFile, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")
 	f.BoolVar(&o.config.Insecure, "insecure", false, "accept other machines without a cluster key")
 	f.StringVar(&o.config.Cluster, "cluster", "", "`label` of the cluster; nodes with another label are refused (default: \"cluster\" in the file's info, else \"kith\")")
+	f.StringVar(&o.config.Zone, "zone", "", "availability `zone` of this node; the votes are spread over zones (default $KITH_ZONE, else \"zone\" in its peers entry, else its tag zone)")
 	pairsFlag(f, &o.config.Tags, "tag", "a tag of this node, `key=value`; may be repeated")
 	apiFlags(f, &o.api)
 	proxyFlags(f, &o.api.Options)
@@ -130,6 +131,10 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	if err != nil {
 		return usageError(err)
 	}
+	if o.config.Zone, err = a.agentZone(o.config.Zone); err != nil {
+		return usageError(err)
+	}
+
 	log, logs := logqueue.Wrap(log) // one queue for the node and all around it
 	defer func() {
 		logs.Close()
