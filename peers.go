@@ -59,7 +59,7 @@ func (n *Node) apply(list *peers.Peers) error {
 
 	pending := n.endpoint.Pending(list, n.dir == "")
 	diff, pendingChanged := n.list.Set(list, pending)
-	n.gossip.SetSeedPeers(gossip.SeedPeers(list, n.Name()))
+	gossip.SetPeers(n.gossip, list, n.Name())
 	n.router.Update()
 	n.raft.SetPeers(list)
 

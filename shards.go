@@ -68,6 +68,7 @@ func (n *Node) newShards() *shard.Manager {
 		AgreedTime:   func() uint64 { return n.raft.Status().AgreedTime },
 		RaiseFeature: n.raiseFeature,
 		HandlerTime:  n.cfg.DrainTimeout,
+		Zone:         n.gossip.Zone,
 	})
 
 	n.RequireForReady("shards", m.Ready)

@@ -219,6 +219,7 @@ func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
 		SessionGrace:     sessionGrace,
 		NoCrashDetection: n.cfg.NoCrashDetection,
 		ReplaceAfter:     n.cfg.ReplaceAfter,
+		Zone:             members.Zone,
 		SnapshotBytes:    n.host.SnapshotBytes,
 	}
 
@@ -352,6 +353,7 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		Version:     Version,
 		Feature:     state.Feature,
 		Tags:        n.cfg.Tags,
+		Zone:        n.cfg.Zone,
 		MessagePort: n.messages.Port(),
 		Observer:    n.cfg.Observer,
 	}
@@ -363,7 +365,7 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		}
 	}
 
-	n.gossip.SetSeedPeers(gossip.SeedPeers(list, n.Name()))
+	gossip.SetPeers(n.gossip, list, n.Name())
 	control := gossip.Transport{Link: n.link, Fence: n.fence, Name: n.Name(), Met: n.raft.Met}
 	if err := n.gossip.Start(ctx, control, self); err != nil {
 		return n.gossipError(ctx, err)

@@ -70,6 +70,8 @@ type Config struct {
 	SessionTTL, SessionGrace time.Duration
 	NoCrashDetection         bool
 	ReplaceAfter             time.Duration // see consensus.Config; negative: never
+	// Zone: see consensus.Config.
+	Zone func(name string) (zone string, known bool)
 
 	SegmentBytes, SnapshotBytes int64
 }
@@ -391,7 +393,7 @@ func (n *Node) replicaConfig(cluster *statepb.Cluster, self uint64) consensus.Co
 		Cluster: cluster, Self: self, Name: cfg.Name, PID: cfg.PID, Incarnation: cfg.Incarnation,
 		FS: cfg.FS, Dir: cfg.Dir, Dial: n.dial, Notifier: &n.notifier, Clock: cfg.Clock, Log: cfg.Log, Timeline: cfg.Timeline,
 		SessionTTL: cfg.SessionTTL, SessionGrace: cfg.SessionGrace, NoCrashDetection: cfg.NoCrashDetection,
-		ReplaceAfter: cfg.ReplaceAfter,
+		ReplaceAfter: cfg.ReplaceAfter, Zone: cfg.Zone,
 		SegmentBytes: cfg.SegmentBytes, SnapshotBytes: cfg.SnapshotBytes, TrailBytes: cfg.SnapshotBytes / 4,
 	}
 }
