@@ -115,7 +115,9 @@ func TestSilentVoterReplaced(t *testing.T) {
 			now, _ := voters(c.Node("delta"))
 			return slices.Equal(now, []string{"alpha", "charlie", "delta"})
 		})
-		if took := time.Since(began); took < time.Minute {
+
+		// The silence began with bravo's last answer, shortly before it was killed.
+		if took := time.Since(began); took < time.Minute-time.Second {
 			t.Errorf("bravo was replaced after %v", took)
 		}
 		bravo := c.Restart("bravo")
