@@ -44,6 +44,9 @@ import (
 // first start with a peers list and a state directory that takes two seconds, in which it listens
 // for a cluster that it may have belonged to.
 //
+// A member whose peers file is invalid starts with the list of its last run, and reports the file
+// in [Status].PeersError.
+//
 // ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
 // turns out to have its name first; see [Node.Context].
 //
@@ -95,6 +98,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.list.Set(list, "")
+	n.list.SetError(lists.FileErr)
 	addresses := upkeep.LoadAddressFile(n.host.FS, n.dir)
 	n.endpoint.Recall(addresses.Own)
 

@@ -31,7 +31,10 @@ func (c *Config) formerRun(key clusterkey.Key) formerRun {
 	if dir == "" {
 		return formerRun{}
 	}
+	return c.runIn(dir)
+}
 
+func (c *Config) runIn(dir string) formerRun {
 	run := formerRun{dir: dir, clusterID: c.ClusterIn(dir)}
 	run.owner, _ = statedir.Owner(c.Host.FS, dir)
 	run.base, _ = peerlist.LoadBase(c.Host.FS, filepath.Clean(dir)) // the start reports a damaged one
@@ -101,4 +104,46 @@ func (c *Config) LastAgreed(peersPath string) *peers.Peers {
 		return nil
 	}
 	return agreed
+}
+
+// LastRead returns the last valid content of the peers file at peersPath that this node has read as
+// a member of a cluster. It returns nil if there is none, or if several directories may be its own.
+func (c *Config) LastRead(peersPath string) *peers.Peers {
+	dirs := []string{c.Dir}
+	if c.Dir == "" {
+		dirs = c.dirsOfFile(peersPath)
+	}
+
+	var found []*peers.Peers
+	for _, dir := range dirs {
+		run := c.runIn(dir)
+		// The cluster may have the proposed edits, which the earlier content would undo.
+		list := cmp.Or(run.base.Proposed, run.base.Read)
+		if run.clusterID == "" || list == nil {
+			continue
+		}
+
+		// If the list does not identify this node, Recognise takes the name from the directory.
+		self, err := c.self(list)
+		if c.Dir != "" || err == nil && self.Name == run.owner.Name || !c.Named && err != nil && len(dirs) == 1 {
+			found = append(found, list)
+		}
+	}
+
+	if len(found) != 1 {
+		return nil
+	}
+	return found[0]
+}
+
+// dirsOfFile returns the state directories of the nodes that have run with this peers file.
+func (c *Config) dirsOfFile(peersPath string) []string {
+	parent, err := statedir.Parent(os.Geteuid())
+	if err == nil {
+		peersPath, err = filepath.Abs(peersPath)
+	}
+	if err != nil {
+		return nil
+	}
+	return statedir.WithPeersFile(c.Host.FS, parent, peersPath)
 }

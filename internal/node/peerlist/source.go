@@ -22,6 +22,26 @@ import (
 // ErrNoPeers means that there is no peers list, although the node belongs to a cluster.
 var ErrNoPeers = errors.New("kith: no peers list")
 
+// InvalidFileError is the error of a peers file that exists, and cannot be read or has no valid list.
+type InvalidFileError struct {
+	Path string
+	Err  error
+	// searched means that the file was found by searching, and may be another program's.
+	searched bool
+}
+
+// Error implements error.
+func (e *InvalidFileError) Error() string {
+	if e.searched {
+		return fmt.Sprintf("kith: %v\nif that file belongs to another program, "+
+			"name the peers file with Config.PeersPath (kith agent --peers) or $PEERS_PATH", e.Err)
+	}
+	return "kith: " + e.Err.Error()
+}
+
+// Unwrap returns Err.
+func (e *InvalidFileError) Unwrap() error { return e.Err }
+
 // Config says where to look for the list.
 type Config struct {
 	Peers *peers.Peers // the list itself; then nothing else matters
@@ -87,12 +107,10 @@ func (cfg Config) openFile(running context.Context, path string) (Source, *peers
 	if err == nil {
 		err = list.Validate()
 	}
-	if err != nil && cfg.Path == "" && len(list.Peers) == 0 {
-		return Source{}, nil, fmt.Errorf("kith: %w\nif that file belongs to another program, name the peers file with Config.PeersPath (kith agent --peers) or $PEERS_PATH", err)
-	}
 	if err != nil {
-		return Source{}, nil, fmt.Errorf("kith: %w", err)
+		return Source{}, nil, &InvalidFileError{Path: path, Err: err, searched: cfg.Path == "" && len(list.Peers) == 0}
 	}
+
 	for _, w := range list.Warnings() {
 		cfg.Log.Warn("questionable entry in the peers file", "path", path, "fault", w.String())
 	}

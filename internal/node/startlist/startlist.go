@@ -35,6 +35,8 @@ type Lists struct {
 	// Start is the list in which the node finds its entry. It is First, unless only the list of the
 	// node's last run has that entry.
 	Start *peers.Peers
+	// FileErr says why the peers file is invalid. Then First is its content of the node's last run.
+	FileErr error
 
 	writeBack bool
 }
@@ -43,16 +45,15 @@ type Lists struct {
 // member, and Open blocks until then or until ctx ends. running is the context of later edits.
 // Open completes self with what it learns about the node.
 func Open(ctx, running context.Context, cfg Config, self *endpoint.Config) (Lists, error) {
-	source, own, err := peerlist.Open(ctx, running, cfg.Own)
+	l, err := cfg.openOwn(ctx, running, self)
 	if err != nil && !errors.Is(err, peerlist.ErrNoPeers) {
 		return Lists{}, err
 	}
 
-	l := Lists{Source: source, First: own, writeBack: cfg.WritePeers}
 	switch {
 	case cfg.Observer:
+		l.First, err = cfg.observe(ctx, self, l.Source, l.First)
 		l.Source, l.Joined = peerlist.Source{}, true
-		l.First, err = cfg.observe(ctx, self, source, own)
 	case err != nil:
 		l.Joined = true
 		l.First, err = cfg.join(ctx, self, err)
@@ -66,6 +67,30 @@ func Open(ctx, running context.Context, cfg Config, self *endpoint.Config) (List
 
 	l.Start = cfg.withEntry(l, self)
 	self.Standalone, self.OwnsEntry = l.Source.Standalone, l.Joined || len(cfg.Contacts) > 0
+	return l, nil
+}
+
+// openOwn reads the node's own list. A member whose peers file is invalid takes the last valid
+// content, as it would if it had kept running.
+func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (Lists, error) {
+	source, own, err := peerlist.Open(ctx, running, cfg.Own)
+	if err == nil && source.Path != "" && source.Syncer == nil {
+		if _, fault := endpoint.ClusterName(self.Cluster, own); fault != nil {
+			err = &peerlist.InvalidFileError{Path: source.Path, Err: fmt.Errorf("%s: info.cluster: %w", source.Path, errors.Unwrap(fault))}
+		}
+	}
+
+	l := Lists{Source: source, First: own, writeBack: cfg.WritePeers}
+	invalid, ok := errors.AsType[*peerlist.InvalidFileError](err)
+	if !ok || cfg.Observer {
+		return l, err
+	}
+
+	if l.First = self.LastRead(invalid.Path); l.First == nil {
+		return Lists{}, err
+	}
+	cfg.Own.Log.Warn("the peers file is invalid: starting with the list of the last run", "path", invalid.Path, "error", invalid.Err)
+	l.Source, l.FileErr = peerlist.File(running, invalid.Path), invalid.Err
 	return l, nil
 }
 

@@ -48,6 +48,18 @@ func Former(fs disk.FS, parent, name, key string) string {
 	return all[0].dir
 }
 
+// WithPeersFile returns the directories below parent whose nodes have last run with the peers file
+// at this absolute path.
+func WithPeersFile(fs disk.FS, parent, path string) (dirs []string) {
+	all, _ := candidates(fs, parent) // none if they cannot be listed
+	for _, c := range all {
+		if c.node.Peers == path {
+			dirs = append(dirs, c.dir)
+		}
+	}
+	return dirs
+}
+
 // Unnamed returns the directory below parent of a node that may have had another host name: it was
 // started without a name and with this fingerprint of its key, and does not run. cluster may be "".
 // The result is "" if there is none or several.
