@@ -129,6 +129,9 @@ type Config struct {
 	// Messages configures the messages between nodes.
 	Messages Messages
 
+	// Backups configures scheduled backups.
+	Backups Backups
+
 	// Problems, if not nil, returns what is wrong with the rest of the program, in sentences, for
 	// [Status] and `kith doctor`. It must not block, and may be called concurrently.
 	Problems func() []string

@@ -35,6 +35,7 @@ func (c Config) validate() error {
 		"Cluster":   c.Cluster,
 		"Dir":       c.Dir,
 		"PeersPath": c.PeersPath,
+		"Backups":   c.Backups.Dir,
 		"Join":      c.Join,
 		"Advertise": c.Advertise,
 		"Zone":      c.Zone,
@@ -75,6 +76,7 @@ func (c Config) validate() error {
 		check("ForgetAfter", fmt.Errorf("%v is less than a minute", c.ForgetAfter))
 	}
 	check("Zone", kithtype.ValidateZone(c.Zone))
+	check("Backups", c.Backups.validate())
 	check("Tags", membership.ValidateTags(c.Tags))
 	check("Timing", c.Timing.Validate())
 	if c.SessionTTL != 0 && (c.SessionTTL < MinSessionTTL || c.SessionTTL > MaxSessionTTL) {

@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/autobackup"
 	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
@@ -57,6 +58,7 @@ type Node struct {
 	queues     *queue.Manager  // of locks and groups
 	handles    *remote.Handles // of clients
 	shards     *shard.Manager
+	backups    *autobackup.Scheduler
 	timeline   *timeline.Log
 	started    chan struct{} // closed when all of these are set
 

@@ -191,6 +191,8 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 	n.kv = kv.NewStore(n.raft)
 	n.queues = queue.New(n.raft, n.Name())
 	n.handles = remote.NewHandles(n.queues)
+	n.backups = n.newBackups()
+	n.warnings.Add(n.backups.Warnings)
 	return nil
 }
 
@@ -404,6 +406,7 @@ func (n *Node) run(addresses upkeep.AddressFile) {
 	n.wg.Go(func() { keeper.Run(n.running) })
 	n.wg.Go(n.awaitConflict)
 	n.wg.Go(n.watchWrites)
+	n.wg.Go(func() { n.backups.Run(n.running) })
 	if n.cfg.ForgetAfter > 0 {
 		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter, n.alive) })
 	}

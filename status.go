@@ -67,6 +67,8 @@ type Status struct {
 
 	// Consensus is this node's part in Raft.
 	Consensus *ConsensusStatus `json:"-"`
+	// Backup describes the scheduled backups of the cluster, nil if it has none.
+	Backup *kithtype.BackupStatus `json:"backup,omitempty"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
 	Problems []string `json:"problems"`
 
@@ -122,6 +124,7 @@ func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string
 		Encrypted:   !n.endpoint.Key.IsZero(),
 		Observer:    n.cfg.Observer,
 		Consensus:   newConsensusStatus(raft),
+		Backup:      n.backups.Status(),
 		Agreement:   newAgreementStatus(raft),
 	}
 	n.describePeersList(&s)

@@ -1232,6 +1232,18 @@ components:
         peers_pending: {type: string, description: Changes in the list that take effect when this node restarts}
         peers_error: {type: string, description: Why newer content of the file or server was rejected}
         peers_conflicts: {type: array, items: {type: string}, description: 'Edits of the peers file that were not applied, because the same entry was changed elsewhere'}
+        backup:
+          type: object
+          description: The scheduled backups of the cluster; missing if it has none
+          properties:
+            every_ns: {type: integer, description: The interval}
+            age_ns: {type: integer, description: 'The time since the last backup began, or that this node has waited for the first'}
+            time: {type: string, format: date-time, description: When the last backup began}
+            node: {type: string, description: The node that made it}
+            path: {type: string, description: Its file on that node}
+            bytes: {type: integer, description: Its size}
+            error: {type: string, description: Why the last attempt of this node failed}
+            failures: {type: integer, description: The failed attempts of this node since it started}
         alive: {type: integer, description: The number of members in this state}
         observers: {type: integer, description: How many of the members that are alive are observers}
         observer: {type: boolean, description: Whether this node is an observer}

@@ -55,6 +55,8 @@ type Status struct {
 	// Missing are the listed peers that are not alive, sorted by PID.
 	Missing []MissingPeer `json:"missing"`
 
+	// Backup describes the scheduled backups of the cluster, nil if it has none.
+	Backup *BackupStatus `json:"backup,omitempty"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
 	Problems []string `json:"problems"`
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/transport"
 )
@@ -41,6 +42,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	out.gossip(s, members, named)
 	out.consensus(s.Consensus, named)
 	out.state(s.Consensus)
+	out.backups(s.Backup)
 	out.shards(c.node)
 
 	stats, rest := c.others.update(c.node, named)
@@ -122,6 +124,17 @@ func (o output) state(s *kith.ConsensusStatus) {
 	gauge(o, "kith_locks", "Locks that are held.", s.Locks)
 	gauge(o, "kith_lock_waiters", "Callers that wait for a lock.", s.LockWaiters)
 	gauge(o, "kith_groups", "Groups that have members.", s.Groups)
+}
+
+// backups sends nothing if the cluster schedules none.
+func (o output) backups(s *kithtype.BackupStatus) {
+	if s == nil {
+		return
+	}
+
+	gauge(o, "kith_backup_age_seconds", "Time since the last scheduled backup of the cluster began, or that this node has waited for the first.", s.Age.Seconds())
+	gauge(o, "kith_backup_interval_seconds", "Interval of scheduled backups.", s.Every.Seconds())
+	counter(o, "kith_backup_failures_total", "Attempts of this node to make a scheduled backup that failed.", s.Failures)
 }
 
 func (o output) messages(s transport.Stats) {

@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/metrics"
 	"github.com/kith-go/kith/transport"
@@ -25,6 +26,7 @@ type fakeNode struct{ functions int }
 func (fakeNode) Status() kith.Status {
 	return kith.Status{
 		Name: "alpha", Cluster: "test", Version: "1", Alive: 2, Failed: 1, Unreachable: 1, Missing: make([]kith.MissingPeer, 1), Problems: make([]string, 3),
+		Backup: &kithtype.BackupStatus{Every: time.Hour, Age: time.Minute},
 		Consensus: &kith.ConsensusStatus{
 			State: "leader", Leader: "alpha", Term: 7, Applied: 9, Committed: 10, Syncs: 4, SyncTime: 8 * time.Second, SyncP50: time.Second, SyncP99: 3 * time.Second,
 			Members: []kith.ConsensusMember{{Name: "alpha", Voter: true, Connected: true}, {Name: "bravo", Voter: true, Lag: 5}, {Name: "charlie", Lag: 9}, {Name: "charlie", Learner: true, Connected: true, Lag: 2}},

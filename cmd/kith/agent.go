@@ -106,6 +106,7 @@ its name, the agent fails with the reason.`,
 	f.StringVar(&o.logLevel, "log-level", "info", "`level` to log: debug, info, warn or error")
 	f.StringVar(&o.logFormat, "log-format", "text", "`format` of the log: text or json")
 	crontabFlag(f, &o.crontab)
+	backupFlags(f, &o.config.Backups)
 	f.BoolVar(&o.config.Messages.Off, "no-messages", false, "disable messages: another program uses the message port")
 	f.StringSliceVar(&o.config.Messages.Clients, "message-client", nil, "accept programs with these `names`, which are not peers, on the message port; kith keygen curve NAME prints their keys")
 	redisFlags(f, &o.redis)

@@ -7,10 +7,13 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/recovery"
@@ -63,6 +66,20 @@ in it. No agent is needed for that. "kith restore" begins a new cluster with the
 		return a.print(info, func() { a.say("wrote %s: %s", path, describeBackup(info)) })
 	}
 	return cmd
+}
+
+// backupFlags adds the flags of an agent's scheduled backups.
+func backupFlags(f *pflag.FlagSet, b *kith.Backups) {
+	f.StringVar(&b.Dir, "backup-dir", "", "`directory` for scheduled backups; one of the nodes that have one makes each backup")
+	timeFlag(f, &b.Every, "backup-every", "`time` between scheduled backups (default 1h)")
+
+	usage := fmt.Sprintf("`number` of scheduled backups that stay in the directory (default %d)", kith.DefaultBackupKeep)
+	f.Func("backup-keep", usage, func(text string) (err error) {
+		if b.Keep, err = strconv.Atoi(text); err != nil || b.Keep < 1 {
+			return errors.New("give a whole number, 1 or more")
+		}
+		return nil
+	})
 }
 
 // copyBackup writes a backup to w.

@@ -51,6 +51,9 @@ func (a *app) printStatus(s client.Status, now time.Time) {
 	if s.Sync != nil {
 		t.add("fetched from", syncState(*s.Sync, now))
 	}
+	if s.Backup != nil {
+		t.add("last backup", backupState(s.Backup))
+	}
 	t.add("members", memberCounts(s))
 	addConsensus(t, s.Consensus)
 	a.printTable(t)
@@ -102,6 +105,14 @@ func peersFileState(s client.Status, now time.Time) string {
 		text += ", read " + ago(s.PeersLoaded, now) + " ago"
 	}
 	return text + either(s.PeersError != "", "; its latest content is invalid, see below", "")
+}
+
+func backupState(b *kithtype.BackupStatus) string {
+	text := "none yet"
+	if !b.Time.IsZero() {
+		text = fmt.Sprintf("%s ago, %s on %s", span(b.Age), b.Path, b.Node)
+	}
+	return text + either(b.Error != "", "; this node fails: "+b.Error, "")
 }
 
 func syncState(s client.Sync, now time.Time) string {

@@ -100,6 +100,13 @@ groups:
         annotations:
           summary: "Workers of {{ $labels.set }} fail or cannot be called"
           description: "The other workers have their shards. Run kith shards: it shows the last error of each worker."
+      - alert: KithBackupOld
+        expr: min by (job) (kith_backup_age_seconds / kith_backup_interval_seconds) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last scheduled backup is more than two intervals old"
+          description: "Run kith doctor: it shows why each node fails to make one."
       - alert: KithProblems
         expr: kith_problems > 0
         for: 15m

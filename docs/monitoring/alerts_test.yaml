@@ -87,3 +87,17 @@ tests:
             exp_annotations:
               summary: "Workers of hangs fail or cannot be called"
               description: "The other workers have their shards. Run kith shards: it shows the last error of each worker."
+  - interval: 1m
+    input_series:
+      - {series: 'kith_backup_age_seconds{instance="a", job="stopped"}', values: "7000+60x20"}
+      - {series: 'kith_backup_interval_seconds{instance="a", job="stopped"}', values: "3600x20"}
+      - {series: 'kith_backup_age_seconds{instance="b", job="works"}', values: "60+60x20"}
+      - {series: 'kith_backup_interval_seconds{instance="b", job="works"}', values: "3600x20"}
+    alert_rule_test:
+      - alertname: KithBackupOld
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: stopped}
+            exp_annotations:
+              summary: "The last scheduled backup is more than two intervals old"
+              description: "Run kith doctor: it shows why each node fails to make one."

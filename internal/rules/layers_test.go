@@ -8,7 +8,7 @@ var layers = map[string][]string{
 		"group", "internal/doctor", "internal/mutation", "internal/net/link", "internal/net/secret",
 		"internal/node/broadcast", "internal/node/detach", "internal/node/endpoint", "internal/node/gossip",
 		"internal/node/host", "internal/node/messaging", "internal/node/peerlist",
-		"internal/node/startlist", "internal/node/upkeep",
+		"internal/node/autobackup", "internal/node/startlist", "internal/node/upkeep",
 		"internal/node/timeline", "internal/outcome", "internal/raft/queue",
 		"internal/raft/raftnode", "internal/raft/remote", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/recovery", "kv",
@@ -80,6 +80,10 @@ var layers = map[string][]string{
 	},
 
 	// This process as a node.
+	"internal/node/autobackup": {
+		"internal/raft/replica", "internal/raft/state", "internal/storage/backups",
+		"internal/storage/recovery", "internal/storage/safefile", "kv", "lock",
+	},
 	"internal/node/boottime":  {},
 	"internal/node/broadcast": {"internal/node/messaging", "membership", "transport"},
 	"internal/node/detach":    {"internal/outcome", "internal/raft/replica", "kv", "transport"},
@@ -155,7 +159,8 @@ var layers = map[string][]string{
 	"internal/storage/apidir": {
 		"internal/storage/disk", "internal/storage/safefile", "internal/storage/statedir",
 	},
-	"internal/storage/disk": {},
+	"internal/storage/backups": {},
+	"internal/storage/disk":    {},
 	"internal/storage/migrate": {
 		"internal/raft/bootstrap", "internal/raft/consensus", "internal/raft/state",
 		"internal/raft/state/statepb", "internal/storage/disk", "internal/storage/snapshot",

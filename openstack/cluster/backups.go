@@ -9,9 +9,9 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/storage/backups"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/openstack"
 	"github.com/kith-go/kith/transport"
@@ -19,9 +19,6 @@ import (
 
 // DefaultKeep is used if Backups.Keep is 0.
 const DefaultKeep = 7
-
-// backupTime is the end of a backup's name: when it began.
-const backupTime = "20060102T150405.000000Z"
 
 // ErrNoBackup is returned by [Backups.Fetch] if there is no such backup.
 var ErrNoBackup = errors.New("cluster: no such backup")
@@ -59,57 +56,20 @@ type Source interface {
 //
 // If only the deletion fails, Take returns the backup with an error.
 func (b Backups) Take(ctx context.Context, source Source) (Backup, error) {
-	now := time.Now().UTC().Truncate(time.Microsecond)
-	taken := Backup{Name: b.prefix() + now.Format(backupTime), Time: now}
-	if err := b.Client.CreateContainer(ctx, b.Container, nil); err != nil {
-		return Backup{}, fmt.Errorf("cluster: back up: %w", err)
-	}
-	object, err := b.upload(ctx, taken.Name, source)
+	taken, err := b.series().Take(ctx, time.Now(), func(w io.Writer) error { return source.Backup(ctx, w) })
 	if err != nil {
-		return Backup{}, fmt.Errorf("cluster: back up: %w", err)
+		err = fmt.Errorf("cluster: %w", err)
 	}
-	taken.Size = object.Size
-	if err := b.deleteOld(ctx, now); err != nil {
-		return taken, fmt.Errorf("cluster: delete old backups: %w", err)
-	}
-	return taken, nil
+	return Backup(taken), err
 }
 
-// upload stores a backup as an object. It makes a file first: a node needs memory until the backup is written, and
-// agents do not wait for slow readers.
-func (b Backups) upload(ctx context.Context, name string, source Source) (openstack.Object, error) {
-	f, err := os.CreateTemp("", "kith-backup-")
-	if err != nil {
-		return openstack.Object{}, err
+func (b Backups) series() backups.Series {
+	return backups.Series{
+		Store:  container{b.Client, b.Container},
+		Prefix: b.Cluster + "/",
+		Keep:   cmp.Or(b.Keep, DefaultKeep),
+		MaxAge: b.MaxAge,
 	}
-	os.Remove(f.Name())       // at once, so that a killed process leaves no copy of the state
-	defer os.Remove(f.Name()) // for Windows, which does not remove open files
-	defer f.Close()
-	if err := source.Backup(ctx, f); err != nil {
-		return openstack.Object{}, err
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return openstack.Object{}, err
-	}
-	return b.Client.Upload(ctx, b.Container, name, f, openstack.UploadOptions{ContentType: "application/octet-stream"})
-}
-
-func (b Backups) prefix() string { return b.Cluster + "/" }
-
-func (b Backups) deleteOld(ctx context.Context, now time.Time) error {
-	all, err := b.List(ctx)
-	if err != nil {
-		return err
-	}
-	for _, old := range all[min(len(all), max(0, cmp.Or(b.Keep, DefaultKeep))):] {
-		if !old.Time.Before(now) || now.Sub(old.Time) < b.MaxAge { // another clock may be ahead of that of the new one
-			continue
-		}
-		if err := b.Client.DeleteObject(ctx, b.Container, old.Name); err != nil && !errors.Is(err, openstack.ErrNotFound) {
-			return err
-		}
-	}
-	return nil
 }
 
 // Handler returns a function that takes a backup and replies with a [Backup] as JSON. Package cron can call it, once
@@ -131,17 +91,15 @@ func (b Backups) Handler(source Source) transport.Handler {
 
 // List returns the backups of the cluster, the latest first. Other objects in the container are ignored.
 func (b Backups) List(ctx context.Context) ([]Backup, error) {
-	var all []Backup
-	for object, err := range b.Client.Objects(ctx, b.Container, b.prefix()) {
-		if err != nil {
-			return nil, fmt.Errorf("cluster: list backups: %w", err)
-		}
-		began, err := time.Parse(backupTime, strings.TrimPrefix(object.Name, b.prefix()))
-		if err == nil {
-			all = append(all, Backup{Name: object.Name, Size: object.Size, Time: began})
-		}
+	stored, err := b.series().List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cluster: list backups: %w", err)
 	}
-	slices.SortFunc(all, func(a, b Backup) int { return b.Time.Compare(a.Time) })
+
+	var all []Backup
+	for _, each := range stored {
+		all = append(all, Backup(each))
+	}
 	return all, nil
 }
 
@@ -154,7 +112,7 @@ func (b Backups) Fetch(ctx context.Context, name, path string) (Backup, error) {
 	}
 	i := slices.IndexFunc(all, func(b Backup) bool { return name == "" || b.Name == name })
 	if i < 0 {
-		return Backup{}, fmt.Errorf("%w in container %s: %s", ErrNoBackup, b.Container, cmp.Or(name, b.prefix()+"…"))
+		return Backup{}, fmt.Errorf("%w in container %s: %s", ErrNoBackup, b.Container, cmp.Or(name, b.Cluster+"/…"))
 	}
 	err = safefile.ReplaceWith(path, 0o600, func(f *os.File) error {
 		r, err := b.Client.OpenObject(ctx, b.Container, all[i].Name)

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// tempSuffix ends the names of files that are not complete yet; those older than tempMaxAge
-// were left behind by a process that was killed.
 const (
-	tempSuffix = ".kith-new"
+	// TempSuffix ends the names of files that are not complete yet. They begin with a dot.
+	TempSuffix = ".kith-new"
+	// tempMaxAge is the age at which such a file was left behind by a process that was killed.
 	tempMaxAge = time.Minute
 )
 
@@ -53,7 +53,7 @@ func ReplaceWith(path string, perm fs.FileMode, write func(*os.File) error) erro
 	}
 	defer release()
 	target = filepath.Join(pinned, filepath.Base(target))
-	removeLeftovers(target)
+	RemoveLeftovers(pinned, filepath.Base(target)+".")
 	temp, err := writeBeside(target, write, perm, old)
 	if err == nil {
 		err = os.Rename(temp, target)
@@ -96,7 +96,7 @@ func writeBeside(target string, write func(*os.File) error, perm fs.FileMode, ol
 	}
 
 	dir, base := filepath.Split(target)
-	name := fmt.Sprintf("%s.%s.%08x%s", dir, base, rand.Uint32(), tempSuffix)
+	name := fmt.Sprintf("%s.%s.%08x%s", dir, base, rand.Uint32(), TempSuffix)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, initial)
 	if err != nil {
 		return "", err
@@ -133,12 +133,12 @@ func keepAccess(f *os.File, target string, old fs.FileInfo, perm fs.FileMode) er
 	return f.Chmod(perm)
 }
 
-// removeLeftovers removes unfinished files of processes that were killed in Replace.
-func removeLeftovers(target string) {
-	dir, base := filepath.Split(target)
+// RemoveLeftovers removes from dir what killed processes have left of their attempts to replace
+// files whose names begin with prefix.
+func RemoveLeftovers(dir, prefix string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), "."+base+".") || !strings.HasSuffix(e.Name(), tempSuffix) {
+		if !strings.HasPrefix(e.Name(), "."+prefix) || !strings.HasSuffix(e.Name(), TempSuffix) {
 			continue
 		}
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > tempMaxAge {

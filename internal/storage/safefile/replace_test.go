@@ -98,9 +98,9 @@ func TestReplaceRemovesLeftovers(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "file")
 	for name, age := range map[string]time.Duration{
-		".file.00000001" + tempSuffix: time.Hour, // of a process that was killed
-		".file.00000002" + tempSuffix: 0,         // being written
-		".other.0000001" + tempSuffix: time.Hour,
+		".file.00000001" + TempSuffix: time.Hour, // of a process that was killed
+		".file.00000002" + TempSuffix: 0,         // being written
+		".other.0000001" + TempSuffix: time.Hour,
 	} {
 		write(t, filepath.Join(dir, name), "", 0o600)
 		if err := os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Now().Add(-age)); err != nil {

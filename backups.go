@@ -1,0 +1,62 @@
+package kith
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/internal/node/autobackup"
+)
+
+const (
+	// DefaultBackupEvery, an hour, is used if Backups.Every is 0.
+	DefaultBackupEvery = time.Hour
+	// DefaultBackupKeep is used if Backups.Keep is 0.
+	DefaultBackupKeep = 24
+)
+
+// Backups configures scheduled backups. The zero value makes none on this node.
+//
+// Among the nodes that have a Dir, one makes a backup whenever the last one of the cluster is Every
+// old. If it fails, another one tries. [Status].Backup describes the last backup, and `kith doctor`
+// warns when that is two intervals old.
+type Backups struct {
+	// Dir is the directory for the backups; it is created if necessary. It should be on other
+	// hardware than the state. If it is not shared, each node has the backups that it made. A
+	// directory that cannot be written is a warning, and does not make [Start] fail.
+	Dir string
+	// Every is the interval, a second at least. 0 means [DefaultBackupEvery].
+	Every time.Duration
+	// Keep is how many backups of this cluster stay in Dir. 0 means [DefaultBackupKeep]. Older ones
+	// are deleted after a new one was verified.
+	Keep int
+}
+
+func (b Backups) validate() error {
+	switch {
+	case b.Dir == "" && b != Backups{}:
+		return errors.New("an interval or a number to keep needs a directory (Dir, kith agent --backup-dir)")
+	case b.Every != 0 && b.Every < time.Second:
+		return fmt.Errorf("the interval %v is less than a second", b.Every)
+	case b.Keep < 0:
+		return fmt.Errorf("the number of backups to keep, %d, is negative", b.Keep)
+	}
+	return nil
+}
+
+func (n *Node) newBackups() *autobackup.Scheduler {
+	b := n.cfg.Backups
+	return autobackup.New(autobackup.Config{
+		Dir:       b.Dir,
+		Every:     cmp.Or(b.Every, DefaultBackupEvery),
+		Keep:      cmp.Or(b.Keep, DefaultBackupKeep),
+		Node:      n.Name(),
+		Replica:   n.raft,
+		Lock:      n.Lock(autobackup.Key),
+		ClusterID: n.raft.ClusterID,
+		Backup:    n.backup,
+		Now:       n.host.Now,
+		Log:       n.log,
+	})
+}
