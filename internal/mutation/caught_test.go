@@ -57,8 +57,9 @@ var detections = []struct {
 	{EndIgnoresHandles, "./tests/cluster", "^TestClientContextsEndFirst$/^paused$", nil},
 }
 
-// TestEachBugIsCaught builds the listed tests with the deliberate bugs, and runs each of them
-// once without a bug, and with its bugs.
+// TestEachBugIsCaught builds the listed tests with the deliberate bugs, and runs each with its bug.
+// The ordinary run shows that they pass without one; here the first test of each package shows that
+// this build does too.
 func TestEachBugIsCaught(t *testing.T) {
 	long.Test(t)
 	root, err := filepath.Abs("../..")
@@ -72,20 +73,20 @@ func TestEachBugIsCaught(t *testing.T) {
 		}
 	}
 
-	passed := make(map[[2]string]bool) // by package and test
+	sound := make(map[string]bool) // by package
 	for _, c := range detections {
 		t.Run(string(c.bug), func(t *testing.T) {
 			args := append([]string{"-test.run", c.run}, c.args...)
 			dir := filepath.Join(root, c.pkg)
-			if test := [2]string{c.pkg, c.run}; !passed[test] {
-				out, err := execute(t, dir, binaries[c.pkg], "", args)
-				if err != nil || strings.Contains(out, "no tests to run") {
+			if !sound[c.pkg] {
+				if out, err := execute(t, dir, binaries[c.pkg], "", args); err != nil {
 					t.Fatalf("%s does not pass without the bug: %v\n%s", c.run, err, tail(out))
 				}
-				passed[test] = true
+				sound[c.pkg] = true
 			}
 
-			if out, err := execute(t, dir, binaries[c.pkg], c.bug, args); err == nil {
+			out, err := execute(t, dir, binaries[c.pkg], c.bug, args)
+			if err == nil || strings.Contains(out, "flag provided but not defined") {
 				t.Errorf("%s does not fail\n%s", c.run, tail(out))
 			}
 		})

@@ -126,8 +126,8 @@ func (j job) run(r *report, race bool) (left job, err error) {
 	if race && !j.NoCgo && !j.NoRace {
 		args = append(args, "-race")
 	}
-	if j.Module != "." {
-		// The test cache does not notice changes of files outside the module.
+	if j.Module != "." || os.Getenv("CI") == "true" {
+		// The test cache does not notice changes of files outside the module, and CI runs every test.
 		args = append(args, "-count=1")
 	}
 
