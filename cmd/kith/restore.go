@@ -15,11 +15,13 @@ import (
 	"github.com/kith-go/kith/internal/storage/recovery"
 )
 
-// newCluster are the flags of the commands that begin a new cluster with existing state.
+// newCluster are the flags of the commands that begin a new cluster with existing state, and
+// prepare the other nodes for it.
 type newCluster struct {
 	*app
 	dir, name string
 	yes       bool
+	replace   bool
 	stdinUsed bool // for the backup, so an answer must come from the terminal
 }
 
@@ -37,7 +39,9 @@ with their locks and ephemeral keys. Revisions continue far above all earlier on
 fencing tokens keep growing.
 
 FILE may be a pipe, or "-" for standard input; no copy of it is written to a disk. The
-directory must be empty. Run this as the user that runs the agent; no agent needs to run.`,
+directory must be empty, unless --replace is given: then the node's former state stays in
+it, in files whose names end in ".lost-" and the time. Run this as the user that runs the
+agent; no agent needs to run.`,
 		Example: `  kith restore /var/backups/kith --dir /var/lib/kith/shop/alpha --name alpha
   gunzip < kith.gz | kith restore - --dir /var/lib/kith/shop/alpha --name alpha --yes
   kith agent --name alpha --dir /var/lib/kith/shop/alpha`,
@@ -50,6 +54,7 @@ directory must be empty. Run this as the user that runs the agent; no agent need
 		},
 	}
 	cmd.Flags().StringVar(&n.name, "name", "", "`name` of the node in the peers file")
+	cmd.Flags().BoolVar(&n.replace, "replace", false, "set aside the state that the directory has, once the backup is verified")
 	n.add(cmd)
 	return cmd
 }
@@ -83,6 +88,31 @@ time. Run this as the user that runs the agent.`,
 	return cmd
 }
 
+func (a *app) resetCommand() *cobra.Command {
+	n := newCluster{app: a}
+	cmd := &cobra.Command{
+		Use:     "reset --dir DIR",
+		GroupID: groupNode,
+		Short:   "set aside the state of a node, so that it joins as a new member",
+		Long: `Makes the state directory of a node, which must not run, as good as empty. Use it on the
+other nodes after "kith restore" or "kith recover": their state belongs to the former
+cluster. A cluster that needs this node for its majority stops.
+
+The former state stays in the directory, in files whose names end in ".lost-" and the
+time. Run this as the user that runs the agent.`,
+		Example: `  kith reset --dir /var/lib/kith/shop/bravo`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if n.dir == "" {
+				return usageError(errors.New("give --dir, the state directory of the node; its log names it when the node starts"))
+			}
+			return n.reset(cmd.Context())
+		},
+	}
+	n.add(cmd)
+	return cmd
+}
+
 func (n *newCluster) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&n.dir, "dir", "", "state `directory` of the node")
 	cmd.Flags().BoolVar(&n.yes, "yes", false, "do not ask")
@@ -95,7 +125,14 @@ func (n *newCluster) restore(ctx context.Context, path string) error {
 		return err
 	}
 
-	d, err := b.CreateDirectory(n.dir, n.name)
+	open := b.CreateDirectory
+	if n.replace {
+		open = b.ReplaceDirectory
+	}
+	d, err := open(n.dir, n.name)
+	if errors.Is(err, recovery.ErrHasState) {
+		return fmt.Errorf("%w; name a new directory, or add --replace", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -113,6 +150,22 @@ func (n *newCluster) recover(ctx context.Context) error {
 	n.note("%s is the state of %s in cluster %s: term %d, index %d, %s.", n.dir, d.Name, d.State.Cluster().GetId(),
 		d.State.Term(), d.State.Index(), phrase.Count(d.State.Len(), "key"))
 	return n.start(ctx, d, "Do this only if a majority of the voters is lost for good: if they return, two clusters exist.")
+}
+
+func (n *newCluster) reset(ctx context.Context) error {
+	former, err := recovery.Reset(n.dir, func() error {
+		n.note("The node of %s will lose its state and its vote, and join as a new member.", n.dir)
+		return n.confirm(ctx)
+	})
+	if err != nil {
+		return err
+	}
+
+	result := struct {
+		Dir    string `json:"dir"`
+		Former string `json:"former"`
+	}{n.dir, former}
+	return n.print(result, func() { n.say("the former state is now %s", former) })
 }
 
 // start begins the cluster, if the user agrees.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/node/peerlist"
@@ -26,8 +27,9 @@ type Directory struct {
 	Name  string // of the node
 	State *state.Machine
 
-	pid  uint32
-	lock io.Closer
+	pid      uint32
+	restored bool // State is that of a backup
+	lock     io.Closer
 }
 
 const (
@@ -50,8 +52,43 @@ func lock(path string) (io.Closer, error) {
 	return l, err
 }
 
-// CreateDirectory locks a directory for a new node, which is created if necessary and must be empty. d.State is that of the backup.
+// ErrHasState means that a directory for a new node has the state of another one.
+var ErrHasState = errors.New("it has the state of a node")
+
+// CreateDirectory locks a directory for a new node, which is created if necessary and must be
+// empty. The error matches [ErrHasState] if a node has used it. d.State is that of the backup.
 func (b *Backup) CreateDirectory(path, name string) (*Directory, error) {
+	return b.directory(path, name, false)
+}
+
+// ReplaceDirectory is [Backup.CreateDirectory], but also accepts a directory that a node has used.
+// Its state may be damaged, and stays in place until [Directory.StartCluster] sets it aside.
+func (b *Backup) ReplaceDirectory(path, name string) (*Directory, error) {
+	return b.directory(path, name, true)
+}
+
+// checkEmpty returns an error unless a directory is empty.
+func checkEmpty(path string) error {
+	names, err := disk.System{}.List(path)
+	names = slices.DeleteFunc(names, func(n string) bool { return n == lockFile || n == "lost+found" })
+
+	switch {
+	case err != nil || len(names) == 0:
+		return err
+	case slices.ContainsFunc(names, isOfNode):
+		return fmt.Errorf("%s is not empty: %w", path, ErrHasState)
+	}
+	return fmt.Errorf("%s is not empty: it has %s; name a new directory", path, names[0])
+}
+
+// isOfNode reports whether a name in a directory shows that a node has used it, also if its state
+// was set aside or a restore was interrupted.
+func isOfNode(name string) bool {
+	name, _, _ = strings.Cut(name, ".lost-")
+	return name == identityFile || name == newDir || slices.Contains(consensus.StateFiles(), name)
+}
+
+func (b *Backup) directory(path, name string, replace bool) (*Directory, error) {
 	if err := (disk.System{}).MkdirAll(path); err != nil {
 		return nil, err
 	}
@@ -59,10 +96,10 @@ func (b *Backup) CreateDirectory(path, name string) (*Directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Directory{Path: path, Name: name, lock: l}
-	names, err := disk.System{}.List(path)
-	if names = slices.DeleteFunc(names, func(n string) bool { return n == lockFile || n == "lost+found" }); err == nil && len(names) > 0 {
-		err = fmt.Errorf("%s is not empty: it has %s; name a new directory", path, names[0])
+
+	d := &Directory{Path: path, Name: name, restored: true, lock: l}
+	if err = checkEmpty(path); replace && errors.Is(err, ErrHasState) {
+		err = nil
 	}
 	if err == nil {
 		d.State, err = b.State()
@@ -169,11 +206,11 @@ func (d *Directory) create(dir string, now time.Time) error {
 	return bootstrap.InDirectory(disk.System{}, dir).Save(id)
 }
 
-// savePeers records the agreed peers list as the content of the peers file that the node has read last, unless there is one. So the node's
-// present file counts as an edit, for example with the addresses of new machines (S18).
+// savePeers records the agreed peers list as the content of the peers file that the node has read last, unless it continues with its own
+// state and has one. So the node's present file counts as an edit, for example with the addresses of new machines (S18).
 func (d *Directory) savePeers(dir string) error {
 	c := d.State.Cluster()
-	if c.GetPeersRevision() == 0 || exists(filepath.Join(d.Path, peerlist.BaseFile)) {
+	if c.GetPeersRevision() == 0 || !d.restored && exists(filepath.Join(d.Path, peerlist.BaseFile)) {
 		return nil
 	}
 	return peerlist.Base{Read: raftnode.PeersOf(c)}.Save(disk.System{}, dir)

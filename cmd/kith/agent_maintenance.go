@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+)
+
+// maintenanceVariable keeps an agent from starting its node. The agent is process 1 of a container,
+// which ends with it, and the commands that change a state directory need that directory unlocked.
+const maintenanceVariable = "KITH_MAINTENANCE"
+
+// maintenanceTimeout limits a connection to the health port during maintenance.
+const maintenanceTimeout = 5 * time.Second
+
+// waitInMaintenance blocks until ctx ends. It reads no file, so it also works where the node cannot
+// start. With --health it is alive and not ready.
+func (a *app) waitInMaintenance(ctx context.Context, o agentOptions, reason string) error {
+	log, err := a.newLogger(o.logLevel, o.logFormat)
+	if err != nil {
+		return usageError(err)
+	}
+	log.Warn("maintenance: no node runs until the agent starts without $"+maintenanceVariable, "reason", reason)
+
+	if o.api.HealthAddr == "" {
+		<-ctx.Done()
+		return nil
+	}
+
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", o.api.HealthAddr)
+	if err != nil {
+		return fmt.Errorf("--health: %w", err)
+	}
+	server := &http.Server{
+		Handler:      http.HandlerFunc(serveMaintenance),
+		ReadTimeout:  maintenanceTimeout,
+		WriteTimeout: maintenanceTimeout,
+	}
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+
+	if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("--health: %w", err)
+	}
+	return nil
+}
+
+// serveMaintenance fails for /readyz and /metrics, so that clients stay away and alerts fire.
+func serveMaintenance(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/livez" {
+		http.Error(w, "no node runs, because $"+maintenanceVariable+" is set", http.StatusServiceUnavailable)
+		return
+	}
+
+	w.Header().Set("Content-Type", "application/json")
+	fmt.Fprintln(w, `{"alive":true}`)
+}
