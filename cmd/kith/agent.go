@@ -34,6 +34,7 @@ type agentOptions struct {
 	logFormat string
 	api       httpapi.Config
 	crontab   string
+	quota     uint64 // bytes; 0 leaves the quota as it is
 	redis     redisOptions
 	sockets   socketOptions
 	retire    bool
@@ -77,7 +78,12 @@ its name, the agent fails with the reason.`,
   kith agent --proxy /api7=http://127.0.0.1:8888 --proxy /admin=group:db
   kith agent --zone eu-west-1a --tag rack=7 --log-format json`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.runAgent(cmd.Context(), o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if reason := a.getenv(maintenanceVariable); reason != "" {
+				return a.waitInMaintenance(cmd.Context(), o, reason)
+			}
+			return a.runAgent(cmd.Context(), o)
+		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.config.Name, "name", "", "`name` of this node in the list of peers")
@@ -106,6 +112,7 @@ its name, the agent fails with the reason.`,
 	f.StringVar(&o.logLevel, "log-level", "info", "`level` to log: debug, info, warn or error")
 	f.StringVar(&o.logFormat, "log-format", "text", "`format` of the log: text or json")
 	crontabFlag(f, &o.crontab)
+	quotaFlag(f, &o.quota)
 	backupFlags(f, &o.config.Backups)
 	f.BoolVar(&o.config.Messages.Off, "no-messages", false, "disable messages: another program uses the message port")
 	f.StringSliceVar(&o.config.Messages.Clients, "message-client", nil, "accept programs with these `names`, which are not peers, on the message port; kith keygen curve NAME prints their keys")
@@ -191,6 +198,10 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	defer stop()
 	if gateway != nil {
 		services.Go(func() { _ = gateway.Serve(ctx, node) }) // its error is that of the node
+	}
+	if o.quota != 0 {
+		running := ctx
+		services.Go(func() { applyQuota(running, node, o.quota) })
 	}
 	ctx, waitForSockets := o.sockets.serve(ctx, node, log)
 	err = a.serveNode(ctx, node, &services, o)

@@ -58,6 +58,8 @@ func environmentTopic() *cobra.Command {
   PEERS_SYNC_URL     where an agent and "kith peers sync" fetch the list of peers
   PEERS_SYNC_APIKEY  the key for that server, sent as X-Api-Key
   KITH_KEY_FILE      the file with the cluster key, instead of "key" beside the peers file
+  KITH_MAINTENANCE   if set, an agent starts no node and only waits, so that "restore",
+                     "recover" and "reset" can run in its container
   KITH_API           the agent that commands ask, host:port, a URL or unix:PATH; several
                      with commas: if one cannot be reached, the next one is asked.
                      Default: this user's node on this machine, else 127.0.0.1:2033

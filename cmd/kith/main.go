@@ -139,7 +139,7 @@ keys, call functions on any node, and run other programs on as many replicas as 
 	root.AddCommand(
 		a.peersCommand(), a.keygenCommand(),
 		a.agentCommand(), a.nodesCommand(), a.statusCommand(), a.limitsCommand(),
-		a.transferLeaderCommand(), a.backupCommand(), a.restoreCommand(), a.recoverCommand(),
+		a.transferLeaderCommand(), a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.resetCommand(),
 		a.getCommand(), a.setCommand(), a.rmCommand(), a.lsCommand(), a.clearCommand(),
 		a.watchCommand(), a.fireCommand(), a.txnCommand(), a.syncCommand(),
 		a.lockCommand(), a.runCommand(), a.joinCommand(), a.shardsCommand(),

@@ -32,7 +32,8 @@ the file on one machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(a.peersPathCommand(), a.peersShowCommand(), a.peersValidateCommand(),
-		a.peersDiffCommand(), a.peersSyncCommand(), a.peersAddCommand(), a.peersReplaceCommand(), a.peersRemoveCommand(), a.peersExplainCommand())
+		a.peersDiffCommand(), a.peersSyncCommand(), a.peersAddCommand(), a.peersReplaceCommand(), a.peersRemoveCommand(), a.peersKeepCommand(),
+		a.peersExplainCommand())
 	flagsFirst(cmd)
 	return cmd
 }
