@@ -54,6 +54,8 @@ func (l *Link) ProbeAll(ctx context.Context, addresses []string, skip ...string)
 			return
 		}
 		if _, id, err := l.Dial(ctx, Call{Addr: record, Purpose: Probe}); err == nil {
+			l.tryAnnounced(ctx, record, id)
+
 			mu.Lock()
 			defer mu.Unlock()
 			found[id.Name] = id
@@ -65,7 +67,20 @@ func (l *Link) ProbeAll(ctx context.Context, addresses []string, skip ...string)
 // Survey adds the members of this node's cluster that answer at the addresses to the [AddressBook].
 // Other nodes learn nothing about this one. It blocks until all have answered or failed, or ctx ends.
 func (l *Link) Survey(ctx context.Context, addresses []string) {
-	l.eachRecord(ctx, addresses, func(record string) { l.identify(ctx, record) })
+	l.eachRecord(ctx, addresses, func(record string) { l.tryAnnounced(ctx, record, l.identify(ctx, record)) })
+}
+
+// tryAnnounced probes the address that a member announces, if it has answered at another one. That
+// other one may be a load balancer, which leads to a different member the next time. So the
+// member's own address replaces it in the [AddressBook], if the member answers there.
+func (l *Link) tryAnnounced(ctx context.Context, record string, other Identity) {
+	if !l.isMember(other) || !other.Addr.IsValid() || other.Addr.String() == record {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, nameHeadStart)
+	defer cancel()
+	l.identify(ctx, other.Addr.String())
 }
 
 // eachRecord calls fn concurrently, once for each record of the addresses, and waits for the calls.
