@@ -26,6 +26,8 @@ type Entry struct {
 	TTL Millis `json:"ttl_ms,omitzero"`
 	// Ephemeral reports whether the key ends with a session.
 	Ephemeral bool `json:"ephemeral,omitempty"`
+	// Directory reports whether the entry stands for all keys that begin with Key.
+	Directory bool `json:"directory,omitempty"`
 }
 
 // NewEntry returns e as the API encodes it.
@@ -37,6 +39,7 @@ func NewEntry(e kv.Entry) Entry {
 		Created:   e.Created,
 		TTL:       Millis(e.TTL),
 		Ephemeral: e.Ephemeral,
+		Directory: e.Directory,
 	}
 }
 
@@ -112,7 +115,13 @@ func (c *Client) Get(ctx context.Context, key string) (kv.Entry, error) {
 // List returns the keys with the prefix that come after the key after, up to limit; 0 returns as
 // many as fit on a page.
 func (c *Client) List(ctx context.Context, prefix, after string, limit int) (kv.Page, error) {
-	r := c.list(prefix, after, limit)
+	return c.ListDelimited(ctx, prefix, "", after, limit)
+}
+
+// ListDelimited is List for one level of a hierarchy: see [kv.Delimiter]. Agents before release
+// 0.5.0 refuse a delimiter with [kv.ErrInvalid].
+func (c *Client) ListDelimited(ctx context.Context, prefix, delimiter, after string, limit int) (kv.Page, error) {
+	r := c.list(prefix, delimiter, after, limit)
 	r.query.Set("values", "true")
 	var l Listing
 	if _, err := c.decode(ctx, r, &l); err != nil {
@@ -128,6 +137,7 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (kv.
 			Created:   e.Created,
 			TTL:       time.Duration(e.TTL),
 			Ephemeral: e.Ephemeral,
+			Directory: e.Directory,
 		}
 	}
 	return page, nil
@@ -136,15 +146,24 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (kv.
 // Names returns the names of the keys with the prefix that come after the key after, sorted, up to
 // limit; 0 returns all.
 func (c *Client) Names(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
-	_, err = c.decode(ctx, c.list(prefix, after, limit), &names)
+	return c.NamesDelimited(ctx, prefix, "", after, limit)
+}
+
+// NamesDelimited is Names for one level of a hierarchy, as in [Client.ListDelimited]. The names of
+// directories end with the delimiter.
+func (c *Client) NamesDelimited(ctx context.Context, prefix, delimiter, after string, limit int) (names []string, err error) {
+	_, err = c.decode(ctx, c.list(prefix, delimiter, after, limit), &names)
 	return names, err
 }
 
-func (c *Client) list(prefix, after string, limit int) request {
+func (c *Client) list(prefix, delimiter, after string, limit int) request {
 	query := c.reading()
 	query.Set("prefix", prefix)
 	query.Set("after", after)
 	query.Set("limit", strconv.Itoa(max(limit, 0)))
+	if delimiter != "" { // earlier releases do not know the parameter
+		query.Set("delimiter", delimiter)
+	}
 	return request{op: "list", name: prefix, path: "/data", query: query}
 }
 

@@ -231,3 +231,31 @@ func TestRealNode(t *testing.T) {
 		return err == nil && s.Healthy && s.Consensus != nil && s.Consensus.Leader == "alpha" && s.Consensus.Keys == 1
 	})
 }
+
+func TestListByDelimiter(t *testing.T) {
+	f := newFake(t)
+	_, c := serve(t, New(f, Options{}), "")
+	ctx := t.Context()
+	for _, key := range []string{"app/a", "app/db/host", "app/db/port", "app/z", "other"} {
+		if _, err := c.Set(ctx, key, []byte("v"), WriteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if names, err := c.NamesDelimited(ctx, "app/", "/", "", 0); fmt.Sprint(names) != "[app/a app/db/ app/z]" || err != nil {
+		t.Errorf("the names: %q, %v", names, err)
+	}
+	if names, err := c.NamesDelimited(ctx, "app/", "/", "app/db/", 0); fmt.Sprint(names) != "[app/z]" || err != nil {
+		t.Errorf("after the directory: %q, %v", names, err)
+	}
+
+	page, err := c.ListDelimited(ctx, "app/", "/", "", 2)
+	want, _ := f.store.List(ctx, "app/", kv.Delimiter("/"), kv.Limit(2))
+	if err != nil || page.Next != "app/db/" || fmt.Sprintf("%+v", page) != fmt.Sprintf("%+v", want) {
+		t.Errorf("a page: %+v, %v; want %+v", page, err, want)
+	}
+
+	if _, err := c.NamesDelimited(ctx, "", "\xff", "", 0); !errors.Is(err, kv.ErrInvalid) {
+		t.Errorf("a delimiter that is not UTF-8: %v", err)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/kv"
 )
@@ -24,34 +25,25 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 		return h.deleteKeys(w, r)
 	}
 
-	p := parse(r, "prefix", "limit", "after", "values", "stale", "timeout")
+	p := parse(r, "prefix", "limit", "after", "delimiter", "values", "stale", "timeout")
 	store, prefix, limit, values := h.store(p), p.text("prefix"), p.number("limit"), p.flag("values")
 	ctx, err := p.context(r)
 	if err != nil {
 		return err
 	}
 
-	options := []kv.ListOption{kv.After(p.text("after"))}
+	options := []kv.ListOption{kv.After(p.text("after")), kv.Delimiter(p.text("delimiter"))}
 	if limit > 0 {
 		options = append(options, kv.Limit(int(min(limit, math.MaxInt))))
 	}
+
 	if !values {
-		options = append(options, kv.KeysOnly())
+		return replyNames(ctx, w, store, prefix, options)
 	}
 
 	page, err := store.List(ctx, prefix, options...)
 	if err != nil {
 		return err
-	}
-	if !values {
-		names, err := h.names(ctx, prefix, limit, page)
-		if err != nil {
-			return err
-		}
-
-		setRevision(w, page.Revision)
-		writeBody(w, http.StatusOK, names)
-		return nil
 	}
 
 	l := Listing{Revision: page.Revision, Entries: make([]Entry, len(page.Entries)), Next: page.Next}
@@ -63,36 +55,32 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 	return reply(w, l)
 }
 
-// names returns the names of the keys as a JSON array: those of page and of the following pages,
-// which this node's own copy provides, up to limit, 0 for all.
-func (h *Handler) names(ctx context.Context, prefix string, limit uint64, page kv.Page) ([]byte, error) {
-	list := []byte{'['}
-	for n := uint64(0); ; {
-		for _, e := range page.Entries {
-			if n++; n > 1 {
-				list = append(list, ',')
-			}
-			name, _ := json.Marshal(e.Key) // strings always encode
-			list = append(list, name...)
-		}
+// replyNames answers with the names of the keys at one revision, as a JSON array.
+func replyNames(ctx context.Context, w http.ResponseWriter, store *kv.Store, prefix string, options []kv.ListOption) error {
+	snapshot, err := store.Snapshot(ctx)
+	if err != nil {
+		return outcome.With("list", prefix, err, outcome.NotDone)
+	}
 
-		if page.Next == "" || limit > 0 && n >= limit {
-			return append(list, ']'), nil
+	list := []byte{'['}
+	for e, err := range snapshot.All(prefix, append(options, kv.KeysOnly())...) {
+		if err != nil {
+			return err
 		}
 		if len(list) > maxNames {
-			return nil, notDone(fmt.Errorf("%w: the names have more than %d bytes: list them in parts, with limit and after, or with prefix", kv.ErrTooLarge, maxNames))
+			return notDone(fmt.Errorf("%w: the names have more than %d bytes: list them in parts, with limit and after, or with prefix", kv.ErrTooLarge, maxNames))
 		}
 
-		options := []kv.ListOption{kv.After(page.Next), kv.KeysOnly()}
-		if limit > 0 {
-			options = append(options, kv.Limit(int(min(limit-n, math.MaxInt))))
+		if len(list) > 1 {
+			list = append(list, ',')
 		}
-
-		var err error
-		if page, err = h.node.KV().Stale().List(ctx, prefix, options...); err != nil {
-			return nil, err
-		}
+		name, _ := json.Marshal(e.Key) // strings always encode
+		list = append(list, name...)
 	}
+
+	setRevision(w, snapshot.Revision())
+	writeBody(w, http.StatusOK, append(list, ']'))
+	return nil
 }
 
 func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {

@@ -1,12 +1,10 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"math"
-
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/state"
 )
 
 const (
@@ -29,9 +27,19 @@ type Page struct {
 type ListOption func(*listing)
 
 type listing struct {
-	after    string
-	limit    int
-	keysOnly bool
+	after     string
+	delimiter string
+	limit     int
+	keysOnly  bool
+}
+
+// newListing applies the options of a listing of prefix, and checks them.
+func newListing(prefix string, options []ListOption) (listing, error) {
+	l := listing{limit: math.MaxInt}
+	for _, o := range options {
+		o(&l)
+	}
+	return l, cmp.Or(checkText("list", prefix, prefix), checkText("list", prefix, l.delimiter))
 }
 
 // Limit limits the number of entries, to at least 1.
@@ -43,25 +51,23 @@ func After(key string) ListOption { return func(l *listing) { l.after = key } }
 // KeysOnly omits the values.
 func KeysOnly() ListOption { return func(l *listing) { l.keysOnly = true } }
 
+// Delimiter lists one level of a hierarchy. Keys that contain the delimiter after the prefix are
+// replaced by one entry for each directory: its Key ends with the first such delimiter, and
+// [Entry.Directory] is true. Directories are sorted among the keys, and [Limit] and [After] treat
+// them as keys. The time of a listing depends on its result, not on the keys in the directories.
+// With an empty delimiter, all keys are listed.
+func Delimiter(delimiter string) ListOption { return func(l *listing) { l.delimiter = delimiter } }
+
 // List returns the first keys that begin with prefix, which may be empty: as many as [Limit] says, but at
 // most MaxPage, and at most about 4 MiB of values. It blocks as Get does, and returns every write that was
-// acknowledged before the call. Keys may change between one page and the next; use [Store.All] to read many
-// keys as they were at one moment.
+// acknowledged before the call. Keys may change between one page and the next; use [Store.All] or
+// [Store.Snapshot] to read many keys as they were at one moment.
 func (s *Store) List(ctx context.Context, prefix string, options ...ListOption) (Page, error) {
-	var page Page
-	size, limit := 0, MaxPage
-	err := s.read(ctx, prefix, options, func(l *listing, revision Revision, entries iter.Seq[Entry]) {
-		page.Revision, limit = revision, min(l.limit, limit)
-		for e := range entries {
-			if len(page.Entries) == limit || size > maxPageBytes {
-				page.Next = page.Entries[len(page.Entries)-1].Key
-				return
-			}
-			page.Entries = append(page.Entries, e)
-			size += len(e.Value)
-		}
-	})
-	return page, err
+	snapshot, err := s.snapshot(ctx, "list", prefix)
+	if err != nil {
+		return Page{}, err
+	}
+	return snapshot.List(prefix, options...)
 }
 
 // All returns all keys that begin with prefix, in order, as they were at one moment after the call. It
@@ -69,47 +75,11 @@ func (s *Store) List(ctx context.Context, prefix string, options ...ListOption) 
 // entries in memory, also those that have been replaced since.
 func (s *Store) All(ctx context.Context, prefix string, options ...ListOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		err := s.read(ctx, prefix, options, func(l *listing, _ Revision, entries iter.Seq[Entry]) {
-			n := 0
-			for e := range entries {
-				if n++; n > l.limit || !yield(e, nil) {
-					return
-				}
-			}
-		})
+		snapshot, err := s.snapshot(ctx, "list", prefix)
 		if err != nil {
 			yield(Entry{}, err)
+			return
 		}
+		snapshot.All(prefix, options...)(yield)
 	}
-}
-
-// read calls fn with the keys that begin with prefix, and the cluster's revision at that moment.
-func (s *Store) read(ctx context.Context, prefix string, options []ListOption, fn func(*listing, Revision, iter.Seq[Entry])) error {
-	const op = "list"
-	l := &listing{limit: math.MaxInt}
-	for _, o := range options {
-		o(l)
-	}
-	if err := s.barrier(ctx, op, prefix); err != nil {
-		return err
-	}
-	var revision, now uint64
-	var items iter.Seq[state.Item]
-	err := s.replica.View(func(m *state.Machine) {
-		revision, now, items = m.Revision(), m.Time(), m.Range(prefix, l.after)
-	})
-	if err != nil {
-		return outcome.With(op, prefix, err, outcome.NotDone)
-	}
-	fn(l, Revision(revision), func(yield func(Entry) bool) {
-		for item := range items {
-			if l.keysOnly {
-				item.Value = nil
-			}
-			if !yield(s.newEntry(&item, now)) {
-				return
-			}
-		}
-	})
-	return nil
 }

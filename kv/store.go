@@ -29,6 +29,9 @@ type Entry struct {
 	TTL time.Duration
 	// Ephemeral keys are deleted with the session that they belong to.
 	Ephemeral bool
+	// Directory marks an entry of a listing with a [Delimiter] that stands for all keys that begin
+	// with Key. Its other fields are zero.
+	Directory bool
 }
 
 // Store reads and writes the cluster's keys. kith's Node.KV returns one. It is safe for concurrent use.
@@ -47,8 +50,8 @@ func (s *Store) Stale() *Store { return &Store{s.replica, true} }
 
 // barrier waits until this node's copy is current enough for a read.
 func (s *Store) barrier(ctx context.Context, op, name string) error {
-	if !utf8.ValidString(name) { // all names are
-		return notDone(op, name, fmt.Errorf("%w: %q is not valid UTF-8", ErrInvalid, name))
+	if err := checkText(op, name, name); err != nil {
+		return err
 	}
 	if s.stale {
 		if ctx.Err() != nil {
@@ -57,6 +60,14 @@ func (s *Store) barrier(ctx context.Context, op, name string) error {
 		return nil
 	}
 	return outcome.With(op, name, s.replica.Barrier(ctx), outcome.NotDone)
+}
+
+// checkText returns the error of a call about name if text is not UTF-8, as all names are.
+func checkText(op, name, text string) error {
+	if !utf8.ValidString(text) {
+		return notDone(op, name, fmt.Errorf("%w: %q is not valid UTF-8", ErrInvalid, text))
+	}
+	return nil
 }
 
 // barrierSince is barrier for a caller that knows of a change at the revision. If this node's copy does

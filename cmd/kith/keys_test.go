@@ -95,6 +95,9 @@ func TestKeys(t *testing.T) {
 	}
 	prints("dir/b\nempty\nminus\nnew\nnew2\n", "ls")
 	prints("new\nnew2\n", "ls", "ne")
+	prints("dir/\nempty\n", "ls", "--delimiter", "/", "--limit", "2")
+	prints("dir/b\n", "ls", "dir/", "--delimiter", "/")
+	kithWith("", "ls", "-l", "--delimiter", "/").want(t, exitOK, "dir/ ", "directory", "new2")
 	prints("dir/b\nempty\n", "ls", "--limit", "2")
 	prints(`["dir/b","empty","minus","new","new2"]`+"\n", "ls", "--json")
 	prints("[]\n", "ls", "--json", "nosuch")

@@ -15,31 +15,37 @@ import (
 func (a *app) lsCommand() *cobra.Command {
 	var long bool
 	var limit uint32
+	var delimiter string
 	cmd := &cobra.Command{
 		Use:     "ls [PREFIX]",
 		GroupID: groupKeys,
 		Short:   "list the keys",
 		Long: `Lists the names of the keys, or of those that begin with PREFIX, one on a line, sorted.
-With --long it also shows their revisions, sizes and expiry. Many keys are read in
-several steps, so that the list may miss changes made meanwhile.`,
+With --long it also shows their revisions, sizes and expiry. Many keys are then read in
+several steps, so that the list may miss changes made meanwhile.
+
+With --delimiter it lists one level, like a directory: keys that contain the delimiter
+after PREFIX appear as one name that ends with it.`,
 		Example: `  kith ls
   kith ls app/ --long
+  kith ls app/ --delimiter /
   kith ls --json | jq length`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&long, "long", "l", false, "show the revision, the size and more of each key")
 	numberFlag(f, &limit, "limit", "list at most this `number` of keys")
+	f.StringVar(&delimiter, "delimiter", "", "list one level of names that this `text` separates, such as /")
 	reading := staleFlag(f)
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		list := either(long, a.listEntries, a.listNames)
-		return list(ctx, reading(c), strings.Join(args, ""), int(limit))
+		return list(ctx, reading(c), strings.Join(args, ""), delimiter, int(limit))
 	})
 }
 
 // listNames prints the names of the keys with the prefix; limit 0 means all.
-func (a *app) listNames(ctx context.Context, c *client.Client, prefix string, limit int) error {
-	names, err := c.Names(ctx, prefix, "", limit)
+func (a *app) listNames(ctx context.Context, c *client.Client, prefix, delimiter string, limit int) error {
+	names, err := c.NamesDelimited(ctx, prefix, delimiter, "", limit)
 	return a.printNames(names, 0, err)
 }
 
@@ -62,11 +68,11 @@ func (a *app) printNames(names []string, _ kv.Revision, err error) error {
 }
 
 // listEntries prints the keys with the prefix and their attributes; limit 0 means all.
-func (a *app) listEntries(ctx context.Context, c *client.Client, prefix string, limit int) error {
+func (a *app) listEntries(ctx context.Context, c *client.Client, prefix, delimiter string, limit int) error {
 	t := newTable("KEY", "REVISION", "CREATED", "SIZE", "NOTE")
 	entries := []client.Entry{}
 	for after, left := "", limit; ; {
-		page, err := c.List(ctx, prefix, after, left)
+		page, err := c.ListDelimited(ctx, prefix, delimiter, after, left)
 		if err != nil {
 			return err
 		}
@@ -74,7 +80,11 @@ func (a *app) listEntries(ctx context.Context, c *client.Client, prefix string, 
 			if a.asJSON {
 				entries = append(entries, client.NewEntry(e))
 			}
-			t.add(e.Key, e.Revision, e.Created, phrase.Size(int64(len(e.Value))), entryNote(e))
+			if e.Directory {
+				t.add(e.Key, "-", "-", "-", "directory")
+			} else {
+				t.add(e.Key, e.Revision, e.Created, phrase.Size(int64(len(e.Value))), entryNote(e))
+			}
 		}
 		left -= len(page.Entries)
 		if after = page.Next; after == "" || limit > 0 && left <= 0 {

@@ -2,7 +2,6 @@ package state
 
 import (
 	"iter"
-	"strings"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -38,17 +37,7 @@ func (m *Machine) Len() int { return m.items.Len() }
 // Range returns the keys that begin with prefix and are greater than after, in order. The
 // sequence does not change when the machine does, and may be read at any time.
 func (m *Machine) Range(prefix, after string) iter.Seq[Item] {
-	m.copying.Lock()
-	items := m.items.Copy() // takes no longer with more keys
-	m.copying.Unlock()
-	return func(yield func(Item) bool) {
-		items.Ascend(max(prefix, after), func(key string, item *Item) bool {
-			if key == after && after != "" {
-				return true
-			}
-			return strings.HasPrefix(key, prefix) && yield(*item)
-		})
-	}
+	return m.Keys().Range(prefix, "", after)
 }
 
 // NextExpiry returns the agreed time at which the next key expires, or false if none does.

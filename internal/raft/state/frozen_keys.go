@@ -1,0 +1,72 @@
+package state
+
+import (
+	"iter"
+	"strings"
+
+	"github.com/tidwall/btree"
+)
+
+// afterAll sorts after every character. Appended to a prefix, it follows all keys with that prefix,
+// because keys are UTF-8.
+const afterAll = "\xff"
+
+// FrozenKeys are the keys of a machine at one revision. They share memory with the machine, but do
+// not change with it. They may be read at any time, also concurrently.
+type FrozenKeys struct {
+	Revision uint64
+	Time     uint64 // agreed time
+
+	items *btree.Map[string, *Item]
+}
+
+// Keys returns the current keys. It takes the same time however many there are.
+func (m *Machine) Keys() FrozenKeys {
+	m.copying.Lock()
+	defer m.copying.Unlock()
+	return FrozenKeys{Revision: m.revision, Time: m.time, items: m.items.Copy()}
+}
+
+// Get returns the key's item, or false if there is none.
+func (k FrozenKeys) Get(key string) (Item, bool) {
+	if item, ok := k.items.Get(key); ok {
+		return *item, true
+	}
+	return Item{}, false
+}
+
+// Range returns the keys that begin with prefix and are greater than after, in order.
+//
+// If delimiter is not empty, the keys that contain it after the prefix are replaced by their
+// directories: items without a revision, whose Key ends with the first such delimiter. Each
+// directory costs one search, however many keys it has.
+func (k FrozenKeys) Range(prefix, delimiter, after string) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
+		for from, more := max(prefix, after), true; more; {
+			more = false
+			k.items.Ascend(from, func(key string, item *Item) bool {
+				if !strings.HasPrefix(key, prefix) {
+					return false
+				}
+
+				directory, inside := directoryOf(key, prefix, delimiter)
+				if !inside {
+					return key <= after || yield(*item)
+				}
+
+				from, more = directory+afterAll, directory <= after || yield(Item{Key: directory})
+				return false
+			})
+		}
+	}
+}
+
+// directoryOf returns key up to and including the first delimiter after its prefix, or false if
+// there is none.
+func directoryOf(key, prefix, delimiter string) (string, bool) {
+	i := strings.Index(key[len(prefix):], delimiter)
+	if delimiter == "" || i < 0 {
+		return "", false
+	}
+	return key[:len(prefix)+i+len(delimiter)], true
+}
