@@ -23,6 +23,16 @@ var (
 	ErrQuota = outcome.ErrQuota
 )
 
+// Errors of the codec that [Encrypted] returns. A [View] wraps them in a *DecodeError.
+var (
+	// ErrNotEncrypted is returned for a value that was not written with such a codec.
+	ErrNotEncrypted = errors.New("kv: the value is not encrypted")
+	// ErrUnknownEncryptionKey is returned for a value whose encryption key is not in the keyring.
+	ErrUnknownEncryptionKey = errors.New("kv: unknown encryption key")
+	// ErrAltered is returned for a value that was changed or cut after its encryption.
+	ErrAltered = errors.New("kv: the encrypted value was altered")
+)
+
 // ConflictError is returned if a condition on a key or an event did not hold. Nothing was changed.
 type ConflictError struct {
 	Key string // or the event's name

@@ -1,0 +1,126 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// Encrypted returns a codec that encrypts what codec encodes, with AES-256-GCM and the first key of
+// the keyring. A nil codec means JSON. A value grows by 56 bytes. Decode fails with ErrNotEncrypted,
+// ErrUnknownEncryptionKey or ErrAltered.
+//
+// It hides the content of values, but not their sizes or the names of their keys. A value is not
+// bound to its key or revision: a writer without the keyring can copy it to another key, or restore
+// an earlier one. Equal values are encrypted differently, so use [IfRevision] instead of [IfValue].
+func Encrypted[T any](keyring *Keyring, codec Codec[T]) Codec[T] {
+	if codec == nil {
+		codec = JSON[T]()
+	}
+	return encryptedCodec[T]{keyring, codec}
+}
+
+type encryptedCodec[T any] struct {
+	keyring *Keyring
+	codec   Codec[T]
+}
+
+func (c encryptedCodec[T]) Encode(value T) ([]byte, error) {
+	plain, err := c.codec.Encode(value)
+	if err != nil {
+		return nil, err
+	}
+	return c.keyring.encrypt(plain)
+}
+
+func (c encryptedCodec[T]) Decode(data []byte) (T, error) {
+	plain, _, err := c.keyring.decrypt(data)
+	if err != nil {
+		var none T
+		return none, err
+	}
+	return c.codec.Decode(plain)
+}
+
+// Reencrypt encrypts the values under prefix with the first key of the keyring, if they have
+// another of its keys. It returns how many it has written. If the error is nil, and all writers
+// already encrypt with that key, the current values no longer need the others.
+//
+// Each value is one write, which blocks and fails as Set does and overwrites no concurrent change.
+// A key keeps its session, and the TTL that [Entry] shows. Values that cannot be decrypted are left
+// as they are; after all others, the error contains the *DecodeError of the first. After any error,
+// Reencrypt can be called again.
+func (s *Store) Reencrypt(ctx context.Context, prefix string, keyring *Keyring) (written int, err error) {
+	const op = "reencrypt"
+	if err := keyring.check(); err != nil {
+		return 0, notDone(op, prefix, err)
+	}
+
+	current := &Store{replica: s.replica} // a stale copy could lack keys
+	snapshot, err := current.snapshot(ctx, op, prefix)
+	if err != nil {
+		return 0, err
+	}
+
+	var first error
+	skipped := 0
+	for item := range snapshot.keys.Range(prefix, "", "") {
+		changed, err := s.reencrypt(ctx, item.Key, keyring)
+		if _, bad := errors.AsType[*DecodeError](err); bad {
+			first, skipped = cmp.Or(first, err), skipped+1
+		} else if err != nil {
+			return written, err
+		}
+		if changed {
+			written++
+		}
+	}
+
+	if skipped > 1 {
+		return written, fmt.Errorf("%w; %d values cannot be decrypted in all", first, skipped)
+	}
+	return written, first
+}
+
+// reencrypt gives one value the first key, and reports whether that took a write. It reads the
+// node's own copy, which also contains the change that has made an earlier attempt fail.
+func (s *Store) reencrypt(ctx context.Context, key string, keyring *Keyring) (bool, error) {
+	const op = "reencrypt"
+	for {
+		var item state.Item
+		var now uint64
+		err := s.replica.View(func(m *state.Machine) {
+			item, _ = m.Get(key)
+			now = m.Time()
+		})
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil || item.Revision == 0 {
+			return false, outcome.With(op, key, err, outcome.NotDone)
+		}
+
+		revision := Revision(item.Revision)
+		plain, current, err := keyring.decrypt(item.Value)
+		if err != nil {
+			return false, notDone(op, key, &DecodeError{Key: key, Revision: revision, Err: err})
+		}
+		if current {
+			return false, nil
+		}
+
+		value, err := keyring.encrypt(plain)
+		if err != nil {
+			return false, notDone(op, key, err)
+		}
+
+		set := OpSet(key, value)
+		set.encoded.Session = item.Session
+		set.encoded.TtlMs = uint64(remaining(item.Expires, now).Milliseconds())
+		_, err = s.change(ctx, op, key, set, []Condition{IfRevision(revision)})
+		if _, conflict := errors.AsType[*ConflictError](err); !conflict {
+			return err == nil, err
+		}
+	}
+}
