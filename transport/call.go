@@ -49,10 +49,10 @@ func (m *Messenger) callAny(ctx context.Context, request Message, o callOptions)
 	for {
 		peer, err := s.next(ctx)
 		if err != nil {
-			if len(s.asked) == 0 { // otherwise the error of an attempt says more
-				result.err = err
+			if len(s.asked) == 0 {
+				return m.failWithoutNode(ctx, request, err)
 			}
-			return result.reply, result.err
+			return result.reply, result.err // the error of an attempt says more
 		}
 
 		reply, err := m.request(ctx, peer, request, true)
@@ -73,23 +73,38 @@ func (m *Messenger) callLeader(ctx context.Context, request Message, o callOptio
 
 	var wait retryDelay
 	var result callResult
-	for {
+	asked := false
+	for again := true; again; {
 		var reply Message
 		leader, err := m.config.Leader(ctx, o.leaderOf)
 		if err == nil {
+			asked = true
 			reply, err = m.request(ctx, leader, request, true)
 		}
 		result.add(reply, err)
 		if o.failFast || !o.mayRetry(err) {
-			return result.reply, result.err
+			break
 		}
 
 		select {
 		case <-wait.next():
 		case <-ctx.Done():
-			return result.reply, result.err
+			again = false
 		}
 	}
+
+	if !asked {
+		return m.failWithoutNode(ctx, request, result.err)
+	}
+	return result.reply, result.err
+}
+
+// failWithoutNode ends a call that has found no node to ask. It passes through the middleware with
+// the peer "", so that logs and traces have the failure.
+func (m *Messenger) failWithoutNode(ctx context.Context, request Message, err error) (Message, error) {
+	return m.intercept(ctx, "", request, func(context.Context, string, Message) (Message, error) {
+		return Message{}, outcome.With("call", request.Subject, err, outcome.NotDone)
+	})
 }
 
 // callResult is the result of all attempts of a call.

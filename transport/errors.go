@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,15 +76,21 @@ type codedError struct {
 func (e *codedError) Error() string { return e.err.Error() }
 func (e *codedError) Unwrap() error { return e.err }
 
+// CodeOf returns the code that err has from [Coded] or from a [*RemoteError], and "" if it has none.
+// Middleware finds the code of a handler's error with it.
+func CodeOf(err error) string {
+	if e, ok := errors.AsType[*codedError](err); ok && checkSubject(e.code, false) == nil {
+		return e.code
+	}
+	if e, ok := errors.AsType[*RemoteError](err); ok && checkSubject(e.Code, false) == nil {
+		return e.Code // also in a handler that forwards another peer's error
+	}
+	return ""
+}
+
 // encodeError returns what is sent of a handler's error.
 func encodeError(err error) (code string, text []byte) {
-	code = codeError
-	if e, ok := errors.AsType[*codedError](err); ok && checkSubject(e.code, false) == nil {
-		code = e.code
-	} else if e, ok := errors.AsType[*RemoteError](err); ok && checkSubject(e.Code, false) == nil {
-		code = e.Code // a handler that forwards another peer's error
-	}
-	return code, truncate(err.Error())
+	return cmp.Or(CodeOf(err), codeError), truncate(err.Error())
 }
 
 // refusal reports whether a handler has returned ErrNoHandler because it did not run the request, and returns the reason. An

@@ -37,6 +37,9 @@ type Caller func(ctx context.Context, peer string, request Message) (reply Messa
 
 // CallerMiddleware wraps a Caller. It may call next once or never, and again after an error whose outcome is NotDone.
 // An error that it returns after next has at least the outcome of that request.
+//
+// It sees each attempt of [Messenger.Call]. If that finds no node to ask, the peer is "", and next
+// returns the error of the call at once.
 type CallerMiddleware func(next Caller) Caller
 
 // CallOption changes one call.
