@@ -1,0 +1,163 @@
+// Package services is the side of package service that needs a node: it reads the instances from
+// the replicated state, and owns the node's registrations.
+package services
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/replica"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/registration"
+	"github.com/kith-go/kith/service"
+)
+
+// Reader reads services from a node's copy of the state. It is safe for concurrent use.
+type Reader struct{ Replica replica.Replica }
+
+// Get returns a service. Unless stale is set, it blocks until a majority has confirmed the state.
+func (r Reader) Get(ctx context.Context, name string, stale bool) (service.View, error) {
+	if err := r.barrier(ctx, stale); err != nil {
+		return service.View{}, err
+	}
+
+	g, err := r.read(name)
+	if err != nil {
+		return service.View{}, err
+	}
+	return g.view(stale), nil
+}
+
+// List returns all services, sorted by name. It blocks as Get does.
+func (r Reader) List(ctx context.Context, stale bool) ([]service.View, error) {
+	if err := r.barrier(ctx, stale); err != nil {
+		return nil, err
+	}
+
+	var groups []snapshot
+	err := r.Replica.View(func(m *state.Machine) {
+		for q := range m.Queues(statepb.QueueName_GROUP, registration.Prefix, "") {
+			groups = append(groups, newSnapshot(m, strings.TrimPrefix(q.Name, registration.Prefix), q))
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	views := []service.View{}
+	for _, g := range groups {
+		if registration.CheckName(g.name) == nil {
+			views = append(views, g.view(stale))
+		}
+	}
+	return views, nil
+}
+
+// Watch returns a service as Get does, and again after each change, and after each value of
+// staleness, which may be nil. That value becomes View.Stale. An error is the last element; it is
+// the cause of ctx if that ends.
+func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) iter.Seq2[service.View, error] {
+	return func(yield func(service.View, error) bool) {
+		changed, cancel := r.Replica.Subscribe(registration.Prefix + name)
+		defer cancel()
+
+		view, err := r.Get(ctx, name, false)
+		for stale := false; yield(view, err) && err == nil; {
+			select {
+			case <-changed:
+			case stale = <-staleness:
+			case <-ctx.Done():
+				err = context.Cause(ctx)
+			case <-r.Replica.Context().Done():
+				err = context.Cause(r.Replica.Context())
+			}
+
+			if g, err := r.read(name); err == nil {
+				view = g.view(stale)
+			} else {
+				view.Stale = true // the node has no state until it has returned as a new member
+			}
+		}
+	}
+}
+
+func (r Reader) barrier(ctx context.Context, stale bool) error {
+	if stale {
+		return context.Cause(ctx)
+	}
+	return r.Replica.Barrier(ctx)
+}
+
+func (r Reader) read(name string) (g snapshot, err error) {
+	err = r.Replica.View(func(m *state.Machine) {
+		q, _ := m.Queue(statepb.QueueName_GROUP, registration.Prefix+name)
+		g = newSnapshot(m, name, q)
+	})
+	return g, err
+}
+
+// snapshot is a copy of the group of a service, so that decoding does not hold up the state machine.
+type snapshot struct {
+	name     string
+	revision uint64
+	members  []queue.Info // in the order in which they joined
+}
+
+func newSnapshot(m *state.Machine, name string, q state.Queue) snapshot {
+	g := snapshot{name: name, revision: m.Revision()}
+	for _, slot := range q.Slots {
+		g.members = append(g.members, queue.Describe(m, slot))
+	}
+	return g
+}
+
+// view decodes the members. An address can have several, for example until the session of a former
+// process has expired. Then the latest one that serves counts, or else the latest.
+func (g snapshot) view(stale bool) service.View {
+	view := service.View{
+		Name:      g.name,
+		Instances: []service.Instance{},
+		Withdrawn: []service.Instance{},
+		Revision:  g.revision,
+		Stale:     stale,
+	}
+
+	byAddress := make(map[string]service.Instance)
+	for _, member := range g.members {
+		record, err := registration.Decode(member.Data)
+		if err != nil {
+			reason := fmt.Sprintf("the member %.60q is not a registration: %v", member.Name, err)
+			view.Withdrawn = append(view.Withdrawn, service.Instance{Node: member.Node, Reason: reason})
+			continue
+		}
+
+		if earlier, ok := byAddress[record.Address]; !ok || earlier.Reason != "" || record.Withdrawn == "" {
+			byAddress[record.Address] = service.Instance{
+				Address: record.Address,
+				Labels:  record.Labels,
+				Node:    member.Node,
+				Reason:  record.Withdrawn,
+				Since:   record.Since,
+			}
+		}
+	}
+
+	for _, instance := range byAddress {
+		if instance.Reason == "" {
+			view.Instances = append(view.Instances, instance)
+		} else {
+			view.Withdrawn = append(view.Withdrawn, instance)
+		}
+	}
+
+	order := func(a, b service.Instance) int { return cmp.Compare(a.Address, b.Address) }
+	slices.SortFunc(view.Instances, order)
+	slices.SortStableFunc(view.Withdrawn, order)
+	return view
+}

@@ -1,0 +1,59 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/kith-go/kith/internal/registration"
+)
+
+// Defaults of [Config].
+const (
+	// DefaultInterval is Config.Interval when that is 0.
+	DefaultInterval = time.Second
+	// DefaultTimeout is Config.Timeout when that is 0.
+	DefaultTimeout = 3 * time.Second
+)
+
+// Config describes an instance of a service. Only Address is required.
+type Config struct {
+	// Address is the host:port that others dial, with an IP address or a host name. An address to
+	// listen on, such as ":8080" or "0.0.0.0:8080", is invalid.
+	Address string
+	// Labels describe the instance. Names consist of letters, digits and "_", and do not begin with
+	// a digit. Values are text without control characters. The limit is 4 KiB in all.
+	Labels map[string]string
+
+	// Health returns nil if the instance can take requests; without it, it always can. The instance
+	// withdraws as soon as a call returns an error, panics or exceeds Timeout. All who may read the
+	// cluster's state can see the text of the error.
+	//
+	// It returns with the next success. If it fails again within a minute, the calls must succeed
+	// for two intervals first, and for twice as long each further time, up to a minute.
+	//
+	// Health is called in a goroutine of its own, and never twice at the same time. Its context ends
+	// after Timeout, and with Close, which does not wait for it.
+	Health func(context.Context) error
+	// Interval is the pause between calls of Health, and Timeout the limit of one call.
+	Interval, Timeout time.Duration
+
+	// TTL is how long an instance of a client stays listed after its program has died or was cut
+	// off; 0 is five seconds. An instance of a node ends with the node's session instead.
+	TTL time.Duration
+	// Logger receives a record when the instance withdraws, is lost, or returns. The default is the
+	// node's logger, and [slog.Default] for a client.
+	Logger *slog.Logger
+}
+
+// record returns what the cluster stores about the instance, or what is wrong with c or the name.
+func (c Config) record(name string) (registration.Record, error) {
+	if err := registration.CheckName(name); err != nil {
+		return registration.Record{}, err
+	}
+	if c.Interval < 0 || c.Timeout < 0 || c.TTL < 0 {
+		return registration.Record{}, errors.New("the interval, the timeout or the TTL is negative")
+	}
+	return registration.New(c.Address, c.Labels)
+}

@@ -1,0 +1,58 @@
+package service
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// View is a service at one moment. The views of one watch may share slices and maps: do not modify
+// them.
+type View struct {
+	// Name is the name of the service.
+	Name string `json:"name"`
+	// Instances take requests. They are sorted by address, and each address occurs once.
+	Instances []Instance `json:"instances"`
+	// Withdrawn take no requests; each has a reason. Members of the service's group that are not
+	// valid registrations are here, too, without an address.
+	Withdrawn []Instance `json:"withdrawn"`
+	// Revision is that of the cluster's state when the view was read.
+	Revision uint64 `json:"revision"`
+	// Stale means that no majority confirms the view, so it may be out of date.
+	Stale bool `json:"stale"`
+}
+
+// Instance is one registration of a service.
+type Instance struct {
+	// Address is host:port.
+	Address string `json:"address"`
+	// Labels are those of [Config].
+	Labels map[string]string `json:"labels,omitempty"`
+	// Node is the node that has registered the instance, or the agent through which a client has.
+	Node string `json:"node"`
+	// Reason is why the instance is withdrawn, "" if it is not.
+	Reason string `json:"reason,omitempty"`
+	// Since is when it began to serve, or withdrew, by its own clock; zero if it has not said so.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// Addresses returns the addresses of v.Instances in a new slice.
+func (v View) Addresses() []string {
+	addresses := make([]string, len(v.Instances))
+	for i, instance := range v.Instances {
+		addresses[i] = instance.Address
+	}
+	return addresses
+}
+
+// Equal reports whether two views differ in nothing but their revisions.
+func (v View) Equal(other View) bool {
+	return v.Name == other.Name && v.Stale == other.Stale &&
+		slices.EqualFunc(v.Instances, other.Instances, Instance.equal) &&
+		slices.EqualFunc(v.Withdrawn, other.Withdrawn, Instance.equal)
+}
+
+func (i Instance) equal(other Instance) bool {
+	return i.Address == other.Address && i.Node == other.Node && i.Reason == other.Reason &&
+		i.Since.Equal(other.Since) && maps.Equal(i.Labels, other.Labels)
+}
