@@ -32,6 +32,7 @@ security:
 tags:
   - {name: keys, description: Values that all nodes share}
   - {name: locks, description: 'Locks and groups belong to the session of a client, and are released when it ends.'}
+  - {name: services, description: 'Addresses that programs have registered. An instance is a member of the group `service/NAME` whose data is JSON with `address`, and optionally `labels` and `withdrawn`, a reason.'}
   - {name: messages, description: 'Requests to peers, and messages to all subscribers'}
   - {name: functions, description: Calls to any node that offers the function}
   - {name: shards, description: 'Work that is divided among workers, so that each shard has one owner'}
@@ -666,6 +667,58 @@ paths:
       summary: Leave a group
       parameters: *leave
       responses: *updated
+  /services:
+    get:
+      tags: [services]
+      operationId: listServices
+      summary: The services, with their instances
+      parameters: &serviceReads
+        - $ref: '#/components/parameters/Stale'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: The services
+          content: {application/json: {schema: {$ref: '#/components/schemas/Services'}}}
+        default: {$ref: '#/components/responses/Error'}
+  /services/{name}:
+    parameters:
+      - $ref: '#/components/parameters/ServiceName'
+    get:
+      tags: [services]
+      operationId: getService
+      summary: The instances of a service
+      description: An unknown service has no instances. An event stream takes no parameters.
+      parameters: *serviceReads
+      responses:
+        '200':
+          description: The service. Each event is a `view` of the present state.
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Service'}}
+            text/event-stream: {schema: {$ref: '#/components/schemas/Service'}}
+        default: {$ref: '#/components/responses/Error'}
+  /prometheus-sd:
+    get:
+      tags: [services]
+      operationId: listTargets
+      summary: The instances of all services, for Prometheus's HTTP service discovery
+      description: Without a majority the status is 503, so that Prometheus keeps its targets.
+      parameters: &targetReads
+        - {name: withdrawn, in: query, description: 'List instances that have withdrawn, too.', schema: {type: boolean}}
+        - $ref: '#/components/parameters/Timeout'
+      responses: &targets
+        '200':
+          description: One group for each instance
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/TargetGroup'}}}}
+        default: {$ref: '#/components/responses/Error'}
+  /prometheus-sd/{name}:
+    parameters:
+      - $ref: '#/components/parameters/ServiceName'
+    get:
+      tags: [services]
+      operationId: listServiceTargets
+      summary: The instances of one service, for Prometheus's HTTP service discovery
+      parameters: *targetReads
+      responses: *targets
   /sessions:
     get:
       tags: [locks]
@@ -1001,6 +1054,7 @@ components:
 
   parameters:
     Key: {name: key, in: path, required: true, description: The name of the key, schema: {type: string}, example: app/limit}
+    ServiceName: {name: name, in: path, required: true, description: The name of the service, schema: {type: string, maxLength: 128, pattern: '^[A-Za-z0-9][A-Za-z0-9._-]*$'}, example: api}
     ShardSet: {name: name, in: path, required: true, description: The name of the set of shards, schema: {type: string}, example: tenants}
     ShardKey: {name: key, in: query, required: true, allowEmptyValue: true, description: The key whose hash selects the shard, schema: {type: string}, example: acme}
     Timeout: {name: timeout, in: query, description: 'How long to wait for the cluster: 25 s at most. Default: 8 s', schema: {$ref: '#/components/schemas/Duration'}}
@@ -1720,6 +1774,35 @@ components:
         revoked: {type: boolean, description: The holder was asked to release the slot.}
         self: {type: boolean, description: It belongs to the client that asks.}
       example: {position: 0, name: worker-2, node: bravo, client: worker-2, token: 1042, session: 990, age_ms: 1500.25, holds: true}
+    Services:
+      type: object
+      required: [services]
+      properties:
+        services: {type: array, items: {$ref: '#/components/schemas/Service'}, description: Sorted by name}
+    Service:
+      type: object
+      required: [name, instances, withdrawn, revision, stale]
+      properties:
+        name: {type: string}
+        instances: {type: array, items: {$ref: '#/components/schemas/ServiceInstance'}, description: 'Those that take requests, sorted by address'}
+        withdrawn: {type: array, items: {$ref: '#/components/schemas/ServiceInstance'}, description: 'Those that take none, and members of the group that are not valid registrations'}
+        revision: {type: integer, format: int64, description: The revision of the state that was read}
+        stale: {type: boolean, description: No majority has confirmed this state.}
+    ServiceInstance:
+      type: object
+      required: [address, node]
+      properties:
+        address: {type: string, description: '`host:port`; empty for a member that is not a valid registration'}
+        labels: {type: object, additionalProperties: {type: string}}
+        node: {type: string, description: 'The node that has registered it, or the agent through which a client has'}
+        reason: {type: string, description: Why it has withdrawn}
+        since: {type: string, format: date-time, description: 'When it began to serve, or withdrew, by its own clock'}
+    TargetGroup:
+      type: object
+      required: [targets, labels]
+      properties:
+        targets: {type: array, items: {type: string}}
+        labels: {type: object, additionalProperties: {type: string}, description: '`__meta_kith_service`, `__meta_kith_node`, `__meta_kith_withdrawn`, and `__meta_kith_label_NAME` for each label'}
     SessionInfo:
       type: object
       required: [session, client, ttl_ms]

@@ -1,0 +1,174 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/node/services"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/registration"
+	"github.com/kith-go/kith/service"
+)
+
+// servicesPath is a path of the API that a proxy may have: earlier releases allowed that.
+const servicesPath = "/services"
+
+func (h *Handler) serviceReader() services.Reader { return services.Reader{Replica: h.node.Sys()} }
+
+// serviceName returns the name of the service that r is about.
+func serviceName(r *http.Request) (string, error) {
+	name := keyOf(r)
+	if err := registration.CheckName(name); err != nil {
+		return "", invalid("%w", err)
+	}
+	return name, nil
+}
+
+// services serves /services.
+func (h *Handler) services(w http.ResponseWriter, r *http.Request) error {
+	p := parse(r, "stale", "timeout")
+	stale := p.flag("stale")
+	ctx, err := p.context(r)
+	if err != nil {
+		return err
+	}
+
+	views, err := h.serviceReader().List(ctx, stale)
+	if err != nil {
+		return err
+	}
+	return reply(w, client.Services{Services: views})
+}
+
+// service serves /services/{name}.
+func (h *Handler) service(w http.ResponseWriter, r *http.Request) error {
+	name, err := serviceName(r)
+	if err != nil {
+		return err
+	}
+	if r.Method == http.MethodGet && wantsEvents(r) {
+		return h.streamService(w, r, name)
+	}
+
+	p := parse(r, "stale", "timeout")
+	stale := p.flag("stale")
+	ctx, err := p.context(r)
+	if err != nil {
+		return err
+	}
+
+	view, err := h.serviceReader().Get(ctx, name, stale)
+	if err != nil {
+		return err
+	}
+	return reply(w, view)
+}
+
+// streamService sends a service, and again after each change. The notices of the stream say when
+// the agent is stale.
+func (h *Handler) streamService(w http.ResponseWriter, r *http.Request, name string) error {
+	if p := parse(r); p.err != nil {
+		return p.err
+	}
+
+	var last service.View
+	return serveStream(h, w, r, func(s *eventStream, view service.View) error {
+		if view.Equal(last) {
+			return nil
+		}
+		last = view
+		return s.send("", httpwire.EventView, view)
+	}, func(ctx context.Context) iter.Seq2[service.View, error] {
+		return h.serviceReader().Watch(ctx, name, nil)
+	})
+}
+
+// serviceFindings warns about services with instances that have withdrawn, as far as this node
+// knows. Those of clients are in the status of no node.
+func (h *Handler) serviceFindings(ctx context.Context) (findings []Finding) {
+	views, _ := h.serviceReader().List(ctx, true) // other findings say why there is no state
+	for _, view := range views {
+		withdrawn := slices.DeleteFunc(view.Withdrawn, func(i service.Instance) bool { return i.Address == "" })
+		if len(withdrawn) == 0 {
+			continue
+		}
+
+		const format = "%s has %s, of which %d withdrew, such as %s: %s; `kith services %[1]s` lists them"
+		all := phrase.Count(len(view.Instances)+len(withdrawn), "instance")
+		findings = append(findings, Finding{
+			Level: LevelWarning,
+			About: "services",
+			Text:  fmt.Sprintf(format, view.Name, all, len(withdrawn), withdrawn[0].Address, withdrawn[0].Reason),
+		})
+	}
+	return findings
+}
+
+// targetGroup is an element of a reply in Prometheus's HTTP service discovery.
+type targetGroup struct {
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels"`
+}
+
+// prometheusTargets serves /prometheus-sd and /prometheus-sd/{name}. It never reads a stale copy:
+// after an error Prometheus keeps its targets, while it believes any list.
+func (h *Handler) prometheusTargets(w http.ResponseWriter, r *http.Request) error {
+	p := parse(r, "withdrawn", "timeout")
+	withdrawn := p.flag("withdrawn")
+	ctx, err := p.context(r)
+	if err != nil {
+		return err
+	}
+
+	views, err := h.requestedServices(ctx, r)
+	if err != nil {
+		return err
+	}
+
+	groups := []targetGroup{}
+	for _, view := range views {
+		for _, instance := range view.Instances {
+			groups = append(groups, newTargetGroup(view.Name, instance))
+		}
+		for _, instance := range view.Withdrawn {
+			if withdrawn && instance.Address != "" {
+				groups = append(groups, newTargetGroup(view.Name, instance))
+			}
+		}
+	}
+	return reply(w, groups)
+}
+
+// requestedServices returns the service that r names, or all if it names none.
+func (h *Handler) requestedServices(ctx context.Context, r *http.Request) ([]service.View, error) {
+	if keyOf(r) == "" {
+		return h.serviceReader().List(ctx, false)
+	}
+
+	name, err := serviceName(r)
+	if err != nil {
+		return nil, err
+	}
+	view, err := h.serviceReader().Get(ctx, name, false)
+	return []service.View{view}, err
+}
+
+// newTargetGroup returns the target of an instance. Prometheus drops labels that begin with
+// "__meta_" after relabeling, so no instance can replace "job" or "__address__".
+func newTargetGroup(name string, instance service.Instance) targetGroup {
+	labels := map[string]string{
+		"__meta_kith_service":   name,
+		"__meta_kith_node":      instance.Node,
+		"__meta_kith_withdrawn": strconv.FormatBool(instance.Reason != ""),
+	}
+	for label, value := range instance.Labels {
+		labels["__meta_kith_label_"+label] = value
+	}
+	return targetGroup{Targets: []string{instance.Address}, Labels: labels}
+}
