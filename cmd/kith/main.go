@@ -142,7 +142,7 @@ keys, call functions on any node, and run other programs on as many replicas as 
 		a.transferLeaderCommand(), a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.resetCommand(),
 		a.getCommand(), a.setCommand(), a.rmCommand(), a.lsCommand(), a.clearCommand(),
 		a.watchCommand(), a.fireCommand(), a.txnCommand(), a.syncCommand(),
-		a.lockCommand(), a.runCommand(), a.joinCommand(), a.shardsCommand(),
+		a.lockCommand(), a.runCommand(), a.joinCommand(), a.shardsCommand(), a.servicesCommand(),
 		a.locksCommand(), a.groupsCommand(),
 		a.ownersCommand(), a.membersCommand(), a.explainCommand(), a.revokeCommand(),
 		a.callCommand(), a.functionsCommand(), a.serveCommand(), a.publishCommand(), a.subscribeCommand(), a.pingCommand(), a.rttCommand(), a.infoCommand(),

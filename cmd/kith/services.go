@@ -1,0 +1,148 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/registration"
+	"github.com/kith-go/kith/service"
+)
+
+func (a *app) servicesCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "services [NAME]",
+		GroupID: groupLocks,
+		Short:   "list, watch and register the addresses of services",
+		Long: `Lists the instances of all services, or of the service NAME: their addresses, nodes and
+labels, and for those that have withdrawn, since when and why.
+
+With NAME, the exit code is 8 if the service has no instances, and 3 if all have
+withdrawn. For a service that is named like one of the commands below, write "--" first.`,
+		Example: `  kith services
+  kith services api --json | jq -r '.instances[].address'
+  kith services watch api
+  kith services register api 10.0.0.7:8080 --label zone=a -- ./apid`,
+		Args: serviceArgs(cobra.MaximumNArgs(1)),
+	}
+
+	stale := cmd.Flags().Bool("stale", false, "read the agent's own copy, which needs no majority and may be behind")
+	a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		registry := c.Services()
+		if *stale {
+			registry = registry.Stale()
+		}
+		if len(args) == 1 {
+			return a.showService(ctx, registry, args[0])
+		}
+
+		views, err := registry.List(ctx)
+		if err != nil {
+			return err
+		}
+		return a.print(client.Services{Services: views}, func() { a.printServices(views...) })
+	})
+
+	cmd.AddCommand(a.servicesWatchCommand(), a.servicesRegisterCommand())
+	flagsFirst(cmd)
+	return cmd
+}
+
+// serviceArgs adds to count that the first argument, if there is one, is the name of a service.
+func serviceArgs(count cobra.PositionalArgs) cobra.PositionalArgs {
+	return cobra.MatchAll(count, func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return registration.CheckName(args[0])
+	})
+}
+
+func (a *app) showService(ctx context.Context, registry *service.Registry, name string) error {
+	view, err := registry.Get(ctx, name)
+	if err != nil {
+		return err
+	}
+
+	code := either(len(view.Withdrawn) > 0, exitUnhealthy, exitAbsent)
+	return a.printChecked(view, len(view.Instances) > 0, code, func() { a.printServices(view) })
+}
+
+func (a *app) printServices(views ...service.View) {
+	if slices.ContainsFunc(views, func(v service.View) bool { return v.Stale }) {
+		a.note("this is the agent's own copy, which may be out of date")
+	}
+
+	t, now := newTable("SERVICE", "ADDRESS", "NODE", "LABELS", "SINCE", "STATE"), time.Now()
+	for _, view := range views {
+		for _, i := range slices.Concat(view.Instances, view.Withdrawn) {
+			state := either(i.Reason == "", cell{"serving", good}, cell{"withdrawn: " + i.Reason, bad})
+			t.add(view.Name, orDash(i.Address), orDash(i.Node), orDash(labelList(i.Labels)), ago(i.Since, now), state)
+		}
+	}
+
+	if len(t.rows) == 1 {
+		a.note("no instance is registered")
+		return
+	}
+	a.printTable(t)
+}
+
+// labelList returns labels as name=value, sorted and separated by commas.
+func labelList(labels map[string]string) string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		pairs = append(pairs, fmt.Sprintf("%s=%s", name, labels[name]))
+	}
+	return strings.Join(pairs, ",")
+}
+
+func (a *app) servicesWatchCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "watch NAME",
+		Short: "print the addresses of a service, and again after each change",
+		Long: `Prints the addresses of the instances that serve, on one line and separated by spaces,
+and another line whenever they change. The line is empty if there are none. It runs until
+it is interrupted, which is exit code 0.
+
+If the agent stops, is silent or has lost the majority, kith continues with another one
+of --api. If there is none, it says so on standard error, and waits: the last line still
+holds.
+
+With --json a line is the whole service, with labels, withdrawn instances and "stale".`,
+		Example: `  kith services watch api
+  kith services watch api | while read -r addresses; do ./reconfigure $addresses; done`,
+		Args: serviceArgs(cobra.ExactArgs(1)),
+	}
+	return a.asksAgent(cmd, a.watchService)
+}
+
+func (a *app) watchService(ctx context.Context, c *client.Client, args []string) error {
+	var last service.View
+	for view, err := range c.Services().Watch(ctx, args[0]) {
+		if err != nil {
+			return err
+		}
+
+		if view.Stale && !last.Stale {
+			a.note("kith: no agent is current; the list may be out of date")
+		} else if last.Stale && !view.Stale {
+			a.note("the agent at %s is current", c.URL())
+		}
+
+		addresses := view.Addresses()
+		if a.asJSON || last.Name == "" || !slices.Equal(addresses, last.Addresses()) {
+			if err := a.printLine(view, func() string { return strings.Join(addresses, " ") }); err != nil {
+				return err
+			}
+		}
+		last = view
+	}
+	return nil
+}
