@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/services"
 	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -57,6 +58,7 @@ type Node struct {
 	kv         *kv.Store
 	queues     *queue.Manager  // of locks and groups
 	handles    *remote.Handles // of clients
+	services   *services.Owner
 	shards     *shard.Manager
 	backups    *autobackup.Scheduler
 	timeline   *timeline.Log

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/services"
 	"github.com/kith-go/kith/internal/node/startlist"
 	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/node/upkeep"
@@ -193,6 +194,7 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 	n.handles = remote.NewHandles(n.queues)
 	n.backups = n.newBackups()
 	n.warnings.Add(n.backups.Warnings)
+	n.services = services.NewOwner(n.queues, n.log, n.AddProblems)
 	return nil
 }
 

@@ -20,13 +20,14 @@ func (n *Node) Close() error { return n.end(ErrClosed) }
 // At last this node's own calls finish; new ones fail with [ErrClosed]. Other nodes see this one as
 // left, not failed. It stays in the peers list and can start again; see also [Node.Retire].
 //
-// Before all that, the node drains its shards and hands them over; see shard.Set.Run. After the
-// handlers, it closes each [Client] that has held something.
+// Before all that, the node removes the instances of its services, then drains its shards and hands
+// them over; see shard.Set.Run. After the handlers, it closes each [Client] that has held something.
 //
 // After the handlers, Leave takes one or two seconds, and up to thirteen if a learner is catching
 // up or there is no quorum. If ctx ends first, the node is closed three seconds later at most, and
 // Leave returns the cause of ctx. Handlers must not call it.
 func (n *Node) Leave(ctx context.Context) error {
+	n.services.Withdraw(ctx)
 	n.shards.Drain(ctx)
 	n.drainMessages(ctx)
 	n.handles.Close()
@@ -42,6 +43,7 @@ func (n *Node) Leave(ctx context.Context) error {
 // errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such
 // as [ErrNoQuorum], or that the node is the last peer.
 func (n *Node) Retire(ctx context.Context) error {
+	n.services.Withdraw(ctx)
 	n.shards.Drain(ctx)
 	n.drainMessages(ctx)
 	n.handles.Close()

@@ -72,6 +72,11 @@
 //	DELETE /sessions/{client} ends it; parameter: attempts
 //	GET    /sessions          the sessions of all clients
 //
+//	GET /services         the services, with their instances: [client.Services]; parameter: stale
+//	GET /services/{name}  one of them, also as a stream: a View of package service; parameter: stale
+//	GET /prometheus-sd    their instances for Prometheus's HTTP service discovery, or with /{name} those
+//	                      of one; parameter: withdrawn (true: also those that take no requests)
+//
 //	GET  /shards                 the sets of shards, with their workers, owners and moves
 //	GET  /shards/{name}          all shards of a set
 //	POST /shards/{name}?key=K    calls the owner of a key; the bodies of request and reply

@@ -76,6 +76,7 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 
 	d.Findings = doctor.Diagnose(reports, silent)
 	d.Findings = append(d.Findings, h.currentShardFindings(status)...)
+	d.Findings = append(d.Findings, h.serviceFindings(r.Context())...)
 	d.Findings = append(d.Findings, fleet.Coverage(asked, silentObservers)...)
 	d.Healthy = Healthy(d.Findings)
 	return reply(w, d)

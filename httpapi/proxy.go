@@ -32,13 +32,16 @@ type Proxy struct {
 // "/admin", and for everything below it. The target is a URL, or "group:NAME": then it is the
 // address that the leader of the group has published as its data, a URL or host:port. The rest of
 // the path is appended to the target's.
+//
+// The paths of the API are refused, except for "/services": a proxy there hides that route.
 func NewProxy(path, target string) (Proxy, error) {
 	if !proxy.ValidPath(path) {
 		return Proxy{}, fmt.Errorf("httpapi: a proxy needs a path with one segment, such as /admin, not %q", redact.Value(path))
 	}
 
 	segment := path[1:]
-	if slices.ContainsFunc(routes(), func(rt route) bool { first, _ := cutPath(rt.Path); return first == segment }) {
+	taken := slices.ContainsFunc(routes(), func(rt route) bool { first, _ := cutPath(rt.Path); return first == segment })
+	if taken && path != servicesPath {
 		return Proxy{}, fmt.Errorf("httpapi: a proxy cannot replace %s, a path of the API", path)
 	}
 

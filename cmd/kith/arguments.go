@@ -44,6 +44,9 @@ func normalise(root *cobra.Command, args []string) []string {
 
 // programFollows reports whether the next word of a command line is a program to start.
 func programFollows(words []string) bool {
+	if len(words) == 4 {
+		return words[0] == "services" && words[1] == "register"
+	}
 	if len(words) == 3 {
 		return words[0] == "shards" && words[1] == "run"
 	}

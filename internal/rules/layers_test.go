@@ -9,6 +9,7 @@ var layers = map[string][]string{
 		"internal/node/broadcast", "internal/node/detach", "internal/node/endpoint", "internal/node/gossip",
 		"internal/node/host", "internal/node/messaging", "internal/node/peerlist",
 		"internal/node/autobackup", "internal/node/startlist", "internal/node/upkeep",
+		"internal/node/services", "service",
 		"internal/node/timeline", "internal/outcome", "internal/raft/queue",
 		"internal/raft/raftnode", "internal/raft/remote", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/recovery", "kv",
@@ -17,7 +18,7 @@ var layers = map[string][]string{
 	"client": {
 		"internal/net/secret",
 		"internal/net/httpwire", "internal/node/boottime", "internal/outcome", "internal/raft/queue",
-		"kv", "lock", "peers", "transport",
+		"kv", "lock", "peers", "service", "transport",
 		"internal/journal",
 	},
 	"clusterkey": {"internal/storage/textfile"},
@@ -40,6 +41,7 @@ var layers = map[string][]string{
 		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock", "membership", "metrics",
 		"peers", "transport",
 		"internal/filewatch", "internal/net/secret", "internal/storage/apidir", "shard",
+		"internal/node/services", "internal/registration", "service",
 	},
 	"kithtest": {
 		".", "internal/node/host", "internal/testutil/bubble", "internal/testutil/ports", "kithtest/memdisk",
@@ -59,6 +61,7 @@ var layers = map[string][]string{
 	"membership": {},
 	"metrics":    {".", "membership", "shard", "transport"},
 	"peers":      {"internal/filewatch", "internal/storage/safefile"},
+	"service":    {"internal/outcome", "internal/registration"},
 	"shard": {
 		"internal/mutation", "internal/node/timeline", "internal/outcome", "internal/raft/queue",
 		"internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "transport",
@@ -108,6 +111,10 @@ var layers = map[string][]string{
 	"internal/node/peerlist": {
 		"internal/mutation", "internal/storage/disk", "internal/storage/safefile",
 		"internal/storage/statedir", "peers",
+	},
+	"internal/node/services": {
+		"group", "internal/outcome", "internal/raft/queue", "internal/raft/replica", "internal/raft/state",
+		"internal/raft/state/statepb", "internal/registration", "service",
 	},
 	"internal/node/startlist": {"internal/node/endpoint", "internal/node/peerlist", "peers"},
 	"internal/node/timeline":  {},
@@ -205,9 +212,11 @@ var layers = map[string][]string{
 	"internal/supervise": {"internal/node/boottime"},
 	"internal/wakeup":    {},
 
+	"internal/registration": {},
+
 	// The command and the examples.
 	"cmd/kith": {
-		"client", "internal/outcome", "internal/storage/apidir", "shard",
+		"client", "internal/outcome", "internal/registration", "internal/storage/apidir", "service", "shard",
 		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
 		"internal/filewatch", "internal/net/connlimit", "internal/net/httpwire", "internal/net/secret",
 		"internal/storage/disk", "internal/storage/recovery", "internal/storage/safefile",

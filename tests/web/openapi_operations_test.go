@@ -28,6 +28,7 @@ func TestOperations(t *testing.T) {
 	c.watches()
 	c.locks()
 	c.groups()
+	c.services()
 	c.functions()
 	c.shards()
 	c.messages()
@@ -204,6 +205,20 @@ func (c *client) groups() {
 	c.do(200, "PATCH", "/groups/service?name=first", "", id, "one")
 	c.do(200, "DELETE", "/groups/service?name=first", "", id, "one")
 	c.do(409, "DELETE", "/groups/service?name=first", "", id, "one")
+}
+
+func (c *client) services() {
+	const id = "X-Client-Id"
+	c.session("api")
+	c.do(200, "POST", "/groups/service%2Fapi?name=a", `{"address":"10.0.0.1:80","labels":{"zone":"a"}}`, id, "api")
+	c.do(200, "POST", "/groups/service%2Fapi?name=b", `{"address":"10.0.0.2:80","withdrawn":"busy"}`, id, "api")
+	c.get("/services")
+	c.get("/services/api?stale=true")
+	c.get("/prometheus-sd")
+	c.get("/prometheus-sd/api?withdrawn=true")
+	views := c.stream("/services/api")
+	defer views.close()
+	views.next("view")
 }
 
 func (c *client) functions() {

@@ -19,6 +19,7 @@ import (
 	kithclient "github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/service"
 )
 
 // apiToken is the token of handlers that have one.
@@ -152,6 +153,10 @@ var documentedTypes = map[string][]any{
 	//lint:ignore SA1019 the API still sends it
 	"AgreementMember": {httpapi.AgreementMember{}},
 
+	"Service":         {service.View{}},
+	"ServiceInstance": {service.Instance{}},
+	"Services":        {kithclient.Services{}},
+
 	"Checkup":           {kith.Checkup{}},
 	"Consensus":         {httpapi.ConsensusStatus{}, kith.ConsensusStatus{}},
 	"ConsensusObserver": {kith.ConsensusObserver{}},
@@ -204,8 +209,8 @@ var documentedTypes = map[string][]any{
 // TestDocumentFields: schemas have the fields of their types, also those that are rarely sent.
 func TestDocumentFields(t *testing.T) {
 	_, doc := standalone(t)
-	small := []string{"Binary", "Error", "Index", "Live", "Published", "Route", "StreamEnd"} // TestOperations has all their fields
-	partial := []string{"Limits", "Peer", "TxnCondition"}                                    // requests need not have all fields
+	small := []string{"Binary", "Error", "Index", "Live", "Published", "Route", "StreamEnd", "TargetGroup"} // TestOperations has all their fields
+	partial := []string{"Limits", "Peer", "TxnCondition"}                                                   // requests need not have all fields
 	for name, schema := range doc.Components.Schemas {
 		if len(schema.Value.Properties) == 0 || slices.Contains(small, name) {
 			continue
