@@ -66,6 +66,8 @@ func (s searchState) step() searchStep {
 		return stepAsk
 	case s.hasCandidates: // a better one may be reported
 		return stepWait
+	case s.isRetry && s.awaited && s.waited <= offerTime: // this node has refused its first call
+		return stepWait
 	case s.isRetry, s.complete, overdue && !s.joining:
 		return stepGiveUp
 	case s.failFast && !s.early && (!s.awaited || s.waited > offerTime):

@@ -21,7 +21,9 @@ func TestSearchStep(t *testing.T) {
 		{"also for a call that fails fast", "candidates early failFast", soon, stepWait},
 		{"but not for long", "candidates early joining", late, stepAsk},
 		{"a retry takes what is known", "candidates early retry", 0, stepAsk},
-		{"a retry does not wait", "early awaited joining retry", 0, stepGiveUp},
+		{"a retry waits for no connection", "early joining retry", 0, stepGiveUp},
+		{"a retry waits for a report", "awaited retry", offerTime, stepWait},
+		{"but briefly", "early awaited joining retry", soon, stepGiveUp},
 
 		{"no handler", "complete", 0, stepGiveUp},
 		{"a node is not connected", "", searchTime, stepWait},
