@@ -1,0 +1,69 @@
+// Package kithotel traces the requests, functions and shard calls of a kith node with OpenTelemetry.
+//
+//	config := kith.Config{Name: name}
+//	kithotel.Instrument(&config)
+//	node, err := kith.Start(ctx, config)
+//
+// Each request gets a client span on the node that sends it, and a server span on the node that
+// handles it. A handler's context has the server span. docs/integrations.md in kith's repository
+// lists their names and attributes.
+package kithotel
+
+import (
+	"slices"
+
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/propagation"
+	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/transport"
+)
+
+// ScopeName is the instrumentation scope of the spans.
+const ScopeName = "github.com/kith-go/kith/contrib/otel"
+
+// Option is an option of [Instrument].
+type Option func(*options)
+
+type options struct {
+	provider   trace.TracerProvider
+	propagator propagation.TextMapPropagator
+}
+
+// WithTracerProvider creates the spans with this provider. The default, also for nil, is the global
+// one, which the program may set later.
+func WithTracerProvider(provider trace.TracerProvider) Option {
+	return func(o *options) { o.provider = provider }
+}
+
+// WithPropagator sends the headers of this propagator. The default, also for nil, is the global
+// one, and W3C baggage while the program has set none. The W3C trace context is sent in any case,
+// because nodes without tracing and kith's HTTP API pass it on.
+func WithPropagator(propagator propagation.TextMapPropagator) Option {
+	return func(o *options) { o.propagator = propagator }
+}
+
+// Instrument adds tracing to the configuration of a node. Call it once, after you have set
+// config.Messages and before kith.Start. The spans enclose the middleware that config has already.
+// Other nodes of the cluster need not be instrumented.
+func Instrument(config *kith.Config, opts ...Option) {
+	var o options
+	for _, opt := range opts {
+		opt(&o)
+	}
+
+	if o.provider == nil {
+		o.provider = otel.GetTracerProvider()
+	}
+	m := &middleware{
+		tracer:     o.provider.Tracer(ScopeName, trace.WithSchemaURL(semconv.SchemaURL)),
+		propagator: o.propagator,
+	}
+
+	// Concat copies: the configurations of several nodes may share their slices.
+	messages := &config.Messages
+	messages.Handlers = slices.Concat([]transport.Middleware{m.handler}, messages.Handlers)
+	messages.Callers = slices.Concat([]transport.CallerMiddleware{m.caller}, messages.Callers)
+}
