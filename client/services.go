@@ -35,7 +35,7 @@ func (c *Client) Services() *service.Registry {
 		Watch:     c.watchService,
 		Join:      c.joinService,
 		Temporary: isTemporary,
-		Logger:    slog.Default(),
+		Logger:    slog.New(slog.DiscardHandler),
 		Go: func(keep func(context.Context), _ func() []string) error {
 			go keep(context.Background()) // Registration.Close waits for it
 			return nil

@@ -43,7 +43,7 @@ type Config struct {
 	// off; 0 is five seconds. An instance of a node ends with the node's session instead.
 	TTL time.Duration
 	// Logger receives a record when the instance withdraws, is lost, or returns. The default is the
-	// node's logger, and [slog.Default] for a client.
+	// node's logger; a client logs nothing without one.
 	Logger *slog.Logger
 }
 
