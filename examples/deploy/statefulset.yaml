@@ -1,30 +1,31 @@
-# A cluster of three on Kubernetes. Create the key first:
+# Three agents on Kubernetes; see docs/kubernetes.md. Create the key and the token first:
 #
-#   kith keygen > key && kubectl create secret generic kith --from-file=key
+#   kubectl create secret generic kith --from-file=key=<(kith keygen) --from-file=token=<(kith keygen)
 #
-# To grow, add pods to peers.json and raise the number of replicas. To shrink, remove the last pods from
-# peers.json, wait until "kith peers explain" shows them as "no member", and lower the number.
-# Once the cluster exists, add --no-bootstrap to the command.
-apiVersion: v1
-kind: Service
+# "make manifests" generates this file from charts/kith.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
 metadata:
   name: kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: kith
 spec:
-  clusterIP: None # headless: each pod has a DNS name
-  publishNotReadyAddresses: true # nodes must find each other before they are ready
-  selector: {app: kith}
-  ports:
-    - {name: messages, port: 6000}
-    - {name: control, port: 7000}
-    - {name: gossip, port: 7000, protocol: UDP}
+  maxUnavailable: 1 # draining machines never costs the quorum of three or more agents
+  selector:
+    matchLabels: {app: kith}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: kith
 data:
   peers.json: |
     {
+      "info": {"cluster": "kith"},
       "replicas": [
         {"pid": 1, "name": "kith-0", "domain": "kith-0.kith", "port": 6000},
         {"pid": 2, "name": "kith-1", "domain": "kith-1.kith", "port": 6000},
@@ -32,70 +33,158 @@ data:
       ]
     }
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
+apiVersion: v1
+kind: Service
 metadata:
   name: kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: kith
 spec:
-  maxUnavailable: 1 # draining machines never costs the quorum
-  selector:
-    matchLabels: {app: kith}
+  clusterIP: None # headless: each agent has a DNS name
+  publishNotReadyAddresses: true # nodes must find each other before they are ready
+  selector: {app: kith}
+  ports:
+    - {name: messages, port: 6000}
+    - {name: control, port: 7000}
+    - {name: gossip, port: 7000, protocol: UDP}
+---
+# After a pod is replaced, DNS caches have its former address for up to 30 s. This address never
+# changes. Nodes ask there who answers, and then connect to that pod itself.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kith-join
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: kith
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: kith}
+  ports:
+    - {name: control, port: 7000}
+---
+# The HTTP API of the agents that are ready, for clients with the token.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kith-api
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: kith
+spec:
+  selector: {app: kith}
+  ports:
+    - {name: http, port: 2033}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: kith
 spec:
   serviceName: kith
   replicas: 3
-  podManagementPolicy: Parallel # the cluster forms when all three run
+  podManagementPolicy: Parallel # no pod is ready until a majority runs
   selector:
     matchLabels: {app: kith}
   template:
     metadata:
-      labels: {app: kith}
+      labels:
+        app: kith
+        app.kubernetes.io/instance: kith
+        app.kubernetes.io/name: kith
     spec:
-      terminationGracePeriodSeconds: 20 # see "How long a stop takes" in docs/operations.md
-      securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000}
-      affinity: # one node per machine
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 20
+      affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: kith}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: kith}
       containers:
         - name: kith
-          image: registry.example.com/kith:0.5.0 # the image of "make dist"
-          command: [kith, agent, --name, $(POD), --peers, /etc/kith/peers.json, --key-file, /run/secrets/kith/key, --dir, /var/lib/kith/node, --health, ":2034"]
+          image: "ghcr.io/kith-go/kith:0.5.0"
+          imagePullPolicy: IfNotPresent
+          command:
+            - kith
+            - agent
+            - --name=$(POD)
+            - --advertise=$(POD).kith
+            - --join=kith-join:7000
+            - --peers=/etc/kith/peers.json
+            - --key-file=/run/secrets/kith/key
+            - --dir=/var/lib/kith/node
+            - --http=:2033
+            - --http-token-file=/run/secrets/kith/token
+            - --health=:2034
+            - --quota=96MiB
           env:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: KITH_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            - name: GOMEMLIMIT # collect garbage before it exceeds the request
+              valueFrom:
+                resourceFieldRef: {resource: requests.memory}
+            - name: KITH_MAINTENANCE # this ConfigMap exists only during a restore or recovery
+              valueFrom:
+                configMapKeyRef: {name: kith-maintenance, key: reason, optional: true}
           ports:
-            - {name: health, containerPort: 2034} # also for Prometheus; see docs/monitoring.md
-          resources: # all state is in memory: request more as it grows
-            requests: {cpu: 100m, memory: 256Mi}
+            - {name: http, containerPort: 2033}
+            - {name: health, containerPort: 2034}
+          resources:
+            requests:
+              cpu: 100m
+              memory: 512Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           startupProbe: # ten minutes to read a large state; not /readyz, which needs the other pods
             httpGet: {path: /livez, port: health}
-            periodSeconds: 5
-            timeoutSeconds: 5
-            failureThreshold: 120
-          readinessProbe: # an update of the image continues when the new pod serves, and has its vote
-            httpGet: {path: /readyz, port: health}
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 2
-          livenessProbe:
+            failureThreshold: 300
+          readinessProbe: # an update continues when the new pod serves, and has its vote
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe: # fails only if a restart helps
             httpGet: {path: /livez, port: health}
             timeoutSeconds: 5
           volumeMounts:
             - {name: state, mountPath: /var/lib/kith}
-            - {name: peers, mountPath: /etc/kith}
-            - {name: key, mountPath: /run/secrets/kith}
+            - {name: peers, mountPath: /etc/kith, readOnly: true}
+            - {name: key, mountPath: /run/secrets/kith, readOnly: true}
       volumes:
         - name: peers
           configMap: {name: kith}
         - name: key
-          secret: {secretName: kith, defaultMode: 0440}
+          secret:
+            secretName: "kith"
+            defaultMode: 0440
+            items: [{key: key, path: key}, {key: token, path: token}]
   volumeClaimTemplates:
     - metadata:
         name: state

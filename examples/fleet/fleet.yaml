@@ -1,93 +1,285 @@
-# One image in two roles: a StatefulSet of three voters, and a Deployment of observers. Create the
-# key first:
+# Three agents as voters, and this program as observers; see docs/kubernetes.md. Create the key and
+# the token first:
 #
-#   kith keygen > key && kubectl create secret generic fleet --from-file=key
+#   kubectl create secret generic fleet --from-file=key=<(kith keygen) --from-file=token=<(kith keygen)
 #
 # Scale the observers at any time, by hand or with an autoscaler:
 #
-#   kubectl scale deployment fleet --replicas 100
+#   kubectl scale deployment fleet-kith-observers --replicas 100
 #
-# Every node keeps the whole state in memory, so raise the requests as it grows. A network policy
-# must allow all TCP and UDP ports between these pods: the system chooses those of the observers.
+# "make manifests" generates this file from charts/kith.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: fleet-kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: fleet-kith
+spec:
+  maxUnavailable: 1 # draining machines never costs the quorum of three or more agents
+  selector:
+    matchLabels: {app: fleet-kith}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: fleet-kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: fleet-kith
+data:
+  peers.json: |
+    {
+      "info": {"cluster": "kith"},
+      "replicas": [
+        {"pid": 1, "name": "fleet-kith-0", "domain": "fleet-kith-0.fleet-kith", "port": 6000},
+        {"pid": 2, "name": "fleet-kith-1", "domain": "fleet-kith-1.fleet-kith", "port": 6000},
+        {"pid": 3, "name": "fleet-kith-2", "domain": "fleet-kith-2.fleet-kith", "port": 6000}
+      ]
+    }
+---
 apiVersion: v1
 kind: Service
 metadata:
-  name: fleet-voters
+  name: fleet-kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: fleet-kith
 spec:
-  clusterIP: None # headless: the name has a record for each voter, and each voter has a name
+  clusterIP: None # headless: each agent has a DNS name
   publishNotReadyAddresses: true # nodes must find each other before they are ready
-  selector: {app: fleet, role: voter}
+  selector: {app: fleet-kith}
   ports:
     - {name: messages, port: 6000}
     - {name: control, port: 7000}
     - {name: gossip, port: 7000, protocol: UDP}
 ---
+# After a pod is replaced, DNS caches have its former address for up to 30 s. This address never
+# changes. Nodes ask there who answers, and then connect to that pod itself.
 apiVersion: v1
-kind: ConfigMap
+kind: Service
 metadata:
-  name: fleet-voters
-data:
-  peers.json: |
-    {
-      "replicas": [
-        {"pid": 1, "name": "fleet-voters-0", "domain": "fleet-voters-0.fleet-voters", "port": 6000},
-        {"pid": 2, "name": "fleet-voters-1", "domain": "fleet-voters-1.fleet-voters", "port": 6000},
-        {"pid": 3, "name": "fleet-voters-2", "domain": "fleet-voters-2.fleet-voters", "port": 6000}
-      ]
-    }
+  name: fleet-kith-join
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: fleet-kith
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: fleet-kith}
+  ports:
+    - {name: control, port: 7000}
+---
+# The HTTP API of the agents that are ready, for clients with the token.
+apiVersion: v1
+kind: Service
+metadata:
+  name: fleet-kith-api
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: fleet-kith
+spec:
+  selector: {app: fleet-kith}
+  ports:
+    - {name: http, port: 2033}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: fleet-kith-observers
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: fleet-kith
+spec:
+  replicas: 10
+  selector:
+    matchLabels: {app: fleet-kith-observers}
+  template:
+    metadata:
+      labels:
+        app: fleet-kith-observers
+        app.kubernetes.io/instance: fleet-kith
+        app.kubernetes.io/name: kith
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: fleet-kith-observers}
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: fleet-kith-observers}
+      containers:
+        - name: observer
+          image: "registry.example.com/fleet:1"
+          imagePullPolicy: IfNotPresent
+          command:
+            - fleet
+            - -join
+            - $(KITH_JOIN)
+            - -health
+            - :2034
+          env:
+            - {name: KITH_JOIN, value: "fleet-kith-join:7000"}
+            - {name: KITH_KEY_FILE, value: /run/secrets/kith/key}
+            - name: KITH_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+          ports:
+            - {name: health, containerPort: 2034}
+          resources:
+            requests:
+              cpu: 50m
+              memory: 256Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          startupProbe: # ten minutes to read a large state; not /readyz, which needs the other pods
+            httpGet: {path: /livez, port: health}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
+          readinessProbe: # an update continues when the new pod serves, and has its vote
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe: # fails only if a restart helps
+            httpGet: {path: /livez, port: health}
+            timeoutSeconds: 5
+          volumeMounts:
+            - {name: key, mountPath: /run/secrets/kith, readOnly: true}
+            - {name: tmp, mountPath: /tmp} # for the socket of the API
+      volumes:
+        - name: key
+          secret:
+            secretName: "fleet"
+            defaultMode: 0440
+            items: [{key: key, path: key}]
+        - name: tmp
+          emptyDir: {}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: fleet-voters
+  name: fleet-kith
+  labels:
+    app.kubernetes.io/name: kith
+    app.kubernetes.io/instance: fleet-kith
 spec:
-  serviceName: fleet-voters
+  serviceName: fleet-kith
   replicas: 3
-  podManagementPolicy: Parallel # the cluster forms when all three run
+  podManagementPolicy: Parallel # no pod is ready until a majority runs
   selector:
-    matchLabels: {app: fleet, role: voter}
+    matchLabels: {app: fleet-kith}
   template:
     metadata:
-      labels: {app: fleet, role: voter}
+      labels:
+        app: fleet-kith
+        app.kubernetes.io/instance: fleet-kith
+        app.kubernetes.io/name: kith
     spec:
-      terminationGracePeriodSeconds: 30
-      securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000}
-      affinity: # one voter per machine
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      terminationGracePeriodSeconds: 20
+      affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {app: fleet, role: voter}
+                matchLabels: {app: fleet-kith}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: fleet-kith}
       containers:
-        - name: fleet
-          image: registry.example.com/fleet:1 # contains this program, and bin/kith for operators
-          command: [fleet, -name, $(POD), -dir, /var/lib/fleet/node, -health, ":2034"]
+        - name: kith
+          image: "ghcr.io/kith-go/kith:0.5.0"
+          imagePullPolicy: IfNotPresent
+          command:
+            - kith
+            - agent
+            - --name=$(POD)
+            - --advertise=$(POD).fleet-kith
+            - --join=fleet-kith-join:7000
+            - --peers=/etc/kith/peers.json
+            - --key-file=/run/secrets/kith/key
+            - --dir=/var/lib/kith/node
+            - --http=:2033
+            - --http-token-file=/run/secrets/kith/token
+            - --health=:2034
+            - --quota=96MiB
           env:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            - {name: PEERS_PATH, value: /etc/fleet/peers.json}
-            - {name: KITH_KEY_FILE, value: /run/secrets/fleet/key}
+            - name: KITH_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            - name: GOMEMLIMIT # collect garbage before it exceeds the request
+              valueFrom:
+                resourceFieldRef: {resource: requests.memory}
+            - name: KITH_MAINTENANCE # this ConfigMap exists only during a restore or recovery
+              valueFrom:
+                configMapKeyRef: {name: fleet-kith-maintenance, key: reason, optional: true}
           ports:
+            - {name: http, containerPort: 2033}
             - {name: health, containerPort: 2034}
           resources:
-            requests: {cpu: 500m, memory: 256Mi} # no CPU limit: a throttled leader delays all nodes
+            requests:
+              cpu: 100m
+              memory: 512Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          startupProbe: # ten minutes to read a large state; not /readyz, which needs the other pods
+            httpGet: {path: /livez, port: health}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
           readinessProbe: # an update continues when the new pod serves, and has its vote
             httpGet: {path: /readyz, port: health}
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 2
-          livenessProbe:
+          livenessProbe: # fails only if a restart helps
             httpGet: {path: /livez, port: health}
             timeoutSeconds: 5
           volumeMounts:
-            - {name: state, mountPath: /var/lib/fleet}
-            - {name: peers, mountPath: /etc/fleet}
-            - {name: key, mountPath: /run/secrets/fleet}
+            - {name: state, mountPath: /var/lib/kith}
+            - {name: peers, mountPath: /etc/kith, readOnly: true}
+            - {name: key, mountPath: /run/secrets/kith, readOnly: true}
       volumes:
         - name: peers
-          configMap: {name: fleet-voters}
+          configMap: {name: fleet-kith}
         - name: key
-          secret: {secretName: fleet, defaultMode: 0440}
+          secret:
+            secretName: "fleet"
+            defaultMode: 0440
+            items: [{key: key, path: key}, {key: token, path: token}]
   volumeClaimTemplates:
     - metadata:
         name: state
@@ -95,56 +287,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 4Gi}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: fleet-voters
-spec:
-  maxUnavailable: 1 # two of three are a majority; the cluster needs no observer
-  selector:
-    matchLabels: {app: fleet, role: voter}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata:
-  name: fleet
-spec:
-  replicas: 10
-  selector:
-    matchLabels: {app: fleet, role: observer}
-  template:
-    metadata:
-      labels: {app: fleet, role: observer}
-    spec:
-      terminationGracePeriodSeconds: 30
-      securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000}
-      containers:
-        - name: fleet
-          image: registry.example.com/fleet:1
-          command: [fleet, -join, "fleet-voters:7000", -health, ":2034"]
-          env:
-            - {name: KITH_KEY_FILE, value: /run/secrets/fleet/key}
-          ports:
-            - {name: health, containerPort: 2034}
-          resources:
-            requests: {cpu: 50m, memory: 128Mi}
-          startupProbe: # the port opens when the cluster exists; wait ten minutes for that
-            httpGet: {path: /livez, port: health}
-            periodSeconds: 2
-            failureThreshold: 300
-          readinessProbe: # fails on all observers while the voters have no majority
-            httpGet: {path: /readyz, port: health}
-            periodSeconds: 5
-            timeoutSeconds: 2
-          livenessProbe: # restarts an observer that has halted after a restore
-            httpGet: {path: /livez, port: health}
-            timeoutSeconds: 5
-          volumeMounts:
-            - {name: key, mountPath: /run/secrets/fleet}
-            - {name: tmp, mountPath: /tmp} # for the socket and the token of the API
-      volumes:
-        - name: key
-          secret: {secretName: fleet, defaultMode: 0440}
-        - name: tmp
-          emptyDir: {}

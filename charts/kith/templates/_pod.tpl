@@ -1,0 +1,53 @@
+{{/* kith.pod has the fields that all pods share. They pass the restricted Pod Security standard. */}}
+{{- define "kith.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  {{- /* With the default policy, each mount would open the state directory to the group. */}}
+  {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+  {{- range $field, $value := .Values.podSecurityContext }}
+  {{- if not (kindIs "invalid" $value) }}{{ $_ := set $context $field $value }}{{ end }}
+  {{- end }}
+  {{- toYaml $context | nindent 2 }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{- define "kith.container" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{/* kith.placement takes the values of the agents or of the observers. */}}
+{{- define "kith.placement" -}}
+{{- with .nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{- define "kith.zone" -}}
+- name: KITH_ZONE
+  valueFrom:
+    fieldRef: {fieldPath: {{ .Values.zone.fieldPath | quote }}}
+{{- end -}}
+
+{{- define "kith.probes" -}}
+startupProbe: # ten minutes to read a large state; not /readyz, which needs the other pods
+  httpGet: {path: /livez, port: health}
+  periodSeconds: 2
+  timeoutSeconds: 2
+  failureThreshold: 300
+readinessProbe: # an update continues when the new pod serves, and has its vote
+  httpGet: {path: /readyz, port: health}
+  periodSeconds: 2
+  timeoutSeconds: 2
+livenessProbe: # fails only if a restart helps
+  httpGet: {path: /livez, port: health}
+  timeoutSeconds: 5
+{{- end -}}
