@@ -55,6 +55,7 @@ func TestAgentInMaintenance(t *testing.T) {
 
 	restore := []string{"restore", backup, "--dir", state, "--name", "alpha", "--yes"}
 	cli(t, "recover", "--dir", state, "--yes").want(t, exitOK, "first member")
+	cli(t, "restore", dir, "--dir", state, "--name", "alpha").want(t, exitUsage, "is a directory", "\n  "+backup)
 	cli(t, restore...).want(t, exitFailed, "not empty", "--replace")
 	cli(t, "reset", "--dir", state).want(t, exitUsage, "nothing was changed")
 	cli(t, "reset", "--dir", state, "--yes").want(t, exitOK, ".lost-")

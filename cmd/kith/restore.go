@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -119,6 +120,10 @@ func (n *newCluster) add(cmd *cobra.Command) {
 }
 
 func (n *newCluster) restore(ctx context.Context, path string) error {
+	if files, err := os.ReadDir(path); err == nil && !isStdin(path) {
+		return usageError(fmt.Errorf("%s is a directory: name a backup%s", path, listFiles(path, files)))
+	}
+
 	n.stdinUsed = isStdin(path)
 	b, err := n.readBackup(ctx, path)
 	if err != nil {
@@ -139,6 +144,16 @@ func (n *newCluster) restore(ctx context.Context, path string) error {
 	defer d.Close()
 	n.note("%s has %s.", backupName(path), describeBackup(b.Info))
 	return n.start(ctx, d, "Changes after the backup are lost.")
+}
+
+// listFiles returns a line for each file of a directory, because a container has no ls.
+func listFiles(dir string, files []os.DirEntry) (text string) {
+	for _, f := range files {
+		if f.Type().IsRegular() && !strings.HasPrefix(f.Name(), ".") {
+			text += "\n  " + filepath.Join(dir, f.Name())
+		}
+	}
+	return either(text == "", "; it has none", ":"+text)
 }
 
 func (n *newCluster) recover(ctx context.Context) error {
