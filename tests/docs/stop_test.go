@@ -3,6 +3,7 @@ package docs
 import (
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -18,7 +19,11 @@ func TestStopTimeouts(t *testing.T) {
 		"examples/fleet/fleet.yaml":        `a program \|.*`,
 	} {
 		needed := regexp.MustCompile(`(?m)^\| ` + row + `\| (\d+) s \|$`).FindStringSubmatch(page)
-		settings := setting.FindAllStringSubmatch(readFile(t, root+"/"+file), -1)
+		text := readFile(t, root+"/"+file)
+		if _, observers, ok := strings.Cut(text, "kind: Deployment"); ok {
+			text, _, _ = strings.Cut(observers, "\n---\n") // its agents are those of statefulset.yaml
+		}
+		settings := setting.FindAllStringSubmatch(text, -1)
 		if needed == nil || settings == nil {
 			t.Fatalf("%s: the page has the time %q, and the file %q", file, needed, settings)
 		}
