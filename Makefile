@@ -127,6 +127,23 @@ test-openstack:
 test-redis:
 	.ci/redis $(GO) test -count=1 -parallel 4 -timeout 10m -skip '$(LONG_REDIS_TESTS)' ./gateway/redis
 
+# Runs the Helm chart on real kubelets, inside namespaces; see docs/kubernetes.md. Needs root and
+# micromamba. IMAGE=ARCHIVE uses that image instead of making one; ARGS='-steps zone' runs one step.
+.PHONY: test-kubernetes manifests helm
+test-kubernetes: helm hosts-tools
+	tests/kubernetes/install-programs bin/kubernetes
+	$(if $(IMAGE),,$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH))
+	$(GO) test -v -count=1 -timeout 60m -run '^TestKubernetes$$' ./tests/kubernetes \
+		-image $(abspath $(or $(IMAGE),dist/kith_*_oci.tar)) $(ARGS)
+
+# Generates the plain manifests from the chart, and copies the alert rules into it.
+manifests: helm
+	$(GO) test -count=1 -run '^TestGeneratedFiles$$' ./tests/kubernetes -update
+
+helm:
+	@command -v helm >/dev/null 2>&1 || [ -x bin/helm/bin/helm ] || .ci/helm || \
+		{ echo "Helm is missing, and micromamba could not install it"; exit 1; }
+
 check: lint test
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: the seeds

@@ -1,6 +1,6 @@
 // Command fleet is one program in two roles. With -name it is a voter: it has a disk, and is in the
 // peers file. With -join it is an observer: it needs neither, so an autoscaler can start and kill
-// any number of them. fleet.yaml runs it on Kubernetes.
+// any number of them. fleet.yaml runs it as observers on Kubernetes, with agents as the voters.
 //
 // The voters only keep the state. The observers are the service: they form a group, whose leader
 // counts the replicas.
@@ -28,6 +28,7 @@ func main() {
 	health := flag.String("health", "", "serve /livez, /readyz and /metrics at this address")
 	flag.Parse()
 	cfg.Observer = cfg.Join != ""
+	cfg.Zone = os.Getenv("KITH_ZONE")
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

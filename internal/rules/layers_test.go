@@ -259,6 +259,7 @@ var layers = map[string][]string{
 	"tests/models":           {},
 	"tests/e2e":              {},
 	"tests/install":          {},
+	"tests/kubernetes":       {},
 	"tests/operator":         {},
 	"tests/run":              {"internal/testutil/long"},
 }
