@@ -12,7 +12,7 @@
 // # Schedules
 //
 // A schedule has five fields, as in Debian's cron: minute, hour, day of the month, month, and day of
-// the week, where both 0 and 7 are Sunday. Fields are numbers, names such as MON or JAN, ranges
+// the week, where both 0 and 7 are Sunday. Fields are numbers, names (MON, January), ranges
 // (1-5), lists (1,15), steps (*/10, 5-55/10), or *. A range may wrap around (22-2, FRI-MON). If
 // neither of the day fields begins with *, one of them must match. @hourly, @daily, @midnight,
 // @weekly, @monthly, @yearly, @annually and @every 90s are accepted, too; the times of @every are

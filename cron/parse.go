@@ -128,7 +128,9 @@ func parseCrontab(text []byte, options []Option) (lines []line) {
 		l.variable = isVariable
 		switch {
 		case strings.EqualFold(name, zoneVariable):
-			l.err = checkZone(value)
+			if err := checkZone(value); err != nil {
+				l.err = explain(err, value)
+			}
 			zone = line{number: number, text: value, err: l.err}
 		case name == "TZ":
 			l.warning = fmt.Errorf("TZ does not change when calls are made; use %s", zoneVariable)
@@ -185,13 +187,13 @@ func namesZone(schedule string) bool {
 	return strings.HasPrefix(schedule, zoneVariable+"=") || strings.HasPrefix(schedule, "TZ=")
 }
 
-// checkZone checks the value of a CRON_TZ line. The empty name means UTC.
+// checkZone checks the name of a time zone. The empty name means UTC.
 func checkZone(name string) error {
-	if name == "Local" {
-		return errors.New("the time zone Local may differ between nodes; use a name such as Europe/Berlin")
+	if strings.EqualFold(name, "Local") || strings.EqualFold(name, "localtime") {
+		return fmt.Errorf("the time zone %s may differ between nodes; use a name such as Europe/Berlin", name)
 	}
 	if _, err := time.LoadLocation(name); err != nil {
-		return explain(fmt.Errorf("unknown time zone %.64q; use a name such as Europe/Berlin", name), name)
+		return fmt.Errorf("unknown time zone %.64q; use a name such as Europe/Berlin", name)
 	}
 	return nil
 }

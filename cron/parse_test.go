@@ -186,6 +186,9 @@ func FuzzCrontab(f *testing.F) {
 			if !l.variable && (l.job == nil) == (l.err == nil) {
 				t.Fatalf("line %d has the job %v and the error %v", l.number, l.job, l.err)
 			}
+			if l.err != nil && strings.Contains(l.err.Error(), "strconv") && !strings.Contains(l.text, "strconv") {
+				t.Fatal(l.err)
+			}
 			if l.job == nil {
 				continue
 			}

@@ -25,20 +25,25 @@ const searchYears = 41
 
 // parseTimes reads a schedule whose fields are separated by single spaces.
 func parseTimes(schedule string) (times, error) {
-	fields := strings.Fields(schedule)
+	fields, zone := strings.Fields(schedule), ""
 	if namesZone(schedule) {
-		fields = fields[1:]
+		_, name, _ := strings.Cut(fields[0], "=")
+		if err := checkZone(unquote(name)); err != nil {
+			return times{}, err
+		}
+		fields, zone = fields[1:], fields[0]+" "
 	}
-	switch {
-	case slices.Contains(fields, "@reboot"):
+	if slices.Contains(fields, "@reboot") {
 		return times{}, errors.New("a cluster has no time of a reboot; call the function when the program starts")
-	case slices.ContainsFunc(fields, func(field string) bool { return strings.Trim(field, ",") == "" }):
-		return times{}, errors.New("a field is an empty list")
+	}
+	short, err := shortenFields(fields)
+	if err != nil {
+		return times{}, err
 	}
 
 	p := parser.MustNewParser(parser.Minute | parser.Hour | parser.Dom | parser.Month | parser.Dow | parser.Descriptor |
 		parser.DowOrDom | parser.StepWildcard | parser.LenientSteps | parser.AlignEvery)
-	parsed, err := p.WithMaxSearchYears(searchYears).Parse(schedule)
+	parsed, err := p.WithMaxSearchYears(searchYears).Parse(zone + strings.Join(short, " "))
 	if err != nil {
 		return times{}, err
 	}

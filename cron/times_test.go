@@ -28,6 +28,11 @@ func TestTimes(t *testing.T) {
 		{"09,39 08 * * *", "2026-06-01T00:00Z", "2026-06-01T08:09Z 2026-06-01T08:39Z"},
 		{"0 23-1 * * *", "2026-06-01T12:00Z", "2026-06-01T23:00Z 2026-06-02T00:00Z 2026-06-02T01:00Z"},
 
+		{"0 0 * * Monday-TUESDAY,sunday", "2026-12-23T00:00Z", "2026-12-27T00:00Z 2026-12-28T00:00Z 2026-12-29T00:00Z 2027-01-03T00:00Z"},
+		{"0 0 * * Friday-Sunday", "2026-12-23T00:00Z", "2026-12-25T00:00Z 2026-12-26T00:00Z 2026-12-27T00:00Z 2027-01-01T00:00Z"},
+		{"0 0 * * Wednesday,Thurs", "2026-12-22T00:00Z", "2026-12-23T00:00Z 2026-12-24T00:00Z"},
+		{"0 0 1 March-july/4,Sept *", "2026-01-01T00:00Z", "2026-03-01T00:00Z 2026-07-01T00:00Z 2026-09-01T00:00Z"},
+
 		// A step that exceeds its range leaves the first value.
 		{"*/60 * * * *", "2026-06-01T08:30Z", "2026-06-01T09:00Z 2026-06-01T10:00Z"},
 		{"*/90 */24 * * *", "2026-06-01T08:30Z", "2026-06-02T00:00Z 2026-06-03T00:00Z"},
@@ -91,6 +96,33 @@ func TestInvalidTimes(t *testing.T) {
 	} {
 		if times, err := parseTimes(schedule); err == nil {
 			t.Errorf("%q is valid: %+v", schedule, times)
+		}
+	}
+}
+
+func TestErrorsNameTheCause(t *testing.T) {
+	for schedule, want := range map[string]string{
+		"x * * * *":                     `the minute must be a number from 0 to 59, not "x"`,
+		"99999999999999999999 * * * *":  "the minute must be",
+		"0 9am * * *":                   "the hour must be",
+		"0 *-5 * * *":                   "the hour must be",
+		"0 0 Monday * *":                "the day of the month must be",
+		"0 0 1 Mai *":                   "a name such as Feb or February",
+		"0 0 * * Montag":                "a name such as Mon or Monday",
+		"0 0 * * Mo-Fr":                 `not "Mo"`,
+		"*/1.5 * * * *":                 `the step "1.5" in the minute`,
+		"*/ * * * *":                    "not a value",
+		"-5 * * * *":                    "not a value",
+		"0 9 * * MON, FRI":              "write lists without spaces",
+		"@every 1d":                     "not a duration",
+		"CRON_TZ=Local 0 9 * * *":       "may differ between nodes",
+		`CRON_TZ="Local" 0 9 * * *`:     "may differ between nodes",
+		"TZ=Local @daily":               "may differ between nodes",
+		"CRON_TZ=localtime @every 1h":   "may differ between nodes",
+		"CRON_TZ=Europe/Bern 0 9 * * *": "use a name such as Europe/Berlin",
+	} {
+		if _, err := parseTimes(schedule); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", schedule, err, want)
 		}
 	}
 }
