@@ -13,15 +13,19 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-const defaultSentinelPort = "26379"
+const (
+	defaultSentinelPort = "26379"
+	sentinelBuffer      = 4096 // bytes
+)
 
 // target is the Redis server of a gateway.
 type target struct {
-	direct   *goredis.Options         // nil with Sentinel
-	sentinel *goredis.FailoverOptions // nil without
-	name     string                   // for logs: the address, or the name that Sentinel knows
-	database int
-	tls      *tls.Config // nil without TLS
+	server    *goredis.Options         // with Sentinel, its Addr is not used
+	sentinel  *goredis.FailoverOptions // nil without Sentinel
+	sentinels *sentinels               // nil without Sentinel
+	name      string                   // for logs: the address, or the name that Sentinel knows
+	database  int
+	tls       *tls.Config // nil without TLS
 }
 
 // setTLS replaces the TLS configuration that the URL implies with a copy of config, unless it is nil.
@@ -45,24 +49,39 @@ func (t *target) setTLS(config *tls.Config) error {
 // newClient returns a client that waits readTimeout for each reply. It never retries a command:
 // that could take requests twice, and would hide how long Redis is away.
 func (t *target) newClient(readTimeout time.Duration) *goredis.Client {
-	var client *goredis.Client
-	if t.sentinel != nil {
-		o := *t.sentinel
-		o.DB, o.Protocol, o.Dialer = t.database, 2, t.dial
-		o.MaxRetries, o.DialerRetries = -1, 1
-		o.DialTimeout, o.ReadTimeout, o.WriteTimeout = requestTimeout, readTimeout, requestTimeout
-		client = goredis.NewFailoverClient(&o)
-	} else {
-		o := *t.direct
-		o.DB, o.Protocol, o.Dialer = t.database, 2, t.dial
-		o.MaxRetries, o.DialerRetries = -1, 1
-		o.DialTimeout, o.ReadTimeout, o.WriteTimeout = requestTimeout, readTimeout, requestTimeout
-		o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-		client = goredis.NewClient(&o)
+	o := t.options(*t.server, readTimeout)
+	o.DB = t.database
+	if t.sentinels != nil {
+		o.Dialer = t.sentinels.dial
 	}
 
+	client := goredis.NewClient(o)
 	client.AddHook(quietDial{})
 	return client
+}
+
+// newSentinelClient returns a client for one Sentinel.
+func (t *target) newSentinelClient(address string) *goredis.SentinelClient {
+	client := goredis.NewSentinelClient(t.options(goredis.Options{
+		Addr:              address,
+		ClientName:        t.sentinel.ClientName,
+		Username:          t.sentinel.SentinelUsername,
+		Password:          t.sentinel.SentinelPassword,
+		AuthEmptyPassword: t.sentinel.SentinelAuthEmptyPassword,
+		ReadBufferSize:    sentinelBuffer,
+		WriteBufferSize:   sentinelBuffer,
+	}, requestTimeout))
+	client.AddHook(quietDial{})
+	return client
+}
+
+// options returns o with the settings that all clients have.
+func (t *target) options(o goredis.Options, readTimeout time.Duration) *goredis.Options {
+	o.Protocol, o.Dialer = 2, t.dial
+	o.MaxRetries, o.DialerRetries = -1, 1
+	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = requestTimeout, readTimeout, requestTimeout
+	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+	return &o
 }
 
 // dial connects to a server or a Sentinel.
@@ -82,9 +101,6 @@ func (quietDial) DialHook(dial goredis.DialHook) goredis.DialHook {
 			return conn, nil
 		}
 
-		if errors.Is(err, goredis.Nil) { // must not pass for the null reply of a command
-			err = errUnknownMaster
-		}
 		conn, _ = net.Pipe()
 		return failedConn{conn, dialError{err.Error()}}, nil
 	}
@@ -97,8 +113,6 @@ func (quietDial) ProcessHook(next goredis.ProcessHook) goredis.ProcessHook { ret
 func (quietDial) ProcessPipelineHook(next goredis.ProcessPipelineHook) goredis.ProcessPipelineHook {
 	return next
 }
-
-var errUnknownMaster = errors.New("no Sentinel knows the master_name of the URL")
 
 // dialError has only the text of its cause, so that go-redis does not take the refusal of a
 // Sentinel for one of the server.
@@ -116,9 +130,9 @@ func (c failedConn) Read([]byte) (int, error)  { return 0, c.err }
 func (c failedConn) Write([]byte) (int, error) { return 0, c.err }
 
 // SetClientLogger sends the messages of the client library go-redis to log, at level debug. By
-// default go-redis prints them to standard error, mainly while it looks for a server through
-// Sentinel. The setting applies to every user of go-redis in the process, so only package main
-// should call it. It is safe for concurrent use. Nil discards the messages.
+// default go-redis prints them to standard error. The setting applies to every user of go-redis in
+// the process, so only package main should call it. It is safe for concurrent use. Nil discards the
+// messages.
 func SetClientLogger(log *slog.Logger) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)

@@ -150,6 +150,9 @@ func (g *Gateway) Serve(ctx context.Context, node Node) error {
 	defer stop()
 	defer context.AfterFunc(node.Context(), stop)()
 
+	if s := g.target.sentinels; s != nil {
+		defer s.follow(context.WithoutCancel(ctx))() // the last replies need the master, too
+	}
 	g.client = g.target.newClient(requestTimeout)
 	defer g.client.Close()
 	g.blocking = g.target.newClient(blockTime + requestTimeout)
@@ -202,6 +205,11 @@ func (g *Gateway) Problems() []string {
 	var problems []string
 	if cause := g.health.problem(); cause != "" {
 		problems = append(problems, "functions cannot be called through Redis: "+cause)
+	}
+	if s := g.target.sentinels; s != nil {
+		if problem := s.problem(); problem != "" {
+			problems = append(problems, problem)
+		}
 	}
 	return append(problems, g.notices.all()...)
 }

@@ -126,7 +126,7 @@ func (t *target) setDirect(u *url.URL, query url.Values) error {
 		return optionError(u, query, func(text string) error { _, err := goredis.ParseURL(text); return err })
 	}
 
-	t.direct, t.name, t.database, t.tls = o, o.Addr, o.DB, o.TLSConfig
+	t.server, t.name, t.database, t.tls = o, o.Addr, o.DB, o.TLSConfig
 	return nil
 }
 
@@ -155,7 +155,30 @@ func (t *target) setSentinel(u *url.URL, query url.Values) error {
 		o.Username, o.Password = o.SentinelUsername, o.SentinelPassword
 	}
 	t.sentinel, t.name, t.database, t.tls = o, o.MasterName, o.DB, o.TLSConfig
+	t.server, t.sentinels = masterOptions(o), newSentinels(t)
 	return nil
+}
+
+// masterOptions returns the options of a URL with master_name that apply to the master.
+func masterOptions(o *goredis.FailoverOptions) *goredis.Options {
+	return &goredis.Options{
+		Addr:              o.MasterName,
+		ClientName:        o.ClientName,
+		Username:          o.Username,
+		Password:          o.Password,
+		AuthEmptyPassword: o.AuthEmptyPassword,
+
+		PoolFIFO:              o.PoolFIFO,
+		PoolSize:              o.PoolSize,
+		PoolTimeout:           o.PoolTimeout,
+		MinIdleConns:          o.MinIdleConns,
+		MaxIdleConns:          o.MaxIdleConns,
+		MaxActiveConns:        o.MaxActiveConns,
+		MaxConcurrentDials:    o.MaxConcurrentDials,
+		ConnMaxIdleTime:       o.ConnMaxIdleTime,
+		ConnMaxLifetime:       o.ConnMaxLifetime,
+		ConnMaxLifetimeJitter: o.ConnMaxLifetimeJitter,
+	}
 }
 
 // optionError finds the option that parse rejects. It names it unless it may be part of a password.
