@@ -1,14 +1,33 @@
 package state
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
 
 // Feature is the newest feature level that this release can apply (S9). A release that adds a
 // command, a field or a rule to the log or to snapshots raises it, and uses the addition only in
 // clusters that have reached that level.
-const Feature = 2
+const Feature = 3
 
 // ObserverFeature is the feature level from which a cluster can have observers.
 const ObserverFeature = 2
+
+// PrefixFeature is the feature level from which transactions can have conditions on prefixes.
+const PrefixFeature = 3
+
+// RequiredFeature returns the feature level that a command needs, and what needs it, in the plural.
+// Below that level it must not be proposed, since it would halt nodes of earlier releases. It returns
+// 0 for commands that all nodes can send at any time.
+func RequiredFeature(cmd *statepb.Command) (level uint64, what string) {
+	for _, c := range cmd.GetTxn().GetConditions() {
+		if c.Test == statepb.Condition_PREFIX_UNCHANGED {
+			return PrefixFeature, "conditions on prefixes"
+		}
+	}
+	return 0, ""
+}
 
 // ErrNewer is matched by errors about entries and snapshots that a newer release may have written.
 var ErrNewer = errors.New("unknown to this release")

@@ -27,7 +27,15 @@ func (c *Change) size() int64 {
 	return int64(size)
 }
 
+// isKeyUnder reports whether c is the change of a key that begins with prefix.
+func (c *Change) isKeyUnder(prefix string) bool {
+	return c.Kind != statepb.Change_QUEUE && c.Kind != statepb.Change_FIRE && strings.HasPrefix(c.Name, prefix)
+}
+
 // history holds the changes that watches read, of all revisions after compacted (S16).
+//
+// Conditions on prefixes read it, too. So it must be the same on all nodes: snapshots contain all of
+// it, and changing what it records or when it forgets takes a new feature level (S9).
 type history struct {
 	compacted uint64
 	changes   []Change // in order; snapshots share the array, which is only appended to
@@ -71,6 +79,17 @@ func (h *history) trim(l *statepb.Limits) {
 	}
 }
 
+// lastKeyChange returns the revision of the last change after the given one of a key that begins
+// with prefix, 0 if the history has none.
+func (h *history) lastKeyChange(prefix string, after uint64) uint64 {
+	for i := len(h.changes) - 1; i >= 0 && h.changes[i].Revision > after; i-- {
+		if h.changes[i].isKeyUnder(prefix) {
+			return h.changes[i].Revision
+		}
+	}
+	return 0
+}
+
 // Changes returns the changes after the given revision of keys whose names begin with prefix, in order, and the
 // revision up to which they are complete: pass it as after to continue. All changes of one revision are returned
 // together, so there may be more than limit, which is at least 1.
@@ -89,7 +108,7 @@ func (m *Machine) Changes(prefix string, after uint64, limit int) (changes []Cha
 		if len(changes) >= limit && c.Revision != all[first+i-1].Revision {
 			return changes, changes[len(changes)-1].Revision, nil
 		}
-		if c.Kind != statepb.Change_QUEUE && c.Kind != statepb.Change_FIRE && strings.HasPrefix(c.Name, prefix) {
+		if c.isKeyUnder(prefix) {
 			changes = append(changes, c)
 		}
 	}

@@ -26,7 +26,9 @@ type pair struct {
 // TestModel: with random commands, repetitions and restarts, the machine behaves like the model.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m, err := Bootstrap(cluster(), 1, 1)
+		c := cluster()
+		c.Feature = Feature
+		m, err := Bootstrap(c, 1, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,6 +54,7 @@ func TestModel(t *testing.T) {
 
 func (p *pair) apply(e *statepb.Entry) {
 	want := p.model.changes
+	p.model.compacted = p.f.m.history.compacted // compareHistory has checked it
 	results := p.model.entry(e, p.f.term)
 	out := p.f.apply(e)
 	if len(out.Answers) != len(results) {
@@ -288,7 +291,9 @@ func (p *pair) op() *statepb.Op {
 }
 
 func (p *pair) condition() *statepb.Condition {
-	switch key := p.name("key"); rapid.IntRange(0, 4).Draw(p.T, "condition") {
+	switch key := p.name("key"); rapid.IntRange(0, 6).Draw(p.T, "condition") {
+	case 5, 6:
+		return prefixUnchanged(rapid.SampledFrom([]string{key, "a/", "q", ""}).Draw(p.T, "prefix"), p.revision("since"))
 	case 0:
 		return keyIs(key, p.model.items[key].Revision)
 	case 1:

@@ -23,6 +23,7 @@ type model struct {
 	events                map[string]uint64
 	proposers             map[uint64]*modelProposer // by member
 	changes               []string                  // all, also forgotten ones
+	compacted             uint64                    // changes up to this revision are forgotten
 }
 
 type modelQueue struct {
@@ -297,9 +298,24 @@ func (m *model) attempt(c *statepb.Command) *statepb.Result {
 	return m.result(statepb.Result_OK)
 }
 
+// lastUnder returns the last change after a revision of a key with the prefix, 0 if there is none.
+func (m *model) lastUnder(prefix string, after uint64) (last uint64) {
+	for _, text := range m.changes {
+		var revision uint64
+		var kind, name string
+		fmt.Sscan(text, &revision, &kind, &name)
+		if revision > after && kind != "QUEUE" && kind != "FIRE" && strings.HasPrefix(name, prefix) {
+			last = revision
+		}
+	}
+	return last
+}
+
 func (m *model) holds(c *statepb.Condition) bool {
 	item, ok := m.items[c.Name]
 	switch c.Test {
+	case statepb.Condition_PREFIX_UNCHANGED:
+		return c.Revision >= m.compacted && m.lastUnder(c.Name, c.Revision) == 0
 	case statepb.Condition_KEY_AT:
 		return item.Revision == c.Revision
 	case statepb.Condition_KEY_EXISTS:
@@ -325,7 +341,9 @@ func (m *model) txn(t *statepb.Txn) *statepb.Result {
 		if !m.holds(c) && result.Failed == 0 {
 			result.Code, ops = statepb.Result_CONDITION_FAILED, t.Otherwise
 			result.Failed = uint32(i + 1)
-			if c.Test != statepb.Condition_SLOT_HOLDS {
+			if c.Test == statepb.Condition_PREFIX_UNCHANGED {
+				result.Actual = m.lastUnder(c.Name, max(c.Revision, m.compacted))
+			} else if c.Test != statepb.Condition_SLOT_HOLDS {
 				result.Actual = m.items[c.Name].Revision
 			}
 		}

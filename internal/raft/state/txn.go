@@ -15,12 +15,9 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int) *statepb.Result {
 	}
 	result, ops := m.ok(), t.Then
 	for i, c := range t.Conditions {
-		if !m.holds(c) {
+		if holds, actual := m.evaluate(c); !holds {
 			result.Code, ops = statepb.Result_CONDITION_FAILED, t.Otherwise
-			result.Failed = uint32(i + 1)
-			if item, ok := m.Get(c.Name); ok && c.Test != statepb.Condition_SLOT_HOLDS {
-				result.Actual = item.Revision
-			}
+			result.Failed, result.Actual = uint32(i+1), actual
 			break
 		}
 	}
@@ -55,7 +52,7 @@ func (m *Machine) checkTxn(t *statepb.Txn) *statepb.Result {
 		return m.refuse(statepb.Result_TOO_LARGE, "%d conditions or operations, the limit txn_ops is %d", n, m.limits.TxnOps)
 	}
 	for _, c := range t.Conditions {
-		if refused := m.checkName("name in a condition", c.Name); refused != nil {
+		if refused := m.checkCondition(c); refused != nil {
 			return refused
 		}
 	}
@@ -67,6 +64,20 @@ func (m *Machine) checkTxn(t *statepb.Txn) *statepb.Result {
 		}
 	}
 	return nil
+}
+
+func (m *Machine) checkCondition(c *statepb.Condition) *statepb.Result {
+	switch {
+	case c.Test != statepb.Condition_PREFIX_UNCHANGED:
+		return m.checkName("name in a condition", c.Name)
+	case m.cluster.Feature < PrefixFeature:
+		return m.refuse(statepb.Result_INVALID, "conditions on prefixes need feature level %d, and the cluster has level %d",
+			PrefixFeature, m.cluster.Feature)
+	case c.Revision > m.revision:
+		return m.refuse(statepb.Result_INVALID, "a condition since revision %d: the cluster has only reached revision %d",
+			c.Revision, m.revision)
+	}
+	return m.checkText("prefix in a condition", c.Name)
 }
 
 func (m *Machine) checkOp(op *statepb.Op) *statepb.Result {
@@ -82,20 +93,27 @@ func (m *Machine) checkOp(op *statepb.Op) *statepb.Result {
 	return m.checkData("value", op.Value)
 }
 
-func (m *Machine) holds(c *statepb.Condition) bool {
-	if c.Test == statepb.Condition_SLOT_HOLDS {
+// evaluate reports whether a condition holds, and the revision of its key or of the last change
+// under its prefix, 0 if there is none.
+func (m *Machine) evaluate(c *statepb.Condition) (holds bool, actual uint64) {
+	switch c.Test {
+	case statepb.Condition_SLOT_HOLDS:
 		q, _ := m.Queue(c.Queue, c.Name)
 		i, ok := q.Find(c.Token)
-		return ok && i < q.Holding() && (c.First == 0 || uint64(i) < c.First)
+		return ok && i < q.Holding() && (c.First == 0 || uint64(i) < c.First), 0
+	case statepb.Condition_PREFIX_UNCHANGED:
+		last := m.history.lastKeyChange(c.Name, c.Revision)
+		return last == 0 && c.Revision >= m.history.compacted, last
 	}
+
 	item, exists := m.Get(c.Name)
 	switch c.Test {
 	case statepb.Condition_KEY_EXISTS:
-		return exists
+		return exists, item.Revision
 	case statepb.Condition_VALUE_IS:
-		return exists && bytes.Equal(item.Value, c.Value)
+		return exists && bytes.Equal(item.Value, c.Value), item.Revision
 	}
-	return item.Revision == c.Revision
+	return item.Revision == c.Revision, item.Revision
 }
 
 // txnRun is a transaction that is being applied. Its operations take effect at once, so that

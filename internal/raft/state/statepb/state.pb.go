@@ -34,6 +34,9 @@ const (
 	Condition_KEY_EXISTS Condition_Test = 1
 	Condition_VALUE_IS   Condition_Test = 2 // the key exists and has exactly this value
 	Condition_SLOT_HOLDS Condition_Test = 3 // the slot with the token holds, and is among the first `first` slots unless that is 0
+	// From feature level 3 on: the history goes back to the revision, and has no later change of a
+	// key that begins with the name.
+	Condition_PREFIX_UNCHANGED Condition_Test = 4
 )
 
 // Enum value maps for Condition_Test.
@@ -43,12 +46,14 @@ var (
 		1: "KEY_EXISTS",
 		2: "VALUE_IS",
 		3: "SLOT_HOLDS",
+		4: "PREFIX_UNCHANGED",
 	}
 	Condition_Test_value = map[string]int32{
-		"KEY_AT":     0,
-		"KEY_EXISTS": 1,
-		"VALUE_IS":   2,
-		"SLOT_HOLDS": 3,
+		"KEY_AT":           0,
+		"KEY_EXISTS":       1,
+		"VALUE_IS":         2,
+		"SLOT_HOLDS":       3,
+		"PREFIX_UNCHANGED": 4,
 	}
 )
 
@@ -1132,7 +1137,7 @@ func (x *Txn) GetOtherwise() []*Op {
 type Condition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Test          Condition_Test         `protobuf:"varint,1,opt,name=test,proto3,enum=kith.state.v1.Condition_Test" json:"test,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // of the key or the queue
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // of the key or the queue, or the prefix
 	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
 	Queue         QueueName_Kind         `protobuf:"varint,5,opt,name=queue,proto3,enum=kith.state.v1.QueueName_Kind" json:"queue,omitempty"`
@@ -2252,7 +2257,7 @@ type Result struct {
 	Detail        string                 `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`      // human-readable
 	Token         uint64                 `protobuf:"varint,8,opt,name=token,proto3" json:"token,omitempty"`       // of Enter: the slot's, also if it existed before
 	Failed        uint32                 `protobuf:"varint,9,opt,name=failed,proto3" json:"failed,omitempty"`     // of Txn: number of the first condition that did not hold, from 1; 0: all held
-	Actual        uint64                 `protobuf:"varint,10,opt,name=actual,proto3" json:"actual,omitempty"`    // with CONDITION_FAILED: the revision of the key, event or peers list, 0 if there is none
+	Actual        uint64                 `protobuf:"varint,10,opt,name=actual,proto3" json:"actual,omitempty"`    // with CONDITION_FAILED: the revision of the key, event or peers list, or of the prefix's last change; 0 if there is none
 	Member        uint64                 `protobuf:"varint,11,opt,name=member,proto3" json:"member,omitempty"`    // of Admit: the Raft ID
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3747,7 +3752,7 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"conditions\x18\x01 \x03(\v2\x18.kith.state.v1.ConditionR\n" +
 	"conditions\x12%\n" +
 	"\x04then\x18\x02 \x03(\v2\x11.kith.state.v1.OpR\x04then\x12/\n" +
-	"\totherwise\x18\x03 \x03(\v2\x11.kith.state.v1.OpR\totherwise\"\xa7\x02\n" +
+	"\totherwise\x18\x03 \x03(\v2\x11.kith.state.v1.OpR\totherwise\"\xbd\x02\n" +
 	"\tCondition\x121\n" +
 	"\x04test\x18\x01 \x01(\x0e2\x1d.kith.state.v1.Condition.TestR\x04test\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -3755,7 +3760,7 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x123\n" +
 	"\x05queue\x18\x05 \x01(\x0e2\x1d.kith.state.v1.QueueName.KindR\x05queue\x12\x14\n" +
 	"\x05token\x18\x06 \x01(\x04R\x05token\x12\x14\n" +
-	"\x05first\x18\a \x01(\x04R\x05first\"@\n" +
+	"\x05first\x18\a \x01(\x04R\x05first\"V\n" +
 	"\x04Test\x12\n" +
 	"\n" +
 	"\x06KEY_AT\x10\x00\x12\x0e\n" +
@@ -3763,7 +3768,8 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"KEY_EXISTS\x10\x01\x12\f\n" +
 	"\bVALUE_IS\x10\x02\x12\x0e\n" +
 	"\n" +
-	"SLOT_HOLDS\x10\x03\"\xc2\x01\n" +
+	"SLOT_HOLDS\x10\x03\x12\x14\n" +
+	"\x10PREFIX_UNCHANGED\x10\x04\"\xc2\x01\n" +
 	"\x02Op\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.kith.state.v1.Op.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
