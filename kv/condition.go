@@ -33,6 +33,19 @@ func IfValue(value []byte) Condition {
 	return Condition{&statepb.Condition{Test: statepb.Condition_VALUE_IS, Value: value}}
 }
 
+// IfUnchanged holds if no key that begins with prefix was written, was deleted or has expired after
+// the revision since. The prefix may be empty. Pass the revision of the [Page] or [Snapshot] on which
+// the change is based. A revision that the cluster has not reached fails with ErrInvalid.
+//
+// It also does not hold if the cluster no longer remembers all changes since that revision: by
+// default it keeps the last 16,384 or 8 MiB, of any keys and locks. Read again, and retry.
+//
+// It needs feature level 3, and its first use raises the cluster's level, which ends the return to
+// earlier releases. While a node runs a release before 0.5.0, the call fails with ErrInvalid.
+func IfUnchanged(prefix string, since Revision) Condition {
+	return Condition{&statepb.Condition{Test: statepb.Condition_PREFIX_UNCHANGED, Name: prefix, Revision: uint64(since)}}
+}
+
 // Holder is a held lock or a membership of a group: a *lock.Held or a *group.Member.
 type Holder interface {
 	// Fence identifies what is held: kind is "lock" or "group", name that of the lock or group, and token the fencing
@@ -58,13 +71,17 @@ func IfHeld(h Holder) Condition {
 	return Condition{c}
 }
 
-// Of returns c as a condition on this key.
+// Of returns c as a condition on this key. It does not change those of [IfHeld] and [IfUnchanged].
 func (c Condition) Of(key string) Condition {
 	e := c.encoded
-	if e == nil || e.Test == statepb.Condition_SLOT_HOLDS {
+	if e == nil || c.is(statepb.Condition_SLOT_HOLDS) || c.is(statepb.Condition_PREFIX_UNCHANGED) {
 		return c
 	}
 	return Condition{&statepb.Condition{Test: e.Test, Name: key, Revision: e.Revision, Value: e.Value}}
+}
+
+func (c Condition) is(test statepb.Condition_Test) bool {
+	return c.encoded != nil && c.encoded.Test == test
 }
 
 // String describes the condition.
@@ -80,6 +97,8 @@ func (c Condition) String() string {
 	switch {
 	case e.Test == statepb.Condition_SLOT_HOLDS:
 		return fmt.Sprintf("%s held with token %d", key, e.Token)
+	case e.Test == statepb.Condition_PREFIX_UNCHANGED:
+		return fmt.Sprintf("no change under %q since revision %d", e.Name, e.Revision)
 	case e.Test == statepb.Condition_KEY_EXISTS:
 		return key + " to exist"
 	case e.Test == statepb.Condition_VALUE_IS:
@@ -88,4 +107,20 @@ func (c Condition) String() string {
 		return key + " not to exist"
 	}
 	return fmt.Sprintf("%s at revision %d", key, e.Revision)
+}
+
+// explain says why c did not hold. actual is as in [ConflictError].
+func (c Condition) explain(actual Revision) string {
+	prefix := c.is(statepb.Condition_PREFIX_UNCHANGED)
+	switch {
+	case c.is(statepb.Condition_SLOT_HOLDS):
+		return fmt.Sprintf("wanted %s, but it is not held", c)
+	case prefix && actual == 0:
+		return fmt.Sprintf("wanted %s, but the cluster no longer remembers all changes since then", c)
+	case prefix:
+		return fmt.Sprintf("wanted %s, but there was one at revision %d", c, actual)
+	case actual == 0:
+		return fmt.Sprintf("wanted %s, but it does not exist", c)
+	}
+	return fmt.Sprintf("wanted %s, but it is at revision %d", c, actual)
 }

@@ -6,20 +6,21 @@
 //	revision, err = store.Set(ctx, "config/limit", []byte("200"), kv.IfRevision(entry.Revision))
 //
 // Keys are UTF-8 text in bytewise order. [Store.List], [Store.Watch] and [Store.DeletePrefix] take prefixes, so
-// names like "config/limit" form directories. Values are bytes; [Typed] stores Go values. Every node keeps all
-// keys in memory.
+// names like "config/limit" form directories. Values are bytes; [Typed] stores Go values, and [Encrypted]
+// encrypts them. Every node keeps all keys in memory.
 //
 // # Revisions
 //
 // One counter numbers the changes of the whole cluster: of keys, locks, groups, sessions and events. A transaction
 // is one change. A key is at the revision of its last change, and no revision is used twice. So if a key is still at
 // the revision that you have read, it has not changed since. [Store.Update] and [IfRevision] rely on that.
+// [IfUnchanged] is the same for all keys with a prefix.
 //
 // # Reads
 //
 // Reads are linearizable on every node: they return every write that was acknowledged before the call. A majority
 // confirms that, in one round for all reads that wait. [Store.Stale] reads this node's own copy without asking, which
-// may be old on a node that is cut off.
+// may be old on a node that is cut off. [Store.Snapshot] serves several reads at one revision.
 //
 // # Outcomes
 //

@@ -33,22 +33,19 @@ var (
 	ErrAltered = errors.New("kv: the encrypted value was altered")
 )
 
-// ConflictError is returned if a condition on a key or an event did not hold. Nothing was changed.
+// ConflictError is returned if a condition on a key, a prefix or an event did not hold. Nothing was
+// changed.
 type ConflictError struct {
-	Key string // or the event's name
+	Key string // or the prefix, or the event's name
 	// Wanted is the condition that did not hold.
 	Wanted Condition
-	// Actual is the revision of the key or event, 0 if it does not exist.
+	// Actual is the revision of the key or event, 0 if it does not exist. For [IfUnchanged] it is that
+	// of the last change under the prefix, 0 if the cluster remembers none but may have forgotten one.
 	Actual Revision
 }
 
 // Error implements error.
-func (e *ConflictError) Error() string {
-	if e.Actual == 0 {
-		return fmt.Sprintf("kv: conflict: wanted %s, but it does not exist", e.Wanted)
-	}
-	return fmt.Sprintf("kv: conflict: wanted %s, but it is at revision %d", e.Wanted, e.Actual)
-}
+func (e *ConflictError) Error() string { return "kv: conflict: " + e.Wanted.explain(e.Actual) }
 
 // DecodeError is returned by a [View] if its codec cannot decode a value.
 type DecodeError struct {

@@ -3,8 +3,12 @@ package kv
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/kith-go/kith/internal/raft/replica"
 )
 
 // FollowOptions are the options of [View.Follow]. All are optional. The functions are called one at
@@ -12,13 +16,18 @@ import (
 type FollowOptions[T any] struct {
 	// Default is the value while the key does not exist. It is not validated.
 	Default T
+	// StartWithDefault makes Follow succeed although the first value is rejected. Default is then the
+	// value until the key is corrected. Set it if the program is better off with its defaults than
+	// not running: otherwise one bad write keeps every new replica from starting.
+	StartWithDefault bool
 	// Validate checks a decoded value. One that it rejects counts as a value that cannot be
 	// decoded.
 	Validate func(T) error
 	// OnChange is called with the first value before Follow returns, and then with each new one.
 	// [Live.Get] already returns it.
 	OnChange func(T)
-	// OnError is called with a *DecodeError for each later value that is rejected.
+	// OnError is called with a *DecodeError for each value that is rejected, unless Follow returns
+	// that error.
 	OnError func(error)
 }
 
@@ -44,24 +53,60 @@ type liveState[T any] struct {
 
 // Follow reads the key and keeps its value current in the background, until [Live.Close] is called
 // or the node ends. It is meant for configuration: a value that cannot be decoded, or that
-// Validate rejects, is reported and does not replace the last good one.
+// Validate rejects, does not replace the last good one. While the key has such a value, it is among
+// the problems in the node's status, with the text of the error.
 //
 // Follow blocks and fails as Get does; ctx bounds only that. A missing key is not an error. If the
-// first value is rejected, the error contains a *DecodeError.
+// first value is rejected, the error contains a *DecodeError, unless StartWithDefault is set.
 func (v *View[T]) Follow(ctx context.Context, key string, options FollowOptions[T]) (*Live[T], error) {
 	l := &Live[T]{view: v, name: v.prefix + key, options: options}
 	first, err := v.store.Get(ctx, l.name)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, err
 	}
-	if err := l.apply(first); err != nil {
+	if err := l.start(first); err != nil {
 		return nil, err
 	}
 
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
 	l.stop = stop
-	l.running.Go(func() { l.follow(following) })
+	remove := replica.AddProblems(v.store.replica, l.problems)
+	l.running.Go(func() {
+		defer remove()
+		l.follow(following)
+	})
 	return l, nil
+}
+
+// start makes the first value current, or the default in its place, or returns why it is rejected.
+func (l *Live[T]) start(first Entry) error {
+	err := l.apply(first)
+	if err == nil || !l.options.StartWithDefault {
+		return err
+	}
+
+	l.publish(&liveState[T]{value: l.options.Default, seen: first.Revision, err: err})
+	if l.options.OnError != nil {
+		l.options.OnError(err)
+	}
+	return nil
+}
+
+// problems describes the key's value for the node's status, if it is rejected.
+func (l *Live[T]) problems() []string {
+	s := l.state.Load()
+	bad, ok := errors.AsType[*DecodeError](s.err)
+	if !ok {
+		return nil
+	}
+
+	instead := "its default"
+	if s.revision != 0 {
+		instead = fmt.Sprint("the value of revision ", s.revision)
+	}
+	reason := strings.Join(strings.Fields(bad.Err.Error()), " ") // on one line
+	return []string{fmt.Sprintf("the program rejects the value of the key %q at revision %d, and uses %s: %.300s; correct or delete the key",
+		l.name, bad.Revision, instead, reason)}
 }
 
 // Get returns the last good value. It does not block. On a node that is cut off, the value can be
@@ -122,11 +167,16 @@ func (l *Live[T]) apply(e Entry) error {
 		return err
 	}
 
-	l.state.Store(&liveState[T]{value: value, revision: e.Revision, seen: e.Revision})
-	if l.options.OnChange != nil {
-		l.options.OnChange(value)
-	}
+	l.publish(&liveState[T]{value: value, revision: e.Revision, seen: e.Revision})
 	return nil
+}
+
+// publish makes a state with a new value current.
+func (l *Live[T]) publish(s *liveState[T]) {
+	l.state.Store(s)
+	if l.options.OnChange != nil {
+		l.options.OnChange(s.value)
+	}
 }
 
 // decode returns the valid value of an entry.

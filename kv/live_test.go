@@ -93,6 +93,34 @@ func TestFollowFailsAtTheStart(t *testing.T) {
 	wantError(t, err, errInjected, outcome.NotDone, "get")
 }
 
+func TestFollowStartsWithDefault(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := newStore(t)
+		ctx := t.Context()
+		must(s.Set(ctx, "n", []byte("typo")))
+
+		var calls []string
+		live := must(kv.Typed[int](s, "", nil).Follow(ctx, "n", kv.FollowOptions[int]{
+			Default:          10,
+			StartWithDefault: true,
+			OnChange:         func(n int) { calls = append(calls, fmt.Sprint(n)) },
+			OnError:          func(error) { calls = append(calls, "error") },
+		}))
+		defer live.Close()
+
+		synctest.Wait()
+		if _, bad := errors.AsType[*kv.DecodeError](live.Err()); !bad || live.Get() != 10 || live.Revision() != 0 {
+			t.Errorf("at the start: %d at revision %d, %v", live.Get(), live.Revision(), live.Err())
+		}
+
+		must(s.Set(ctx, "n", []byte("5")))
+		synctest.Wait()
+		if fmt.Sprint(calls) != "[10 error 5]" || live.Get() != 5 || live.Err() != nil {
+			t.Errorf("after the correction: %d, %v; the calls were %v", live.Get(), live.Err(), calls)
+		}
+	})
+}
+
 // TestFollowAfterResync: a value that is slow to apply still ends at the key's last state.
 func TestFollowAfterResync(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -89,6 +89,30 @@ type TxnResult struct {
 	Revision Revision
 	// Results has one element for each operation that was executed.
 	Results []OpResult
+	// Failed is the first condition that did not hold, nil if Succeeded is true.
+	Failed *FailedCondition
+}
+
+// FailedCondition is a condition of a transaction that did not hold.
+type FailedCondition struct {
+	// Index is its position among all that were passed to [Transaction.If], from 0.
+	Index int
+	// Condition is the condition itself.
+	Condition Condition
+	// Actual is as in [ConflictError], and 0 for [IfHeld].
+	Actual Revision
+}
+
+// String says what the condition wanted, and what it found.
+func (f FailedCondition) String() string { return f.Condition.explain(f.Actual) }
+
+// failed returns the condition of t that a result names, nil if all have held.
+func (t *Transaction) failed(r *statepb.Result) *FailedCondition {
+	if r.Code == statepb.Result_OK {
+		return nil
+	}
+	i := int(r.Failed) - 1
+	return &FailedCondition{Index: i, Condition: t.conditions[i], Actual: Revision(r.Actual)}
 }
 
 // OpResult is the result of one operation.
@@ -106,7 +130,8 @@ type OpResult struct {
 
 // Commit executes the transaction. It blocks until the transaction is on the disks of a majority and applied on this
 // node, or until ctx or the node ends. If a condition does not hold there is no error, but [TxnResult.Succeeded] is
-// false. Errors are ErrInvalid, ErrTooLarge, ErrQuota and those of all calls to the cluster.
+// false, and [TxnResult.Failed] names it. Errors are ErrInvalid, ErrTooLarge, ErrQuota and those of all
+// calls to the cluster.
 func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
 	r, err := s.commit(ctx, "commit", "", t)
 	if err != nil {
@@ -116,6 +141,7 @@ func (s *Store) Commit(ctx context.Context, t *Transaction) (TxnResult, error) {
 		Succeeded: r.Code == statepb.Result_OK,
 		Revision:  Revision(r.Revision),
 		Results:   make([]OpResult, len(r.Ops)),
+		Failed:    t.failed(r),
 	}
 	for i, o := range r.Ops {
 		result.Results[i] = OpResult{

@@ -115,3 +115,33 @@ func TestMaxTxn(t *testing.T) {
 	_, err := s.Commit(t.Context(), txn)
 	wantError(t, err, kv.ErrTooLarge, outcome.NotDone, "commit")
 }
+
+func TestTxnNamesFailedCondition(t *testing.T) {
+	s, n := newStore(t)
+	ctx := t.Context()
+	must(s.Set(ctx, "a", []byte("1")))
+	held := must(n.Lock("job").Acquire(ctx))
+	if err := held.Release(ctx); err != nil {
+		t.Fatal(err)
+	}
+
+	holds, alsoFails := kv.IfExists().Of("a"), kv.IfExists().Of("c")
+	for _, want := range []struct {
+		condition kv.Condition
+		actual    kv.Revision
+		text      string
+	}{
+		{kv.IfAbsent().Of("a"), 1, `wanted "a" not to exist, but it is at revision 1`},
+		{kv.IfRevision(7).Of("b"), 0, `wanted "b" at revision 7, but it does not exist`},
+		{kv.IfHeld(held), 0, `wanted "job" held with token 3, but it is not held`},
+	} {
+		f := must(s.Commit(ctx, kv.Txn().If(holds).If(want.condition, alsoFails))).Failed
+		if f == nil || *f != (kv.FailedCondition{Index: 1, Condition: want.condition, Actual: want.actual}) || f.String() != want.text {
+			t.Errorf("%v; want %s", f, want.text)
+		}
+	}
+
+	if f := must(s.Commit(ctx, kv.Txn().If(holds))).Failed; f != nil {
+		t.Errorf("all conditions hold: %v", f)
+	}
+}

@@ -104,14 +104,15 @@ func (v *View[T]) Update(ctx context.Context, key string, fn func(old T) (T, err
 			return none, 0, err
 		}
 
-		revision, err := v.Set(ctx, key, value, append([]SetOption{IfRevision(old.Revision)}, options...)...)
+		unchanged := IfRevision(old.Revision).Of(v.prefix + key)
+		revision, err := v.Set(ctx, key, value, append([]SetOption{unchanged}, options...)...)
 		if err == nil {
 			return value, revision, nil
 		}
 
 		// Another conflict is with a condition of the caller, and would occur again.
 		conflict, ok := errors.AsType[*ConflictError](err)
-		if !ok || conflict.Key != v.prefix+key || conflict.Actual == old.Revision {
+		if !ok || conflict.Wanted != unchanged {
 			return none, 0, err
 		}
 	}

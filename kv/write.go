@@ -105,11 +105,12 @@ func (s *Store) change(ctx context.Context, what, name string, op Op, conditions
 	if err != nil || r.Code == statepb.Result_OK {
 		return r, err
 	}
-	failed := t.conditions[r.Failed-1]
-	if failed.encoded.Test == statepb.Condition_SLOT_HOLDS {
-		return nil, notDone(what, name, fmt.Errorf("%w: wanted %s", ErrNotHeld, failed))
+	failed := t.failed(r)
+	wanted := failed.Condition
+	if wanted.is(statepb.Condition_SLOT_HOLDS) {
+		return nil, notDone(what, name, fmt.Errorf("%w: wanted %s", ErrNotHeld, wanted))
 	}
-	return nil, notDone(what, name, &ConflictError{Key: failed.encoded.Name, Wanted: failed, Actual: Revision(r.Actual)})
+	return nil, notDone(what, name, &ConflictError{Key: wanted.encoded.Name, Wanted: wanted, Actual: failed.Actual})
 }
 
 // commit proposes a transaction. The code of the result is OK or CONDITION_FAILED.
