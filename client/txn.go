@@ -24,8 +24,8 @@ type Txn struct {
 	Else []TxnOp `json:"else,omitempty"`
 }
 
-// TxnCondition is a condition on a key, with exactly one of Revision, Exists and Value, or a fence,
-// with only Held.
+// TxnCondition is a condition on a key, with exactly one of Revision, Exists and Value; or on a
+// prefix, with Prefix and UnchangedSince; or a fence, with only Held.
 type TxnCondition struct {
 	// Key is the key that the condition is about.
 	Key string `json:"key"`
@@ -37,6 +37,17 @@ type TxnCondition struct {
 	Value *Value `json:"value,omitempty"`
 	// Held is a lock, a membership or a shard that must be held; see [IfHeld].
 	Held *string `json:"held,omitempty"`
+	// Prefix begins the keys that must not have changed after the revision UnchangedSince; see
+	// [IfUnchanged].
+	Prefix         *string      `json:"prefix,omitempty"`
+	UnchangedSince *kv.Revision `json:"unchanged_since,omitempty"`
+}
+
+// IfUnchanged returns the condition that no key with the prefix has changed after the revision since,
+// like [kv.IfUnchanged]. While the agent or another node runs a release before 0.5.0, the transaction
+// fails with [kv.ErrInvalid].
+func IfUnchanged(prefix string, since kv.Revision) TxnCondition {
+	return TxnCondition{Prefix: &prefix, UnchangedSince: &since}
 }
 
 // TxnOp is an operation: exactly one of Put, Delete, DeletePrefix and Get is set.
@@ -60,6 +71,19 @@ type TxnResult struct {
 	Revision kv.Revision `json:"revision"`
 	// Results has one element for each operation of the branch that was applied.
 	Results []TxnOpResult `json:"results"`
+	// Failed is the first condition that did not hold. It is nil if all held, and from agents before
+	// release 0.5.0.
+	Failed *FailedCondition `json:"failed,omitempty"`
+}
+
+// FailedCondition is a condition that did not hold, a [kv.FailedCondition].
+type FailedCondition struct {
+	// Index is its position in Txn.If, from 0.
+	Index int `json:"index"`
+	// Actual is the revision of its key, or of the last change under its prefix; 0 if there is none.
+	Actual kv.Revision `json:"actual"`
+	// Text says what the condition wanted, and what it found.
+	Text string `json:"text"`
 }
 
 // TxnOpResult is the result of one operation, a [kv.OpResult].
@@ -79,7 +103,7 @@ type TxnOpResult struct {
 }
 
 // Commit applies a transaction. It is not an error if a condition does not hold: see
-// TxnResult.Succeeded.
+// TxnResult.Succeeded and TxnResult.Failed.
 func (c *Client) Commit(ctx context.Context, t Txn) (result TxnResult, err error) {
 	return c.commit(ctx, txnRequest(t))
 }

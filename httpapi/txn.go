@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/storage/textfile"
 	"github.com/kith-go/kith/kv"
@@ -84,6 +85,10 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 		Succeeded: result.Succeeded,
 		Revision:  result.Revision,
 		Results:   make([]TxnOpResult, len(result.Results)),
+	}
+
+	if f := result.Failed; f != nil { // a fence that does not hold is an error
+		answer.Failed = &client.FailedCondition{Index: f.Index - len(fences), Actual: f.Actual, Text: f.String()}
 	}
 
 	for i, op := range result.Results {
@@ -176,7 +181,14 @@ func buildCondition(c TxnCondition) (kv.Condition, error) {
 		built = append(built, kv.IfValue(*c.Value))
 	}
 
+	onPrefix := c.Prefix != nil || c.UnchangedSince != nil
 	switch {
+	case onPrefix && (c.Key != "" || c.Held != nil || len(built) > 0):
+		return kv.Condition{}, errors.New("prefix and unchanged_since exclude key, revision, exists, value and held")
+	case onPrefix && (c.Prefix == nil || c.UnchangedSince == nil):
+		return kv.Condition{}, errors.New("give both prefix and unchanged_since")
+	case onPrefix:
+		return kv.IfUnchanged(*c.Prefix, *c.UnchangedSince), nil
 	case c.Held != nil && (c.Key != "" || len(built) > 0):
 		return kv.Condition{}, errors.New("held excludes key, revision, exists and value")
 	case c.Held != nil:

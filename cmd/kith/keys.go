@@ -230,11 +230,13 @@ func (a *app) txnCommand() *cobra.Command {
 		Short:   "change several keys at once, on conditions",
 		Long: `Reads a transaction in JSON from standard input and prints its result. If all conditions
 of "if" hold, the operations of "then" are applied, otherwise those of "else": all at
-once, with one revision. After "else" the exit code is 7.
+once, with one revision. After "else" the exit code is 7, and "failed" in the result names
+the condition.
 
 Conditions: {"key": K, "revision": N} (0: no such key), {"key": K, "exists": true},
-{"key": K, "value": V}, {"held": FENCE}. Operations: {"put": K, "value": V, "ttl_ms": N},
-{"delete": K}, {"delete_prefix": P}, {"get": K}. A value is a string, or {"base64": "…"}.
+{"key": K, "value": V}, {"prefix": P, "unchanged_since": N}, {"held": FENCE}.
+Operations: {"put": K, "value": V, "ttl_ms": N}, {"delete": K}, {"delete_prefix": P},
+{"get": K}. A value is a string, or {"base64": "…"}.
 
 ` + fenceHelp + ` The flags guard both "then" and "else".`,
 		Example: `  kith txn <<'END'
