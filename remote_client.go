@@ -36,6 +36,7 @@ type Client struct {
 	ttl     time.Duration
 	replica remote.Replica
 	remote  *remote.Handle
+	keys    *kv.Store
 	shards  *shard.Manager
 }
 
@@ -58,7 +59,9 @@ func (n *Node) ClientInSession(id string, session uint64) *Client {
 }
 
 func (n *Node) newClient(r remote.Replica, id string, ttl time.Duration) *Client {
-	return &Client{id: id, ttl: ttl, replica: r, remote: remote.NewHandle(r, id, ttl, n.handles), shards: n.shards}
+	c := &Client{id: id, ttl: ttl, replica: r, remote: remote.NewHandle(r, id, ttl, n.handles), shards: n.shards}
+	c.keys = n.newStore(c.remote.Queues().Replica())
+	return c
 }
 
 // ID returns the client's ID.
@@ -68,7 +71,7 @@ func (c *Client) ID() string { return c.id }
 func (c *Client) String() string { return fmt.Sprintf("client %q", c.id) }
 
 // KV returns the cluster's keys. Ephemeral keys belong to the client's session.
-func (c *Client) KV() *kv.Store { return kv.NewStore(c.remote.Queues().Replica()) }
+func (c *Client) KV() *kv.Store { return c.keys }
 
 // Lock is [Node.Lock] for the client: holders belong to its session. With [lock.As] the client can
 // acquire a lock again through another node.

@@ -26,7 +26,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/raftnode"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"
@@ -189,7 +188,7 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 
 	n.fence = gossip.NewFence(n.gossip, n.raft.ClusterID, n.list.Get)
 	n.broadcasts = broadcast.New(n.Members, n.log)
-	n.kv = kv.NewStore(n.raft)
+	n.kv = n.newStore(n.raft)
 	n.queues = queue.New(n.raft, n.Name())
 	n.handles = remote.NewHandles(n.queues)
 	n.backups = n.newBackups()

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/kv"
@@ -94,14 +93,4 @@ func ParseFence(text string) (kv.Holder, error) {
 		return nil, fmt.Errorf("%w: %w", kv.ErrInvalid, err)
 	}
 	return f, nil
-}
-
-// fenceHint returns the remedy if the message is that of an agent that does not know fences. Such
-// agents send no reason that is specific to this case.
-func fenceHint(message string) string {
-	if strings.Contains(message, `no parameter "`+httpwire.FenceParameter+`"`) ||
-		strings.Contains(message, `unknown field "held"`) {
-		return "fences need an agent of kith 0.5.0 or later"
-	}
-	return ""
 }

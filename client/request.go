@@ -387,7 +387,7 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 		p.Error, _, _ = strings.Cut(strings.TrimSpace(string(text)), "\n")
 	}
 
-	failed.Hint = fenceHint(p.Error)
+	failed.Hint = oldAgentHint(p.Error)
 	if resp.StatusCode == http.StatusBadRequest && strings.Contains(p.Error, "to an HTTPS server") { // of package http
 		failed.Hint = "the server requires TLS: use an address with https://"
 	}

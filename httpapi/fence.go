@@ -47,7 +47,8 @@ func (r fencedReplica) Propose(ctx context.Context, cmd *statepb.Command) (*stat
 
 // commitBranches commits each branch as a transaction of its own, because the state machine would
 // apply the second one after a failed fence, too. The second one is conditional on the revision of
-// the key whose condition has failed: at that revision, the condition still fails.
+// the key whose condition has failed: at that revision, the condition still fails. A condition on
+// a prefix that has failed once fails for good.
 func (r fencedReplica) commitBranches(ctx context.Context, txn *statepb.Txn) (*statepb.Result, error) {
 	for {
 		first, err := r.commit(ctx, &statepb.Txn{Conditions: txn.Conditions, Then: txn.Then})
@@ -55,19 +56,27 @@ func (r fencedReplica) commitBranches(ctx context.Context, txn *statepb.Txn) (*s
 			return first, err
 		}
 
-		unchanged := &statepb.Condition{
-			Test:     statepb.Condition_KEY_AT,
-			Name:     txn.Conditions[first.Failed-1].Name,
-			Revision: first.Actual,
+		conditions := slices.Clone(txn.Conditions[:len(r.fences)])
+		if failed := txn.Conditions[first.Failed-1]; failed.Test != statepb.Condition_PREFIX_UNCHANGED {
+			conditions = append(conditions, &statepb.Condition{
+				Test:     statepb.Condition_KEY_AT,
+				Name:     failed.Name,
+				Revision: first.Actual,
+			})
 		}
-		conditions := append(slices.Clone(txn.Conditions[:len(r.fences)]), unchanged)
 		second, err := r.commit(ctx, &statepb.Txn{Conditions: conditions, Then: txn.Otherwise})
 
 		switch {
 		case err != nil:
 			return nil, err
 		case second.Code == statepb.Result_OK:
-			return &statepb.Result{Code: first.Code, Revision: second.Revision, Ops: second.Ops}, nil
+			return &statepb.Result{
+				Code:     first.Code,
+				Revision: second.Revision,
+				Ops:      second.Ops,
+				Failed:   first.Failed,
+				Actual:   first.Actual,
+			}, nil
 		case second.Code != statepb.Result_CONDITION_FAILED:
 			return second, nil
 		}

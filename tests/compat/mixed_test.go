@@ -59,12 +59,14 @@ func testFleetUpgrade(t *testing.T) {
 	f.check(order)
 
 	for _, name := range order {
+		f.checkKeysAtLevel2(order)
 		f.stop[name]()
 		f.startNode("kith", name)
 		f.await("limits", "--api", f.address(name))
 		f.startServers(name)
 		f.check(order)
 	}
+	f.checkKeysAtLevel3(order)
 }
 
 // testMixedWorkers has workers of both releases share sets, with each release as the planner.

@@ -51,7 +51,7 @@ const (
 	KindPing
 	// KindInterests names the changes that callers on the sender wait for.
 	KindInterests
-	// KindRaise asks the leader to raise the feature level now.
+	// KindRaise asks the leader to raise the feature level to that of observers now.
 	KindRaise
 	// KindSilence is the last frame of a sender that closes the connection because it hears nothing.
 	KindSilence
@@ -59,6 +59,9 @@ const (
 	KindReport
 	// KindMark is a number that follows the entries and proposals of a voter.
 	KindMark
+	// KindRequire asks the leader for a feature level. KindObstacle answers why it is not raised.
+	KindRequire
+	KindObstacle // see KindRequire
 
 	// KindBeat has no body and keeps a connection from being idle. Readers skip it.
 	KindBeat Kind = 255

@@ -151,7 +151,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link
 			})
 		})
 		s.tryProcess()
-	case link.KindRenew, link.KindTransfer, link.KindReport:
+	case link.KindRenew, link.KindTransfer, link.KindReport, link.KindRequire:
 		if err := s.member.accept(kind, body, a.GetRaftId()); err != nil {
 			return fmt.Errorf("%w: %w", errFrame, err)
 		}
@@ -170,7 +170,7 @@ func (s *servedObservers) attach(d *duplex, id uint64, hello link.Hello) *attach
 	if a == nil {
 		a = &attachment{addr: hello.Addr.String()}
 		a.Member = &statepb.Member{RaftId: id, Name: hello.Name}
-		a.contact.incarnation = hello.Incarnation
+		a.contact.incarnation, a.feature = hello.Incarnation, hello.Feature
 		s.attached[id] = a
 	}
 

@@ -46,6 +46,8 @@ type core struct {
 	sessions  sessions
 	renewals  pendingRenewals
 	backlog   backlog
+	// obstacle is the leader's last reason not to raise the feature level.
+	obstacle atomic.Pointer[obstacle]
 
 	// The Raft loop publishes these for other goroutines.
 	status      atomic.Pointer[Status]
@@ -89,6 +91,8 @@ type driver interface {
 	pass(tick bool)
 	// sendToLeader sends a frame to another node that leads. It returns false if it was not queued.
 	sendToLeader(kind link.Kind, body []byte) bool
+	// requireFeature asks the leader to raise the feature level.
+	requireFeature(level uint64)
 	// changeConf returns the configuration after a change that the state machine has accepted.
 	changeConf(change *pb.ConfChangeV2) *pb.ConfState
 	// entryApplied is called after each entry, with the answers for all nodes. mu is held.

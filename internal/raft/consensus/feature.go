@@ -14,10 +14,11 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// Members report the highest feature level that they support in their handshakes, where earlier
-// releases ignore it. The leader raises the level of the cluster when all members have supported a
-// higher one for raiseAfter. Until then any node can return to the former release (S9). The first
-// observer or shard ends that wait: its program cannot return to release 0.3.0 anyway.
+// Nodes report the highest feature level that they support in their handshakes, where earlier
+// releases ignore it. The leader raises the level of the cluster when all members and observers have
+// supported a higher one for raiseAfter. Until then any node can return to the former release (S9).
+// The first observer, shard or command that needs a level ends the wait for that one: its program
+// cannot return to an earlier release anyway.
 const raiseAfter = 10 * time.Minute
 
 // supportedFeature returns the highest level that all members are known to support. One without a
@@ -33,7 +34,15 @@ func supportedFeature(s *Status) uint64 {
 // raiseFeature raises the feature level when that is due. It is called on each tick.
 func (l *leader) raiseFeature() {
 	s := l.status.Load()
-	if s.FeatureLevel == state.Feature || supportedFeature(s) <= s.FeatureLevel {
+	level := s.FeatureLevel
+	if level < state.Feature {
+		level = supportedFeature(s)
+	}
+	for level > s.FeatureLevel && l.member.obstacleTo(level) != nil {
+		level--
+	}
+
+	if level <= s.FeatureLevel {
 		l.featureSince = l.tick
 		return
 	}
@@ -42,7 +51,7 @@ func (l *leader) raiseFeature() {
 	}
 
 	l.featureSince = l.tick
-	l.wg.Go(func() { l.proposeFeature(supportedFeature(s)) })
+	l.wg.Go(func() { l.proposeFeature(level) })
 }
 
 func (c *core) proposeFeature(level uint64) {
@@ -91,46 +100,38 @@ func (r *Replica) AdmitObserver(ctx context.Context) error {
 
 // askToRaise has the leader raise the level, unless this node knows a reason against that.
 func (m *member) askToRaise() error {
-	err := m.obstacleToObservers()
+	o := m.obstacleTo(state.ObserverFeature)
 	switch {
-	case errors.Is(err, ErrNoObservers):
+	case o.isFinal():
+		return fmt.Errorf("%w: they need feature level %d, and %s", ErrNoObservers, state.ObserverFeature, o)
 	case m.leader != nil:
-		m.leader.raiseNow()
+		m.leader.raiseNow(state.ObserverFeature)
 	default:
 		m.sendToLeader(link.KindRaise, nil)
 	}
-	return err
-}
 
-// obstacleToObservers names a member that did not support observers when this node met it last, or
-// else one that it has never met.
-func (m *member) obstacleToObservers() (unknown error) {
-	for _, mb := range m.machine.Cluster().GetMembers() {
-		switch p := m.peer(mb.GetRaftId()); {
-		case p == nil || p.feature >= state.ObserverFeature:
-		case p.greeted:
-			return fmt.Errorf("%w: they need feature level %d, and %s runs a release that supports only level %d; upgrade all members first",
-				ErrNoObservers, state.ObserverFeature, mb.GetName(), max(p.feature, 1))
-		case m.needsPipes(mb.GetRaftId()):
-			unknown = fmt.Errorf("%s does not answer, so its release is unknown; start it, or remove it from the peers list",
-				mb.GetName())
-		}
+	if o != nil {
+		return errors.New(o.String())
 	}
-	return unknown
+	return nil
 }
 
-// raiseNow raises the level to that of observers and shards, if this node leads and all members
-// supported it when they were last met.
-func (l *leader) raiseNow() {
-	if !l.termCommitted || l.raising || l.Feature() >= state.ObserverFeature || l.member.obstacleToObservers() != nil {
-		return
+// raiseNow raises the level, if all nodes supported that when they were last met. Otherwise it
+// returns one that did not.
+func (l *leader) raiseNow(level uint64) *obstacle {
+	if !l.termCommitted || l.raising || l.Feature() >= level {
+		return nil
+	}
+	if o := l.member.obstacleTo(level); o != nil {
+		return o
 	}
 
 	l.raising = true
 	l.wg.Go(func() {
-		l.proposeFeature(state.ObserverFeature)
+		l.proposeFeature(level)
 		l.inbox.do(func() { l.raising = false })
 	})
+	return nil
 }
 
 // checkFeature returns an error for a command that would halt members.

@@ -36,6 +36,8 @@ type env struct {
 	cluster   *statepb.Cluster
 	nodes     map[string]*envNode
 	candidate atomic.Uint64 // Raft ID
+	// supports has the feature level in the handshakes of nodes that pose as earlier releases.
+	supports map[string]uint64
 
 	calls   []*envCall // that were not reported as finished yet
 	callers sync.WaitGroup
@@ -96,7 +98,7 @@ func (e *env) start(n *envNode) {
 		Cluster:     "test",
 		Name:        n.name,
 		Incarnation: n.incarnation,
-		Feature:     state.Feature,
+		Feature:     cmp.Or(e.supports[n.name], state.Feature),
 		OnStream:    func(conn net.Conn, hello link.Hello) { e.serve(n, conn, hello) },
 	})
 	e.check(err)

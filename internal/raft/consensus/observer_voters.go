@@ -254,6 +254,8 @@ func (o *observer) acceptFromVoter(from process, kind link.Kind, body []byte) er
 	switch kind {
 	case link.KindRenewed:
 		return o.acceptRenewed(body)
+	case link.KindObstacle:
+		return o.acceptObstacle(body)
 	case link.KindReport:
 		r, err := decodeReport(body)
 		o.noteCommitted(r.Committed)

@@ -1,0 +1,22 @@
+package client
+
+import (
+	"strings"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+)
+
+// oldAgentHint returns the remedy if the message is that of an agent that does not know a parameter
+// or field of this release. Such agents send no reason that is specific to this case.
+func oldAgentHint(message string) string {
+	lacks := func(what string) bool { return strings.Contains(message, what) }
+	switch {
+	case lacks(`no parameter "` + httpwire.FenceParameter + `"`), lacks(`unknown field "held"`):
+		return "fences need an agent of kith 0.5.0 or later"
+	case lacks(`no parameter "delimiter"`):
+		return "delimiters need an agent of kith 0.5.0 or later"
+	case lacks(`unknown field "prefix"`):
+		return "conditions on prefixes need an agent of kith 0.5.0 or later, and feature level 3"
+	}
+	return ""
+}
