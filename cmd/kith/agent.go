@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/flagvalue"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/storage/disk"
@@ -87,7 +88,7 @@ its name, the agent fails with the reason.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.config.Name, "name", "", "`name` of this node in the list of peers")
-	f.StringVar(&o.config.Join, "join", "", "join the cluster of the member whose control port is `host:port`; several with commas")
+	f.Var(flagvalue.Joined(&o.config.Join), "join", "join the cluster of the member whose control port is `host:port`; several with commas")
 	numberFlag(f, &o.config.JoinPort, "port", "with --join, the message `port` of this node; the control port is 1000 above it (default: as that member)")
 	f.StringVar(&o.config.Advertise, "advertise", "", "IP address or name of the `host` at which other nodes reach this one, behind NAT (default: found out)")
 	f.BoolVar(&o.config.Observer, "observer", false, "run without a disk and a vote, outside the peers list; needs the key, and --join or the voters' peers file")
@@ -97,7 +98,7 @@ its name, the agent fails with the reason.`,
 	graceFlag(f, &o.config.DrainTimeout, "calls and requests")
 	f.BoolVar(&o.config.Standalone, "standalone", false, "without a peers file, run a cluster of one node even if the node belongs to a cluster")
 	numberFlag(f, &o.config.PID, "pid", "precedence ID of this node in the list of peers, a `number`")
-	f.StringSliceVar(&o.config.BootstrapVoters, "bootstrap-voters", nil, "form the cluster with these voters (`names`) only: a majority at least, the same on each; only if the others are permanently lost")
+	f.Var(flagvalue.List(&o.config.BootstrapVoters), "bootstrap-voters", "form the cluster with these voters (`names`) only: a majority at least, the same on each; only if the others are permanently lost")
 	f.BoolVar(&o.config.NoBootstrap, "no-bootstrap", false, "never form a cluster: with an empty state directory, wait for a member; set it on all nodes once the cluster exists")
 	timeFlag(f, &o.config.SessionTTL, "session-ttl", "`time` that the cluster waits for this node before it releases its locks and deletes its ephemeral keys (default "+kith.DefaultSessionTTL.String()+")")
 	f.StringVar(&o.config.PeersPath, "peers", "", "the peers `file` (default: searched, see kith peers path)")
@@ -115,7 +116,7 @@ its name, the agent fails with the reason.`,
 	quotaFlag(f, &o.quota)
 	backupFlags(f, &o.config.Backups)
 	f.BoolVar(&o.config.Messages.Off, "no-messages", false, "disable messages: another program uses the message port")
-	f.StringSliceVar(&o.config.Messages.Clients, "message-client", nil, "accept programs with these `names`, which are not peers, on the message port; kith keygen curve NAME prints their keys")
+	f.Var(flagvalue.List(&o.config.Messages.Clients), "message-client", "accept programs with these `names`, which are not peers, on the message port; kith keygen curve NAME prints their keys")
 	redisFlags(f, &o.redis)
 	o.sockets.addFlags(f)
 	a.addFoundersFlag(cmd)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/kith-go/kith/internal/flagvalue"
 )
 
 // kith accepts flags more freely than cobra does; "kith help flags" has the rules.
@@ -66,6 +68,9 @@ func flagsFirst(cmd *cobra.Command) {
 		})
 	}
 }
+
+// flagError words the error about a flag for users.
+func flagError(_ *cobra.Command, err error) error { return flagvalue.Explain(err) }
 
 // kindArgs accepts "lock NAME" and "group NAME".
 func kindArgs(_ *cobra.Command, args []string) error {

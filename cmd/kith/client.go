@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/flagvalue"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/phrase"
@@ -23,7 +24,7 @@ import (
 
 // agentFlags adds the flags that say which agent a command asks.
 func (a *app) agentFlags(f *pflag.FlagSet) {
-	f.StringVar(&a.api, "api", "", "the agent to ask, `host:port`, a URL or unix:PATH, or several with commas (default $KITH_API, else this user's node on this machine, else "+client.DefaultAddr+")")
+	f.Var(flagvalue.Joined(&a.api), "api", "the agent to ask, `host:port`, a URL or unix:PATH, or several with commas (default $KITH_API, else this user's node on this machine, else "+client.DefaultAddr+")")
 	f.StringVar(&a.node, "node", "", "instead of --api, the `name` of one of this user's nodes on this machine (default $KITH_NODE)")
 	f.StringVar(&a.tokenFile, "token-file", "", "`file` with the token for it (default $KITH_TOKEN_FILE)")
 	f.StringVar(&a.caFile, "ca-file", "", "use TLS, and trust the certificates in this PEM `file` (default $KITH_CA_FILE)")
@@ -71,9 +72,14 @@ func (a *app) agentAddress() (agentAddress, error) {
 	}
 
 	found := agentAddress{
-		api:       cmp.Or(a.api, a.getenv("KITH_API")),
+		api:       a.api,
 		tokenFile: cmp.Or(a.tokenFile, a.getenv("KITH_TOKEN_FILE")),
 		caFile:    cmp.Or(a.caFile, a.getenv("KITH_CA_FILE")),
+	}
+	if a.api == "" && a.node == "" {
+		if err := flagvalue.Joined(&found.api).Set(a.getenv("KITH_API")); err != nil {
+			return found, usageError(fmt.Errorf("$KITH_API: %w", err))
+		}
 	}
 	own := a.ownNodes()
 

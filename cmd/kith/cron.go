@@ -23,6 +23,9 @@ import (
 // crontabFlag adds --crontab. A file that cannot be read is refused before the node starts.
 func crontabFlag(f *pflag.FlagSet, path *string) {
 	f.Func("crontab", "make the calls that this `file` schedules, once per cluster; see kith cron --help", func(text string) error {
+		if *path != "" && *path != text {
+			return errors.New("an agent has one crontab: put all jobs into one file")
+		}
 		*path = text
 		if info, err := os.Stat(text); err != nil || !info.Mode().IsRegular() {
 			return cmp.Or(err, errors.New("it must be a regular file, because it is read again after changes"))

@@ -112,7 +112,8 @@ func (a *app) withoutSecrets(message string) string {
 		message = redact.Replace(message, input, redact.Value(input))
 
 		// Lists and pairs are also quoted in parts.
-		for part := range strings.FieldsFuncSeq(input, func(r rune) bool { return r == ',' || r == '=' }) {
+		for part := range strings.FieldsFuncSeq(input, func(r rune) bool { return r == ',' || r == '\n' || r == '=' }) {
+			part = strings.TrimSpace(part)
 			message = redact.Replace(message, part, redact.Value(part))
 		}
 	}
