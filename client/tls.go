@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/net/certfile"
 )
 
 // handshakeTimeout limits the TLS handshake.
@@ -30,7 +30,8 @@ func WithTLS(config *tls.Config) Option {
 
 // WithCAFile makes the client trust the certificates in a PEM file instead of those of the system,
 // and use TLS for addresses without a scheme. Each new connection reads the file again, unless it
-// goes through a proxy. [New] fails if the file has no certificate. It excludes [WithTransport].
+// goes through a proxy. [New] fails if the file has no certificate, or one that cannot be used. It
+// excludes [WithTransport].
 func WithCAFile(path string) Option {
 	return func(c *Client) { c.setup.caFile = path }
 }
@@ -51,7 +52,8 @@ func (s setup) configureTLS(t *http.Transport) error {
 		return nil
 	}
 
-	roots, err := loadRoots(s.caFile)
+	files := new(certfile.Reader)
+	roots, err := files.Roots(s.caFile)
 	if err != nil {
 		return fmt.Errorf("kith: CA file: %w", err)
 	}
@@ -64,25 +66,12 @@ func (s setup) configureTLS(t *http.Transport) error {
 
 	t.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: handshakeTimeout}, Config: config.Clone()}
-		if roots, err := loadRoots(s.caFile); err == nil { // else those of the start stay
+		if roots, err := files.Roots(s.caFile); err == nil { // else those of the start stay
 			dialer.Config.RootCAs = roots
 		}
 		return dialer.DialContext(ctx, network, addr)
 	}
 	return nil
-}
-
-func loadRoots(path string) (*x509.CertPool, error) {
-	text, err := secret.LoadPEM(path, "CERTIFICATE")
-	if err != nil {
-		return nil, err
-	}
-
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s contains no valid certificate", path)
-	}
-	return roots, nil
 }
 
 // tlsFailure returns what has failed in a TLS handshake, and the remedy. Both are "" for other errors.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/filewatch"
-	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/net/certfile"
 )
 
 const (
@@ -34,54 +33,48 @@ type tlsListener struct {
 	config *tls.Config
 }
 
-// keyPair is a certificate with its key, and the text that both were read from.
-type keyPair struct {
-	tls.Certificate
-	text []byte
-}
-
 // readCertificate returns nil if c has no certificate. Errors are of type *ConfigError.
-func (c Config) readCertificate() (*keyPair, error) {
+func (c Config) readCertificate(files *certfile.Reader) (*tls.Certificate, error) {
 	if c.CertFile == "" {
 		return nil, nil
 	}
-	keyFile := cmp.Or(c.KeyFile, c.CertFile)
 
-	chain, err := secret.LoadPEM(c.CertFile, "CERTIFICATE")
-	if err != nil {
-		return nil, &ConfigError{"CertFile", err}
-	}
-	key, err := secret.LoadPEM(keyFile, "PRIVATE KEY")
-	if err != nil {
+	pair, err := files.Pair(c.CertFile, c.KeyFile)
+	if _, ok := errors.AsType[*certfile.KeyError](err); ok {
 		return nil, &ConfigError{"KeyFile", err}
 	}
-
-	pair, err := parseKeyPair(slices.Concat(chain, key))
 	if err != nil {
-		return nil, &ConfigError{"CertFile", fmt.Errorf("the certificate in %s cannot be used with the key in %s: %w", c.CertFile, keyFile, err)}
+		return nil, &ConfigError{"CertFile", err}
 	}
 	return pair, nil
 }
 
-func parseKeyPair(text []byte) (*keyPair, error) {
-	pair, err := tls.X509KeyPair(text, text)
-	if err == nil && pair.Leaf == nil { // GODEBUG can turn it off
-		pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0])
+// checkCertificate reads the certificate unless that would drain a pipe, which is left to Start.
+func (c Config) checkCertificate() error {
+	if isPipe(c.CertFile) || isPipe(c.KeyFile) {
+		return nil
 	}
-	return &keyPair{pair, text}, err
+	_, err := c.readCertificate(new(certfile.Reader))
+	return err
 }
+
+// chainOf returns the bytes that identify a pair: the key follows from them.
+func chainOf(pair *tls.Certificate) []byte { return slices.Concat(pair.Certificate...) }
 
 // certificate keeps the certificate of a server up to date.
 type certificate struct {
-	cfg Config
-	log *slog.Logger
+	cfg   Config
+	log   *slog.Logger
+	files *certfile.Reader
 
-	mu    sync.Mutex // guards the fields below
-	valid *keyPair   // what the server presents
-	err   error      // why the present content of the files is not usable
+	latest *tls.Certificate // that was read; only the goroutine of follow uses it
+
+	mu    sync.Mutex       // guards the fields below
+	valid *tls.Certificate // what the server presents
+	err   error            // why the present content of the files is not usable
 }
 
-func (c *certificate) current() (*keyPair, error) {
+func (c *certificate) current() (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.valid, c.err
@@ -93,7 +86,7 @@ func (c *certificate) tlsConfig() *tls.Config {
 		NextProtos: []string{"http/1.1"}, // sessions and limits count connections
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			pair, _ := c.current()
-			return &pair.Certificate, nil
+			return pair, nil
 		},
 	}
 }
@@ -101,20 +94,24 @@ func (c *certificate) tlsConfig() *tls.Config {
 // follow applies new content of the files. stop ends that, and waits for it.
 func (c *certificate) follow(ctx context.Context) (stop func()) {
 	first, _ := c.current()
+	c.checkFiles()
+
 	paths := slices.Compact([]string{c.cfg.CertFile, cmp.Or(c.cfg.KeyFile, c.cfg.CertFile)})
+	if paths = slices.DeleteFunc(paths, isPipe); len(paths) == 0 {
+		return func() {}
+	}
 	file := filewatch.File{
 		Config: filewatch.Config{Paths: paths, FastPoll: time.Second},
 		Read:   c.read,
-		Known:  &filewatch.Content{Path: c.cfg.CertFile, Data: first.text},
+		Known:  &filewatch.Content{Path: c.cfg.CertFile, Data: chainOf(first)},
 		Settle: certificateSettleTime,
 	}
-	c.checkFiles()
 
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for content := range filewatch.Follow(ctx, file) {
-			c.update(content)
+			c.update(content.Err)
 		}
 	})
 
@@ -124,21 +121,21 @@ func (c *certificate) follow(ctx context.Context) (stop func()) {
 	}
 }
 
-// read returns both files as one content, so that a certificate is never used with a former key.
+// read reads both files as one content, so that a certificate is never used with a former key.
 func (c *certificate) read() filewatch.Content {
-	pair, err := c.cfg.readCertificate()
+	pair, err := c.files.Pair(c.cfg.CertFile, c.cfg.KeyFile)
 	if err != nil {
-		return filewatch.Content{Path: c.cfg.CertFile, Err: errors.Unwrap(err)}
+		return filewatch.Content{Path: c.cfg.CertFile, Err: err}
 	}
-	return filewatch.Content{Path: c.cfg.CertFile, Data: pair.text}
+
+	c.latest = pair
+	return filewatch.Content{Path: c.cfg.CertFile, Data: chainOf(pair)}
 }
 
-func (c *certificate) update(content filewatch.Content) {
+// update applies the result of the latest read.
+func (c *certificate) update(err error) {
 	former, _ := c.current()
-	pair, err := former, content.Err
-	if err == nil {
-		pair, err = parseKeyPair(content.Data)
-	}
+	pair := c.latest
 	if err != nil {
 		pair = former
 	}
@@ -150,7 +147,7 @@ func (c *certificate) update(content filewatch.Content) {
 	switch {
 	case err != nil:
 		c.log.Warn("the certificate is not usable; the former one stays in use", "file", c.cfg.CertFile, "error", err)
-	case !bytes.Equal(pair.text, former.text):
+	case !bytes.Equal(chainOf(pair), chainOf(former)):
 		c.log.Info("the certificate has changed", "file", c.cfg.CertFile, "expires", pair.Leaf.NotAfter)
 		c.checkFiles()
 	}

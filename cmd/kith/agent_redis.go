@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,12 +10,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kith-go/kith/gateway/redis"
-	"github.com/kith-go/kith/internal/redact"
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/flagvalue"
+	"github.com/kith-go/kith/internal/net/certfile"
 )
-
-// maxPEMFile is the size limit of files with certificates and keys, in bytes.
-const maxPEMFile = 4 << 20
 
 // redisOptions are the flags for the gateway to Redis.
 type redisOptions struct {
@@ -31,9 +27,9 @@ type redisTLS struct{ caFile, certFile, keyFile, serverName string }
 func redisFlags(f *pflag.FlagSet, all *redisOptions) {
 	o := &all.gateway
 	f.StringVar(&o.URL, "redis", "", "call functions for clients of this Redis server, redis://:PASSWORD@HOST:PORT/DATABASE, or of a Sentinel's with ?master_name=NAME (`URL`, default $KITH_REDIS_URL)")
-	f.StringSliceVar(&o.Functions, "redis-function", nil, "with --redis, call only the functions with these `names` (default: all)")
-	f.StringSliceVar(&o.Users, "redis-user", nil, "with --redis, accept only requests of users with these `names`")
-	f.StringSliceVar(&o.Sources, "redis-source", nil, "with --redis, accept only requests from programs with these `names`")
+	f.Var(flagvalue.AllowList(&o.Functions), "redis-function", "with --redis, call only the functions with these `names` (default: all)")
+	f.Var(flagvalue.AllowList(&o.Users), "redis-user", "with --redis, accept only requests of users with these `names`")
+	f.Var(flagvalue.AllowList(&o.Sources), "redis-source", "with --redis, accept only requests from programs with these `names`")
 	timeFlag(f, &o.Timeout, "redis-timeout", "with --redis, the `time` that a function may take (default 5s)")
 
 	f.StringVar(&all.tls.caFile, "redis-ca-file", "", "with rediss://, a PEM `file` with the CAs to trust (default: those of the system)")
@@ -73,15 +69,13 @@ func (o redisTLS) config() (*tls.Config, error) {
 	}
 	config := &tls.Config{ServerName: o.serverName}
 
+	files := new(certfile.Reader)
 	if o.caFile != "" {
-		text, err := readPEM("--redis-ca-file", o.caFile)
+		roots, err := files.Roots(o.caFile)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("--redis-ca-file: %w", err)
 		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--redis-ca-file: %s contains no PEM certificate", o.caFile)
-		}
+		config.RootCAs = roots
 	}
 
 	if o.certFile == "" {
@@ -90,41 +84,24 @@ func (o redisTLS) config() (*tls.Config, error) {
 		}
 		return config, nil
 	}
-	if _, err := o.certificate(); err != nil {
+	if _, err := o.certificate(files); err != nil {
 		return nil, err
 	}
 	// Each connection reads the files again, so that a renewed certificate needs no restart.
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return o.certificate() }
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return o.certificate(files) }
 	return config, nil
 }
 
 // certificate reads the client certificate and its key.
-func (o redisTLS) certificate() (*tls.Certificate, error) {
-	chain, err := readPEM("--redis-cert-file", o.certFile)
+func (o redisTLS) certificate(files *certfile.Reader) (*tls.Certificate, error) {
+	pair, err := files.Pair(o.certFile, o.keyFile)
+	if _, ok := errors.AsType[*certfile.KeyError](err); ok {
+		return nil, fmt.Errorf("--redis-key-file: %w", err)
+	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("--redis-cert-file: %w", err)
 	}
-	key := chain
-	if o.keyFile != "" {
-		if key, err = readPEM("--redis-key-file", o.keyFile); err != nil {
-			return nil, err
-		}
-	}
-
-	pair, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		return nil, fmt.Errorf("--redis-cert-file and --redis-key-file must be a certificate and its key, in PEM and not encrypted: %w", err)
-	}
-	return &pair, nil
-}
-
-// readPEM reads the file that a flag names. The error hides a value that may be the key itself.
-func readPEM(flag, path string) ([]byte, error) {
-	text, err := textfile.ReadFile(path, maxPEMFile)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %s", flag, redact.Replace(err.Error(), path, redact.SecretPath(path)))
-	}
-	return text, nil
+	return pair, nil
 }
 
 // redisProblems returns the problems of the gateway, if there is one.

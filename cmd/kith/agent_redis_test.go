@@ -125,12 +125,12 @@ func TestAgentRedisTLS(t *testing.T) {
 	url := "rediss://127.0.0.1:" + port
 
 	for want, flags := range map[string][]string{
-		"need --redis":                {"--redis-ca-file", file("ca.crt")},
-		"does not begin with rediss":  {"--redis", "redis://127.0.0.1:" + port, "--redis-ca-file", file("ca.crt")},
-		"contains no PEM certificate": {"--redis", url, "--redis-ca-file", file("ca.key")},
-		"needs --redis-cert-file":     {"--redis", url, "--redis-key-file", file("ca.key")},
-		"no such file":                {"--redis", url, "--redis-cert-file", file("missing.crt")},
-		"does not match":              {"--redis", url, "--redis-cert-file", file("client.crt"), "--redis-key-file", file("ca.key")},
+		"need --redis":               {"--redis-ca-file", file("ca.crt")},
+		"does not begin with rediss": {"--redis", "redis://127.0.0.1:" + port, "--redis-ca-file", file("ca.crt")},
+		"contains no certificate":    {"--redis", url, "--redis-ca-file", file("ca.key")},
+		"needs --redis-cert-file":    {"--redis", url, "--redis-key-file", file("ca.key")},
+		"no such file":               {"--redis", url, "--redis-cert-file", file("missing.crt")},
+		"does not match":             {"--redis", url, "--redis-cert-file", file("client.crt"), "--redis-key-file", file("ca.key")},
 	} {
 		cli(t, append([]string{"agent"}, flags...)...).want(t, exitUsage, want)
 	}

@@ -1,0 +1,157 @@
+// Package certfile reads the PEM files of TLS: certificates to trust, and a certificate with its key.
+//
+// A file may be in any form that package textfile accepts, and have comments between its blocks. A
+// certificate or key that cannot be used is an error, and so is a file in another format. Errors
+// show neither the content, nor a path that may be a secret.
+package certfile
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"sync"
+
+	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/storage/textfile"
+)
+
+// maxFileSize limits a file, in bytes.
+const maxFileSize = 4 << 20
+
+// Reader reads files. Each call reads a regular file once, so it sees a renewed certificate. A pipe
+// is read by the first call alone, which blocks for up to five seconds; later calls use what it got.
+//
+// The zero value is ready for use. A Reader is safe for concurrent use after the first call for
+// each path.
+type Reader struct {
+	mu    sync.Mutex
+	pipes map[string][]byte // by path
+}
+
+// Roots returns the certificates in a file, as authorities to trust.
+func (r *Reader) Roots(path string) (*x509.CertPool, error) {
+	f, err := r.read(path)
+	if err != nil {
+		return nil, err
+	}
+	if f.revocations != 0 {
+		return nil, fmt.Errorf("%s: line %d: kith does not check revocation lists: remove this one", path, f.revocations)
+	}
+	certificates, err := f.certificates()
+	if err != nil {
+		return nil, err
+	}
+
+	roots := x509.NewCertPool()
+	for _, c := range certificates {
+		roots.AddCert(c)
+	}
+	return roots, nil
+}
+
+// Pair returns a certificate with its chain and its key; Leaf is set. An empty keyPath means
+// certPath. Errors about the key alone are of type [*KeyError].
+func (r *Reader) Pair(certPath, keyPath string) (*tls.Certificate, error) {
+	keyPath = cmp.Or(keyPath, certPath)
+	f, err := r.read(certPath)
+	if err != nil {
+		return nil, err
+	}
+	chain, err := f.certificates()
+	if err != nil {
+		return nil, err
+	}
+
+	if keyPath != certPath {
+		if f, err = r.read(keyPath); err != nil {
+			return nil, &KeyError{err}
+		}
+	}
+	key, err := f.key()
+	if err != nil {
+		return nil, &KeyError{err}
+	}
+
+	switch i := indexOfKey(chain, key); {
+	case i < 0:
+		return nil, fmt.Errorf("the certificate in %s cannot be used with the key in %s: the private key does not match it",
+			certPath, keyPath)
+	case i > 0:
+		return nil, fmt.Errorf("the chain in %s is in the wrong order: the key belongs to certificate %d of %d; "+
+			"put that one first, followed by its issuers", certPath, i+1, len(chain))
+	}
+
+	pair := &tls.Certificate{Leaf: chain[0], PrivateKey: key}
+	for _, c := range chain {
+		pair.Certificate = append(pair.Certificate, c.Raw)
+	}
+	return pair, nil
+}
+
+// KeyError says why there is no usable private key in a file.
+type KeyError struct {
+	// Err is the cause.
+	Err error
+}
+
+// Error returns the text of the cause.
+func (e *KeyError) Error() string { return e.Err.Error() }
+
+// Unwrap returns e.Err.
+func (e *KeyError) Unwrap() error { return e.Err }
+
+func (r *Reader) read(path string) (*file, error) {
+	r.mu.Lock()
+	data, known := r.pipes[path]
+	r.mu.Unlock()
+	if known {
+		return parse(path, data)
+	}
+
+	data, pipe, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+
+	if pipe {
+		r.mu.Lock()
+		if r.pipes == nil {
+			r.pipes = make(map[string][]byte)
+		}
+		r.pipes[path] = data
+		r.mu.Unlock()
+	}
+	return parse(path, data)
+}
+
+func readFile(path string) (data []byte, pipe bool, err error) {
+	if strings.Contains(path, "-----BEGIN") {
+		return nil, false, errors.New("give the path of a file, not the certificate or key itself")
+	}
+	if err := secret.CheckPath(path); err != nil {
+		return nil, false, err
+	}
+
+	f, err := textfile.Open(path)
+	if err != nil {
+		return nil, false, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, false, err
+	}
+
+	if data, err = textfile.ReadRaw(f, maxFileSize); err != nil {
+		return nil, false, textfile.WithPath(err, path)
+	}
+	pipe = info.Mode().Type() == fs.ModeNamedPipe
+	if pipe && len(data) == 0 {
+		return nil, false, fmt.Errorf("%s is a pipe without a writer, or was read before: use a regular file", path)
+	}
+	return data, pipe, nil
+}
