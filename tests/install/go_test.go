@@ -3,6 +3,7 @@ package install
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -99,6 +100,44 @@ func TestGoCommand(t *testing.T) {
 				wantText(t, "its output", user.run(filepath.Join(bin, tt.command), tt.argument), tt.command+" ")
 			}
 		})
+	}
+
+	t.Run("beside hashicorp/raft", func(t *testing.T) {
+		modules := []string{module}
+		if complete { // their pins must not raise go-metrics either
+			modules = append(modules, module+"/provider", module+"/openstack")
+		}
+		buildBesideHashiCorp(t, env, modules...)
+	})
+}
+
+// besideHashiCorp is a program with kith and with libraries that need the package compat of go-metrics.
+const besideHashiCorp = `package main
+
+import (
+	_ "github.com/hashicorp/raft"
+	_ "github.com/hashicorp/raft-boltdb/v2"
+	_ "` + module + `"
+)
+
+func main() {}
+`
+
+// buildBesideHashiCorp adds kith to a program that uses hashicorp/raft. It needs no replace line,
+// and inherits no tools.
+func buildBesideHashiCorp(t *testing.T, env []string, modules ...string) {
+	user := newShell(t, t.TempDir(), env...)
+	must(t, os.WriteFile(filepath.Join(user.dir, "main.go"), []byte(besideHashiCorp), 0o644))
+
+	user.run("go", "mod", "init", "example.com/hello")
+	user.run("go", "get", "github.com/hashicorp/raft@v1.7.3", "github.com/hashicorp/raft-boltdb/v2@v2.3.1")
+	for _, m := range modules {
+		user.run("go", "get", m)
+	}
+	user.run("go", "run", ".")
+
+	if graph := user.run("go", "mod", "graph"); strings.Contains(graph, "honnef.co/go/tools") {
+		t.Error("the program depends on staticcheck")
 	}
 }
 
