@@ -88,7 +88,7 @@ func (c Config) Listen(ctx context.Context) (net.Listener, error) {
 	if _, _, err := regular.readTokens(); err != nil {
 		return nil, err
 	}
-	if _, err := c.readCertificate(); err != nil {
+	if err := c.checkCertificate(); err != nil {
 		return nil, err
 	}
 	return c.listen(ctx)

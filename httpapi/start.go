@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/logqueue"
+	"github.com/kith-go/kith/internal/net/certfile"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/apidir"
 	"github.com/kith-go/kith/metrics"
@@ -144,7 +145,8 @@ func (s *Server) options(cfg Config) (opts Options, err error) {
 
 // openTCP returns the listener for the API, nil if there is none.
 func (s *Server) openTCP(ctx context.Context, cfg Config) (net.Listener, error) {
-	pair, err := cfg.readCertificate()
+	files := new(certfile.Reader)
+	pair, err := cfg.readCertificate(files)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +161,7 @@ func (s *Server) openTCP(ctx context.Context, cfg Config) (net.Listener, error) 
 		return ln, nil
 	}
 
-	cert := &certificate{cfg: cfg, log: s.log, valid: pair}
+	cert := &certificate{cfg: cfg, log: s.log, files: files, valid: pair}
 	s.atEnd(cert.follow(s.serving))
 	s.atEnd(s.node.AddProblems(cert.problems))
 	s.atEnd(s.node.AddWarnings(cert.warnings))

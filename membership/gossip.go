@@ -370,6 +370,10 @@ func (g *Gossip) Fatal() <-chan error { return g.fatal }
 
 // HandlePacket passes on a datagram from the control port. It takes ownership of b and never blocks.
 func (g *Gossip) HandlePacket(b []byte, from netip.AddrPort, at time.Time) {
+	if !g.acceptsPacket(b) {
+		return
+	}
+
 	select {
 	case g.packets <- &memberlist.Packet{Buf: b, From: net.UDPAddrFromAddrPort(from), Timestamp: at}:
 	default:
@@ -378,7 +382,7 @@ func (g *Gossip) HandlePacket(b []byte, from netip.AddrPort, at time.Time) {
 
 // HandleStream takes over an accepted gossip stream. It blocks until Start.
 func (g *Gossip) HandleStream(conn net.Conn) {
-	conn = g.closeAtEnd(conn)
+	conn = g.screen(g.closeAtEnd(conn))
 	select {
 	case g.streams <- conn:
 	case <-g.ctx.Done():

@@ -74,7 +74,7 @@ func (t memberlistTransport) DialAddressTimeout(addr memberlist.Address, timeout
 	if err != nil {
 		return nil, err
 	}
-	return t.closeAtEnd(conn), nil
+	return t.screen(t.closeAtEnd(conn)), nil
 }
 
 func (t memberlistTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }

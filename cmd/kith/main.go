@@ -128,6 +128,7 @@ keys, call functions on any node, and run other programs on as many replicas as 
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
+	root.SetFlagErrorFunc(flagError)
 	root.PersistentFlags().BoolVar(&a.asJSON, "json", false, "print JSON, for programs")
 	root.AddGroup(
 		&cobra.Group{ID: groupFile, Title: "Peers file:"},

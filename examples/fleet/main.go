@@ -13,6 +13,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/kith-go/kith"
@@ -24,7 +25,10 @@ func main() {
 	var cfg kith.Config
 	flag.StringVar(&cfg.Name, "name", "", "name of this voter in the peers file; an observer needs none")
 	flag.StringVar(&cfg.Dir, "dir", "", "state directory of a voter")
-	flag.StringVar(&cfg.Join, "join", "", "run as an observer of the voters at this HOST:PORT")
+	flag.Func("join", "run as an observer of the voters at this `HOST:PORT`; may be repeated", func(addr string) error {
+		cfg.Join = strings.Trim(cfg.Join+","+addr, ",")
+		return nil
+	})
 	health := flag.String("health", "", "serve /livez, /readyz and /metrics at this address")
 	flag.Parse()
 	cfg.Observer = cfg.Join != ""

@@ -16,6 +16,7 @@ var layers = map[string][]string{
 		"lock", "membership", "peers", "shard", "transport", "transport/zmtp",
 	},
 	"client": {
+		"internal/net/certfile",
 		"internal/net/secret",
 		"internal/net/httpwire", "internal/node/boottime", "internal/outcome", "internal/raft/queue",
 		"kv", "lock", "peers", "service", "transport",
@@ -35,6 +36,7 @@ var layers = map[string][]string{
 		"internal/raft/state/statepb",
 	},
 	"httpapi": {
+		"internal/net/certfile",
 		".", "client", "internal/doctor", "internal/mutation", "internal/net/connlimit", "internal/net/httpwire",
 		"internal/net/proxy", "internal/node/gossip", "internal/node/timeline", "internal/outcome",
 		"internal/raft/queue", "internal/raft/remote", "internal/raft/replica",
@@ -187,6 +189,7 @@ var layers = map[string][]string{
 
 	// Connections.
 	"internal/net/acomm":     {"internal/storage/safefile"},
+	"internal/net/certfile":  {"internal/net/secret"},
 	"internal/net/connlimit": {},
 	"internal/net/httpwire": {
 		"internal/outcome", "internal/raft/queue", "internal/raft/state", "kv", "lock", "shard",
@@ -203,6 +206,7 @@ var layers = map[string][]string{
 	},
 	"internal/drain":     {},
 	"internal/filewatch": {},
+	"internal/flagvalue": {},
 	"internal/logqueue":  {},
 	"internal/journal":   {"internal/mutation", "internal/outcome", "kv"},
 	"internal/outcome":   {},
@@ -216,6 +220,7 @@ var layers = map[string][]string{
 
 	// The command and the examples.
 	"cmd/kith": {
+		"internal/flagvalue", "internal/net/certfile",
 		"client", "internal/outcome", "internal/registration", "internal/storage/apidir", "service", "shard",
 		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
 		"internal/filewatch", "internal/net/connlimit", "internal/net/httpwire", "internal/net/secret",

@@ -14,10 +14,17 @@ import (
 	"github.com/kith-go/kith/internal/redact"
 )
 
+const (
+	// stallTimeout limits each write to the client of a stream after [Tracker.EndOffers].
+	stallTimeout = 3 * time.Second
+	// streamChunk is the size of such a write, in bytes.
+	streamChunk = 32 << 10
+)
+
 // Offer creates a socket in dir whose first client receives what src contains. It removes the socket and closes src
 // afterwards, or if no client connects within DefaultTimeout. It does not block.
 func (t *Tracker) Offer(dir string, src io.ReadCloser) (*url.URL, error) {
-	ctx, err := t.begin()
+	ctx, offers, err := t.begin()
 	if err != nil {
 		src.Close()
 		return nil, err
@@ -32,37 +39,67 @@ func (t *Tracker) Offer(dir string, src io.ReadCloser) (*url.URL, error) {
 	go func() {
 		defer t.open.Done()
 		defer src.Close()
-		if err := serveOnce(ctx, ln, src); err != nil {
+		if err := serveOnce(ctx, offers, ln, src); err != nil {
 			t.log.Warn("a stream was not read to its end", "socket", path, "error", err)
 		}
 	}()
 	return UnixURL(path), nil
 }
 
-// begin counts a stream in t.open and returns the context that ends it.
-func (t *Tracker) begin() (context.Context, error) {
+// begin counts a stream in t.open and returns the contexts that end it and its offer.
+func (t *Tracker) begin() (ctx, offers context.Context, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.server == nil {
-		return nil, errors.New("failed to stream data in unstarted tracker")
+		return nil, nil, errors.New("failed to stream data in unstarted tracker")
 	}
 	t.open.Add(1)
-	return t.ctx, nil
+	return t.ctx, t.offers, nil
 }
 
 // serveOnce copies src to the first client of ln and closes ln.
-func serveOnce(ctx context.Context, ln *net.UnixListener, src io.Reader) error {
+func serveOnce(ctx, offers context.Context, ln *net.UnixListener, src io.Reader) error {
 	defer ln.Close()
 	_ = ln.SetDeadline(time.Now().Add(DefaultTimeout))
-	defer context.AfterFunc(ctx, func() { ln.Close() })()
+	defer context.AfterFunc(offers, func() { ln.Close() })()
 	conn, err := ln.Accept()
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	_, err = io.Copy(conn, src)
+	defer context.AfterFunc(offers, func() { _ = conn.SetWriteDeadline(time.Now().Add(stallTimeout)) })()
+	_, err = io.Copy(streamWriter{conn, offers}, src)
 	return err
+}
+
+// streamWriter writes to the client of a stream. Once offers has ended, that client must keep reading.
+type streamWriter struct {
+	conn   net.Conn
+	offers context.Context
+}
+
+func (w streamWriter) Write(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		if w.offers.Err() != nil {
+			_ = w.conn.SetWriteDeadline(time.Now().Add(stallTimeout))
+		}
+
+		var written int
+		written, err = w.conn.Write(p[n:min(len(p), n+streamChunk)])
+		n += written
+	}
+	return n, err
+}
+
+// EndOffers closes the streams that have no client. From then on, a stream also ends if its client
+// reads nothing for three seconds. It does not block, and applies until the next Start.
+func (t *Tracker) EndOffers() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.endOffers != nil {
+		t.endOffers()
+	}
 }
 
 // OpenStream opens the stream at a unix socket or HTTP server for reading. It fails when ctx ends.

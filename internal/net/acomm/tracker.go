@@ -25,6 +25,9 @@ type Tracker struct {
 	abort   context.CancelFunc
 	pending map[string]*pending
 	open    sync.WaitGroup // requests and streams
+
+	offers    context.Context // ends with ctx, or with EndOffers
+	endOffers context.CancelFunc
 }
 
 type pending struct {
@@ -56,6 +59,7 @@ func (t *Tracker) Start() error {
 	defer t.mu.Unlock()
 	t.server = server
 	t.ctx, t.abort = context.WithCancel(context.Background())
+	t.offers, t.endOffers = context.WithCancel(t.ctx)
 	return nil
 }
 
