@@ -21,6 +21,7 @@ func addBuiltinCommands(root *cobra.Command) {
 		}
 		return err
 	}
+	addManualFlag(help)
 
 	completion, _, _ := root.Find([]string{"completion"})
 	completion.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
