@@ -33,9 +33,22 @@ func TestDist(t *testing.T) {
 		user.run("tar", "--strip-components=1", "-xf", oneFile(t, dist, "kith_*_linux_*.tar.gz"))
 		wantText(t, "the version", user.run("./kith", "version"), "kith "+kith.Version)
 		wantText(t, "the licence", readFile(t, user.dir, "LICENSE"), "MIT")
+		user.run("ls", "kith.service", "kith-files", "man/man1/kith.1")
 	})
-	t.Run("package", func(t *testing.T) { testPackage(t, oneFile(t, dist, "kith_*.deb")) })
 	t.Run("image", func(t *testing.T) { testImage(t, oneFile(t, dist, "kith_*_oci.tar")) })
+
+	deb := oneFile(t, dist, "kith_*.deb")
+	for name, test := range map[string]func(*testing.T, string){
+		"package": testPackage,
+		"lintian": testLintian,
+		"service": testService,
+		"upgrade": testUpgrade,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, deb)
+		})
+	}
 }
 
 // oneFile returns the only file in dir that matches the pattern.

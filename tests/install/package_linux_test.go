@@ -114,3 +114,29 @@ func testPackage(t *testing.T, deb string) {
 		}
 	}
 }
+
+// testLintian fails on each error and warning without an override, and on each override that is no
+// longer needed. lintian also runs "man --warnings" on each manual page.
+func testLintian(t *testing.T, deb string) {
+	need.Program(t, "lintian", "lintian")
+	sh := newShell(t, t.TempDir())
+
+	// The check of spelling in programs is slow, and reports no warnings.
+	found := sh.run("lintian", "--no-cfg", "--allow-root", "--display-info", "--fail-on", "error,warning",
+		"--dont-check-part", "binaries/spelling", deb)
+	if strings.Contains(found, "unused-override") {
+		t.Error(found)
+	}
+
+	files := sh.run("dpkg-deb", "--contents", deb)
+	for _, page := range []string{"man1/kith.1.gz", "man1/kith-peers-add.1.gz", "man7/kith-environment.7.gz"} {
+		wantText(t, "the package", files, "./usr/share/man/"+page)
+	}
+}
+
+func TestUnitExposure(t *testing.T) {
+	need.Program(t, "systemd-analyze", "systemd")
+
+	// The threshold is ten times the score.
+	newShell(t, checkout(t)).run("systemd-analyze", "security", "--offline=true", "--threshold=30", "examples/deploy/kith.service")
+}
