@@ -1,0 +1,150 @@
+// Package kithgrpc lets gRPC clients call the services that are registered in a kith cluster.
+//
+//	conn, err := grpc.NewClient("kith:///api",
+//		grpc.WithResolvers(kithgrpc.NewResolver(node.Services())),
+//		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
+//		grpc.WithTransportCredentials(credentials),
+//	)
+//
+// Servers need nothing from this package: they register their addresses with package service.
+package kithgrpc
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/resolver"
+
+	"github.com/kith-go/kith/service"
+)
+
+// Scheme is the scheme of targets.
+const Scheme = "kith"
+
+// retryPause is the time after which a watch that has failed begins again.
+const retryPause = time.Second
+
+// NewResolver returns a resolver for grpc.WithResolvers, which any number of connections may share.
+// The registry is that of a node or of a client, and must not be nil.
+//
+// The target "kith:///NAME" stands for the instances of a service that have not withdrawn, and
+// "kith:///NAME?zone=a&version=2" for those with all these labels. The calls of a connection with
+// a malformed target fail, and the error says why.
+//
+// A connection keeps its addresses while the cluster has no majority, or no agent answers. If the
+// last instances disappear without having withdrawn, it keeps them for ten more seconds: after an
+// outage, they need a moment to register again.
+func NewResolver(registry *service.Registry) resolver.Builder { return builder{registry} }
+
+type builder struct{ registry *service.Registry }
+
+// Scheme implements [resolver.Builder].
+func (builder) Scheme() string { return Scheme }
+
+// Build implements [resolver.Builder]. It does not block.
+func (b builder) Build(target resolver.Target, conn resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
+	wanted, err := parseTarget(target)
+	if err != nil {
+		return nil, fmt.Errorf("kith: resolve %s: %w", &target.URL, err)
+	}
+	if b.registry == nil {
+		return nil, fmt.Errorf("kith: resolve %s: the registry is nil", &target.URL)
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	w := &watcher{conn: conn, wanted: wanted, cancel: cancel}
+	events := make(chan event)
+	w.running.Go(func() { w.follow(ctx, b.registry, events) })
+	w.running.Go(func() { w.update(ctx, events) })
+	return w, nil
+}
+
+// watcher is the resolver of one connection.
+type watcher struct {
+	conn   resolver.ClientConn
+	wanted selector
+
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// event is a view of the service, or why its watch has ended.
+type event struct {
+	view service.View
+	err  error
+}
+
+// ResolveNow implements [resolver.Resolver]. It does nothing, because the watch reports each change.
+func (*watcher) ResolveNow(resolver.ResolveNowOptions) {}
+
+// Close implements [resolver.Resolver]. It waits for the goroutines.
+func (w *watcher) Close() {
+	w.cancel()
+	w.running.Wait()
+}
+
+// follow sends the events of one watch after the other, until ctx ends.
+func (w *watcher) follow(ctx context.Context, registry *service.Registry, events chan<- event) {
+	for {
+		for view, err := range registry.Watch(ctx, w.wanted.name) {
+			select {
+			case events <- event{view, err}:
+			case <-ctx.Done():
+			}
+		}
+
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// update gives the connection its addresses, until ctx ends.
+func (w *watcher) update(ctx context.Context, events <-chan event) {
+	var view service.View
+	var used choice
+	var expired <-chan time.Time
+
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-expired:
+		case e := <-events:
+			if e.err != nil && len(used.addresses) == 0 {
+				w.conn.ReportError(e.err)
+			}
+			view = e.view
+			view.Stale = view.Stale || e.err != nil
+		}
+
+		expired = nil
+		if view.Stale {
+			used.until = time.Time{} // the instances cannot register meanwhile
+			continue
+		}
+
+		used = used.next(w.wanted.filter(view), time.Now())
+		if !used.until.IsZero() {
+			expired = time.After(time.Until(used.until))
+		}
+		w.apply(used.addresses, view)
+	}
+}
+
+// apply passes addresses to the connection. Without any, it also reports the reason in view.
+func (w *watcher) apply(addresses []string, view service.View) {
+	var state resolver.State
+	for _, address := range addresses {
+		state.Addresses = append(state.Addresses, resolver.Address{Addr: address}) // gRPC derives the endpoints
+	}
+
+	w.conn.UpdateState(state) // an error asks for a new resolution, which would have the same result
+	if len(addresses) == 0 {
+		w.conn.ReportError(w.wanted.explain(view))
+	}
+}
