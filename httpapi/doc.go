@@ -40,8 +40,8 @@
 //	                       the peer: [Peers]
 //	DELETE /peers/{name}   removes it: [Peers]
 //
-//	GET    /data           the names of the keys; parameters: prefix, limit, after (a key); with
-//	                       values=true a [Listing]
+//	GET    /data           the names of the keys; parameters: prefix, limit, after (a key),
+//	                       delimiter; with values=true a [Listing]
 //	DELETE /data           deletes the keys with a prefix; with all=true, or without any query,
 //	                       all keys. /data/ and an empty prefix are refused; parameter: if-held
 //	GET    /data/{key}     the raw value

@@ -326,6 +326,7 @@ paths:
         - {name: prefix, in: query, description: List the keys that begin with it., schema: {type: string}, example: app/}
         - {name: limit, in: query, description: 'The number of keys. Default: all names, or with values a page of 1000', schema: {type: integer, minimum: 0}}
         - {name: after, in: query, description: Begin after this key., schema: {type: string}}
+        - {name: delimiter, in: query, description: 'List one level: keys that contain it after the prefix appear as one name that ends with it.', schema: {type: string}}
         - {name: values, in: query, description: 'Return a `Listing` with the values, about 4 MiB at most, instead of the names.', schema: {type: boolean}}
         - $ref: '#/components/parameters/Stale'
         - $ref: '#/components/parameters/Timeout'
@@ -1672,6 +1673,7 @@ components:
         created: {type: integer, format: int64, description: The revision at which it was created}
         ttl_ms: {type: number, format: double, description: 'The milliseconds until the key expires, missing if it does not'}
         ephemeral: {type: boolean, description: Whether it ends with the session of a node}
+        directory: {type: boolean, description: 'With `delimiter`: the entry stands for all keys that begin with `key`, and has no value or revisions'}
     KeyChange:
       type: object
       required: [kind, revision]
@@ -1702,10 +1704,12 @@ components:
         then: [{put: a, value: '1', ttl_ms: 60000}, {delete: c}]
         else: [{get: a}, {delete_prefix: tmp/}]
     TxnCondition:
-      description: A condition on a `key`, with one of `revision`, `exists` and `value`; or only `held`
+      description: A condition on a `key`, with one of `revision`, `exists` and `value`; or `prefix` and `unchanged_since`; or only `held`
       type: object
       properties:
-        key: {type: string, description: Empty or missing with `held`}
+        key: {type: string, description: Empty or missing with `held` and `prefix`}
+        prefix: {type: string, description: 'No key that begins with it may have been written or deleted after `unchanged_since`. It needs feature level 3.'}
+        unchanged_since: {type: integer, format: int64, description: 'The revision of a recent listing. If the cluster has forgotten changes since then, the condition does not hold.'}
         held: {$ref: '#/components/schemas/Fence'}
         revision: {type: integer, format: int64, description: 'The revision that the key must be at, 0 if it must not exist'}
         exists: {type: boolean, description: Whether the key must exist}
@@ -1729,6 +1733,15 @@ components:
         succeeded: {type: boolean, description: Whether all conditions held}
         revision: {type: integer, format: int64, description: 'The revision of the change, or that of the cluster if nothing has changed'}
         results: {type: array, items: {$ref: '#/components/schemas/TxnOpResult'}, description: One for each operation that was done}
+        failed: {$ref: '#/components/schemas/FailedCondition'}
+    FailedCondition:
+      description: The first condition that did not hold
+      type: object
+      required: [index, actual, text]
+      properties:
+        index: {type: integer, description: 'Its position in `if`, from 0'}
+        actual: {type: integer, format: int64, description: 'The revision of its key, or of the last change under its prefix; 0 if there is none'}
+        text: {type: string, description: 'What it wanted, and what it found'}
     TxnOpResult:
       type: object
       properties:

@@ -204,6 +204,8 @@ var documentedTypes = map[string][]any{
 	"TxnOp":         {httpapi.TxnOp{}},
 	"TxnOpResult":   {httpapi.TxnOpResult{}},
 	"TxnResult":     {httpapi.TxnResult{}},
+
+	"FailedCondition": {kithclient.FailedCondition{}},
 }
 
 // TestDocumentFields: schemas have the fields of their types, also those that are rarely sent.
