@@ -31,7 +31,9 @@
 // # Differences from the original
 //
 // A provider replaces the sockets that it left when it was killed. If a handler panics, or returns both a result and an
-// error, the caller gets the error. Messages that arrive in parts are read completely. The package logs with log/slog.
+// error, the caller gets the error. Messages that arrive in parts are read completely.
+// The package logs with log/slog, and log_level configures slog, not logrus: a program that logs with
+// logrus must set that level itself.
 // A priority or timeout that is not a number is an error instead of 0, and so is a repeated key in
 // the configuration file. A timeout may be a duration such as "30s".
 package provider

@@ -111,7 +111,7 @@ func (s *Server) serve(name string, handler TaskHandler) (*wire.Server, error) {
 }
 
 // Stop removes the sockets, and blocks until all tasks in progress have sent their responses and the tracker has
-// stopped.
+// stopped. A stream without a client is closed after a second; see [acomm.Tracker.Stop].
 func (s *Server) Stop() {
 	s.tasks.mu.Lock()
 	sockets := s.tasks.sockets

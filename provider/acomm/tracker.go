@@ -43,9 +43,15 @@ func NewTracker(socketPath string, httpStreamURL *url.URL, defaultTimeout time.D
 // Start begins to receive responses. It replaces the socket of a process that was killed.
 func (t *Tracker) Start() error { return t.tracker.Start() }
 
-// Stop blocks until all requests have a response or have timed out, and all streams were read. Then it removes the
-// socket. Further requests are not tracked.
+// streamGrace is how long Stop waits for the client of a stream that was just offered.
+const streamGrace = time.Second
+
+// Stop blocks until all requests have a response or have timed out, and all streams that are being
+// read have ended. After a second it closes the streams without a client, and from then on those
+// whose client reads nothing for three seconds. Then it removes the socket. Further requests are not
+// tracked.
 func (t *Tracker) Stop() {
+	defer time.AfterFunc(streamGrace, t.tracker.EndOffers).Stop()
 	t.tracker.Stop(context.Background())
 	if t.tempDir != "" {
 		os.Remove(t.tempDir)
