@@ -144,6 +144,14 @@ helm:
 	@command -v helm >/dev/null 2>&1 || [ -x bin/helm/bin/helm ] || .ci/helm || \
 		{ echo "Helm is missing, and micromamba could not install it"; exit 1; }
 
+# go.mod requires the lowest sound versions of memberlist and serf; see docs/imports.md. This tests
+# gossip with the newest ones.
+.PHONY: test-newest
+test-newest:
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp go.mod go.sum "$$dir" && \
+		$(GO) get -modfile "$$dir/go.mod" github.com/hashicorp/memberlist@latest github.com/hashicorp/serf@latest && \
+		$(GO) test -modfile "$$dir/go.mod" -count=1 -vet=off ./membership ./internal/node/gossip
+
 check: lint test
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: the seeds
