@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/net/certfile"
 )
 
 // tls returns the configuration of connections to the cloud.
@@ -24,62 +24,57 @@ func (p profile) tls() (*tls.Config, error) {
 	}
 	config := &tls.Config{InsecureSkipVerify: insecure || !verify}
 
+	var files certfile.Reader
 	if p.has("cacert") {
-		pem, err := p.readPEM("cacert")
-		if err != nil {
-			return nil, err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("%s: no certificate in %s", describe("cacert"), p["cacert"])
+		if config.RootCAs, err = p.roots(&files); err != nil {
+			return nil, fmt.Errorf("%s: %w", describe("cacert"), withoutSecretPath(err))
 		}
 	}
 
 	if p.has("cert") {
-		certificate, err := p.clientCertificate()
-		if err != nil {
-			return nil, err
+		pair, err := p.clientCertificate(&files)
+		if e, ok := errors.AsType[*certfile.KeyError](err); ok {
+			return nil, fmt.Errorf("%s: %w", describe("key"), withoutSecretPath(e.Err))
 		}
-		config.Certificates = []tls.Certificate{certificate}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", describe("cert"), withoutSecretPath(err))
+		}
+		config.Certificates = []tls.Certificate{*pair}
 	}
 	return config, nil
 }
 
-// clientCertificate reads cert and key. Without key, the file of cert holds both.
-func (p profile) clientCertificate() (tls.Certificate, error) {
-	cert, err := p.readPEM("cert")
-	key := cert
-	if err == nil && p.has("key") {
-		key, err = p.readPEM("key")
-	}
+// roots reads cacert.
+func (p profile) roots(files *certfile.Reader) (*x509.CertPool, error) {
+	path, err := p.path("cacert")
 	if err != nil {
-		return tls.Certificate{}, err
+		return nil, err
 	}
-
-	certificate, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return certificate, fmt.Errorf("%s and %s: %w", describe("cert"), describe("key"), err)
-	}
-	return certificate, nil
+	return files.Roots(path)
 }
 
-// readPEM reads the file that a setting names. Its path may begin with ~/.
-func (p profile) readPEM(name string) ([]byte, error) {
-	path := p[name]
-	if rest, ok := strings.CutPrefix(path, "~/"); ok {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", describe(name), err)
-		}
-		path = filepath.Join(home, rest)
+// clientCertificate reads cert and key. Without key, the file of cert holds both.
+func (p profile) clientCertificate(files *certfile.Reader) (*tls.Certificate, error) {
+	cert, err := p.path("cert")
+	if err != nil {
+		return nil, err
+	}
+	key, err := p.path("key")
+	if err != nil {
+		return nil, &certfile.KeyError{Err: err}
+	}
+	return files.Pair(cert, key)
+}
+
+// path returns a setting that names a file. It may begin with ~/.
+func (p profile) path(name string) (string, error) {
+	rest, ok := strings.CutPrefix(p[name], "~/")
+	if !ok {
+		return p[name], nil
 	}
 
-	// Text between certificates, such as the names of their issuers, may have any encoding.
-	text, err := textfile.ReadFile(path, maxFileSize)
-	if err != nil && !errors.Is(err, textfile.ErrNotUTF8) {
-		return nil, fmt.Errorf("%s: %w", describe(name), withoutSecretPath(err))
-	}
-	return text, nil
+	home, err := os.UserHomeDir()
+	return filepath.Join(home, rest), err
 }
 
 // boolean returns a setting that is true or false, in the spellings of YAML 1.1.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kith-go/kith/internal/flagvalue"
 	"github.com/kith-go/kith/openstack"
 )
 
@@ -44,11 +45,11 @@ func (a *app) serverCreate() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&opts.FlavorID, "flavor", "", "the size, as \"flavor list\" shows it")
 	flags.StringVar(&opts.ImageID, "image", "", "the disk image, as \"image list\" shows it")
-	flags.StringSliceVar(&opts.NetworkIDs, "network", nil, "the ID of a network to connect; can be repeated")
-	flags.StringSliceVar(&opts.SecurityGroups, "security-group", nil, "a security group; can be repeated")
+	flags.Var(flagvalue.List(&opts.NetworkIDs), "network", "the ID of a network to connect; can be repeated")
+	flags.Var(flagvalue.List(&opts.SecurityGroups), "security-group", "a security group; can be repeated")
 	flags.StringVar(&opts.KeyName, "key", "", "the key pair for SSH")
 	flags.StringVar(&opts.AvailabilityZone, "zone", "", "the availability zone")
-	flags.StringToStringVar(&opts.Metadata, "metadata", nil, "metadata as KEY=VALUE; can be repeated")
+	flags.Var(flagvalue.Pairs(&opts.Metadata), "metadata", "metadata as KEY=VALUE; can be repeated with other keys")
 	flags.StringVar(&userData, "user-data", "", "a file for cloud-init, for example a shell script")
 	cmd.MarkFlagRequired("flavor")
 	return cmd
