@@ -19,6 +19,8 @@ type Status struct {
 	Name string `json:"name"`
 	// PID is the node's precedence ID, not a process ID.
 	PID uint32 `json:"pid"`
+	// Zone is the node's zone, "" if it has none.
+	Zone string `json:"zone,omitempty"`
 	// Cluster is the name of the cluster.
 	Cluster string `json:"cluster"`
 	// Version is the release of kith that the node runs.
@@ -127,6 +129,7 @@ func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string
 		Backup:      n.backups.Status(),
 		Agreement:   newAgreementStatus(raft),
 	}
+	s.Zone, _ = n.gossip.Zone(s.Name)
 	n.describePeersList(&s)
 
 	list, members := n.Peers(), n.Members()

@@ -126,6 +126,8 @@ type ConsensusMember struct {
 	RaftID uint64 `json:"raft_id"`
 	// PID is the member's precedence ID.
 	PID uint32 `json:"pid"`
+	// Zone is the member's zone, "" if it has none or this node has not heard of it.
+	Zone string `json:"zone,omitempty"`
 	// Voter reports whether the member votes.
 	Voter bool `json:"voter"`
 	// Learner reports whether the member has a full copy of the state and no vote.

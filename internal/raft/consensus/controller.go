@@ -39,6 +39,9 @@ func (l *leader) controlMembers() {
 		return
 	}
 	l.choosePaced()
+	l.continueTrials()
+	input := l.plannerInput()
+	l.observeMembers(input.Members)
 	if joint { // raft ends a joint change when it applies an entry
 		if l.inFlight == 0 {
 			l.proposeEntry(nil)
@@ -51,14 +54,16 @@ func (l *leader) controlMembers() {
 		return
 	}
 	cluster := l.machine.Cluster()
-	next := planner.Next(l.plannerInput())
-	l.pending = next.Reasons
+	next := planner.Next(input)
+	l.pending = append(next.Reasons, l.failedTrials()...)
 	switch {
 	case next.HandOver:
 		if !l.transferLeadership(next.Successor) {
 			l.pending = append(l.pending, "this leader is to leave, and no other voter answers")
 		}
-	case next.Change != nil:
+	case next.Change == nil:
+	case input.HasZones() && !l.passTrials(next.Change.Voters):
+	default:
 		l.pending = append(l.pending, awaitsMajority)
 		next.Change.Expected = cluster.GetConfiguration().GetIndex()
 		if err := l.member.node.ProposeConfChange(encodeConfChange(next.Change)); err != nil {
@@ -92,6 +97,9 @@ func (l *leader) candidates(c *statepb.Cluster) []planner.Member {
 	var all []planner.Member
 	for _, mb := range c.GetMembers() {
 		candidate := planner.Member{ID: mb.GetRaftId(), Name: mb.GetName(), PID: mb.GetPid()}
+		zone, known := l.zone(mb.GetName())
+		candidate.Zone, candidate.ZoneUnknown = zone, !known
+
 		p, takesPart := progress[candidate.ID]
 		switch {
 		case takesPart && p.IsLearner:
@@ -106,6 +114,7 @@ func (l *leader) candidates(c *statepb.Cluster) []planner.Member {
 			candidate.CaughtUp = p.State == tracker.StateReplicate && p.Match+maxPromotionLag >= l.store.lastIndex()
 			candidate.Silent = time.Duration(l.tick-max(other.heard, l.ledSince)) * tickInterval
 			candidate.Stopping = l.member.settling.isStopping(other.peer)
+			candidate.Impaired, candidate.Probation = l.isImpaired(other), other.history.Probation(l.member.links.now)
 		}
 		all = append(all, candidate)
 	}

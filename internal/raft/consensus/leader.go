@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
+	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -56,6 +57,8 @@ type follower struct {
 	paced      bool // see pacing.go
 	pace       pace
 	interests  interests
+	history    planner.History
+	trial      trial
 
 	// better counts its consecutive reports that show it as the better leader, the last at betterAt.
 	// committedAtReport is what this node had applied at its last report.

@@ -47,10 +47,12 @@ func (c *core) newStatus() *Status {
 
 // newMemberStatus returns what the replicated state says about a member.
 func (c *core) newMemberStatus(mb *statepb.Member) MemberStatus {
+	zone, _ := c.zone(mb.GetName())
 	return MemberStatus{
 		Name:    mb.GetName(),
 		RaftID:  mb.GetRaftId(),
 		PID:     mb.GetPid(),
+		Zone:    zone,
 		Voter:   slices.Contains(c.conf.GetVoters(), mb.GetRaftId()),
 		Learner: c.learns(mb.GetRaftId()),
 	}

@@ -2,8 +2,9 @@
 //
 // The leader moves the configuration towards the agreed peers list and the nodes that run, one
 // change at a time: nodes that are admitted become learners, then voters; voters that stop give
-// their votes to learners; and members that are no longer listed leave. The decision is a pure
-// function of what the leader knows, so a new leader continues where the last one stopped.
+// their votes to learners; members that are no longer listed leave; and the votes spread over the
+// zones. The decision is a pure function of what the leader knows, so a new leader continues where
+// the last one stopped.
 package planner
 
 import (
@@ -46,6 +47,13 @@ type Member struct {
 	CaughtUp bool          // it has almost all of the log
 	Silent   time.Duration // since it has answered
 	Stopping bool          // it has announced an orderly stop, and has not started again
+
+	Zone        string // "" if it has none
+	ZoneUnknown bool   // the leader has not heard yet whether it has one
+	// Impaired: it does not do its part, even if it answers (S21). Such a learner gets no vote.
+	Impaired bool
+	// Probation is how much longer it must work before it may displace a voter; see [History].
+	Probation time.Duration
 }
 
 // Plan is what the leader does next. At most one of its fields is set, apart from the reasons.
@@ -71,14 +79,16 @@ type Cluster struct {
 func Next(c Cluster) Plan { return newPlanner(c).plan() }
 
 // IsSettled reports whether a member need not wait for a change of the voters. A member that runs
-// waits if it gets a vote once it has caught up. A voter that stops waits for every change of the
-// voters that is possible once the others have caught up, because that change may need its vote.
+// waits if it gets a vote once it has caught up and a brief probation is over. A voter that stops
+// waits for every change of the voters that is possible once the others have caught up, because
+// that change may need its vote.
 func IsSettled(c Cluster, id uint64) bool { return newPlanner(c).isSettled(id) }
 
 // planner makes one plan.
 type planner struct {
 	Cluster
 	Plan
+	limit int // of the voters; see voterLimit
 }
 
 func newPlanner(c Cluster) *planner {
@@ -206,7 +216,7 @@ func (p *planner) roster(stay []Member) (r roster) {
 			r.absent = append(r.absent, m)
 		case m.Role == Voter:
 			r.voters = append(r.voters, m)
-		case m.Stopping || !m.Active:
+		case m.Stopping || !m.Active || m.Impaired:
 		case m.Role == Learner && (m.CaughtUp || mutation.Bug(mutation.PromoteEarly)):
 			r.ready = append(r.ready, m)
 		default:
@@ -217,12 +227,16 @@ func (p *planner) roster(stay []Member) (r roster) {
 }
 
 // votersFor returns how many of n nodes vote.
-func (p *planner) votersFor(n int) int { return largestOdd(min(n, len(p.Peers), maxVoters)) }
+func (p *planner) votersFor(n int) int { return largestOdd(min(n, len(p.Peers), p.limit)) }
+
+func (p *planner) countVoters() int {
+	return count(p.Members, func(m Member) bool { return m.Role == Voter })
+}
 
 // targetVoters returns how many members should vote (S6). The number grows only with members that
 // answer and have caught up. Five voters become three if one of them has no successor.
 func (p *planner) targetVoters(r roster) int {
-	present := count(p.Members, func(m Member) bool { return m.Role == Voter })
+	present := p.countVoters()
 	available := len(r.voters) + len(r.ready)
 	if !slices.ContainsFunc(r.absent, func(m Member) bool { return m.Stopping }) {
 		available += len(r.joining) // there is time to wait for them
@@ -241,9 +255,10 @@ func (p *planner) targetVoters(r roster) int {
 }
 
 // chooseVoters decides who votes. No voter that is listed and answers loses its vote unless there
-// are too many, or it stops (S6).
+// are too many, it stops, or its zone has a majority (S6).
 func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member) {
 	r := p.roster(stay)
+	p.limit = p.voterLimit(r)
 	target := p.targetVoters(r)
 
 	// Silent voters that prevent the growth to five make room for learners, so that the cluster
@@ -258,15 +273,21 @@ func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member
 	}
 
 	for len(r.voters) > target {
-		least := leastNeeded(r.voters, p.Self)
+		least := p.leastNeeded(r.voters)
 		next.Learners = append(next.Learners, r.voters[least].ID)
 		r.voters = slices.Delete(r.voters, least, least+1)
 	}
 
+	if len(r.voters) == target && target == p.countVoters() {
+		p.displace(next, r)
+	}
+
 	vacant := target - len(r.voters)
-	for _, m := range r.ready[:min(vacant, len(r.ready))] {
-		next.Voters = append(next.Voters, m.ID)
-		vacant--
+	for ; vacant > 0 && len(r.ready) > 0; vacant-- {
+		most := p.mostNeeded(r.ready, r.voters, target)
+		next.Voters = append(next.Voters, r.ready[most].ID)
+		r.voters = append(r.voters, r.ready[most])
+		r.ready = slices.Delete(r.ready, most, most+1)
 	}
 
 	// Where no learner takes a vote, it stays where it is.
@@ -312,18 +333,6 @@ func count(members []Member, match func(Member) bool) (n int) {
 		}
 	}
 	return n
-}
-
-// leastNeeded returns the voter to demote: a silent one, else the one with the highest PID that
-// does not lead.
-func leastNeeded(voters []Member, leader uint64) int {
-	least := -1
-	for i, m := range voters {
-		if m.ID != leader && (least < 0 || !m.Active || voters[least].Active) {
-			least = i
-		}
-	}
-	return least
 }
 
 func largestOdd(n int) int { return n - (1 - n%2) }
@@ -377,6 +386,9 @@ func (p *planner) isSettled(id uint64) bool {
 		voters[m.ID] = m.Role == Voter
 		if m.ID == id || asker.Stopping && m.Active {
 			m.Role, m.Active, m.CaughtUp = max(m.Role, Learner), true, true
+		}
+		if m.ID == id && m.Probation <= briefProbation {
+			m.Probation = 0
 		}
 	}
 

@@ -1,0 +1,57 @@
+package planner
+
+import "time"
+
+const (
+	// firstProbation is how long a member must work before it displaces a voter. That doubles with
+	// each relapse, up to maxProbation. A member that has worked for so long has no relapses.
+	firstProbation = time.Second
+	maxProbation   = 10 * time.Minute
+	// briefProbation is the longest probation that Ready waits for.
+	briefProbation = 4 * time.Second
+	// hiccup is the longest interruption that starts the probation again without being a relapse.
+	hiccup = 2 * time.Second
+)
+
+// History is how steadily a member has worked. It keeps a zone that flaps from taking votes again
+// and again: a member that fails after its probation gets a longer one, until it no longer passes.
+// The zero value is a member that was never seen to work.
+type History struct {
+	works       bool
+	since       time.Duration // when works last changed
+	incarnation uint64
+	passed      bool // the probation, and has not relapsed since
+	relapses    int
+}
+
+// Observe records whether the given incarnation of the member works at the time now.
+func (h *History) Observe(now time.Duration, works bool, incarnation uint64) {
+	restarted := works && incarnation != h.incarnation
+	if h.passed && (restarted || !h.works && now-h.since > hiccup) {
+		h.passed = false
+		h.relapses++
+	}
+
+	if works != h.works || restarted {
+		h.works, h.since = works, now
+	}
+	if !works {
+		return
+	}
+
+	h.incarnation = incarnation
+	h.passed = h.passed || h.Probation(now) == 0
+	if now-h.since >= maxProbation {
+		h.relapses = 0
+	}
+}
+
+// Probation returns how much longer the member must work before it may displace a voter.
+func (h *History) Probation(now time.Duration) time.Duration {
+	const doublings = 10 // reach maxProbation
+	whole := min(firstProbation<<min(h.relapses, doublings), maxProbation)
+	if !h.works {
+		return whole
+	}
+	return max(0, whole-(now-h.since))
+}

@@ -1,0 +1,162 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// The voters are safe if no zone has a majority of the votes. A node without a zone counts as a zone
+// of its own, so a cluster without zones is always safe, and nothing in this file affects it.
+//
+// Three rules lead to safe voters (S6). Free votes go to the zones that have fewest. A learner
+// displaces a voter of the zone that has too many. And three voters are preferred to five if only
+// three can be safe.
+
+// briefSilence is how long a silent voter is a reason to stay at three voters. An election or a
+// restart takes less.
+const briefSilence = 10 * time.Second
+
+// HasZones reports whether any member has a zone.
+func (c Cluster) HasZones() bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Zone != "" })
+}
+
+// works reports whether a member does its part now.
+func (m Member) works() bool { return m.Active && m.CaughtUp && !m.Impaired }
+
+// isProven reports whether a member works, has done so for long enough, and is known to be in its
+// zone or in none.
+func (m Member) isProven() bool { return m.works() && m.Probation == 0 && !m.ZoneUnknown }
+
+func filter(members []Member, keep func(Member) bool) []Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !keep(m) })
+}
+
+// votesBeside returns how many of the voters are in the zone of m, 0 if it has none.
+func votesBeside(m Member, voters []Member) int {
+	return count(voters, func(v Member) bool { return m.Zone != "" && v.Zone == m.Zone })
+}
+
+// canBeSafe reports whether there are n among the members of which no zone has a majority.
+func canBeSafe(members []Member, n int) bool {
+	usable, inZone := 0, make(map[string]int)
+	for _, m := range members {
+		if inZone[m.Zone]++; m.Zone == "" || inZone[m.Zone] <= n/2 {
+			usable++
+		}
+	}
+	return usable >= n
+}
+
+// pool returns the voters that stay, and the learners that could join them in a known zone.
+func (r roster) pool() []Member {
+	return slices.Concat(r.voters, filter(r.ready, func(m Member) bool { return !m.ZoneUnknown }))
+}
+
+// voterLimit returns how many members may vote: three if they can be safe and five cannot.
+func (p *planner) voterLimit(r roster) int {
+	if !p.HasZones() || len(r.voters)+len(r.ready) < maxVoters || canBeSafe(r.pool(), maxVoters) {
+		return maxVoters
+	}
+
+	three := filter(r.pool(), func(m Member) bool { return m.Active || m.Silent < briefSilence })
+	if p.countVoters() > minVoters {
+		three = filter(r.voters, Member.isProven) // the others lose their votes for these
+	}
+	if canBeSafe(three, minVoters) {
+		return minVoters
+	}
+	return maxVoters
+}
+
+// mostNeeded returns the index of the learner that is to join the voters, which will be n.
+func (p *planner) mostNeeded(learners, voters []Member, n int) int {
+	if !p.HasZones() {
+		return 0
+	}
+
+	best := slices.MinFunc(learners, func(a, b Member) int {
+		x, y := votesBeside(a, voters), votesBeside(b, voters)
+		return cmp.Or(
+			falseFirst(x >= n/2, y >= n/2),
+			falseFirst(a.ZoneUnknown, b.ZoneUnknown),
+			falseFirst(a.Probation > briefProbation, b.Probation > briefProbation),
+			falseFirst(a.Zone == "", b.Zone == ""), // it may be in any of the zones
+			cmp.Compare(x, y),
+		)
+	})
+	return slices.Index(learners, best)
+}
+
+// leastNeeded returns the index of the voter to demote, which is never the leader: a silent one,
+// else one of the zone with most votes, else the one with the highest PID.
+func (p *planner) leastNeeded(voters []Member) int {
+	zones := p.HasZones()
+	others := filter(voters, func(m Member) bool { return m.ID != p.Self })
+	slices.Reverse(others)
+
+	least := slices.MinFunc(others, func(a, b Member) int {
+		return cmp.Or(
+			falseFirst(a.Active, b.Active),
+			cmp.Compare(max(1, votesBeside(b, voters)), max(1, votesBeside(a, voters))),
+			falseFirst(zones && a.works(), zones && b.works()),
+			falseFirst(zones && a.isProven(), zones && b.isProven()),
+		)
+	})
+	return slices.Index(voters, least)
+}
+
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+// displace moves one vote out of the zone that has a majority, if that is a step towards safe
+// voters. r.voters are all the voters, and no other change of them is due.
+func (p *planner) displace(next *state.Reconfiguration, r roster) {
+	n := len(r.voters)
+	crowded := filter(r.voters, func(m Member) bool { return votesBeside(m, r.voters) > n/2 })
+	if n < minVoters || len(crowded) == 0 {
+		return
+	}
+
+	goal := n
+	if !canBeSafe(r.pool(), n) {
+		goal = minVoters // voterLimit takes the last step
+	}
+	successor, ok := p.successor(r.voters, filter(r.ready, Member.isProven), goal)
+	if !ok {
+		known := filter(r.ready, func(m Member) bool { return !m.ZoneUnknown })
+		if m, ok := p.successor(r.voters, known, goal); ok {
+			p.wait("zone %s keeps its majority of the votes until %s has worked for another %v",
+				crowded[0].Zone, m.Name, (m.Probation + time.Second - 1).Truncate(time.Second))
+		}
+		return
+	}
+
+	// During the change, writes need a majority of the former voters and of the next ones.
+	displaced := crowded[p.leastNeeded(crowded)]
+	if displaced.works() && count(r.voters, Member.works) <= n/2+1 {
+		p.wait("zone %s keeps its majority of the votes until more voters work", displaced.Zone)
+		return
+	}
+	next.Voters, next.Learners = append(next.Voters, successor.ID), append(next.Learners, displaced.ID)
+}
+
+// successor returns the learner that brings the voters closer to a safe set of n. It returns false
+// if there is none, or if these learners do not suffice for such a set.
+func (p *planner) successor(voters, learners []Member, n int) (Member, bool) {
+	useful := filter(learners, func(m Member) bool { return votesBeside(m, voters) < n/2 })
+	if len(useful) == 0 || !canBeSafe(slices.Concat(voters, useful), n) {
+		return Member{}, false
+	}
+	return useful[p.mostNeeded(useful, voters, n)], true
+}
