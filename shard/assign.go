@@ -18,6 +18,8 @@ type constraints struct {
 	limits []int  // the most shards of each worker
 	fixed  []bool // for each shard, whether it keeps its owner if it has one
 
+	zones []string // of each worker, "" for none
+
 	// spread rounds shares up in the order of the workers, even if that takes a move.
 	spread bool
 }
@@ -27,7 +29,8 @@ type constraints struct {
 //
 // Each worker gets its exact share, rounded up or down, and as few shards as possible change their
 // owner. A shard that moves goes to its current successor if that has room. The successors of each
-// worker's shards are chosen so that the shards are balanced again when that worker is gone.
+// worker's shards are chosen so that the shards are balanced again when that worker is gone. If it
+// has a zone, they are in other zones where possible, and balanced when that zone is gone.
 // Shards for which no worker has room get no owner, or no successor.
 func assign(weights []int, c constraints, current assignment) assignment {
 	owners := assignOwners(weights, c, current)
@@ -39,10 +42,7 @@ func assignOwners(weights []int, c constraints, current assignment) []int {
 	counts := countOwned(len(weights), owners)
 
 	// room is negative for workers that have too many.
-	room := c.shares(len(owners), weights, counts)
-	for w := range room {
-		room[w] -= counts[w]
-	}
+	room := c.gains(len(owners), weights, counts)
 
 	mustMove := func(i int) bool {
 		return owners[i] == none || room[owners[i]] < 0 && (c.fixed == nil || !c.fixed[i])
@@ -85,36 +85,55 @@ func assignSuccessors(weights []int, c constraints, owners, current []int) []int
 		}
 	}
 
+	if c.zones != nil {
+		successorsInOtherZones(weights, c, owners, current, successors)
+	}
+
 	for owner, shards := range owned {
-		if len(shards) == 0 {
+		if !slices.ContainsFunc(shards, func(i int) bool { return successors[i] == none }) {
 			continue
 		}
 
-		// What each of the others would gain without this owner.
 		others := slices.Clone(weights)
 		others[owner] = 0
-		room := c.shares(len(owners), others, counts)
-		for w := range room {
-			room[w] -= counts[w]
-		}
+		shareOut(shards, c.gains(len(owners), others, counts), current, successors)
+	}
+	return successors
+}
 
-		for _, i := range shards {
-			if w := current[i]; w != none && room[w] > 0 {
-				successors[i] = w
-				room[w]--
-			}
-		}
+// gains returns how many shards each worker would gain if they had these weights.
+func (c constraints) gains(total int, weights, counts []int) []int {
+	room := c.shares(total, weights, counts)
+	for w := range room {
+		room[w] -= counts[w]
+	}
+	return room
+}
 
-		next := roundRobin(room)
-		for _, i := range shards {
-			if successors[i] == none {
-				if successors[i] = next(); successors[i] != none {
-					room[successors[i]]--
-				}
+// shareOut gives those of the shards that have no successor one that has room: the current one, or
+// else each in turn.
+func shareOut(shards, room, current, successors []int) {
+	for _, i := range shards {
+		if w := successors[i]; w != none {
+			room[w]--
+		}
+	}
+
+	for _, i := range shards {
+		if w := current[i]; successors[i] == none && w != none && room[w] > 0 {
+			successors[i] = w
+			room[w]--
+		}
+	}
+
+	next := roundRobin(room)
+	for _, i := range shards {
+		if successors[i] == none {
+			if successors[i] = next(); successors[i] != none {
+				room[successors[i]]--
 			}
 		}
 	}
-	return successors
 }
 
 func countOwned(workers int, owners []int) []int {

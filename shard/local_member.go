@@ -162,6 +162,7 @@ func (m *localMember) work() {
 	m.watchQuota()
 	m.probe()
 	m.settleUnreachable()
+	m.watchZones()
 	m.publish()
 }
 

@@ -30,7 +30,8 @@ type Manager struct {
 
 	agreedTime   func() uint64
 	raiseFeature func(context.Context)
-	drainTimeout time.Duration // the default
+	zone         func(node string) (string, bool) // may be nil
+	drainTimeout time.Duration                    // the default
 
 	mu       sync.Mutex // guards the fields below
 	draining bool
@@ -79,6 +80,7 @@ func NewManager(node Parts) *Manager {
 		log:          node.Log,
 		agreedTime:   node.AgreedTime,
 		raiseFeature: node.RaiseFeature,
+		zone:         node.Zone,
 		drainTimeout: max(defaultDrainTimeout, 2*min(node.HandlerTime, maxDrainTimeout/2)),
 		workers:      make(map[*worker]bool),
 		servers:      make(map[string]*server),

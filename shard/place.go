@@ -21,6 +21,7 @@ const (
 type candidate struct {
 	id       uint64
 	node     string
+	zone     string // "" for none
 	weight   int
 	limit    int // of its shards; 0 for none
 	standing standing
@@ -29,7 +30,8 @@ type candidate struct {
 }
 
 func (c candidate) equal(other candidate) bool {
-	return c.id == other.id && c.standing == other.standing && c.trial == other.trial && slices.Equal(c.failed, other.failed)
+	return c.id == other.id && c.zone == other.zone && c.standing == other.standing && c.trial == other.trial &&
+		slices.Equal(c.failed, other.failed)
 }
 
 func (c candidate) hasRoom(count int) bool { return c.limit == 0 || count < c.limit }
@@ -174,6 +176,7 @@ func (p placement) balance(next assignment, failed bitmap, healthy bool) {
 	for t, w := range p.takers {
 		room := max(cmp.Or(p.workers[w].limit, MaxCount)-counts[w], 0)
 		weights, rules.limits = append(weights, p.workers[w].weight), append(rules.limits, room)
+		rules.zones = append(rules.zones, p.workers[w].zone)
 		takerOf[w] = t
 	}
 
@@ -257,7 +260,8 @@ func (p placement) placeRest(owners []int) {
 }
 
 // completeSuccessors chooses the successors of the shards that balance has not placed: takers on
-// which they have not failed. The former owner of a shard that is on trial takes it back.
+// which they have not failed, in another zone if possible. The former owner of a shard that is on
+// trial takes it back.
 func (p placement) completeSuccessors(next assignment, failed bitmap) {
 	counts := countOwned(len(p.workers), next.owners)
 	for i, owner := range next.owners {
@@ -270,7 +274,11 @@ func (p placement) completeSuccessors(next assignment, failed bitmap) {
 		}
 		at := i % max(len(p.takers), 1)
 		choices := slices.Concat([]int{p.current.owners[i], p.current.successors[i]}, p.takers[at:], p.takers[:at])
-		if n := slices.IndexFunc(choices, fits); n >= 0 {
+		n := slices.IndexFunc(choices, func(w int) bool { return fits(w) && !sameZone(p.workers[w], p.workers[owner]) })
+		if takesBack := p.tries[owner] == i && fits(choices[0]); n < 0 || takesBack {
+			n = slices.IndexFunc(choices, fits)
+		}
+		if n >= 0 {
 			next.successors[i] = choices[n]
 		}
 	}

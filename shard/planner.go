@@ -104,6 +104,7 @@ func (m *localMember) awaitsWorkers(workers []member) bool {
 func (m *localMember) candidates(workers []member) (all []candidate) {
 	for _, w := range workers {
 		c := candidate{id: w.id, node: w.Node, weight: w.Weight, limit: w.Max, standing: m.standingOf(w), failed: w.Failed}
+		c.zone = m.set.manager.zoneOf(w.Node)
 		if c.standing == failing {
 			c.trial = w.Trial
 		}

@@ -28,6 +28,8 @@ type planner struct {
 	made    time.Time   // when
 	blocked string      // why it gives shards no owner
 
+	zonesChecked time.Time // see watchZones
+
 	// What the slot has, or is getting. The record is zero if that is unknown.
 	record  workerRecord
 	plan    *plan
