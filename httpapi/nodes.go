@@ -54,6 +54,7 @@ func mergeNodes(s kith.Status, list *peers.Peers, members []membership.Member) N
 			PID:         p.PID,
 			Name:        p.Name,
 			Address:     p.ControlEndpoint(),
+			Zone:        p.Zone,
 			Status:      StatusAbsent,
 			InPeersFile: true,
 		})
@@ -77,6 +78,7 @@ func newNodeInfo(m membership.Member, p *peers.Peer) NodeInfo {
 		PID:         m.PID,
 		Name:        m.Name,
 		Address:     addressOf(m),
+		Zone:        m.Zone,
 		Status:      m.Status.String(),
 		Self:        m.Local,
 		Observer:    m.Observer,

@@ -41,6 +41,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	named := namedPeers(s, members)
 	out.gossip(s, members, named)
 	out.consensus(s.Consensus, named)
+	out.zones(s)
 	out.state(s.Consensus)
 	out.backups(s.Backup)
 	out.shards(c.node)

@@ -65,9 +65,10 @@ const invalidPeersFile = "the peers file is invalid, the last valid list stays i
 // nodesTable returns a table of the nodes; since formats the time of their last change of state.
 func (a *app) nodesTable(nodes client.Nodes, since func(time.Time) string) string {
 	hasFile := slices.ContainsFunc(nodes.Nodes, func(n client.NodeInfo) bool { return n.InPeersFile })
-	t := newTable("PID", "NAME", "STATUS", "ADDRESS", "RTT", "SINCE", "VERSION", "NOTE")
+	zones := slices.ContainsFunc(nodes.Nodes, func(n client.NodeInfo) bool { return n.Zone != "" })
+	t := newTable("PID", "NAME", "STATUS", "ADDRESS", "ZONE", "RTT", "SINCE", "VERSION", "NOTE")
 	rows, rest := fold(nodes.Nodes, a.allNodes, rankOfNode)
-	mixed := len(nodes.Nodes) > maxRows || slices.ContainsFunc(rows, func(n client.NodeInfo) bool { return n.Observer })
+	mixed := zones || len(nodes.Nodes) > maxRows || slices.ContainsFunc(rows, func(n client.NodeInfo) bool { return n.Observer })
 	for _, n := range rows {
 		rtt, pid := "-", "-"
 		if n.RTT > 0 {
@@ -76,9 +77,13 @@ func (a *app) nodesTable(nodes client.Nodes, since func(time.Time) string) strin
 		if n.PID != 0 {
 			pid = fmt.Sprint(n.PID)
 		}
-		t.add(pid, n.Name, cell{n.Status, statusStyles[n.Status]}, orDash(n.Address), rtt,
+		t.add(pid, n.Name, cell{n.Status, statusStyles[n.Status]}, orDash(n.Address), orDash(n.Zone), rtt,
 			since(n.Since), orDash(n.Version), cell{nodeNote(n, hasFile, mixed), faint})
 	}
+	if !zones {
+		t.removeColumn("ZONE")
+	}
+
 	text := t.render(a.paint)
 	if len(rest) > 0 {
 		text += "\n" + otherNodes(rest)
@@ -90,7 +95,7 @@ func (a *app) nodesTable(nodes client.Nodes, since func(time.Time) string) strin
 }
 
 // nodeNote returns the last column. Voters are marked only in a table that has others to tell them
-// from.
+// from, or zones.
 func nodeNote(n client.NodeInfo, hasFile, markVoter bool) string {
 	var notes []string
 	if n.Voter && markVoter {
@@ -220,4 +225,12 @@ func nodeLine(c client.NodeChange, now time.Time) string {
 		}
 	}
 	return line + "\n"
+}
+
+// removeColumn removes the column with this heading. Each row must have a cell in it.
+func (t *table) removeColumn(heading string) {
+	at := slices.IndexFunc(t.rows[0], func(c cell) bool { return c.text == heading })
+	for i, row := range t.rows {
+		t.rows[i] = slices.Delete(row, at, at+1)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,6 +47,9 @@ func (a *app) printStatus(s client.Status, now time.Time) {
 	t := newTable()
 	t.add("version", fmt.Sprintf("%s, up for %s", s.Version, span(time.Duration(s.UptimeS*float64(time.Second)))))
 	t.add("control", s.ControlAddr.String()+", "+either(s.Encrypted, "encrypted", "not encrypted"))
+	if s.Zone != "" {
+		t.add("zone", s.Zone)
+	}
 	t.add("state", cmp.Or(s.Dir, "in memory"))
 	t.add("peers file", peersFileState(s, now))
 	if s.Sync != nil {
@@ -201,14 +205,14 @@ func (a *app) printConsensusMembers(c *client.ConsensusStatus, self string) {
 	if c == nil || len(c.Members) == 0 {
 		return
 	}
-	t := newTable("MEMBER", "ROLE", "BEHIND", "NOTE")
+	t := newTable("MEMBER", "ROLE", "ZONE", "BEHIND", "NOTE")
 	rows, rest := fold(c.Members, a.allNodes, func(m client.ConsensusMember) int { return rankOfMember(m, c) })
 	for _, m := range rows {
 		behind := "-"
 		if m.Lag != nil {
 			behind = fmt.Sprint(*m.Lag)
 		}
-		t.add(nameAndPID(m.Name, m.PID), either(m.Voter, "voter", either(m.Learner, "learner", "joining")), behind, memberNote(m, c))
+		t.add(nameAndPID(m.Name, m.PID), either(m.Voter, "voter", either(m.Learner, "learner", "joining")), orDash(m.Zone), behind, memberNote(m, c))
 	}
 
 	var more []string
@@ -217,10 +221,14 @@ func (a *app) printConsensusMembers(c *client.ConsensusStatus, self string) {
 	}
 	if a.allNodes || len(c.Members)+len(c.Observers) <= maxRows {
 		for _, o := range c.Observers {
-			t.add(o.Name, "observer", "-", cell{either(c.Observer && o.Name == self, "this agent", ""), faint})
+			t.add(o.Name, "observer", "", "-", cell{either(c.Observer && o.Name == self, "this agent", ""), faint})
 		}
 	} else if len(c.Observers) > 0 {
 		more = append(more, phrase.Count(len(c.Observers), "observer"))
+	}
+
+	if !slices.ContainsFunc(c.Members, func(m client.ConsensusMember) bool { return m.Zone != "" }) {
+		t.removeColumn("ZONE")
 	}
 
 	a.say("")

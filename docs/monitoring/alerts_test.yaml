@@ -101,3 +101,20 @@ tests:
             exp_annotations:
               summary: "The last scheduled backup is more than two intervals old"
               description: "Run kith doctor: it shows why each node fails to make one."
+  - interval: 30s
+    input_series:
+      - {series: 'kith_zone_members{instance="a", zone="east"}', values: "2x20"}
+      - {series: 'kith_zone_members{instance="a", zone="west"}', values: "1x20"}
+      - {series: 'kith_zone_critical{instance="a", zone="east"}', values: "1x20"}
+      - {series: 'kith_zone_critical{instance="a", zone="west"}', values: "0x4 1x4 0x10"} # a restart
+      - {series: 'kith_zone_members{instance="b", zone="east"}', values: "3x20"} # its only zone
+      - {series: 'kith_zone_critical{instance="b", zone="east"}', values: "1x20"}
+    alert_rule_test:
+      - {alertname: KithZoneAtRisk, eval_time: 4m, exp_alerts: []}
+      - alertname: KithZoneAtRisk
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, zone: east}
+            exp_annotations:
+              summary: "If zone east fails, writes stop"
+              description: "Run kith doctor. It says which nodes to start, or that a third zone is needed."

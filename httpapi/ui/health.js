@@ -149,7 +149,8 @@ export function nodeTable(state) {
 
 function rowsTable(caption, entries, status) {
 	const rows = entries.map(({ peer, node, member, sick, old }) => el("tr", { class: sick && "sick" },
-		el("th", { scope: "row" }, name(peer.name), el("small", {}, peer.address), node.self && el("small", {}, "asked by this page")),
+		el("th", { scope: "row" }, name(peer.name), el("small", {}, peer.address), node.zone && el("small", {}, "zone ", node.zone),
+			node.self && el("small", {}, "asked by this page")),
 		el("td", {}, gossip(node)),
 		el("td", {}, node.observer ? role("observer", old) : consensus(peer, member, status, old)),
 		el("td", {}, node.observer ? "–" : configuration(peer, status)),

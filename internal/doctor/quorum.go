@@ -22,23 +22,14 @@ func (d *diagnosis) quorum() {
 		return // the nodes say what they wait for
 	}
 
-	var missing, impaired, empty []string
-	for _, m := range c.Members {
-		own := d.report(m.Name)
-		if m.Voter && own.hasLostState() {
-			empty = append(empty, m.Name)
-		}
-
-		isIt := func(p kithtype.MissingPeer) bool { return p.Name == m.Name }
-		switch {
-		case !m.Voter:
-		case own != nil && Impaired(own.Consensus), !m.Connected && (own != nil || !d.fails(m.Name)):
-			impaired = append(impaired, m.Name)
-		case !m.Connected || own == nil && d.fails(m.Name) && slices.ContainsFunc(best.Status.Missing, isIt):
-			missing = append(missing, m.Name)
+	var empty []string
+	for _, name := range voters {
+		if d.report(name).hasLostState() {
+			empty = append(empty, name)
 		}
 	}
 
+	missing, impaired := d.absentVoters()
 	absent := describeAbsent(missing, impaired)
 	left := (len(voters)-1)/2 - len(missing) - len(impaired)
 	switch {
@@ -69,6 +60,24 @@ func (d *diagnosis) quorum() {
 	}
 
 	d.fine(aboutQuorum, "%s leads; voters: %s; %d of them may fail", c.Leader, phrase.List(voters), max(0, left))
+	d.zones()
+}
+
+// absentVoters returns the voters that do not answer, and those that run without taking part.
+func (d *diagnosis) absentVoters() (missing, impaired []string) {
+	best := d.bestInformed()
+	for _, m := range best.Consensus.Members {
+		own := d.report(m.Name)
+		isIt := func(p kithtype.MissingPeer) bool { return p.Name == m.Name }
+		switch {
+		case !m.Voter:
+		case own != nil && Impaired(own.Consensus), !m.Connected && (own != nil || !d.fails(m.Name)):
+			impaired = append(impaired, m.Name)
+		case !m.Connected || own == nil && d.fails(m.Name) && slices.ContainsFunc(best.Status.Missing, isIt):
+			missing = append(missing, m.Name)
+		}
+	}
+	return missing, impaired
 }
 
 // brokenVoterLink adds that two voters which count do not reach each other. Then the cluster
