@@ -200,11 +200,11 @@ func (o *operator) checkVoters() error {
 			voters++
 		}
 	}
-	want := min(5, len(o.machines)-1+len(o.machines)%2)
+	want := o.wantedVoters()
 	if voters != want || len(o.voters) != want {
 		return fmt.Errorf("%d machines should vote, but there are %d voters, of which %v run", want, voters, o.voters)
 	}
-	return nil
+	return o.checkSpread()
 }
 
 // compareReplicas fails the test if a machine lacks a receipt, or differs from another one. It

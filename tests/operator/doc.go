@@ -8,13 +8,14 @@
 // A seed chooses how the cluster is set up, and a few procedures: rebuild a machine, roll out new
 // ones, restore a backup, and so on. Files on other machines are left as they are, so they become
 // outdated. In a third of the seeds the machines have host names, which move to new addresses
-// while observers run. A program on each machine writes, reads, watches and holds a lock all the
-// time.
+// while observers run. In a fifth they are in zones, which are drained and lost. A program on
+// each machine writes, reads, watches and holds a lock all the time.
 //
 // Safety is checked always: only one cluster serves, the history satisfies package check, no
 // acknowledged write is lost, tokens grow across restores, and local reads never go back.
 // Availability is checked after each orderly stop, and after each procedure: when the faults have
-// ended, all machines must serve the same keys, and the votes must be with machines that run.
+// ended, all machines must serve the same keys, and the votes must be with machines that run,
+// spread over the zones.
 //
 // exclusions_test.go lists the situations that the test avoids.
 package operator

@@ -29,6 +29,7 @@ type machine struct {
 	name     string
 	addr     netip.Addr
 	hostName string // "" if it is listed by its address
+	zone     string // "" without one
 	disk     *memdisk.Disk
 	dir      string // the state directory, on disk
 
@@ -90,6 +91,7 @@ func (o *operator) newMachine() *machine {
 	m := &machine{
 		name:       name,
 		addr:       addr,
+		zone:       o.zoneOfHost(o.hosts),
 		disk:       memdisk.New(),
 		dir:        filepath.Join(home, "state"),
 		writePeers: o.writePeers,
@@ -144,6 +146,7 @@ func (o *operator) spawn(m *machine) {
 
 	cfg := kith.Config{
 		Name:         m.name,
+		Zone:         m.zone,
 		Key:          o.key,
 		Insecure:     !o.encrypted,
 		Dir:          m.dir,

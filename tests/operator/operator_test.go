@@ -28,7 +28,11 @@ const (
 	// With host names there is always an observer, so these limits are lower.
 	maxHostNameProcedures = 4
 	maxHostNameTime       = 50 * time.Second
-	// maxMachines is five voters and a learner. A roll-out adds one more for a moment.
+	// So they are with zones, which need more machines.
+	maxZoneProcedures = 4
+	maxZoneTime       = 35 * time.Second
+	// maxMachines is five voters and a learner. A roll-out adds one more for a moment. A cluster with
+	// zones may begin with seven.
 	maxMachines = 6
 )
 
@@ -74,7 +78,8 @@ type setup struct {
 	loss          float64
 	encrypted     bool // rarely: handshakes double the cost of a seed
 	observerCount int
-	hostNames     bool // in place of addresses
+	hostNames     bool   // in place of addresses
+	zones         string // one of zonePatterns, "" without zones
 }
 
 func newSetup(seed uint64) setup {
@@ -96,14 +101,18 @@ func newSetup(seed uint64) setup {
 	if s.hostNames {
 		s.observerCount = 1
 	}
+	if d.oneIn(5) {
+		s.zones, s.size = pick(d, zonePatterns), pick(d, []int{3, 5, 6, 7})
+		s.observerCount = min(s.observerCount, 1)
+	}
 	return s
 }
 
 func (s setup) String() string {
 	return fmt.Sprintf("%d machines by %s, WritePeers %v, NoBootstrap %v, ReplaceAfter %v, ForgetAfter %v, "+
-		"snapshots after %d bytes, packet loss %v, encrypted %v, %d observers, host names %v",
+		"snapshots after %d bytes, packet loss %v, encrypted %v, %d observers, host names %v, zones %q",
 		s.size, s.source, s.writePeers, s.noBootstrap, s.replaceAfter, s.forgetAfter, s.snapshotBytes, s.loss, s.encrypted,
-		s.observerCount, s.hostNames)
+		s.observerCount, s.hostNames, s.zones)
 }
 
 // operator runs the machines of one cluster. Only the test's goroutine uses it.
@@ -194,14 +203,22 @@ func (o *operator) run() {
 	o.firstStart()
 	o.settle()
 
+	all := procedures
+	if o.zones != "" {
+		all = slices.Concat(all, zoneProcedures)
+	}
+
 	var weighted []procedure
-	for _, p := range procedures {
+	for _, p := range all {
 		weighted = append(weighted, slices.Repeat([]procedure{p}, p.weight)...)
 	}
 
 	count, limit := maxProcedures, maxTime
 	if o.hostNames {
 		count, limit = maxHostNameProcedures, maxHostNameTime
+	}
+	if o.zones != "" {
+		count, limit = maxZoneProcedures, maxZoneTime
 	}
 
 	order := newDice(o.seed, 1)
