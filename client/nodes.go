@@ -41,6 +41,8 @@ type NodeInfo struct {
 	Name string `json:"name"`
 	// Address is the address of the control port, host:port.
 	Address string `json:"address"`
+	// Zone is the node's zone, "" if it has none.
+	Zone string `json:"zone,omitempty"`
 	// Status is alive, leaving, left, failed or absent.
 	Status string `json:"status"`
 	// Self marks the node that answers.

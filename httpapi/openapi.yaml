@@ -1279,6 +1279,7 @@ components:
         version: {type: string}
         incarnation: {$ref: '#/components/schemas/Incarnation'}
         started: {type: string, format: date-time}
+        zone: {type: string, description: 'The zone, absent without one'}
         control_address: {type: string, description: 'The address of the control port, as other nodes dial it', example: '10.0.0.1:7001'}
         dir: {type: string, description: 'The state directory, empty for a node that keeps its state in memory'}
         encrypted: {type: boolean, description: Whether there is a cluster key}
@@ -1378,6 +1379,7 @@ components:
         raft_id: {type: integer, format: int64}
         pid: {type: integer}
         voter: {type: boolean}
+        zone: {type: string, description: 'The zone, absent without one'}
         learner: {type: boolean, description: 'It has a full copy and no vote. A member that is neither voter nor learner does not take part yet.'}
         connected: {type: boolean, description: Whether the answering node has a connection to it}
         feature_level: {type: integer, format: int64, description: The highest feature level that it supports. It is absent without a connection.}
@@ -1469,6 +1471,7 @@ components:
         name: {type: string}
         address: {type: string, description: 'The address of its control port, as host:port'}
         status: {type: string, description: '`alive`, `leaving`, `left`, `failed`, or `absent` for a listed peer that the answering node has never seen'}
+        zone: {type: string, description: 'The zone, absent without one'}
         self: {type: boolean, description: Whether this is the node that answers}
         voter: {type: boolean, description: 'Whether it votes, as far as the answering node knows'}
         observer: {type: boolean, description: Whether it is an observer. Those are listed only while they run.}
@@ -1614,6 +1617,7 @@ components:
         domain: {type: string}
         port: {type: integer, description: The port for messages}
         control_port: {type: integer, description: 'The port of gossip and consensus. Default: `port` plus 1000'}
+        zone: {type: string, description: 'The zone, unless the node sets one itself'}
         aws_instance: {type: object, additionalProperties: {type: string}}
       additionalProperties: true
       example: {pid: 4, name: delta, ip_address: 10.0.0.4, port: 6001}

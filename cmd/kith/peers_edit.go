@@ -89,6 +89,7 @@ func (a *app) addsPeer(cmd *cobra.Command, create bool, edit func(list *peers.Pe
 	numberFlag(f, &peer.ControlPort, "control-port", "control `port` of the peer (default: port+1000)")
 	f.StringVar(&peer.Hostname, "hostname", "", "host `name` of its machine, by which a node finds itself in the list")
 	f.StringVar(&peer.Domain, "domain", "", "domain `name` of the peer")
+	f.StringVar(&peer.Zone, "zone", "", "availability `zone` of the peer")
 	f.StringVar(&peer.Description, "description", "", "a `text` for people")
 	ef.add(f)
 	a.agentFlags(f)
