@@ -50,9 +50,10 @@ var buildPrograms = sync.OnceValue(func() error {
 })
 
 // buildCommit builds the command kith of a commit in the git history, under the name program.
+// The flags are those of tests/install, which builds 0.4.0, too, so that both share the build cache.
 func buildCommit(commit, program string) error {
 	const script = `mkdir "$2.source" && git archive "$1" | tar -x -C "$2.source" &&
-		go -C "$2.source" build -o "$2" ./cmd/kith`
+		CGO_ENABLED=0 go -C "$2.source" build -trimpath -o "$2" ./cmd/kith`
 
 	build := exec.Command("sh", "-c", script, "sh", commit, filepath.Join(binDir, program))
 	build.Dir = *source
