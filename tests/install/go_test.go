@@ -75,6 +75,8 @@ func TestGoCommand(t *testing.T) {
 		{"root", module, module, "kith", "version"},
 		{"provider", module + "/provider", module + "/provider/...", "", ""},
 		{"openstack", module + "/openstack", module + "/openstack/...", "kith-openstack", "--help"},
+		{"otel", module + "/contrib/otel", module + "/contrib/otel/...", "", ""},
+		{"certmagic", module + "/contrib/certmagic", module + "/contrib/certmagic/...", "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.module != module {
@@ -105,7 +107,8 @@ func TestGoCommand(t *testing.T) {
 	t.Run("beside hashicorp/raft", func(t *testing.T) {
 		modules := []string{module}
 		if complete { // their pins must not raise go-metrics either
-			modules = append(modules, module+"/provider", module+"/openstack")
+			modules = append(modules, module+"/provider", module+"/openstack",
+				module+"/contrib/otel", module+"/contrib/certmagic")
 		}
 		buildBesideHashiCorp(t, env, modules...)
 	})
@@ -150,7 +153,7 @@ func explainPin(t *testing.T) {
 // In the checkout, the nested modules use the root module beside them.
 func TestCheckoutUsesOwnCode(t *testing.T) {
 	top := checkout(t)
-	for _, nested := range []string{"provider", "openstack"} {
+	for _, nested := range []string{"provider", "openstack", "contrib/otel", "contrib/certmagic"} {
 		dir := newShell(t, filepath.Join(top, nested), "GOWORK=").run("go", "list", "-m", "-f", "{{.Dir}}", module)
 		if dir != top {
 			t.Errorf("%s uses the root module in %q", nested, dir)
