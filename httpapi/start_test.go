@@ -290,7 +290,7 @@ func TestStartServesMetricsOfProgram(t *testing.T) {
 func TestTokenFileChanges(t *testing.T) {
 	const loose = "other users can read the token file"
 	p := newProgram(t, kith.Config{})
-	path := replace(t, filepath.Join(t.TempDir(), "token"), "first\n", 0o600)
+	path := replace(t, filepath.Join(t.TempDir(), "token"), "first\n", 0o440) // as Kubernetes mounts it
 	s := p.start(t, httpapi.Config{TokenFile: path})
 
 	c, err := client.New(s.URL(), "", client.WithTokenFile(path))
@@ -299,7 +299,7 @@ func TestTokenFileChanges(t *testing.T) {
 	}
 	defer c.Close()
 	if p.logged(loose) != 0 {
-		t.Error("a warning about a file with mode 0600")
+		t.Error("a warning about a file with mode 0440")
 	}
 
 	replace(t, path, "second\n", 0o644)

@@ -54,7 +54,7 @@ func warnAboutTokenFile(log *slog.Logger, path, token string) {
 		return
 	}
 
-	if mode, ok := modeOf(path); ok && mode&0o077 != 0 {
+	if mode, ok := modeOf(path); ok && secret.IsExposed(path) {
 		log.Warn("other users can read the token file; use chmod 600", "file", path, "mode", mode.String())
 	}
 	if quote := token[0]; (quote == '"' || quote == '\'') && token[len(token)-1] == quote {

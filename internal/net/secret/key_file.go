@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -66,6 +67,13 @@ func read(path string, exposed func(string, fs.FileInfo) bool) (string, error) {
 		return "", fmt.Errorf("secret: %w", err)
 	}
 	return string(text), nil
+}
+
+// IsExposed reports whether [Load] would refuse the file at path with [ErrExposed]. It is for files
+// with other secrets.
+func IsExposed(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && exposed(path, info)
 }
 
 // exposed reports whether others than root, this user and those it was mounted for can
