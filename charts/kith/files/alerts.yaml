@@ -26,6 +26,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches {{ $value }} voters: if one more fails, writes stop"
           description: "Run kith doctor. It names the voters that are down, paused or stalled, and what to do."
+      - alert: KithZoneAtRisk
+        # A cluster that is in one zone on purpose is left out.
+        expr: >
+          kith_zone_critical == 1
+          and ignoring (zone) count without (zone) (kith_zone_members) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "If zone {{ $labels.zone }} fails, writes stop"
+          description: "Run kith doctor. It says which nodes to start, or that a third zone is needed."
       - alert: KithStalled
         expr: kith_consensus_stalled_seconds > 15
         labels: {severity: critical}
