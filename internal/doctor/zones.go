@@ -42,6 +42,11 @@ func (d *diagnosis) zones() {
 			"which is wrong if it can fail together with others: start it with --zone", phrase.Some(l.zoneless))
 	}
 
+	// A broken link between two voters, or a change that is under way, can make a zone critical.
+	if slices.ContainsFunc(d.findings, func(f kithtype.Finding) bool { return f.About == aboutQuorum && f.Level != kithtype.LevelOK }) {
+		return
+	}
+
 	var votes []string
 	for _, zone := range slices.Sorted(maps.Keys(l.working)) {
 		votes = append(votes, fmt.Sprintf("%d in %s", len(l.working[zone]), zone))

@@ -82,3 +82,9 @@ func TestZonesWithEarlierLeader(t *testing.T) {
 
 	checkZoneFindings(t, nodes, []string{"warning: if zone a fails|release 0.4.0"})
 }
+
+func TestZonesAreNotFineWhileVotersChange(t *testing.T) {
+	nodes := zonedCluster("A1 B1 C1")
+	nodes[0].Consensus.Pending = []string{"the voters are changing"}
+	checkZoneFindings(t, nodes, nil)
+}

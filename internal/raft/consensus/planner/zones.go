@@ -134,11 +134,7 @@ func (p *planner) displace(next *state.Reconfiguration, r roster) {
 	}
 	successor, ok := p.successor(r.voters, filter(r.ready, Member.isProven), goal)
 	if !ok {
-		known := filter(r.ready, func(m Member) bool { return !m.ZoneUnknown })
-		if m, ok := p.successor(r.voters, known, goal); ok {
-			p.wait("zone %s keeps its majority of the votes until %s has worked for another %v",
-				crowded[0].Zone, m.Name, (m.Probation + time.Second - 1).Truncate(time.Second))
-		}
+		p.awaitProbation(r, crowded[0].Zone, goal)
 		return
 	}
 
@@ -149,6 +145,20 @@ func (p *planner) displace(next *state.Reconfiguration, r roster) {
 		return
 	}
 	next.Voters, next.Learners = append(next.Voters, successor.ID), append(next.Learners, displaced.ID)
+}
+
+// awaitProbation names the learner whose probation keeps n voters from becoming safe, if any does.
+func (p *planner) awaitProbation(r roster, crowded string, n int) {
+	waiting := filter(r.ready, func(m Member) bool {
+		return m.Probation > 0 && !m.ZoneUnknown && votesBeside(m, r.voters) < n/2
+	})
+	if len(waiting) == 0 || !canBeSafe(r.pool(), n) {
+		return
+	}
+
+	first := slices.MinFunc(waiting, func(a, b Member) int { return cmp.Compare(a.Probation, b.Probation) })
+	p.wait("zone %s keeps its majority of the votes until %s has worked for another %v",
+		crowded, first.Name, (first.Probation + time.Second - 1).Truncate(time.Second))
 }
 
 // successor returns the learner that brings the voters closer to a safe set of n. It returns false

@@ -102,6 +102,8 @@ func TestZones(t *testing.T) {
 		{"the zone of a dead voter is not known", "A1 A2 B1:gone,unknown B2 C1 a3 c2", "+c2 -b1"},
 
 		{"probation", "A1 A2 A3 C1 C2 b1:new", "zone a keeps its majority of the votes until b1 has worked for another 1s"},
+		{"probation of the third zone", "A1 A2 A3 A4 A5 b1 c1:flapping",
+			"zone a keeps its majority of the votes until c1 has worked for another 1m0s"},
 		{"a steady node goes first", "A1 A2 A3 C1 C2 b1:flapping b2", "+b2 -a3"},
 		{"a steady node takes a free vote", "A1 A2 B1:stopping C1 C2 b2:flapping b3", "+b3 -b1"},
 		{"behind", "A1 A2 A3 C1 C2 b1:behind", ""},
