@@ -6,7 +6,6 @@ import (
 	"iter"
 	"net/http"
 	"slices"
-	"strconv"
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/net/httpwire"
@@ -108,67 +107,4 @@ func (h *Handler) serviceFindings(ctx context.Context) (findings []Finding) {
 		})
 	}
 	return findings
-}
-
-// targetGroup is an element of a reply in Prometheus's HTTP service discovery.
-type targetGroup struct {
-	Targets []string          `json:"targets"`
-	Labels  map[string]string `json:"labels"`
-}
-
-// prometheusTargets serves /prometheus-sd and /prometheus-sd/{name}. It never reads a stale copy:
-// after an error Prometheus keeps its targets, while it believes any list.
-func (h *Handler) prometheusTargets(w http.ResponseWriter, r *http.Request) error {
-	p := parse(r, "withdrawn", "timeout")
-	withdrawn := p.flag("withdrawn")
-	ctx, err := p.context(r)
-	if err != nil {
-		return err
-	}
-
-	views, err := h.requestedServices(ctx, r)
-	if err != nil {
-		return err
-	}
-
-	groups := []targetGroup{}
-	for _, view := range views {
-		for _, instance := range view.Instances {
-			groups = append(groups, newTargetGroup(view.Name, instance))
-		}
-		for _, instance := range view.Withdrawn {
-			if withdrawn && instance.Address != "" {
-				groups = append(groups, newTargetGroup(view.Name, instance))
-			}
-		}
-	}
-	return reply(w, groups)
-}
-
-// requestedServices returns the service that r names, or all if it names none.
-func (h *Handler) requestedServices(ctx context.Context, r *http.Request) ([]service.View, error) {
-	if keyOf(r) == "" {
-		return h.serviceReader().List(ctx, false)
-	}
-
-	name, err := serviceName(r)
-	if err != nil {
-		return nil, err
-	}
-	view, err := h.serviceReader().Get(ctx, name, false)
-	return []service.View{view}, err
-}
-
-// newTargetGroup returns the target of an instance. Prometheus drops labels that begin with
-// "__meta_" after relabeling, so no instance can replace "job" or "__address__".
-func newTargetGroup(name string, instance service.Instance) targetGroup {
-	labels := map[string]string{
-		"__meta_kith_service":   name,
-		"__meta_kith_node":      instance.Node,
-		"__meta_kith_withdrawn": strconv.FormatBool(instance.Reason != ""),
-	}
-	for label, value := range instance.Labels {
-		labels["__meta_kith_label_"+label] = value
-	}
-	return targetGroup{Targets: []string{instance.Address}, Labels: labels}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/service"
 )
 
@@ -162,6 +163,7 @@ func TestServiceRefusals(t *testing.T) {
 // TestServicesAtCutOffAgent: its clients learn that it is stale, or go to another one. Their
 // instances return.
 func TestServicesAtCutOffAgent(t *testing.T) {
+	long.Test(t)
 	inBubble(t, 3, func(t *testing.T, b *bubble) {
 		only, several, others := b.client("charlie"), b.client("charlie", "alpha"), b.client("bravo")
 		var sick atomic.Bool
@@ -206,6 +208,26 @@ func TestServicesAtCutOffAgent(t *testing.T) {
 			if seen := r.seen[name]; len(seen) == 0 || seen[len(seen)-1] != "[c:1]" {
 				t.Errorf("%s saw %q", name, seen)
 			}
+		}
+	})
+}
+
+// TestTargetsOutlastGap: Prometheus keeps an instance that is about to register again.
+func TestTargetsOutlastGap(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, b *bubble) {
+		node := b.Node("alpha")
+		registerAPI(t, node.Services(), service.Config{Address: "a:1"})
+		g := node.Group("service/api")
+		must(0, g.Revoke(t.Context(), must(g.Leader(t.Context()))(t).Token))(t)
+		for view := range node.Services().Watch(t.Context(), "api") {
+			if len(view.Instances) == 0 {
+				break
+			}
+		}
+
+		resp := request(t, New(node, Options{}), "GET", "/prometheus-sd/api")
+		if body := string(must(io.ReadAll(resp.Body))(t)); resp.StatusCode != 200 || !strings.Contains(body, "a:1") {
+			t.Errorf("the reply is %d: %s", resp.StatusCode, body)
 		}
 	})
 }
