@@ -143,14 +143,8 @@ func (s *scenario) verify(t *testing.T) {
 	s.awaitHealthy(t, 3)
 	s.awaitPods(t, "kith-observers", 2, pod.ready)
 
-	now := time.Now()
-	s.awaitWrites(t, now)
-	await(t, func() error {
-		if !s.history.heldSince(now) {
-			return fmt.Errorf("the lock has had no holder since %v", now)
-		}
-		return nil
-	})
+	s.awaitWrites(t, time.Now())
+	s.awaitHolder(t)
 	for _, fault := range s.history.lockFaults() {
 		t.Error(fault)
 	}
@@ -166,6 +160,17 @@ func (s *scenario) verify(t *testing.T) {
 		t.Fatalf("%d of %d acknowledged writes are lost, such as %s", len(lost), len(acknowledged), lost[0])
 	}
 	t.Logf("all %d acknowledged writes are there", len(acknowledged))
+}
+
+func (s *scenario) awaitHolder(t *testing.T) {
+	t.Helper()
+	now := time.Now()
+	await(t, func() error {
+		if !s.history.heldSince(now) {
+			return fmt.Errorf("the lock has had no holder since %v", now)
+		}
+		return nil
+	})
 }
 
 // awaitWrites waits until each writer has written after a time, and returns how long that took.

@@ -26,14 +26,16 @@ type pod struct {
 	Spec   struct{ NodeName string }
 	Status struct {
 		PodIP             string
+		Conditions        []condition
 		ContainerStatuses []struct {
 			ContainerID  string
-			Ready        bool
 			RestartCount int
 			State        struct{ Running struct{ StartedAt time.Time } }
 		}
 	}
 }
+
+type condition struct{ Type, Status string }
 
 // started returns when the container has started, rounded down to a second, or zero.
 func (p pod) started() time.Time {
@@ -43,7 +45,9 @@ func (p pod) started() time.Time {
 	return p.Status.ContainerStatuses[0].State.Running.StartedAt
 }
 
-func (p pod) ready() bool { return !p.started().IsZero() && p.Status.ContainerStatuses[0].Ready }
+func (p pod) ready() bool {
+	return !p.started().IsZero() && slices.Contains(p.Status.Conditions, condition{"Ready", "True"})
+}
 
 func (p pod) zone() string { return nodeZones[p.Spec.NodeName[len("node")]-'1'] }
 

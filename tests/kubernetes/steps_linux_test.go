@@ -161,8 +161,10 @@ func (s *scenario) scale(t *testing.T, numbers ...int) {
 	for _, n := range numbers {
 		start := time.Now()
 		s.upgrade(t, fmt.Sprint("replicas=", n))
+		s.awaitPods(t, "kith", n, pod.ready)
+		ready := time.Since(start)
 		s.awaitHealthy(t, n)
-		t.Logf("%d agents are healthy after %v", n, time.Since(start).Round(time.Second))
+		t.Logf("%d agents are ready after %v, and healthy after %v", n, ready.Round(time.Second), time.Since(start).Round(time.Second))
 	}
 
 	s.checkNoPause(t, began)
@@ -254,15 +256,16 @@ func (s *scenario) loseZone(t *testing.T) {
 
 	// Until Kubernetes notices the failure, its Service also sends clients to the lost agent.
 	s.checkWritesResume(t, time.Now(), "observer")
-	s.checkNoPause(t, began)
 
-	now := time.Now()
-	await(t, func() error {
-		if !s.history.heldSince(now) {
-			return errors.New("the lock has no holder without the zone")
-		}
-		return nil
-	})
+	agents := s.awaitPods(t, "kith", 3, func(p pod) bool { return p.ready() == (p.zone() != lost) })
+	s.checkWritesResume(t, time.Now(), "")
+	s.checkNoPause(t, began)
+	s.awaitHolder(t)
+
+	left := agents[slices.IndexFunc(agents, pod.ready)]
+	if d, err := s.client(t, left).Diagnose(call(t)); err != nil || d.Healthy {
+		t.Errorf("without the zone, the doctor finds %+v, %v", d.Findings, err)
+	}
 
 	for _, number := range nodes {
 		s.powerOn(t, number)
