@@ -7,9 +7,9 @@ PACKAGES ?= $(shell pkg-config --exists libzmq 2>/dev/null && echo ./... || $(GO
 FUZZTIME ?= 20s
 STATICCHECK = "$$($(GO) -C internal/tools tool -n staticcheck)"
 # Modules of their own, because of their dependencies.
-MODULES  := provider openstack tests/web tests/compat
+MODULES  := provider openstack contrib/otel contrib/certmagic contrib/grpc tests/gocron tests/web tests/compat
 # Those that users install. They require a commit of the root module; see "make pin".
-PINNED   := provider openstack
+PINNED   := provider openstack contrib/otel contrib/certmagic contrib/grpc
 OPENSTACK_TESTS := TestReal|TestContainers|TestObjects|Segments|Upload|TestResume|TestTimeLimit|TestDownload|TestKeep|TestScheduledBackups
 LONG_REDIS_TESTS := TestKilledGateways|TestPowerLoss|TestBrokenConnections|TestRestarts|TestSeveralGateways|TestRequests/keys
 # "make soak" tests SEEDS seeds, starting with FROM.
@@ -145,11 +145,12 @@ helm:
 		{ echo "Helm is missing, and micromamba could not install it"; exit 1; }
 
 # go.mod requires the lowest sound versions of memberlist and serf; see docs/imports.md. This tests
-# gossip with the newest ones.
+# gossip with the newest ones that are known, or with those in NEWEST.
+NEWEST ?= memberlist@v0.7.0 serf@v0.11.0
 .PHONY: test-newest
 test-newest:
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp go.mod go.sum "$$dir" && \
-		$(GO) get -modfile "$$dir/go.mod" github.com/hashicorp/memberlist@latest github.com/hashicorp/serf@latest && \
+		$(GO) get -modfile "$$dir/go.mod" $(addprefix github.com/hashicorp/,$(NEWEST)) && \
 		$(GO) test -modfile "$$dir/go.mod" -count=1 -vet=off ./membership ./internal/node/gossip
 
 check: lint test

@@ -77,6 +77,7 @@ func TestGoCommand(t *testing.T) {
 		{"openstack", module + "/openstack", module + "/openstack/...", "kith-openstack", "--help"},
 		{"otel", module + "/contrib/otel", module + "/contrib/otel/...", "", ""},
 		{"certmagic", module + "/contrib/certmagic", module + "/contrib/certmagic/...", "", ""},
+		{"grpc", module + "/contrib/grpc", module + "/contrib/grpc/...", "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.module != module {
@@ -108,7 +109,7 @@ func TestGoCommand(t *testing.T) {
 		modules := []string{module}
 		if complete { // their pins must not raise go-metrics either
 			modules = append(modules, module+"/provider", module+"/openstack",
-				module+"/contrib/otel", module+"/contrib/certmagic")
+				module+"/contrib/otel", module+"/contrib/certmagic", module+"/contrib/grpc")
 		}
 		buildBesideHashiCorp(t, env, modules...)
 	})
@@ -153,7 +154,7 @@ func explainPin(t *testing.T) {
 // In the checkout, the nested modules use the root module beside them.
 func TestCheckoutUsesOwnCode(t *testing.T) {
 	top := checkout(t)
-	for _, nested := range []string{"provider", "openstack", "contrib/otel", "contrib/certmagic"} {
+	for _, nested := range []string{"provider", "openstack", "contrib/otel", "contrib/certmagic", "contrib/grpc"} {
 		dir := newShell(t, filepath.Join(top, nested), "GOWORK=").run("go", "list", "-m", "-f", "{{.Dir}}", module)
 		if dir != top {
 			t.Errorf("%s uses the root module in %q", nested, dir)
