@@ -28,6 +28,8 @@ type JoinRequest struct {
 	Port uint16 `json:"port,omitempty"` // of messages; 0 means that of the member, or the next free one at the same address
 	// ControlPort is that of a new entry with Port; 0 means the default.
 	ControlPort uint16 `json:"control_port,omitempty"`
+	// Zone is that of a new entry. Earlier releases ignore it.
+	Zone string `json:"zone,omitempty"`
 	// Addresses are those of the node's machine.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Advertise is the IP address or host name for the entry; "" means the address from which the
@@ -119,7 +121,7 @@ func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from 
 
 // entry returns the entry of a new node.
 func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) *peers.Peer {
-	p := &peers.Peer{Name: name, PID: r.PID, Port: r.Port, ControlPort: r.ControlPort}
+	p := &peers.Peer{Name: name, PID: r.PID, Port: r.Port, ControlPort: r.ControlPort, Zone: r.Zone}
 	if p.PID == 0 {
 		for _, other := range list.Peers {
 			p.PID = max(p.PID, other.PID+1)

@@ -59,6 +59,18 @@ func TestJoinRequest(t *testing.T) {
 	}
 }
 
+// An entry without the zone would conflict with the same node's entry in the members' files.
+func TestJoinKeepsZone(t *testing.T) {
+	list := &peers.Peers{Peers: []*peers.Peer{{PID: 1, Name: "a", IPAddr: "10.0.0.1", Port: 6000}}}
+	joined, err := JoinRequest{Zone: "east"}.Join(list, list.Peers[0], "b", netip.MustParseAddr("10.0.0.2"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b, _ := joined.Get("b"); b.Zone != "east" {
+		t.Errorf("the new entry is %+v", b)
+	}
+}
+
 func TestJoinWithAdvertiseAndRename(t *testing.T) {
 	list := &peers.Peers{Peers: []*peers.Peer{
 		{PID: 1, Name: "a", IPAddr: "10.0.0.1", Port: 6000},

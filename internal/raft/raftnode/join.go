@@ -112,6 +112,7 @@ func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, e
 			PID:         pid,
 			Port:        n.cfg.Self.Port,
 			ControlPort: n.cfg.Self.ControlPort,
+			Zone:        n.cfg.Self.Zone,
 			Advertise:   n.cfg.Advertise,
 		}
 		if err = n.askToJoin(ctx, via, request); err == nil {
