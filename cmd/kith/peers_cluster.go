@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -115,10 +116,12 @@ func sameFile(path, used string) bool {
 // no file. path is the peers file that a node here would use, "" if there is none.
 func (a *app) meansCluster(agent *localAgent, path string) bool {
 	switch {
-	case agent == nil || agent.status.PeersLoaded.IsZero() || agent.uses(path): // zero: standalone
+	case agent == nil || agent.status.PeersLoaded.IsZero(): // zero: standalone
 		return false
 	case a.api != "" || a.node != "":
-		return true
+		return !agent.uses(path) || safefile.ReadOnly(path) // as a mounted ConfigMap is
+	case agent.uses(path):
+		return false
 	}
 	return path == "" && (a.namesAgent() || agent.status.PeersPath == "")
 }
