@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261227004530-d908d7e071a4
+	github.com/kith-go/kith v0.0.0-20261227041446-893fd7253c75
 	google.golang.org/grpc v1.85.0
 )
 
