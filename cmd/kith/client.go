@@ -24,7 +24,7 @@ import (
 
 // agentFlags adds the flags that say which agent a command asks.
 func (a *app) agentFlags(f *pflag.FlagSet) {
-	f.Var(flagvalue.Joined(&a.api), "api", "the agent to ask, `host:port`, a URL or unix:PATH, or several with commas (default $KITH_API, else this user's node on this machine, else "+client.DefaultAddr+")")
+	f.Var(flagvalue.Last(&a.api), "api", "the agent to ask, `host:port`, a URL or unix:PATH, or several with commas (default $KITH_API, else this user's node on this machine, else "+client.DefaultAddr+")")
 	f.StringVar(&a.node, "node", "", "instead of --api, the `name` of one of this user's nodes on this machine (default $KITH_NODE)")
 	f.StringVar(&a.tokenFile, "token-file", "", "`file` with the token for it (default $KITH_TOKEN_FILE)")
 	f.StringVar(&a.caFile, "ca-file", "", "use TLS, and trust the certificates in this PEM `file` (default $KITH_CA_FILE)")

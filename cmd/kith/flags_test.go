@@ -40,7 +40,7 @@ func TestListOfAgents(t *testing.T) {
 		args     []string
 		variable string
 	}{
-		{[]string{"--api", "unix:/a, unix:/b", "--api", "unix:/c"}, "unix:/other"},
+		{[]string{"--api", "unix:/of/an/alias", "--api", "unix:/a, unix:/b,unix:/c"}, "unix:/other"},
 		{nil, " unix:/a, unix:/b\nunix:/c,"},
 	} {
 		env := map[string]string{"KITH_API": tt.variable, "STATE_DIRECTORY": t.TempDir()}

@@ -8,7 +8,6 @@ package flagvalue
 import (
 	"encoding/csv"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -92,16 +91,28 @@ func Joined(p *string) pflag.Value {
 	}}
 }
 
-// Pairs is [List] for items of the form KEY=VALUE, each with another key. A text with a single "="
-// is one item, so its value may contain commas.
+// Last is [Joined] for a flag that selects a target: a repeated flag replaces the list, so that a
+// command line overrides the default of an alias.
+func Last(p *string) pflag.Value { return &last{Joined(p), p} }
+
+type last struct {
+	pflag.Value
+	text *string
+}
+
+// Set implements [pflag.Value].
+func (l *last) Set(text string) error {
+	*l.text = ""
+	return l.Value.Set(text)
+}
+
+// Pairs is [List] for items of the form KEY=VALUE. The last value of a key counts. A text with a
+// single "=" is one item, so its value may contain commas.
 func Pairs(p *map[string]string) pflag.Value {
 	add := func(item string) error {
 		key, value, ok := strings.Cut(item, "=")
 		if key = textfile.Trim(key); !ok || key == "" {
 			return errors.New("give KEY=VALUE")
-		}
-		if _, found := (*p)[key]; found {
-			return fmt.Errorf("%s is given twice", key)
 		}
 
 		if *p == nil {

@@ -49,7 +49,7 @@ func (a *app) serverCreate() *cobra.Command {
 	flags.Var(flagvalue.List(&opts.SecurityGroups), "security-group", "a security group; can be repeated")
 	flags.StringVar(&opts.KeyName, "key", "", "the key pair for SSH")
 	flags.StringVar(&opts.AvailabilityZone, "zone", "", "the availability zone")
-	flags.Var(flagvalue.Pairs(&opts.Metadata), "metadata", "metadata as KEY=VALUE; can be repeated with other keys")
+	flags.Var(flagvalue.Pairs(&opts.Metadata), "metadata", "metadata as KEY=VALUE; can be repeated")
 	flags.StringVar(&userData, "user-data", "", "a file for cloud-init, for example a shell script")
 	cmd.MarkFlagRequired("flavor")
 	return cmd
