@@ -15,8 +15,11 @@ import (
 	"github.com/kith-go/kith/service"
 )
 
-// servicesPath is a path of the API that a proxy may have: earlier releases allowed that.
-const servicesPath = "/services"
+// A proxy may have these paths of the API: earlier releases allowed that.
+const (
+	servicesPath  = "/services"
+	discoveryPath = "/prometheus-sd"
+)
 
 func (h *Handler) serviceReader() services.Reader { return services.Reader{Replica: h.node.Sys()} }
 

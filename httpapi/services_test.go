@@ -269,9 +269,11 @@ func TestProxyAtServices(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }))
 	defer backend.Close()
 
-	h := New(newFake(t), Options{Proxies: []Proxy{must(NewProxy("/services", backend.URL))(t)}})
-	defer h.backends.CloseIdleConnections()
-	if resp := request(t, h, "GET", "/services/api"); resp.StatusCode != http.StatusTeapot {
-		t.Errorf("the status is %d", resp.StatusCode)
+	for _, path := range []string{"/services", "/prometheus-sd"} {
+		h := New(newFake(t), Options{Proxies: []Proxy{must(NewProxy(path, backend.URL))(t)}})
+		defer h.backends.CloseIdleConnections()
+		if resp := request(t, h, "GET", path+"/api"); resp.StatusCode != http.StatusTeapot {
+			t.Errorf("the status is %d", resp.StatusCode)
+		}
 	}
 }
