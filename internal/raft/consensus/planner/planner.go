@@ -387,7 +387,7 @@ func (p *planner) isSettled(id uint64) bool {
 		if m.ID == id || asker.Stopping && m.Active {
 			m.Role, m.Active, m.CaughtUp = max(m.Role, Learner), true, true
 		}
-		if m.ID == id && m.Probation <= briefProbation {
+		if (m.ID == id || !asker.Stopping) && m.Probation <= briefProbation { // they may be needed together
 			m.Probation = 0
 		}
 	}
