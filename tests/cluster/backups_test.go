@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -135,6 +136,26 @@ func TestOldBackupIsReported(t *testing.T) {
 		_, err := bravo.KV().Delete(t.Context(), "kith/backup")
 		must(t, err)
 		awaitWarning(t, c, bravo, "")
+	})
+}
+
+// The nodes still learn of each other's backups when no key may grow.
+func TestBackupsAtQuota(t *testing.T) {
+	long.Test(t)
+	dir := t.TempDir()
+	withBackups(t, 100, func(string) string { return dir }, func(t *testing.T, c *kithtest.Cluster) {
+		alpha := c.Node("alpha")
+		awaitBackup(c, alpha)
+		for i := range 8 {
+			mustSet(t, alpha, fmt.Sprint("large/", i), strings.Repeat("x", 256<<10))
+		}
+		must(t, alpha.SetLimits(t.Context(), kith.Limits{StateBytes: 1 << 20}))
+
+		before := len(backupsIn(t, dir))
+		time.Sleep(3 * backupEvery)
+		if made := len(backupsIn(t, dir)) - before; made < 2 || made > 4 {
+			t.Errorf("%d backups in three intervals", made)
+		}
 	})
 }
 

@@ -15,6 +15,9 @@ import (
 // making one.
 const Key = "kith/backup"
 
+// recordSize is the length to which a record is padded with spaces, in bytes.
+const recordSize = 512
+
 // record is the value of Key, as JSON.
 type record struct {
 	Time  time.Time `json:"time"`

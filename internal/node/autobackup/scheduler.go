@@ -192,6 +192,8 @@ func (s *Scheduler) publish(ctx context.Context, b backups.Backup) error {
 
 	value, err := json.Marshal(r)
 	if err == nil {
+		// A value that does not grow can be replaced when the keys are at their quota.
+		value = fmt.Appendf(nil, "%-*s", recordSize, value)
 		_, err = kv.NewStore(s.cfg.Replica).Set(ctx, Key, value)
 	}
 	if err != nil {
