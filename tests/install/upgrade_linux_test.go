@@ -108,6 +108,7 @@ func TestUpgradeKeepsRoot(t *testing.T) {
 		{name: "no change"},
 		{name: "own directories", setting: agent + "--crontab=/etc/kith/crontab --redis redis://db/0"},
 		{name: "limits", setting: "LimitNOFILE=100000\n# was /srv/kith"},
+		{name: "usual key", setting: agent + "--key-file=/etc/kith/key"},
 		{name: "own state", script: "touch var/lib/kith/lock etc/kith/key"},
 
 		{name: "file elsewhere", setting: agent + "--http-key-file=/etc/ssl/private/k", reason: "names /etc/ssl/private/k"},
@@ -118,6 +119,8 @@ func TestUpgradeKeepsRoot(t *testing.T) {
 		{name: "environment file", setting: "EnvironmentFile=/etc/kith/flags", reason: "sets EnvironmentFile"},
 		{name: "hook", setting: "ExecStartPre=/etc/kith/prepare", reason: "sets ExecStartPre"},
 		{name: "link", script: "ln -s /srv/key etc/kith/key", reason: "etc/kith/key is a symbolic link"},
+		{name: "subdirectory", script: "mkdir etc/kith/shop", reason: "etc/kith/shop is a directory"},
+		{name: "another key", setting: agent + "--key-file /etc/kith/shop.key", reason: "another key"},
 		{name: "another node", script: "mkdir -p var/lib/kith/shop/a; touch var/lib/kith/shop/a/lock", reason: "shop/a may be"},
 
 		{name: "chosen user", setting: "User=shop\nReadWritePaths=/srv"},
