@@ -243,9 +243,10 @@ func TestQuotaFitsMemory(t *testing.T) {
 	for values, want := range map[string]string{
 		"":            "96MiB",
 		"quota: 10Mi": "10MiB",
-		"resources: {requests: {memory: 4224Mi}}": "1024MiB",
-		"resources: {requests: {memory: 1.5Gi}}":  "352MiB",
-		"resources: {requests: {memory: 1G}}":     "206MiB",
+		"{resources: {requests: {memory: 4224Mi}}, storage: {size: 5Gi}}": "1024MiB",
+		"storage: {size: 1Ti}":                   "96MiB",
+		"resources: {requests: {memory: 1.5Gi}}": "352MiB",
+		"resources: {requests: {memory: 1G}}":    "206MiB",
 	} {
 		if got := render(t, values).pod(t, "StatefulSet/kith").Spec.Containers[0].flag("quota"); got != want {
 			t.Errorf("%q: the quota is %s, want %s", values, got, want)

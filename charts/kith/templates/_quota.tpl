@@ -31,5 +31,13 @@ size, and as much again for garbage. 128 MiB are for the process, and for the lo
 {{- else if gt $quota $most -}}
 {{- fail (printf "a quota of %s needs resources.requests.memory of %dMi" .Values.quota (add 128 (mul 4 $quota))) -}}
 {{- end -}}
+
+{{- /* The volume has snapshots and the log. It cannot be enlarged by an upgrade. */ -}}
+{{- $volume := add 1024 (mul 4 $quota) -}}
+{{- if not (regexMatch "Ti?$" (toString .Values.storage.size)) -}}
+{{- if lt (include "kith.mebibytes" (list "storage.size" .Values.storage.size) | int64) $volume -}}
+{{- fail (printf "a quota of %dMi needs storage.size of %dMi: raise that before the installation, or lower quota" $quota $volume) -}}
+{{- end -}}
+{{- end -}}
 {{- $quota -}}
 {{- end -}}
