@@ -41,7 +41,8 @@ func IfValue(value []byte) Condition {
 // default it keeps the last 16,384 or 8 MiB, of any keys and locks. Read again, and retry.
 //
 // It needs feature level 3, and its first use raises the cluster's level, which ends the return to
-// earlier releases. While a node runs a release before 0.5.0, the call fails with ErrInvalid.
+// earlier releases. While a node runs a release before 0.5.0, the call fails with ErrInvalid. Until
+// the level has risen, it also does while a member is down whose release the leader does not know.
 func IfUnchanged(prefix string, since Revision) Condition {
 	return Condition{&statepb.Condition{Test: statepb.Condition_PREFIX_UNCHANGED, Name: prefix, Revision: uint64(since)}}
 }

@@ -205,7 +205,7 @@ func (n *newCluster) start(ctx context.Context, d *recovery.Directory, warning s
 		if former != "" {
 			n.say("its former state is now %s", former)
 		}
-		n.say("\nNext:\n  1. On all other nodes, remove the state directory: it belongs to the former cluster.\n"+
+		n.say("\nNext:\n  1. On all other nodes, remove the state directory, or run kith reset: it belongs to the former cluster.\n"+
 			"  2. Start %s with --dir %s.\n  3. Start the others. They join as new members.", d.Name, d.Path)
 	})
 }
