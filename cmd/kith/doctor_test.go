@@ -12,6 +12,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/wait"
@@ -31,6 +33,13 @@ func (f examinedNode) RequestAll(context.Context, string, []byte, ...transport.C
 		yield(transport.Message{Peer: f.status.Name, Body: body}, err)
 	}
 }
+
+func (examinedNode) Sys() remote.Replica { return emptyReplica{} }
+
+// emptyReplica is a replica that has no state yet.
+type emptyReplica struct{ remote.Replica }
+
+func (emptyReplica) View(func(*state.Machine)) error { return kith.ErrNotMember }
 
 func TestDoctor(t *testing.T) {
 	f := examinedNode{newFakeNode(), kith.Checkup{

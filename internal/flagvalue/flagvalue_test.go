@@ -30,7 +30,7 @@ func TestFlags(t *testing.T) {
 		{"joined", []string{"a:1, b:2,", "", "[::1]:3"}, `"a:1,b:2,[::1]:3"`},
 
 		{"pairs", []string{"a=1, b = 2", "c=3,4", `"d=5,6"`}, `map["a":"1" "b":"2" "c":"3,4" "d":"5,6"]`},
-		{"pairs", []string{"a=1", "a=2"}, "map[a:2]"},
+		{"pairs", []string{"a=1", "a=2"}, `map["a":"2"]`},
 		{"pairs", []string{"a"}, "give KEY=VALUE"},
 
 		{"int", []string{"1.5"}, `"1.5" for "--int" flag: give a whole number`},

@@ -82,6 +82,7 @@ func TestBadValues(t *testing.T) {
 		"resources: {requests: {memory: 64Mi}}":   "at least 192Mi",
 		"resources: {requests: {memory: 512m}}":   "give a size in Mi",
 		"quota: 1Gi":                              "needs resources.requests.memory of 4224Mi",
+		"storage: {size: 1Gi}":                    "needs storage.size of 1408Mi",
 		"quota: 0Mi":                              "at least 1Mi",
 		"zone: {ofPods: [a b]}":                   "ofPods",
 		"resources: {limits: {memory: 256Mi}}":    "below the request",
