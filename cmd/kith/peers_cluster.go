@@ -42,6 +42,8 @@ type localAgent struct {
 	client *client.Client
 	status client.Status
 	peers  string // the path of its peers file, "" if it has none
+
+	confirm func(context.Context, *client.Client, *peers.Peers) error // see editFlags
 }
 
 // localAgent looks for the agent. Unless the user names one, it prefers a node that uses the peers
@@ -74,7 +76,7 @@ func (a *app) localAgent(ctx context.Context, path string) (*localAgent, error) 
 		}
 		return nil, nil
 	}
-	return &localAgent{c, status, cmp.Or(address.own.Peers, status.PeersPath)}, nil
+	return &localAgent{client: c, status: status, peers: cmp.Or(address.own.Peers, status.PeersPath)}, nil
 }
 
 func (a *app) agentAddressFor(path string) (agentAddress, error) {
@@ -174,6 +176,9 @@ func (l *localAgent) apply(ctx context.Context, d diffJSON) (*clusterSize, error
 		if err == nil {
 			list, err = l.client.RemovePeer(ctx, p.Name)
 		}
+	}
+	if err == nil && l.confirm != nil {
+		err = l.confirm(ctx, l.client, list.List)
 	}
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
 )
@@ -31,6 +32,8 @@ type edited struct {
 type editFlags struct {
 	file  string
 	force bool
+	// confirm, if not nil, waits until the cluster has carried out the edit.
+	confirm func(context.Context, *client.Client, *peers.Peers) error
 }
 
 func (ef *editFlags) add(f *pflag.FlagSet) {
@@ -237,6 +240,10 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 		return err
 	}
 	defer agent.close()
+	if agent != nil {
+		agent.confirm = ef.confirm
+	}
+
 	if ef.file == "" && a.meansCluster(agent, found) {
 		return a.editCluster(ctx, agent, edit)
 	}
