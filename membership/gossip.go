@@ -268,6 +268,13 @@ func (g *Gossip) findMembers(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-g.joined:
+		// That is the first member of a list which a join may still be merging.
+		select {
+		case g.joining <- struct{}{}:
+			<-g.joining
+		case <-ctx.Done():
+		case <-limit.C:
+		}
 	case <-allTried:
 	case <-limit.C:
 	}
