@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -231,11 +232,19 @@ func (g *Gossip) hasMet(name string) bool {
 	return name == g.self.Name || m.Status == StatusAlive && !m.Unreachable
 }
 
+// hasMoved reports whether the list has another IP address for a member than that at which it was met.
+// A host name says nothing about that. Its last address may be another node's by now, and a probe
+// would name this cluster there; the transport tries it without (S12).
+func hasMoved(m Member, peer SeedPeer) bool {
+	listed, err := netip.ParseAddrPort(peer.Addr)
+	return err == nil && listed != m.Addr
+}
+
 // dialSeedPeer probes a seed peer and joins it.
 func (g *Gossip) dialSeedPeer(peer SeedPeer) {
 	answer, err := g.transport.Probe(g.ctx, peer.Name, peer.Addr)
-	if m, ok := g.members.get(peer.Name); err != nil && ok && m.Addr.String() != peer.Addr {
-		// A peer whose address has changed in the list runs at its former one until it restarts.
+	if m, ok := g.members.get(peer.Name); err != nil && ok && hasMoved(m, peer) {
+		// It runs at its former address until it restarts.
 		if former, formerErr := g.transport.Probe(g.ctx, peer.Name, m.Addr.String()); formerErr == nil {
 			answer, err = former, nil
 		}
