@@ -208,14 +208,14 @@ func (c *client) groups() {
 }
 
 func (c *client) services() {
-	const id = "X-Client-Id"
+	header := []string{"X-Client-Id", "api", "Content-Type", "application/octet-stream"}
 	c.session("api")
-	c.do(200, "POST", "/groups/service%2Fapi?name=a", `{"address":"10.0.0.1:80","labels":{"zone":"a"}}`, id, "api")
-	c.do(200, "POST", "/groups/service%2Fapi?name=b", `{"address":"10.0.0.2:80","withdrawn":"busy"}`, id, "api")
+	c.do(200, "POST", "/groups/service%2Fapi?name=a", `{"address":"10.0.0.1:80","labels":{"zone":"a"}}`, header...)
+	c.do(200, "POST", "/groups/service%2Fapi?name=b", `{"address":"10.0.0.2:80","withdrawn":"busy"}`, header...)
 	c.get("/services")
 	c.get("/services/api?stale=true")
-	c.get("/prometheus-sd")
-	c.get("/prometheus-sd/api?withdrawn=true")
+	c.do(200, "GET", "/prometheus-sd", "")
+	c.do(200, "GET", "/prometheus-sd/api?withdrawn=true", "")
 	views := c.stream("/services/api")
 	defer views.close()
 	views.next("view")
