@@ -54,6 +54,11 @@ func (c *Cluster) AwaitSeen(name string, want membership.Status) {
 
 // Table returns what each running node sees, for error messages.
 func (c *Cluster) Table() string {
+	starts := make(map[string]membership.Incarnation)
+	for _, n := range c.Nodes() {
+		starts[n.Name()] = n.Status().Incarnation
+	}
+
 	var b strings.Builder
 	for _, viewer := range c.Nodes() {
 		fmt.Fprintf(&b, "%s sees:", viewer.Name())
@@ -61,6 +66,9 @@ func (c *Cluster) Table() string {
 			fmt.Fprintf(&b, " %s=%s", m.Name, m.Status)
 			if m.Unreachable {
 				fmt.Fprintf(&b, "(unreachable: %s)", m.Reason)
+			}
+			if starts[m.Name] != 0 && starts[m.Name] != m.Incarnation {
+				b.WriteString("(an earlier start)")
 			}
 		}
 		for _, p := range viewer.Status().Problems {

@@ -29,8 +29,11 @@ func (g *Gossip) Admit(ctx context.Context, claim Greeting) error {
 		return g.refuse(claim, g.self.Incarnation, g.transport.Addr())
 	}
 	known, ok := g.members.get(claim.Name)
-	if !ok || known.Status == StatusLeft || known.Status == StatusFailed ||
-		known.Incarnation == claim.Incarnation || known.Addr == claim.Addr {
+	if !ok || !known.isRunning() || known.Incarnation == claim.Incarnation {
+		return nil
+	}
+	if known.Addr == claim.Addr {
+		g.seeds.noteRestart(claim.Name, time.Now())
 		return nil
 	}
 	// The known node may be dead.

@@ -65,8 +65,9 @@ type seedPeers struct {
 
 type seedEntry struct {
 	SeedPeerState
-	dialling bool
-	tried    bool // an attempt has ended
+	dialling  bool
+	tried     bool // an attempt has ended
+	restarted bool // it is due even if gossip sees it alive
 }
 
 func newSeedPeers() *seedPeers {
@@ -95,6 +96,17 @@ func (s *seedPeers) postpone(name string, now time.Time) {
 	defer s.mu.Unlock()
 	if e := s.entries[name]; e != nil {
 		e.NextTry = now.Add(pendingRetry)
+	}
+}
+
+// noteRestart has a peer dialled whose earlier start gossip still lists. Gossip may never hear of the
+// new one: that does not know this node, and memberlist's counters of both starts can be equal.
+func (s *seedPeers) noteRestart(name string, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[name]; e != nil && !e.restarted {
+		e.restarted, e.NextTry = true, now.Add(pendingRetry) // usually gossip is faster
+		wakeup.Signal(s.changed)
 	}
 }
 
@@ -130,7 +142,7 @@ func (s *seedPeers) due(now time.Time, met func(name string) bool, n int) (ready
 	for name, e := range s.entries { // in random order, so that not all nodes dial the same one first
 		switch {
 		case e.dialling:
-		case met(name):
+		case met(name) && !e.restarted:
 			e.SeedPeerState = SeedPeerState{SeedPeer: e.SeedPeer}
 			e.tried = true
 		case !now.Before(e.NextTry) && len(ready) < n:
@@ -164,7 +176,7 @@ func (s *seedPeers) record(peer SeedPeer, err error, now time.Time) int {
 	if e == nil || e.SeedPeer != peer {
 		return 0
 	}
-	e.dialling, e.tried = false, true
+	e.dialling, e.tried, e.restarted = false, true, false
 	if err == nil {
 		// Try again if gossip does not report it as alive soon.
 		e.SeedPeerState = SeedPeerState{SeedPeer: peer, NextTry: now.Add(pendingRetry)}

@@ -113,3 +113,22 @@ func TestObserverKeepsLockWhileVotersMove(t *testing.T) {
 		}
 	})
 }
+
+// The new starts do not know the observer, and answer its probes as the former ones did.
+func TestGossipAfterAllVotersRestart(t *testing.T) {
+	for name, hostNames := range map[string]bool{"host names": true, "addresses": false} {
+		t.Run(name, func(t *testing.T) {
+			opts := kithtest.Options{HostNames: hostNames, Conditions: lan}
+			withObservers(t, 2, opts, func(t *testing.T, c *kithtest.Cluster, _ []*kith.Node) {
+				c.AwaitAlive()
+				for _, name := range kithtest.Names(3) {
+					c.PowerOff(name)
+				}
+				for _, name := range kithtest.Names(3) {
+					c.Restart(name)
+				}
+				takesAtMost(t, 10*time.Second, "gossip has all current starts", c.AwaitAlive)
+			})
+		})
+	}
+}

@@ -25,10 +25,10 @@ const (
 )
 
 // greetObservers probes the observers of the replicated state that gossip does not know, once each,
-// while this node is new. If all voters have moved and DNS is stale or down, that is how observers
-// learn an address. The probe names no node, so that it recruits none.
+// while this node is new. If all voters have restarted at once, that is how observers learn of it,
+// and of new addresses while DNS is stale or down. The probe names no node, so that it recruits none.
 func (n Node) greetObservers(ctx context.Context) {
-	if self, _ := n.Gossip.Member(n.Endpoint.Self.Name); self.Observer || !hasHostName(n.Endpoint.Self) {
+	if self, _ := n.Gossip.Member(n.Endpoint.Self.Name); self.Observer {
 		return
 	}
 
