@@ -62,12 +62,13 @@ test: tools hosts-tools
 test-all: test
 	$(GO) run ./tests/run -long
 
-# Checks that the benchmarks compile, and the modules for other systems.
+# Checks that the benchmarks compile, and the modules for other systems. Nothing runs those, so they
+# are not optimized.
 build-all: tools
 	cd bench && $(GO) vet ./... && $(GO) test -count=1 ./performance ./harness
 	@for os in darwin windows; do for m in . provider openstack; do \
 		echo "GOOS=$$os go build $$m/..."; \
-		CGO_ENABLED=0 GOOS=$$os $(GO) -C $$m build ./... || exit 1; \
+		CGO_ENABLED=0 GOOS=$$os $(GO) -C $$m build -gcflags='all=-N -l -dwarf=false' ./... || exit 1; \
 	done; done
 
 # A cluster on several hosts, which are network namespaces of this machine, with random faults.

@@ -158,6 +158,15 @@ func TestSettledWithZones(t *testing.T) {
 	}
 }
 
+// Neither node alone would take the majority of the votes from zone a.
+func TestSettledWhenTwoZonesReturn(t *testing.T) {
+	for _, id := range []uint64{6, 7} {
+		if IsSettled(parseZones(t, "A1 A2 A3 A4 A5 b1:new c1:new"), id) {
+			t.Errorf("member %d is settled without a vote", id)
+		}
+	}
+}
+
 // drawCluster returns listed members, of which an odd number votes. With faults they are in any state.
 func drawCluster(t *rapid.T, faults bool) Cluster {
 	zones := rapid.SampledFrom([]string{"ab", "abc", "abc", "aaaabc", "aaab-", "aabc-", "abcdefg"}).Draw(t, "zones")
