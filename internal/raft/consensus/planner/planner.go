@@ -392,13 +392,42 @@ func (p *planner) isSettled(id uint64) bool {
 		}
 	}
 
+	if !asker.Stopping {
+		return !getsVote(p.Cluster, id)
+	}
+
 	next := p.plan()
-	switch c := next.Change; {
-	case c == nil:
-		return !(asker.Stopping && next.HandOver)
-	case asker.Stopping:
-		return len(c.Voters) == 0 && !slices.ContainsFunc(slices.Concat(c.Learners, c.Removed), func(id uint64) bool { return voters[id] })
-	default:
-		return !slices.Contains(c.Voters, id)
+	c := next.Change
+	if c == nil {
+		return !next.HandOver
+	}
+	return len(c.Voters) == 0 && !slices.ContainsFunc(slices.Concat(c.Learners, c.Removed), func(id uint64) bool { return voters[id] })
+}
+
+// getsVote reports whether one of the next changes promotes a member. Between zones, votes move one
+// at a time. It modifies the members.
+func getsVote(c Cluster, id uint64) bool {
+	for range maxVoters {
+		change := Next(c).Change
+		if change == nil {
+			return false
+		}
+		if slices.Contains(change.Voters, id) {
+			return true
+		}
+		c.apply(change)
+	}
+	return false
+}
+
+// apply gives the members the roles that they have after a change.
+func (c *Cluster) apply(change *state.Reconfiguration) {
+	c.Members = slices.DeleteFunc(c.Members, func(m Member) bool { return slices.Contains(change.Removed, m.ID) })
+	for i, m := range c.Members {
+		if slices.Contains(change.Voters, m.ID) {
+			c.Members[i].Role = Voter
+		} else if slices.Contains(change.Learners, m.ID) {
+			c.Members[i].Role = Learner
+		}
 	}
 }

@@ -69,14 +69,8 @@ func step(c *Cluster) (Plan, bool) {
 		return p, false
 	}
 
-	c.Members = filter(c.Members, func(m Member) bool { return !slices.Contains(p.Change.Removed, m.ID) })
-	for i, m := range c.Members {
-		if slices.Contains(p.Change.Voters, m.ID) {
-			c.Members[i].Role = Voter
-		} else if slices.Contains(p.Change.Learners, m.ID) {
-			c.Members[i].Role = Learner
-		}
-	}
+	c.Members = slices.Clone(c.Members)
+	c.apply(p.Change)
 	return p, true
 }
 
