@@ -50,7 +50,7 @@ pin:
 # Kills, restarts, adds, removes and replaces replicas of a small program on this machine; see examples/demo.
 demo:
 	@mkdir -p bin
-	CGO_ENABLED=0 $(GO) build -o bin/demo ./examples/demo
+	CGO_ENABLED=0 $(GO) build -trimpath -o bin/demo ./examples/demo
 	bin/demo
 
 # All tests but the long ones, with the race detector. Ends by naming what it has skipped.
@@ -62,14 +62,10 @@ test: tools hosts-tools
 test-all: test
 	$(GO) run ./tests/run -long
 
-# Checks that the benchmarks compile, and the modules for other systems. Nothing runs those, so they
-# are not optimized.
+# Checks that the benchmarks compile, and the modules for other systems.
 build-all: tools
 	cd bench && $(GO) vet ./... && $(GO) test -count=1 ./performance ./harness
-	@for os in darwin windows; do for m in . provider openstack; do \
-		echo "GOOS=$$os go build $$m/..."; \
-		CGO_ENABLED=0 GOOS=$$os $(GO) -C $$m build -gcflags='all=-N -l -dwarf=false' ./... || exit 1; \
-	done; done
+	for os in darwin windows; do $(GO) -C internal/tools run ./typecheck $$os $(abspath . $(PINNED)) || exit 1; done
 
 # A cluster on several hosts, which are network namespaces of this machine, with random faults.
 # Needs root. Tests SEEDS seeds, starting with SEED, for MINUTES each.
@@ -193,8 +189,8 @@ lint: tools
 	$(GO) vet $(PACKAGES)
 	$(STATICCHECK) $(PACKAGES)
 	$(GO) mod tidy -diff
-	CGO_ENABLED=0 $(GO) vet ./transport/zmq ./transport/enginetest
-	@staticcheck=$(STATICCHECK) && for m in $(MODULES); do (cd $$m && $(GO) vet ./... && "$$staticcheck" ./...) || exit 1; done
+	CGO_ENABLED=0 $(GO) vet -trimpath ./transport/zmq ./transport/enginetest
+	@staticcheck=$(STATICCHECK) && for m in $(MODULES) internal/tools; do (cd $$m && $(GO) vet ./... && "$$staticcheck" ./...) || exit 1; done
 	@for m in $(filter-out $(PINNED),$(MODULES)) internal/tools; do $(GO) -C $$m mod tidy -diff || exit 1; done
 	@for m in $(filter $(PINNED),$(MODULES)); do .ci/from-clone $(GO) -C $$m mod tidy -diff || exit 1; done
 	$(GO) test -count=1 ./internal/rules

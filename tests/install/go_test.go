@@ -38,7 +38,7 @@ func publish(t *testing.T) (repository string, complete bool) {
 
 // userEnv returns the environment of a user who installs kith from a repository, as the README
 // describes it. Dependencies come from this machine's module cache if it has them, but nothing is
-// added to it. The flags are those of .ci/run, so that both share the build cache.
+// added to it. The flags are those of "make dist", so that both share the build cache.
 func userEnv(t *testing.T, repository, bin string) []string {
 	here := newShell(t, checkout(t))
 	cache := filepath.ToSlash(filepath.Join(here.run("go", "env", "GOMODCACHE"), "cache", "download"))
@@ -55,6 +55,7 @@ func userEnv(t *testing.T, repository, bin string) []string {
 		"GOSUMDB=off",
 		"GOWORK=off",
 		"GOFLAGS=" + here.run("go", "env", "GOFLAGS") + " -trimpath -modcacherw",
+		"CGO_ENABLED=0",
 	}
 }
 
