@@ -163,9 +163,8 @@ func TestPrometheus(t *testing.T) {
 	c.Kill("charlie")
 	before := p.failures()
 	wait.Until(t, "discovery has failed for a while", func() bool {
-		if err := p.checkTargets(unsteady, steady); err != nil {
-			t.Fatal(err)
-		}
+		// A slow scrape marks a target as down for a moment. One that was dropped would stay away.
+		wait.NoError(t, func() error { return p.checkTargets(unsteady, steady) })
 		return p.failures() >= before+8
 	})
 

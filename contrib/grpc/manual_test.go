@@ -2,6 +2,7 @@ package kithgrpc_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"testing"
 	"time"
@@ -69,7 +70,7 @@ func TestManual(t *testing.T) {
 	}
 
 	stop()
-	if err := <-served; err != nil {
+	if err := <-served; err != nil && !errors.Is(err, context.Canceled) { // Register may not have returned yet
 		t.Error(err)
 	}
 }
