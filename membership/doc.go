@@ -13,7 +13,8 @@
 // time. [Timing] has the formula: about three seconds in a cluster of up to ten nodes. This package adds:
 //
 //   - Seed peers: the peers of the list are dialled until they are met, and again whenever they are
-//     lost, with backoff and without end. So partitions heal, however long they last.
+//     lost or restart unnoticed, with backoff and without end. So partitions heal, however long they
+//     last.
 //   - Observers: members that no list has. They are forgotten as soon as they leave or fail. A node
 //     that is not probed any more introduces itself again, so they return after a partition, too.
 //   - Incarnations: every start draws a new [Incarnation], so that a node that restarts faster than

@@ -24,7 +24,8 @@ type SeedPeer struct {
 type SeedPeerState struct {
 	SeedPeer
 	// Attempts counts the failures since the last success. LastTry and LastError describe the last
-	// attempt, NextTry the next one. All are zero while the peer is a member.
+	// attempt, NextTry the next one. All are zero while the peer is a member, except shortly after its
+	// restart.
 	Attempts  int
 	LastTry   time.Time
 	LastError error
@@ -105,7 +106,8 @@ func (s *seedPeers) noteRestart(name string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.entries[name]; e != nil && !e.restarted {
-		e.restarted, e.NextTry = true, now.Add(pendingRetry) // usually gossip is faster
+		// Usually gossip is faster. The random part keeps the observers of a fleet apart.
+		e.restarted, e.NextTry = true, now.Add(pendingRetry+rand.N(pendingRetry))
 		wakeup.Signal(s.changed)
 	}
 }
@@ -188,8 +190,8 @@ func (s *seedPeers) record(peer SeedPeer, err error, now time.Time) int {
 	return e.Attempts
 }
 
-// dialSeedPeers dials the seed peers that are not alive or not reachable, until this node leaves or is
-// closed. It closes allTried when each was tried once.
+// dialSeedPeers dials the seed peers that are not alive, not reachable or have restarted, until this
+// node leaves or is closed. It closes allTried when each was tried once.
 func (g *Gossip) dialSeedPeers(allTried chan<- struct{}) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
