@@ -57,7 +57,9 @@ func TestRedisFaults(t *testing.T) {
 		{"stopped", "connect", s.stop, s.start},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			before := log.len()
+			// A Redis that starts may answer LOADING, which is another cause and has its own line.
+			lines := func() int { return log.len() - strings.Count(log.all(), "LOADING") }
+			before := lines()
 			tc.fail()
 			wait.Until(t, "the status shows the problem", func() bool { return strings.Contains(g.Status().Problem, tc.problem) })
 			time.Sleep(300 * time.Millisecond) // several attempts, which must not add lines to the log
@@ -66,8 +68,8 @@ func TestRedisFaults(t *testing.T) {
 				t.Error(got)
 			}
 			wait.Until(t, "the status shows no problem", func() bool { return g.Status().Problem == "" })
-			wait.Until(t, "two lines are logged", func() bool { return log.len() >= before+2 })
-			if n := log.len() - before; n != 2 {
+			wait.Until(t, "two lines are logged", func() bool { return lines() >= before+2 })
+			if n := lines() - before; n != 2 {
 				t.Errorf("%d lines:\n%s", n, log.all())
 			}
 		})
