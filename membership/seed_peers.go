@@ -100,8 +100,9 @@ func (s *seedPeers) postpone(name string, now time.Time) {
 	}
 }
 
-// noteRestart has a peer dialled whose earlier start gossip still lists. Gossip may never hear of the
-// new one: that does not know this node, and memberlist's counters of both starts can be equal.
+// noteRestart schedules a dial to a peer that has restarted while gossip lists its earlier start.
+// Gossip alone is slow to correct that: the peer may not know this node, and memberlist ignores an
+// announcement whose counter equals that of the earlier start.
 func (s *seedPeers) noteRestart(name string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -247,8 +248,8 @@ func (g *Gossip) hasMet(name string) bool {
 }
 
 // hasMoved reports whether the list has another IP address for a member than that at which it was met.
-// A host name says nothing about that. Its last address may be another node's by now, and a probe
-// would name this cluster there; the transport tries it without (S12).
+// It is false for a host name, whose last address may belong to another node by now. A probe by name
+// would reveal this cluster to that node; the transport tries the address without a name (S12).
 func hasMoved(m Member, peer SeedPeer) bool {
 	listed, err := netip.ParseAddrPort(peer.Addr)
 	return err == nil && listed != m.Addr

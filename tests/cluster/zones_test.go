@@ -85,7 +85,7 @@ func TestZoneOutage(t *testing.T) {
 	// Raft campaigns after 0.5 to 1 s of silence. The rest is for the votes and the write.
 	const electionTimeout = time.Second + 100*time.Millisecond
 
-	// About one election in 150 has split votes, and is repeated. Raft's timeouts have no seed.
+	// Raft's timeouts have no seed. Rarely they split the votes, so one zone may need more elections.
 	repeated := false
 
 	for lost, drained := range map[string]string{"a": "b", "b": "c", "c": "a"} {
