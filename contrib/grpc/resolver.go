@@ -128,23 +128,28 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 			continue
 		}
 
+		had := used.addresses
 		used = used.next(w.wanted.filter(view), time.Now())
 		if !used.until.IsZero() {
 			expired = time.After(time.Until(used.until))
 		}
-		w.apply(used.addresses, view)
+
+		// An empty update replaces the reason by one of gRPC for a moment, so it is not repeated.
+		if len(had)+len(used.addresses) > 0 {
+			w.apply(used.addresses)
+		}
+		if len(used.addresses) == 0 {
+			w.conn.ReportError(w.wanted.explain(view))
+		}
 	}
 }
 
-// apply passes addresses to the connection. Without any, it also reports the reason in view.
-func (w *watcher) apply(addresses []string, view service.View) {
+// apply passes addresses to the connection.
+func (w *watcher) apply(addresses []string) {
 	var state resolver.State
 	for _, address := range addresses {
 		state.Addresses = append(state.Addresses, resolver.Address{Addr: address}) // gRPC derives the endpoints
 	}
 
 	w.conn.UpdateState(state) // an error asks for a new resolution, which would have the same result
-	if len(addresses) == 0 {
-		w.conn.ReportError(w.wanted.explain(view))
-	}
 }

@@ -222,7 +222,7 @@ func TestLabelsAndHealth(t *testing.T) {
 		// Only the default policy passes the resolver's error on.
 		call, balanced := n.connect(t, node, "kith:///api?zone=a", "{}"), n.connect(t, node, "kith:///api?zone=a", roundRobin)
 		settle := func(d time.Duration) error {
-			time.Sleep(d)
+			time.Sleep(d + time.Millisecond) // not at the moment of a health check
 			err := call()
 			if other := balanced(); status.Code(other) != status.Code(err) {
 				t.Errorf("got %v, and with round_robin %v", err, other)
@@ -295,4 +295,15 @@ func TestErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantUnavailable(t, connect(t, c.Services(), "kith:///api")(), "no agent answers")
+}
+
+// TestFirstCallHasTheReason: the first call waits for the resolver, and so is the most likely to see
+// an error of gRPC's own.
+func TestFirstCallHasTheReason(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		var n network
+		for range 300 {
+			wantUnavailable(t, n.connect(t, c.Node("alpha"), "kith:///api", "{}")(), "the service api has no instance")
+		}
+	})
 }
