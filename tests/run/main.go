@@ -60,6 +60,8 @@ func run(onlyLong bool, modules, packages []string) error {
 	if !race {
 		r.skip("the race detector needs cgo: apt-get install gcc libc6-dev", "all tests ran without it")
 	}
+	// With the race detector, the disk thread makes ordinary system calls.
+	jobs = append(jobs, job{Module: ".", NoRace: true, Packages: []string{"./internal/storage/disk"}})
 	if exec.Command("pkg-config", "--exists", "libzmq").Run() != nil {
 		r.skip("libzmq is missing: apt-get install pkg-config libzmq3-dev", "transport/zmq")
 		// Without cgo, the tests of the other engines do not need it.
@@ -117,9 +119,9 @@ func splitSimulations(jobs []job) []job {
 // run blocks until go test has ended. It returns a job for the long tests that it has left out.
 func (j job) run(r *report, race bool) (left job, err error) {
 	// "make lint" runs go vet.
-	args, skipLong := []string{"test", "-json", "-vet=off", "-timeout=40m"}, "1"
+	args, skipLong := []string{"test", "-json", "-vet=off", "-timeout=15m"}, "1"
 	if j.Tests != nil {
-		args, skipLong = append(args, "-run=^("+strings.Join(j.Tests, "|")+")$"), ""
+		args, skipLong = append(args, "-timeout=40m", "-run=^("+strings.Join(j.Tests, "|")+")$"), ""
 		// Many long tests wait for real processes, and would leave a processor idle.
 		args = append(args, fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1))
 	}
@@ -148,7 +150,7 @@ func (j job) run(r *report, race bool) (left job, err error) {
 		return job{}, err
 	}
 
-	left = job{Module: j.Module, NoCgo: j.NoCgo}
+	left = job{Module: j.Module, NoCgo: j.NoCgo, NoRace: j.NoRace}
 	left.Packages, left.Tests, err = r.read(events)
 	if err != nil {
 		cmd.Process.Kill()

@@ -22,12 +22,19 @@ type event struct {
 // test names a test or, without a name, its package.
 type test struct{ pkg, name string }
 
+func (t test) dir() string {
+	return cmp.Or(strings.TrimPrefix(strings.TrimPrefix(t.pkg, "github.com/kith-go/kith"), "/"), ".")
+}
+
+func (t test) String() string { return strings.TrimSpace(t.dir() + " " + t.name) }
+
 // report turns events into the usual output of go test, and collects what was skipped.
 type report struct {
 	out     io.Writer
 	output  map[test][]string   // of the tests and packages that have not ended
 	skipped map[string][]string // by reason
 	long    map[string]int      // the number of long tests, by package
+	failed  []string            // tests, and packages that have failed without one
 }
 
 func newReport(out io.Writer) *report {
@@ -69,19 +76,14 @@ func (r *report) handle(e event) (isLong bool) {
 		return false
 	case e.Action == "output":
 		if !strings.HasPrefix(e.Output, "=== ") {
-			r.output[t] = append(lines, e.Output)
+			lines = append(lines, e.Output)
 		}
+		r.output[t] = lines
 		return false
 	case e.Action == "fail" && e.Test == "":
-		// Tests that have not ended were cut off by a panic or the time limit.
-		for other, lines := range r.output {
-			if other.pkg == e.Package && other != t {
-				r.print(lines)
-				delete(r.output, other)
-			}
-		}
-		r.print(lines)
+		r.failPackage(t)
 	case e.Action == "fail":
+		r.failed = append(r.failed, t.String())
 		r.print(lines)
 	case e.Action == "pass" && e.Test == "":
 		r.print(lines[max(len(lines)-1, 0):]) // "ok", the package and its time
@@ -95,16 +97,39 @@ func (r *report) handle(e event) (isLong bool) {
 	return isLong
 }
 
+// failPackage prints the output of a package, and of its tests that a panic or the time limit has
+// cut off.
+func (r *report) failPackage(pkg test) {
+	for t, lines := range r.output {
+		if t.pkg == pkg.pkg && t != pkg {
+			r.failed = append(r.failed, t.String()+" has not ended"+findPanic(lines))
+			r.print(lines)
+			delete(r.output, t)
+		}
+	}
+	r.failed = append(r.failed, pkg.String()+findPanic(r.output[pkg]))
+	r.print(r.output[pkg])
+}
+
+// findPanic returns the first line of a panic in the output after a colon, "" if there is none.
+func findPanic(lines []string) string {
+	for _, line := range lines {
+		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+			return ": " + strings.TrimSpace(line)
+		}
+	}
+	return ""
+}
+
 func (r *report) print(lines []string) { io.WriteString(r.out, strings.Join(lines, "")) }
 
 func (r *report) skipTest(t test, reason string) (isLong bool) {
-	pkg := cmp.Or(strings.TrimPrefix(strings.TrimPrefix(t.pkg, "github.com/kith-go/kith"), "/"), ".")
 	if reason == long.Reason {
-		r.long[pkg]++
+		r.long[t.dir()]++
 		return true
 	}
 
-	r.skip(reason, pkg+" "+t.name)
+	r.skip(reason, t.String())
 	return false
 }
 
@@ -124,8 +149,16 @@ func skipReason(lines []string) string {
 	return "no reason given"
 }
 
-// summarize prints what was skipped, and why.
+// summarize prints what was skipped, and why. It ends with what has failed, because the output of
+// that can be thousands of lines earlier.
 func (r *report) summarize() {
+	r.printSkipped()
+	for _, what := range r.failed {
+		fmt.Fprintln(r.out, "--- FAIL:", what)
+	}
+}
+
+func (r *report) printSkipped() {
 	if len(r.skipped) == 0 && len(r.long) == 0 {
 		fmt.Fprintln(r.out, "\nNothing was skipped.")
 		return

@@ -64,5 +64,5 @@ func TestExitInTestIsShown(t *testing.T) {
 	if err == nil {
 		t.Error("the run has passed")
 	}
-	expectTexts(t, output, "last words", "FAIL\t")
+	expectTexts(t, output, "last words", "FAIL\t", " has not ended\n--- FAIL: tests/run/testdata/sample\n")
 }
