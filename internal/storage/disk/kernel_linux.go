@@ -1,4 +1,4 @@
-//go:build (amd64 || arm64) && !race && !asan && !msan
+//go:build (amd64 || arm64) && !go1.27 && !race && !asan && !msan
 
 package disk
 
