@@ -18,10 +18,13 @@ type agent struct {
 
 	answering probe // whether it replies
 	current   probe // whether it has all committed changes
+	http2     probe // whether it speaks HTTP/2
+
+	watches atomic.Int32 // that could share a connection
 }
 
 func newAgent(base string) *agent {
-	a := &agent{base: base, created: time.Now(), answering: newProbe(), current: newProbe()}
+	a := &agent{base: base, created: time.Now(), answering: newProbe(), current: newProbe(), http2: newProbe()}
 	a.answers(false)
 	return a
 }

@@ -53,6 +53,7 @@ type Client struct {
 	session uint64 // X-Session, 0 for none
 	stale   bool   // reads are answered from the agent's own copy
 	http    *http.Client
+	shared  *http.Client         // for many watches; nil with WithTransport
 	clock   func() time.Duration // measures the deadlines of sessions
 	silence time.Duration        // after which a stream without events or heartbeats is considered dead
 	setup   setup
@@ -120,6 +121,11 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 	}
 	if err := c.setup.configureTLS(transport); err != nil {
 		return nil, err
+	}
+	if c.http.Transport == transport {
+		if c.shared, err = c.newSharedClient(); err != nil {
+			return nil, err
+		}
 	}
 	return c, nil
 }
@@ -190,4 +196,9 @@ func (c *Client) OnStale(fn func(error)) *Client {
 }
 
 // Close closes idle connections. The client stays usable.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.http.CloseIdleConnections()
+	if c.shared != nil {
+		c.shared.CloseIdleConnections()
+	}
+}

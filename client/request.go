@@ -51,6 +51,7 @@ type request struct {
 	timeout    time.Duration // how long the agent may take; 0: see patience
 	wait       bool          // the reply may take as long as the context allows
 	stream     bool          // the reply is a stream of events
+	shareable  bool          // a stream that needs no connection of its own
 	repeatable bool          // a change that may be made twice
 	once       bool          // the caller repeats the request itself
 	bare       bool          // the route has no parameter timeout
@@ -233,7 +234,7 @@ func (c *Client) send(ctx context.Context, to *agent, r request, left int) (*res
 	}
 
 	g := c.startGuard(replyCtx, cancel, to, r.outage)
-	resp, err := c.http.Do(req)
+	resp, err := c.httpClient(replyCtx, to, r).Do(req)
 	if err == nil && resp.StatusCode == http.StatusOK {
 		to.answers(true)
 		return &response{resp, to, replyCtx, g}, nil // replyCtx ends with ctx

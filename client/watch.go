@@ -89,6 +89,9 @@ func (c *Client) Fire(ctx context.Context, name string, ifRevision kv.Revision) 
 // from [Client.OnStale] or [Client.Stale]. Continue the loop to resume when an agent has caught up.
 // Every other error is the last element, as for [Client.WatchNodes]. To continue after it, pass the
 // revision of the last change whose field Last was set.
+//
+// Beyond eight watches, those of a client without an ID share a connection, if the agent speaks
+// HTTP/2.
 func (c *Client) Watch(ctx context.Context, prefix string, after kv.Revision) iter.Seq2[kv.Change, error] {
 	r := request{op: "watch", name: prefix, path: "/watches", query: c.reading()}
 	r.query.Set("prefix", prefix)
@@ -107,6 +110,7 @@ func (c *Client) WatchKey(ctx context.Context, key string, after kv.Revision) it
 }
 
 func (c *Client) watchChanges(ctx context.Context, r request, after kv.Revision) iter.Seq2[kv.Change, error] {
+	r.shareable = true
 	return follow(ctx, c, r, decodeChange, func() cursor[kv.Change] { return &changeCursor{after: after} })
 }
 

@@ -83,7 +83,7 @@ func (c *certificate) current() (*tls.Certificate, error) {
 func (c *certificate) tlsConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
-		NextProtos: []string{"http/1.1"}, // sessions and limits count connections
+		NextProtos: []string{"http/1.1", "h2"}, // in the order of preference; see acceptHTTP2
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			pair, _ := c.current()
 			return pair, nil

@@ -66,6 +66,9 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 	defer running.Wait()
 	defer cancel()
 	s := &eventStream{w: w, rc: http.NewResponseController(w), timeout: h.writeTimeout}
+	if r.ProtoMajor > 1 { // there the deadline also ends a stream that is not writing
+		s.timeout += h.heartbeat
+	}
 	s.open()
 
 	type item struct {
@@ -172,6 +175,7 @@ type eventStream struct {
 	w        http.ResponseWriter
 	rc       *http.ResponseController
 	timeout  time.Duration // of one write: a client that does not read is disconnected
+	extended time.Time     // when the deadline was set
 	more     bool          // another value of a source is ready
 	buffered bool          // something was written but not flushed
 	err      error         // of the first write that failed
@@ -199,7 +203,10 @@ func (s *eventStream) sendEncoded(e *encoding, err error) error {
 }
 
 func (s *eventStream) write(parts ...[]byte) error {
-	s.rc.SetWriteDeadline(time.Now().Add(s.timeout))
+	if now := time.Now(); now.Sub(s.extended) > s.timeout/10 { // costly with HTTP/2
+		s.extended = now
+		s.rc.SetWriteDeadline(now.Add(s.timeout))
+	}
 	for _, part := range parts {
 		if _, s.err = s.w.Write(part); s.err != nil {
 			return s.err

@@ -127,6 +127,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 		switch state {
 		case http.StateNew:
 			conns.Add(1)
+			c.SetReadDeadline(time.Now().Add(headerTimeout)) // for the first bytes, which show the protocol
 		case http.StateClosed:
 			c.release()
 			conns.Done()
@@ -137,7 +138,6 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	}
 
 	srv := &http.Server{
-		Handler:           h,
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ConnContext:       withConn,
 		ReadHeaderTimeout: headerTimeout,
@@ -148,6 +148,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 		ConnState:         track,
 		ErrorLog:          h.errorLog,
 	}
+	h.acceptHTTP2(srv)
 
 	served := make(chan error, len(all))
 	for _, ln := range all {

@@ -80,6 +80,7 @@ type conn struct {
 	owner     bool       // the client uses a socket of ListenSocket
 	keeps     atomic.Bool
 	idle      atomic.Bool
+	shared    atomic.Bool            // it has HTTP/2
 	keptAlive map[*session]bool      // guarded by sessionKeeper.mu
 	closed    atomic.Pointer[func()] // called by Close, once
 	release   func()                 // returns its place

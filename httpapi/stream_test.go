@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -270,5 +272,28 @@ func TestStreamSkipped(t *testing.T) {
 	}), "")
 	if event, err := pull(t, c.WatchNodes(t.Context()))(); err != nil || event.Skipped != 3 {
 		t.Errorf("%d changes were missed, want 3; %v", event.Skipped, err)
+	}
+}
+
+// With HTTP/2, a write deadline ends a stream even while nothing is being written.
+func TestIdleStreamOutlastsWriteTimeout(t *testing.T) {
+	h := New(newFake(t), Options{})
+	h.writeTimeout, h.heartbeat = 20*time.Millisecond, time.Hour
+	server := httptest.NewUnstartedServer(h)
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 15*h.writeTimeout)
+	defer cancel()
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+"/watches", nil)
+	req.Header.Set("Accept", "text/event-stream")
+	resp, err := server.Client().Do(req)
+	if err == nil {
+		defer resp.Body.Close()
+		_, err = io.Copy(io.Discard, resp.Body)
+	}
+	if ctx.Err() == nil {
+		t.Errorf("the stream has ended: %v", err)
 	}
 }

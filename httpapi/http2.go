@@ -1,0 +1,45 @@
+package httpapi
+
+import (
+	"net/http"
+	"runtime"
+
+	"github.com/kith-go/kith/internal/net/httpwire"
+)
+
+// acceptHTTP2 lets clients that insist on HTTP/2 watch many keys on one connection. All else needs
+// HTTP/1.1, because sessions and their time-outs belong to connections.
+func (h *Handler) acceptHTTP2(srv *http.Server) {
+	srv.Protocols = new(http.Protocols)
+	srv.Protocols.SetHTTP1(true)
+	srv.Protocols.SetHTTP2(true)
+	srv.Protocols.SetUnencryptedHTTP2(true)
+	srv.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams, WriteByteTimeout: h.writeTimeout}
+
+	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor > 1 && !isShareable(r) {
+			h.fail(w, r, refuse(http.StatusHTTPVersionNotSupported,
+				"HTTP/2 serves only GET of /watches and /livez, without %s: use HTTP/1.1", httpwire.ClientHeader))
+			return
+		}
+
+		if c, ok := r.Context().Value(connKey{}).(*conn); ok && r.ProtoMajor > 1 {
+			c.shared.Store(true)
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// Write implements net.Conn. With HTTP/2 it lets the other streams run first, so that their events
+// share the next write. Package http would make a system call for each.
+func (c *conn) Write(p []byte) (int, error) {
+	if c.shared.Load() {
+		runtime.Gosched()
+	}
+	return c.Conn.Write(p)
+}
+
+func isShareable(r *http.Request) bool {
+	segment, _ := cutPath(r.URL.Path)
+	return r.Method == http.MethodGet && (segment == "watches" || segment == "livez") && r.Header.Get(httpwire.ClientHeader) == ""
+}
