@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/kith-go/kith/internal/jsonarray"
 	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -46,13 +48,32 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	l := Listing{Revision: page.Revision, Entries: make([]Entry, len(page.Entries)), Next: page.Next}
-	for i, e := range page.Entries {
-		l.Entries[i] = NewEntry(e)
-	}
-
 	setRevision(w, page.Revision)
-	return reply(w, l)
+	writePage(w, page)
+	return nil
+}
+
+// writePage answers with a [Listing]. It encodes one entry at a time, so that a reply takes no more
+// memory than its largest value.
+func writePage(w http.ResponseWriter, page kv.Page) {
+	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	out := bufio.NewWriterSize(w, 32<<10)
+	defer out.Flush()
+
+	fmt.Fprintf(out, "{\n  \"revision\": %d,\n  \"entries\": ", page.Revision)
+	entries := jsonarray.NewWriter(out, "  ")
+	for _, e := range page.Entries {
+		if entries.Add(NewEntry(e)) != nil {
+			return // the client is gone
+		}
+	}
+	entries.Close()
+
+	if page.Next != "" {
+		next, _ := json.Marshal(page.Next) // strings always encode
+		fmt.Fprintf(out, ",\n  \"next\": %s", next)
+	}
+	out.WriteString("\n}\n")
 }
 
 // replyNames answers with the names of the keys at one revision, as a JSON array.

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"io"
+	"iter"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/jsonarray"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kv"
 )
@@ -69,29 +72,68 @@ func (a *app) printNames(names []string, _ kv.Revision, err error) error {
 
 // listEntries prints the keys with the prefix and their attributes; limit 0 means all.
 func (a *app) listEntries(ctx context.Context, c *client.Client, prefix, delimiter string, limit int) error {
+	entries := allEntries(ctx, c, prefix, delimiter, limit)
+	if a.asJSON {
+		return a.printEntries(entries)
+	}
+
 	t := newTable("KEY", "REVISION", "CREATED", "SIZE", "NOTE")
-	entries := []client.Entry{}
-	for after, left := "", limit; ; {
-		page, err := c.ListDelimited(ctx, prefix, delimiter, after, left)
+	for e, err := range entries {
+		switch {
+		case err != nil:
+			return err
+		case e.Directory:
+			t.add(e.Key, "-", "-", "-", "directory")
+		default:
+			t.add(e.Key, e.Revision, e.Created, phrase.Size(int64(len(e.Value))), entryNote(e))
+		}
+	}
+	a.printTable(t)
+	return nil
+}
+
+// printEntries prints entries as JSON while they arrive. After an error the array has no end, so
+// that no program takes it for complete.
+func (a *app) printEntries(entries iter.Seq2[kv.Entry, error]) error {
+	out := bufio.NewWriter(a.stdout)
+	array := jsonarray.NewWriter(out, "")
+	array.SetEscapeHTML(false)
+
+	for e, err := range entries {
+		if err == nil {
+			err = array.Add(client.NewEntry(e))
+		}
 		if err != nil {
 			return err
 		}
-		for _, e := range page.Entries {
-			if a.asJSON {
-				entries = append(entries, client.NewEntry(e))
+	}
+
+	array.Close()
+	out.WriteByte('\n')
+	return out.Flush() // which returns earlier errors, too
+}
+
+// allEntries returns the keys with the prefix, and reads them page by page. An error is the last element.
+func allEntries(ctx context.Context, c *client.Client, prefix, delimiter string, limit int) iter.Seq2[kv.Entry, error] {
+	return func(yield func(kv.Entry, error) bool) {
+		for after, left := "", limit; ; {
+			page, err := c.ListDelimited(ctx, prefix, delimiter, after, left)
+			if err != nil {
+				yield(kv.Entry{}, err)
+				return
 			}
-			if e.Directory {
-				t.add(e.Key, "-", "-", "-", "directory")
-			} else {
-				t.add(e.Key, e.Revision, e.Created, phrase.Size(int64(len(e.Value))), entryNote(e))
+			for _, e := range page.Entries {
+				if !yield(e, nil) {
+					return
+				}
 			}
-		}
-		left -= len(page.Entries)
-		if after = page.Next; after == "" || limit > 0 && left <= 0 {
-			break
+
+			left -= len(page.Entries)
+			if after = page.Next; after == "" || limit > 0 && left <= 0 {
+				return
+			}
 		}
 	}
-	return a.print(entries, func() { a.printTable(t) })
 }
 
 func entryNote(e kv.Entry) string {

@@ -207,6 +207,7 @@ var layers = map[string][]string{
 	"internal/drain":     {},
 	"internal/filewatch": {},
 	"internal/flagvalue": {},
+	"internal/jsonarray": {},
 	"internal/logqueue":  {},
 	"internal/journal":   {"internal/mutation", "internal/outcome", "kv"},
 	"internal/outcome":   {},
@@ -220,7 +221,7 @@ var layers = map[string][]string{
 
 	// The command and the examples.
 	"cmd/kith": {
-		"internal/flagvalue", "internal/net/certfile",
+		"internal/flagvalue", "internal/net/certfile", "internal/node/host",
 		"client", "internal/outcome", "internal/registration", "internal/storage/apidir", "service", "shard",
 		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
 		"internal/filewatch", "internal/net/connlimit", "internal/net/httpwire", "internal/net/secret",
@@ -273,6 +274,7 @@ var layers = map[string][]string{
 var leaves = []string{
 	"clusterkey",
 	"internal/drain",
+	"internal/jsonarray",
 	"internal/logqueue",
 	"internal/phrase",
 	"internal/redact",
