@@ -42,6 +42,13 @@ type Checkup struct {
 	OpenFiles int `json:"open_files"`
 	// MaxFiles is how many file descriptors the process may use, 0 if that is unknown.
 	MaxFiles int `json:"max_files"`
+	// MemoryLimit is how many bytes the process may use, by its cgroup or GOMEMLIMIT; 0 if there is
+	// no limit, or it is unknown. MemoryCollected reports whether the garbage collector keeps to it.
+	MemoryLimit     int64 `json:"memory_limit,omitempty"`
+	MemoryCollected bool  `json:"memory_collected,omitempty"`
+	// ElectionTimeout and SessionTTL are the node's settings, 0 before release 0.5.0.
+	ElectionTimeout time.Duration `json:"election_timeout_ns,omitzero"`
+	SessionTTL      time.Duration `json:"session_ttl_ns,omitzero"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
 	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a
@@ -137,6 +144,10 @@ func (n *Node) Checkup(ctx context.Context) Checkup {
 		c.DiskFree = files.diskFree
 	}
 	c.OpenFiles, c.MaxFiles = host.Descriptors()
+	c.ElectionTimeout, c.SessionTTL = n.cfg.ElectionTimeout, n.cfg.SessionTTL
+	if !n.host.Simulated {
+		c.MemoryLimit, c.MemoryCollected = doctor.MemoryLimit()
+	}
 
 	// View fails while there is no state, and then the limit stays 0.
 	_ = n.raft.View(func(m *state.Machine) {

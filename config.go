@@ -155,9 +155,18 @@ type Config struct {
 	// stop. 0 means [DefaultDrainTimeout], and a negative value that Leave does not wait.
 	DrainTimeout time.Duration
 
+	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it, and
+	// so decides how short sessions can be. It is between [MinElectionTimeout] and
+	// [DefaultElectionTimeout], which 0 means. Where answers are slow it grows by itself.
+	//
+	// With MinElectionTimeout, sessions last one second. That suits round trips and fsyncs of a few
+	// milliseconds. Set the same on all nodes, observers too: any mixture is safe, but a short
+	// session may end while voters with a longer timeout replace their leader.
+	ElectionTimeout time.Duration
 	// SessionTTL is how long the cluster keeps the ephemeral keys, locks and group memberships of
-	// this node after its last sign of life: between [MinSessionTTL] and [MaxSessionTTL], 0 means
-	// [DefaultSessionTTL].
+	// this node after its last sign of life. 0 means ten election timeouts, by default
+	// [DefaultSessionTTL]. It is at least eight of them, by default [MinSessionTTL], at least one
+	// second, and at most [MaxSessionTTL].
 	SessionTTL time.Duration
 	// NoCrashDetection makes the cluster wait for the SessionTTL after a crash, too.
 	//
@@ -227,9 +236,14 @@ type Messages struct {
 }
 
 const (
-	// DefaultSessionTTL is used if Config.SessionTTL is 0.
+	// DefaultElectionTimeout is used if Config.ElectionTimeout is 0, and is its highest value.
+	DefaultElectionTimeout = 500 * time.Millisecond
+	// MinElectionTimeout is its lowest value.
+	MinElectionTimeout = 100 * time.Millisecond
+	// DefaultSessionTTL is used if Config.SessionTTL and Config.ElectionTimeout are 0.
 	DefaultSessionTTL = 5 * time.Second
-	// MinSessionTTL is the time that three slow elections take, and half a second to stop work.
+	// MinSessionTTL is the time that three slow elections take with the default ElectionTimeout, and
+	// half a second to stop work.
 	MinSessionTTL = 4 * time.Second
 	// MaxSessionTTL is one day.
 	MaxSessionTTL = 24 * time.Hour
@@ -242,9 +256,9 @@ const (
 	// DefaultDrainTimeout, two seconds, is used if Config.DrainTimeout is 0.
 	DefaultDrainTimeout = drain.DefaultTimeout
 
-	// sessionGrace is how much earlier than the cluster a node considers its session ended: time
-	// for contexts to end and child processes to be killed (S11).
-	sessionGrace = 500 * time.Millisecond
+	// A node considers its session ended earlier than the cluster, by an eighth of the TTL and at
+	// most maxSessionGrace: time for contexts to end and child processes to be killed (S11).
+	maxSessionGrace = 500 * time.Millisecond
 )
 
 // Network opens sockets. It must be safe for concurrent use, and what it returns must keep the

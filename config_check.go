@@ -79,8 +79,10 @@ func (c Config) validate() error {
 	check("Backups", c.Backups.validate())
 	check("Tags", membership.ValidateTags(c.Tags))
 	check("Timing", c.Timing.Validate())
-	if c.SessionTTL != 0 && (c.SessionTTL < MinSessionTTL || c.SessionTTL > MaxSessionTTL) {
-		check("SessionTTL", fmt.Errorf("%v is not between %v and %v", c.SessionTTL, MinSessionTTL, MaxSessionTTL))
+	if d := c.ElectionTimeout; d != 0 && (d < MinElectionTimeout || d > DefaultElectionTimeout) {
+		check("ElectionTimeout", fmt.Errorf("%v is not between %v and %v", d, MinElectionTimeout, DefaultElectionTimeout))
+	} else {
+		check("SessionTTL", c.checkSessionTTL())
 	}
 
 	for _, name := range c.Messages.Clients {
@@ -157,10 +159,25 @@ func (c Config) withDefaults() Config {
 	}
 
 	c.resolveDeprecated()
-	c.SessionTTL = cmp.Or(c.SessionTTL, DefaultSessionTTL)
+	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, DefaultElectionTimeout)
+	c.SessionTTL = cmp.Or(c.SessionTTL, 10*c.ElectionTimeout)
 	c.DrainTimeout = max(0, cmp.Or(c.DrainTimeout, DefaultDrainTimeout))
 	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
 	return c
+}
+
+// checkSessionTTL returns an error unless a session outlasts three slow elections (S11).
+func (c Config) checkSessionTTL() error {
+	least := max(time.Second, 8*cmp.Or(c.ElectionTimeout, DefaultElectionTimeout))
+	if c.SessionTTL == 0 || c.SessionTTL >= least && c.SessionTTL <= MaxSessionTTL {
+		return nil
+	}
+
+	remedy := ""
+	if c.SessionTTL >= time.Second && c.SessionTTL < least {
+		remedy = fmt.Sprintf("; it needs an ElectionTimeout of at most %v", c.SessionTTL/8)
+	}
+	return fmt.Errorf("%v is not between %v and %v%s", c.SessionTTL, least, MaxSessionTTL, remedy)
 }
 
 // joinAddrs returns the addresses in Join.

@@ -59,6 +59,8 @@ func Diagnose(nodes []Report, silent []string) []kithtype.Finding {
 	d.disks()
 	d.files()
 	d.quota()
+	d.memory()
+	d.timeouts()
 	return d.findings
 }
 

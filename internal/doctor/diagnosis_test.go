@@ -241,6 +241,23 @@ func TestDiagnose(t *testing.T) {
 			n[1].OpenFiles, n[1].MaxFiles, n[2].MaxFiles = 9000, 10000, 1024
 			return n
 		}, "", []string{"warning files: bravo uses 9000 of 10000 file descriptors|LimitNOFILE", "warning files: charlie may use only 1024"}},
+		{"too little memory for the quota", func(n []Report) []Report {
+			n[0].MemoryLimit, n[0].MemoryCollected = 1600<<20, true
+			n[1].MemoryLimit, n[1].MemoryCollected = 448<<20, true
+			n[2].MemoryLimit = 2 << 30
+			return n
+		}, "", []string{"warning memory: bravo needs 1600 MiB|limit is 448 MiB|state_bytes=256MiB", "warning memory: charlie needs 3136 MiB|GOMEMLIMIT"}},
+		{"short sessions on all nodes", func(n []Report) []Report {
+			for i := range n {
+				n[i].ElectionTimeout, n[i].SessionTTL = 100*time.Millisecond, time.Second
+			}
+			return n
+		}, "", nil},
+		{"short sessions beside the default", func(n []Report) []Report {
+			n[0].ElectionTimeout, n[0].SessionTTL = 100*time.Millisecond, time.Second
+			n[2].ElectionTimeout, n[2].SessionTTL = 100*time.Millisecond, 4*time.Second
+			return n
+		}, "", []string{"warning sessions: alpha has sessions of 1s|the voter bravo has an election timeout of 500ms"}},
 		{"the quota of locks", func(n []Report) []Report {
 			n[0].Consensus.StateBytes, n[0].LockBytes, n[0].LockLimit = 900<<20, 128<<20, 128<<20
 			return n

@@ -62,12 +62,15 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 	snapshots := []int64{0, 4 << 10, 32 << 10}[chance.IntN(3)] // small values make nodes catch up by snapshot
 	noCrashDetection := chance.IntN(4) == 0
 	opts.SnapshotBytes, opts.HostNames = snapshots, seed%3 == 0
-	opts.Configure = func(_ string, cfg *kith.Config) {
+	short := shortSessions(seed, size, slowDisk == 0 && opts.Conditions.Delay == time.Millisecond)
+	opts.Configure = func(name string, cfg *kith.Config) {
 		cfg.NoCrashDetection = noCrashDetection
 		if seed%5 >= 2 { // without TLS, handshakes pass where large packets are lost
 			cfg.Key, cfg.Insecure = "", true
 		}
-		if slowDisk == 0 {
+		if short(name) {
+			cfg.ElectionTimeout = kith.MinElectionTimeout
+		} else if slowDisk == 0 {
 			cfg.SessionTTL = kith.MinSessionTTL // slow disks need the default
 		}
 	}
@@ -77,6 +80,16 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 	opts.Logger = faultsLogger()
 	t.Logf("%d nodes, %+v, syncs take %v", size, opts.Conditions, slowDisk)
 	return size, opts, slowDisk
+}
+
+// shortSessions returns which nodes have sessions of one second. Of the seeds with a fast network and
+// fast disks, a third has them on all nodes, and a third on every other one.
+func shortSessions(seed uint64, size int, fast bool) func(name string) bool {
+	mixture := rand.New(rand.NewPCG(seed, 1)).IntN(3)
+	return func(name string) bool {
+		everyOther := (uint64(slices.Index(kithtest.Names(size), name))+seed)%2 == 0
+		return fast && (mixture == 0 || mixture == 1 && everyOther)
+	}
 }
 
 // faultsLogger returns nil with -faults.log. Otherwise the log is discarded, but by a handler that

@@ -95,6 +95,45 @@ func TestNewMemberBeginsWithOlderSnapshot(t *testing.T) {
 	})
 }
 
+// The log of a large state leaves memory before a snapshot has it. A node that needs it gets a new
+// snapshot, and the log on disk is still complete.
+func TestCatchUpAfterLogLeftMemory(t *testing.T) {
+	long.Test(t)
+	value := strings.Repeat("x", 10<<10)
+	kithtest.Virtual(t, 3, kithtest.Options{SnapshotBytes: 1 << 20}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		lead := awaitLeader(t, c)
+		away := otherNodes(c, lead)[0].Name()
+		c.Kill(away)
+		time.Sleep(3 * time.Second)
+
+		for i := range 70 {
+			mustSet(t, lead, fmt.Sprint("k/", i), value)
+		}
+		time.Sleep(time.Second)
+		if index := lead.Status().Consensus.SnapshotIndex; index != 0 {
+			t.Fatalf("there is a snapshot of %d already", index)
+		}
+
+		back := c.Restart(away)
+		awaitReady(t, c)
+		c.Await("a snapshot from the leader", func() bool { return back.Status().Consensus.SnapshotIndex > 70 })
+
+		for _, name := range kithtest.Names(3) {
+			c.PowerOff(name)
+		}
+		for _, name := range kithtest.Names(3) {
+			c.Restart(name)
+		}
+		awaitReady(t, c)
+		for _, n := range c.Nodes() {
+			if mustGet(t, n, "k/0") != value || mustGet(t, n, "k/69") != value {
+				t.Errorf("%s has other values", n.Name())
+			}
+		}
+	})
+}
+
 // A node catches up with one snapshot while others write several times its size.
 func TestCatchUpWithOneSnapshot(t *testing.T) {
 	long.Test(t)

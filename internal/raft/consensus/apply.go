@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"io"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -86,6 +87,14 @@ func (c *core) updateCluster() {
 	c.cluster.Store(c.machine.Cluster())
 	// Without a revision, which watches of keys would take for that of a key.
 	c.cfg.Notifier.Notify([]state.Change{{Name: ClusterKey}})
+}
+
+// restoreState reads a snapshot. The result shares unchanged keys with the current state, which
+// serves reads meanwhile. It does not need raftMu.
+func (c *core) restoreState(content io.Reader) (*state.Machine, error) {
+	var current state.FrozenKeys
+	c.View(func(m *state.Machine) { current = m.Keys() })
+	return state.RestoreSharing(content, current)
 }
 
 // replaceState continues with the state from a snapshot.

@@ -97,7 +97,7 @@ func (s *store) isConsistent(index, term uint64, sameData func(own []byte) bool)
 	}
 
 	// The entry is committed and discarded. Only the term of the last such entry is known.
-	first, _ := s.storage.FirstIndex()
+	first := s.firstIndex()
 	last, _ := s.storage.Term(first - 1)
 	return term == last || term < last && index < first-1
 }
@@ -108,7 +108,7 @@ func (m *member) checkDiscarded(msg *pb.Message) {
 	if msg.GetType() != pb.MsgApp {
 		return
 	}
-	if first, _ := m.store.storage.FirstIndex(); msg.GetIndex()+1 < first {
+	if msg.GetIndex()+1 < m.store.firstIndex() {
 		m.reads.ensureRound()
 	}
 }

@@ -159,7 +159,7 @@ func (e *env) campaign(name string) {
 	e.candidate.Store(e.node(name).id)
 	defer e.candidate.Store(0)
 
-	for range 3 * maxTickRatio * electionTicks { // more than the longest election timeout
+	for range 3 * maxElectionTimeout / tickInterval { // more than the longest election timeout
 		if e.running(name).Status().State == "leader" {
 			return
 		}

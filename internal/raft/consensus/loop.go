@@ -19,7 +19,7 @@ const retryTicks = 20
 
 // loop processes the inbox whenever there is work.
 func (m *member) loop() {
-	ticker := time.NewTicker(tickInterval)
+	ticker := time.NewTicker(m.timing.step())
 	defer ticker.Stop()
 	defer m.proposeNext.Stop()
 	defer m.stop()
@@ -52,8 +52,13 @@ func (m *member) loop() {
 
 // pass implements driver.
 func (m *member) pass(tick bool) {
-	if tick {
+	switch {
+	case !tick:
+	case m.timing.tickIsDue(time.Now()):
 		m.onTick()
+	default: // a step between two ticks
+		m.tickRaft()
+		m.ifLeading((*leader).expireSessions)
 	}
 
 	w := m.inbox.take()
@@ -97,6 +102,7 @@ func (m *member) onTick() {
 	m.tick++
 	m.warnNoLeader()
 	m.tickRaft()
+	m.timing.forgetSlowWrite(m.tick)
 	if m.lead != m.id { // what a leader has put into its log needs no repetition
 		m.proposals.RetryOverdue(m.tick)
 	}
@@ -196,6 +202,7 @@ func (m *member) handle(rd raft.Ready) error {
 	m.node.Advance(rd)
 	m.finishReads()
 	m.maybeSnapshot()
+	m.maybeTrimLog()
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +16,8 @@ import (
 )
 
 const (
-	// tickInterval is the unit of time here, and of raft while the network and the disks are fast
-	// (timing.go). A leader that is silent for electionTicks is replaced; sessions must outlast
-	// three such periods (S11).
+	// tickInterval is the unit of time here, and by default that of raft (timing.go). A leader that
+	// is silent for electionTicks is replaced; sessions must outlast three such periods (S11).
 	tickInterval   = 50 * time.Millisecond
 	heartbeatTicks = 2
 	electionTicks  = 10
@@ -99,6 +99,7 @@ func Start(cfg Config) (*Replica, error) {
 
 func newMember(c *core) *member {
 	m := &member{core: c, store: newStore(c)}
+	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, DefaultElectionTimeout)
 	m.transfers = newTransfers(m)
 	m.detector = crashDetector{core: c, member: m}
 	m.links = links{core: c, member: m, stranded: make(map[uint64]time.Duration)}
@@ -122,9 +123,9 @@ func (m *member) startRaft() (err error) {
 
 	m.node, err = raft.NewRawNode(&raft.Config{
 		ID:                        m.id,
-		ElectionTick:              electionTicks,
+		ElectionTick:              m.timing.raftTicks(),
 		HeartbeatTick:             heartbeatTicks,
-		Storage:                   m.store.storage,
+		Storage:                   raftStorage{m.store.storage, m.store},
 		Applied:                   m.applied,
 		MaxSizePerMsg:             maxAppendBytes,
 		MaxCommittedSizePerReady:  4 << 20,

@@ -42,6 +42,9 @@ type Config struct {
 	// Timeline records what people may want to know later; nil discards it.
 	Timeline *timeline.Log
 
+	// ElectionTimeout is how long a leader may be silent where nothing is slow: from 100 ms to
+	// DefaultElectionTimeout, which 0 means.
+	ElectionTimeout time.Duration
 	// SessionTTL is how long the cluster keeps the session of a silent node. The node gives it up
 	// SessionGrace earlier.
 	SessionTTL, SessionGrace time.Duration
@@ -55,8 +58,8 @@ type Config struct {
 	Zone func(name string) (zone string, known bool)
 	// SegmentBytes is the size of the log's files; 0 means 16 MiB.
 	SegmentBytes int64
-	// SnapshotBytes is the size of the log that leads to a snapshot. TrailBytes of it are kept for
-	// slow followers. 0 means 64 MiB and 16 MiB.
+	// SnapshotBytes is the size of the log that leads to a snapshot. TrailBytes of it stay in memory
+	// for slow followers. 0 means 64 MiB and 16 MiB.
 	SnapshotBytes, TrailBytes int64
 }
 

@@ -4,13 +4,10 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"math"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/snapshot"
@@ -18,8 +15,8 @@ import (
 )
 
 const (
-	// minSnapshotBytes is the least growth of the log between two snapshots. The log since the last
-	// one is also in memory, so a small state needs frequent snapshots, which are cheap.
+	// minSnapshotBytes is the least growth of the log between two snapshots. Those of a small state
+	// are cheap, and keep its log short, also in memory.
 	minSnapshotBytes = 8 << 20
 	// memoryLogBytes is the same for nodes without a state directory, which only discard the log.
 	memoryLogBytes = 1 << 20
@@ -40,6 +37,10 @@ type snapshots struct {
 	wanted    bool   // a new member needs one, or the newest is damaged
 	failures  int    // since the last success
 	notBefore uint64 // tick of the next attempt
+	// untrimmed is how much log was applied since maybeTrimLog has acted, which it does not before
+	// the tick keepUntil.
+	untrimmed int64
+	keepUntil uint64
 	// received is a state that was restored from the leader's snapshot, until raft has decided
 	// about it.
 	received *state.Machine
@@ -64,8 +65,7 @@ func (m *member) maybeSnapshot() {
 
 	s.logBytes, s.wanted = 0, false
 	if m.store.snaps == nil {
-		// Compact fails only if there is nothing to discard.
-		_ = m.store.storage.Compact(m.neededByOthers(m.applied))
+		m.discard(m.applied)
 		return
 	}
 
@@ -74,7 +74,7 @@ func (m *member) maybeSnapshot() {
 	m.wg.Go(func() {
 		began := time.Now()
 		err := writeSnapshot(m.store.snaps, copied)
-		m.inbox.do(func() { m.snapshotWritten(copied.Index(), confState(copied.Cluster()), err, time.Since(began)) })
+		m.inbox.do(func() { m.snapshotWritten(copied, err, time.Since(began)) })
 	})
 }
 
@@ -94,8 +94,8 @@ func writeSnapshot(to *snapshot.Store, s *state.Snapshot) error {
 	return w.Commit()
 }
 
-func (m *member) snapshotWritten(index uint64, conf *pb.ConfState, err error, took time.Duration) {
-	s := &m.store.snapshots
+func (m *member) snapshotWritten(copied *state.Snapshot, err error, took time.Duration) {
+	s, index := &m.store.snapshots, copied.Index()
 	s.writing = false
 	if err != nil {
 		m.log.Error("cannot write a snapshot; the log keeps growing", "index", index, "error", err)
@@ -115,11 +115,13 @@ func (m *member) snapshotWritten(index uint64, conf *pb.ConfState, err error, to
 	}
 
 	s.index = index
-	if _, err := m.store.storage.CreateSnapshot(index, conf, nil); err != nil {
-		m.log.Warn("raft refused a snapshot", "index", index, "error", err)
+	if m.store.continuesSnapshot() {
+		if _, err := m.store.storage.CreateSnapshot(index, confState(copied.Cluster()), nil); err != nil {
+			m.log.Warn("raft refused a snapshot", "index", index, "error", err)
+		}
 	}
 	m.store.removeOldSnapshots()
-	if err := m.store.compact(m.neededByOthers); err != nil {
+	if err := m.compact(copied.Term()); err != nil {
 		m.fail(err)
 	}
 }
@@ -128,99 +130,6 @@ func (s *store) removeOldSnapshots() {
 	if err := s.snaps.Prune(keptSnapshots); err != nil {
 		s.log.Warn("cannot remove old snapshots", "error", err)
 	}
-}
-
-// compact discards the log before the newest snapshot, except for a tail, so that slow followers
-// need no snapshot.
-func (s *store) compact(neededByOthers func(upTo uint64) uint64) error {
-	first, _ := s.storage.FirstIndex()
-	if s.snapshots.index < first {
-		return nil
-	}
-
-	entries, err := s.storage.Entries(first, s.snapshots.index+1, math.MaxUint64)
-	if err != nil {
-		return err
-	}
-	upTo, tail := s.snapshots.index, min(s.cfg.TrailBytes, s.snapshotThreshold()/4)
-	for _, e := range slices.Backward(entries) {
-		if tail -= entrySize(e); tail < 0 {
-			break
-		}
-		upTo--
-	}
-
-	upTo = neededByOthers(upTo)
-	if upTo < first {
-		return nil
-	}
-	if err := s.storage.Compact(upTo); err != nil {
-		return err
-	}
-
-	term, err := s.storage.Term(upTo)
-	if err != nil {
-		return err
-	}
-	return s.writeLog(func() error { return s.wal.Compact(upTo, term) })
-}
-
-// neededByOthers returns the index, at most upTo, up to which this node can discard its log.
-func (m *member) neededByOthers(upTo uint64) uint64 {
-	if m.leader == nil {
-		return upTo
-	}
-	return m.leader.neededByOthers(upTo)
-}
-
-// neededByOthers returns the index, at most upTo, up to which the leader can discard its log
-// without another snapshot for an active member or an observer. One that has fallen behind gets a
-// snapshot, and then the entries that were committed meanwhile. The leader keeps these up to the
-// size of the newest snapshot: so one snapshot is enough as long as the other node receives faster
-// than others write.
-func (l *leader) neededByOthers(upTo uint64) uint64 {
-	oldest := l.store.oldestKeepable()
-	keep := func(has uint64) {
-		if has >= oldest {
-			upTo = min(upTo, has)
-		}
-	}
-
-	for _, f := range l.feeds {
-		keep(f.has.Load())
-	}
-	l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		switch other := l.follower(id); {
-		case other == nil:
-		case other.transfer != nil:
-			keep(max(p.Match, other.snapshotIndex, other.transfer.index))
-		case other.contact.connected && l.isActive(other): // else it may never return
-			keep(max(p.Match, other.snapshotIndex))
-		}
-	})
-	return upTo
-}
-
-// oldestKeepable returns the lowest index after which the log is complete and small enough to be
-// kept for others.
-func (s *store) oldestKeepable() uint64 {
-	room := s.cfg.SnapshotBytes
-	if s.snaps != nil {
-		if meta, any := s.snaps.Latest(); any {
-			room = max(room, meta.Size)
-		}
-	}
-
-	first, _ := s.storage.FirstIndex()
-	oldest := s.lastIndex()
-	entries, _ := s.storage.Entries(first, oldest+1, math.MaxUint64) // fails if there are none
-	for _, e := range slices.Backward(entries) {
-		if room -= entrySize(e); room < 0 {
-			break
-		}
-		oldest--
-	}
-	return oldest
 }
 
 // restore reads the state from a snapshot on disk.
@@ -235,7 +144,7 @@ func (s *store) restore(meta snapshot.Meta) (*state.Machine, error) {
 
 // read reads the state from the content of a snapshot, and checks that it is the expected one.
 func (s *store) read(content io.Reader, meta snapshot.Meta) (*state.Machine, error) {
-	m, err := state.Restore(content)
+	m, err := s.restoreState(content)
 	if err != nil {
 		return nil, fmt.Errorf("snapshot %d: %w", meta.Index, err)
 	}

@@ -69,6 +69,11 @@ func StateFiles() []string {
 // MarkerFiles returns the names of the files that keep a replica from starting.
 func MarkerFiles() []string { return []string{damagedFile, divergedFile} }
 
+func (s *store) firstIndex() uint64 {
+	index, _ := s.storage.FirstIndex() // never fails
+	return index
+}
+
 func (s *store) lastIndex() uint64 {
 	index, _ := s.storage.LastIndex() // never fails
 	return index

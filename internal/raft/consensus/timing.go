@@ -8,46 +8,90 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// timing adapts raft's timeouts to the network and the disks. Raft counts ticks: a follower that
-// hears nothing for electionTicks campaigns, and a leader that hears nothing from a majority steps
-// down. If answers take longer than that, no leader stays. So one tick of raft takes several of the
-// replica's where a majority is slow.
+// timing decides when raft's ticks happen. Raft counts them: a follower that hears nothing for its
+// election timeout campaigns, and a leader that hears nothing from a majority steps down. If answers
+// take longer than that, no leader stays. So ticks are rarer where a majority is slow.
+//
+// A shorter Config.ElectionTimeout makes heartbeats more frequent, and followers less patient. A
+// leader always waits for a majority as long as by default: to step down helps no other node.
 //
 // The leader measures how long members take to answer heartbeats and informs the others with the
 // next ones. Both use fields of heartbeats that raft ignores: Index is the leader's clock, which
-// the answer repeats, and RejectHint the time that a majority needs.
+// the answer repeats, RejectHint the time that a majority needs, and Vote the leader's election
+// timeout, unless that is the default.
 type timing struct {
+	// own is the configured election timeout, and leaders that of the leader of leadersTerm.
+	own, leaders time.Duration
+	leadersTerm  uint64
 	// response is how long a majority takes to answer the leader, sync how long the last synced
 	// writes took here.
 	response, sync time.Duration
 	// since is the tick at which the leader was lost, or at which a member has reconnected since.
 	since uint64
-	// ticks counts the replica's ticks since the last one of raft. The latest one was at the time
-	// ticked.
-	ticks  uint64
-	ticked time.Duration
+	// parts is the time since raft's last tick, in tickParts. The latest step was at the time stepped.
+	parts   int
+	stepped time.Duration
+	// nextTick is when the replica's next tick is due.
+	nextTick time.Time
 	// heartbeat is the clock in the first unanswered heartbeat, leader its sender.
 	leader, heartbeat uint64
 }
 
 const (
-	// slowResponse adds one tick to each of raft's. It is less than half of electionTicks.
-	slowResponse = 200 * time.Millisecond
-	// maxTickRatio limits them: elections then begin after 4 to 8 seconds of silence.
-	maxTickRatio = 8
+	// DefaultElectionTimeout is the default and the highest value of Config.ElectionTimeout.
+	DefaultElectionTimeout = electionTicks * tickInterval
+	// maxElectionTimeout limits its growth: elections then begin after 4 to 8 seconds of silence.
+	maxElectionTimeout = 8 * DefaultElectionTimeout
+	// tickParts is one tick of raft. All numbers up to 8 divide it.
+	tickParts = 840
 )
 
-// ratio returns how many ticks make one of raft's. It grows while there is no leader, since
-// elections fail if votes take longer than the timeout.
-func (t *timing) ratio(now uint64, noLeader bool) uint64 {
-	n := 1 + uint64(t.round()/slowResponse)
-	if noLeader {
-		n += (now - t.since) / (2 * electionTicks)
+// step returns the interval of the Raft loop's ticker, which is a tick of a leader's raft.
+func (t *timing) step() time.Duration { return t.own / electionTicks }
+
+// raftTicks returns the election timeout in raft's configuration.
+func (t *timing) raftTicks() int { return int(DefaultElectionTimeout / t.step()) }
+
+// tickIsDue reports whether a step is also a tick of the replica.
+func (t *timing) tickIsDue(now time.Time) bool {
+	if t.step() < tickInterval && now.Add(t.step()/2).Before(t.nextTick) {
+		return false
 	}
-	return min(n, maxTickRatio)
+	if t.nextTick = t.nextTick.Add(tickInterval); t.nextTick.Before(now) {
+		t.nextTick = now.Add(tickInterval)
+	}
+	return true
+}
+
+// stretch returns what becomes of an election timeout. It grows by itself when answers take almost
+// half of it, and while there is no leader, since elections fail if votes take longer.
+func (t *timing) stretch(timeout time.Duration, now uint64, noLeader bool) time.Duration {
+	n := 1 + t.round()/(timeout*2/5)
+	if noLeader {
+		n += time.Duration(now-t.since) * tickInterval / (2 * timeout)
+	}
+	return min(n*timeout, maxElectionTimeout)
+}
+
+// ratio returns by which factor the default election timeout is stretched.
+func (t *timing) ratio(now uint64, noLeader bool) uint64 {
+	return uint64(t.stretch(DefaultElectionTimeout, now, noLeader) / DefaultElectionTimeout)
 }
 
 func (m *member) tickRatio() uint64 { return m.timing.ratio(m.tick, m.lead == raft.None) }
+
+// electionTimeout returns how long this node waits before it campaigns, at least. The heartbeats of
+// its leader are only as frequent as the leader's own setting requires.
+func (m *member) electionTimeout() time.Duration {
+	t := &m.timing
+	switch {
+	case m.lead == raft.None:
+		return t.stretch(t.own, m.tick, true)
+	case t.leadersTerm == m.term:
+		return t.stretch(max(t.own, t.leaders), m.tick, false)
+	}
+	return t.stretch(DefaultElectionTimeout, m.tick, false)
+}
 
 // round returns how long a majority takes to answer if each side has to write something first.
 func (t *timing) round() time.Duration { return max(t.response, 2*t.sync) }
@@ -68,6 +112,9 @@ func (m *member) addTiming(msg *pb.Message, to *peer) {
 		to.measured = m.tick
 		msg.Index = new(uint64(m.clock()/time.Microsecond) + 1)
 		msg.RejectHint = new(uint64(m.timing.round() / time.Microsecond))
+		if m.timing.own < DefaultElectionTimeout {
+			msg.Vote = new(uint64(m.timing.own / time.Microsecond))
+		}
 	case msg.GetType() == pb.MsgHeartbeatResp && m.timing.heartbeat != 0 && m.timing.leader == msg.GetTo():
 		msg.Index = new(m.timing.heartbeat)
 	}
@@ -82,7 +129,10 @@ func (m *member) measure(msg *pb.Message) {
 		if t.leader != msg.GetFrom() || t.heartbeat == 0 {
 			t.leader, t.heartbeat = msg.GetFrom(), msg.GetIndex()
 		}
-		t.response = min(time.Duration(msg.GetRejectHint())*time.Microsecond, maxTickRatio*slowResponse)
+		t.response = min(time.Duration(msg.GetRejectHint())*time.Microsecond, maxElectionTimeout*2/5)
+		if micros := msg.GetVote(); micros != 0 && micros < uint64(DefaultElectionTimeout/time.Microsecond) {
+			t.leaders, t.leadersTerm = time.Duration(micros)*time.Microsecond, msg.GetTerm()
+		}
 	case msg.GetType() == pb.MsgHeartbeatResp && m.lead == m.id && !m.isPaced(msg.GetFrom()):
 		if took := m.clock() - time.Duration(msg.GetIndex()-1)*time.Microsecond; took >= 0 {
 			from := m.peer(msg.GetFrom())
@@ -106,18 +156,26 @@ func (m *member) majorityResponse() time.Duration {
 	return times[len(times)/2]
 }
 
+// tickRaft is called on each step.
 func (m *member) tickRaft() {
 	t, now := &m.timing, m.clock()
-	t.ticks++
-	if m.lead == m.id { // after a slow write, during which there were no ticks, a heartbeat is due
-		t.ticks += uint64(max(0, now-t.ticked) / (2 * tickInterval))
+	if m.lead == m.id {
+		// After a slow write, during which there were no steps, a heartbeat is due.
+		steps := 1 + max(0, now-t.stepped)/(2*t.step())
+		t.parts = min(tickParts, t.parts+int(min(steps, tickParts))*tickParts/int(m.tickRatio()))
+	} else {
+		t.parts += int(tickParts * time.Duration(t.raftTicks()) * t.step() / m.electionTimeout())
 	}
-	t.ticked = now
-	if t.ticks >= m.tickRatio() {
-		t.ticks = 0
+
+	t.stepped = now
+	for ; t.parts >= tickParts; t.parts -= tickParts {
 		m.node.Tick()
 	}
-	if m.tick%retryTicks == 0 { // a slow write is forgotten even if no other follows
+}
+
+// forgetSlowWrite is called on each tick, because no other write may follow.
+func (t *timing) forgetSlowWrite(tick uint64) {
+	if tick%retryTicks == 0 {
 		t.sync -= t.sync / 4
 	}
 }

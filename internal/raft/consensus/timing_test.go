@@ -16,10 +16,10 @@ func TestTickRatio(t *testing.T) {
 		{150 * time.Millisecond, 0, 0, 1},
 		{300 * time.Millisecond, 0, 0, 2},
 		{300 * time.Millisecond, 500 * time.Millisecond, 0, 6},
-		{time.Minute, 0, 0, maxTickRatio},
+		{time.Minute, 0, 0, 8},
 		{0, 0, electionTicks, 1},
 		{0, 0, 4 * electionTicks, 3},
-		{0, 0, 1000 * electionTicks, maxTickRatio},
+		{0, 0, 1000 * electionTicks, 8},
 	} {
 		p := timing{response: c.response, sync: c.sync, since: 100}
 		if got := p.ratio(100+c.leaderless, c.leaderless > 0); got != c.want {
@@ -40,5 +40,37 @@ func TestSlowest(t *testing.T) {
 	}
 	if samples < 4 || samples > 20 {
 		t.Errorf("forgotten after %d fast samples", samples)
+	}
+}
+
+// A short election timeout grows as soon as answers are slow for it, up to the same limit.
+func TestShortTimeoutStretches(t *testing.T) {
+	const ms = time.Millisecond
+	for response, want := range map[time.Duration]time.Duration{
+		0: 100 * ms, 39 * ms: 100 * ms, 40 * ms: 200 * ms, 300 * ms: 800 * ms, time.Minute: 4 * time.Second,
+	} {
+		p := timing{response: response}
+		if got := p.stretch(100*ms, 0, false); got != want {
+			t.Errorf("answers take %v: got %v, want %v", response, got, want)
+		}
+	}
+}
+
+// The replica's ticks keep their rate with each election timeout, and do not catch up after a pause.
+func TestTicksKeepTheirRate(t *testing.T) {
+	for _, timeout := range []time.Duration{100, 130, 300, 499, 500} {
+		p, now := timing{own: timeout * time.Millisecond}, time.Now()
+		for range 2 {
+			ticks := 0
+			for end := now.Add(10 * time.Second); now.Before(end); now = now.Add(p.step()) {
+				if p.tickIsDue(now) {
+					ticks++
+				}
+			}
+			if ticks < 199 || ticks > 201 {
+				t.Errorf("%v: %d ticks in 10 s", p.own, ticks)
+			}
+			now = now.Add(time.Minute)
+		}
 	}
 }

@@ -67,6 +67,7 @@ type Config struct {
 	// Timeline: see consensus.Config.
 	Timeline *timeline.Log
 
+	ElectionTimeout          time.Duration // see consensus.Config
 	SessionTTL, SessionGrace time.Duration
 	NoCrashDetection         bool
 	ReplaceAfter             time.Duration // see consensus.Config; negative: never
@@ -393,7 +394,7 @@ func (n *Node) replicaConfig(cluster *statepb.Cluster, self uint64) consensus.Co
 		Cluster: cluster, Self: self, Name: cfg.Name, PID: cfg.PID, Incarnation: cfg.Incarnation,
 		FS: cfg.FS, Dir: cfg.Dir, Dial: n.dial, Notifier: &n.notifier, Clock: cfg.Clock, Log: cfg.Log, Timeline: cfg.Timeline,
 		SessionTTL: cfg.SessionTTL, SessionGrace: cfg.SessionGrace, NoCrashDetection: cfg.NoCrashDetection,
-		ReplaceAfter: cfg.ReplaceAfter, Zone: cfg.Zone,
+		ElectionTimeout: cfg.ElectionTimeout, ReplaceAfter: cfg.ReplaceAfter, Zone: cfg.Zone,
 		SegmentBytes: cfg.SegmentBytes, SnapshotBytes: cfg.SnapshotBytes, TrailBytes: cfg.SnapshotBytes / 4,
 	}
 }

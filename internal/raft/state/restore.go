@@ -9,6 +9,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/tidwall/btree"
+
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -20,8 +22,12 @@ const maxPart = 32 << 20
 //
 // Errors: *CorruptError if the stream is truncated, damaged or not a snapshot, or if r fails;
 // *UnknownCommandError if a newer release wrote it.
-func Restore(r io.Reader) (*Machine, error) {
-	s := &restorer{Machine: New(), parts: partReader{r: bufio.NewReaderSize(r, 64<<10)}}
+func Restore(r io.Reader) (*Machine, error) { return RestoreSharing(r, New().Keys()) }
+
+// RestoreSharing is Restore for a node that has a state already. The keys that are equal in both
+// take memory once.
+func RestoreSharing(r io.Reader, former FrozenKeys) (*Machine, error) {
+	s := &restorer{Machine: New(), former: former, parts: partReader{r: bufio.NewReaderSize(r, 64<<10)}}
 	for !s.complete {
 		if err := s.next(); err != nil {
 			if errors.Is(err, ErrNewer) {
@@ -42,6 +48,7 @@ func Restore(r io.Reader) (*Machine, error) {
 // restorer is a machine that is being restored.
 type restorer struct {
 	*Machine
+	former   FrozenKeys
 	parts    partReader
 	stage    int // of the last part
 	complete bool
@@ -164,10 +171,20 @@ func (s *restorer) restoreItem(p *statepb.Item) error {
 		return fmt.Errorf("key %q is out of order, or has an invalid session or revision", p.Key)
 	}
 	s.lastKey = p.Key
-	s.replaceItem(nil, &Item{
+	s.replaceItem(nil, shareItem(s.former.items, &Item{
 		Key: p.Key, Value: p.Value, Revision: p.Revision, Created: p.Created, Expires: p.Expires, Session: p.Session,
-	})
+	}))
 	return s.checkRevision(p.Key, p.Revision)
+}
+
+// shareItem returns the item in items that equals i, so that its value is in memory once, or else i.
+func shareItem(items *btree.Map[string, *Item], i *Item) *Item {
+	other, ok := items.Get(i.Key)
+	if ok && other.Revision == i.Revision && other.Created == i.Created && other.Expires == i.Expires &&
+		other.Session == i.Session && bytes.Equal(other.Value, i.Value) {
+		return other
+	}
+	return i
 }
 
 func (s *restorer) restoreQueue(p *statepb.Queue) error {
@@ -251,14 +268,9 @@ func (s *restorer) restoreChange(p *statepb.Change) error {
 	}
 	c := Change{Revision: p.Revision, Kind: p.Kind, Queue: p.Queue, Name: p.Name, Previous: p.Previous}
 	if p.Kind == statepb.Change_SET {
-		c.Item = &Item{
+		c.Item = shareItem(&s.items, &Item{
 			Key: p.Name, Value: p.Value, Revision: p.Revision, Created: p.Created, Expires: p.Expires, Session: p.Session,
-		}
-		// Share the key's current item, so that its value is in memory once.
-		if now, ok := s.items.Get(p.Name); ok && now.Revision == p.Revision && bytes.Equal(now.Value, p.Value) &&
-			now.Created == p.Created && now.Expires == p.Expires && now.Session == p.Session {
-			c.Item = now
-		}
+		})
 	}
 	s.lastChange = p.Revision
 	s.history.add(c)

@@ -340,3 +340,23 @@ func (w *limitedWriter) Write(p []byte) (int, error) {
 	}
 	return n, nil
 }
+
+// TestRestoreSharing: only keys that are equal in all respects share memory with the former state.
+func TestRestoreSharing(t *testing.T) {
+	f, other := newFeed(t), newFeed(t)
+	f.ok(txn(opPut("same", "1"), opPut("changed", "1"), opPut("forked", "1")))
+	other.ok(txn(opPut("same", "1"), opPut("changed", "1"), opPut("forked", "2"), opPut("gone", "1")))
+	f.ok(txn(opPut("changed", "1")))
+
+	m, err := RestoreSharing(bytes.NewReader(f.bytes()), other.m.Keys())
+	if err != nil || !bytes.Equal(snapshotBytes(t, m.Snapshot()), f.bytes()) {
+		t.Fatalf("the restored machine differs: %v", err)
+	}
+	for key, want := range map[string]bool{"same": true, "changed": false, "forked": false} {
+		now, _ := m.Get(key)
+		former, _ := other.m.Get(key)
+		if shared := &now.Value[0] == &former.Value[0]; shared != want {
+			t.Errorf("%s: shared is %v", key, shared)
+		}
+	}
+}

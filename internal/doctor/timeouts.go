@@ -1,0 +1,32 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/kithtype"
+)
+
+// formerElectionTimeout is that of the releases which do not report one.
+const formerElectionTimeout = 500 * time.Millisecond
+
+// timeouts adds nodes whose sessions are too short for the elections of the voters (S11).
+func (d *diagnosis) timeouts() {
+	var slowest string
+	var timeout time.Duration
+	for _, n := range d.nodes {
+		votes := slices.ContainsFunc(n.Consensus.Members, func(m kithtype.ConsensusMember) bool { return m.Voter && m.Name == n.Status.Name })
+		if own := cmp.Or(n.ElectionTimeout, formerElectionTimeout); votes && own > timeout {
+			slowest, timeout = n.Status.Name, own
+		}
+	}
+
+	for _, n := range d.nodes {
+		if n.SessionTTL > 0 && n.SessionTTL < 8*timeout {
+			d.add(kithtype.LevelWarning, "sessions",
+				"%s has sessions of %v, and may lose its locks when a silent leader is replaced: the voter %s has an election timeout of %v; give all nodes the same `--election-timeout`",
+				n.Status.Name, n.SessionTTL, slowest, timeout)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package host
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// MemoryLimit returns how many bytes the cgroups of this process allow, 0 if they set no limit or it
+// is unknown.
+func MemoryLimit() int64 { return cgroupLimit(os.DirFS("/")) }
+
+// noLimit is below the number that version 1 of cgroups shows instead of "max".
+const noLimit = 1 << 62
+
+// cgroupLimit returns the lowest limit of the process's cgroup and of those above it. A container
+// may see its own cgroup as the root, so directories that are missing do not count.
+func cgroupLimit(root fs.FS) (lowest int64) {
+	own, _ := fs.ReadFile(root, "proc/self/cgroup") // other systems have no such file
+	for line := range strings.Lines(string(own)) {
+		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
+		controllers, dir, _ := strings.Cut(line, ":")
+
+		mount, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
+		if controllers == "memory" {
+			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
+		} else if controllers != "" {
+			continue
+		}
+
+		for dir = path.Join(mount, dir); strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
+			for _, name := range files {
+				text, _ := fs.ReadFile(root, path.Join(dir, name))
+				limit, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+				if limit > 0 && limit < noLimit && (lowest == 0 || limit < lowest) {
+					lowest = limit
+				}
+			}
+		}
+	}
+	return lowest
+}

@@ -1,0 +1,130 @@
+package consensus
+
+import (
+	"math"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// The log on disk goes back to the newest snapshot, for the next start. Other nodes get entries only
+// from memory, where a large state keeps just a tail of that log. So the newest snapshot can be too
+// old for a member that needs one. The leader then writes another one.
+
+// raftStorage is the log as raft reads it.
+type raftStorage struct {
+	*raft.MemoryStorage
+	store *store
+}
+
+// Snapshot implements [raft.Storage]. Raft calls it for each answer of a member that needs a
+// snapshot, until it has got one.
+func (r raftStorage) Snapshot() (*pb.Snapshot, error) {
+	s := &r.store.snapshots
+	s.keepUntil = r.store.tick + 2*retryTicks // until the transfer has begun
+	if r.store.snaps == nil || r.store.continuesSnapshot() {
+		return r.MemoryStorage.Snapshot()
+	}
+
+	s.wanted = s.wanted || !s.writing
+	return nil, raft.ErrSnapshotTemporarilyUnavailable
+}
+
+// continuesSnapshot reports whether all entries after the newest snapshot are in memory.
+func (s *store) continuesSnapshot() bool {
+	return s.firstIndex() <= max(s.snapshots.index, initialIndex)+1
+}
+
+// maybeTrimLog discards applied entries from memory, except for the tail.
+func (m *member) maybeTrimLog() {
+	s, tail := &m.store.snapshots, m.cfg.TrailBytes
+	if s.untrimmed < tail/4 || m.tick < s.keepUntil || m.store.snaps == nil {
+		return
+	}
+
+	s.untrimmed = 0
+	if m.machine.Memory() > tail { // otherwise snapshots keep the log as short
+		m.discard(m.store.indexBefore(m.applied, tail))
+	}
+}
+
+// discard drops the entries up to an index from memory, except those that other nodes need.
+func (m *member) discard(upTo uint64) {
+	if m.leader != nil {
+		upTo = m.leader.neededByOthers(upTo)
+	}
+	_ = m.store.storage.Compact(upTo) // fails only if there is nothing to discard
+}
+
+// compact discards the log before the newest snapshot, which is of this term. It keeps a tail, so
+// that slow followers need no snapshot.
+func (m *member) compact(term uint64) error {
+	s := m.store
+	upTo := s.snapshots.index
+	m.discard(s.indexBefore(upTo, min(s.cfg.TrailBytes, s.snapshotThreshold()/4)))
+
+	if discarded := s.firstIndex() - 1; discarded < upTo {
+		upTo = discarded
+		term, _ = s.storage.Term(discarded) // that of the last discarded entry is known
+	}
+	return s.writeLog(func() error { return s.wal.Compact(upTo, term) })
+}
+
+// indexBefore returns the lowest index after which the entries up to last are in memory, and take at
+// most room bytes.
+func (s *store) indexBefore(last uint64, room int64) uint64 {
+	if last < s.firstIndex() {
+		return last
+	}
+
+	entries, _ := s.storage.Entries(s.firstIndex(), last+1, math.MaxUint64) // they exist
+	for _, e := range slices.Backward(entries) {
+		if room -= entrySize(e); room < 0 {
+			break
+		}
+		last--
+	}
+	return last
+}
+
+// neededByOthers returns the index, at most upTo, up to which the leader can discard its log
+// without another snapshot for an active member or an observer. One that has fallen behind gets a
+// snapshot, and then the entries that were committed meanwhile. The leader keeps these up to the
+// size of the newest snapshot: so one snapshot is enough as long as the other node receives faster
+// than others write.
+func (l *leader) neededByOthers(upTo uint64) uint64 {
+	oldest := l.store.oldestKeepable()
+	keep := func(has uint64) {
+		if has >= oldest {
+			upTo = min(upTo, has)
+		}
+	}
+
+	for _, f := range l.feeds {
+		keep(f.has.Load())
+	}
+	l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		switch other := l.follower(id); {
+		case other == nil:
+		case other.transfer != nil:
+			keep(max(p.Match, other.snapshotIndex, other.transfer.index))
+		case other.contact.connected && l.isActive(other): // else it may never return
+			keep(max(p.Match, other.snapshotIndex))
+		}
+	})
+	return upTo
+}
+
+// oldestKeepable returns the lowest index after which the log is complete and small enough to be
+// kept for others.
+func (s *store) oldestKeepable() uint64 {
+	room := s.cfg.SnapshotBytes
+	if s.snaps != nil {
+		if meta, any := s.snaps.Latest(); any {
+			room = max(room, meta.Size)
+		}
+	}
+	return s.indexBefore(s.lastIndex(), room)
+}
