@@ -32,6 +32,10 @@ type ClusterConfig struct {
 	Conns         int
 	Embedded      bool // jobs run in the servers' processes
 	LoadGenerator bool // start a process that runs jobs as a client
+	Fast          bool // see Spec
+	// Program is another build of the benchmark, which runs the servers and load generators; "" is
+	// this one.
+	Program string
 	// Command returns the command that starts a server. If it is nil, the benchmark's binary is the
 	// server.
 	Command func(Spec) (*exec.Cmd, error)
@@ -53,7 +57,10 @@ type Cluster struct {
 // StartCluster starts a cluster and waits until all of its servers accept writes.
 func StartCluster(s *Supervisor, cfg ClusterConfig) (*Cluster, error) {
 	c := &Cluster{System: cfg.System, Servers: make([]*Child, ClusterSize), supervisor: s, config: cfg,
-		spec: Spec{Conns: cfg.Conns, Profile: cfg.Profile}}
+		spec: Spec{Conns: cfg.Conns, Profile: cfg.Profile, Fast: cfg.Fast}}
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, err
+	}
 	ports, err := FreePorts(3 * ClusterSize)
 	if err != nil {
 		return nil, err
@@ -90,18 +97,25 @@ func StartCluster(s *Supervisor, cfg ClusterConfig) (*Cluster, error) {
 func (c *Cluster) StartLoadGenerator() (*Child, error) {
 	s := c.spec
 	s.Kind = c.System + "-load"
-	load, err := c.supervisor.Start(s.Kind, s)
+	load, err := c.start(s.Kind, s)
 	if err != nil {
 		return nil, err
 	}
 	return load, load.Ready(StartTimeout)
 }
 
+func (c *Cluster) start(name string, s Spec) (*Child, error) {
+	if c.config.Program != "" {
+		return c.supervisor.StartProgram(c.config.Program, name, s)
+	}
+	return c.supervisor.Start(name, s)
+}
+
 func (c *Cluster) launch(i int) (err error) {
 	s := c.spec
 	s.Kind, s.Node = c.System, i
 	if c.config.Command == nil {
-		c.Servers[i], err = c.supervisor.Start(s.Members[i].Name, s)
+		c.Servers[i], err = c.start(s.Members[i].Name, s)
 		return err
 	}
 	cmd, err := c.config.Command(s)

@@ -24,20 +24,23 @@ type Limit struct {
 	RoundTrip time.Duration // over TCP on the loopback interface
 }
 
+// Rate returns the writes per second of one caller.
+func (l Limit) Rate() float64 { return 1 / (l.Sync + l.RoundTrip).Seconds() }
+
 // String returns the writes per second of one caller, and the times.
 func (l Limit) String() string {
 	return fmt.Sprintf("%.0f writes per second (one fsync of %s and one round trip of %s)",
-		1/(l.Sync+l.RoundTrip).Seconds(), FormatDuration(l.Sync), FormatDuration(l.RoundTrip))
+		l.Rate(), FormatDuration(l.Sync), FormatDuration(l.RoundTrip))
 }
 
 // PrintLimit measures the limit with a file in dir, and prints it.
-func PrintLimit(w io.Writer, dir string) error {
+func PrintLimit(w io.Writer, dir string) (Limit, error) {
 	l, err := MeasureLimit(dir)
 	if err != nil {
-		return fmt.Errorf("measure the limit for one caller: %w", err)
+		return l, fmt.Errorf("measure the limit for one caller: %w", err)
 	}
 	_, err = fmt.Fprintf(w, "limit for one caller: %s\n\n", l)
-	return err
+	return l, err
 }
 
 // MeasureLimit returns the medians of some hundred measurements. It uses a temporary file in dir.

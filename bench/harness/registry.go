@@ -32,6 +32,8 @@ type Spec struct {
 	Profile string   // directory for CPU profiles of jobs; "" for none
 	// Replaces means that the server has no state and takes the place of one that was lost.
 	Replaces bool `json:",omitempty"`
+	// Fast means that the server is tuned to notice silent nodes as early as it can.
+	Fast bool `json:",omitempty"`
 }
 
 // Member is a server of a cluster. Its ports are on the loopback interface. Not all systems use all

@@ -63,17 +63,24 @@ func Median[T float64 | time.Duration](values []T) T {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// medianOf returns the median of one measure over all rounds.
-func medianOf[T float64 | time.Duration](samples []*Sample, measure func(*Sample) T) T {
+// valuesOf returns one measure of each round.
+func valuesOf[T float64 | time.Duration](samples []*Sample, measure func(*Sample) T) []T {
 	values := make([]T, len(samples))
 	for i, s := range samples {
 		values[i] = measure(s)
 	}
-	return Median(values)
+	return values
 }
 
-func (r *Report) rate(m Case) float64 { return medianOf(r.samples[m], (*Sample).Rate) }
-func (r *Report) cpu(m Case) float64  { return medianOf(r.samples[m], (*Sample).CPUPer10k) }
+// medianOf returns the median of one measure over all rounds.
+func medianOf[T float64 | time.Duration](samples []*Sample, measure func(*Sample) T) T {
+	return Median(valuesOf(samples, measure))
+}
+
+// Rate returns the median of the operations per second, 0 for a case that was not measured.
+func (r *Report) Rate(m Case) float64 { return medianOf(r.samples[m], (*Sample).Rate) }
+
+func (r *Report) cpu(m Case) float64 { return medianOf(r.samples[m], (*Sample).CPUPer10k) }
 
 // Print prints the tables, followed by one line for each comparison.
 func (r *Report) Print(w io.Writer) error {
@@ -83,27 +90,7 @@ func (r *Report) Print(w io.Writer) error {
 		}
 	}
 	r.printLines(w)
-	r.printSpread(w)
 	return nil
-}
-
-// printSpread prints how much the rounds of a rate differ: the highest minus the lowest, in percent
-// of the median. It prints the median and the maximum over all cases with several rounds.
-func (r *Report) printSpread(w io.Writer) {
-	var spreads []float64
-	for _, m := range r.cases {
-		var rates []float64
-		for _, s := range r.samples[m] {
-			rates = append(rates, s.Rate())
-		}
-		if len(rates) > 1 && Median(rates) > 0 {
-			spreads = append(spreads, 100*(slices.Max(rates)-slices.Min(rates))/Median(rates))
-		}
-	}
-
-	if len(spreads) > 0 {
-		fmt.Fprintf(w, "spread: median %.0f %%, worst %.0f %%\n", Median(spreads), slices.Max(spreads))
-	}
 }
 
 // caseTable prints a row for each case.
@@ -123,7 +110,7 @@ func (r *Report) caseTable(w io.Writer) error {
 			failed += s.Failed
 		}
 		fmt.Fprintf(t, "%s%s\t%s\t%s\t%d\t%.0f\t%s\t%s\t%s\t%.3f\t%d\t\n", m.System.Name, m.System.Path, m.Op, m.Variant, m.Callers,
-			r.rate(m),
+			r.Rate(m),
 			FormatDuration(medianOf(samples, (*Sample).P50)),
 			FormatDuration(medianOf(samples, (*Sample).P99)),
 			FormatDuration(medianOf(samples, (*Sample).Max)),
@@ -169,25 +156,29 @@ func FormatDuration(d time.Duration) string {
 // that kith is better.
 func (r *Report) printLines(w io.Writer) {
 	for _, m := range r.cases {
-		if !m.System.IsKith() {
-			continue
-		}
 		for _, rival := range r.cases {
-			if rival.System.IsKith() || rival != (Case{rival.System, m.Op, m.Variant, m.Callers}) {
-				continue
-			}
-			a, b, name := r.rate(m), r.rate(rival), r.name(m, m.System.Path)
-			if r.PerRival {
-				name = PerRivalName(name, rival.System)
-			}
-			fmt.Fprintf(w, "%s: kith %.0f/s %s %.0f/s ratio %.1f\n", name, a, rival.System.Name, b, a/b)
-			if m.Callers == CPUCallers && r.cpu(m) > 0 { // otherwise it was not measured
-				printLowerIsBetter(w, CPUName(name), "s", r.cpu(m), rival.System, r.cpu(rival))
+			if m.System.IsKith() && rival.System.isRivalOf(m.System) && rival == (Case{rival.System, m.Op, m.Variant, m.Callers}) {
+				r.printRate(w, m, rival)
 			}
 		}
 	}
 	for _, e := range r.metrics {
 		e.printLines(w)
+	}
+}
+
+func (r *Report) printRate(w io.Writer, m, rival Case) {
+	name := r.name(m, m.System.Path)
+	if r.PerRival {
+		name = PerRivalName(name, rival.System)
+	}
+
+	ours, theirs := r.samples[m], r.samples[rival]
+	ratio := pairedRatio(valuesOf(ours, (*Sample).Rate), valuesOf(theirs, (*Sample).Rate))
+	fmt.Fprintf(w, "%s: kith %.0f/s %s %.0f/s ratio %v\n", name, r.Rate(m), rival.System.Name, r.Rate(rival), ratio)
+
+	if m.Callers == CPUCallers && r.cpu(m) > 0 { // otherwise it was not measured
+		printLowerIsBetter(w, CPUName(name), "s", valuesOf(ours, (*Sample).CPUPer10k), rival.System, valuesOf(theirs, (*Sample).CPUPer10k))
 	}
 }
 
@@ -198,8 +189,8 @@ func (e *metric) printLines(w io.Writer) {
 		}
 		name, alone := e.name+sys.Path, true
 		for _, rival := range e.systems {
-			if !rival.IsKith() {
-				printLowerIsBetter(w, name, e.unit, Median(e.values[sys]), rival, Median(e.values[rival]))
+			if rival.isRivalOf(sys) {
+				printLowerIsBetter(w, name, e.unit, e.values[sys], rival, e.values[rival])
 				alone = false
 			}
 		}
@@ -209,12 +200,9 @@ func (e *metric) printLines(w io.Writer) {
 	}
 }
 
-func printLowerIsBetter(w io.Writer, name, unit string, ours float64, rival *System, theirs float64) {
-	ratio := 1.0
-	if ours != theirs { // both can be 0
-		ratio = theirs / ours
-	}
-	fmt.Fprintf(w, "%s: kith %s %s %s ratio %.1f\n", name, formatValue(ours, unit), rival.Name, formatValue(theirs, unit), ratio)
+func printLowerIsBetter(w io.Writer, name, unit string, ours []float64, rival *System, theirs []float64) {
+	fmt.Fprintf(w, "%s: kith %s %s %s ratio %v\n", name,
+		formatValue(Median(ours), unit), rival.Name, formatValue(Median(theirs), unit), pairedRatio(theirs, ours))
 }
 
 // formatValue formats v with three significant digits and the unit, if any.

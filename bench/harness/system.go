@@ -2,6 +2,7 @@ package harness
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 )
@@ -49,6 +50,14 @@ func (c *System) PIDs() []int {
 // IsKith reports whether this is kith.
 func (c *System) IsKith() bool { return c.Name == "kith" }
 
+// Baseline is the name of another build of kith, with which a change is compared.
+const Baseline = "baseline"
+
+// isRivalOf reports whether the figures of a system of kith are compared with this one.
+func (c *System) isRivalOf(kith *System) bool {
+	return !c.IsKith() && (c.Name != Baseline || c.Path == kith.Path)
+}
+
 // Case is one combination of parameters, and a row of the report.
 type Case struct {
 	System  *System
@@ -94,7 +103,7 @@ func (c Filter) MatchCase(m Case) bool {
 
 // PathsOf returns the paths in the names of the metrics that depend on sys.
 func (c Filter) PathsOf(sys *System) []string {
-	if sys.IsKith() || len(c.Paths) == 0 {
+	if sys.IsKith() || sys.Name == Baseline || len(c.Paths) == 0 {
 		return []string{sys.Path}
 	}
 	return c.Paths
@@ -127,39 +136,55 @@ func (c *System) WithStableLeader(role Variant, do func(node int) error) error {
 	return fmt.Errorf("%s: the leader changed during each of three measurements", c.Name)
 }
 
-// MeasureRounds measures the cases of each system and adds the samples to the report. The systems
-// alternate, so that other activity of the machine affects all of them. Clusters are paused before and
-// after their turn. The cases of a system must have the same operation and variant.
+// MeasureRounds measures the cases of each system and adds the samples to the report. The cases of a
+// system must have the same operation and variant. Clusters are paused before and after their turn.
+//
+// The speed of a machine varies from second to second. So the systems take turns for each number of
+// callers, and the report takes ratios round by round.
 func (r *Report) MeasureRounds(rounds int, systems []*System, cases func(*System) []Case, measure func(Case) (*Sample, error)) error {
-	for round := range rounds {
-		for _, sys := range systems {
-			selected := cases(sys)
-			if len(selected) == 0 {
-				continue
-			}
-			Progress("%s %s, round %d of %d: %s%s", selected[0].Op, selected[0].Variant, round+1, rounds, sys.Name, sys.Path)
-			if err := r.measure(sys, selected, measure); err != nil {
-				return err
+	byCallers := make(map[int][]Case)
+	for _, sys := range systems {
+		for _, c := range cases(sys) {
+			byCallers[c.Callers] = append(byCallers[c.Callers], c)
+		}
+	}
+
+	for _, callers := range slices.Sorted(maps.Keys(byCallers)) {
+		for round := range rounds {
+			for _, c := range InTurns(round, byCallers[callers]) {
+				Progress("%s %s, round %d of %d: %s%s", c.Op, c.Variant, round+1, rounds, c.System.Name, c.System.Path)
+				if err := r.measure(c, measure); err != nil {
+					return err
+				}
 			}
 		}
 	}
 	return nil
 }
 
-func (r *Report) measure(sys *System, cases []Case, measure func(Case) (*Sample, error)) error {
-	if err := sys.Cluster.Resume(); err != nil {
+// InTurns returns the order of a round. Every other one is reversed, so that a machine that becomes
+// faster or slower favours no system.
+func InTurns[T any](round int, all []T) []T {
+	order := slices.Clone(all)
+	if round%2 == 1 {
+		slices.Reverse(order)
+	}
+	return order
+}
+
+func (r *Report) measure(c Case, measure func(Case) (*Sample, error)) error {
+	if err := c.System.Cluster.Resume(); err != nil {
 		return err
 	}
-	for _, c := range cases {
-		s, err := measure(c)
-		if err != nil {
-			return err
-		}
-		if s.Failed > 0 {
-			Progress("  %d operations of %s failed, the first with: %s", s.Failed, sys.Name, s.Error)
-		}
-		Progress("  c=%d: %.0f/s, p50 %s, p99 %s", c.Callers, s.Rate(), FormatDuration(s.P50()), FormatDuration(s.P99()))
-		r.Add(c, s)
+	s, err := measure(c)
+	if err != nil {
+		return err
 	}
-	return sys.Cluster.Pause()
+
+	if s.Failed > 0 {
+		Progress("  %d operations of %s failed, the first with: %s", s.Failed, c.System.Name, s.Error)
+	}
+	Progress("  c=%d: %.0f/s, p50 %s, p99 %s", c.Callers, s.Rate(), FormatDuration(s.P50()), FormatDuration(s.P99()))
+	r.Add(c, s)
+	return c.System.Cluster.Pause()
 }

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
+	"slices"
 
 	"github.com/kith-go/kith/bench/harness"
 )
 
 // allSystems lists the systems in the order in which they are measured.
-var allSystems = []string{"kith", "etcd", "nats"}
+var allSystems = []string{"kith", dragonboatName, hashicorpName, "etcd", "nats"}
 
 // bench is one run of the benchmark.
 type bench struct {
@@ -23,19 +25,34 @@ type bench struct {
 
 func (b *bench) run(w io.Writer) error {
 	software := []string{"etcd " + harness.ModuleVersion("go.etcd.io/etcd/server/v3"),
-		"nats-server " + harness.ModuleVersion("github.com/nats-io/nats-server/v2")}
+		"nats-server " + harness.ModuleVersion("github.com/nats-io/nats-server/v2"),
+		"dragonboat " + harness.ModuleVersion("github.com/lni/dragonboat/v4"),
+		"hashicorp/raft " + harness.ModuleVersion("github.com/hashicorp/raft")}
 	what := fmt.Sprintf(`each system: %d processes on loopback, fsync before acknowledgement, %d-byte values, %d keys;
 %v measured after %v of warm-up, median of %d rounds; other systems are paused meanwhile`,
 		harness.ClusterSize, valueSize, keyCount, b.Window, b.Warmup, b.Rounds)
 	if err := harness.Describe(w, b.Dir, software, what); err != nil {
 		return err
 	}
-	if err := harness.PrintLimit(w, b.dir); err != nil {
+	limit, err := harness.PrintLimit(w, b.dir)
+	if err != nil {
 		return err
 	}
 
 	// Print the results even if a later measurement has failed.
-	return errors.Join(b.measure(), b.report.Print(w))
+	err = errors.Join(b.measure(), b.report.Print(w))
+	b.compareWithLimit(w, limit)
+	return err
+}
+
+// compareWithLimit prints the puts of one caller beside those that the machine allows.
+func (b *bench) compareWithLimit(w io.Writer, limit harness.Limit) {
+	for _, sys := range b.systems {
+		rate := b.report.Rate(harness.Case{System: sys, Op: string(puts), Variant: harness.Leader, Callers: 1})
+		if sys.IsKith() && sys.Embedded && rate > 0 {
+			fmt.Fprintf(w, "puts of one caller: kith %.0f/s limit %.0f/s ratio %.2f\n", rate, limit.Rate(), rate/limit.Rate())
+		}
+	}
 }
 
 func (b *bench) measure() error {
@@ -49,26 +66,16 @@ func (b *bench) measure() error {
 
 // startAll starts all systems, writes the keys, and pauses them.
 func (b *bench) startAll() error {
-	for _, system := range b.Systems {
-		harness.Progress("starting %s", system)
-		c, err := harness.StartCluster(b.supervisor, harness.ClusterConfig{System: system, Dir: b.dir, Profile: b.Profile, Conns: b.Conns,
-			Embedded: system == "kith", LoadGenerator: true})
-		if err != nil {
-			return err
-		}
-		sys := &harness.System{Name: system, Cluster: c}
-		b.systems = append(b.systems, sys)
-		if sys.IsKith() {
-			sys.Embedded = true
-			b.systems = append(b.systems, &harness.System{Name: system, Path: " over HTTP", Cluster: c})
-		}
-		if err := b.fill(sys, keyCount); err != nil {
-			return err
-		}
-		if err := c.Pause(); err != nil {
+	names := b.Systems
+	if b.against != "" {
+		names = slices.Insert(slices.Clone(names), 1, harness.Baseline)
+	}
+	for _, name := range names {
+		if err := b.start(name); err != nil {
 			return err
 		}
 	}
+
 	b.filter = harness.Filter{Only: b.Only, Name: harness.RateName}
 	for _, sys := range b.systems {
 		if sys.IsKith() {
@@ -78,9 +85,44 @@ func (b *bench) startAll() error {
 	return nil
 }
 
+// start starts one system, writes the keys, and pauses it.
+func (b *bench) start(name string) error {
+	harness.Progress("starting %s", name)
+	cfg := harness.ClusterConfig{
+		System:        name,
+		Dir:           filepath.Join(b.dir, name),
+		Profile:       b.Profile,
+		Conns:         b.Conns,
+		LoadGenerator: !isLibrary(name),
+	}
+	if name == harness.Baseline {
+		cfg.System, cfg.Program, cfg.Profile = "kith", b.against, ""
+	}
+	cfg.Embedded = cfg.System == "kith" || isLibrary(name)
+
+	c, err := harness.StartCluster(b.supervisor, cfg)
+	if err != nil {
+		return err
+	}
+	sys := &harness.System{Name: name, Embedded: cfg.Embedded, Cluster: c}
+	b.systems = append(b.systems, sys)
+	if cfg.System == "kith" {
+		b.systems = append(b.systems, &harness.System{Name: name, Path: " over HTTP", Cluster: c})
+	}
+
+	if err := b.fill(sys, keyCount); err != nil {
+		return err
+	}
+	return c.Pause()
+}
+
 // fill writes the first n keys.
 func (b *bench) fill(sys *harness.System, n int) error {
-	return sys.Worker(0).Call(harness.FillTimeout, "fill", fillJob{Keys: n}, nil)
+	leader, err := sys.Cluster.Leader()
+	if err != nil {
+		return err
+	}
+	return sys.Worker(leader).Call(harness.FillTimeout, "fill", fillJob{Node: leader, Keys: n}, nil)
 }
 
 // measureGrid measures all cases.
@@ -89,7 +131,7 @@ func (b *bench) measureGrid() error {
 		err := b.report.MeasureRounds(b.Rounds, b.systems, func(sys *harness.System) (cases []harness.Case) {
 			for _, n := range b.callers {
 				c := harness.Case{System: sys, Op: string(g.op), Variant: g.at, Callers: n}
-				if !unsupported(sys, g.op) && b.filter.MatchCase(c) {
+				if supports(sys, g.op, g.at) && b.filter.MatchCase(c) {
 					cases = append(cases, c)
 				}
 			}

@@ -19,12 +19,21 @@ var grid = []struct {
 	{localReads, harness.Follower},
 }
 
-// unsupported reports whether the system lacks an operation: NATS has no linearizable reads.
-func unsupported(sys *harness.System, op operation) bool { return sys.Name == "nats" && op == reads }
+// isLibrary reports whether a system is a Raft library, around which this benchmark builds a store.
+func isLibrary(name string) bool { return name == dragonboatName || name == hashicorpName }
+
+// supports reports whether the system is measured with an operation. NATS has no linearizable reads.
+// Of the libraries only puts at the leader are measured, which leave least to the store around them.
+func supports(sys *harness.System, op operation, at harness.Variant) bool {
+	if isLibrary(sys.Name) {
+		return op == puts && at == harness.Leader
+	}
+	return sys.Name != "nats" || op != reads
+}
 
 func killName(path string) string { return "leader killed to first write" + path }
 
 // wantKills reports whether a selected metric requires killing the leader of sys.
 func wantKills(c harness.Filter, sys *harness.System) bool {
-	return slices.ContainsFunc(c.PathsOf(sys), func(path string) bool { return c.Match(killName(path)) })
+	return !isLibrary(sys.Name) && slices.ContainsFunc(c.PathsOf(sys), func(path string) bool { return c.Match(killName(path)) })
 }

@@ -16,6 +16,9 @@ var registry = harness.Registry[client]{
 		"nats":      natsServer,
 		"nats-load": natsLoad,
 
+		dragonboatName: dragonboatServer,
+		hashicorpName:  hashicorpServer,
+
 		etcdJSON:           etcdServer,
 		etcdJSON + "-load": etcdJSONLoad,
 	},

@@ -29,8 +29,8 @@ func (b *bench) measureExtra() error {
 		return nil
 	}
 	for _, sys := range b.systems {
-		if sys.IsKith() && !sys.Embedded {
-			continue // same servers as the other kith system
+		if isLibrary(sys.Name) || sys.Path != "" { // kith over HTTP has the same servers as kith
+			continue
 		}
 		if err := sys.Cluster.Resume(); err != nil {
 			return err

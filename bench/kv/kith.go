@@ -5,11 +5,9 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"sync"
 
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/bench/servers"
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -23,23 +21,10 @@ type kithClient struct {
 func kithServer(ctx context.Context, s harness.Spec) (client, func(), error) {
 	snapshots := new(lastSnapshot)
 	log := slog.New(&snapshotHandler{slog.NewTextHandler(os.Stderr, nil), snapshots})
-	ln, err := httpapi.Listen(ctx, s.Members[s.Node].ExtraAddr(), "")
+	node, stop, err := servers.StartKithWithAPI(ctx, s, log)
 	if err != nil {
 		return nil, nil, err
 	}
-	node, err := servers.StartKith(ctx, s, log)
-	if err != nil {
-		ln.Close()
-		return nil, nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var http sync.WaitGroup
-	http.Go(func() {
-		if err := httpapi.Serve(ctx, ln, httpapi.New(node.Node, httpapi.Options{Logger: log})); err != nil {
-			log.Error("HTTP API failed", "error", err)
-		}
-	})
-	stop := func() { cancel(); http.Wait(); node.Close() }
 	return &kithClient{node, snapshots}, stop, nil
 }
 

@@ -4,12 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/kith-go/kith/bench/harness"
-	"github.com/kith-go/kith/httpapi"
+	kithclient "github.com/kith-go/kith/client"
 )
 
 // httpClient uses kith's HTTP API with one connection for each active caller. Its client is fasthttp: net/http takes more
@@ -18,16 +17,30 @@ type httpClient struct {
 	harness.NoProber // the nodes themselves are probed
 	members          []harness.Member
 	http             *fasthttp.Client
+	size             int // the number of clients that watchers share
 }
 
 func kithLoad(_ context.Context, s harness.Spec) (client, func(), error) {
 	c := &fasthttp.Client{MaxConnsPerHost: 1024}
-	return &httpClient{members: s.Members, http: c}, c.CloseIdleConnections, nil
+	return &httpClient{members: s.Members, http: c, size: s.Conns}, c.CloseIdleConnections, nil
 }
 
 func (c *httpClient) conns(_ context.Context, node, n int) ([]conn, error) {
-	to := httpConn{c.http, "http://" + c.members[node].ExtraAddr()}
-	return slices.Repeat([]conn{to}, n), nil
+	url := "http://" + c.members[node].ExtraAddr()
+	conns := make([]conn, n)
+	for i := range conns {
+		if i >= c.size {
+			conns[i] = conns[i%c.size]
+			continue
+		}
+
+		watches, err := kithclient.New(url, "")
+		if err != nil {
+			return nil, err
+		}
+		conns[i] = watchingConn{httpConn{c.http, url}, watches}
+	}
+	return conns, nil
 }
 
 type httpConn struct {
@@ -47,13 +60,16 @@ func (c httpConn) readLocal(ctx context.Context, key string) error {
 	return c.do(ctx, http.MethodGet, "/data/"+key+"?stale=true", nil)
 }
 
+// watchingConn watches through package client.
+type watchingConn struct {
+	httpConn
+	watches *kithclient.Client
+}
+
 // watch implements watcher.
-func (c httpConn) watch(ctx context.Context, key string, changed func()) error {
-	client, err := httpapi.NewClient(c.url, "")
-	if err != nil {
-		return err
-	}
-	for change, err := range client.WatchKey(ctx, key, 0) {
+func (c watchingConn) watch(ctx context.Context, key string, changed func()) error {
+	defer c.watches.Close()
+	for change, err := range c.watches.WatchKey(ctx, key, 0) {
 		if err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ type options struct {
 	callers []int
 	extra   bool
 	million int
+	against string
 }
 
 func parse(args []string) (*options, error) {
@@ -24,6 +25,7 @@ func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("kv", flag.ContinueOnError)
 	flags.BoolVar(&o.extra, "extra", false, "also measure idle CPU, and memory, snapshots and restarts with a million keys")
 	flags.IntVar(&o.million, "million", 1_000_000, "number of keys for -extra")
+	flags.StringVar(&o.against, "against", "", "also measure kith in another build of this benchmark, at this `path`")
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    allSystems,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
@@ -13,9 +14,9 @@ import (
 
 const (
 	watchers     = 1000
-	watchChanges = 20
+	watchChanges = 7 // in each round
 	// watchPause is the time between two changes, in which all watchers wait again.
-	watchPause = 300 * time.Millisecond
+	watchPause = 100 * time.Millisecond
 )
 
 func watchName(path string) string {
@@ -48,24 +49,31 @@ func (q *watchJob) Run(ctx context.Context, c client) (any, error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel()
-	seen, failed := make(chan time.Time, 2*watchers), make(chan error, watchers)
+	seen, failed := make(chan time.Time, 100*watchers), make(chan error, watchers)
+	var begun atomic.Int32 // watchers that have seen a change
 	for _, conn := range conns {
 		w, ok := conn.(watcher)
 		if !ok {
 			return nil, fmt.Errorf("%T cannot watch", conn)
 		}
-		watching.Go(func() { failed <- w.watch(ctx, key, func() { seen <- time.Now() }) })
+		begin := sync.OnceFunc(func() { begun.Add(1) })
+		watching.Go(func() { failed <- w.watch(ctx, key, func() { begin(); seen <- time.Now() }) })
 	}
+
 	var took []time.Duration
-	for range watchChanges {
+	for len(took) < watchChanges {
 		time.Sleep(watchPause)
 		for len(seen) > 0 { // the slowest watchers of the last change
 			<-seen
 		}
-		begun := time.Now()
+		counts, start := begun.Load() == watchers, time.Now()
 		if err := conns[0].put(ctx, key, value); err != nil {
 			return nil, err
 		}
+		if !counts && len(failed) == 0 {
+			continue
+		}
+
 		var last time.Time
 		for range watchers * 99 / 100 {
 			select {
@@ -76,7 +84,7 @@ func (q *watchJob) Run(ctx context.Context, c client) (any, error) {
 				return nil, fmt.Errorf("a change has not reached all watchers within %v", harness.DrainTimeout)
 			}
 		}
-		took = append(took, last.Sub(begun))
+		took = append(took, last.Sub(start))
 	}
 	slices.Sort(took)
 	return &took[len(took)/2], nil
@@ -84,26 +92,34 @@ func (q *watchJob) Run(ctx context.Context, c client) (any, error) {
 
 // measureWatchers measures the systems whose clients can watch keys from another process.
 func (b *bench) measureWatchers() error {
-	for _, sys := range b.systems {
-		if sys.Embedded || sys.Name == "nats" || !slices.ContainsFunc(b.filter.PathsOf(sys), func(path string) bool { return b.filter.Match(watchName(path)) }) {
-			continue
-		}
-		harness.Progress("%d watchers: %s%s", watchers, sys.Name, sys.Path)
-		if err := sys.Cluster.Resume(); err != nil {
-			return err
-		}
-		leader, err := sys.Cluster.Leader()
-		if err != nil {
-			return err
-		}
-		var took time.Duration
-		if err := sys.Worker(leader).Call(2*watchChanges*watchPause+harness.DrainTimeout, "watch", &watchJob{leader}, &took); err != nil {
-			return err
-		}
-		b.report.AddMetric(watchName(""), "ms", sys, harness.Milliseconds(took))
-		if err := sys.Cluster.Pause(); err != nil {
-			return err
+	for round := range b.Rounds {
+		for _, sys := range harness.InTurns(round, b.systems) {
+			wanted := slices.ContainsFunc(b.filter.PathsOf(sys), func(path string) bool { return b.filter.Match(watchName(path)) })
+			if !wanted || sys.Embedded || sys.Name == "nats" || sys.Name == etcdJSON {
+				continue
+			}
+
+			took, err := b.watchOnce(sys)
+			if err != nil {
+				return err
+			}
+			harness.Progress("%d watchers, round %d of %d: %s%s %s", watchers, round+1, b.Rounds, sys.Name, sys.Path, harness.FormatDuration(took))
+			b.report.AddMetric(watchName(""), "ms", sys, harness.Milliseconds(took))
 		}
 	}
 	return nil
+}
+
+func (b *bench) watchOnce(sys *harness.System) (took time.Duration, err error) {
+	if err := sys.Cluster.Resume(); err != nil {
+		return 0, err
+	}
+	leader, err := sys.Cluster.Leader()
+	if err != nil {
+		return 0, err
+	}
+	if err := sys.Worker(leader).Call(2*watchChanges*watchPause+harness.DrainTimeout, "watch", &watchJob{leader}, &took); err != nil {
+		return 0, err
+	}
+	return took, sys.Cluster.Pause()
 }

@@ -32,7 +32,7 @@ func (b *bench) run(w io.Writer) error {
 	if err := b.describe(w); err != nil {
 		return err
 	}
-	if err := harness.PrintLimit(w, b.dir); err != nil {
+	if _, err := harness.PrintLimit(w, b.dir); err != nil {
 		return err
 	}
 
@@ -59,7 +59,7 @@ locks of their own %v after %v of warm-up, one lock %v, median of %d rounds; oth
 }
 
 func (b *bench) measure() error {
-	for _, step := range []func() error{b.startAll, b.warmUp, b.measureGrid, b.measureKills, b.measureGroups} {
+	for _, step := range []func() error{b.startAll, b.warmUp, b.measureGrid, b.measureKills, b.measureSilence, b.measureSaturation, b.measureGroups} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -70,24 +70,31 @@ func (b *bench) measure() error {
 // startAll starts all systems and pauses them.
 func (b *bench) startAll() error {
 	for _, system := range b.Systems {
-		harness.Progress("starting %s", system)
-		cfg := harness.ClusterConfig{System: system, Dir: b.dir, Profile: b.Profile, Conns: b.Conns, LoadGenerator: true}
-		switch system {
-		case "kith":
-			cfg.Embedded, cfg.LoadGenerator = true, false
-		case zookeeper:
-			cfg.Command = zookeeperCommand
-		}
-		c, err := harness.StartCluster(b.supervisor, cfg)
+		sys, err := b.start(system, b.dir, false)
 		if err != nil {
 			return err
 		}
-		if err := c.Pause(); err != nil {
-			return err
-		}
-		b.systems = append(b.systems, &harness.System{Name: system, Embedded: cfg.Embedded, Cluster: c})
+		b.systems = append(b.systems, sys)
 	}
 	return nil
+}
+
+// start starts one system with its state in dir, and pauses it. For fast, see harness.Spec.
+func (b *bench) start(system, dir string, fast bool) (*harness.System, error) {
+	harness.Progress("starting %s", system)
+	cfg := harness.ClusterConfig{System: system, Dir: dir, Profile: b.Profile, Conns: b.Conns, LoadGenerator: true, Fast: fast}
+	switch system {
+	case "kith":
+		cfg.Embedded, cfg.LoadGenerator = true, false
+	case zookeeper:
+		cfg.Command = zookeeperCommand
+	}
+
+	c, err := harness.StartCluster(b.supervisor, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &harness.System{Name: system, Embedded: cfg.Embedded, Cluster: c}, c.Pause()
 }
 
 // jvmWarmUp is the least time for which each of ZooKeeper's servers is warmed up.

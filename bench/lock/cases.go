@@ -44,7 +44,12 @@ func grantsName(lockers int) string {
 const (
 	holderKilled = "holder killed to next grant"
 	bothKilled   = "leader and holder killed to next grant"
+	holderSilent = "holder silent to next grant"
+	bothSilent   = "leader and holder silent to next grant"
 )
+
+// lostSessions names how many sessions of one second have ended on a saturated machine.
+const lostSessions = "sessions lost on saturated CPUs"
 
 // groupSize is the number of members in each group.
 const groupSize = 10

@@ -19,6 +19,7 @@ var registry = harness.Registry[client]{
 		"lock":     func() harness.Job[client] { return new(lockJob) },
 		"hold":     func() harness.Job[client] { return new(holdJob) },
 		"failover": func() harness.Job[client] { return new(failoverJob) },
+		"keep":     func() harness.Job[client] { return new(keepJob) },
 		"join":     func() harness.Job[client] { return new(joinJob) },
 		"leave":    func() harness.Job[client] { return new(leaveJob) },
 	},
@@ -30,8 +31,9 @@ type client interface {
 	// lockers returns a locker for each target, and a function that closes them. Lockers of the same
 	// lock exclude each other.
 	lockers(ctx context.Context, targets []target) ([]locker, func(), error)
-	// failoverLocker returns a locker whose death the system detects as early as it can.
-	failoverLocker(ctx context.Context, t target) (locker, func(), error)
+	// failoverLocker returns a locker. If it is the victim, the system detects its death as early as it
+	// can. Otherwise it has a long session, if the system allows that.
+	failoverLocker(ctx context.Context, t target, victim bool) (locker, func(), error)
 	// newGroupClient returns a client that joins groups through node and lives as long as the process.
 	newGroupClient(ctx context.Context, node int, name string) (groupClient, error)
 	// memberships returns the memberships that joinJob creates and leaveJob ends.

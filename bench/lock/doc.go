@@ -41,7 +41,13 @@
 // time until the caller has the lock. Both use different followers. In kith the holder is a server. In
 // etcd it is a process with an Election and the lowest TTL, 1 s, and in ZooKeeper a process with the
 // lowest session timeout that the server accepts, 4 s. For "leader and holder killed" both die at the
-// same time; in kith they are the same process.
+// same time; in kith they are the same process. The waiters of etcd and ZooKeeper have long sessions.
+//
+// The metrics with "silent" use SIGSTOP instead, -stops times, in clusters of their own. There kith
+// and etcd have an election timeout of 100 ms, and so sessions of one second, the shortest of both.
+//
+// With -saturate, each node of such a cluster of kith holds a lock while two processes for each CPU
+// run a busy loop. The result is how often a lock was lost.
 //
 // The metrics of groups use 1,000 groups with ten members each, which are spread over the three servers.
 // Memory is the growth of a server's anonymous resident pages after a garbage collection. In kith that

@@ -86,11 +86,16 @@ type etcdLocker struct{ mutex *concurrency.Mutex }
 func (e etcdLocker) acquire(ctx context.Context) error { return e.mutex.Lock(ctx) }
 func (e etcdLocker) release(ctx context.Context) error { return e.mutex.Unlock(ctx) }
 
-// failoverLocker uses an Election with the lowest TTL, which etcd raises to what its election
-// timeout allows.
-func (c *etcdClient) failoverLocker(_ context.Context, t target) (locker, func(), error) {
+// failoverLocker uses an Election. The victim asks for the lowest TTL, which etcd raises to what its
+// election timeout allows.
+func (c *etcdClient) failoverLocker(_ context.Context, t target, victim bool) (locker, func(), error) {
+	ttl := 60
+	if victim {
+		ttl = 1
+	}
+
 	sessions := &etcdSessions{client: c}
-	session, err := sessions.open(t.Node, 0, concurrency.WithTTL(1))
+	session, err := sessions.open(t.Node, 0, concurrency.WithTTL(ttl))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -16,7 +17,7 @@ type holdJob struct{ Target target }
 
 // Run returns when the lock is held.
 func (h *holdJob) Run(ctx context.Context, c client) (any, error) {
-	holder, _, err := c.failoverLocker(ctx, h.Target)
+	holder, _, err := c.failoverLocker(ctx, h.Target, true)
 	if err != nil {
 		return nil, err
 	}
@@ -28,25 +29,26 @@ func (h *holdJob) Run(ctx context.Context, c client) (any, error) {
 	return nil, nil
 }
 
-// failoverJob waits for a lock and kills its holder. The same process does both, so that one clock
+// failoverJob waits for a lock and kills or stops its holder. The same process does both, so that one clock
 // measures the time.
 type failoverJob struct {
 	Target target
-	PIDs   []int         // processes to kill, including the holder's
+	PIDs   []int // processes to kill, including the holder's
+	Signal syscall.Signal
 	Before time.Duration // how long to wait before the kill
 	Limit  time.Duration // how long to wait after it
 }
 
 // failoverResult is what the next holder measured.
 type failoverResult struct {
-	Elapsed time.Duration // from SIGKILL until the lock was acquired
+	Elapsed time.Duration // from the signal until the lock was acquired
 	Failed  int           // failed attempts to acquire it
 	Error   string        // the first failure
 }
 
 // Run returns a *failoverResult.
 func (s *failoverJob) Run(ctx context.Context, c client) (any, error) {
-	next, done, err := c.failoverLocker(ctx, s.Target)
+	next, done, err := c.failoverLocker(ctx, s.Target, false)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +71,7 @@ func (s *failoverJob) Run(ctx context.Context, c client) (any, error) {
 	}
 	start := time.Now()
 	for _, pid := range s.PIDs {
-		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		if err := syscall.Kill(pid, s.Signal); err != nil {
 			cancel()
 			<-acquired
 			return nil, fmt.Errorf("killing process %d: %w", pid, err)
@@ -79,37 +81,84 @@ func (s *failoverJob) Run(ctx context.Context, c client) (any, error) {
 		return nil, fmt.Errorf("the lock was not acquired within %v of the kill; %d attempts failed, the first with: %s", s.Limit, r.Failed, r.Error)
 	}
 	r.Elapsed = time.Since(start)
+	if s.Signal == syscall.SIGSTOP { // or a release could wait for a stopped server
+		for _, pid := range s.PIDs {
+			syscall.Kill(pid, syscall.SIGCONT)
+		}
+	}
 	return &r, next.release(ctx)
+}
+
+// failure is what happens to the holder of a lock.
+type failure struct {
+	metric string
+	signal syscall.Signal
+	both   bool // it also happens to the leader
 }
 
 // measureKills kills lock holders, and then leaders together with lock holders.
 func (b *bench) measureKills() error {
-	for _, metric := range []string{holderKilled, bothKilled} {
-		if !b.filter.Match(metric) {
+	return b.measureFailures(b.systems, failure{holderKilled, syscall.SIGKILL, false}, failure{bothKilled, syscall.SIGKILL, true})
+}
+
+// measureSilence stops them instead, in clusters that are tuned to notice that early.
+func (b *bench) measureSilence() error {
+	if b.stops == 0 || !b.filter.MatchAny(holderSilent, bothSilent) {
+		return nil
+	}
+
+	var systems []*harness.System
+	for _, name := range b.Systems {
+		if name == zookeeper {
 			continue
 		}
-		for round := range b.Kills {
-			for _, sys := range b.systems {
-				r, err := b.killOnce(sys, metric == bothKilled)
+		sys, err := b.start(name, filepath.Join(b.dir, "silence"), true)
+		if err != nil {
+			return err
+		}
+		systems = append(systems, sys)
+	}
+	return b.measureFailures(systems, failure{holderSilent, syscall.SIGSTOP, false}, failure{bothSilent, syscall.SIGSTOP, true})
+}
+
+func (b *bench) measureFailures(systems []*harness.System, failures ...failure) error {
+	for _, f := range failures {
+		if !b.filter.Match(f.metric) {
+			continue
+		}
+
+		rounds := b.Kills
+		if f.signal == syscall.SIGSTOP {
+			rounds = b.stops
+		}
+		for round := range rounds {
+			for _, sys := range systems {
+				r, err := b.failOnce(sys, f)
 				if err != nil {
 					return err
 				}
 				harness.Progress("%s, round %d of %d: %s %s, %d attempts failed",
-					metric, round+1, b.Kills, sys.Name, harness.FormatDuration(r.Elapsed), r.Failed)
-				b.report.AddMetric(metric, "ms", sys, harness.Milliseconds(r.Elapsed))
+					f.metric, round+1, rounds, sys.Name, harness.FormatDuration(r.Elapsed), r.Failed)
+				b.report.AddMetric(f.metric, "ms", sys, harness.Milliseconds(r.Elapsed))
 			}
 		}
 	}
 	return nil
 }
 
-// killOnce kills a lock holder, and also the leader if both is set, and restarts what was killed. In
-// kith the holder is a server: the leader if both is set, otherwise a follower. In the other systems
+// settleTime is how long a cluster with short timeouts runs after a pause, before it is measured.
+const settleTime = 500 * time.Millisecond
+
+// failOnce signals a lock holder, and also the leader if f.both is set, and restarts what was killed.
+// In kith the holder is a server: the leader if f.both is set, otherwise a follower. In the other systems
 // it is a client process connected to that server. The next holder uses another follower.
-func (b *bench) killOnce(sys *harness.System, both bool) (*failoverResult, error) {
-	c := sys.Cluster
+func (b *bench) failOnce(sys *harness.System, f failure) (*failoverResult, error) {
+	c, both := sys.Cluster, f.both
 	if err := c.Resume(); err != nil {
 		return nil, err
+	}
+	if f.signal == syscall.SIGSTOP {
+		time.Sleep(settleTime)
 	}
 	leader, err := c.Leader()
 	if err != nil {
@@ -131,7 +180,7 @@ func (b *bench) killOnce(sys *harness.System, both bool) (*failoverResult, error
 	if err := holder.Call(harness.RecoveryTimeout+harness.DrainTimeout, "hold", holdJob{first}, nil); err != nil {
 		return nil, err
 	}
-	job := &failoverJob{Target: next, PIDs: []int{holder.PID()}, Limit: harness.RecoveryTimeout,
+	job := &failoverJob{Target: next, PIDs: []int{holder.PID()}, Signal: f.signal, Limit: harness.RecoveryTimeout,
 		// Random, because the result depends on when the last heartbeat was sent.
 		Before: 500*time.Millisecond + rand.N(time.Second)}
 	if both && !sys.Embedded {
@@ -141,7 +190,7 @@ func (b *bench) killOnce(sys *harness.System, both bool) (*failoverResult, error
 	if err := sys.Worker(next.Node).Call(job.Before+job.Limit+harness.DrainTimeout, "failover", job, &r); err != nil {
 		return nil, err
 	}
-	if both || sys.Embedded {
+	if f.signal == syscall.SIGKILL && (both || sys.Embedded) {
 		if _, err := c.Restart(first.Node, next.Node); err != nil {
 			return nil, err
 		}

@@ -48,7 +48,7 @@ func (c *kithClient) lockers(_ context.Context, targets []target) ([]locker, fun
 	return all, func() {}, nil
 }
 
-func (c *kithClient) failoverLocker(_ context.Context, t target) (locker, func(), error) {
+func (c *kithClient) failoverLocker(_ context.Context, t target, _ bool) (locker, func(), error) {
 	return c.locker(t.Lock), func() {}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"time"
 
 	"github.com/kith-go/kith/bench/harness"
 )
@@ -17,19 +18,23 @@ type options struct {
 	callers     []int // numbers of callers that have a lock each
 	lockCallers []int // numbers of callers of one lock
 	groups      int
+	stops       int
+	saturate    time.Duration
 }
 
 func parse(args []string) (*options, error) {
 	o := options{callers: []int{1, 16, 64}, lockCallers: []int{2, 16}}
 	flags := flag.NewFlagSet("lock", flag.ContinueOnError)
 	flags.IntVar(&o.groups, "groups", 1000, "number of groups with ten members each")
+	flags.IntVar(&o.stops, "stops", 21, "number of times that a lock holder, and then a leader and a lock holder, is stopped")
+	flags.DurationVar(&o.saturate, "saturate", 0, "how long kith keeps sessions of one second while other programs saturate the CPUs")
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    allSystems,
 		Kills:      20,
 		KillTarget: "a lock holder, and then a leader and a lock holder,",
-		Quick:      map[string]string{"time": "400ms", "rounds": "1", "kills": "1", "groups": "20"},
-		QuickHelp:  "1 and 64 callers and, unless set, -time 400ms, -rounds 1, -kills 1, -groups 20",
+		Quick:      map[string]string{"time": "400ms", "rounds": "1", "kills": "1", "stops": "1", "groups": "20"},
+		QuickHelp:  "1 and 64 callers and, unless set, -time 400ms, -rounds 1, -kills 1, -stops 1, -groups 20",
 	}, args); err != nil {
 		return nil, err
 	}

@@ -189,9 +189,14 @@ func (c *zookeeperClient) lockers(_ context.Context, targets []target) ([]locker
 	return all, opened.close, nil
 }
 
-func (c *zookeeperClient) failoverLocker(_ context.Context, t target) (locker, func(), error) {
+func (c *zookeeperClient) failoverLocker(_ context.Context, t target, victim bool) (locker, func(), error) {
+	timeout := longSession
+	if victim {
+		timeout = shortSession
+	}
+
 	conns := &zookeeperConns{client: c}
-	conn, err := conns.open(t.Node, shortSession)
+	conn, err := conns.open(t.Node, timeout)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/kith-go/kith/bench/harness"
 )
 
-// StartEtcd starts a member of an etcd cluster with default settings, except for the log level, and
-// waits until it is ready.
+// StartEtcd starts a member of an etcd cluster with default settings, except for the log level and
+// s.Fast, and waits until it is ready.
 func StartEtcd(ctx context.Context, s harness.Spec) (stop func(), err error) {
 	self := s.Members[s.Node]
 	clients := []url.URL{{Scheme: "http", Host: self.ClientAddr()}}
@@ -31,6 +31,9 @@ func StartEtcd(ctx context.Context, s harness.Spec) (stop func(), err error) {
 	cfg.InitialCluster = strings.Join(initial, ",")
 	if s.Replaces {
 		cfg.ClusterState = embed.ClusterStateFlagExisting
+	}
+	if s.Fast { // with shorter ones the least TTL is still one second
+		cfg.TickMs, cfg.ElectionMs = 10, 100
 	}
 	cfg.LogLevel = "warn"
 	server, err := embed.StartEtcd(cfg)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -17,12 +19,33 @@ type KithNode struct {
 	members []harness.Member
 }
 
-// StartKith starts a node with default settings on the loopback interface. It has no key, because the
-// other systems do not encrypt either.
+// StartKith starts a node on the loopback interface, with default settings unless s.Fast is set. It has
+// no key, because the other systems do not encrypt either.
 func StartKith(ctx context.Context, s harness.Spec, log *slog.Logger) (*KithNode, error) {
 	cfg := KithConfig(s)
 	cfg.Logger = log
 	return StartKithWith(ctx, s, cfg)
+}
+
+// StartKithWithAPI is [StartKith] for a node that serves the HTTP API at its extra port. stop ends both.
+func StartKithWithAPI(ctx context.Context, s harness.Spec, log *slog.Logger) (node *KithNode, stop func(), err error) {
+	ln, err := httpapi.Listen(ctx, s.Members[s.Node].ExtraAddr(), "")
+	if err != nil {
+		return nil, nil, err
+	}
+	if node, err = StartKith(ctx, s, log); err != nil {
+		ln.Close()
+		return nil, nil, err
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if err := httpapi.Serve(ctx, ln, httpapi.New(node.Node, httpapi.Options{Logger: log})); err != nil {
+			log.Error("HTTP API failed", "error", err)
+		}
+	})
+	return node, func() { cancel(); serving.Wait(); node.Close() }, nil
 }
 
 // KithConfig returns the configuration of the voter s.Node.
@@ -33,7 +56,12 @@ func KithConfig(s harness.Spec) kith.Config {
 		list.Peers = append(list.Peers, &peers.Peer{PID: uint32(i + 1), Name: m.Name, IPAddr: "127.0.0.1",
 			Port: uint16(m.Client), ControlPort: uint16(m.Peer)})
 	}
-	return kith.Config{Name: self.Name, Peers: list, Dir: self.Dir}
+
+	cfg := kith.Config{Name: self.Name, Peers: list, Dir: self.Dir}
+	if s.Fast {
+		cfg.ElectionTimeout = kith.MinElectionTimeout
+	}
+	return cfg
 }
 
 // StartKithWith starts a node with cfg in the cluster of s.Members.
