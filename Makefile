@@ -22,7 +22,7 @@ KEEP     := -artifacts -outputdir bin
 # about a quarter less time. Benchmarks keep the default.
 test test-all test-redis compat mixed faults soak lint build-all: export GOGC = 400
 
-.PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet bench-shard fuzz generate tools clean
+.PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet bench-shard bench-memory fuzz generate tools clean
 
 # bin/kith is linked statically, so that it runs in an empty container.
 build:
@@ -216,7 +216,7 @@ performance: tools
 picture: tools
 	$(GO) -C tests/web test -count=1 -v -run '^TestPicture$$' . -picture "$(CURDIR)/docs/status-page.png"
 
-# Compares keys with etcd and NATS JetStream, on this machine's disk, in half an hour.
+# Compares keys with dragonboat, hashicorp/raft, etcd and NATS JetStream, on this machine's disk, in half an hour.
 # ARGS=-quick takes a minute; ARGS=-extra also measures a million keys.
 bench-kv: tools
 	cd bench && CGO_ENABLED=0 $(GO) run ./kv $(ARGS)
@@ -251,6 +251,10 @@ bench-fleet:
 # ARGS=-quick takes a minute.
 bench-shard: tools
 	cd bench && CGO_ENABLED=0 $(GO) run ./shard $(or $(ARGS),-time 1s -rounds 9)
+
+# Measures the peak memory of nodes with 256 MiB of state, in two minutes.
+bench-memory:
+	cd bench && CGO_ENABLED=0 $(GO) run ./memory -rounds 1 $(ARGS)
 
 # Runs each fuzz target for FUZZTIME.
 fuzz: tools

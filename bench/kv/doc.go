@@ -1,5 +1,5 @@
-// Command kv compares kith's keys with etcd and NATS JetStream, on one machine: three servers each, and
-// each write is on the disks of a majority before it is acknowledged. It needs Linux. Run it in the
+// Command kv compares kith's keys with dragonboat, hashicorp/raft, etcd and NATS JetStream, on one
+// machine: three servers each, and each write is on the disks of a majority before it is acknowledged. It needs Linux. Run it in the
 // bench directory:
 //
 //	go run ./kv           (half an hour)
@@ -20,20 +20,28 @@
 // NATS is a JetStream key-value bucket with three replicas in files and sync_interval: always. It has no
 // linearizable reads. Its local reads are the client's direct gets.
 //
+// dragonboat and hashicorp/raft are libraries. Their state is a map, their callers run in the leader's
+// process, and only puts are measured.
+//
+// With -against, another build of this benchmark runs kith as the system "baseline". That shows what
+// one change gains.
+//
 // No system encrypts its connections.
 //
 // # Method
 //
-// Callers run in closed loops and use random keys. For each operation the systems alternate, and the
-// report contains the median of all rounds. Other systems are paused with SIGSTOP meanwhile, and the
+// Callers run in closed loops and use random keys. For each case the systems alternate, and the
+// report contains the median of all rounds, and that of their ratios with a 90 % interval.
+// Other systems are paused with SIGSTOP meanwhile, and the
 // disks are synchronized before the next measurement. CPU times include the servers and the callers.
 //
 // For "leader killed", a caller writes through a follower, the leader is killed with SIGKILL, and the
 // result is the time until a write that started later is acknowledged. Each write has a timeout of
 // 50 ms, because etcd does not answer proposals that were lost with the leader.
 //
-// For "change to 99 % of 1000 watchers", 1,000 callers in one process watch a key of the leader, which changes 20 times. The result is the
-// median of the times from the start of a put until 990 of them know of it. kith's callers use httpapi.Client, with a connection each.
+// For "change to 99 % of 1000 watchers", 1,000 callers in one process watch a key of the leader, which
+// changes seven times in each round. The result is the median of the times from the start of a put until
+// 990 of them know of it. They share -conns clients; kith's are those of package client.
 //
 // For "CPU of a handover", 200 or 2,000 HTTP clients wait for one lock of the leader, and each closes its
 // connection when it has the lock. The result is the leader's CPU time for 150 handovers, divided by 150.

@@ -30,6 +30,11 @@ func TestSmoke(t *testing.T) {
 			`CPU of a handover, 2000 waiters to 200, over HTTP: kith \S+`,
 			`memory of a write of 1 MB with 200 paused watchers over HTTP: kith \S+ MiB`,
 		}},
+		{"kith,dragonboat,hashicorp", `puts leader c=1$`, []string{
+			`puts leader c=1: kith \d+/s dragonboat \d+/s ratio \d+\.\d`,
+			`puts leader c=1: kith \d+/s hashicorp \d+/s ratio \d+\.\d`,
+			`puts of one caller: kith \d+/s limit \d+/s ratio \S+`,
+		}},
 		{"kith,nats", `puts leader c=1$|local reads .*c=1$`, []string{
 			`puts leader c=1: kith \d+/s nats \d+/s ratio \d+\.\d`,
 			`local reads follower c=1: kith \d+/s nats \d+/s ratio \d+\.\d`,

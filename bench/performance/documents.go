@@ -49,7 +49,7 @@ func generate(root string) (map[string]string, error) {
 	}
 
 	sections := all.sections()
-	texts := make(map[string]string)
+	texts := map[string]string{filepath.Join(root, chartFile): all.chart()}
 	for _, name := range documents {
 		path := filepath.Join(root, name)
 		old, err := os.ReadFile(path)

@@ -21,9 +21,12 @@ type row struct {
 // rivalNames maps the names in the output of the suites to those in the documents.
 var rivalNames = map[string]string{
 	"celery":     "Celery",
+	"dragonboat": "dragonboat",
 	"etcd":       "etcd",
 	"grpc":       "gRPC",
+	"hashicorp":  "hashicorp/raft",
 	"libzmq":     "libzmq",
+	"limit":      "the machine's limit",
 	"memberlist": "memberlist",
 	"nats":       "NATS",
 	"puts":       "fenced puts",
@@ -53,6 +56,12 @@ var tables = []table{
 		{label: "linearizable reads over HTTP", figure: "linearizable reads leader over HTTP", callers: keyCallers, without: "nats"},
 		{label: "local reads", figure: "local reads follower", callers: keyCallers},
 	}},
+	{"libraries", "kv", []string{"dragonboat", "hashicorp"}, []row{
+		{label: "puts at the leader", figure: "puts leader", callers: keyCallers},
+	}},
+	{"one caller", "kv", []string{"limit"}, []row{
+		{label: "puts of one caller", figure: "puts of one caller"},
+	}},
 	{"key costs", "kv", []string{"etcd", "nats"}, []row{
 		{label: "CPU time of 10,000 puts at the leader", figure: "CPU per 10k puts leader c=64"},
 		{label: "CPU time of 10,000 puts at a follower", figure: "CPU per 10k puts follower c=64"},
@@ -80,6 +89,18 @@ var tables = []table{
 		{label: "idle CPU of three servers with 1,000 groups of 10", figure: "idle CPU of the three servers with 1000 groups of 10"},
 		{label: "memory of these groups in one server", figure: "memory of 1000 groups of 10 in one server", without: "zookeeper"},
 		{label: "one member leaves one of these groups", figure: "one leave with 1000 groups of 10"},
+	}},
+	{"silent failures", "lock", []string{"etcd"}, []row{
+		{label: "holder silent to next grant", figure: holderSilent},
+		{label: "leader and holder silent to next grant", figure: bothSilent},
+	}},
+	{"memory", "memory", nil, []row{
+		{label: "peak memory", figure: "peak memory"},
+		{label: "peak memory, divided by the state", figure: memoryFactor},
+		{label: "peak memory after a catch-up, divided by the state", figure: catchUpFactor},
+		{label: "peak memory with GOMEMLIMIT, after a catch-up", figure: limitedMemory},
+		{label: "time to overwrite the state", figure: "time to overwrite the state"},
+		{label: "the same with GOMEMLIMIT", figure: "time to overwrite the state with GOMEMLIMIT"},
 	}},
 	{"messages", "msg", []string{"libzmq", "nats", "grpc", "tcp"}, []row{
 		{label: "requests", figure: "requests", callers: smallCallers},
@@ -201,6 +222,13 @@ const (
 
 	lateFailures = "bad release, failed calls after 10 s"
 
+	holderSilent = "holder silent to next grant"
+	bothSilent   = "leader and holder silent to next grant"
+
+	memoryFactor  = "peak memory to state"
+	catchUpFactor = "peak memory after a catch-up to state"
+	limitedMemory = "peak memory after a catch-up with GOMEMLIMIT"
+
 	watchersP99    = "change to 99 % of 1000 watchers of its key over HTTP"
 	watchersMemory = "memory of a write of 1 MB with 200 paused watchers over HTTP"
 	handoverGrowth = "CPU of a handover, 2000 waiters to 200, over HTTP"
@@ -227,6 +255,10 @@ var targets = []target{
 	{"etcd", watchersP99, nil, []float64{0.8}},
 	{"etcd", editP50, nil, []float64{0.2}},
 	{"etcd", "a change reaches all observers, p99", nil, []float64{0.5}},
+	{"etcd", holderSilent, nil, []float64{1.2}},
+	{"etcd", bothSilent, nil, []float64{1.5}},
+	{"dragonboat", "puts leader", keyCallers, []float64{3, 3, 2.5, 2}},
+	{"limit", "puts of one caller", nil, []float64{0.3}},
 	{"three", "idle CPU per node", nil, []float64{1}},
 	{"three", "write at the leader, p50", nil, []float64{0.33}},
 	{"three", "linearizable read at the leader, p50", nil, []float64{0.5}},
@@ -253,4 +285,8 @@ var ceilings = []ceiling{
 	{handoverGrowth, figure{value: 2}},
 	{watchersMemory, figure{value: 40, unit: "MiB"}},
 	{lateFailures, figure{value: 1}},
+	{memoryFactor, figure{value: 2.5}},
+	// The sizing rule, for 256 MiB of state.
+	{catchUpFactor, figure{value: 3.25}},
+	{limitedMemory, figure{value: 448, unit: "MiB"}},
 }

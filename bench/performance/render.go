@@ -80,10 +80,7 @@ func (t table) render(r result) string {
 			for _, rival := range t.rivals {
 				theirs, ratio := "", ""
 				if rival != row.without {
-					theirs = r.cell(name, rival)
-				}
-				if value, ok := r.ratio(name, rival); ok && theirs != "" {
-					ratio = formatRatio(value)
+					theirs, ratio = r.cell(name, rival), r.ratioCell(name, rival)
 				}
 				cells = append(cells, theirs, ratio)
 			}
@@ -158,7 +155,7 @@ func (all results) build() string {
 	return markdown([]string{"measured", ""}, lines, "---")
 }
 
-// settings lists the flags of each suite, and how much its rounds differed.
+// settings lists the flags of each suite.
 func (all results) settings() string {
 	var lines [][]string
 	for _, s := range suites {
@@ -175,9 +172,9 @@ func (all results) settings() string {
 		default:
 			name += " (**incomplete**)"
 		}
-		lines = append(lines, []string{name, settings, header["spread"]})
+		lines = append(lines, []string{name, settings})
 	}
-	return markdown([]string{"suite", "settings", "spread of the rates"}, lines, "---")
+	return markdown([]string{"suite", "settings"}, lines, "---")
 }
 
 // targets lists the ratios that releases keep, and marks those that the results miss.
@@ -231,7 +228,7 @@ func (all results) limit() string {
 	return markdown([]string{"suite", "the machine's limit for one caller"}, lines, "---")
 }
 
-// findRow returns the suite and the label of the row with this figure, or "" if there is none.
+// findRow returns the suite and the label of the first row with this figure, or "" if there is none.
 func findRow(figure string) (suite, label string) {
 	for _, t := range tables {
 		for _, row := range t.rows {
@@ -243,22 +240,25 @@ func findRow(figure string) (suite, label string) {
 	return "", ""
 }
 
-// headline returns the figures of the README, which are rows of the tables of keys.
+// headline returns the figures of the README, which are rows of other tables.
 func (all results) headline() string {
-	r := all["kv"]
 	var lines [][]string
-	for _, row := range []row{
-		{label: "writes per second, 1 caller", figure: "puts leader c=1"},
-		{label: "writes per second, 64 callers", figure: "puts leader c=64"},
-		{label: "leader killed to first write", figure: "leader killed to first write"},
+	for _, row := range []struct{ label, suite, figure string }{
+		{"writes per second, 1 caller", "kv", "puts leader c=1"},
+		{"writes per second, 64 callers", "kv", "puts leader c=64"},
+		{"writes per second, 256 callers", "kv", "puts leader c=256"},
+		{"leader killed to first write", "kv", "leader killed to first write"},
+		{"holder of a lock killed to next grant", "lock", "holder killed to next grant"},
+		{"holder silent to next grant, sessions of 1 s", "lock", holderSilent},
 	} {
-		lines = append(lines, []string{row.label, r.cell(row.figure, kith), r.cell(row.figure, "etcd")})
+		r := all[row.suite]
+		lines = append(lines, []string{row.label, r.cell(row.figure, kith), r.cell(row.figure, "dragonboat"), r.cell(row.figure, "etcd")})
 	}
 
 	where := "three nodes on one machine"
-	if cpus, _, ok := strings.Cut(r.header["machine"], " ("); ok {
+	if cpus, _, ok := strings.Cut(all["kv"].header["machine"], " ("); ok {
 		where += " with " + cpus
 	}
-	head := []string{where, "kith, callers in the node", "etcd, callers in another process"}
+	head := []string{where, "kith, embedded", "dragonboat, embedded", "etcd, a server"}
 	return markdown(head, lines, "--:")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/xml"
 	"strings"
 	"testing"
 )
@@ -74,7 +75,7 @@ func TestTargetsHaveRows(t *testing.T) {
 
 func TestRunsAreDescribed(t *testing.T) {
 	all := results{
-		"kv":   mustParse(t, "commit: aaa\nbuild: go1\nstatus: complete\nsettings: -time 1s\nspread: 5 %\nsoftware: go1, etcd v3"),
+		"kv":   mustParse(t, "commit: aaa\nbuild: go1\nstatus: complete\nsettings: -time 1s\nsoftware: go1, etcd v3"),
 		"lock": mustParse(t, "commit: bbb\nbuild: go1\nstatus: incomplete\nsoftware: go1, etcd v3, ZooKeeper 3"),
 		"msg":  mustParse(t, "commit: aaa\nbuild: go1\nstatus: complete"),
 	}
@@ -84,12 +85,24 @@ func TestRunsAreDescribed(t *testing.T) {
 		"| commit | aaa (kv, msg); bbb (lock) |",
 		"| build | go1 |",
 		"| compared with | etcd v3, ZooKeeper 3 |",
-		"| kv | `-time 1s` | 5 % |",
+		"| kv | `-time 1s` |",
 		"| lock (**incomplete**) |",
 		"| call (**not measured**) |",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+}
+
+func TestChart(t *testing.T) {
+	chart := results{"kv": mustParse(t, "puts leader c=1: kith 10/s dragonboat 1/s ratio 10.00 (1.00 to 100.00)")}.chart()
+	if err := xml.Unmarshal([]byte(chart), new(struct{})); err != nil {
+		t.Error(err)
+	}
+	for _, want := range []string{`"M410 56 H535.0"`, `"M410.0 56 H660.0"`, ">10.0<"} {
+		if !strings.Contains(chart, want) {
+			t.Errorf("%s is missing in\n%s", want, chart)
 		}
 	}
 }

@@ -16,10 +16,15 @@ type result struct {
 	// header contains the lines "key: value" with one of headerKeys.
 	header  map[string]string
 	figures map[figureKey]figure
+	// paired has the ratios that were taken round by round, by the rival's figure.
+	paired map[figureKey]pairedRatio
 }
 
+// pairedRatio is the median of the ratios of all rounds, and its confidence interval.
+type pairedRatio struct{ median, low, high float64 }
+
 // headerKeys are the keys of the lines that describe a run. The first line with a key counts.
-var headerKeys = regexp.MustCompile(`^(commit|build|machine|date|settings|status|software|spread|` + limitKey + `): (.*)$`)
+var headerKeys = regexp.MustCompile(`^(commit|build|machine|date|settings|status|software|` + limitKey + `): (.*)$`)
 
 const limitKey = "limit for one caller"
 
@@ -34,17 +39,21 @@ type figure struct {
 	unit  string // "/s" for rates, of which more is better; for all others, less is better
 }
 
-// figureLine matches "<name>: kith <x>" and "<name>: kith <x> <rival> <y> ratio <r>". The printed
-// ratio is ignored: the documents compute it from the numbers that they show.
+// figureLine matches "<name>: kith <x>" and "<name>: kith <x> <rival> <y> ratio <r>". Unless an
+// interval follows, the ratio is ignored: the documents compute it from the numbers that they show.
 var figureLine = regexp.MustCompile(`^(.+?)(?: vs \S+)?: kith ` + valuePattern +
-	`(?: (\S+) ` + valuePattern + ` ratio \S+)?$`)
+	`(?: (\S+) ` + valuePattern + ` ratio (\S+)(?: \((\S+) to (\S+)\))?)?$`)
 
 const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| KiB| MiB|)`
 
 // parseResult parses the output of a suite and ignores its tables and notes. It fails if a figure
 // has two values, as when the output of two runs is combined.
 func parseResult(text string) (result, error) {
-	r := result{header: make(map[string]string), figures: make(map[figureKey]figure)}
+	r := result{
+		header:  make(map[string]string),
+		figures: make(map[figureKey]figure),
+		paired:  make(map[figureKey]pairedRatio),
+	}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		if m := headerKeys.FindStringSubmatch(line); m != nil {
@@ -68,9 +77,22 @@ func parseResult(text string) (result, error) {
 			if err := r.add(figureKey{m[1], rival}, m[5], m[6]); err != nil {
 				return result{}, err
 			}
+			r.addPaired(figureKey{m[1], rival}, m[7:10])
 		}
 	}
 	return r, nil
+}
+
+// addPaired adds a ratio and its interval, if all three are positive numbers.
+func (r result) addPaired(key figureKey, numbers []string) {
+	var values [3]float64
+	for i, number := range numbers {
+		values[i], _ = strconv.ParseFloat(number, 64)
+		if !(values[i] > 0) || math.IsInf(values[i], 0) {
+			return
+		}
+	}
+	r.paired[key] = pairedRatio{values[0], values[1], values[2]}
 }
 
 func (r result) add(key figureKey, number, unit string) error {
@@ -94,13 +116,27 @@ func (r result) add(key figureKey, number, unit string) error {
 // positive and have the same unit.
 func (r result) ratio(name, rival string) (float64, bool) {
 	ours, theirs := r.figures[figureKey{name, kith}], r.figures[figureKey{name, rival}]
-	switch {
+	switch paired, isPaired := r.paired[figureKey{name, rival}]; {
 	case ours.value <= 0 || theirs.value <= 0 || ours.unit != theirs.unit:
 		return 0, false
+	case isPaired:
+		return paired.median, true
 	case ours.unit == "/s":
 		return ours.value / theirs.value, true
 	}
 	return theirs.value / ours.value, true
+}
+
+// ratioCell returns the ratio with its interval, if it has one, and "" without a ratio.
+func (r result) ratioCell(name, rival string) string {
+	ratio, ok := r.ratio(name, rival)
+	if !ok {
+		return ""
+	}
+	if p, ok := r.paired[figureKey{name, rival}]; ok {
+		return fmt.Sprintf("%s (%s–%s)", formatRatio(ratio), formatRatio(p.low), formatRatio(p.high))
+	}
+	return formatRatio(ratio)
 }
 
 // String returns the value with separators of thousands, and the unit unless it is a rate.
@@ -120,10 +156,13 @@ func (f figure) String() string {
 	return text + " " + f.unit
 }
 
-// formatRatio keeps two significant digits of small ratios.
+// formatRatio keeps two or three significant digits.
 func formatRatio(ratio float64) string {
-	if ratio < 1 {
+	switch {
+	case ratio < 2:
 		return fmt.Sprintf("%.2f", ratio)
+	case ratio < 100:
+		return fmt.Sprintf("%.1f", ratio)
 	}
-	return fmt.Sprintf("%.1f", ratio)
+	return fmt.Sprintf("%.0f", ratio)
 }

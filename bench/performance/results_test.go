@@ -64,19 +64,17 @@ func TestParseResult(t *testing.T) {
 
 func TestRatio(t *testing.T) {
 	for line, want := range map[string]string{
-		"x: kith 16539/s etcd 15610/s ratio 0.9": "1.1", // the printed ratio is not trusted
-		"x: kith 20 ms etcd 1000 ms ratio 50.0":  "50.0",
-		"x: kith 16 ms etcd 4 ms ratio 0.2":      "0.25",
-		"x: kith 0 etcd 224 ratio +Inf":          "",
-		"x: kith 3 MiB etcd -1 MiB ratio -0.3":   "",
-		"x: kith 3 s etcd 3 ms ratio 1.0":        "",
-		"x: kith 3 ms":                           "",
+		"x: kith 16539/s etcd 15610/s ratio 0.9":         "1.06", // the printed ratio is not trusted
+		"x: kith 2/s etcd 1/s ratio 2.20 (1.90 to 2.50)": "2.2 (1.90–2.5)",
+		"x: kith 2/s etcd 1/s ratio 2.20 (1.90 to +Inf)": "2.0",
+		"x: kith 20 ms etcd 1000 ms ratio 50.0":          "50.0",
+		"x: kith 16 ms etcd 4 ms ratio 0.2":              "0.25",
+		"x: kith 0 etcd 224 ratio +Inf":                  "",
+		"x: kith 3 MiB etcd -1 MiB ratio -0.3":           "",
+		"x: kith 3 s etcd 3 ms ratio 1.0":                "",
+		"x: kith 3 ms":                                   "",
 	} {
-		got := ""
-		if ratio, ok := mustParse(t, line).ratio("x", "etcd"); ok {
-			got = formatRatio(ratio)
-		}
-		if got != want {
+		if got := mustParse(t, line).ratioCell("x", "etcd"); got != want {
 			t.Errorf("%s: ratio %q, want %q", line, got, want)
 		}
 	}
