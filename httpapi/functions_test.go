@@ -237,15 +237,19 @@ func TestServeFunctionEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	running, finish := make(chan struct{}), make(chan struct{})
+	running, finish := make(chan struct{}), make(chan struct{}, 1)
 	end := func(stop func()) {
 		t.Helper()
 		result, stopped := make(chan error), make(chan struct{})
 		go func() {
-			_, err := alpha.Call(t.Context(), "f", nil)
+			_, err := alpha.Call(t.Context(), "f", []byte("hold"))
 			result <- err
 		}()
-		<-running
+		select {
+		case <-running:
+		case err := <-result:
+			t.Fatalf("the call has ended before its function ran: %v", err)
+		}
 		go func() {
 			defer close(stopped)
 			stop()
@@ -260,12 +264,11 @@ func TestServeFunctionEnds(t *testing.T) {
 		}
 		<-stopped
 	}
-	fn := func(ctx context.Context, _ transport.Message) (transport.Message, error) {
-		select {
-		case running <- struct{}{}:
-		default: // one of the calls that wait for the end
+	fn := func(ctx context.Context, m transport.Message) (transport.Message, error) {
+		if len(m.Body) == 0 { // one of the calls that wait for the end
 			return transport.Message{}, nil
 		}
+		running <- struct{}{}
 		select {
 		case <-finish:
 		case <-ctx.Done():

@@ -260,6 +260,7 @@ func agentAt(t *testing.T, node *kith.Node, addr string) (stop func()) {
 	srv.Listener = ln
 	srv.Start()
 	return func() {
+		ln.Close() // or Close could wait for a stream that has begun again
 		srv.CloseClientConnections()
 		srv.Close()
 	}

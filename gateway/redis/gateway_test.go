@@ -83,6 +83,7 @@ func TestClientBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(wait.Patience))
 	in := bufio.NewReader(conn)
 	exchange := func(want string, command ...string) {
 		t.Helper()

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -194,10 +195,11 @@ func TestFunctionsAtSockets(t *testing.T) {
 // A function that hangs ends with the time limit of the gateway.
 func TestFunctionHangs(t *testing.T) {
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
-	ended := make(chan struct{}, 2)
+	var running atomic.Int32 // on a slow machine the limit can pass before the function starts
 	err := node.Handle("hang", func(ctx context.Context, _ transport.Message) (transport.Message, error) {
+		running.Add(1)
+		defer running.Add(-1)
 		<-ctx.Done()
-		ended <- struct{}{}
 		return transport.Message{}, ctx.Err()
 	})
 	if err != nil {
@@ -209,7 +211,7 @@ func TestFunctionHangs(t *testing.T) {
 		if got, err := m.call(t, socket, "hang", `{}`); err != nil || !strings.Contains(got.Error, "timed out") {
 			t.Errorf("%s: %+v, %v", socket, got, err)
 		}
-		<-ended
+		wait.Until(t, "the function has ended", func() bool { return running.Load() == 0 })
 	}
 }
 
