@@ -62,9 +62,11 @@ func (s *Session) renewed(requested time.Duration) {
 	}
 }
 
-// maxSleep is the longest time between two looks at the clock: timers do not run while the machine
-// is suspended.
-const maxSleep = 250 * time.Millisecond
+// maxSleep returns the longest time between two looks at the clock. Timers do not run while the
+// machine is suspended, so it is less than the grace.
+func (s *Session) maxSleep() time.Duration {
+	return min(max(s.core.cfg.SessionGrace/2, time.Millisecond), 250*time.Millisecond)
+}
 
 // endAtDeadline ends the node's own session if it was not renewed in time.
 func (s *Session) endAtDeadline() {
@@ -81,7 +83,7 @@ func (s *Session) endAtDeadline() {
 			s.cancel(fmt.Errorf("%w: it was not renewed through this node within %v", outcome.ErrSessionEnded, s.TTL))
 			return
 		}
-		wakeup.Sleep(s.ctx, min(left, maxSleep))
+		wakeup.Sleep(s.ctx, min(left, s.maxSleep()))
 	}
 }
 

@@ -273,3 +273,30 @@ func TestSessionAfterSuspend(t *testing.T) {
 		}
 	})
 }
+
+// A suspend that ends just before the deadline of a short session leaves the grace to notice it.
+func TestShortSessionAfterSuspend(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var slept atomic.Int64
+		origin := time.Now()
+		c := newCore(Config{
+			Cluster:      &statepb.Cluster{},
+			Clock:        func() time.Duration { return time.Since(origin) + time.Duration(slept.Load()) },
+			Log:          slog.New(slog.DiscardHandler),
+			SessionGrace: 125 * time.Millisecond,
+		})
+		defer c.cancel(nil)
+		c.status.Store(new(Status))
+
+		s := c.newSession(1, time.Second)
+		s.renewed(0)
+		go s.endAtDeadline()
+		time.Sleep(10 * time.Millisecond)
+		slept.Store(int64(840 * time.Millisecond))
+
+		<-s.Context().Done()
+		if now := c.clock(); now >= shortest(s.TTL) {
+			t.Errorf("it has ended after %v", now)
+		}
+	})
+}

@@ -20,10 +20,6 @@ const (
 	// maxGrace is how long before the session can time out a lease ends: the time to stop working.
 	// It is a fifth of the TTL if that is less.
 	maxGrace = 500 * time.Millisecond
-
-	// maxSleep is the longest time between two readings of the clock. Timers do not run while the
-	// machine is suspended.
-	maxSleep = 250 * time.Millisecond
 )
 
 // errLapsed is the cause of a lease that has reached its deadline. The session may still exist.
@@ -82,11 +78,13 @@ func (l *lease) left() time.Duration {
 	if mutation.Bug(mutation.ClientWithoutDeadline) {
 		return l.session.TTL
 	}
-	return l.session.Left() - min(maxGrace, l.session.TTL/5)
+	return l.session.Left() - l.grace()
 }
 
+func (l *lease) grace() time.Duration { return min(maxGrace, l.session.TTL/5) }
+
 // minPause is the least time between two questions to the leader.
-func (l *lease) minPause() time.Duration { return min(l.session.TTL/50, maxSleep) }
+func (l *lease) minPause() time.Duration { return min(l.session.TTL/50, maxGrace/2) }
 
 // check returns why the handle cannot rely on the lease, or nil. Call it when the lease is ready or
 // has ended. It reads the clock, because timers are late after a pause.
@@ -97,9 +95,10 @@ func (l *lease) check() error {
 	return context.Cause(l.ctx)
 }
 
+// endAtDeadline reads the clock twice in each grace: timers do not run while the machine is suspended.
 func (l *lease) endAtDeadline() {
 	for l.check() == nil {
-		wakeup.Sleep(l.ctx, min(l.left(), maxSleep))
+		wakeup.Sleep(l.ctx, min(l.left(), l.grace()/2))
 	}
 }
 
