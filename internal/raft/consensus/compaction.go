@@ -1,8 +1,7 @@
 package consensus
 
 import (
-	"math"
-	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -46,7 +45,7 @@ func (m *member) maybeTrimLog() {
 
 	s.untrimmed = 0
 	if m.machine.Memory() > tail { // otherwise snapshots keep the log as short
-		m.discard(m.store.indexBefore(m.applied, tail))
+		m.discard(m.store.sizes.indexBefore(m.applied, tail))
 	}
 }
 
@@ -56,6 +55,7 @@ func (m *member) discard(upTo uint64) {
 		upTo = m.leader.neededByOthers(upTo)
 	}
 	_ = m.store.storage.Compact(upTo) // fails only if there is nothing to discard
+	m.store.sizes.discard(upTo)
 }
 
 // compact discards the log before the newest snapshot, which is of this term. It keeps a tail, so
@@ -63,30 +63,13 @@ func (m *member) discard(upTo uint64) {
 func (m *member) compact(term uint64) error {
 	s := m.store
 	upTo := s.snapshots.index
-	m.discard(s.indexBefore(upTo, min(s.cfg.TrailBytes, s.snapshotThreshold()/4)))
+	m.discard(s.sizes.indexBefore(upTo, min(s.cfg.TrailBytes, s.snapshotThreshold()/4)))
 
 	if discarded := s.firstIndex() - 1; discarded < upTo {
 		upTo = discarded
 		term, _ = s.storage.Term(discarded) // that of the last discarded entry is known
 	}
 	return s.writeLog(func() error { return s.wal.Compact(upTo, term) })
-}
-
-// indexBefore returns the lowest index after which the entries up to last are in memory, and take at
-// most room bytes.
-func (s *store) indexBefore(last uint64, room int64) uint64 {
-	if last < s.firstIndex() {
-		return last
-	}
-
-	entries, _ := s.storage.Entries(s.firstIndex(), last+1, math.MaxUint64) // they exist
-	for _, e := range slices.Backward(entries) {
-		if room -= entrySize(e); room < 0 {
-			break
-		}
-		last--
-	}
-	return last
 }
 
 // neededByOthers returns the index, at most upTo, up to which the leader can discard its log
@@ -110,11 +93,17 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 		case other == nil:
 		case other.transfer != nil:
 			keep(max(p.Match, other.snapshotIndex, other.transfer.index))
-		case other.contact.connected && l.isActive(other): // else it may never return
+		case other.contact.connected && l.mayReturn(other):
 			keep(max(p.Match, other.snapshotIndex))
 		}
 	})
 	return upTo
+}
+
+// mayReturn reports whether a member was heard of recently. One that installs a snapshot, or waits
+// for its disk, is silent for longer than an election timeout.
+func (l *leader) mayReturn(f *follower) bool {
+	return l.isActive(f) || time.Duration(l.tick-f.heard)*tickInterval < staleAfter
 }
 
 // oldestKeepable returns the lowest index after which the log is complete and small enough to be
@@ -126,5 +115,5 @@ func (s *store) oldestKeepable() uint64 {
 			room = max(room, meta.Size)
 		}
 	}
-	return s.indexBefore(s.lastIndex(), room)
+	return s.sizes.indexBefore(s.applied, room)
 }

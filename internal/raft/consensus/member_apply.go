@@ -49,8 +49,11 @@ func (m *member) changeConf(change *pb.ConfChangeV2) *pb.ConfState {
 
 // entryApplied implements driver.
 func (m *member) entryApplied(e *pb.Entry, answers []state.Answer) {
-	m.store.snapshots.logBytes += entrySize(e)
-	m.store.snapshots.untrimmed += entrySize(e)
+	size := entrySize(e)
+	m.store.snapshots.logBytes += size
+	m.store.snapshots.untrimmed += size
+	m.store.sizes.add(size)
+
 	if l := m.leader; l != nil && !isConfChange(e) {
 		l.entryApplied(e, answers)
 	}

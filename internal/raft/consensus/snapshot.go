@@ -175,6 +175,7 @@ func (m *member) installSnapshot(rd raft.Ready) error {
 	}
 
 	m.store.snapshots.index, m.store.snapshots.logBytes = index, 0
+	m.store.sizes = newLogSizes(index)
 	m.replaceState(machine)
 	m.stateChanged(true)
 	m.store.removeOldSnapshots()

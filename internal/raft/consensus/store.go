@@ -54,6 +54,7 @@ type store struct {
 	// hardUnsaved: the log on disk has an older hard state than hard.
 	hardUnsaved bool
 	snapshots   snapshots
+	sizes       logSizes
 }
 
 func newStore(c *core) *store {
@@ -129,11 +130,17 @@ func (s *store) open() (err error) {
 // setStorage gives raft the log: the entries after the one with the given index and term.
 func (s *store) setStorage(index, term uint64, entries []wal.Entry, hard wal.State) error {
 	s.hard = &pb.HardState{Term: &hard.Term, Vote: &hard.Vote, Commit: &hard.Commit}
+	log := raftEntries(entries)
+	s.sizes = newLogSizes(index)
+	for _, e := range log[:s.applied-index] {
+		s.sizes.add(entrySize(e))
+	}
+
 	s.storage = raft.NewMemoryStorage()
 	err := errors.Join(
 		s.storage.ApplySnapshot(newSnapshot(index, term, s.conf)),
 		s.storage.SetHardState(s.hard),
-		s.storage.Append(raftEntries(entries)),
+		s.storage.Append(log),
 	)
 	if err == nil && s.snapshots.index > index {
 		_, err = s.storage.CreateSnapshot(s.snapshots.index, nil, nil)
