@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -69,7 +70,12 @@ func (b *bench) measure() error {
 
 // startAll starts all systems and pauses them.
 func (b *bench) startAll() error {
-	for _, system := range b.Systems {
+	names := b.Systems
+	if b.against != "" {
+		names = append(slices.Clone(names), harness.Baseline)
+	}
+
+	for _, system := range names {
 		sys, err := b.start(system, b.dir, false)
 		if err != nil {
 			return err
@@ -86,6 +92,8 @@ func (b *bench) start(system, dir string, fast bool) (*harness.System, error) {
 	switch system {
 	case "kith":
 		cfg.Embedded, cfg.LoadGenerator = true, false
+	case harness.Baseline:
+		cfg = harness.ClusterConfig{System: "kith", Dir: filepath.Join(dir, system), Embedded: true, Program: b.against}
 	case zookeeper:
 		cfg.Command = zookeeperCommand
 	}

@@ -21,6 +21,8 @@
 // ZooKeeper has the settings of Debian's example, and syncs writes as by default. The client is
 // go-zookeeper/zk with its recipe zk.Lock. Sessions are shared as with etcd.
 //
+// With -against, another build of this benchmark runs kith as the system "baseline".
+//
 // No system encrypts its connections.
 //
 // # Method
