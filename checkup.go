@@ -42,8 +42,9 @@ type Checkup struct {
 	OpenFiles int `json:"open_files"`
 	// MaxFiles is how many file descriptors the process may use, 0 if that is unknown.
 	MaxFiles int `json:"max_files"`
-	// MemoryLimit is how many bytes the process may use, by its cgroup or GOMEMLIMIT; 0 if there is
-	// no limit, or it is unknown. MemoryCollected reports whether the garbage collector keeps to it.
+	// MemoryLimit is how many bytes the process may use: the limit of its cgroup, or ten ninths of
+	// GOMEMLIMIT if that is less. It is 0 if there is no limit, or it is unknown. MemoryCollected
+	// reports whether the garbage collector keeps to it.
 	MemoryLimit     int64 `json:"memory_limit,omitempty"`
 	MemoryCollected bool  `json:"memory_collected,omitempty"`
 	// ElectionTimeout and SessionTTL are the node's settings, 0 before release 0.5.0.

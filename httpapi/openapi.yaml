@@ -1563,7 +1563,7 @@ components:
         disk_free: {type: integer, format: int64, description: 'How many bytes the node can still write to its disk, -1 if that is unknown'}
         open_files: {type: integer, description: 'How many file descriptors the process uses, 0 if that is unknown'}
         max_files: {type: integer, description: 'How many it may use, 0 if that is unknown'}
-        memory_limit: {type: integer, format: int64, description: 'How many bytes the process may use, by its cgroup or GOMEMLIMIT'}
+        memory_limit: {type: integer, format: int64, description: 'How many bytes the process may use: the limit of its cgroup, or ten ninths of GOMEMLIMIT'}
         memory_collected: {type: boolean, description: Whether the garbage collector keeps to that limit}
         election_timeout_ns: {type: integer, format: int64, description: 'The election timeout of the node, in nanoseconds'}
         session_ttl_ns: {type: integer, format: int64, description: 'The TTL of its sessions, in nanoseconds'}

@@ -100,7 +100,7 @@ its name, the agent fails with the reason.`,
 	numberFlag(f, &o.config.PID, "pid", "precedence ID of this node in the list of peers, a `number`")
 	f.Var(flagvalue.List(&o.config.BootstrapVoters), "bootstrap-voters", "form the cluster with these voters (`names`) only: a majority at least, the same on each; only if the others are permanently lost")
 	f.BoolVar(&o.config.NoBootstrap, "no-bootstrap", false, "never form a cluster: with an empty state directory, wait for a member; set it on all nodes once the cluster exists")
-	timeFlag(f, &o.config.ElectionTimeout, "election-timeout", "`time` after which a silent leader is replaced; 100ms on all nodes gives sessions of one second (default "+kith.DefaultElectionTimeout.String()+")")
+	timeFlag(f, &o.config.ElectionTimeout, "election-timeout", "`time` after which a silent leader is replaced, from 100ms to 500ms; 100ms on all nodes gives sessions of one second (default "+kith.DefaultElectionTimeout.String()+")")
 	timeFlag(f, &o.config.SessionTTL, "session-ttl", "`time` that the cluster waits for this node before it releases its locks and deletes its ephemeral keys (default "+kith.DefaultSessionTTL.String()+", or ten times --election-timeout)")
 	f.StringVar(&o.config.PeersPath, "peers", "", "the peers `file` (default: searched, see kith peers path)")
 	f.StringVar(&o.config.Dir, "dir", "", "state `directory` (default: CLUSTER/NAME in $STATE_DIRECTORY, /var/lib/kith for root, else ~/.local/state/kith)")

@@ -246,7 +246,7 @@ func TestDiagnose(t *testing.T) {
 			n[1].MemoryLimit, n[1].MemoryCollected = 448<<20, true
 			n[2].MemoryLimit = 2 << 30
 			return n
-		}, "", []string{"warning memory: bravo needs 1600 MiB|limit is 448 MiB|state_bytes=256MiB", "warning memory: charlie needs 3136 MiB|GOMEMLIMIT"}},
+		}, "", []string{"warning memory: bravo needs 1600 MiB|has 448 MiB|state_bytes=256MiB", "warning memory: charlie needs 3136 MiB|GOMEMLIMIT"}},
 		{"short sessions on all nodes", func(n []Report) []Report {
 			for i := range n {
 				n[i].ElectionTimeout, n[i].SessionTTL = 100*time.Millisecond, time.Second
