@@ -20,7 +20,9 @@ var grid = []struct {
 }
 
 // isLibrary reports whether a system is a Raft library, around which this benchmark builds a store.
-func isLibrary(name string) bool { return name == dragonboatName || name == hashicorpName }
+func isLibrary(name string) bool {
+	return name == dragonboatName || name == tanName || name == hashicorpName
+}
 
 // supports reports whether the system is measured with an operation. NATS has no linearizable reads.
 // Of the libraries only puts at the leader are measured, which leave least to the store around them.

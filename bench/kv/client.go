@@ -17,6 +17,7 @@ var registry = harness.Registry[client]{
 		"nats-load": natsLoad,
 
 		dragonboatName: dragonboatServer,
+		tanName:        dragonboatServer,
 		hashicorpName:  hashicorpServer,
 
 		etcdJSON:           etcdServer,

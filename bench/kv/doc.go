@@ -21,7 +21,8 @@
 // linearizable reads. Its local reads are the client's direct gets.
 //
 // dragonboat and hashicorp/raft are libraries. Their state is a map, their callers run in the leader's
-// process, and only puts are measured.
+// process, and only puts are measured. The system dragonboat-tan, which -systems must name, has
+// dragonboat's experimental log store.
 //
 // With -against, another build of this benchmark runs kith as the system "baseline". That shows what
 // one change gains.

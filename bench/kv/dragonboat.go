@@ -9,6 +9,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	session "github.com/lni/dragonboat/v4/client"
 	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/plugin/tan"
 	"github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/kith-go/kith/bench/harness"
@@ -17,6 +18,8 @@ import (
 const (
 	dragonboatName  = "dragonboat"
 	dragonboatShard = 1
+	// tanName is dragonboat with its experimental log store, Tan.
+	tanName = "dragonboat-tan"
 )
 
 // dragonboatClient is a replica of one Raft group, whose callers run in the same process. It uses
@@ -29,11 +32,11 @@ type dragonboatClient struct {
 
 func dragonboatServer(_ context.Context, s harness.Spec) (client, func(), error) {
 	self := s.Members[s.Node]
-	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir:    self.Dir,
-		RaftAddress:    self.PeerAddr(),
-		RTTMillisecond: 100,
-	})
+	cfg := config.NodeHostConfig{NodeHostDir: self.Dir, RaftAddress: self.PeerAddr(), RTTMillisecond: 100}
+	if s.Kind == tanName {
+		cfg.Expert.LogDBFactory = tan.Factory
+	}
+	host, err := dragonboat.NewNodeHost(cfg)
 	if err != nil {
 		return nil, nil, err
 	}

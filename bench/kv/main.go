@@ -29,7 +29,7 @@ func parse(args []string) (*options, error) {
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    allSystems,
-		Others:     []string{etcdJSON},
+		Others:     []string{etcdJSON, tanName},
 		Kills:      10,
 		KillTarget: "each system's leader",
 		Quick:      map[string]string{"time": "500ms", "rounds": "1", "kills": "1", "million": "20000"},

@@ -41,7 +41,7 @@
 //
 // For "holder killed", a caller waits for a lock whose holder is killed with SIGKILL. The result is the
 // time until the caller has the lock. Both use different followers. In kith the holder is a server. In
-// etcd it is a process with an Election and the lowest TTL, 1 s, and in ZooKeeper a process with the
+// etcd it is a process with an Election and the lowest TTL, 2 s, and in ZooKeeper a process with the
 // lowest session timeout that the server accepts, 4 s. For "leader and holder killed" both die at the
 // same time; in kith they are the same process. The waiters of etcd and ZooKeeper have long sessions.
 //

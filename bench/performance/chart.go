@@ -27,6 +27,7 @@ var bars = []bar{
 	{"takeover from a silent holder", "lock", holderSilent, "etcd"},
 	{"the same if it was the leader", "lock", bothSilent, "etcd"},
 	{"requests, 64 callers", "msg", "requests c=64", "nats"},
+	{"requests, 64 callers", "msg", "requests c=64", "libzmq"},
 }
 
 // The layout of the chart, in pixels.
@@ -49,7 +50,7 @@ func (all results) chart() string {
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="13">`+"\n",
 		chartWidth, bottom+28)
 	b.WriteString(`<rect width="100%" height="100%" fill="white"/>` + "\n")
-	b.WriteString(`<text x="12" y="24" font-weight="bold">How many times as fast kith is, with 90 % intervals</text>` + "\n")
+	b.WriteString(`<text x="12" y="24" font-weight="bold">How many times as fast kith is; black lines are 90 % intervals</text>` + "\n")
 
 	for _, ratio := range []float64{0.5, 1, 3, 10, 30, 100, 300} {
 		x := chartX(ratio)

@@ -20,6 +20,7 @@ func (all results) sections() map[string]string {
 		"build":    all.build(),
 		"settings": all.settings(),
 		"targets":  all.targets(targets),
+		"goals":    all.targets(goals),
 		"ceilings": all.ceilings(ceilings),
 		"limit":    all.limit(),
 		"headline": all.headline(),
@@ -247,12 +248,16 @@ func (all results) headline() string {
 		{"writes per second, 1 caller", "kv", "puts leader c=1"},
 		{"writes per second, 64 callers", "kv", "puts leader c=64"},
 		{"writes per second, 256 callers", "kv", "puts leader c=256"},
-		{"leader killed to first write", "kv", "leader killed to first write"},
-		{"holder of a lock killed to next grant", "lock", "holder killed to next grant"},
-		{"holder silent to next grant, sessions of 1 s", "lock", holderSilent},
+		{"leader killed to first write, default settings", "kv", "leader killed to first write"},
+		{"lock holder killed to next grant, default settings", "lock", "holder killed to next grant"},
+		{"lock holder silent to next grant, both tuned to sessions of 1 s", "lock", holderSilent},
 	} {
 		r := all[row.suite]
-		lines = append(lines, []string{row.label, r.cell(row.figure, kith), r.cell(row.figure, "dragonboat"), r.cell(row.figure, "etcd")})
+		library := "" // only its puts are measured
+		if strings.HasPrefix(row.figure, "puts") {
+			library = r.cell(row.figure, "dragonboat")
+		}
+		lines = append(lines, []string{row.label, r.cell(row.figure, kith), library, r.cell(row.figure, "etcd")})
 	}
 
 	where := "three nodes on one machine"

@@ -66,7 +66,7 @@ func TestCeilingsAndLimit(t *testing.T) {
 }
 
 func TestTargetsHaveRows(t *testing.T) {
-	for _, goal := range targets {
+	for _, goal := range append(goals, targets...) {
 		if suite, _ := findRow(goal.figure); suite == "" || len(goal.ratios) != max(len(goal.callers), 1) {
 			t.Errorf("%+v has no row, or not one ratio for each number of callers", goal)
 		}
