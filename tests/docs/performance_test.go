@@ -37,13 +37,25 @@ func wrongRatios(page string) (wrong []string) {
 				want = 1 / want
 			}
 
-			_, decimals, _ := strings.Cut(cells[i], ".")
-			if rounding := 0.501 * math.Pow10(-len(decimals)); !(math.Abs(number(cells[i])-want) <= rounding) {
+			if !isRatio(cells[i], want) {
 				wrong = append(wrong, fmt.Sprintf("%s is %.2f in %s", cells[i], want, line))
 			}
 		}
 	}
 	return wrong
+}
+
+// isRatio reports whether a cell can be the ratio of two figures with this quotient. One with an
+// interval was taken round by round, and so is only near the quotient.
+func isRatio(cell string, quotient float64) bool {
+	ratio := number(cell)
+	if _, interval, ok := strings.Cut(strings.TrimSuffix(cell, ")"), " ("); ok {
+		low, high, _ := strings.Cut(interval, "–")
+		return number(low) <= ratio && ratio <= number(high) && quotient/2 < ratio && ratio < 2*quotient
+	}
+
+	_, decimals, _ := strings.Cut(cell, ".")
+	return math.Abs(ratio-quotient) <= 0.501*math.Pow10(-len(decimals))
 }
 
 // number returns the value of a cell such as "1,351 ms", or NaN.
@@ -63,6 +75,9 @@ func TestPerformanceRatios(t *testing.T) {
 		rates + "| puts | 16,539 | 15,610 | 1.1 |":       0,
 		rates + "| puts | 16,539 | 15,610 | 0.9 |":       1,
 		rates + "| puts | 16,539 | – | 1.1 |":            1,
+		rates + "| puts | 20 | 10 | 2.2 (1.9–2.5) |":     0,
+		rates + "| puts | 20 | 10 | 2.2 (2.3–2.5) |":     1,
+		rates + "| puts | 20 | 10 | 0.5 (0.4–0.6) |":     1,
 		costs + "| killed | 18.6 ms | 1,351 ms | 72.6 |": 0,
 		costs + "| killed | 18.6 ms | 1,351 ms | 0.01 |": 1,
 	} {
