@@ -28,6 +28,7 @@ func (r raftStorage) Snapshot() (*pb.Snapshot, error) {
 	}
 
 	s.wanted = s.wanted || !s.writing
+	s.notBefore = min(s.notBefore, r.store.tick+retryTicks) // however often it has failed
 	return nil, raft.ErrSnapshotTemporarilyUnavailable
 }
 
