@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,7 +123,7 @@ func (f *fairLock) lockers(_ context.Context, targets []target) ([]locker, func(
 	return slices.Repeat([]locker{f}, len(targets)), func() {}, nil
 }
 
-func (f *fairLock) failoverLocker(context.Context, target) (locker, func(), error) {
+func (f *fairLock) failoverLocker(context.Context, target, bool) (locker, func(), error) {
 	return f, func() {}, nil
 }
 func (f *fairLock) memberships() *openMemberships { return &f.openMemberships }
@@ -197,7 +198,7 @@ func TestFailover(t *testing.T) {
 		victim.Wait()
 		close(f.killed)
 	}()
-	q := &failoverJob{PIDs: []int{victim.Process.Pid}, Before: 20 * time.Millisecond, Limit: 20 * time.Second}
+	q := &failoverJob{Signal: syscall.SIGKILL, PIDs: []int{victim.Process.Pid}, Before: 20 * time.Millisecond, Limit: 20 * time.Second}
 	result, err := q.Run(t.Context(), f)
 	if err != nil {
 		victim.Process.Kill()
@@ -210,7 +211,7 @@ func TestFailover(t *testing.T) {
 
 func TestFailoverNeedsHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := &failoverJob{Before: time.Second, Limit: time.Second}
+		q := &failoverJob{Signal: syscall.SIGKILL, Before: time.Second, Limit: time.Second}
 		if _, err := q.Run(t.Context(), newFair(time.Millisecond)); err == nil {
 			t.Error("no error although nothing holds the lock")
 		}
