@@ -36,6 +36,8 @@ func TestSmoke(t *testing.T) {
 		`grants per contender, most/least, c=16: kith \S+ etcd \S+ ratio \d+\.\d`,
 		`holder killed to next grant: kith \S+ ms etcd \S+ ms ratio \S+`,
 		`leader and holder killed to next grant: kith \S+ ms ` + rival + ` \S+ ms ratio \S+`,
+		`holder silent to next grant: kith \S+ ms etcd \S+ ms ratio \S+`,
+		`leader and holder silent to next grant: kith \S+ ms etcd \S+ ms ratio \S+`,
 		`idle CPU of the three servers with 20 groups of 10: kith \S+ % etcd \S+ % ratio \S+`,
 		`memory of 20 groups of 10 in one server: kith \S+ MiB etcd \S+ MiB ratio \S+`,
 		`one leave with 20 groups of 10: kith \S+ ms ` + rival + ` \S+ ms ratio \S+`,
