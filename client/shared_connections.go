@@ -27,7 +27,7 @@ func (c *Client) newSharedClient() (*http.Client, error) {
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	transport.HTTP2 = &http.HTTP2Config{
-		// By then the watches have ended for their own silence, which they can tell from a failure.
+		// Not earlier: watches must report a silent agent as silent, not as a lost connection.
 		SendPingTimeout: c.silence,
 		// Watches that are not read must not use up the buffer of the connection.
 		MaxReceiveBufferPerStream:     128 << 10,

@@ -134,7 +134,8 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 			expired = time.After(time.Until(used.until))
 		}
 
-		// An empty update replaces the reason by one of gRPC for a moment, so it is not repeated.
+		// After an empty update, calls fail with gRPC's own error until ReportError. So the resolver
+		// sends one only to remove addresses.
 		if len(had)+len(used.addresses) > 0 {
 			w.apply(used.addresses)
 		}

@@ -22,7 +22,7 @@ func MemoryLimit() (limit int64, collected bool) {
 	return memoryLimit(host.MemoryLimit(), debug.SetMemoryLimit(-1)) // which only reads it
 }
 
-// memoryLimit takes the limit of the heap for the HeapLimit of the memory that the process has.
+// memoryLimit combines both limits. That of the heap counts as nine tenths of the memory.
 func memoryLimit(cgroup, heap int64) (limit int64, collected bool) {
 	if heap > math.MaxInt64/10 || cgroup > 0 && heap > cgroup {
 		return cgroup, false

@@ -37,8 +37,8 @@ type snapshots struct {
 	wanted    bool   // a new member needs one, or the newest is damaged
 	failures  int    // since the last success
 	notBefore uint64 // tick of the next attempt
-	// untrimmed is how much log was applied since maybeTrimLog has acted, which it does not before
-	// the tick keepUntil.
+	// untrimmed counts the bytes of log that were applied since the last trim. No trim happens before
+	// the tick keepUntil, because a member waits for a snapshot.
 	untrimmed int64
 	keepUntil uint64
 	// received is a state that was restored from the leader's snapshot, until raft has decided

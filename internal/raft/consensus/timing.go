@@ -20,7 +20,8 @@ import (
 // the answer repeats, RejectHint the time that a majority needs, and Vote the leader's election
 // timeout, unless that is the default.
 type timing struct {
-	// own is the configured election timeout, and leaders that of the leader of leadersTerm.
+	// own is this node's configured election timeout. leaders is the timeout that the leader has
+	// announced in the term leadersTerm.
 	own, leaders time.Duration
 	leadersTerm  uint64
 	// response is how long a majority takes to answer the leader, sync how long the last synced
@@ -28,7 +29,8 @@ type timing struct {
 	response, sync time.Duration
 	// since is the tick at which the leader was lost, or at which a member has reconnected since.
 	since uint64
-	// parts is the time since raft's last tick, in tickParts. The latest step was at the time stepped.
+	// parts is the progress towards raft's next tick, which is due at tickParts. stepped is the time
+	// of the latest step.
 	parts   int
 	stepped time.Duration
 	// nextTick is when the replica's next tick is due.
