@@ -10,13 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/gateway/unixsocket"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/provider/acomm"
 	"github.com/kith-go/kith/transport"
@@ -77,30 +78,31 @@ func startCluster(t *testing.T) (bravo *kith.Node, dir, url string) {
 	return cluster.Node("bravo"), dir, "http://" + entry.Addr().String()
 }
 
-// awaitCall calls a task until a node handles it.
-func awaitCall(t *testing.T, node *kith.Node, task, args string) string {
+// awaitTasks blocks until node can call all tasks of the example, which become known one by one.
+func awaitTasks(t *testing.T, node *kith.Node) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		reply, err := node.Call(t.Context(), task, []byte(args))
-		if err == nil {
-			return string(reply.Body)
-		}
-		if !errors.Is(err, transport.ErrNoHandler) || time.Now().After(deadline) {
-			t.Fatalf("%s: %v", task, err)
-		}
+	for _, task := range []string{"CPUInfo", "DiskInfo", "SystemStatus", "StreamEcho", "DelayedResp"} {
+		wait.Until(t, "a node handles "+task, func() bool { return isHandled(t, node, task) })
 	}
+}
+
+// isHandled calls a task without arguments.
+func isHandled(t *testing.T, node *kith.Node, task string) bool {
+	_, err := node.Call(t.Context(), task, nil)
+	return !errors.Is(err, transport.ErrNoHandler)
 }
 
 func TestTasksAreFunctions(t *testing.T) {
 	node, dir, _ := startCluster(t)
 	p := startProvider(t, dir)
+	awaitTasks(t, node)
 	for _, test := range [][3]string{
 		{"SystemStatus", `{"guest_id":"a"}`, `{"cpus":[{"processor":0,"mhz":2600},{"processor":1,"mhz":2600}],"disks":[{"Device":"vda1","Size":10737418240}]}`},
 		{"CPUInfo", `{"guest_id":"a"}`, `[{"processor":0,"mhz":2600},{"processor":1,"mhz":2600}]`},
 		{"StreamEcho", `{"a":[1]}`, `{"a":[1]}`},
 	} {
-		if got := awaitCall(t, node, test[0], test[1]); got != test[2] {
-			t.Errorf("%s returned %s", test[0], got)
+		if got, err := node.Call(t.Context(), test[0], []byte(test[1])); err != nil || string(got.Body) != test[2] {
+			t.Errorf("%s returned %s, %v", test[0], got.Body, err)
 		}
 	}
 	for task, want := range map[string]string{"CPUInfo": "missing guest_id", "DelayedResp": "delay must be positive"} {
@@ -131,26 +133,24 @@ func TestProviderKilled(t *testing.T) {
 	node, dir, _ := startCluster(t)
 	for range 2 {
 		p := startProvider(t, dir)
-		awaitCall(t, node, "CPUInfo", `{"guest_id":"a"}`)
+		awaitTasks(t, node)
 		failed := make(chan error, 1)
 		go func() {
 			_, err := node.Call(t.Context(), "DelayedResp", []byte(`{"delay":600}`))
 			failed <- err
 		}()
-		for inProgress := false; !inProgress; time.Sleep(time.Millisecond) {
-			for _, peer := range node.MessageStats().Peers {
-				inProgress = inProgress || peer.Name == "alpha" && peer.InFlight > 1 // the other one follows alpha's handlers
-			}
-		}
+		wait.Until(t, "the call is in progress", func() bool {
+			return slices.ContainsFunc(node.MessageStats().Peers, func(peer transport.PeerStats) bool {
+				return peer.Name == "alpha" && peer.InFlight > 1 // the other one follows alpha's handlers
+			})
+		})
 		if err := p.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-failed; err == nil {
 			t.Error("a killed provider has answered")
 		}
-		for err := error(nil); !errors.Is(err, transport.ErrNoHandler); time.Sleep(time.Millisecond) {
-			_, err = node.Call(t.Context(), "CPUInfo", []byte(`{"guest_id":"a"}`))
-		}
+		wait.Until(t, "no node handles the task", func() bool { return !isHandled(t, node, "CPUInfo") })
 	}
 }
 
@@ -158,7 +158,7 @@ func TestProviderKilled(t *testing.T) {
 func TestHTTPClient(t *testing.T) {
 	node, dir, coordinator := startCluster(t)
 	startProvider(t, dir)
-	awaitCall(t, node, "CPUInfo", `{"guest_id":"a"}`)
+	awaitTasks(t, node)
 	responses := make(chan *acomm.Response, 1)
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response := new(acomm.Response)
