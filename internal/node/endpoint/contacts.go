@@ -10,12 +10,10 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/retry"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (
@@ -70,12 +68,11 @@ type search struct {
 	// lasts for joinTimeout ends it.
 	patience, busyPatience time.Duration
 
-	queue    []string        // still to be started in this round
-	longest  int             // that the queue has been
-	running  map[string]bool // by contact
-	failures map[string]attempt
-
-	answering atomic.Int32 // members that have the request and have not answered yet
+	queue     []string        // still to be started in this round
+	longest   int             // that the queue has been
+	running   map[string]bool // by contact
+	answering map[string]bool // the running contacts that have received the request
+	failures  map[string]attempt
 }
 
 // run blocks until a contact accepts, the search is hopeless, its time is over, or ctx ends.
@@ -85,8 +82,8 @@ func (s *search) run(ctx context.Context) (answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	s.running, s.failures = make(map[string]bool), make(map[string]attempt)
-	results, connected := make(chan attempt), make(chan struct{}, 1)
+	s.running, s.answering, s.failures = make(map[string]bool), make(map[string]bool), make(map[string]attempt)
+	connected, results := make(chan string), make(chan attempt) // unbuffered, so that they arrive in order
 	backoff := retry.Backoff{Min: 200 * time.Millisecond, Max: 3 * time.Second}
 	began := time.Now()
 
@@ -106,7 +103,8 @@ func (s *search) run(ctx context.Context) (answer, error) {
 				next.Reset(retry.Jitter(backoff.Next()))
 			}
 
-		case <-connected:
+		case contact := <-connected:
+			s.answering[contact] = true
 			if s.patience == 0 || s.patience > answerDelay {
 				next.Reset(answerDelay)
 			}
@@ -163,7 +161,7 @@ func (s *search) isOver(waited time.Duration, patient bool) bool {
 	if s.patience == 0 {
 		return s.has(refused) && !s.has(busy)
 	}
-	return waited >= s.busyPatience || !patient && s.answering.Load() == 0
+	return waited >= s.busyPatience || !patient && len(s.answering) == 0
 }
 
 // take returns the next contact that is not being asked, and begins a round if necessary.
@@ -190,18 +188,15 @@ func (s *search) enqueue(contacts []string) {
 }
 
 // try asks an address or resolves a host name, and sends the result.
-func (s *search) try(ctx context.Context, contact string, connected chan<- struct{}, results chan<- attempt) {
+func (s *search) try(ctx context.Context, contact string, connected chan<- string, results chan<- attempt) {
 	var a attempt
 	if _, err := netip.ParseAddrPort(contact); err == nil {
-		reached := false
 		a = s.ask(ctx, contact, func() {
-			reached = true
-			s.answering.Add(1)
-			wakeup.Signal(connected)
+			select {
+			case connected <- contact:
+			case <-ctx.Done():
+			}
 		})
-		if reached {
-			defer s.answering.Add(-1)
-		}
 	} else {
 		a.records, a.err = link.Records(ctx, s.network, contact)
 	}
@@ -218,6 +213,7 @@ func (s *search) try(ctx context.Context, contact string, connected chan<- struc
 // record takes the result of an attempt that has not ended the search.
 func (s *search) record(a attempt) {
 	delete(s.running, a.contact)
+	delete(s.answering, a.contact)
 	before, known := s.failures[a.contact]
 	s.failures[a.contact] = a
 
