@@ -30,9 +30,10 @@ func sendLargeProbe(conn net.Conn) error {
 	return nil
 }
 
-// answerLargeProbe is the listener's half. Errors are the dialler's to report.
+// answerLargeProbe is the listener's half. Errors are the dialler's to report. It waits longer than
+// the dialler, which would otherwise see a closed connection instead of silence.
 func answerLargeProbe(conn net.Conn) {
-	conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	conn.SetDeadline(time.Now().Add(handshakeTimeout + time.Second))
 	if _, err := io.CopyN(io.Discard, conn, largeProbeBytes); err == nil {
 		conn.Write([]byte{1})
 	}
