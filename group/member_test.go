@@ -203,6 +203,12 @@ func TestCancelledJoinLeavesNoMember(t *testing.T) {
 	withCluster(t, 1, func(t *testing.T, w *testCluster) {
 		n := w.nodes[0]
 		join(t, n.Group("g"), group.Name("first"))
+		n.AfterPropose = func(_ context.Context, cmd *statepb.Command) error {
+			if cmd.GetEnter() != nil {
+				t.Error("a join has entered the group although its context had ended before")
+			}
+			return nil
+		}
 		if _, err := n.Group("g").Join(canceled(t)); !errors.Is(err, context.Canceled) {
 			t.Errorf("%v", err)
 		}

@@ -74,6 +74,9 @@ func (m *Manager) enter(ctx context.Context, r *Request) (*Slot, error) {
 	if err != nil {
 		return nil, err
 	}
+	if ctx.Err() != nil {
+		return nil, m.explain(ctx)
+	}
 	m.session.Store(session.ID)
 
 	slot := m.newSlot(ctx, lease, session, r)
