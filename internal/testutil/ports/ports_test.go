@@ -57,6 +57,11 @@ func TestPortInUse(t *testing.T) {
 // TestWhileProcessesStart checks that a port is free at once, although new processes inherit the
 // sockets of this one for a moment.
 func TestWhileProcessesStart(t *testing.T) {
+	// Once in each program, package os tests the kernel with a process that ignores syscall.ForkLock.
+	if err := exec.Command(os.Args[0], "-test.run=^$").Run(); err != nil {
+		t.Fatal(err)
+	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var starting sync.WaitGroup
 	defer starting.Wait()
