@@ -226,11 +226,10 @@ func watching(t *testing.T, out *lockedBuffer, args ...string) (stop func() int)
 }
 
 func TestNodesWatch(t *testing.T) {
-	f := newFakeNode()
-	api := serveFake(t, f, "")
+	f, other := newFakeNode(), newFakeNode() // each view reaches only one watch of a node
 	var lines, events lockedBuffer
-	stopLines := watching(t, &lines, "--api", api)
-	stopEvents := watching(t, &events, "--api", api, "--json")
+	stopLines := watching(t, &lines, "--api", serveFake(t, f, ""))
+	stopEvents := watching(t, &events, "--api", serveFake(t, other, ""), "--json")
 	wait.Until(t, "both watches have begun", func() bool {
 		return strings.Contains(lines.String(), "bravo alive") && strings.Contains(events.String(), "\n")
 	})
@@ -243,7 +242,7 @@ func TestNodesWatch(t *testing.T) {
 		Skipped: 2,
 	}
 	f.views <- view
-	f.views <- view
+	other.views <- view
 	wait.Until(t, "both watches show the change", func() bool {
 		return strings.Contains(lines.String(), "bravo failed  127.0.0.1:7002\n") && strings.Count(events.String(), "\n") == 2
 	})
