@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -36,6 +37,16 @@ func withOwnList(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, own *[
 func removePeer(t *testing.T, n *kith.Node, name string) {
 	t.Helper()
 	must(t, n.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove(name) }))
+}
+
+// The first list of a cluster is agreed a moment after its first leader. An edit waits for that.
+func TestEditRightAfterFirstStart(t *testing.T) {
+	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: 20 * time.Millisecond}}
+	for _, name := range kithtest.Names(3) {
+		kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+			removePeer(t, c.Node(name), "charlie")
+		})
+	}
 }
 
 // An edit of a stopped node applies, although the list in its snapshot has that edit already.

@@ -47,7 +47,7 @@ func (n *Node) admit(ctx context.Context, name string, pid uint32, directory str
 		return 0, errors.New("kith: this node keeps its state in memory and admits no others: restart it with the present peers list")
 	}
 	if _, revision := n.AgreedPeers(); revision == 0 {
-		return 0, errors.New("kith: the members have not agreed on the peers list yet")
+		return 0, fmt.Errorf("kith: %w", errNoList)
 	}
 	result, err := replica.Propose(ctx, &statepb.Command{Op: &statepb.Command_Admit{
 		Admit: &statepb.Admit{Name: name, Pid: pid, Directory: directory},

@@ -79,7 +79,7 @@ func (n *Node) template() *peers.Peer {
 func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, name string) peerlist.JoinReply {
 	list, revision := n.AgreedPeers()
 	if revision == 0 {
-		return peerlist.Reject(true, "the members have not agreed on the peers list yet")
+		return peerlist.Reject(true, "%v", errNoList)
 	}
 	if err := peerlist.CheckObserver(list, name); err != nil {
 		return peerlist.RejectEverywhere(err)

@@ -118,19 +118,22 @@ func (n *Node) MemberPeers() *peers.Peers {
 	return members
 }
 
+// errNoList means that the cluster has just formed: its first list follows its first leader.
+var errNoList = errors.New("the members have not agreed on the peers list yet")
+
 // EditPeers replaces the agreed list by the one that edit returns for it, and returns that. edit is called again if the list changes
 // meanwhile; it may change nothing. EditPeers blocks until a majority has agreed, or ctx ends.
 func (n *Node) EditPeers(ctx context.Context, edit func(agreed *peers.Peers) (*peers.Peers, error)) (*peers.Peers, error) {
 	backoff := retry.Backoff{Min: 5 * time.Millisecond, Max: 500 * time.Millisecond}
 	for {
 		list, err := n.tryEditPeers(ctx, edit)
-		if !errors.Is(err, peerlist.ErrListChanged) {
+		if !errors.Is(err, peerlist.ErrListChanged) && !errors.Is(err, errNoList) {
 			return list, outcome.With("edit peers", "", err, outcome.NotDone)
 		}
 
 		// Each attempt puts a whole list into the log, so competing nodes must spread out.
 		if !backoff.Sleep(ctx) {
-			return nil, outcome.With("edit peers", "", context.Cause(ctx), outcome.NotDone)
+			return nil, outcome.With("edit peers", "", fmt.Errorf("%w: %v", context.Cause(ctx), err), outcome.NotDone)
 		}
 	}
 }
@@ -141,7 +144,7 @@ func (n *Node) tryEditPeers(ctx context.Context, edit func(agreed *peers.Peers) 
 	}
 	agreed, revision := n.AgreedPeers()
 	if revision == 0 {
-		return nil, fmt.Errorf("%w: the members have not agreed on the peers list yet", outcome.ErrNoQuorum)
+		return nil, errNoList
 	}
 	list, err := edit(agreed)
 	if err != nil || peerlist.Same(list, agreed) {
