@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtype"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/outcome"
 )
 

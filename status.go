@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"

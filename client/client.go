@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
-	"github.com/kith-go/kith/internal/node/boottime"
+	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/boottime"
 )
 
 // DefaultAddr is where an agent serves the API by default.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
 // Value is bytes in JSON: a string if they are UTF-8, else {"base64": "…"}. It decodes both.

@@ -3,7 +3,7 @@ package client
 import (
 	"strings"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
 // oldAgentHint returns the remedy if the message is that of an agent that does not know a parameter

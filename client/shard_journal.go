@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/kv"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
 // decoder decodes the event with this name. known is false for events that this release skips.

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/kithtype"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/detach"
+	"github.com/kith-go/kith/internal/api/detach"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/transport"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/detach"
+	"github.com/kith-go/kith/internal/api/detach"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"

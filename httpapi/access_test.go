@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
 )

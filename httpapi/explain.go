@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/wakeup"
 )

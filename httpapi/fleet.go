@@ -2,7 +2,7 @@ package httpapi
 
 import (
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/kithtype"
 )
 

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"

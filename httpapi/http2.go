@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"runtime"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
 // acceptHTTP2 lets clients that insist on HTTP/2 watch many keys on one connection. All else needs

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"

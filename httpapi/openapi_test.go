@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
 // TestDocumentReasons: the OpenAPI document lists the reasons of errors with their status. The other tests of the document are in the

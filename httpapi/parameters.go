@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/kv"
 )
 

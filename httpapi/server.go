@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/logqueue"
-	"github.com/kith-go/kith/internal/net/httpwire"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/retry"
 )

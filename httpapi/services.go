@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/node/services"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/registration"

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/net/httpwire"
-	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/transport"
 )
 

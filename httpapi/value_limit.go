@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 )

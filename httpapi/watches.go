@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/kv"
 )
 

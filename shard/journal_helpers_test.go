@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )

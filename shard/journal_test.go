@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"

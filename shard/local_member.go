@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/timeline"
 )
 
 const (

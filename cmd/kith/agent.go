@@ -15,10 +15,10 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
-	"github.com/kith-go/kith/internal/doctor"
 	"github.com/kith-go/kith/internal/flagvalue"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/peers"

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/phrase"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/kithtype"
 )
 

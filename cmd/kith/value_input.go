@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/net/httpwire"
+	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
 // inputValue reads a value from standard input, up to the limit value_bytes of the cluster.

@@ -34,7 +34,7 @@ var onlyIn = map[string]string{
 
 // mayBeUnsafe lists the packages that may import unsafe, and why.
 var mayBeUnsafe = map[string]bool{
-	"internal/node/boottime":      true, // a raw system call
+	"internal/boottime":           true, // a raw system call
 	"internal/storage/disk":       true, // raw system calls
 	"internal/net/link":           true, // raw system calls
 	"internal/raft/state/statepb": true, // generated

@@ -5,26 +5,26 @@ package rules
 var layers = map[string][]string{
 	// Public packages.
 	".": {
-		"group", "internal/doctor", "internal/mutation", "internal/net/link", "internal/net/secret",
-		"internal/node/broadcast", "internal/node/detach", "internal/node/endpoint", "internal/node/gossip",
+		"group", "internal/node/doctor", "internal/mutation", "internal/net/link", "internal/net/secret",
+		"internal/node/broadcast", "internal/api/detach", "internal/node/endpoint", "internal/node/gossip",
 		"internal/node/host", "internal/node/messaging", "internal/node/peerlist",
 		"internal/node/autobackup", "internal/node/startlist", "internal/node/upkeep",
 		"internal/node/services", "service",
-		"internal/node/timeline", "internal/outcome", "internal/raft/queue",
-		"internal/raft/raftnode", "internal/raft/remote", "internal/raft/replica",
+		"internal/timeline", "internal/outcome", "internal/raft/queue",
+		"internal/node/raftnode", "internal/raft/remote", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/recovery", "kv",
 		"lock", "membership", "peers", "shard", "transport", "transport/zmtp",
 	},
 	"client": {
 		"internal/net/certfile",
 		"internal/net/secret",
-		"internal/net/httpwire", "internal/node/boottime", "internal/outcome", "internal/raft/queue",
+		"internal/api/httpwire", "internal/boottime", "internal/outcome", "internal/raft/queue",
 		"kv", "lock", "peers", "service", "transport",
-		"internal/journal",
+		"internal/api/journal",
 	},
 	"clusterkey": {"internal/storage/textfile"},
 	"cron": {
-		"group", "internal/filewatch", "internal/node/detach", "internal/outcome", "kv", "transport",
+		"group", "internal/filewatch", "internal/api/detach", "internal/outcome", "kv", "transport",
 	},
 	"gateway/redis": {"transport"},
 	"gateway/unixsocket": {
@@ -37,8 +37,8 @@ var layers = map[string][]string{
 	},
 	"httpapi": {
 		"internal/net/certfile",
-		".", "client", "internal/doctor", "internal/mutation", "internal/net/connlimit", "internal/net/httpwire",
-		"internal/net/proxy", "internal/node/gossip", "internal/node/timeline", "internal/outcome",
+		".", "client", "internal/node/doctor", "internal/mutation", "internal/net/connlimit", "internal/api/httpwire",
+		"internal/api/proxy", "internal/node/gossip", "internal/timeline", "internal/outcome",
 		"internal/raft/queue", "internal/raft/remote", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "kv", "lock", "membership", "metrics",
 		"peers", "transport",
@@ -65,9 +65,9 @@ var layers = map[string][]string{
 	"peers":      {"internal/filewatch", "internal/storage/safefile"},
 	"service":    {"internal/outcome", "internal/registration"},
 	"shard": {
-		"internal/mutation", "internal/node/timeline", "internal/outcome", "internal/raft/queue",
+		"internal/mutation", "internal/timeline", "internal/outcome", "internal/raft/queue",
 		"internal/raft/replica", "internal/raft/state", "internal/raft/state/statepb", "transport",
-		"internal/journal", "kv",
+		"internal/api/journal", "kv",
 	},
 	"transport":                  {"internal/outcome"},
 	"transport/enginetest":       {},
@@ -89,9 +89,9 @@ var layers = map[string][]string{
 		"internal/raft/replica", "internal/raft/state", "internal/storage/backups",
 		"internal/storage/recovery", "internal/storage/safefile", "kv", "lock",
 	},
-	"internal/node/boottime":  {},
+	"internal/boottime":       {},
 	"internal/node/broadcast": {"internal/node/messaging", "membership", "transport"},
-	"internal/node/detach":    {"internal/outcome", "internal/raft/replica", "kv", "transport"},
+	"internal/api/detach":     {"internal/outcome", "internal/raft/replica", "kv", "transport"},
 	"internal/node/endpoint": {
 		"internal/net/connlimit", "internal/net/link", "internal/net/secret",
 		"internal/node/host", "internal/node/peerlist",
@@ -99,16 +99,16 @@ var layers = map[string][]string{
 		"internal/storage/statedir", "membership", "peers",
 	},
 	"internal/node/gossip": {
-		"internal/net/link", "internal/node/timeline", "membership", "peers",
+		"internal/net/link", "internal/timeline", "membership", "peers",
 	},
 	"internal/node/host": {
-		"internal/net/link", "internal/node/boottime", "internal/storage/disk", "transport",
+		"internal/net/link", "internal/boottime", "internal/storage/disk", "transport",
 		"transport/zmtp",
 	},
 	"internal/node/messaging": {
 		"internal/net/link",
 		"internal/node/endpoint", "internal/node/gossip", "internal/node/peerlist", "internal/outcome",
-		"internal/raft/raftnode", "membership", "peers", "transport", "transport/zmtp",
+		"internal/node/raftnode", "membership", "peers", "transport", "transport/zmtp",
 	},
 	"internal/node/peerlist": {
 		"internal/mutation", "internal/storage/disk", "internal/storage/safefile",
@@ -119,24 +119,24 @@ var layers = map[string][]string{
 		"internal/raft/state/statepb", "internal/registration", "service",
 	},
 	"internal/node/startlist": {"internal/node/endpoint", "internal/node/peerlist", "peers"},
-	"internal/node/timeline":  {},
+	"internal/timeline":       {},
 	"internal/node/upkeep": {
-		"internal/doctor", "internal/net/link", "internal/node/endpoint", "internal/node/gossip",
-		"internal/node/messaging", "internal/node/peerlist", "internal/node/timeline",
-		"internal/raft/raftnode", "internal/storage/disk", "membership", "peers",
+		"internal/node/doctor", "internal/net/link", "internal/node/endpoint", "internal/node/gossip",
+		"internal/node/messaging", "internal/node/peerlist", "internal/timeline",
+		"internal/node/raftnode", "internal/storage/disk", "membership", "peers",
 	},
 
 	// The replicated state.
 	"internal/raft/bootstrap": {"internal/storage/disk"},
 	"internal/raft/consensus": {
-		"internal/mutation", "internal/net/link", "internal/node/timeline", "internal/outcome",
+		"internal/mutation", "internal/net/link", "internal/timeline", "internal/outcome",
 		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/disk",
 		"internal/storage/snapshot", "internal/storage/wal",
 		"internal/raft/consensus/describe", "internal/raft/consensus/notify",
 		"internal/raft/consensus/planner", "internal/raft/consensus/proposal",
 	},
 	"internal/raft/consensus/describe": {
-		"internal/node/timeline", "internal/raft/state", "internal/raft/state/statepb",
+		"internal/timeline", "internal/raft/state", "internal/raft/state/statepb",
 	},
 	"internal/raft/consensus/notify": {"internal/raft/state"},
 	"internal/raft/consensus/planner": {
@@ -149,8 +149,8 @@ var layers = map[string][]string{
 		"internal/mutation", "internal/outcome", "internal/raft/replica", "internal/raft/state",
 		"internal/raft/state/statepb",
 	},
-	"internal/raft/raftnode": {
-		"internal/net/link", "internal/node/peerlist", "internal/node/timeline", "internal/outcome",
+	"internal/node/raftnode": {
+		"internal/net/link", "internal/node/peerlist", "internal/timeline", "internal/outcome",
 		"internal/raft/bootstrap", "internal/raft/consensus", "internal/raft/replica",
 		"internal/raft/state", "internal/raft/state/statepb", "internal/storage/disk", "peers",
 	},
@@ -177,7 +177,7 @@ var layers = map[string][]string{
 	},
 	"internal/storage/recovery": {
 		"internal/node/peerlist", "internal/raft/bootstrap", "internal/raft/consensus",
-		"internal/raft/raftnode", "internal/raft/state", "internal/storage/disk",
+		"internal/node/raftnode", "internal/raft/state", "internal/storage/disk",
 		"internal/storage/migrate", "internal/storage/safefile",
 	},
 	"internal/storage/safefile":            {},
@@ -191,31 +191,31 @@ var layers = map[string][]string{
 	"internal/net/acomm":     {"internal/storage/safefile"},
 	"internal/net/certfile":  {"internal/net/secret"},
 	"internal/net/connlimit": {},
-	"internal/net/httpwire": {
+	"internal/api/httpwire": {
 		"internal/outcome", "internal/raft/queue", "internal/raft/state", "kv", "lock", "shard",
 		"transport",
 	},
 	"internal/net/link":   {"internal/mutation", "internal/net/connlimit"},
-	"internal/net/proxy":  {"internal/net/httpwire"},
+	"internal/api/proxy":  {"internal/api/httpwire"},
 	"internal/net/secret": {"internal/storage/safefile"},
 
 	// Other internal packages.
-	"internal/doctor": {
+	"internal/node/doctor": {
 		"internal/net/link", "internal/net/secret", "internal/node/gossip", "internal/node/host",
 		"internal/raft/consensus", "internal/storage/statedir", "membership", "peers", "shard",
 	},
-	"internal/drain":     {},
-	"internal/filewatch": {},
-	"internal/flagvalue": {},
-	"internal/jsonarray": {},
-	"internal/logqueue":  {},
-	"internal/journal":   {"internal/mutation", "internal/outcome", "kv"},
-	"internal/outcome":   {},
-	"internal/phrase":    {},
-	"internal/redact":    {"internal/storage/textfile"},
-	"internal/retry":     {"internal/wakeup"},
-	"internal/supervise": {"internal/node/boottime"},
-	"internal/wakeup":    {},
+	"internal/drain":       {},
+	"internal/filewatch":   {},
+	"internal/flagvalue":   {},
+	"internal/jsonarray":   {},
+	"internal/logqueue":    {},
+	"internal/api/journal": {"internal/mutation", "internal/outcome", "kv"},
+	"internal/outcome":     {},
+	"internal/phrase":      {},
+	"internal/redact":      {"internal/storage/textfile"},
+	"internal/retry":       {"internal/wakeup"},
+	"internal/supervise":   {"internal/boottime"},
+	"internal/wakeup":      {},
 
 	"internal/registration": {},
 
@@ -223,8 +223,8 @@ var layers = map[string][]string{
 	"cmd/kith": {
 		"internal/flagvalue", "internal/net/certfile", "internal/node/host",
 		"client", "internal/outcome", "internal/registration", "internal/storage/apidir", "service", "shard",
-		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/doctor",
-		"internal/filewatch", "internal/net/connlimit", "internal/net/httpwire", "internal/net/secret",
+		".", "cron", "gateway/redis", "gateway/unixsocket", "httpapi", "internal/node/doctor",
+		"internal/filewatch", "internal/net/connlimit", "internal/api/httpwire", "internal/net/secret",
 		"internal/storage/disk", "internal/storage/recovery", "internal/storage/safefile",
 		"internal/storage/statedir", "internal/supervise", "kv", "membership", "peers", "transport",
 	},

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/boottime"
+	"github.com/kith-go/kith/internal/boottime"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 

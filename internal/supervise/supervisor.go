@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/boottime"
+	"github.com/kith-go/kith/internal/boottime"
 )
 
 // sweepInterval is the longest time that a supervisor waits for an event.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/boottime"
+	"github.com/kith-go/kith/internal/boottime"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kith-go/kith/internal/node/boottime"
+	"github.com/kith-go/kith/internal/boottime"
 )
 
 // HasWatchdog reports whether this system supports a [Watchdog].

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/journal"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"

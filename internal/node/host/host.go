@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/boottime"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/boottime"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"

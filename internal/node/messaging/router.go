@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/node/peerlist"
-	"github.com/kith-go/kith/internal/raft/raftnode"
+	"github.com/kith-go/kith/internal/node/raftnode"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/membership"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kith-go/kith/internal/doctor"
+	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/membership"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
-	"github.com/kith-go/kith/internal/node/timeline"
-	"github.com/kith-go/kith/internal/raft/raftnode"
+	"github.com/kith-go/kith/internal/node/raftnode"
+	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/membership"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/timeline"
 )
 
 const (

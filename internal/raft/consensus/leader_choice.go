@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/node/timeline"
+	"github.com/kith-go/kith/internal/timeline"
 )
 
 // Raft keeps a leader while a majority answers its heartbeats, even if its entries are lost or a

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/timeline"
 )
 
 // Config describes a replica.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/timeline"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/timeline"
 )
 
 // runObserver is run for an observer. It follows the cluster that has accepted it, and no other:
