@@ -35,7 +35,7 @@ func TestGuaranteesNameTests(t *testing.T) {
 
 // TestGuaranteesListMutations: docs/guarantees.md lists each deliberate bug, and no others.
 func TestGuaranteesListMutations(t *testing.T) {
-	declared := submatches(t, "../mutation/doc.go", `Kind = "(.+)"`)
+	declared := submatches(t, "../mutation/*.go", `Kind = "(.+)"`)
 	listed := submatches(t, "../../docs/guarantees.md", "(?m)^\\| `([a-z-]+)`: ")
 
 	if len(declared) == 0 || !slices.Equal(listed, declared) {
@@ -43,16 +43,22 @@ func TestGuaranteesListMutations(t *testing.T) {
 	}
 }
 
-// submatches returns the first group of each match of pattern in a file, sorted.
-func submatches(t *testing.T, path, pattern string) (found []string) {
+// submatches returns the first group of each match of pattern in the files that match glob, sorted.
+func submatches(t *testing.T, glob, pattern string) (found []string) {
 	t.Helper()
-	text, err := os.ReadFile(path)
+	paths, err := filepath.Glob(glob)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
-		found = append(found, string(m[1]))
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
+			found = append(found, string(m[1]))
+		}
 	}
 	slices.Sort(found)
 	return found

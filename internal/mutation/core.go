@@ -1,0 +1,61 @@
+package mutation
+
+// Bugs in consensus, sessions and the node.
+const (
+	// SkipSync acknowledges writes before they are synced.
+	SkipSync Kind = "skip-sync"
+	// ReadLocally answers linearizable reads without a read index.
+	ReadLocally Kind = "read-locally"
+	// LeaseRead makes a leader answer reads without asking a majority.
+	LeaseRead Kind = "lease-read"
+	// ApplyTwice applies a repeated proposal again.
+	ApplyTwice Kind = "apply-twice"
+	// ForgetVote loses the vote at a restart.
+	ForgetVote Kind = "forget-vote"
+	// ReuseReadContext uses the context of a read round for another one.
+	ReuseReadContext Kind = "reuse-read-context"
+	// TrustFeed makes an observer continue with any feed, without comparing its last entries.
+	TrustFeed Kind = "trust-feed"
+	// DropChange loses every 64th change from the history that watches read.
+	DropChange Kind = "drop-change"
+	// RenewAlone confirms renewals of sessions without asking a majority.
+	RenewAlone Kind = "renew-alone"
+	// GrantEarly ends a silent session before its holder gives it up.
+	GrantEarly Kind = "grant-early"
+	// ExpireDeposed applies time and expired sessions that a deposed leader has proposed.
+	ExpireDeposed Kind = "expire-deposed"
+	// TokenReused gives the first slot of an empty queue the token 1.
+	TokenReused Kind = "token-reused"
+	// PromoteEarly makes voters of learners that lack a part of the log.
+	PromoteEarly Kind = "promote-early"
+	// ReuseID gives the Raft ID of a removed member to a new one.
+	ReuseID Kind = "reuse-id"
+	// StaleChange applies a configuration change that was made for an earlier configuration.
+	StaleChange Kind = "stale-change"
+	// CountRemoved counts voters that a change removes towards the quorum after it.
+	CountRemoved Kind = "count-removed"
+	// WaiterForgotten loses some notifications of waiting slots.
+	WaiterForgotten Kind = "waiter-forgotten"
+	// TrustHeartbeats takes a link for sound if small packets pass.
+	TrustHeartbeats Kind = "trust-heartbeats"
+	// KeepLeader keeps leadership although more nodes reach another voter.
+	KeepLeader Kind = "keep-leader"
+	// RenewWithoutApplying renews the sessions of a node that does not apply the log.
+	RenewWithoutApplying Kind = "renew-without-applying"
+	// RenewWithoutWriting renews the sessions of a node whose proposals do not reach the leader.
+	RenewWithoutWriting Kind = "renew-without-writing"
+	// HideStall reports the last status of a stalled Raft loop as current.
+	HideStall Kind = "hide-stall"
+	// WaitForLog calls the program's log handler without a queue.
+	WaitForLog Kind = "wait-for-log"
+	// DialNameOnly dials a host name, and none of the member's known addresses.
+	DialNameOnly Kind = "dial-name-only"
+	// HideStaleness keeps the streams of a stale agent silent.
+	HideStaleness Kind = "hide-staleness"
+	// HandlesShareNames lets all handles of a client generate the same names for their slots.
+	HandlesShareNames Kind = "handles-share-names"
+	// ClientWithoutDeadline keeps the contexts of a client until its node applies the session's end.
+	ClientWithoutDeadline Kind = "client-without-deadline"
+	// EndIgnoresHandles ends the session of a client without waiting for its other handles.
+	EndIgnoresHandles Kind = "end-ignores-handles"
+)
