@@ -42,6 +42,10 @@ const (
 	KeepLeader Kind = "keep-leader"
 	// RenewWithoutApplying renews the sessions of a node that does not apply the log.
 	RenewWithoutApplying Kind = "renew-without-applying"
+	// RenewWithoutGrant renews a session whose node has not applied a grant or revocation for it.
+	RenewWithoutGrant Kind = "renew-without-grant"
+	// LagEndsSession makes renewals wait for entries that do not concern the session.
+	LagEndsSession Kind = "lag-ends-session"
 	// RenewWithoutWriting renews the sessions of a node whose proposals do not reach the leader.
 	RenewWithoutWriting Kind = "renew-without-writing"
 	// HideStall reports the last status of a stalled Raft loop as current.

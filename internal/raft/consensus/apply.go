@@ -20,6 +20,7 @@ func (c *core) applyEntries(entries []*pb.Entry) (state.Outcome, error) {
 
 	c.applied = entries[len(entries)-1].GetIndex()
 	c.lastApplied.Store(c.applied)
+	c.noteAdvance()
 	if c.machine.Cluster() != before {
 		c.updateCluster()
 	}
@@ -105,6 +106,7 @@ func (c *core) replaceState(machine *state.Machine) {
 	c.mu.Unlock()
 	c.conf, c.applied = confState(machine.Cluster()), machine.Index()
 	c.lastApplied.Store(c.applied)
+	c.noteAdvance()
 	c.updateCluster()
 	c.updateObservers()
 

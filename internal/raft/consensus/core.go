@@ -22,29 +22,32 @@ import (
 	"github.com/kith-go/kith/internal/timeline"
 )
 
-// core is what members and observers share: the state machine, pending proposals, reads and this
-// node's sessions. It lives as long as the replica. It has neither Raft nor a log.
-type core struct {
-	cfg    Config
-	id     uint64
-	log    *slog.Logger
-	clock  func() time.Duration
-	driver driver
+// scope is the configuration and the lifetime of a replica. It gives no access to its state.
+type scope struct {
+	cfg   Config
+	id    uint64
+	log   *slog.Logger
+	clock func() time.Duration
 
-	created time.Time
-
-	ctx    context.Context // ends with the replica; the cause says why
-	cancel context.CancelCauseFunc
-	wg     sync.WaitGroup
+	ctx context.Context // ends with the replica; the cause says why
+	wg  sync.WaitGroup
 	// closeMu guards closed: after it is set, spawn starts no goroutine.
 	closeMu sync.Mutex
 	closed  bool
+}
+
+// core is what members and observers share: the state machine, pending proposals, reads and this
+// node's sessions. It lives as long as the replica. It has neither Raft nor a log.
+type core struct {
+	*scope
+	*sessions
+	driver  driver
+	cancel  context.CancelCauseFunc
+	created time.Time
 
 	inbox     *inbox
 	proposals *proposal.Pending
 	reads     reads
-	sessions  sessions
-	renewals  pendingRenewals
 	backlog   backlog
 	// obstacle is the leader's last reason not to raise the feature level.
 	obstacle atomic.Pointer[obstacle]
@@ -62,6 +65,7 @@ type core struct {
 	// isolated: this voter's large packets are lost, and it reaches no majority.
 	isolated atomic.Bool
 	ran      atomic.Int64 // see noteRun; nanoseconds since created
+	advanced atomic.Int64 // the same for noteAdvance
 
 	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
 	machine    *state.Machine
@@ -110,19 +114,14 @@ type driver interface {
 // newCore returns a core without a state and a driver.
 func newCore(cfg Config) *core {
 	c := &core{
-		cfg:       cfg,
-		id:        cfg.Self,
-		log:       cfg.Log,
-		clock:     cfg.Clock,
+		scope:     &scope{cfg: cfg, id: cfg.Self, log: cfg.Log, clock: cfg.Clock},
 		created:   time.Now(),
 		inbox:     newInbox(),
 		proposals: proposal.NewPending(cfg.Incarnation),
-		sessions:  sessions{opening: make(chan struct{}, 1)},
-		renewals:  newPendingRenewals(),
 		raftMu:    make(chan struct{}, 1),
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	c.sessions.opening <- struct{}{}
+	c.sessions = newSessions(c.scope, c)
 	c.observers.Store(&observerList{})
 	return c
 }
@@ -181,7 +180,7 @@ func (c *core) endCalls() {
 }
 
 // spawn runs fn in a goroutine that Close waits for. After Close it does nothing and returns false.
-func (c *core) spawn(fn func()) bool {
+func (c *scope) spawn(fn func()) bool {
 	c.closeMu.Lock()
 	defer c.closeMu.Unlock()
 	if !c.closed {

@@ -189,7 +189,7 @@ func (l *leader) confirmRenewals(from uint64, received time.Duration, requests [
 			confirmed = append(confirmed, held.answerAge(n, received))
 		default:
 			held.deadline = max(held.deadline, received+l.leaseTime(held.ttl))
-			confirmed = append(confirmed, n)
+			confirmed = append(confirmed, renewal{l.machine.LastGrant(n.Session) | grantFlag, n.Nonce}, n)
 		}
 	}
 
@@ -198,4 +198,11 @@ func (l *leader) confirmRenewals(from uint64, received time.Duration, requests [
 	} else if len(confirmed) > 0 {
 		l.member.send(from, link.KindRenewed, encodeValues(confirmed...))
 	}
+}
+
+// answerAge returns the answer to a question that the leader has received at the given time.
+func (l *lease) answerAge(question renewal, received time.Duration) renewal {
+	age := max(0, received+longest(l.ttl)-l.deadline)
+	micros := (age + time.Microsecond - 1) / time.Microsecond // rounded up
+	return renewal{uint64(micros) | ageFlag, question.Nonce}
 }

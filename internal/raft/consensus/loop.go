@@ -112,6 +112,9 @@ func (m *member) onTick() {
 
 	m.checkWrites(m.commitWait())
 	m.links.onTick()
+	if p := m.peer(m.lead); p != nil && m.links.flowsFrom(p) {
+		m.noteAdvance()
+	}
 	m.checkPipes()
 	m.served.checkObservers()
 	m.ifLeading((*leader).onTick)

@@ -171,9 +171,14 @@ func (o *observer) onTick() {
 	o.publish()
 }
 
-// checkSaturation notes if the feed brings much, and this observer still lags.
+// checkSaturation notes if the feed brings much, and if this observer still lags.
 func (o *observer) checkSaturation() {
-	if o.feed != nil && o.feed.conn.received.Swap(0) >= flowingBytes && (o.lags() || !o.HasState()) {
+	if o.feed == nil || o.feed.conn.received.Swap(0) < flowingBytes {
+		return
+	}
+
+	o.noteAdvance()
+	if o.lags() || !o.HasState() {
 		o.saturatedUntil.Store(int64(o.clock() + saturatedFor))
 	}
 }

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,28 +10,26 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // A node can be connected and still not work: its Raft loop waits for the disk, entries arrive more
 // slowly than they are written, or its proposals are lost. This file finds that out without the
-// Raft loop. The status then says so, and the node's sessions are not renewed.
+// Raft loop. The status then says so. renewals.go decides what that means for sessions.
 
 const (
 	// staleAfter is the delay, of the Raft loop or of entries, from which the status reports it.
 	staleAfter = 3 * time.Second
 	// commitOverdue is the same for a leader that commits nothing.
 	commitOverdue = 5 * time.Second
-	// normalLag is how far a node may be behind without any delay of its renewals. With slow disks
-	// under load, followers lag by some fsyncs, and renewals have no time to spare.
+	// normalLag is how long a node may take to apply a grant before its renewals wait. With slow
+	// disks under load, followers lag by some fsyncs, and renewals have no time to spare.
 	normalLag = 2 * time.Second
 	// maxNotices limits the committed indexes that a backlog remembers.
 	maxNotices = 64
 )
 
-// backlog has the committed indexes that other nodes have reported and this one has not applied. It
-// is safe for concurrent use.
+// backlog has indexes or revisions that this node knows of and has not applied. It is safe
+// for concurrent use.
 type backlog struct {
 	mu      sync.Mutex
 	notices []notice // by index
@@ -88,20 +85,16 @@ func (c *core) noteCommitted(index uint64) {
 // lags reports whether entries take more than a second to reach this node.
 func (c *core) lags() bool { return c.backlog.age(c.lastApplied.Load(), c.clock()) > time.Second }
 
-// awaitApplied blocks until the node has applied what it knew to be committed normalLag before the
-// session's last renewal. A node that never learns of the locks that it is granted must not keep
-// them.
-func (s *Session) awaitApplied(ctx context.Context) error {
-	c, owed := s.core, s.owed.Load()
-	for c.lastApplied.Load() < owed && !mutation.Bug(mutation.RenewWithoutApplying) {
-		if s.ctx.Err() != nil {
-			return c.failed(context.Cause(s.ctx), outcome.NotDone)
-		}
-		if !wakeup.Sleep(ctx, tickInterval) {
-			return c.failed(c.timedOut(ctx), outcome.NotDone)
-		}
-	}
-	return nil
+// dueIndex implements sessionHost.
+func (c *core) dueIndex() uint64 { return c.backlog.knownAt(c.clock() - normalLag) }
+
+// noteAdvance notes that the Raft loop has applied entries, or has seen their bytes arrive.
+func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
+
+// isStuck implements sessionHost.
+func (c *core) isStuck() bool {
+	unchanged := time.Since(c.created) - time.Duration(c.advanced.Load())
+	return min(unchanged, c.backlog.age(c.lastApplied.Load(), c.clock())) >= staleAfter
 }
 
 // checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with

@@ -1,13 +1,19 @@
 package consensus
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (
@@ -25,49 +31,139 @@ type renewal struct {
 	Nonce uint64
 }
 
-// pendingRenewals are this node's requests that the leader has not confirmed yet.
+// Flags in renewal.Session give its other bits another meaning. Releases that do not know a flag
+// see an unknown session, and ignore the value.
+const (
+	// ageFlag asks how long ago the session was renewed. The answer has that age in microseconds.
+	// Leaders answer since release 0.5.0.
+	ageFlag = 1 << 63
+	// grantFlag marks a confirmation that has the session's state.Machine.LastGrant. Since release
+	// 0.6.0, leaders send it before the plain one.
+	grantFlag = 1 << 62
+)
+
+// Renew asks the cluster to keep the session. It blocks until the leader has agreed, which it does
+// after a majority has confirmed it (S11), or until ctx, the session or the replica ends. The
+// cluster then keeps the session for its TTL from some moment during the call: the holder may rely
+// on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
+// 1 %.
+//
+// It first waits while this node is stuck, or is late with a grant or revocation for the session
+// (S21).
+//
+// Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
+// ErrClosed or ErrStateLost. Their outcome is Unknown if a leader was asked.
+func (s *Session) Renew(ctx context.Context) error {
+	host := s.all.host
+	for s.ctx.Err() == nil && !s.mayRenew() {
+		if !wakeup.Sleep(ctx, tickInterval) {
+			return host.failed(host.timedOut(ctx), outcome.NotDone)
+		}
+	}
+
+	requested := s.all.clock()
+	answer, err := s.ask(ctx, s.ID)
+	if err != nil {
+		return err
+	}
+
+	s.renewed(requested)
+	if answer&grantFlag == 0 || mutation.Bug(mutation.LagEndsSession) {
+		s.owed.Store(host.dueIndex())
+	} else if !mutation.Bug(mutation.RenewWithoutGrant) {
+		_, revision := s.all.position()
+		s.grants.add(notice{answer &^ grantFlag, s.all.clock()}, revision)
+	}
+	return nil
+}
+
+// mayRenew reports whether this node does what others expect of the session's owner.
+func (s *Session) mayRenew() bool {
+	if s.all.host.isStuck() && !mutation.Bug(mutation.RenewWithoutApplying) {
+		return false
+	}
+
+	index, revision := s.all.position()
+	return index >= s.owed.Load() && s.grants.age(revision, s.all.clock()) < normalLag
+}
+
+// position returns what this node has applied.
+func (all *sessions) position() (index, revision uint64) {
+	all.host.View(func(m *state.Machine) { index, revision = m.Index(), m.Revision() })
+	return index, revision
+}
+
+// Refresh asks the leader about renewals through other nodes, so that Left counts them. It does not
+// renew the session. It blocks and fails as Renew does, but always with the outcome NotDone.
+func (s *Session) Refresh(ctx context.Context) error {
+	requested := s.all.clock()
+	answer, err := s.ask(ctx, s.ID|ageFlag)
+	if err == nil { // the leader got the question after requested (S11)
+		s.renewed(requested - time.Duration(answer&^ageFlag)*time.Microsecond)
+	}
+	return err
+}
+
+// ask repeats a request until the leader answers. Both are values of renewal.Session.
+func (s *Session) ask(ctx context.Context, question uint64) (answer uint64, err error) {
+	nonce, answered := s.all.renewals.add()
+	defer s.all.renewals.remove(nonce)
+
+	host, sent := s.all.host, false
+	backoff := retry.Backoff{Min: minRenewRetry, Max: maxRenewRetry}
+	for s.ctx.Err() == nil {
+		sent = host.sendRenewal(renewal{question, nonce}) || sent
+		select {
+		case answer := <-answered:
+			return answer, nil
+		case <-ctx.Done():
+			return 0, host.failed(host.timedOut(ctx), unknownIf(sent && question&ageFlag == 0))
+		case <-s.ctx.Done():
+		case <-time.After(backoff.Next()):
+		}
+	}
+	return 0, host.failed(context.Cause(s.ctx), outcome.NotDone)
+}
+
+// pendingRenewals are this node's requests that the leader has not answered yet.
 type pendingRenewals struct {
-	mu        sync.Mutex // guards the fields below
-	nonce     uint64     // the latest one
-	confirmed map[renewal]chan struct{}
-	ages      map[uint64]chan time.Duration // by nonce; see ageFlag
+	mu      sync.Mutex             // guards the fields below
+	nonce   uint64                 // the latest one
+	answers map[uint64]chan uint64 // by nonce
 }
 
 func newPendingRenewals() pendingRenewals {
-	return pendingRenewals{
-		nonce:     rand.Uint64(),
-		confirmed: make(map[renewal]chan struct{}),
-		ages:      make(map[uint64]chan time.Duration),
-	}
+	return pendingRenewals{nonce: rand.Uint64(), answers: make(map[uint64]chan uint64)}
 }
 
-// add returns a new request, and a channel that is closed when it is confirmed.
-func (p *pendingRenewals) add(session uint64) (renewal, <-chan struct{}) {
+// add returns the nonce of a new request, and the channel for its first answer.
+func (p *pendingRenewals) add() (uint64, <-chan uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.nonce++
-	request, confirmed := renewal{session, p.nonce}, make(chan struct{})
-	p.confirmed[request] = confirmed
-	return request, confirmed
+	p.answers[p.nonce] = make(chan uint64, 1)
+	return p.nonce, p.answers[p.nonce]
 }
 
-func (p *pendingRenewals) remove(request renewal) {
+func (p *pendingRenewals) remove(nonce uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.confirmed, request)
+	delete(p.answers, nonce)
 }
 
-func (p *pendingRenewals) confirm(requests []renewal) {
+func (p *pendingRenewals) confirm(answers []renewal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, request := range requests {
-		p.deliverAge(request)
-		if confirmed := p.confirmed[request]; confirmed != nil {
-			close(confirmed)
-			delete(p.confirmed, request)
+	for _, answer := range answers {
+		if waiting := p.answers[answer.Nonce]; waiting != nil {
+			waiting <- answer.Session
+			delete(p.answers, answer.Nonce)
 		}
 	}
 }
+
+// sendRenewal implements sessionHost.
+func (c *core) sendRenewal(request renewal) bool { return c.driver.requestRenewal(request) }
 
 // acceptRenewed takes the body of a frame with the leader's confirmations.
 func (c *core) acceptRenewed(body []byte) error {

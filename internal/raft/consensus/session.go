@@ -13,7 +13,6 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
-	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -28,7 +27,7 @@ type Session struct {
 	ID  uint64
 	TTL time.Duration
 
-	core   *core
+	all    *sessions
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
@@ -36,13 +35,16 @@ type Session struct {
 	// is closed when the cluster has ended the session too.
 	until atomic.Int64
 	ended chan struct{}
-	// owed is the index that the node must apply before the next renewal.
-	owed atomic.Uint64
+
+	// grants has the revisions of grants and revocations that leaders have reported. Those up to
+	// release 0.5.0 report none: then owed is the index that the next renewal waits for.
+	grants backlog
+	owed   atomic.Uint64
 }
 
-func (c *core) newSession(id uint64, ttl time.Duration) *Session {
-	s := &Session{ID: id, TTL: ttl, core: c, ended: make(chan struct{})}
-	s.ctx, s.cancel = context.WithCancelCause(c.ctx)
+func (all *sessions) newSession(id uint64, ttl time.Duration) *Session {
+	s := &Session{ID: id, TTL: ttl, all: all, ended: make(chan struct{})}
+	s.ctx, s.cancel = context.WithCancelCause(all.ctx)
 	return s
 }
 
@@ -56,26 +58,36 @@ func (s *Session) Context() context.Context { return s.ctx }
 
 // renewed moves the holder's deadline after a renewal that was requested at the given time (S11).
 func (s *Session) renewed(requested time.Duration) {
-	until := int64(requested + shortest(s.TTL) - s.core.cfg.SessionGrace)
+	until := int64(requested + shortest(s.TTL) - s.all.cfg.SessionGrace)
 	for before := s.until.Load(); before < until && !s.until.CompareAndSwap(before, until); {
 		before = s.until.Load()
 	}
 }
 
+// Left returns how long the cluster keeps the session at least, unless it is ended on purpose. It
+// counts the calls of Renew and Refresh on this node, and is not positive before the first one.
+func (s *Session) Left() time.Duration {
+	until := time.Duration(s.until.Load())
+	if until == 0 {
+		return 0
+	}
+	return until + s.all.cfg.SessionGrace - s.all.clock()
+}
+
 // maxSleep returns the longest time between two looks at the clock. Timers do not run while the
 // machine is suspended, so it is less than the grace.
 func (s *Session) maxSleep() time.Duration {
-	return min(max(s.core.cfg.SessionGrace/2, time.Millisecond), 250*time.Millisecond)
+	return min(max(s.all.cfg.SessionGrace/2, time.Millisecond), 250*time.Millisecond)
 }
 
 // endAtDeadline ends the node's own session if it was not renewed in time.
 func (s *Session) endAtDeadline() {
 	for s.ctx.Err() == nil {
-		left := time.Duration(s.until.Load()) - s.core.clock()
+		left := time.Duration(s.until.Load()) - s.all.clock()
 		if left <= 0 {
-			cause := cmp.Or(s.core.currentStatus().Problem, fmt.Sprintf("no leader has renewed it within %v", s.TTL))
-			s.core.log.Warn("session was not renewed in time", "session", s.ID, "cause", cause)
-			s.core.cfg.Timeline.Add(timeline.Event{
+			cause := cmp.Or(s.all.host.currentStatus().Problem, fmt.Sprintf("no leader has renewed it within %v", s.TTL))
+			s.all.log.Warn("session was not renewed in time", "session", s.ID, "cause", cause)
+			s.all.cfg.Timeline.Add(timeline.Event{
 				Kind:  timeline.Session,
 				Text:  "it has given up its session, with its locks",
 				Cause: cause,
@@ -87,58 +99,36 @@ func (s *Session) endAtDeadline() {
 	}
 }
 
-// Renew asks the cluster to keep the session. It blocks until the leader has agreed, which it does
-// after a majority has confirmed it (S11), or until ctx, the session or the replica ends. The
-// cluster then keeps the session for its TTL from some moment during the call: the holder may rely
-// on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
-// 1 %.
-//
-// It first waits until this node has applied what it knew to be committed shortly before the last
-// renewal.
-//
-// Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
-// ErrClosed or ErrStateLost. Their outcome is Unknown if a leader was asked.
-func (s *Session) Renew(ctx context.Context) error {
-	c := s.core
-	if s.ctx.Err() != nil {
-		return c.failed(context.Cause(s.ctx), outcome.NotDone)
-	}
-
-	if err := s.awaitApplied(ctx); err != nil {
-		return err
-	}
-
-	requested := c.clock()
-	request, confirmed := c.renewals.add(s.ID)
-	defer c.renewals.remove(request)
-	sent := false
-	backoff := retry.Backoff{Min: minRenewRetry, Max: maxRenewRetry}
-	for {
-		sent = c.driver.requestRenewal(request) || sent
-		select {
-		case <-confirmed:
-			s.renewed(requested)
-			s.owed.Store(c.backlog.knownAt(c.clock() - normalLag))
-			return nil
-		case <-s.ctx.Done():
-			return c.failed(context.Cause(s.ctx), outcome.NotDone)
-		case <-ctx.Done():
-			return c.failed(c.timedOut(ctx), unknownIf(sent))
-		case <-time.After(backoff.Next()):
-		}
-	}
-}
-
 // End ends the session: first its Context, then what belongs to it. It blocks as Propose does and
 // returns its errors. After an error the session times out. Ending a session twice is no error.
 func (s *Session) End(ctx context.Context) error {
 	s.cancel(outcome.ErrSessionEnded)
-	_, err := s.core.Propose(ctx, &statepb.Command{Op: &statepb.Command_EndSession{EndSession: &statepb.EndSession{Session: s.ID}}})
+	_, err := s.all.host.Propose(ctx, &statepb.Command{Op: &statepb.Command_EndSession{EndSession: &statepb.EndSession{Session: s.ID}}})
 	return err
+}
+
+// sessionHost is what sessions need of the core. None of it needs raftMu.
+type sessionHost interface {
+	Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error)
+	View(fn func(*state.Machine))
+	sendRenewal(request renewal) bool
+	// isStuck reports whether the node has lacked committed entries for a while, and none arrive.
+	isStuck() bool
+	// dueIndex returns the highest index that the node knew to be committed normalLag ago.
+	dueIndex() uint64
+
+	currentStatus() Status
+	wait(ctx context.Context, ready <-chan struct{}) error
+	failed(err error, result outcome.Outcome) error
+	timedOut(ctx context.Context) error
 }
 
 // sessions are this node's own session and its handles of clients' sessions.
 type sessions struct {
+	*scope
+	host     sessionHost
+	renewals pendingRenewals
+
 	// opening is a mutex, held while the node's own session is opened: it contains a token while
 	// unlocked.
 	opening chan struct{}
@@ -149,102 +139,114 @@ type sessions struct {
 	leaving bool // the node opens no other session of its own
 }
 
+func newSessions(scope *scope, host sessionHost) *sessions {
+	all := &sessions{
+		scope:    scope,
+		host:     host,
+		renewals: newPendingRenewals(),
+		opening:  make(chan struct{}, 1),
+		clients:  make(map[uint64]*Session),
+	}
+	all.opening <- struct{}{}
+	return all
+}
+
 // current returns the node's own session unless it has ended, and whether the node is leaving.
-func (s *sessions) current(now time.Duration) (own *Session, leaving bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.own == nil || s.own.ctx.Err() != nil {
-		return nil, s.leaving
+func (all *sessions) current(now time.Duration) (own *Session, leaving bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.own == nil || all.own.ctx.Err() != nil {
+		return nil, all.leaving
 	}
-	if int64(now) >= s.own.until.Load() { // the machine was suspended, or the process
-		s.own.cancel(outcome.ErrSessionEnded)
-		return nil, s.leaving
+	if int64(now) >= all.own.until.Load() { // the machine was suspended, or the process
+		all.own.cancel(outcome.ErrSessionEnded)
+		return nil, all.leaving
 	}
-	return s.own, s.leaving
+	return all.own, all.leaving
 }
 
 // end ends the handles of sessions that the cluster has ended.
-func (s *sessions) end(ended []uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (all *sessions) end(ended []uint64) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
 	for _, id := range ended {
-		if s.own != nil && s.own.ID == id {
-			s.own.cancel(outcome.ErrSessionEnded)
+		if all.own != nil && all.own.ID == id {
+			all.own.cancel(outcome.ErrSessionEnded)
 		}
-		if c := s.clients[id]; c != nil {
+		if c := all.clients[id]; c != nil {
 			c.cancel(outcome.ErrSessionEnded)
-			delete(s.clients, id)
+			delete(all.clients, id)
 		}
 	}
 }
 
 // endMissing ends the handles of sessions that m does not have.
-func (s *sessions) endMissing(m *state.Machine) {
-	s.mu.Lock()
+func (all *sessions) endMissing(m *state.Machine) {
+	all.mu.Lock()
 	var missing []uint64
-	if s.own != nil {
-		missing = append(missing, s.own.ID)
+	if all.own != nil {
+		missing = append(missing, all.own.ID)
 	}
-	for id := range s.clients {
+	for id := range all.clients {
 		missing = append(missing, id)
 	}
-	s.mu.Unlock()
-	s.end(slices.DeleteFunc(missing, func(id uint64) bool { _, ok := m.Session(id); return ok }))
+	all.mu.Unlock()
+	all.end(slices.DeleteFunc(missing, func(id uint64) bool { _, ok := m.Session(id); return ok }))
 }
 
-func (c *core) hasSession(id uint64) (ok bool) {
-	c.View(func(m *state.Machine) { _, ok = m.Session(id) })
+func (all *sessions) hasSession(id uint64) (ok bool) {
+	all.host.View(func(m *state.Machine) { _, ok = m.Session(id) })
 	return ok
 }
 
 // Session returns this node's session and opens it if there is none. It blocks until then, or until
 // ctx or the replica ends. The errors are those of Propose, outcome.ErrClosed after EndSession, and
 // outcome.ErrSessionEnded if the new one has already ended.
-func (c *core) Session(ctx context.Context) (*Session, error) {
-	if s, _ := c.sessions.current(c.clock()); s != nil {
+func (all *sessions) Session(ctx context.Context) (*Session, error) {
+	if s, _ := all.current(all.clock()); s != nil {
 		return s, nil
 	}
-	if err := c.wait(ctx, c.sessions.opening); err != nil {
+	if err := all.host.wait(ctx, all.opening); err != nil {
 		return nil, err
 	}
-	defer func() { c.sessions.opening <- struct{}{} }()
-	s, leaving := c.sessions.current(c.clock())
+	defer func() { all.opening <- struct{}{} }()
+	s, leaving := all.current(all.clock())
 	if s != nil {
 		return s, nil
 	}
 
 	if leaving {
-		return nil, c.failed(outcome.ErrClosed, outcome.NotDone)
+		return nil, all.host.failed(outcome.ErrClosed, outcome.NotDone)
 	}
-	if err := c.waitFormerSession(ctx); err != nil {
+	if err := all.waitFormerSession(ctx); err != nil {
 		return nil, err
 	}
-	return c.openSession(ctx)
+	return all.openSession(ctx)
 }
 
 // openSession opens a session for this node and keeps it renewed. The caller holds
 // sessions.opening.
-func (c *core) openSession(ctx context.Context) (*Session, error) {
-	requested := c.clock()
-	id, err := c.proposeSession(ctx, "", c.cfg.SessionTTL)
+func (all *sessions) openSession(ctx context.Context) (*Session, error) {
+	requested := all.clock()
+	id, err := all.proposeSession(ctx, "", all.cfg.SessionTTL)
 	if err != nil {
 		return nil, err
 	}
 
-	s := c.newSession(id, c.cfg.SessionTTL)
+	s := all.newSession(id, all.cfg.SessionTTL)
 	s.renewed(requested)
-	c.sessions.mu.Lock()
-	c.sessions.own = s
-	c.sessions.mu.Unlock()
-	if !c.spawn(func() { c.keepSession(s) }) {
-		return nil, c.failed(outcome.ErrClosed, outcome.NotDone)
+	all.mu.Lock()
+	all.own = s
+	all.mu.Unlock()
+	if !all.spawn(func() { all.keepSession(s) }) {
+		return nil, all.host.failed(outcome.ErrClosed, outcome.NotDone)
 	}
 
-	if !c.hasSession(id) { // it ended before the handle existed
+	if !all.hasSession(id) { // it ended before the handle existed
 		s.cancel(outcome.ErrSessionEnded)
 	}
-	if current, _ := c.sessions.current(c.clock()); current == nil {
-		return nil, c.failed(fmt.Errorf("%w: it took too long to open it", outcome.ErrSessionEnded), outcome.NotDone)
+	if current, _ := all.current(all.clock()); current == nil {
+		return nil, all.host.failed(fmt.Errorf("%w: it took too long to open it", outcome.ErrSessionEnded), outcome.NotDone)
 	}
 	return s, nil
 }
@@ -252,35 +254,35 @@ func (c *core) openSession(ctx context.Context) (*Session, error) {
 // EndSession ends this node's session before the node shuts down, and blocks as Propose does. No
 // other session begins after it. It returns the errors of Propose; after an error the session times
 // out.
-func (c *core) EndSession(ctx context.Context) error {
-	c.sessions.mu.Lock()
-	c.sessions.leaving = true
-	c.sessions.mu.Unlock()
-	if err := c.wait(ctx, c.sessions.opening); err != nil {
+func (all *sessions) EndSession(ctx context.Context) error {
+	all.mu.Lock()
+	all.leaving = true
+	all.mu.Unlock()
+	if err := all.host.wait(ctx, all.opening); err != nil {
 		return err
 	}
-	c.sessions.opening <- struct{}{}
-	if s, _ := c.sessions.current(c.clock()); s != nil {
+	all.opening <- struct{}{}
+	if s, _ := all.current(all.clock()); s != nil {
 		return s.End(ctx)
 	}
-	return c.waitFormerSession(ctx)
+	return all.waitFormerSession(ctx)
 }
 
 // waitFormerSession blocks until the cluster has ended the node's last session, if there was one.
-func (c *core) waitFormerSession(ctx context.Context) error {
-	c.sessions.mu.Lock()
-	former := c.sessions.own
-	c.sessions.mu.Unlock()
+func (all *sessions) waitFormerSession(ctx context.Context) error {
+	all.mu.Lock()
+	former := all.own
+	all.mu.Unlock()
 	if former == nil {
 		return nil
 	}
-	return c.wait(ctx, former.ended)
+	return all.host.wait(ctx, former.ended)
 }
 
 // proposeSession opens a session and returns its ID.
-func (c *core) proposeSession(ctx context.Context, client string, ttl time.Duration) (uint64, error) {
-	result, err := c.Propose(ctx, &statepb.Command{Op: &statepb.Command_OpenSession{OpenSession: &statepb.OpenSession{
-		Member: c.id, Client: client, TtlMs: uint64(max(ttl, 0) / time.Millisecond),
+func (all *sessions) proposeSession(ctx context.Context, client string, ttl time.Duration) (uint64, error) {
+	result, err := all.host.Propose(ctx, &statepb.Command{Op: &statepb.Command_OpenSession{OpenSession: &statepb.OpenSession{
+		Member: all.id, Client: client, TtlMs: uint64(max(ttl, 0) / time.Millisecond),
 	}}})
 	if err != nil {
 		return 0, err
@@ -293,19 +295,19 @@ func (c *core) proposeSession(ctx context.Context, client string, ttl time.Durat
 	default:
 		err = fmt.Errorf("the cluster refuses to open a session: %v %s", result.GetCode(), result.GetDetail())
 	}
-	return 0, c.failed(err, outcome.NotDone)
+	return 0, all.host.failed(err, outcome.NotDone)
 }
 
 // keepSession renews the node's own session until it ends. If it was lost, the node then ends it in
 // the cluster too, so that locks and ephemeral keys need not wait for the time-out, which each new
 // leader restarts.
-func (c *core) keepSession(s *Session) {
+func (all *sessions) keepSession(s *Session) {
 	defer close(s.ended)
-	c.wg.Go(s.endAtDeadline)
+	all.wg.Go(s.endAtDeadline)
 	var pending atomic.Int32
 	for s.ctx.Err() == nil {
 		pending.Add(1)
-		c.wg.Go(func() {
+		all.wg.Go(func() {
 			defer pending.Add(-1)
 			_ = s.Renew(s.ctx) // fails only when the session ends
 		})
@@ -317,9 +319,9 @@ func (c *core) keepSession(s *Session) {
 	}
 
 	// Users of the session need the grace period to stop, as before a time-out (S11).
-	for c.hasSession(s.ID) && wakeup.Sleep(c.ctx, c.cfg.SessionGrace) {
-		if c.hasSession(s.ID) {
-			_ = s.End(c.ctx) // repeated until it succeeds
+	for all.hasSession(s.ID) && wakeup.Sleep(all.ctx, all.cfg.SessionGrace) {
+		if all.hasSession(s.ID) {
+			_ = s.End(all.ctx) // repeated until it succeeds
 		}
 	}
 }
@@ -335,47 +337,44 @@ func (c *core) keepSession(s *Session) {
 // Errors are those of Propose, outcome.ErrOverloaded if the cluster has too many sessions,
 // outcome.ErrSessionEnded if it ended before it could be used, and others for an invalid client ID
 // or TTL.
-func (c *core) ClientSession(ctx context.Context, client string, ttl time.Duration) (*Session, error) {
+func (all *sessions) ClientSession(ctx context.Context, client string, ttl time.Duration) (*Session, error) {
 	if client == "" {
-		return nil, c.failed(errors.New("a remote client needs an ID"), outcome.NotDone)
+		return nil, all.host.failed(errors.New("a remote client needs an ID"), outcome.NotDone)
 	}
 	var found state.Session
 	var ok bool
-	c.View(func(m *state.Machine) { found, ok = m.ClientSession(client) })
+	all.host.View(func(m *state.Machine) { found, ok = m.ClientSession(client) })
 	if !ok {
-		id, err := c.proposeSession(ctx, client, ttl)
+		id, err := all.proposeSession(ctx, client, ttl)
 		if err != nil {
 			return nil, err
 		}
-		c.View(func(m *state.Machine) { found, ok = m.Session(id) })
+		all.host.View(func(m *state.Machine) { found, ok = m.Session(id) })
 	}
 
 	if ok {
-		s := c.clientHandle(found)
-		if !c.hasSession(s.ID) { // it ended before the handle existed
-			c.sessions.end([]uint64{s.ID})
+		s := all.clientHandle(found)
+		if !all.hasSession(s.ID) { // it ended before the handle existed
+			all.end([]uint64{s.ID})
 		}
 		if s.ctx.Err() == nil {
 			return s, nil
 		}
 	}
 
-	if c.ctx.Err() != nil {
-		return nil, c.failed(context.Cause(c.ctx), outcome.NotDone)
+	if all.ctx.Err() != nil {
+		return nil, all.host.failed(context.Cause(all.ctx), outcome.NotDone)
 	}
-	return nil, c.failed(outcome.ErrSessionEnded, outcome.NotDone)
+	return nil, all.host.failed(outcome.ErrSessionEnded, outcome.NotDone)
 }
 
-func (c *core) clientHandle(found state.Session) *Session {
-	c.sessions.mu.Lock()
-	defer c.sessions.mu.Unlock()
-	s := c.sessions.clients[found.ID]
+func (all *sessions) clientHandle(found state.Session) *Session {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	s := all.clients[found.ID]
 	if s == nil || s.ctx.Err() != nil { // End failed, and the client still has the session
-		s = c.newSession(found.ID, time.Duration(found.TTL)*time.Millisecond)
-		if c.sessions.clients == nil {
-			c.sessions.clients = make(map[uint64]*Session)
-		}
-		c.sessions.clients[found.ID] = s
+		s = all.newSession(found.ID, time.Duration(found.TTL)*time.Millisecond)
+		all.clients[found.ID] = s
 	}
 	return s
 }

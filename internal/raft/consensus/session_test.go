@@ -131,35 +131,6 @@ func TestClientSessionRefused(t *testing.T) {
 	})
 }
 
-// A confirmation counts for one request only, and processes begin with different nonces.
-func TestRenewalsAreConfirmed(t *testing.T) {
-	q := newPendingRenewals()
-	done := func(c <-chan struct{}) bool {
-		select {
-		case <-c:
-			return true
-		default:
-			return false
-		}
-	}
-	a, aConfirmed := q.add(7)
-	b, bConfirmed := q.add(8)
-	q.confirm([]renewal{{8, a.Nonce}, {7, a.Nonce + 5}})
-	if done(aConfirmed) || done(bConfirmed) {
-		t.Error("the confirmation of another request was taken")
-	}
-	if q.confirm([]renewal{b, b}); !done(bConfirmed) {
-		t.Error("not confirmed")
-	}
-	q.remove(a)
-	if q.confirm([]renewal{a}); done(aConfirmed) {
-		t.Error("a removed request was confirmed")
-	}
-	if second := newPendingRenewals(); second.nonce-q.nonce < 1<<20 || q.nonce-second.nonce < 1<<20 {
-		t.Errorf("nonces begin at %d and at %d", q.nonce, second.nonce)
-	}
-}
-
 // After EndSession a node opens no other session: nothing would end it.
 func TestNoSessionAfterEndSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

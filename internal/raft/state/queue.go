@@ -105,6 +105,7 @@ type queue struct {
 	Queue
 	epoch   uint64 // the machine's when the queue was created or copied
 	waiting int    // slots that do not hold, as counted in Machine.waiting
+	granted int    // slots at the head that noteGrants has seen
 
 	withdrawals withdrawals // snapshots do not read them
 }
@@ -147,7 +148,7 @@ func (m *Machine) mutableQueue(kind statepb.QueueName_Kind, name string) *queue 
 		return q
 	}
 	if exists {
-		q = &queue{Queue: q.Queue, epoch: m.epoch, waiting: q.waiting, withdrawals: q.withdrawals}
+		q = &queue{Queue: q.Queue, epoch: m.epoch, waiting: q.waiting, granted: q.granted, withdrawals: q.withdrawals}
 		q.Slots = slices.Clone(q.Slots)
 	} else {
 		q = &queue{Queue: Queue{Kind: kind, Name: name}, epoch: m.epoch}
@@ -182,6 +183,9 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 		}
 
 		count--
+		if len(kept) < q.granted {
+			q.granted--
+		}
 		m.otherBytes -= s.size()
 		if owner, ok := m.sessions.Get(s.Session); ok {
 			delete(owner.slots, slotKey{q.Kind, q.Name, s.Member})
@@ -221,6 +225,7 @@ func (m *Machine) recordQueue(q *queue) {
 	q.withdrawals.since = cmp.Or(q.withdrawals.since, q.Revision, m.revision)
 	q.Revision = m.revision
 	m.countWaiting(q)
+	m.noteGrants(q)
 }
 
 // countWaiting updates the number of waiting slots after a change of q.
@@ -389,6 +394,7 @@ func (m *Machine) replaceSlot(q Queue, i int, s *Slot) *statepb.Result {
 	changed := m.mutableQueue(q.Kind, q.Name)
 	if s.Revoked && !changed.Slots[i].Revoked {
 		changed.withdrawals.add(Withdrawal{Revision: s.Revision, Token: s.Token})
+		m.noteGrant(s, s.Revision)
 	}
 	changed.Slots[i] = s
 	m.recordQueue(changed)

@@ -223,6 +223,10 @@ func (s *restorer) restoreSlot(p *statepb.Slot) error {
 	s.tokens[p.Token] = true
 	s.insertSlot(q, len(q.Slots), DecodeSlot(p))
 	s.countWaiting(q)
+	s.noteGrants(q)
+	if p.Revoked {
+		s.noteGrant(q.Slots[len(q.Slots)-1], p.Revision)
+	}
 	return nil
 }
 

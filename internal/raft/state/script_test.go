@@ -19,7 +19,7 @@ import (
 //	txn if CONDITION ... then OP ... else OP ...   with OPs as above, get KEY, and conditions KEY=VALUE and KEY@REVISION
 //
 // The options seq=N and low=N number a command as its proposer does. Other lines: time MS [term=N] [expired=SESSION] applies an entry
-// without commands, restart replaces the machine by its snapshot, and keys, queue KIND NAME, members and changes show the state.
+// without commands, restart replaces the machine by its snapshot, and keys, queue KIND NAME, grants, members and changes show the state.
 //
 // Members are changed by admit NAME DIRECTORY, set-peers REVISION NAME ..., and reconfigure EXPECTED [voter=ID] [learner=ID] [remove=ID] ...,
 // which begins a joint change if it concerns several members; leave-joint ends that.
@@ -80,6 +80,11 @@ func (f *feed) script(out *strings.Builder, words []string) {
 		return
 	case "queue":
 		f.printQueue(out, queueNamed(args[1], args[2]))
+		return
+	case "grants":
+		for s := range f.m.Sessions() {
+			fmt.Fprintf(out, "session %d: last grant %d\n", s.ID, f.m.LastGrant(s.ID))
+		}
 		return
 	case "members":
 		f.printMembers(out)

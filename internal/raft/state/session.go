@@ -26,6 +26,8 @@ type session struct {
 	Session
 	keys  map[string]struct{}
 	slots map[slotKey]uint64 // tokens
+
+	lastGrant uint64 // see Machine.LastGrant
 }
 
 func (s *session) addKey(key string) {

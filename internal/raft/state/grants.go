@@ -1,0 +1,33 @@
+package state
+
+// LastGrant returns the revision at which a slot of the session last began to hold, became the
+// first of a group without a limit, or was revoked. Others wait until the session's owner acts on
+// that (S21). It returns 0 if there is no such revision or session.
+//
+// No command depends on it, and snapshots leave it out: after Restore it is the last change of a
+// queue in which the session holds.
+func (m *Machine) LastGrant(session uint64) uint64 {
+	if s, ok := m.sessions.Get(session); ok {
+		return s.lastGrant
+	}
+	return 0
+}
+
+// noteGrants notes the slots that hold since the last change of q.
+func (m *Machine) noteGrants(q *queue) {
+	holding := q.Holding()
+	if holding > 0 && q.Slots[0].Limit == 0 {
+		holding = 1
+	}
+
+	for i := q.granted; i < holding; i++ {
+		m.noteGrant(q.Slots[i], q.Revision)
+	}
+	q.granted = holding
+}
+
+func (m *Machine) noteGrant(slot *Slot, revision uint64) {
+	if s, ok := m.sessions.Get(slot.Session); ok {
+		s.lastGrant = max(s.lastGrant, revision)
+	}
+}

@@ -1,0 +1,73 @@
+package cluster_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+)
+
+// behindSlowLinks runs fn with a node of each role whose links carry 200 kB/s. burst writes what
+// takes that node 20 s to receive.
+func behindSlowLinks(t *testing.T, fn func(t *testing.T, leader, slow *kith.Node, burst func())) {
+	long.Test(t)
+	for _, role := range []string{"follower", "learner", "observer"} {
+		t.Run(role, func(t *testing.T) {
+			withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+				leader, slow := awaitLeader(t, c), nodeByRole(t, c, role)
+				for _, n := range otherNodes(c, slow) {
+					c.SlowLink(n.Name(), slow.Name(), 200_000)
+				}
+
+				fn(t, leader, slow, func() {
+					for range 8 {
+						mustSet(t, leader, "import", string(randomBytes(500_000)))
+					}
+				})
+			})
+		})
+	}
+}
+
+// Neither the writes of others nor their waiting for its lock concern a holder.
+func TestBurstCostsNoLock(t *testing.T) {
+	behindSlowLinks(t, func(t *testing.T, leader, slow *kith.Node, burst func()) {
+		held, before := mustAcquire(t, slow, "job"), term(leader)
+		burst()
+		go slow.KV().Set(t.Context(), "own", nil)
+
+		if _, err := leader.Lock("job").Acquire(withTimeout(t, 15*time.Second)); err == nil {
+			t.Error("the lock has passed on")
+		}
+		if slow.Status().Consensus.Behind == 0 {
+			t.Error("the node is not behind")
+		}
+
+		time.Sleep(15 * time.Second)
+		if err := context.Cause(held.Context()); err != nil || term(leader) != before {
+			t.Errorf("the lock: %v; %d elections", err, term(leader)-before)
+		}
+	})
+}
+
+func TestGrantInBacklogPassesOn(t *testing.T) {
+	behindSlowLinks(t, func(t *testing.T, leader, slow *kith.Node, burst func()) {
+		held := mustAcquire(t, leader, "job")
+		go slow.Lock("job").Acquire(t.Context())
+		time.Sleep(time.Second)
+		if n := len(lockQueue(t, leader, "job")); n != 2 {
+			t.Fatalf("the queue has %d slots", n)
+		}
+
+		burst()
+		if err := held.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := leader.Lock("job").Acquire(withTimeout(t, 12*time.Second)); err != nil {
+			t.Errorf("the lock is neither in use nor free: %v", err)
+		}
+	})
+}
