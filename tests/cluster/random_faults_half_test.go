@@ -183,13 +183,10 @@ func votes(n *kith.Node) bool {
 // sound returns the nodes that must keep working.
 func (f halfFailure) sound(c *kithtest.Cluster) []*kith.Node {
 	return slices.DeleteFunc(c.Nodes(), func(n *kith.Node) bool {
-		switch {
-		case f.harmless:
-			return false
-		case f.link: // leadership moves for the sake of voters
+		if f.link { // leadership moves only for the sake of voters
 			return (n == f.node || n == f.other) && !votes(n)
 		}
-		return n == f.node
+		return n == f.node && !f.harmless
 	})
 }
 
