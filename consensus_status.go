@@ -76,6 +76,11 @@ type ConsensusStatus struct {
 	// WriteWait is how long writes through this node have waited without any being committed,
 	// although there is a leader. It is 0 for the first five seconds, and longer for large values.
 	WriteWait time.Duration `json:"write_wait_ns,omitzero"`
+	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
+	// than a majority stores them. That is no fault of this node, and WriteWait is 0 meanwhile.
+	Overloaded bool `json:"overloaded,omitempty"`
+	// Stranded names the learners and observers that reach this voter and not the leader, sorted.
+	Stranded []string `json:"stranded,omitempty"`
 	// DiskFull reports whether the node waits for space on its disk, or for another resource that
 	// it needs to write its log.
 	DiskFull bool `json:"disk_full,omitempty"`
@@ -148,6 +153,15 @@ type ConsensusMember struct {
 	Lag uint64 `json:"lag,omitzero"`
 	// Active reports whether the member has answered recently. Only the leader sets it.
 	Active bool `json:"active,omitzero"`
+	// Silence is the time since the member was last heard. Only the leader sets it.
+	Silence time.Duration `json:"-"`
+	// Verdict is "works", "lags" (it stores entries, seconds after the majority), "stuck" (it answers
+	// and stores nothing) or "silent". Only the leader sets it, since release 0.6.0.
+	Verdict string `json:"verdict,omitempty"`
+	// Cause says why the member is stuck, and what to check.
+	Cause string `json:"cause,omitempty"`
+	// Failing is how long the member has been stuck or silent under this leader.
+	Failing time.Duration `json:"failing_ns,omitzero"`
 	// SnapshotSent is how many bytes of a snapshot the member has received so far.
 	SnapshotSent int64 `json:"snapshot_sent,omitzero"`
 	// SnapshotTotal is the size of that snapshot, 0 if the member is not receiving one.
@@ -196,6 +210,8 @@ func newConsensusStatus(s *kithtype.ConsensusStatus) *ConsensusStatus {
 		Stalled:        s.Stalled,
 		Behind:         s.Behind,
 		WriteWait:      s.WriteWait,
+		Overloaded:     s.Overloaded,
+		Stranded:       slices.Clone(s.Stranded),
 		DiskFull:       s.DiskFull,
 		AgreedTime:     s.AgreedTime,
 		Pending:        slices.Clone(s.Pending),
