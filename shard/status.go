@@ -65,6 +65,15 @@ type Info struct {
 	Loading time.Duration
 	// Failed is the number of workers on which the shard has failed recently.
 	Failed int
+
+	// Suspect means that its owners keep dying, so it is tried apart from the other suspects. It may
+	// wait for its turn without an owner.
+	Suspect bool
+	// Quarantine says why the shard is in quarantine, "" if it is not. It has an owner only during a
+	// trial; see [Set.Retry].
+	Quarantine string
+	// NextTrial is the time until a shard in quarantine is tried again, 0 if that is due or under way.
+	NextTrial time.Duration
 }
 
 // Status describes the set. It does not block: it reads this node's copy of the state, which can be
