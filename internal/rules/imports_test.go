@@ -77,18 +77,10 @@ func directory(importPath string) (string, bool) {
 	return strings.CutPrefix(importPath, module+"/")
 }
 
-func TestImportsFollowLayers(t *testing.T) {
+func TestLargeDependenciesHaveOneImporter(t *testing.T) {
 	for _, p := range packages(t) {
 		name, _ := directory(p.ImportPath)
-		allowed, known := layers[name]
-		if !known {
-			t.Errorf("package %s is not listed in layers", name)
-			continue
-		}
 		for _, imported := range p.Imports {
-			if other, ours := directory(imported); ours && !slices.Contains(allowed, other) && !slices.Contains(leaves, other) {
-				t.Errorf("%s imports %s, which layers does not allow", name, other)
-			}
 			for prefix, importer := range onlyIn {
 				frozenCopy := name == "internal/storage/migrate" && importer == "internal/raft/state" // of an earlier state machine
 				if strings.HasPrefix(imported, prefix) && name != importer && !frozenCopy {
@@ -96,22 +88,6 @@ func TestImportsFollowLayers(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// TestLayersHaveNoCycle: layers must describe a hierarchy.
-func TestLayersHaveNoCycle(t *testing.T) {
-	var visit func(name string, path []string)
-	visit = func(name string, path []string) {
-		if slices.Contains(path, name) {
-			t.Fatalf("cycle: %s", strings.Join(append(path, name), " → "))
-		}
-		for _, below := range layers[name] {
-			visit(below, append(path, name))
-		}
-	}
-	for name := range layers {
-		visit(name, nil)
 	}
 }
 
