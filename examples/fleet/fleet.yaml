@@ -218,7 +218,7 @@ spec:
             matchLabels: {app: fleet-kith}
       containers:
         - name: kith
-          image: "ghcr.io/kith-go/kith:0.5.0"
+          image: "ghcr.io/kith-go/kith:0.6.0"
           imagePullPolicy: IfNotPresent
           command:
             - kith
