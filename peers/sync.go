@@ -124,7 +124,10 @@ func withoutURL(err error) error {
 }
 
 // statusError is an answer other than 200. Programs match its exact text, so it has no prefix.
-type statusError struct{ status string }
+type statusError struct {
+	status  string
+	retryAt time.Time
+}
 
 func (e *statusError) Error() string { return "could not synchronize peers: " + e.status }
 
@@ -167,7 +170,7 @@ func (f *fetcher) request(ctx context.Context, u *url.URL) (*Peers, error) {
 		return nil, nil
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, &statusError{resp.Status}
+		return nil, &statusError{resp.Status, time.Now().Add(retryAfter(resp.Header))}
 	}
 	data, err := readLimited(resp.Body)
 	if err != nil {

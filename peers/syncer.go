@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/redact"
@@ -30,7 +31,8 @@ type SyncerConfig struct {
 	APIKey string // sent as X-Api-Key
 
 	// Interval is the time between two requests, give or take a tenth. After a failure the first retry comes after an
-	// eighth of it, and each further one after twice as long, up to four intervals. 0 means one minute.
+	// eighth of it, and each further one after twice as long, up to four intervals, but not before the
+	// server's Retry-After, which counts up to an hour. 0 means one minute.
 	Interval time.Duration
 
 	// Path is the peers file, where the last good list is kept. FallbackDir is the directory for a file peers.json
@@ -72,7 +74,7 @@ type SyncState struct {
 // The methods are safe for concurrent use.
 type Syncer struct {
 	interval    time.Duration
-	allowShrink bool
+	allowShrink atomic.Bool
 	copies      []string // where the copy on disk may be, the preferred path first
 	log         *slog.Logger
 	turn        chan struct{} // holds one token, taken for each attempt
@@ -101,14 +103,14 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 		return nil, fmt.Errorf("peers: cannot set up the synchronization: %w", err)
 	}
 	s := &Syncer{
-		interval:    cmp.Or(cfg.Interval, defaultInterval),
-		allowShrink: cfg.AllowShrink,
-		log:         cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
-		turn:        make(chan struct{}, 1),
-		fetcher:     newFetcher(cfg.URL, cfg.APIKey),
-		state:       SyncState{URL: redact.URL(u.String())},
-		changed:     make(chan struct{}),
+		interval: cmp.Or(cfg.Interval, defaultInterval),
+		log:      cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		turn:     make(chan struct{}, 1),
+		fetcher:  newFetcher(cfg.URL, cfg.APIKey),
+		state:    SyncState{URL: redact.URL(u.String())},
+		changed:  make(chan struct{}),
 	}
+	s.allowShrink.Store(cfg.AllowShrink)
 	if cfg.Client != nil {
 		s.fetcher.setClient(*cfg.Client)
 	}
@@ -153,6 +155,10 @@ func (s *Syncer) Run(ctx context.Context) error {
 			return context.Cause(ctx)
 		case <-timer.C:
 		}
+		if pause := s.requestedPause(); pause > 0 {
+			timer.Reset(pause + rand.N(pause/10+1))
+			continue
+		}
 		if err := s.Once(ctx); err == nil {
 			failures = 0
 		} else {
@@ -160,6 +166,17 @@ func (s *Syncer) Run(ctx context.Context) error {
 		}
 		timer.Reset(retryDelay(s.interval, failures, rand.Float64()))
 	}
+}
+
+// requestedPause returns what remains of the Retry-After in the last answer.
+func (s *Syncer) requestedPause() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if refusal, ok := errors.AsType[*statusError](s.err); ok {
+		return time.Until(refusal.retryAt)
+	}
+	return 0
 }
 
 // retryDelay returns the time until the next request after this many failures in a row. The
@@ -226,6 +243,9 @@ func (s *Syncer) SetMembers(members func(current *Peers) *Peers) {
 	s.members = members
 }
 
+// SetAllowShrink replaces [SyncerConfig].AllowShrink. It does not block.
+func (s *Syncer) SetAllowShrink(allow bool) { s.allowShrink.Store(allow) }
+
 // acceptable returns why the server's list must not replace the last one, nil if it may.
 func (s *Syncer) acceptable(list, last *Peers) error {
 	if err := list.Validate(); err != nil {
@@ -254,7 +274,7 @@ func (s *Syncer) acceptable(list, last *Peers) error {
 // or does not overlap with them.
 func (s *Syncer) checkSuccessor(list, last, members *Peers) error {
 	now, before := len(list.Peers), len(last.entries())
-	if kept, _ := list.overlap(members); !s.allowShrink && 2*now < before && 2*kept < len(members.entries()) {
+	if kept, _ := list.overlap(members); !s.allowShrink.Load() && 2*now < before && 2*kept < len(members.entries()) {
 		return fmt.Errorf("%w: from %d peers to %d", ErrShrink, before, now)
 	}
 	return list.CheckOverlap(members)
@@ -290,10 +310,17 @@ func (p *Peers) same(q *Peers) bool {
 
 // save writes the copy unless it holds the list already. It returns where the copy is.
 func (s *Syncer) save(list *Peers) (path string, err error) {
-	if path = s.State().Path; path != "" && list.same(readCopy(path)) {
-		s.saved = list
-		return path, nil
+	if path = s.State().Path; path != "" {
+		found := readCopy(path)
+		if list.same(found) {
+			s.saved = list
+			return path, nil
+		}
+		if found != nil && !found.Diff(s.saved).Empty() && !found.Diff(list).Empty() {
+			s.log.Warn("undoing an edit of the copy of the peers list: edit the list on the server", "path", path, "url", s.state.URL)
+		}
 	}
+
 	var failed error
 	for _, candidate := range s.copies {
 		err := list.Dump(candidate)
