@@ -78,7 +78,7 @@ type Config struct {
 	WritePeers bool
 	// ForgetAfter is how long a peer may be gone before the leader removes it from the list of the
 	// whole cluster, for clusters whose machines come and go. Voters are never removed. 0 means
-	// never; set it on all nodes.
+	// never; set it on all nodes. It has no effect if a server provides the list.
 	ForgetAfter time.Duration
 
 	// Standalone permits a node without a peers file although its configuration says that it
@@ -86,8 +86,12 @@ type Config struct {
 	// or $PEERS_PATH or $KITH_KEY_FILE, or there is a key where the peers file is searched for, or
 	// a state directory from a run with peers. Without it Start then fails with [ErrNoPeers], so
 	// that replicas which all miss their file do not become as many leaders. It has no effect if
-	// there is a list.
+	// there is a list. A file that appears later is ignored.
 	Standalone bool
+	// StandaloneUntilListed is Standalone, except that the node keeps looking for a peers file, as
+	// a node without any configuration does. When a file lists it with others, it halts until it is
+	// restarted: its locks end, and its calls fail with [ErrStateLost].
+	StandaloneUntilListed bool
 
 	// Cluster is the cluster's name: nodes of clusters with different names refuse each other.
 	// If it is empty, info.cluster in the peers file is used, else "kith".

@@ -56,7 +56,7 @@ func (c Config) validate() error {
 		check("Cluster", membership.ValidateCluster(c.Cluster))
 	}
 
-	if c.Join != "" && c.Standalone {
+	if c.Join != "" && c.mayBeStandalone() {
 		check("Standalone", errors.New("must not be set if Join is"))
 	}
 	check("Advertise", c.checkAdvertise())
@@ -68,7 +68,7 @@ func (c Config) validate() error {
 	}
 
 	check("Founders", c.checkFounders())
-	if c.NoBootstrap && (c.Standalone || len(c.BootstrapVoters) > 0) {
+	if c.NoBootstrap && (c.mayBeStandalone() || len(c.BootstrapVoters) > 0) {
 		check("NoBootstrap", errors.New("must not be set if Standalone or BootstrapVoters is"))
 	}
 
@@ -105,7 +105,7 @@ func (c Config) checkAdvertise() error {
 	if c.Advertise == "" {
 		return nil
 	}
-	if c.Standalone {
+	if c.mayBeStandalone() {
 		return errors.New("must be empty if Standalone is set")
 	}
 
@@ -132,7 +132,7 @@ func (c Config) checkObserver(check func(field string, err error)) {
 	forbid(c.Dir != "", "Dir", "--dir", "an observer keeps nothing on disk")
 	forbid(len(c.BootstrapVoters)+len(c.Founders) > 0, "BootstrapVoters", "--bootstrap-voters", "an observer never forms a cluster")
 	forbid(c.WritePeers, "WritePeers", "--write-peers", "an observer writes no files")
-	forbid(c.Standalone, "Standalone", "--standalone", "an observer needs a cluster of voters")
+	forbid(c.mayBeStandalone(), "Standalone", "--standalone", "an observer needs a cluster of voters")
 
 	if c.Name != "" {
 		entry := &peers.Peer{PID: 1, Name: c.Name, IPAddr: "127.0.0.1", Port: 1}
@@ -228,3 +228,5 @@ func (h warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 // WithGroup implements [slog.Handler].
 func (h warnings) WithGroup(name string) slog.Handler { return warnings{h.Handler.WithGroup(name)} }
+
+func (c Config) mayBeStandalone() bool { return c.Standalone || c.StandaloneUntilListed }

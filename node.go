@@ -31,7 +31,7 @@ import (
 )
 
 // Version is the version of this library.
-const Version = "0.5.0"
+const Version = "0.6.0"
 
 // Node is this process's part of the cluster. Use [Start] to create one. Its methods are safe for
 // concurrent use, and only those that take a context block.
@@ -47,6 +47,7 @@ type Node struct {
 	source     peerlist.Source
 	list       *peerlist.List
 	edits      *peerlist.Reconciler
+	search     *peerlist.FileSearch
 	endpoint   *endpoint.Endpoint
 	dir        string    // "" for a node that keeps its state in memory
 	dirLock    io.Closer // nil without dir

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -42,6 +43,22 @@ func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.P
 		return nil
 	}
 	return current
+}
+
+// newFileSearch returns the search for peers files that this node does not use.
+func (n *Node) newFileSearch(paths []string) *peerlist.FileSearch {
+	if n.source.Standalone && n.cfg.Standalone {
+		paths = nil
+	}
+
+	return &peerlist.FileSearch{
+		Source:  n.source,
+		Paths:   paths,
+		Current: n.list.Get,
+		MayList: n.endpoint.MayBeListed,
+		Halt:    n.raft.Halt,
+		Log:     n.log,
+	}
 }
 
 // apply makes list the current peers list. It concerns the other peers: this node keeps its own
@@ -80,8 +97,9 @@ func (n *Node) apply(list *peers.Peers) error {
 // SetPeers does not block: the edit applies on this node at once, and elsewhere when a majority
 // of the voters has agreed. An edit of an entry that was changed elsewhere meanwhile does not
 // apply, nor does a list that has too few of the present members to be this cluster's (see
-// [peers.Peers.CheckOverlap]); [Status].PeersConflicts reports both. On an observer, whose own list
-// only provides contacts, SetPeers changes nothing.
+// [peers.Peers.CheckOverlap]). A list that removes most of the voters waits until they have stopped
+// or got such a list too; [Node.EditPeers] does not. [Status].PeersConflicts reports all three. On an
+// observer, whose own list only provides contacts, SetPeers changes nothing.
 //
 // Errors, after which the list is unchanged: [ErrPeersFromFile] if the node follows a file
 // or a server, [ErrClosed], the cause of ctx, and a *peers.InvalidError with all faults of the
@@ -104,7 +122,8 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 
 // EditPeers changes the peers list of the whole cluster, on any node. It calls edit with a copy of
 // the agreed list, again if another edit was faster, and blocks until a majority of the voters has
-// agreed on the result, or ctx ends. edit must not call this node.
+// agreed on the result, or ctx ends. edit must not call this node. If the list comes from a server,
+// make the same change there: the cluster returns to the server's list after about two minutes.
 //
 // Errors, after which the list is as before: that of edit, a *peers.InvalidError with all faults of
 // its result, and those of [Node.Ready]. An error whose outcome is [Unknown] means that the edit
@@ -145,4 +164,17 @@ func (n *Node) PeersLists() (own, agreed, current *peers.Peers) {
 // when ctx ends, or with [ErrClosed] when the node has ended.
 func (n *Node) WatchPeers(ctx context.Context) iter.Seq2[peers.Change, error] {
 	return n.list.Watch(ctx)
+}
+
+// peersProblems returns the files that this node has missed, and the nodes that its list lacks.
+func (n *Node) peersProblems() (problems []string) {
+	for _, f := range n.search.Unused() {
+		if f.Missed {
+			problems = append(problems, f.Text)
+		}
+	}
+	for _, name := range n.raft.Unlisted() {
+		problems = append(problems, name+" runs and asks to be admitted, but is not in the peers list: stop it, or add it")
+	}
+	return problems
 }

@@ -44,8 +44,8 @@ import (
 // first start with a peers list and a state directory that takes two seconds, in which it listens
 // for a cluster that it may have belonged to.
 //
-// A member whose peers file is invalid starts with the list of its last run, and reports the file
-// in [Status].PeersError.
+// A member whose peers file is invalid or missing starts with the list of its last run, and reports
+// the file in [Status].PeersError.
 //
 // ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
 // turns out to have its name first; see [Node.Context].
@@ -82,12 +82,17 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-func (n *Node) start(ctx context.Context) error {
+func (n *Node) start(ctx context.Context) (err error) {
 	self := n.endpointConfig()
 	lists, err := startlist.Open(ctx, n.running, n.listConfig(&self), &self)
 	if err != nil {
 		return err
 	}
+	defer func() {
+		if err != nil && lists.FileErr != nil {
+			err = fmt.Errorf("%w\nthe node has used the peers list of its last run, because of: %w", err, lists.FileErr)
+		}
+	}()
 	n.source = lists.Source
 	list := lists.Start
 
@@ -105,6 +110,8 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.assemble(lists.Joined, self.Joined); err != nil {
 		return err
 	}
+	n.search = n.newFileSearch(lists.Searched)
+	n.problems.Add(n.peersProblems)
 	if err := n.listen(ctx); err != nil {
 		return err
 	}
@@ -137,7 +144,7 @@ func (n *Node) listConfig(self *endpoint.Config) startlist.Config {
 			Path:        n.cfg.PeersPath,
 			Dir:         n.cfg.Dir,
 			Name:        n.cfg.Name,
-			Standalone:  n.cfg.Standalone,
+			Standalone:  n.cfg.mayBeStandalone(),
 			ClusterSign: n.cfg.clusterSign(),
 			FS:          n.host.FS,
 			Log:         n.log,
@@ -207,6 +214,8 @@ func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
 		Peers:            list.Get,
 		Locate:           func(name string) (string, error) { return gossip.Locate(list.Get(), members.Members(), name) },
 		Contacts:         n.contacts,
+		Alive:            n.alive,
+		Opinion:          func() peerlist.Opinion { return n.edits.Opinion() },
 		JoinAddrs:        n.cfg.joinAddrs(),
 		Advertise:        n.cfg.Advertise,
 		Observer:         n.cfg.Observer,
@@ -400,17 +409,15 @@ func (n *Node) run(addresses upkeep.AddressFile) {
 
 	n.wg.Go(func() { n.edits.Run(n.running) })
 	n.wg.Go(func() { n.source.Follow(n.running, n.list, n.log, n.edits.Edit) })
-	if !n.cfg.Observer { // its own list only provides contacts
-		n.wg.Go(func() { n.source.Refresh(n.running, n.raft) })
-	}
+	n.wg.Go(func() { n.search.Run(n.running) })
 	keeper := n.upkeep(addresses)
 	n.problems.Add(keeper.DNS.Problems)
 	n.wg.Go(func() { keeper.Run(n.running) })
 	n.wg.Go(n.awaitConflict)
 	n.wg.Go(n.watchWrites)
 	n.wg.Go(func() { n.backups.Run(n.running) })
-	if n.cfg.ForgetAfter > 0 {
-		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter, n.alive) })
+	if n.cfg.ForgetAfter > 0 && n.source.Syncer == nil {
+		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter) })
 	}
 }
 

@@ -162,7 +162,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		keyWarnings = func() []string { return doctor.KeyFile(o.keyFile, key) }
 	}
 	if onlyNamed(o.config) {
-		o.config.Standalone = true
+		o.config.StandaloneUntilListed = true
 	}
 	gateway, err := a.newRedisGateway(o.redis, log)
 	if err != nil {

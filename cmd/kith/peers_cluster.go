@@ -202,6 +202,14 @@ func (a *app) editCluster(ctx context.Context, agent *localAgent, edit func(*pee
 	}
 	return a.print(done, func() {
 		a.printDiff(peers.Diff(done.diffJSON))
-		a.note("%s", done.Cluster)
+		a.noteCluster(agent, done.Cluster)
 	})
+}
+
+// noteCluster says what becomes of the cluster after an edit.
+func (a *app) noteCluster(agent *localAgent, size *clusterSize) {
+	a.note("%s", size)
+	if server := agent.status.Sync; server != nil {
+		a.note("make the same change at %s: the cluster returns to that list after about two minutes", server.URL)
+	}
 }

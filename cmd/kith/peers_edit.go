@@ -257,7 +257,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 		}
 	}
 	done, err := editFile(ctx, path, fileOptions{create: create, force: ef.force}, edit)
-	if errors.Is(err, peers.ErrNotFound) && agent.uses(path) {
+	if (errors.Is(err, peers.ErrNotFound) || done.same) && agent.uses(path) { // the file may be ahead of the cluster
 		return a.editCluster(ctx, agent, edit)
 	}
 	if err != nil {
@@ -274,7 +274,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 		case done.Cluster != nil && agent.status.Dir == "" && done.Cluster.Peers > 1:
 			a.note("%s keeps its state in memory, as a cluster of one: restart it to apply the list", agent.status.Name)
 		case done.Cluster != nil:
-			a.note("%s", done.Cluster)
+			a.noteCluster(agent, done.Cluster)
 		default:
 			a.note("%s", a.whoApplies(path))
 		}

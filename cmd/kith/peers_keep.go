@@ -21,7 +21,9 @@ func (a *app) peersKeepCommand() *cobra.Command {
 		Long: `Removes all peers but the named ones, as "kith peers remove" does for one. It succeeds if
 there are no others, so a script can repeat it. Each NAME must be in the list. Ask a node
 that stays: then the command returns when the others have no votes any more. Stop their
-nodes afterwards: the change needs their votes.`,
+nodes afterwards: the change needs their votes.
+
+This also confirms a list that waits because it removes most of the voters.`,
 		Example: `  kith peers keep alpha
   kith peers keep alpha bravo charlie --api 10.0.0.1:2033 --token-file token`,
 		Args: cobra.MinimumNArgs(1),

@@ -39,6 +39,8 @@ var detections = []struct {
 	{StaleChange, "./internal/raft/state", "^TestScripts$", nil},
 	{CountRemoved, "./internal/raft/consensus/planner", "^TestController$", nil},
 	{DiffAgreed, "./internal/node/peerlist", "^TestOldFileChangesNothing$", nil},
+	{TrustOneAnswer, "./tests/cluster", "^TestWrongAnswersCostNothing$/^one_answer$", nil},
+	{RemoveMajority, "./tests/cluster", "^TestListWithoutMostVoters$/^corrected$", nil},
 	{WaiterForgotten, "./tests/cluster", "^TestRandomFaults$", untilCaught},
 	{ShardTrustPlan, "./tests/cluster", "^TestRandomFaultsWithShards$", untilCaught},
 	{ShardOutlivesSession, "./tests/cluster", "^TestRandomFaultsWithShards$", untilCaught},

@@ -20,7 +20,11 @@ import (
 func withListServer(t *testing.T, n int, list func() *peers.Peers) kithtest.Options {
 	dir := isolatedEnv(t)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(list())
+		if answer := list(); answer != nil {
+			json.NewEncoder(w).Encode(answer)
+		} else {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
 	}))
 	t.Cleanup(server.Close)
 	t.Setenv("PEERS_SYNC_URL", server.URL)

@@ -47,13 +47,15 @@ const (
 	Snapshot Purpose = "snapshot"
 	// Observe carries frames in both directions between an observer, which dials, and a member.
 	Observe Purpose = "observe"
+	// Opinion carries one question about the listener's own peers list, and the answer. Releases before 0.6.0 refuse it.
+	Opinion Purpose = "opinion"
 )
 
 // forConsensus reports whether both sides must be members of the same cluster, and mean each other (S2).
 func (p Purpose) forConsensus() bool { return p == Raft || p == Snapshot }
 
 func (p Purpose) known() bool {
-	return p == Probe || p == Gossip || p == Bootstrap || p == Join || p == Observe || p.forConsensus()
+	return p == Probe || p == Gossip || p == Bootstrap || p == Join || p == Observe || p == Opinion || p.forConsensus()
 }
 
 // Identity describes a node in a handshake.

@@ -136,6 +136,18 @@ func (c *Config) LastRead(peersPath string) *peers.Peers {
 	return found[0]
 }
 
+// LastFile returns the one of these peers files that this node has followed in its last run as a
+// member, "" if there is none.
+func (c *Config) LastFile(paths []string) string {
+	for _, path := range paths {
+		abs, err := filepath.Abs(path)
+		if err == nil && c.LastRead(path) != nil && (c.Dir == "" || c.runIn(c.Dir).owner.Peers == abs) {
+			return path
+		}
+	}
+	return ""
+}
+
 // dirsOfFile returns the state directories of the nodes that have run with this peers file.
 func (c *Config) dirsOfFile(peersPath string) []string {
 	parent, err := statedir.Parent(os.Geteuid())

@@ -45,6 +45,15 @@ func (c *Config) self(list *peers.Peers) (*peers.Peer, error) {
 		ErrNoMatchingPeer, len(candidates), match, describe(candidates))
 }
 
+// MayBeListed reports whether an entry of list has the name or an address of this node, which need
+// not be the only such entry.
+func (e *Endpoint) MayBeListed(list *peers.Peers) bool {
+	if _, err := list.Get(e.Self.Name); err == nil || e.cfg.Name != "" {
+		return err == nil
+	}
+	return len(list.Local(e.cfg.Host.Name))+len(byAddress(list, e.cfg.Host.Addresses)) > 0
+}
+
 func named(list *peers.Peers, name string, pid uint32) (*peers.Peer, error) {
 	i := slices.IndexFunc(list.Peers, func(p *peers.Peer) bool {
 		return (name == "" || p.Name == name) && (pid == 0 || p.PID == pid)

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 
-	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/peers"
 )
@@ -28,6 +26,10 @@ type Cluster interface {
 	PeersHistory(since uint64) map[uint64]*peers.Peers
 	// MemberPeers returns the entries of the members, nil if they are unknown.
 	MemberPeers() *peers.Peers
+	// Voters returns the names of the voters, and the nodes that gossip sees alive.
+	Voters() (voters []string, alive map[string]bool)
+	// AskOpinion asks a peer about its own list. It blocks until ctx ends at the latest, and returns nil without an answer.
+	AskOpinion(ctx context.Context, p *peers.Peer) *Opinion
 	// Barrier blocks until this node has every change that was agreed before the call, or ctx ends.
 	Barrier(ctx context.Context) error
 	// ProposePeers replaces the list if it is still at that revision. It blocks until the result is known, or ctx ends.
@@ -36,9 +38,10 @@ type Cluster interface {
 	WatchPeers() (changed <-chan uint64, cancel func())
 }
 
-// Reconciler determines the current list: the one that the cluster has agreed on, with this node's own edits. Each node can edit it. The
-// node keeps the content that it last read (the base); the difference to newer content is the edit, which the node proposes to the
-// cluster (S18). So an old file changes nothing.
+// Reconciler determines the current list: the one that the cluster has agreed on, with the changes
+// that this node proposes (S18). For a file these are its edits: the difference between the content
+// that the node has last read (the base) and newer content. For a server they are the difference
+// between its answer and the agreed list. The function decide holds back the doubtful ones.
 type Reconciler struct {
 	cluster Cluster
 	fs      disk.FS
@@ -47,11 +50,12 @@ type Reconciler struct {
 	apply   func(*peers.Peers) error
 
 	changed chan struct{} // contains a token if there may be something to propose
+	differs chan struct{} // contains a token if the server's peers have differed from the agreed ones
 
-	file, self string // see WriteBack
-	name       string // see Describe
-	fromServer bool
-	wrote      bool // the file, since Run has last looked; belongs to Run
+	file, self string        // see WriteBack
+	name       string        // see Describe
+	server     *peers.Syncer // nil unless the list comes from one
+	wrote      bool          // the file, since Run has last looked; belongs to Run
 
 	applying  sync.Mutex // serialises calls of apply, so that the last one has the newest list; locked before mu
 	mu        sync.Mutex // guards the fields below
@@ -63,13 +67,16 @@ type Reconciler struct {
 	agreed    *peers.Peers // the latest that this process has seen
 	edited    *peers.Peers
 	conflicts []Conflict
-	undone    []Conflict // until the file or the agreed list has another entry
+	undone    []Conflict          // until the file or the agreed list has another entry
+	compared  comparison          // of the server's answers
+	opinions  map[string]*Opinion // see facts; nil while none are needed
+	waiting   Waiting
 }
 
 // NewReconciler returns a Reconciler. dir is the state directory, "" without one. apply applies a list, or returns an
 // error. Edit or Adopt must be called with the first list before anything else happens.
 func NewReconciler(cluster Cluster, fs disk.FS, dir string, log *slog.Logger, apply func(*peers.Peers) error) (*Reconciler, error) {
-	r := &Reconciler{cluster: cluster, fs: fs, dir: dir, log: log, apply: apply, changed: make(chan struct{}, 1)}
+	r := &Reconciler{cluster: cluster, fs: fs, dir: dir, log: log, apply: apply, changed: make(chan struct{}, 1), differs: make(chan struct{}, 1)}
 	if dir == "" {
 		return r, nil
 	}
@@ -83,8 +90,8 @@ func NewReconciler(cluster Cluster, fs disk.FS, dir string, log *slog.Logger, ap
 	return r, nil
 }
 
-// Describe names this node, and says whether its list comes from a server. It must be called before the first Edit.
-func (r *Reconciler) Describe(name string, fromServer bool) { r.name, r.fromServer = name, fromServer }
+// Describe names this node and the server of its list, which may be nil. It must be called before the first Edit.
+func (r *Reconciler) Describe(name string, server *peers.Syncer) { r.name, r.server = name, server }
 
 // Edit takes the present content of this node's peers file. Its edits apply on this node at once, and in the cluster when
 // Run has proposed them. The first call blocks for the disk.
@@ -140,72 +147,13 @@ func (r *Reconciler) setEdited(list *peers.Peers) {
 	r.edited = list
 }
 
-func (r *Reconciler) wake() {
+func (r *Reconciler) wake() { signal(r.changed) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case r.changed <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
-}
-
-// merger is the result of applying this node's edits to the agreed list.
-type merger struct {
-	agreed   *peers.Peers
-	revision uint64       // of agreed, 0 if this node does not know the present one
-	list     *peers.Peers // that this node wants
-	differs  bool         // from agreed
-
-	base, edited *peers.Peers // between which the edits are
-	next         *peers.Peers // the base once the cluster has the edits
-	undone       []Conflict
-}
-
-// merged applies the edits, and updates the conflicts. mu is held.
-func (r *Reconciler) merged() merger {
-	m := merger{base: r.base, edited: r.edited, list: r.edited, next: r.edited, differs: true}
-	if agreed, revision := r.cluster.AgreedPeers(); revision > 0 {
-		r.agreed, m.revision = agreed, revision
-	}
-	if r.conflicts = nil; r.agreed == nil {
-		return m
-	}
-
-	m.agreed = r.agreed // also while this node returns as a new member: its file may be outdated
-	pending := !Same(r.base, r.edited)
-	if pending {
-		h := history{self: r.name, from: r.revision, to: m.revision, lists: r.cluster.PeersHistory(r.revision)}
-		m.base, m.undone = h.withoutUndone(r.base, r.proposed, r.edited, m.agreed)
-	}
-	if pending && r.fromServer {
-		m.base = withRemovalsDue(m.base, r.edited, m.agreed)
-	}
-	if mutation.Bug(mutation.DiffAgreed) {
-		m.base = m.agreed
-	}
-	m.list, r.conflicts = merge(m.base, r.edited, m.agreed)
-	if r.proposed != nil { // the cluster may have that edit already, and the content may have changed since
-		m.list, _ = merge(r.proposed, r.edited, m.list)
-	}
-
-	if why := r.refusal(m.list); why != "" {
-		r.conflicts = append(r.conflicts, Conflict{Entry: wholeList, Edited: why})
-		m.list = m.agreed
-	}
-	m.differs, m.next = !Same(m.list, m.agreed), nextBase(m.base, r.edited, r.conflicts)
-	return m
-}
-
-// refusal returns why the edits must not lead to this list, "" if they may. mu is held.
-func (r *Reconciler) refusal(list *peers.Peers) string {
-	// An outdated file may have few members. That does no harm while the edit keeps its names.
-	if diff := r.base.Diff(r.edited); len(diff.Added)+len(diff.Removed) > 0 {
-		if err := r.edited.CheckOverlap(r.cluster.MemberPeers()); err != nil {
-			return fmt.Sprintf("%v; if the list is right, add the new peers before you remove the others", err)
-		}
-	}
-	if err := list.Validate(); err != nil {
-		return "the list of the cluster would be invalid: " + err.Error()
-	}
-	return ""
 }
 
 // Lists returns the content of this node's file, nil without one; the list that the cluster has agreed on, nil if this node does not know it;
@@ -235,7 +183,12 @@ func (r *Reconciler) Conflicts() []Conflict {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expireUndone()
-	return slices.Concat(r.conflicts, r.undone)
+
+	all := slices.Concat(r.conflicts, r.undone)
+	if r.waiting.Blocked != "" {
+		all = append(all, Conflict{Blocked: r.waiting.Blocked})
+	}
+	return all
 }
 
 // expireUndone ends the reports of edits that the file no longer has, or that the cluster has now. mu is held.
@@ -244,23 +197,6 @@ func (r *Reconciler) expireUndone() {
 		mine, now := entries(r.edited), entries(r.agreed)
 		r.undone = slices.DeleteFunc(r.undone, func(c Conflict) bool { return mine[c.Entry] != c.Edited || now[c.Entry] == c.Edited })
 	}
-}
-
-// nextBase returns the base once the cluster has the edits: the edited content, except for edits in conflict.
-func nextBase(base, edited *peers.Peers, conflicts []Conflict) *peers.Peers {
-	if len(conflicts) == 0 {
-		return edited
-	}
-	all, before := entries(edited), entries(base)
-	for _, c := range conflicts {
-		if c.Entry == wholeList {
-			return base
-		}
-		if delete(all, c.Entry); before[c.Entry] != "" {
-			all[c.Entry] = before[c.Entry]
-		}
-	}
-	return fromEntries(all)
 }
 
 // save writes other content of the file, at the present revision.

@@ -31,6 +31,10 @@ func (c *fakeCluster) PeersHistory(uint64) map[uint64]*peers.Peers {
 
 func (c *fakeCluster) MemberPeers() *peers.Peers { return nil }
 
+func (c *fakeCluster) Voters() ([]string, map[string]bool) { return nil, nil }
+
+func (c *fakeCluster) AskOpinion(context.Context, *peers.Peer) *Opinion { return nil }
+
 func (c *fakeCluster) Barrier(context.Context) error { return nil }
 
 func (c *fakeCluster) AgreedPeers() (*peers.Peers, uint64) {

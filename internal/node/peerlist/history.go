@@ -57,7 +57,7 @@ func (h history) withoutUndone(base, proposed, edited, agreed *peers.Peers) (*pe
 	next, versions := maps.Clone(before), sync.OnceValue(h.versions)
 	var doubtful []Conflict
 	for _, name := range allNames(before, mine) {
-		if derived(name) || before[name] == mine[name] || before[name] != now[name] {
+		if informational(name) || before[name] == mine[name] || before[name] != now[name] {
 			continue
 		}
 

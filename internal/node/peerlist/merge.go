@@ -18,6 +18,8 @@ type Conflict struct {
 	Agreed         string // in the list of the cluster
 	// Undone means that the cluster has had the edit, or may have, and has Before again.
 	Undone bool
+	// Blocked is Waiting.Blocked. Then the other fields are empty.
+	Blocked string
 }
 
 // wholeList is the entry of a conflict between all edits and the agreed list: together they are invalid or foreign, for the reason in Edited.
@@ -25,6 +27,9 @@ const wholeList = ""
 
 // String describes the conflict and the remedy.
 func (c Conflict) String() string {
+	if c.Blocked != "" {
+		return c.Blocked
+	}
 	if c.Entry == wholeList {
 		return "the edits made here do not apply until they are corrected, because " + c.Edited
 	}
@@ -50,7 +55,7 @@ func merge(base, edited, agreed *peers.Peers) (*peers.Peers, []Conflict) {
 	for _, name := range allNames(before, mine) {
 		switch {
 		case before[name] == mine[name] || now[name] == mine[name]:
-		case now[name] != before[name] && !derived(name):
+		case now[name] != before[name] && !informational(name):
 			conflicts = append(conflicts, Conflict{Entry: name, Before: before[name], Edited: mine[name], Agreed: now[name]})
 		case mine[name] == "":
 			delete(now, name)
@@ -58,23 +63,16 @@ func merge(base, edited, agreed *peers.Peers) (*peers.Peers, []Conflict) {
 			now[name] = mine[name]
 		}
 	}
-	list := fromEntries(now)
-	if _, ok := list.Info[infoCount]; ok {
-		list.Info[infoCount] = float64(len(list.Peers))
-	}
-	return list, conflicts
+	return withCount(fromEntries(now)), conflicts
 }
 
-// withRemovalsDue returns a base from which every removal of a peer applies, also if the entry was
-// changed meanwhile. It is for lists of a server: another node may have fetched a version in between.
-func withRemovalsDue(base, edited, agreed *peers.Peers) *peers.Peers {
-	before, mine, now := entries(base), entries(edited), entries(agreed)
-	for name := range before {
-		if mine[name] == "" && now[name] != "" {
-			before[name] = now[name]
-		}
+// withCount returns the list with the right number of peers in its metadata, if it has one.
+func withCount(list *peers.Peers) *peers.Peers {
+	if _, ok := list.Info[infoCount]; ok {
+		list = shallowCopy(list)
+		list.Info[infoCount] = float64(len(list.Peers))
 	}
-	return fromEntries(before)
+	return list
 }
 
 // allNames returns the names of the entries that either list has, sorted.
@@ -84,13 +82,17 @@ func allNames(a, b map[string]string) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// infoCount and infoUpdated are metadata that every edit changes; see peers.Peers.Add.
+// Keys of the metadata.
 const (
 	infoCount   = "num_replicas"
-	infoUpdated = "updated"
+	infoCluster = "cluster"
 )
 
-func derived(name string) bool { return name == infoPrefix+infoCount || name == infoPrefix+infoUpdated }
+// informational reports whether an entry is metadata that nodes do not act on. The last edit of it
+// wins, because each machine's file may have a time stamp of its own.
+func informational(name string) bool {
+	return strings.HasPrefix(name, infoPrefix) && name != infoPrefix+infoCluster
+}
 
 // infoPrefix marks entries of Info; names of peers contain no slash.
 const infoPrefix = "info/"

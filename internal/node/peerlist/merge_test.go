@@ -54,7 +54,8 @@ func TestMerge(t *testing.T) {
 		"moved, and removed there":  {base: "a/1 b/2", edited: "a/1 b/2@x", agreed: "a/1", want: "a/1", conflicts: "b"},
 		"renamed":                   {base: "a/1 b/2", edited: "a/1 z/2", agreed: "a/1 b/2 c/3", want: "a/1 z/2 c/3"},
 		"info":                      {base: "a/1 x=1 y=1", edited: "a/1 x=2 y=1", agreed: "a/1 x=1 y=3 z=4", want: "a/1 x=2 y=3 z=4"},
-		"info in conflict":          {base: "a/1 x=1", edited: "a/1 x=2", agreed: "a/1 x=3", want: "a/1 x=3", conflicts: "info/x"},
+		"a stamp in each file":      {base: "a/1 at=1", edited: "a/1 at=2", agreed: "a/1 at=3", want: "a/1 at=2"},
+		"label in conflict":         {base: "a/1 cluster=1", edited: "a/1 cluster=2", agreed: "a/1 cluster=3", want: "a/1 cluster=3", conflicts: "info/cluster"},
 		"the first list of a node":  {base: "-", edited: "a/1", agreed: "b/2", want: "a/1 b/2"},
 		"the same peer added twice": {base: "a/1", edited: "a/1 c/3", agreed: "a/1 c/3@y", want: "a/1 c/3@y", conflicts: "c"},
 	} {

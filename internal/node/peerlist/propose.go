@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -13,6 +14,8 @@ const (
 	retryPause = 250 * time.Millisecond
 	// rereadPause is longer than the watcher of the file takes to notice a change.
 	rereadPause = 3 * time.Second
+	// askPause is the time between two requests for opinions, while a removal waits.
+	askPause = 2 * time.Second
 	// barrierTimeout bounds one attempt to learn the present list.
 	barrierTimeout = 5 * time.Second
 )
@@ -21,6 +24,12 @@ const (
 func (r *Reconciler) Run(ctx context.Context) {
 	agreed, cancel := r.cluster.WatchPeers()
 	defer cancel()
+	if r.server != nil {
+		var rechecking sync.WaitGroup
+		defer rechecking.Wait()
+		rechecking.Go(func() { r.recheck(ctx) })
+	}
+
 	var reread <-chan time.Time
 	for ctx.Err() == nil {
 		var retry <-chan time.Time
@@ -28,6 +37,8 @@ func (r *Reconciler) Run(ctx context.Context) {
 		if err != nil && !errors.Is(err, ErrNotMember) && !errors.Is(err, ErrListChanged) { // for those two, agreed receives a value
 			r.log.Debug("cannot propose a change of the peers list yet", "error", err)
 			retry = time.After(retryPause)
+		} else if r.Waiting().Blocked != "" && r.server == nil { // with a server, recheck wakes this loop
+			retry = time.After(askPause)
 		}
 		if r.wrote { // the watcher sees no change if an edit restores the former content at once
 			r.wrote, reread = false, time.After(rereadPause)
@@ -48,12 +59,19 @@ func (r *Reconciler) reconcile(ctx context.Context) error {
 	r.readFile()
 	m, ok := r.applyMerged(ctx)
 
+	// A node that is cut off takes all others for stopped, so it must not propose their removal.
+	if ok && len(m.ask) > 0 {
+		cutOff := r.barrier(ctx)
+		r.askOpinions(ctx, m)
+		if m, ok = r.applyMerged(ctx); cutOff != nil {
+			return cutOff
+		}
+	}
+
 	// An edit that changes nothing is done. That is only true of the present list, and this node's
 	// copy may be older. A proposal needs no such check, because it names its revision.
 	if ok && !m.differs && r.isPending(m) {
-		waiting, cancel := context.WithTimeout(ctx, barrierTimeout)
-		defer cancel()
-		if err := r.cluster.Barrier(waiting); err != nil {
+		if err := r.barrier(ctx); err != nil {
 			return err
 		}
 		confirmed := m.edited
@@ -82,6 +100,12 @@ func (r *Reconciler) reconcile(ctx context.Context) error {
 		return err
 	}
 	return r.writeBack(ctx)
+}
+
+func (r *Reconciler) barrier(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
+	defer cancel()
+	return r.cluster.Barrier(ctx)
 }
 
 // applyMerged applies the list that this node wants. It returns false if that is not usable.
@@ -118,8 +142,8 @@ func (r *Reconciler) propose(ctx context.Context, m merger) error {
 	if m.revision == 0 && m.agreed != nil {
 		return ErrNotMember
 	}
-	if m.revision == 0 { // the first list of the cluster
-		return r.cluster.ProposePeers(ctx, m.list, 0)
+	if m.revision == 0 || r.server != nil { // the first list of the cluster and a server's are no edits
+		return r.cluster.ProposePeers(ctx, m.list, m.revision)
 	}
 
 	first := r.proposed == nil // only this goroutine changes it

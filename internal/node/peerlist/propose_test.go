@@ -2,7 +2,6 @@ package peerlist
 
 import (
 	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -52,7 +51,7 @@ func (c *fakeCluster) address(name string) string {
 // Behind a gap in the history, an edit of the node's own entry applies. Another one is reported, and stays in the file.
 func TestEditsBehindGap(t *testing.T) {
 	node, cluster := startWithTwo(t, t.TempDir())
-	node.Describe("a", false)
+	node.Describe("a", nil)
 	for _, description := range []string{"one", "two"} {
 		cluster.change(t, func(l *peers.Peers) error {
 			l.Info["note"] = description
@@ -72,28 +71,6 @@ func TestEditsBehindGap(t *testing.T) {
 	}
 	if got := node.Conflicts(); len(got) != 1 || got[0].Entry != "b" {
 		t.Errorf("the conflicts are %v", got)
-	}
-}
-
-// A removal on the server applies, although another node has fetched a change of that entry before.
-func TestServerRemovesChangedEntry(t *testing.T) {
-	node, cluster := startWithTwo(t, t.TempDir())
-	r, err := NewReconciler(cluster, disk.System{}, "", slog.New(slog.DiscardHandler), func(*peers.Peers) error { return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Describe("a", true)
-	list, _, _ := node.Lists()
-	if err := r.Edit(list.Clone()); err != nil {
-		t.Fatal(err)
-	}
-
-	cluster.change(t, move("b", "10.0.0.9"))
-	if list = list.Clone(); list.Remove("b") != nil || r.Edit(list) != nil || r.reconcile(t.Context()) != nil {
-		t.Fatal("cannot remove b")
-	}
-	if got := cluster.address("b"); got != "" || len(r.Conflicts()) > 0 {
-		t.Errorf("b is at %q; conflicts: %v", got, r.Conflicts())
 	}
 }
 
@@ -125,7 +102,7 @@ func TestEditRightAfterWriteBack(t *testing.T) {
 func TestBaseKeepsOwnEntry(t *testing.T) {
 	dir := t.TempDir()
 	node, cluster := startWithTwo(t, dir)
-	node.Describe("a", false)
+	node.Describe("a", nil)
 	for _, edit := range []func(*peers.Peers) error{move("a", "10.0.0.8"), func(l *peers.Peers) error { return l.Remove("a") }} {
 		cluster.change(t, edit)
 		node.read()

@@ -4,41 +4,41 @@ import (
 	"context"
 	"time"
 
-	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// Refresh asks the server at once when the agreed list changes to other peers than the server has
-// sent. It blocks until ctx ends, and returns at once if the source is no server.
-//
-// Another node may have fetched a newer list. This node must see that one too, because only a node
-// that has seen an entry proposes its removal (S18), and the other node may fail.
-func (s Source) Refresh(ctx context.Context, cluster Cluster) {
-	if s.Syncer == nil {
-		return
-	}
-	changed, cancel := cluster.WatchPeers()
-	defer cancel()
+// recheckPause is the time between two requests while a server's peers differ from the agreed ones.
+const recheckPause = 15 * time.Second
 
-	// The pause grows while asking does not help, as with a server whose answers always differ.
-	pause := retry.Backoff{Min: time.Second, Max: time.Minute}
-
-	var seen uint64
+// latestAnswer returns the server's answer to the last request, and false if there is none. The
+// copy on disk is never an answer.
+func (r *Reconciler) latestAnswer() (answer, bool) {
 	for {
-		agreed, revision := cluster.AgreedPeers()
-		differs := func() bool { return !agreed.Diff(s.Syncer.Current()).Empty() }
-		if revision > 0 && revision != seen && differs() {
-			_ = s.Syncer.Once(ctx) // Follow reports a failure
-			if !differs() {
-				pause.Reset()
-			}
-			pause.Sleep(ctx)
+		state, list := r.server.State(), r.server.Current()
+		if r.server.State().LastSuccess.Equal(state.LastSuccess) { // else list may be a later one
+			return answer{list, state.LastSuccess}, state.Failures == 0 && !state.LastSuccess.IsZero()
 		}
-		seen = revision
+	}
+}
 
+// recheck asks the server again soon after each difference, so that a wrong answer is corrected and
+// a right one confirmed. It also passes on answers that repeat the list, which Source.Follow does
+// not. It blocks until ctx ends.
+func (r *Reconciler) recheck(ctx context.Context) {
+	for wakeup.Sleep(ctx, recheckPause) {
 		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
+		case <-r.differs:
+			if state := r.server.State(); state.Failures == 0 { // else Syncer.Run decides when to ask
+				_ = r.server.Once(ctx) // Source.Follow reports a failure
+			}
+		default:
+		}
+
+		r.mu.Lock()
+		differs := len(r.compared.differences) > 0
+		r.mu.Unlock()
+		if differs {
+			r.wake()
 		}
 	}
 }

@@ -67,7 +67,7 @@ type Source struct {
 }
 
 // Open finds the source and reads the first list. ctx bounds that; running is the context of the later changes,
-// which Follow delivers.
+// which Follow delivers. If a server fails and there is no copy, Open returns the source with the error.
 func Open(ctx, running context.Context, cfg Config) (Source, *peers.Peers, error) {
 	if cfg.Peers != nil {
 		return Source{}, cfg.Peers, nil
@@ -115,6 +115,18 @@ func (cfg Config) openFile(running context.Context, path string) (Source, *peers
 		cfg.Log.Warn("questionable entry in the peers file", "path", path, "fault", w.String())
 	}
 	return File(running, path), list, nil
+}
+
+// loadFile returns the valid list in a file that checkFile accepts.
+func loadFile(path string) (*peers.Peers, error) {
+	if err := checkFile(path); err != nil {
+		return nil, err
+	}
+	list, err := peers.LoadFrom(path)
+	if err != nil {
+		return nil, err
+	}
+	return list, list.Validate()
 }
 
 // checkFile rejects a peers file that another user may have created: it decides which cluster this node joins.
@@ -187,11 +199,11 @@ func (cfg Config) openServer(ctx, running context.Context, url, apikey, path str
 	}
 	s.SetMembers(cfg.Members)
 	err = s.Once(ctx)
-	list := s.Current()
+	source, list := Source{Path: path, Syncer: s, changes: s.Updates(running)}, s.Current()
 	if list == nil {
-		return Source{}, nil, fmt.Errorf("kith: no peers list: the server failed and there is no earlier copy: %w", err)
+		return source, nil, fmt.Errorf("kith: no peers list: the server failed and there is no earlier copy: %w", err)
 	}
-	return Source{Path: path, Syncer: s, changes: s.Updates(running)}, list, nil
+	return source, list, nil
 }
 
 // Follow calls apply with each new list, and records in l why one was not applied. It returns when the context

@@ -34,10 +34,10 @@ func (r *Reconciler) Adopt(list *peers.Peers) error {
 
 // readFile reads the file that this node also writes. If it is not usable, the former content counts.
 func (r *Reconciler) readFile() {
-	if r.file == "" || checkFile(r.file) != nil {
+	if r.file == "" {
 		return
 	}
-	if list, err := peers.LoadFrom(r.file); err == nil && list.Validate() == nil {
+	if list, err := loadFile(r.file); err == nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.setEdited(list)
@@ -52,7 +52,7 @@ func (r *Reconciler) writeBack(ctx context.Context) error {
 	r.mu.Lock()
 	m := r.merged()
 	r.expireUndone()
-	before, base, conflicts := r.edited, r.base, len(r.conflicts)+len(r.undone)
+	before, base, conflicts := r.edited, r.base, len(r.conflicts)+len(r.undone)+len(r.waiting.Peers)
 	r.mu.Unlock()
 	next := rewrite(before, m.list)
 	if _, err := m.list.Get(r.self); err != nil || m.revision == 0 || m.differs || conflicts > 0 || Same(before, next) {

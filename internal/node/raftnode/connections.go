@@ -204,7 +204,10 @@ func (n *Node) Reconnect(name string) {
 func (n *Node) HandleConn(conn net.Conn, hello link.Hello) {
 	replica := n.current()
 	switch {
+	case hello.Purpose == link.Opinion:
+		n.answerOpinion(conn)
 	case hello.Purpose == link.Bootstrap:
+		n.recordAsking(hello)
 		err := link.Answer(n.running, conn, func(ctx context.Context, question []byte) []byte {
 			return n.bootstrap.Answer(ctx, hello.Name, question)
 		})

@@ -11,7 +11,7 @@ import (
 
 // ForgetPeers removes peers from the agreed list that have not been alive for this time, while this node leads. Voters stay: without them
 // the cluster would tolerate fewer failures. ForgetPeers returns when ctx ends.
-func (n *Node) ForgetPeers(ctx context.Context, after time.Duration, alive func(name string) bool) {
+func (n *Node) ForgetPeers(ctx context.Context, after time.Duration) {
 	ticker := time.NewTicker(min(after/10, time.Minute))
 	defer ticker.Stop()
 	gone := make(map[string]time.Time) // since when, as this leader knows
@@ -30,7 +30,7 @@ func (n *Node) ForgetPeers(ctx context.Context, after time.Duration, alive func(
 		for _, m := range status.Members {
 			voters[m.Name] = voters[m.Name] || m.Voter
 		}
-		stays := func(name string) bool { return voters[name] || alive(name) }
+		stays := func(name string) bool { return voters[name] || n.cfg.Alive(name) }
 		for _, name := range expired(gone, n.cfg.Peers(), stays, time.Now().Add(-after)) {
 			n.forget(ctx, name, after)
 		}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
@@ -43,6 +44,10 @@ type Config struct {
 	Locate func(name string) (addr string, err error)
 	// Contacts returns the control addresses of nodes that may be members, by name, whether or not Peers has them.
 	Contacts func() map[string]string
+	// Alive reports whether gossip sees the node with this name alive.
+	Alive func(name string) bool
+	// Opinion returns what this node's own peers list says about the agreed one.
+	Opinion func() peerlist.Opinion
 	// JoinAddrs are control addresses of possible members. A node that has them asks to be added if it is not listed.
 	JoinAddrs []string
 	// Advertise is the address that it then asks for, "" for the one from which it connects.
@@ -111,12 +116,13 @@ type Node struct {
 	mu      sync.Mutex // guards the fields below
 	member  memberRun
 	replica *consensus.Replica
-	err     error             // why there is no replica and will be none
-	problem string            // what keeps the replica from starting for now
-	changed chan struct{}     // closed and replaced whenever one of the fields above changes
-	warned  time.Time         // when calls that wait for the bootstrap were last logged
-	names   map[uint64]string // of members that this node has met, by Raft ID
-	callers map[string]string // addresses of members that this node has met, by name
+	err     error                // why there is no replica and will be none
+	problem string               // what keeps the replica from starting for now
+	changed chan struct{}        // closed and replaced whenever one of the fields above changes
+	warned  time.Time            // when calls that wait for the bootstrap were last logged
+	names   map[uint64]string    // of members that this node has met, by Raft ID
+	callers map[string]string    // addresses of members that this node has met, by name
+	asking  map[string]time.Time // when nodes have last asked to be admitted, by name
 }
 
 // memberRun is the time during which this node is one member of the cluster, with the bootstrap
@@ -138,6 +144,7 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		changed:   make(chan struct{}),
 		names:     make(map[uint64]string),
 		callers:   make(map[string]string),
+		asking:    make(map[string]time.Time),
 
 		observerQueue: newObserverQueue(),
 		firstMet:      make(chan link.Identity, 1),
@@ -207,6 +214,10 @@ func (n *Node) Close() {
 	n.stop(outcome.ErrClosed)
 	n.done.Wait()
 }
+
+// Halt ends this node's part in consensus until it restarts: its contexts end and its calls fail
+// with the cause. It does not block.
+func (n *Node) Halt(cause error) { n.currentRun().end(&consensus.HaltError{Err: cause}) }
 
 // SetPeers passes a new peers list to a bootstrap that still waits for voters.
 func (n *Node) SetPeers(list *peers.Peers) {

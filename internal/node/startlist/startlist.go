@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/peerlist"
@@ -35,8 +36,10 @@ type Lists struct {
 	// Start is the list in which the node finds its entry. It is First, unless only the list of the
 	// node's last run has that entry.
 	Start *peers.Peers
-	// FileErr says why the peers file is invalid. Then First is its content of the node's last run.
+	// FileErr says why the source has no usable list. Then First is its content of the node's last run.
 	FileErr error
+	// Searched are the places where the node has looked for a file to follow.
+	Searched []string
 
 	writeBack bool
 }
@@ -65,13 +68,16 @@ func Open(ctx, running context.Context, cfg Config, self *endpoint.Config) (List
 		return Lists{}, err
 	}
 
+	if cfg.Own.Peers == nil && !cfg.Observer {
+		l.Searched = cfg.files()
+	}
 	l.Start = cfg.withEntry(l, self)
 	self.Standalone, self.OwnsEntry = l.Source.Standalone, l.Joined || len(cfg.Contacts) > 0
 	return l, nil
 }
 
-// openOwn reads the node's own list. A member whose peers file is invalid takes the last valid
-// content, as it would if it had kept running.
+// openOwn reads the node's own list. A member whose source is invalid or missing takes the last
+// valid content, as it would if it had kept running.
 func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (Lists, error) {
 	source, own, err := peerlist.Open(ctx, running, cfg.Own)
 	if err == nil && source.Path != "" && source.Syncer == nil {
@@ -81,16 +87,26 @@ func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (
 	}
 
 	l := Lists{Source: source, First: own, writeBack: cfg.WritePeers}
-	invalid, ok := errors.AsType[*peerlist.InvalidFileError](err)
-	if !ok || cfg.Observer {
+	invalid, isInvalid := errors.AsType[*peerlist.InvalidFileError](err)
+	switch {
+	case err == nil || cfg.Observer:
 		return l, err
+	case isInvalid:
+		l.Source, l.FileErr = peerlist.File(running, invalid.Path), invalid.Err
+	case source.Syncer != nil:
+		l.FileErr = errors.Unwrap(err)
+	case errors.Is(err, peerlist.ErrNoPeers) && len(cfg.Contacts) == 0:
+		path := self.LastFile(cfg.files())
+		l.Source, l.FileErr = peerlist.File(running, path), fmt.Errorf("%s: %w", path, fs.ErrNotExist)
 	}
 
-	if l.First = self.LastRead(invalid.Path); l.First == nil {
-		return Lists{}, err
+	if l.Source.Path != "" {
+		l.First = self.LastRead(l.Source.Path)
 	}
-	cfg.Own.Log.Warn("the peers file is invalid: starting with the list of the last run", "path", invalid.Path, "error", invalid.Err)
-	l.Source, l.FileErr = peerlist.File(running, invalid.Path), invalid.Err
+	if l.First == nil || l.FileErr == nil {
+		return Lists{writeBack: cfg.WritePeers}, err
+	}
+	cfg.Own.Log.Warn("no usable peers list: starting with that of the last run", "path", l.Source.Path, "error", l.FileErr)
 	return l, nil
 }
 
@@ -157,7 +173,7 @@ func (cfg Config) withEntry(l Lists, self *endpoint.Config) *peers.Peers {
 
 // Apply gives edits the first list of the node with this name, and the file to write changes to.
 func (l Lists) Apply(edits *peerlist.Reconciler, name string) error {
-	edits.Describe(name, l.Source.Syncer != nil)
+	edits.Describe(name, l.Source.Syncer)
 	if l.writeBack && l.Source.Path != "" && l.Source.Syncer == nil {
 		edits.WriteBack(l.Source.Path, name)
 	}

@@ -1,0 +1,93 @@
+package peerlist
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/kith-go/kith/peers"
+)
+
+const (
+	// A difference lasts once this many answers in a row have had it, over this time. The time is
+	// longer than the interval of requests, so that it covers a wrong answer to each node.
+	lastingAnswers = 3
+	lastingTime    = 90 * time.Second
+
+	// overdueTime is when a difference lasts on all other nodes too, if they get the same answers.
+	overdueTime = 2 * lastingTime
+)
+
+// answer is a list that a server has sent or confirmed.
+type answer struct {
+	list *peers.Peers
+	at   time.Time
+}
+
+// difference is an entry that the latest answers of a server have otherwise than the agreed list.
+type difference struct {
+	answers     int // in a row
+	first, last time.Time
+
+	// undoes means that the cluster has changed the entry, while the server has not.
+	undoes bool
+	// cosmetic means that only metadata or descriptions differ.
+	cosmetic bool
+}
+
+// due reports whether the server has said this often enough. News applies at once.
+func (d difference) due() bool {
+	switch {
+	case d.undoes: // an operator, Retire or a newer answer to another node may be ahead
+		return d.lasts()
+	case d.cosmetic: // a time stamp is never the same twice
+		return d.answers > 1
+	}
+	return true
+}
+
+func (d difference) lasts() bool {
+	return d.answers >= lastingAnswers && d.last.Sub(d.first) >= lastingTime
+}
+
+func (d difference) overdue() bool { return d.last.Sub(d.first) >= overdueTime }
+
+// differences are by the name of the entry.
+type differences map[string]difference
+
+// comparison is the result of comparing a server's answers with the agreed list. The zero value
+// precedes the first answer.
+type comparison struct {
+	latest      answer
+	differences differences
+}
+
+// next returns the comparison after a change of the agreed list or a new answer. An answer counts
+// once, and not for differences that arise after it.
+func (c comparison) next(agreed *peers.Peers, a answer) comparison {
+	next := comparison{latest: a, differences: make(differences)}
+	values, formerValues := entries(a.list), entries(c.latest.list)
+	have, want, wanted := ByName(agreed), ByName(a.list), ByName(cmp.Or(c.latest.list, agreed))
+
+	for _, name := range differing(entries(agreed), values) {
+		cosmetic := samePlace(have[name], want[name])
+		repeated := c.latest.list != nil && samePlace(wanted[name], want[name]) && (!cosmetic || formerValues[name] == values[name])
+
+		d, known := c.differences[name]
+		if !known || !repeated || d.cosmetic != cosmetic {
+			d = difference{undoes: repeated, cosmetic: cosmetic}
+		}
+		if a.at.After(c.latest.at) {
+			d.answers, d.first, d.last = d.answers+1, cmp.Or(d.first, a.at), a.at
+		}
+		next.differences[name] = d
+	}
+	return next
+}
+
+// samePlace reports whether two entries are equal in all that nodes act on, or are both nil.
+func samePlace(p, q *peers.Peer) bool {
+	if p == nil || q == nil {
+		return p == q
+	}
+	return p.PID == q.PID && p.Port == q.Port && p.ControlEndpoint() == q.ControlEndpoint() && p.Zone == q.Zone
+}

@@ -1,0 +1,142 @@
+package peerlist
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/peers"
+)
+
+// How often a node looks for other peers files. A standalone node hurries, because it may hold the
+// same locks as its peers.
+const (
+	searchPause           = 5 * time.Second
+	standaloneSearchPause = 250 * time.Millisecond
+)
+
+// UnusedFile is a peers file whose edits do not reach the node.
+type UnusedFile struct {
+	// Text names the file, the cause and the remedy.
+	Text string
+	// Missed means that the node has missed an edit. Otherwise it would miss the next one.
+	Missed bool
+}
+
+// FileSearch looks for peers files whose edits do not reach a node. Its fields must be set before
+// Run. Its methods are safe for concurrent use.
+type FileSearch struct {
+	Source Source
+	// Paths are the places where the node would look for its file at a start.
+	Paths []string
+	// Current returns the node's current list.
+	Current func() *peers.Peers
+	// MayList reports whether a list may have this node. If a standalone node is listed with others,
+	// Halt is called with the cause and the remedy.
+	MayList func(*peers.Peers) bool
+	Halt    func(error)
+	Log     *slog.Logger
+
+	found atomic.Pointer[[]UnusedFile]
+}
+
+// Unused returns the result of the last search, which must not be changed. It does not block.
+func (s *FileSearch) Unused() []UnusedFile {
+	if found := s.found.Load(); found != nil {
+		return *found
+	}
+	return nil
+}
+
+// Run searches until ctx ends, or until it has halted the node.
+func (s *FileSearch) Run(ctx context.Context) {
+	pause := searchPause
+	if s.Source.Standalone {
+		pause = standaloneSearchPause
+	}
+
+	for len(s.Paths) > 0 {
+		found, halt := s.search()
+		for _, f := range found {
+			if !slices.Contains(s.Unused(), f) {
+				s.Log.Warn("edits of a peers file do not reach this node", "reason", f.Text)
+			}
+		}
+		s.found.Store(&found)
+
+		if halt != nil {
+			s.Halt(halt)
+			return
+		}
+		if !wakeup.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+func (s *FileSearch) search() (found []UnusedFile, halt error) {
+	used, _ := os.Stat(s.Source.Path) // nil without one
+	if used != nil && s.Source.Syncer == nil {
+		found = checkMount(s.Source.Path)
+	}
+
+	for _, path := range s.Paths {
+		info, err := os.Stat(path)
+		if err != nil || path == s.Source.Path || os.SameFile(info, used) {
+			continue
+		}
+
+		list, err := loadFile(path)
+		switch {
+		case !s.Source.Standalone:
+			if err == nil && s.isOtherVersion(list) {
+				found = append(found, s.hidden(path, used != nil && info.ModTime().After(used.ModTime())))
+			}
+		case err != nil:
+			found = append(found, UnusedFile{fmt.Sprintf("this node is standalone, and %s has appeared but is not usable: %v", path, err), true})
+		case len(list.Peers) > 1 && s.MayList(list):
+			return nil, fmt.Errorf("it has started standalone for lack of a peers file, and now %s lists it with others: "+
+				"restart it to join them; the keys that it has in memory are lost", path)
+		default:
+			found = append(found, UnusedFile{fmt.Sprintf("this node has started standalone, before %s appeared: restart it to use that file", path), true})
+		}
+	}
+	return found, nil
+}
+
+// isOtherVersion reports whether list is of this cluster, and has other peers than the current one.
+func (s *FileSearch) isOtherVersion(list *peers.Peers) bool {
+	current := s.Current()
+	return list.CheckOverlap(current) == nil && !current.Diff(list).Empty()
+}
+
+// hidden describes a file with other peers. newer means that it was written after the node's own.
+func (s *FileSearch) hidden(path string, newer bool) UnusedFile {
+	text := path + " has other peers, and is not used, because "
+	switch {
+	case s.Source.Syncer != nil:
+		return UnusedFile{Text: text + "the list comes from $PEERS_SYNC_URL: edit it on the server, and remove the file"}
+	case s.Source.Path == "":
+		return UnusedFile{Text: text + "this node has joined without a file: restart it, or remove the file"}
+	}
+	return UnusedFile{text + "this node follows " + s.Source.Path + ": remove the wrong one of the two, and restart the node", newer}
+}
+
+// checkMount reports a file that is mounted alone, as with subPath or docker -v FILE. Such a mount
+// keeps the old content when the file is replaced outside the container.
+func checkMount(path string) []UnusedFile {
+	const remedy = ": mount its directory instead, and restart the node"
+
+	switch mounted, replaced := mountState(path); {
+	case mounted && replaced:
+		return []UnusedFile{{path + " is mounted as a single file, and was replaced outside the container" + remedy, true}}
+	case mounted:
+		return []UnusedFile{{path + " is mounted as a single file, so this node will not see a file that replaces it" + remedy, false}}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package raftnode
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+)
+
+const (
+	// askingTime is how long a node counts as asking to be admitted. It repeats that every three seconds.
+	askingTime = 10 * time.Second
+	// maxAsking bounds the nodes that are remembered.
+	maxAsking = 64
+)
+
+// recordAsking takes the hello of a bootstrap request.
+func (n *Node) recordAsking(hello link.Hello) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	delete(n.asking, hello.Name)
+	if n.expireAsking(); hello.RaftID == 0 && len(n.asking) < maxAsking {
+		n.asking[hello.Name] = time.Now()
+	}
+}
+
+// expireAsking is called with mu held.
+func (n *Node) expireAsking() {
+	maps.DeleteFunc(n.asking, func(_ string, at time.Time) bool { return time.Since(at) > askingTime })
+}
+
+// Unlisted returns the nodes that run and ask this member to admit them, although the agreed list
+// does not have them, sorted. It does not block.
+func (n *Node) Unlisted() []string {
+	n.mu.Lock()
+	n.expireAsking()
+	names := slices.Sorted(maps.Keys(n.asking))
+	n.mu.Unlock()
+	if len(names) == 0 {
+		return nil
+	}
+
+	agreed, revision := n.AgreedPeers()
+	return slices.DeleteFunc(names, func(name string) bool {
+		_, err := agreed.Get(name)
+		return revision == 0 || err == nil || !n.cfg.Alive(name)
+	})
+}
