@@ -15,8 +15,8 @@ import (
 const (
 	tick = 100 * time.Millisecond
 	// patience is how long the cluster has for anything that it promises. It covers the faults of
-	// a procedure and two requests to the sync server.
-	patience = 150 * time.Second
+	// a procedure and an omission by the sync server that must last.
+	patience = 4 * time.Minute
 	// handover is how long an orderly stop may interrupt the service on a healthy network.
 	handover = 4 * time.Second
 )

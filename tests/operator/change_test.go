@@ -336,7 +336,7 @@ func (o *operator) retiredReturns() bool {
 
 // awaitForgotten waits until ForgetAfter has removed the entries of retired machines.
 func (o *operator) awaitForgotten() bool {
-	if o.forgetAfter == 0 || len(o.list.Peers) == len(o.machines) {
+	if o.forgetAfter == 0 || o.server != nil || len(o.list.Peers) == len(o.machines) {
 		return false
 	}
 

@@ -11,6 +11,9 @@
 // while observers run. In a fifth they are in zones, which are drained and lost. A program on
 // each machine writes, reads, watches and holds a lock all the time.
 //
+// Lists can be partial, stale, alternating or late. That must cost no lock, and the cluster must
+// converge to the right list.
+//
 // Safety is checked always: only one cluster serves, the history satisfies package check, no
 // acknowledged write is lost, tokens grow across restores, and local reads never go back.
 // Availability is checked after each orderly stop, and after each procedure: when the faults have

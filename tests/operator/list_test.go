@@ -4,41 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"testing"
-	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/peers"
 )
-
-// syncInterval is how often nodes ask the server.
-const syncInterval = time.Minute
-
-// listServer is the server behind $PEERS_SYNC_URL. It runs on loopback, outside of virtual time,
-// which stands still during a request.
-type listServer struct {
-	list atomic.Pointer[peers.Peers] // not changed once it is stored
-}
-
-func startListServer(t *testing.T) *listServer {
-	s := &listServer{}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(s.list.Load())
-	}))
-	t.Cleanup(server.Close)
-
-	t.Setenv("PEERS_SYNC_URL", server.URL)
-	t.Setenv("PEERS_SYNC_APIKEY", "test")
-	return s
-}
 
 // listEdit is a change of a peers list. It can be applied twice.
 type listEdit struct {
@@ -182,7 +156,7 @@ func (o *operator) edit(e listEdit) *peers.Peers {
 
 	if o.server != nil {
 		o.journal.step("edit the list on the server: %v", e)
-		o.server.list.Store(e.of(o.server.list.Load()))
+		o.server.former = append(o.server.former, o.server.list.Swap(e.of(o.server.list.Load())))
 		return nil
 	}
 
@@ -211,10 +185,21 @@ func (o *operator) awaitEdit(e listEdit) {
 			return err
 		}
 		if !e.sameEntries(o.list, e.of(o.list)) {
+			o.confirm(e)
 			return fmt.Errorf("the list is %v", names(o.list))
 		}
 		return nil
 	})
+}
+
+// confirm repeats an edit of a file through the API, on a machine whose status asks for that.
+func (o *operator) confirm(e listEdit) {
+	for _, m := range o.machines {
+		if node := m.node(); o.server == nil && node != nil && strings.Contains(fmt.Sprint(node.Status().PeersConflicts), "confirm it") {
+			err := o.ask(m, func(ctx context.Context, node *kith.Node) error { return node.EditPeers(ctx, e.apply) })
+			o.journal.step("confirm %v on %s: %v", e, m, err)
+		}
+	}
 }
 
 // remove is kith peers remove. It returns when the cluster has the edit.
@@ -226,21 +211,17 @@ func (o *operator) remove(names ...string) {
 
 // removeRetired removes the entries of machines that do not exist any more.
 func (o *operator) removeRetired() {
-	for {
-		list := o.list
-		if o.server != nil {
-			list = o.server.list.Load()
-		}
-		stale := names(list)
-		for _, m := range o.machines {
-			stale = without(stale, m.name)
-		}
-		if len(stale) == 0 {
-			return
-		}
+	list := o.list
+	if o.server != nil {
+		list = o.server.list.Load()
+	}
 
-		// Nodes refuse a list from the server that has lost more than half of its entries.
-		o.remove(stale[:min(len(stale), len(list.Peers)/2)]...)
+	stale := names(list)
+	for _, m := range o.machines {
+		stale = without(stale, m.name)
+	}
+	if len(stale) > 0 {
+		o.remove(stale...)
 	}
 }
 
@@ -273,6 +254,11 @@ func (o *operator) checkList() error {
 		known := slices.ContainsFunc(o.all, func(m *machine) bool { return m.name == name })
 		if !known || slices.Contains(o.removed, name) {
 			return fmt.Errorf("the list has %s", name)
+		}
+	}
+	if o.server != nil {
+		if diff := o.list.Diff(o.server.list.Load()); !diff.Empty() {
+			return fmt.Errorf("the server's list differs: %v", diff)
 		}
 	}
 	return nil
