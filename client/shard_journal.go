@@ -1,12 +1,19 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
 )
 
 // journalTimeout bounds one request of a journal, so that an agent that hangs does not stop it.
@@ -19,28 +26,102 @@ func (s *Shard) JournalHost() journal.Host {
 		return journal.Host{}
 	}
 
-	c := *s.client
-	c.stale = false // the agent that answers may not have seen the shard pass on
 	return journal.Host{
 		Set:     s.set,
 		Count:   s.count,
 		Index:   s.index,
 		Fence:   s,
-		Store:   journalStore{&c},
+		Store:   s.client.journalStore(),
 		Log:     slog.Default(),
 		Context: s.ctx,
 		GiveUp:  s.cancel,
 		Guard:   &s.journal,
+		Hangs:   &s.worker.hangs,
+		Serve:   s.serveMachine,
 	}
 }
 
+func (s *Shard) serveMachine(requests journal.Handler, others transport.Handler) error {
+	if !s.worker.options.Machines {
+		return fmt.Errorf("%w: the worker needs ShardOptions.Machines", kv.ErrInvalid)
+	}
+
+	s.journal.SetHandler(func(ctx context.Context, r journal.Request, call transport.Message) (transport.Message, error) {
+		if r.ID == "" {
+			return others(ctx, call)
+		}
+		return requests(ctx, r, call)
+	})
+	s.Loaded()
+	return nil
+}
+
+// ShardJournals returns the journals of a set that is to have count shards, for shard.Reshard.
+func (c *Client) ShardJournals(name string, count int) shard.Journals {
+	return shardJournals{c, name, count}
+}
+
+type shardJournals struct {
+	c     *Client
+	name  string
+	count int
+}
+
+func (j shardJournals) JournalAdmin() journal.Admin {
+	var session *Session // of the lock; its end releases everything at once
+	admin := journal.Admin{Set: j.name, Count: j.count, Store: j.c.journalStore()}
+
+	admin.Lock = func(ctx context.Context, name string) (release func(), err error) {
+		if session, err = j.c.Session(ctx, SessionOptions{}); err != nil {
+			return nil, err
+		}
+		release = func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeShardsTimeout)
+			defer cancel()
+			_ = session.Close(ctx) // or it expires
+		}
+
+		if _, err = session.Lock(ctx, name, LockOptions{}); err != nil {
+			release()
+			return nil, err
+		}
+		return release, nil
+	}
+
+	admin.StopWorkers = func(ctx context.Context) (kv.Holder, func(), error) {
+		if _, err := j.c.ShardOf(ctx, j.name, ""); !errors.Is(err, shard.ErrNoWorkers) {
+			return nil, nil, cmp.Or(err, journal.ErrWorkers)
+		}
+
+		member, err := session.Join(ctx, state.ShardPrefix+j.name, JoinOptions{})
+		if err != nil {
+			return nil, nil, err
+		}
+		return member.First(1), func() {}, nil
+	}
+	return admin
+}
+
 // journalStore is the journal.Store of a client.
-type journalStore struct{ c *Client }
+type journalStore struct {
+	c *Client
+
+	untouched atomic.Uint64 // the revision of the last transaction whose prefix was unchanged
+	tooOld    atomic.Bool   // the cluster has refused a condition on a prefix
+}
+
+func (c *Client) journalStore() *journalStore {
+	current := *c
+	current.stale = false // the agent that answers may not have seen the shard pass on
+	return &journalStore{c: &current}
+}
 
 // List reads page by page. While the shard is held, its journal does not change in between.
-func (s journalStore) List(ctx context.Context, prefix string, limit int) (entries []kv.Entry, _ error) {
+func (s *journalStore) List(ctx context.Context, prefix string, limit int) (entries []kv.Entry, _ error) {
 	for after := ""; ; {
-		page, err := s.c.List(ctx, prefix, after, limit)
+		attempt, cancel := context.WithTimeout(ctx, journalTimeout)
+		page, err := s.c.List(attempt, prefix, after, limit)
+		cancel()
 		if err != nil {
 			return nil, err
 		}
@@ -52,8 +133,31 @@ func (s journalStore) List(ctx context.Context, prefix string, limit int) (entri
 	}
 }
 
-func (s journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, error) {
-	var txn Txn
+// Commit first tries with the condition that the journal is unchanged, which saves reading it.
+func (s *journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, error) {
+	if t.Since == 0 || s.tooOld.Load() {
+		return s.commit(ctx, t)
+	}
+
+	result, err := s.commit(ctx, t, IfUnchanged(t.Prefix, t.Since))
+	switch {
+	case errors.Is(err, kv.ErrInvalid):
+		s.tooOld.Store(true)
+	case err != nil:
+		return result, err
+	case result.Succeeded:
+		s.untouched.Store(uint64(result.Revision))
+		return result, nil
+	}
+	return s.commit(ctx, t)
+}
+
+func (s *journalStore) Untouched(_ journal.Txn, at kv.Revision, _ int) bool {
+	return s.untouched.Load() == uint64(at)
+}
+
+func (s *journalStore) commit(ctx context.Context, t journal.Txn, more ...TxnCondition) (kv.TxnResult, error) {
+	txn := Txn{If: more}
 	if t.Fence != nil {
 		txn.If = append(txn.If, IfHeld(t.Fence))
 	}
@@ -87,7 +191,7 @@ func (s journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, 
 	return result, err
 }
 
-func (s journalStore) Limits(ctx context.Context) (journal.Limits, error) {
+func (s *journalStore) Limits(ctx context.Context) (journal.Limits, error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 

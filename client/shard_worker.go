@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
 )
@@ -52,6 +53,10 @@ type ShardEvent struct {
 	Peer   string           `json:"peer,omitempty"`
 	Header transport.Header `json:"header,omitempty"`
 	Body   *Value           `json:"body,omitempty"`
+	// RequestID is set in a call of shard.Do, which only a worker with machines gets. Age is the time
+	// since an earlier attempt that may have taken effect, 0 if there was none.
+	RequestID string `json:"request_id,omitempty"`
+	Age       Millis `json:"age_ms,omitzero"`
 }
 
 // ShardOptions are the options of [Client.RunShards]. For each, 0 is the default.
@@ -71,6 +76,9 @@ type ShardOptions struct {
 	// LoadTimeout, a call can arrive before the function has loaded the shard's state. Calls whose
 	// key is not UTF-8 fail.
 	Handler func(ctx context.Context, s *Shard, request transport.Message) (transport.Message, error)
+	// Machines says that the function calls shard.Machine.Serve, which then answers all calls in
+	// place of Handler. A shard loads until then. It needs an agent of release 0.6.0.
+	Machines bool
 	// Ready, if not nil, is called with the session before the worker gets any shard.
 	Ready func(*Session)
 }
@@ -79,6 +87,9 @@ func (o ShardOptions) query(count int) url.Values {
 	query := url.Values{
 		"count": {strconv.Itoa(count)},
 		"calls": {strconv.FormatBool(o.Handler != nil)},
+	}
+	if o.Machines {
+		query.Set("machines", "true")
 	}
 	if o.Weight != 0 {
 		query.Set("weight", strconv.Itoa(o.Weight))
@@ -106,6 +117,7 @@ type Shard struct {
 
 	count   int     // of the set
 	client  *Client // of the session
+	worker  *shardWorker
 	journal journal.Guard
 
 	ctx      context.Context
@@ -232,6 +244,7 @@ type shardWorker struct {
 	options ShardOptions
 	session *Session
 	joined  bool // the agent has accepted the worker
+	hangs   journal.Hangs
 
 	ctx     context.Context // ends with the session or the stream
 	end     context.CancelCauseFunc
@@ -322,7 +335,7 @@ func (w *shardWorker) handle(e ShardEvent) {
 
 // own runs the function for a shard, and then releases it.
 func (w *shardWorker) own(e ShardEvent) {
-	s := &Shard{set: w.name, index: e.Index, token: e.Token, count: w.count, client: w.session.Client()}
+	s := &Shard{set: w.name, index: e.Index, token: e.Token, count: w.count, client: w.session.Client(), worker: w}
 	s.ctx, s.cancel = context.WithCancelCause(w.ctx)
 	s.draining, s.drain = context.WithCancel(s.ctx)
 	if e.LoadedID != "" {
@@ -399,9 +412,11 @@ func (w *shardWorker) reply(ctx context.Context, id string, m transport.Message,
 // call runs a call by key. s is nil if the shard has been released.
 func (w *shardWorker) call(s *Shard, e ShardEvent) {
 	if s == nil || !s.beginCall() {
-		w.running.Go(func() {
-			w.reply(w.ctx, e.ID, transport.Message{}, fmt.Errorf("the function of shard %d has ended", e.Index))
-		})
+		err := fmt.Errorf("the function of shard %d has ended", e.Index)
+		if e.RequestID != "" {
+			err = journal.EncodeError(outcome.AtLeast(err, outcome.NotDone))
+		}
+		w.running.Go(func() { w.reply(w.ctx, e.ID, transport.Message{}, err) })
 		return
 	}
 
@@ -417,7 +432,7 @@ func (w *shardWorker) call(s *Shard, e ShardEvent) {
 		defer w.calls.Delete(e.ID)
 		defer cancel()
 
-		reply, err := w.options.Handler(ctx, s, request)
+		reply, err := w.answer(ctx, s, e, request)
 		if err == nil {
 			err = w.reply(ctx, e.ID, reply, nil)
 		}
@@ -425,4 +440,12 @@ func (w *shardWorker) call(s *Shard, e ShardEvent) {
 			w.reply(ctx, e.ID, transport.Message{}, err) // if this fails, too, the caller's deadline ends the call
 		}
 	})
+}
+
+// answer passes a call to the machine of its shard, or to the worker's handler.
+func (w *shardWorker) answer(ctx context.Context, s *Shard, e ShardEvent, request transport.Message) (transport.Message, error) {
+	if w.options.Machines {
+		return s.journal.Handler(journal.RequestAged(e.RequestID, time.Duration(e.Age)))(ctx, request)
+	}
+	return w.options.Handler(ctx, s, request)
 }

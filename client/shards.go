@@ -19,7 +19,7 @@ type ShardSet struct {
 	// Owners has the indexes of the shards of each node that owns any, by the name of the node.
 	Owners map[string][]int `json:"owners"`
 	// Shards are sorted by index. In [ShardSets] they are only those that move, drain, load too
-	// long, or have no owner.
+	// long, are quarantined, or have no owner.
 	Shards []ShardInfo `json:"shards"`
 	// Blocked says why shards get no owner and what to do about it, "" if nothing keeps them from
 	// the workers.
@@ -77,6 +77,12 @@ type ShardInfo struct {
 	Loading Millis `json:"loading_ms,omitzero"`
 	// Failed is the number of workers on which the shard has failed recently.
 	Failed int `json:"failed,omitempty"`
+	// Suspect means that its owners keep dying, so it is tried apart from other such shards.
+	Suspect bool `json:"suspect,omitempty"`
+	// Quarantine says why the shard is quarantined, "" if it is not. NextTrial is the time until it
+	// is tried again.
+	Quarantine string `json:"quarantine,omitempty"`
+	NextTrial  Millis `json:"next_trial_ms,omitzero"`
 }
 
 // ShardOwner is the reply to GET /shard-of/{name}.
@@ -119,7 +125,5 @@ func (c *Client) ShardOf(ctx context.Context, name, key string) (owner ShardOwne
 //
 // Errors match those of shard.Set.Call. If the set has no workers, CallShard does not wait for any.
 func (c *Client) CallShard(ctx context.Context, name, key string, body []byte, o CallOptions) (Reply, error) {
-	r := message("call shard", name, "/shards/", body, o.Header)
-	r.query.Set("key", key)
-	return c.exchange(ctx, r, o)
+	return c.ShardCaller(name).Call(ctx, key, body, o)
 }

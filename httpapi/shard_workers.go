@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
@@ -35,6 +36,7 @@ type shardWorker struct {
 	session state.Session
 	calls   bool // the client answers calls by key
 	loads   bool // the client reports when a shard has loaded
+	once    bool // the client recognizes repeated requests
 
 	closing <-chan struct{}        // closed when the server begins to shut down; may be nil
 	events  chan client.ShardEvent // for the client
@@ -53,12 +55,13 @@ func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	p := parse(r, "count", "weight", "drain", "calls", "load", "max-shards", "min-workers")
+	p := parse(r, "count", "weight", "drain", "calls", "machines", "load", "max-shards", "min-workers")
 	count, options := shardOptions(p)
 	worker := &shardWorker{
 		Handler: h,
-		calls:   p.flag("calls"),
-		loads:   p.values.Has("load"),
+		calls:   p.flag("calls") || p.flag("machines"),
+		loads:   p.values.Has("load") || p.flag("machines"),
+		once:    p.flag("machines"),
 		events:  make(chan client.ShardEvent),
 		ended:   make(chan struct{}),
 	}
@@ -279,7 +282,7 @@ func (w *shardWorker) own(ctx context.Context, s *shard.Shard) error {
 
 	var draining <-chan struct{} // nil while the shard loads
 	serve := func() {
-		s.Handle(func(ctx context.Context, m transport.Message) (transport.Message, error) { return w.call(ctx, s, m) })
+		w.handle(s)
 		draining = s.Draining()
 	}
 	if !w.loads {
@@ -308,8 +311,20 @@ func (w *shardWorker) own(ctx context.Context, s *shard.Shard) error {
 	}
 }
 
+// handle makes the client the handler of a shard.
+func (w *shardWorker) handle(s *shard.Shard) {
+	if w.once {
+		s.JournalHost().Guard.SetHandler(func(ctx context.Context, r journal.Request, m transport.Message) (transport.Message, error) {
+			return w.call(ctx, s, r, m)
+		})
+	}
+	s.Handle(func(ctx context.Context, m transport.Message) (transport.Message, error) {
+		return w.call(ctx, s, journal.Request{}, m)
+	})
+}
+
 // call passes a call by key to the client, and waits for its result.
-func (w *shardWorker) call(ctx context.Context, s *shard.Shard, m transport.Message) (transport.Message, error) {
+func (w *shardWorker) call(ctx context.Context, s *shard.Shard, once journal.Request, m transport.Message) (transport.Message, error) {
 	if !w.calls {
 		return transport.Message{}, fmt.Errorf("the owner of shard %d answers no calls (kith shards run: --on-call)", s.Index())
 	}
@@ -323,6 +338,7 @@ func (w *shardWorker) call(ctx context.Context, s *shard.Shard, m transport.Mess
 	event := client.ShardEvent{ID: id, Index: s.Index(), Token: s.Token()}
 	call := event
 	call.Key, call.Peer, call.Header, call.Body = m.Subject, m.Peer, m.Header, (*Value)(&m.Body)
+	call.RequestID, call.Age = once.ID, Millis(once.Age())
 	if !w.send(client.ShardCall, call) {
 		return transport.Message{}, transport.ErrNoHandler // the client has not seen the call
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
@@ -59,7 +61,9 @@ func (h *Handler) shardSets(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	unsettled := func(s shard.Info) bool { return s.Owner == "" || s.Moving || s.Draining > 0 || s.Loading > 0 }
+	unsettled := func(s shard.Info) bool {
+		return s.Owner == "" || s.Moving || s.Draining > 0 || s.Loading > 0 || s.Quarantine != ""
+	}
 	all := client.ShardSets{Sets: []client.ShardSet{}}
 	for _, status := range sets {
 		all.Sets = append(all.Sets, describeShards(status, unsettled))
@@ -137,6 +141,10 @@ func describeShards(status shard.Status, listed func(shard.Info) bool) client.Sh
 			Draining:  Millis(s.Draining),
 			Loading:   Millis(s.Loading),
 			Failed:    s.Failed,
+
+			Suspect:    s.Suspect,
+			Quarantine: s.Quarantine,
+			NextTrial:  Millis(s.NextTrial),
 		})
 	}
 	return set
@@ -172,8 +180,12 @@ func (h *Handler) shardOf(w http.ResponseWriter, r *http.Request) error {
 
 // callShard serves POST /shards/{name}.
 func (h *Handler) callShard(w http.ResponseWriter, r *http.Request) error {
-	p := parse(r, "timeout", "key")
-	key := shardKey(p)
+	p := parse(r, "timeout", "key", "index", "request-id", "age")
+	key, index := p.text("key"), int(min(p.number("index"), shard.MaxCount))
+	if !p.values.Has("index") {
+		key = shardKey(p)
+	}
+	once := journal.RequestAged(p.text("request-id"), p.duration("age"))
 
 	return h.exchange(w, r, p, func(ctx context.Context, body []byte, options ...transport.CallOption) (transport.Message, error) {
 		node, err := h.shardNode()
@@ -184,7 +196,20 @@ func (h *Handler) callShard(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return transport.Message{}, err
 		}
-		return set.Call(ctx, key, body, options...)
+
+		if !p.values.Has("index") {
+			index = set.Of(key)
+		}
+		if !p.values.Has("request-id") {
+			return set.At(index).Call(ctx, key, body, options...)
+		}
+		return set.At(index).Send(ctx, shard.Request{
+			Key:    key,
+			ID:     once.ID,
+			First:  once.First,
+			Header: httpwire.MessageHeaders(r.Header),
+			Event:  body,
+		})
 	})
 }
 

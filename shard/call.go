@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -25,7 +26,7 @@ const minCallPause, maxCallPause = time.Millisecond, 100 * time.Millisecond
 // Call blocks until the reply arrives, or until ctx or the node ends. While the shard moves, has no
 // owner, or its owner cannot be reached, it waits, also with transport.FailFast. It sends a request
 // again only if it certainly did not run, so a handler runs at most once. If an owner fails after
-// the request was sent, the outcome is Unknown.
+// the request was sent, the outcome is Unknown. [Do] retries then.
 //
 // Middleware sees one call on each side, however many attempts it takes: with the subject of the
 // set, the body, and the key in the header [transport.ShardKey].
@@ -33,20 +34,43 @@ const minCallPause, maxCallPause = time.Millisecond, 100 * time.Millisecond
 // Errors: [ErrNoOwner] or [ErrNoWorkers] together with the cause of ctx, if ctx ends while the call
 // waits; [ErrCount]; [ErrInvalid]; and those of kith's Node.Request.
 func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
+	return call{set: s, index: s.Of(key), key: key}.do(ctx, body, opts)
+}
+
+// Target is one shard of a set, for calls by its index. It is safe for concurrent use.
+type Target struct {
+	set   *Set
+	index int
+}
+
+// At returns the shard with an index from 0 to Count-1, for jobs that visit all shards. With another
+// index, calls fail with [ErrInvalid].
+func (s *Set) At(index int) Target { return Target{s, index} }
+
+// Call is [Set.Call] for this shard. The handler gets subject in place of a key; it may be empty.
+func (t Target) Call(ctx context.Context, subject string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
+	return call{set: t.set, index: t.index, key: subject}.do(ctx, body, opts)
+}
+
+// do checks a call, and passes it through the middleware.
+func (c call) do(ctx context.Context, body []byte, opts []transport.CallOption) (transport.Message, error) {
+	s := c.set
 	if s.invalid != nil {
 		return transport.Message{}, notDone(callOp, s.name, s.invalid)
 	}
+	if c.index < 0 || c.index >= s.count {
+		return transport.Message{}, c.failed(fmt.Errorf("%w: the index must be 0 to %d", ErrInvalid, s.count-1))
+	}
 
-	c := call{set: s, index: s.Of(key), key: key}
 	owner, _ := s.cachedOwner(c.index)
-	keyCall := transport.KeyCall{Owner: owner, Subject: s.group, Key: key, Body: body}
+	keyCall := transport.KeyCall{Owner: owner, Subject: s.group, Key: c.key, Body: body}
 
 	reply, err := s.manager.messages.CallByKey(ctx, keyCall, c.run, opts...)
 	if err != nil {
 		return reply, c.failed(err)
 	}
 
-	reply.Subject = key
+	reply.Subject = c.key
 	return reply, nil
 }
 
@@ -57,7 +81,8 @@ type call struct {
 	set     *Set
 	index   int
 	key     string
-	request transport.Message // as it is sent
+	once    *journal.Request  // nil without a request ID
+	request transport.Message // as the middleware has passed it on
 
 	owner string // of the last attempt, "" if there was none
 }
@@ -65,7 +90,6 @@ type call struct {
 // run makes all attempts of a request that has passed the middleware.
 func (c call) run(ctx context.Context, request transport.Message) (transport.Message, error) {
 	c.request = request
-	c.request.Subject, c.request.Body = c.set.group, encodeCall(address{c.set.count, c.index}, c.key, request.Body)
 
 	reply, err := c.send(ctx, (*Set).cachedOwner)
 	if mayRetry(err) {
@@ -89,7 +113,15 @@ func (c *call) send(ctx context.Context, find func(s *Set, index int) (string, e
 	if c.owner, err = find(c.set, c.index); err != nil {
 		return reply, err
 	}
-	return c.set.manager.messages.Attempt(ctx, c.owner, c.request) // a dead owner does not hold it
+
+	request, to := c.request, address{c.set.count, c.index}
+	if c.once != nil {
+		to.count, request.Body = to.count|hasRequestID, encodeRequest(*c.once, request.Body)
+	}
+	request.Subject, request.Body = c.set.group, encodeCall(to, c.key, request.Body)
+
+	reply, err = c.set.manager.messages.Attempt(ctx, c.owner, request) // a dead owner does not hold it
+	return reply, journal.DecodeError(err)
 }
 
 // mayRetry reports whether the request certainly did not run, and a later attempt may succeed.
@@ -157,6 +189,8 @@ func (c *call) explain(err error) error {
 	switch {
 	case !ok:
 		return ErrNoOwner
+	case errors.Is(err, transport.ErrNoHandler) && refusal.Hint != "" && c.once != nil:
+		return fmt.Errorf("%w accepts the call: %s holds the lock, but %s, or its kith is older than 0.6.0", ErrNoOwner, c.owner, refusal.Hint)
 	case errors.Is(err, transport.ErrNoHandler) && refusal.Hint != "":
 		return fmt.Errorf("%w accepts the call: %s holds the lock, but %s", ErrNoOwner, c.owner, refusal.Hint)
 	}
@@ -196,4 +230,28 @@ func decodeCall(request []byte) (to address, key string, body []byte, err error)
 	to = address{count: int(binary.BigEndian.Uint16(request)), index: indexOfCall(request)}
 	end := callHead + int(binary.BigEndian.Uint32(request[4:]))
 	return to, string(request[callHead:end]), request[end:], nil
+}
+
+// hasRequestID is a bit of the count that says that the body is that of encodeRequest. No set has
+// such a count, so releases before 0.6.0 refuse the call as not done.
+const hasRequestID = 1 << 15
+
+// requestHead is the size of the beginning of such a body: the milliseconds since the first attempt
+// in four bytes, 0 if this is the first, and the length of the ID in one. The ID and the event follow.
+const requestHead = 5
+
+func encodeRequest(r journal.Request, event []byte) []byte {
+	body := make([]byte, 0, requestHead+len(r.ID)+len(event))
+	body = binary.BigEndian.AppendUint32(body, uint32(r.Age().Milliseconds()))
+	return append(append(append(body, byte(len(r.ID))), r.ID...), event...)
+}
+
+func decodeRequest(body []byte) (r journal.Request, event []byte, err error) {
+	if len(body) < requestHead || int(body[4]) > len(body)-requestHead {
+		return r, nil, fmt.Errorf("%w: not a call with a request ID; use shard.Do", ErrInvalid)
+	}
+
+	end, age := requestHead+int(body[4]), time.Duration(binary.BigEndian.Uint32(body))*time.Millisecond
+	r = journal.RequestAged(string(body[requestHead:end]), age)
+	return r, body[end:], journal.CheckID(r.ID)
 }

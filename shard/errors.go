@@ -31,7 +31,7 @@ var (
 
 // CountError contains the two counts of an [ErrCount].
 type CountError struct {
-	// Count is the count of this call, and Actual that of the workers.
+	// Count is the count of this call, and Actual that of the workers, or 0 during [Reshard].
 	Count, Actual int
 	// Node runs a worker that uses Actual.
 	Node string
@@ -39,6 +39,9 @@ type CountError struct {
 
 // Error implements error.
 func (e *CountError) Error() string {
+	if e.Actual == 0 {
+		return "shard: the count is being changed"
+	}
 	return fmt.Sprintf("shard: this node uses %d shards, but %s uses %d", e.Count, e.Node, e.Actual)
 }
 

@@ -15,8 +15,9 @@ import (
 const MaxEvent = journal.MaxEvent
 
 // ErrUnreadable is returned by [OpenJournal] if a key of the journal is missing or damaged, if the
-// snapshot or an event does not fit your types, or if your function panics at a stored event. The
-// text names the key. Nothing was changed, so a worker of another release may be able to read it.
+// snapshot or an event does not fit your types, or if your function panics or hangs at a stored
+// event. The text names the key. Nothing was changed, so a worker of another release may be able to
+// read it.
 var ErrUnreadable = journal.ErrUnreadable
 
 // Owned is a shard that this program owns: a [*Shard], or a *client.Shard. Only kith implements it.
@@ -29,7 +30,8 @@ type Owned interface {
 // hold a snapshot of the state and the events since, both as JSON. Every node has all keys in
 // memory, so a journal is for state of up to some megabytes.
 //
-// [OpenJournal] returns one. It is safe for concurrent use, and ends with its shard.
+// [OpenJournal] returns one. It is safe for concurrent use, and ends with its shard. If events come
+// from other replicas or have results, use a [Machine].
 type Journal[State, Event any] struct {
 	name    string // SET/INDEX
 	journal *journal.Journal[State, Event]
@@ -42,7 +44,8 @@ type Journal[State, Event any] struct {
 // A new state is the zero value or, if State is a map, an empty one. apply changes the state by one
 // event. It runs again for the same events on later owners, and sometimes on a copy of the state. So
 // it must have no other effect, must not depend on clocks or chance, and must not call the journal.
-// It never runs twice at a time for one shard. After each snapshot the state is what JSON has decoded
+// It never runs twice at a time for one shard, except that a call that takes a minute counts as a
+// panic, and is left behind with its state. After each snapshot the state is what JSON has decoded
 // from it, also on the owner that wrote it.
 //
 // Errors:
@@ -55,30 +58,37 @@ type Journal[State, Event any] struct {
 //
 // Return the error from the shard's function, so that another worker tries.
 func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(state *State, event Event)) (*Journal[State, Event], error) {
-	const op = "open journal"
+	if apply == nil {
+		return openJournal[State, Event](ctx, s, nil, journal.Retention{})
+	}
+	return openJournal(ctx, s, func(state *State, event Event) []byte { apply(state, event); return nil }, journal.Retention{})
+}
 
+const openOp = "open journal"
+
+func openJournal[State, Event any](ctx context.Context, s Owned, apply journal.Apply[State, Event], keep journal.Retention) (*Journal[State, Event], error) {
 	var host journal.Host
 	if s != nil {
 		host = s.JournalHost()
 	}
 	if host.Store == nil {
-		return nil, notDone(op, "", fmt.Errorf("%w: the shard is not one that a worker has passed to its function", ErrInvalid))
+		return nil, notDone(openOp, "", fmt.Errorf("%w: the shard is not one that a worker has passed to its function", ErrInvalid))
 	}
 
 	name := fmt.Sprintf("%s/%d", host.Set, host.Index)
 	if apply == nil {
-		return nil, notDone(op, name, fmt.Errorf("%w: the function is nil", ErrInvalid))
+		return nil, notDone(openOp, name, fmt.Errorf("%w: the function is nil", ErrInvalid))
 	}
 
-	j, err := journal.Open(ctx, host, apply)
+	j, err := journal.Open(ctx, host, apply, keep)
 	if other, ok := errors.AsType[*journal.CountError](err); ok {
 		err = &outcome.Error{
 			Err:  fmt.Errorf("%w: this worker uses %d shards, but %v", ErrCount, host.Count, other),
-			Hint: "use that count, move the state to a set with another name, or delete the journals",
+			Hint: "use that count, change it with shard.Reshard, or delete the journals",
 		}
 	}
 	if err != nil {
-		return nil, notDone(op, name, err)
+		return nil, notDone(openOp, name, err)
 	}
 	return &Journal[State, Event]{name: name, journal: j}, nil
 }
@@ -93,14 +103,17 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 // before that of any later Append. Once the shard has ended, every error matches kv.ErrNotHeld.
 //
 // After other errors the event has no effect:
-//   - [ErrInvalid]: the event cannot be encoded, or the function has panicked at it.
+//   - [ErrInvalid]: the event cannot be encoded, or the function has panicked or hung at it.
 //   - kv.ErrTooLarge: see [MaxEvent].
 //   - kv.ErrQuota: the cluster's quota has no room, even with a snapshot in place of the events.
 //   - kv.ErrNotHeld: the shard is lost.
 //   - those of all calls to the cluster.
 func (j *Journal[State, Event]) Append(ctx context.Context, event Event) error {
-	return outcome.With("append to journal", j.name, j.journal.Append(ctx, event), outcome.Unknown)
+	_, err := j.journal.Append(ctx, event, journal.Request{})
+	return outcome.With(appendOp, j.name, err, outcome.Unknown)
 }
+
+const appendOp = "append to journal"
 
 // Read calls fn with the state, which has all events for which Append has returned nil, and only
 // events that are stored. It does not ask the cluster; after the shard is lost, the state is old.
@@ -118,10 +131,7 @@ func (s *Set) DeleteJournals(ctx context.Context) error {
 		return notDone(op, s.name, s.invalid)
 	}
 
-	switch _, err := s.manager.Find(ctx, s.name); {
-	case err == nil:
-		return notDone(op, s.name, fmt.Errorf("%w: the set has workers: stop them first", ErrInvalid))
-	case !errors.Is(err, ErrNoWorkers):
+	if err := s.checkStopped(ctx); err != nil {
 		return notDone(op, s.name, err)
 	}
 

@@ -1,13 +1,18 @@
 package shard
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/transport"
 )
 
 // JournalHost implements [Owned]. Applications call [OpenJournal].
@@ -16,18 +21,83 @@ func (s *Shard) JournalHost() journal.Host {
 		return journal.Host{}
 	}
 
-	r := s.set.queues.Replica()
 	return journal.Host{
 		Set:     s.set.name,
 		Count:   s.set.count,
 		Index:   s.index,
 		Fence:   s,
-		Store:   journalStore{replica: r, keys: kv.NewStore(replica.SharedValues{Replica: r}).Stale()},
+		Store:   s.set.journalStore(),
 		Log:     s.set.manager.log,
 		Context: s.ctx,
 		GiveUp:  s.cancel,
 		Guard:   &s.journal,
+		Hangs:   s.set.hangs(),
+		Serve: func(requests journal.Handler, others transport.Handler) error {
+			s.journal.SetHandler(requests)
+			s.Handle(others)
+			return nil
+		},
 	}
+}
+
+// JournalAdmin implements [Journals]. Applications call [Reshard].
+func (s *Set) JournalAdmin() journal.Admin {
+	return journal.Admin{
+		Set:         s.name,
+		Count:       s.count,
+		Store:       s.journalStore(),
+		Lock:        s.lockJournals,
+		StopWorkers: s.stopWorkers,
+	}
+}
+
+func (s *Set) lockJournals(ctx context.Context, name string) (release func(), _ error) {
+	slot, err := s.queues.Enter(ctx, "lock", queue.Request{Kind: statepb.QueueName_LOCK, Queue: name, Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	if err := slot.Await(ctx, 1); err != nil {
+		slot.Abandon()
+		return nil, err
+	}
+	return func() { _ = slot.Leave(ctx) }, nil // continues in the background if it fails
+}
+
+func (s *Set) stopWorkers(ctx context.Context) (fence kv.Holder, release func(), _ error) {
+	if err := s.checkStopped(ctx); err != nil {
+		return nil, nil, err
+	}
+
+	slot, err := s.queues.Enter(ctx, "join", queue.Request{Kind: statepb.QueueName_GROUP, Queue: s.group})
+	if err != nil {
+		return nil, nil, err
+	}
+	return queue.GroupFence(s.group, slot.Token(), 1), func() { _ = slot.Leave(ctx) }, nil
+}
+
+// checkStopped fails if the set has workers.
+func (s *Set) checkStopped(ctx context.Context) error {
+	_, err := s.manager.Find(ctx, s.name)
+	if errors.Is(err, ErrNoWorkers) {
+		return nil
+	}
+	return cmp.Or(err, journal.ErrWorkers)
+}
+
+// hangs returns what this node remembers of the set's loads.
+func (s *Set) hangs() *journal.Hangs {
+	s.manager.mu.Lock()
+	defer s.manager.mu.Unlock()
+
+	if server := s.manager.servers[s.name]; server != nil {
+		return &server.hangs
+	}
+	return new(journal.Hangs) // the worker has ended
+}
+
+func (s *Set) journalStore() journalStore {
+	r := s.queues.Replica()
+	return journalStore{replica: r, keys: kv.NewStore(replica.SharedValues{Replica: r}).Stale()}
 }
 
 // journalStore is the journal.Store of a node. It reads the node's own copy, in which the worker has
@@ -69,6 +139,19 @@ func (s journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, 
 		}
 	}
 	return s.keys.Commit(ctx, txn)
+}
+
+// Untouched looks at this node's copy, which has applied t. A condition would cost every node.
+func (s journalStore) Untouched(t journal.Txn, at kv.Revision, n int) (untouched bool) {
+	_ = s.replica.View(func(m *state.Machine) {
+		for item := range m.Range(t.Prefix, "") {
+			if n--; item.Revision > uint64(t.Since) && item.Revision != uint64(at) {
+				return
+			}
+		}
+		untouched = n == 0
+	})
+	return untouched
 }
 
 func (s journalStore) Limits(context.Context) (limits journal.Limits, _ error) {

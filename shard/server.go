@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 )
@@ -30,6 +31,8 @@ type server struct {
 	// table has the shards of the last worker that has joined, and of the others with its count.
 	// Workers with another count have lost their sessions by then.
 	table atomic.Pointer[table]
+
+	hangs journal.Hangs
 }
 
 // table has the shards that run on this node, by index.
@@ -68,6 +71,11 @@ func (s *server) register(set *Set) error {
 // admit passes a call on to the middleware, and so to serve, if a shard accepts it.
 func (s *server) admit(ctx context.Context, request transport.Message, next transport.KeyHandler) (transport.Message, error) {
 	to, key, body, err := decodeCall(request.Body)
+	var once journal.Request
+	if err == nil && to.count&hasRequestID != 0 {
+		to.count &^= hasRequestID
+		once, body, err = decodeRequest(body)
+	}
 	if err != nil {
 		return transport.Message{}, err
 	}
@@ -82,6 +90,9 @@ func (s *server) admit(ctx context.Context, request transport.Message, next tran
 		return transport.Message{}, err
 	}
 	defer shard.endCall()
+	if once.ID != "" {
+		handler = shard.journal.Handler(once)
+	}
 
 	call := &callContext{Context: ctx, shard: shard, key: key, handler: handler}
 	defer call.end()

@@ -39,6 +39,7 @@ workers. For a set that is named like one of the commands below, write "--" firs
 	a.asksAgent(cmd, a.listShards)
 
 	cmd.AddCommand(a.shardsRunCommand(), a.shardsOwnerCommand(), a.shardsCallCommand(), a.shardsDrainCommand(), a.shardsUndrainCommand())
+	cmd.AddCommand(a.shardsJournalCommand())
 	flagsFirst(cmd)
 	return cmd
 }
@@ -184,45 +185,4 @@ no workers.`,
 			a.say("%d %s %d", owner.Index, orDash(owner.Owner), owner.Token)
 		})
 	})
-}
-
-func (a *app) shardsCallCommand() *cobra.Command {
-	c := &caller{app: a}
-	cmd := &cobra.Command{
-		Use:   "call NAME KEY [BODY]",
-		Short: "call the owner of a key and print the reply",
-		Long: `Sends a request to the owner of the shard that KEY belongs to, and prints the reply
-exactly as it is. Without BODY, or with "-", the body is read from standard input, but
-from a terminal only with "-". While the shard moves, the call waits.
-
-A call runs at most once. An error of the handler is exit code 1. The call has not run
-after code 8 (no owner in time, or no workers), and may have run after code 9.`,
-		Example: `  kith shards call tenants acme '{"add": 5}'
-  kith shards call tenants acme --timeout 30s < order.json`,
-		Args: cobra.RangeArgs(2, 3),
-	}
-
-	f := cmd.Flags()
-	timeFlag(f, &c.options.Timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: eight seconds")
-	headerFlag(f, &c.options.Header)
-	return a.asksAgent(cmd, c.callShard)
-}
-
-// callShard sends the request for the arguments NAME KEY [BODY], and prints the reply.
-func (c *caller) callShard(ctx context.Context, agent *client.Client, args []string) error {
-	name, key := args[0], args[1]
-	body, err := c.message(ctx, args, 2)
-	if err != nil {
-		return err
-	}
-
-	ctx, cancel := c.withTimeout(ctx)
-	defer cancel()
-	reply, err := agent.CallShard(ctx, name, key, body, c.options)
-	if err != nil {
-		return shardError(err)
-	}
-
-	result := callReply{reply.Peer, key, reply.Header, reply.Body, client.Millis(reply.RoundTrip)}
-	return c.print(result, func() { c.stdout.Write(reply.Body) })
 }

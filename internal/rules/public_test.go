@@ -29,6 +29,8 @@ var mayExposeInternals = []string{
 	"shard.Owned.JournalHost",
 	"shard.Shard.JournalHost",
 	"client.Shard.JournalHost",
+	"shard.Journals.JournalAdmin",
+	"shard.Set.JournalAdmin",
 	"kith.Node.Sys",
 	"httpapi.Node.Sys",
 

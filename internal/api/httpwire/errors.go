@@ -51,6 +51,7 @@ var ReplyErrors = []struct {
 }{
 	{shard.ErrNoWorkers, "no workers", http.StatusNotFound},
 	{shard.ErrNoOwner, "no owner", http.StatusServiceUnavailable},
+	{shard.ErrForgotten, "forgotten", http.StatusConflict},
 	{shard.ErrCount, "count", http.StatusConflict},
 
 	{transport.ErrNoPeer, "no such peer", http.StatusNotFound},

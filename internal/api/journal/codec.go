@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+
+	"github.com/kith-go/kith/internal/outcome"
 )
 
 // encode returns the JSON of a value, and the value as the next owner will decode it. It fails if
@@ -48,6 +50,27 @@ func decode[T any](data []byte, value *T) error {
 
 	if len(bytes.TrimSpace(data[d.InputOffset():])) > 0 {
 		return errors.New("text follows the JSON value")
+	}
+	return nil
+}
+
+// EncodeEvent returns the JSON of an event, and the event as the next owner will decode it. Errors
+// match outcome.ErrInvalid or outcome.ErrTooLarge.
+func EncodeEvent[Event any](event Event) ([]byte, Event, error) {
+	data, decoded, err := encode(&event)
+	switch {
+	case err != nil:
+		err = fmt.Errorf("%w: encode the event: %w", outcome.ErrInvalid, err)
+	case len(data) > MaxEvent:
+		err = fmt.Errorf("%w: an event of %d bytes, the limit is %d", outcome.ErrTooLarge, len(data), MaxEvent)
+	}
+	return data, decoded, err
+}
+
+// CheckType is checkType with an error that matches outcome.ErrInvalid.
+func CheckType[T any](name string) error {
+	if err := checkType(name, reflect.TypeFor[T]()); err != nil {
+		return fmt.Errorf("%w: %w", outcome.ErrInvalid, err)
 	}
 	return nil
 }

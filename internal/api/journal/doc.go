@@ -14,8 +14,19 @@
 // the earlier attempt cannot take effect any more, and then looks whether it has. That needs no room
 // in the quota.
 //
+// Neither notices a change of the other keys from outside. So the writer checks them after each
+// write, before it acknowledges that (log.verify).
+//
+// # Requests
+//
+// An event is stored with its request ID, and the next owner computes its result again. A snapshot
+// has the recent IDs with their results. The writer answers a repeated ID without a write, so a
+// replay never skips an event, and owners need not agree on how long IDs are kept.
+//
 // # Files
 //
 // layout.go has the keys and their decoders, log.go the writes, and codec.go the encoding of values.
-// replay.go runs the user's function, journal.go has the callers' side, and writer.go the goroutine.
+// replay.go runs the user's function under watchdog.go. journal.go and calls.go have the callers'
+// side, writer.go the goroutine, and requests.go the IDs. admin.go, export.go and reshard.go work on
+// journals without an owner.
 package journal

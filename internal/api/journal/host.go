@@ -2,12 +2,14 @@ package journal
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/transport"
 )
 
 // Host is an owned shard, as its journal sees it.
@@ -23,6 +25,11 @@ type Host struct {
 	GiveUp  context.CancelCauseFunc
 
 	Guard *Guard
+	Hangs *Hangs
+
+	// Serve ends the loading of the shard, and sets its handlers for calls with a request ID and for
+	// the others.
+	Serve func(requests Handler, others transport.Handler) error
 
 	// MinRecords, if not 0, replaces the constant minRecords. Tests lower it.
 	MinRecords int
@@ -35,6 +42,10 @@ type Store interface {
 	List(ctx context.Context, prefix string, limit int) ([]kv.Entry, error)
 	// Commit is kv.Store.Commit.
 	Commit(ctx context.Context, t Txn) (kv.TxnResult, error)
+	// Untouched follows the Commit of t at a revision. It reports whether the keys under t.Prefix
+	// are certainly as they were at t.Since, except for the changes of t. If so, there are n of
+	// them. It does not block.
+	Untouched(t Txn, at kv.Revision, n int) bool
 	// Limits returns the current limits of the cluster.
 	Limits(ctx context.Context) (Limits, error)
 }
@@ -48,6 +59,10 @@ type Txn struct {
 
 	Key      string // must be at Revision, unless it is empty
 	Revision kv.Revision
+
+	// Prefix, if not empty, announces a call of Untouched. It is not a condition.
+	Prefix string
+	Since  kv.Revision
 
 	Ops []Op
 }
@@ -69,7 +84,7 @@ const (
 	OpGet
 )
 
-var errOpen = errors.New("the journal is already open: open it once in the shard's function, and share it")
+var errOpen = fmt.Errorf("%w: the journal is already open: open it once in the shard's function, and share it", outcome.ErrInvalid)
 
 // Guard gives a shard at most one journal, and owns its goroutines. The zero value is ready. It is
 // safe for concurrent use.
@@ -80,6 +95,20 @@ type Guard struct {
 	running sync.WaitGroup
 
 	snapshotErr atomic.Pointer[error]
+	handler     atomic.Pointer[Handler]
+}
+
+// SetHandler sets the shard's handler of calls with a request ID.
+func (g *Guard) SetHandler(h Handler) { g.handler.Store(&h) }
+
+// Handler returns the handler for one such call. Before SetHandler, that refuses it as not done.
+func (g *Guard) Handler(r Request) transport.Handler {
+	return func(ctx context.Context, call transport.Message) (transport.Message, error) {
+		if h := g.handler.Load(); h != nil {
+			return (*h)(ctx, r, call)
+		}
+		return transport.Message{}, errNoMachine
+	}
 }
 
 // SnapshotErr returns why the last snapshot that was due has failed, nil if none has or a later one

@@ -1,10 +1,9 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"reflect"
 	"slices"
 	"sync"
 
@@ -15,11 +14,12 @@ import (
 // MaxEvent limits an encoded event, in bytes. One transaction must be able to read it and the head.
 const MaxEvent = 1_000_000
 
-// Journal is shard.Journal, which documents it. Its errors are *outcome.Error without an operation
-// and a name.
+// Journal is shard.Journal and shard.Machine, which document it. Its errors are *outcome.Error
+// without an operation and a name.
 type Journal[State, Event any] struct {
-	host  Host
-	apply func(*State, Event)
+	host    Host
+	apply   Apply[State, Event]
+	changed chan struct{}
 
 	// Only the writer changes the state, so it reads it without the lock.
 	stateMu sync.RWMutex
@@ -31,33 +31,53 @@ type Journal[State, Event any] struct {
 
 	// These belong to the writer.
 	log      *log
+	requests *requests
 	crowded  bool // a snapshot is due, and does not fit into the quota
 	postpone int  // no snapshot is tried with fewer records
 }
 
-// pending is an event whose Append waits.
+// pending is an event whose caller waits.
 type pending[Event any] struct {
-	data     []byte
-	event    Event      // decoded from data
-	rejected error      // how the function has failed at it; belongs to the writer
-	done     chan error // has room for the result
+	data    []byte
+	event   Event // decoded from data
+	request Request
+	done    chan error // has room for the answer
+
+	// These belong to the writer until it has answered.
+	label    label
+	result   []byte
+	rejected error // how the function has failed at the event, or why it has no room
+	answered bool
 }
 
-// Open is shard.OpenJournal.
-func Open[State, Event any](ctx context.Context, host Host, apply func(*State, Event)) (*Journal[State, Event], error) {
-	err := checkType("state", reflect.TypeFor[State]())
-	if err == nil {
-		err = checkType("event", reflect.TypeFor[Event]())
+// size bounds the bytes that the event takes in a record.
+func (p *pending[Event]) size() int {
+	if p.request.ID == "" {
+		return len(p.data)
 	}
+	return maxLabel + len(p.request.ID) + len(p.data)
+}
+
+// answer ends the wait of the caller. Only the first answer counts.
+func (p *pending[Event]) answer(err error) {
+	if !p.answered {
+		p.answered = true
+		p.done <- err
+	}
+}
+
+// Open is shard.OpenJournal and shard.OpenMachine.
+func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, Event], keep Retention) (*Journal[State, Event], error) {
+	err := cmp.Or(CheckType[State]("state"), CheckType[Event]("event"))
 	if err == nil {
 		err = host.Guard.claim()
 	}
 	if err != nil {
-		return nil, refused(fmt.Errorf("%w: %w", outcome.ErrInvalid, err))
+		return nil, refused(err)
 	}
 
-	j := &Journal[State, Event]{host: host, apply: apply}
-	if err := j.load(ctx); err != nil {
+	j := &Journal[State, Event]{host: host, apply: apply, changed: make(chan struct{}, 1)}
+	if err := j.load(ctx, keep); err != nil {
 		host.Guard.unclaim()
 		return nil, refused(err)
 	}
@@ -72,13 +92,17 @@ func Open[State, Event any](ctx context.Context, host Host, apply func(*State, E
 }
 
 // load reads the log and builds the state.
-func (j *Journal[State, Event]) load(ctx context.Context) (err error) {
+func (j *Journal[State, Event]) load(ctx context.Context, keep Retention) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(j.host.Context, cancel)()
 
 	if j.log, err = readLog(ctx, j.host); err == nil {
-		j.state, err = j.replay(len(j.log.records))
+		err = j.host.Hangs.load(j.log, func() error {
+			state, receipts, err := j.apply.replay(j.log.keys, j.log.contents)
+			j.state, j.requests = state, newRequests(keep, receipts)
+			return err
+		})
 	}
 	if j.host.Context.Err() != nil { // then the next owner may have changed the keys meanwhile
 		return lost(j.host.Context)
@@ -94,19 +118,38 @@ func (j *Journal[State, Event]) Read(fn func(*State)) {
 	fn(j.state)
 }
 
-// Append is shard.Journal.Append.
-func (j *Journal[State, Event]) Append(ctx context.Context, event Event) error {
-	err := j.submit(ctx, event)
+// Changed is shard.Machine.Changed.
+func (j *Journal[State, Event]) Changed() <-chan struct{} { return j.changed }
 
-	// A write and the context of a handler end with the shard, but report only its cause.
-	if err != nil && j.host.Context.Err() != nil && !errors.Is(err, kv.ErrNotHeld) {
-		return outcome.AtLeast(lost(j.host.Context), outcome.Of(err))
+var errNoResult = errors.New("the event is applied, but its result cannot be encoded as JSON, or an owner that used OpenJournal has not kept it")
+
+// Do is Append for a caller that needs the result.
+func (j *Journal[State, Event]) Do(ctx context.Context, event Event, r Request) ([]byte, error) {
+	result, err := j.Append(ctx, event, r)
+	if err == nil && len(result) == 0 {
+		err = &outcome.Error{Outcome: outcome.Done, Err: errNoResult}
 	}
-	return err
+	return result, err
 }
 
-// submit passes an event to the writer, and waits for its result.
-func (j *Journal[State, Event]) submit(ctx context.Context, event Event) error {
+// Append is shard.Journal.Append. It returns the result of the event, or that of the first one with
+// the same request ID. The result is read-only.
+func (j *Journal[State, Event]) Append(ctx context.Context, event Event, r Request) ([]byte, error) {
+	p := &pending[Event]{request: r, done: make(chan error, 1)}
+	err := j.submit(ctx, p, event)
+	if err == nil {
+		return p.result, nil
+	}
+
+	// A write and the context of a handler end with the shard, but report only its cause.
+	if j.host.Context.Err() != nil && !errors.Is(err, kv.ErrNotHeld) {
+		err = outcome.AtLeast(lost(j.host.Context), outcome.Of(err))
+	}
+	return nil, err
+}
+
+// submit passes an event to the writer, and waits for its answer.
+func (j *Journal[State, Event]) submit(ctx context.Context, p *pending[Event], event Event) (err error) {
 	if j.host.Context.Err() != nil {
 		return lost(j.host.Context)
 	}
@@ -114,15 +157,9 @@ func (j *Journal[State, Event]) submit(ctx context.Context, event Event) error {
 		return refused(context.Cause(ctx))
 	}
 
-	data, decoded, err := encode(&event)
-	if err != nil {
-		return refused(fmt.Errorf("%w: encode the event: %w", outcome.ErrInvalid, err))
+	if p.data, p.event, err = EncodeEvent(event); err != nil {
+		return refused(err)
 	}
-	if len(data) > MaxEvent {
-		return refused(fmt.Errorf("%w: an event of %d bytes, the limit is %d", outcome.ErrTooLarge, len(data), MaxEvent))
-	}
-
-	p := &pending[Event]{data: data, event: decoded, done: make(chan error, 1)}
 	if !j.enqueue(p) {
 		return lost(j.host.Context)
 	}

@@ -2,10 +2,12 @@ package journal
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -43,6 +45,8 @@ func keysOf(set string, count, index int) keys {
 }
 
 func (k keys) head() string { return string(k) + "head" }
+
+func (k keys) setHead(h head) Op { return Op{Kind: OpSet, Key: k.head(), Value: h.encode()} }
 
 // generation returns the prefix of a snapshot and of the events that follow it.
 func (k keys) generation(g uint64) string { return fmt.Sprintf("%s%010d/", string(k), g) }
@@ -94,14 +98,25 @@ type contents struct {
 	head     head
 	revision kv.Revision // of the head, 0 if the journal has no keys
 	snapshot []byte      // empty in generation 0
+	chunks   int         // the keys of the snapshot
 	records  [][]byte    // one for each write, with an event on each line
-	garbage  bool        // the next generation has chunks of an unfinished snapshot
+	garbage  bool        // the next generation is unfinished
+	checked  kv.Revision // at which the keys were as described
 }
 
 var (
 	errForeignKey = errors.New("it is not part of a journal")
 	errMissing    = errors.New("it is missing")
 )
+
+// read returns the contents of a journal.
+func (k keys) read(ctx context.Context, store Store) (contents, error) {
+	entries, err := store.List(ctx, string(k), 0)
+	if err != nil {
+		return contents{}, err
+	}
+	return k.parse(entries)
+}
 
 // parse returns the contents of a journal, given all its keys in order. Errors are ErrUnreadable.
 func (k keys) parse(entries []kv.Entry) (c contents, err error) {
@@ -122,9 +137,10 @@ func (k keys) parse(entries []kv.Entry) (c contents, err error) {
 	}
 
 	g := c.head.generation
-	events, snapshot, next := k.generation(g)+"events/", k.generation(g)+"snapshot/", k.generation(g+1)+"snapshot/"
+	events, snapshot, next := k.generation(g)+"events/", k.generation(g)+"snapshot/", k.generation(g+1)
 	var chunks [][]byte
 	for _, e := range entries {
+		c.checked = max(c.checked, e.Revision)
 		want := e.Key
 		switch {
 		case strings.HasPrefix(e.Key, events):
@@ -142,7 +158,7 @@ func (k keys) parse(entries []kv.Entry) (c contents, err error) {
 		}
 	}
 
-	if len(chunks) == 1 {
+	if c.chunks = len(chunks); c.chunks == 1 {
 		c.snapshot = chunks[0]
 	} else {
 		c.snapshot = bytes.Join(chunks, nil)
@@ -157,27 +173,49 @@ func (k keys) parse(entries []kv.Entry) (c contents, err error) {
 const (
 	// maxValue bounds chunks, and records of more than one event.
 	maxValue = 256 << 10
-	// maxTxn bounds the chunks of one transaction. It also fits into a request of the HTTP API.
+	// maxTxn bounds the values of one transaction. It also fits into a request of the HTTP API.
 	maxTxn = 4 << 20
 )
 
-// planSnapshot returns the operations of the transactions that write a snapshot as the generation
-// after g, without those on the head. The last one deletes generation g. It has as many chunks as
-// possible, because only the others need room beside g.
-func (k keys) planSnapshot(g uint64, snapshot []byte, limits Limits) (txns [][]Op) {
-	const otherOps = 3 // two deletions and the head
-	size := max(min(limits.ValueBytes, maxValue), 1)
-	perTxn := max(min(limits.TxnOps-otherOps, maxTxn/size), 1)
-	chunks := (len(snapshot) + size - 1) / size
-
-	ops := []Op{{Kind: OpDeletePrefix, Key: k.generation(g + 1)}}
-	for n := range chunks {
-		if n > 0 && (chunks-n)%perTxn == 0 {
-			txns, ops = append(txns, ops), nil
-		}
-		ops = append(ops, Op{Kind: OpSet, Key: k.chunk(g+1, n), Value: snapshot[n*size : min((n+1)*size, len(snapshot))]})
+// values returns the operations that write generation g.
+func (k keys) values(g uint64, snapshot []byte, records [][]byte, limits Limits) (ops []Op) {
+	for chunk := range slices.Chunk(snapshot, limits.chunk()) {
+		ops = append(ops, Op{Kind: OpSet, Key: k.chunk(g, len(ops)), Value: chunk})
 	}
-	return append(txns, append(ops, Op{Kind: OpDeletePrefix, Key: k.generation(g)}))
+	for n, record := range records {
+		ops = append(ops, Op{Kind: OpSet, Key: k.record(g, n), Value: record})
+	}
+	return ops
+}
+
+// chunk returns the size of the chunks of a snapshot.
+func (l Limits) chunk() int { return max(min(l.ValueBytes, maxValue), 1) }
+
+// pack divides operations into at least one transaction, each with room for three more. The last
+// one is the fullest: it will delete what they replace, so only the others need room in the quota.
+func pack(ops []Op, limits Limits) (txns [][]Op) {
+	const otherOps = 3 // two deletions and the head
+
+	end, size := len(ops), 0
+	for i, op := range slices.Backward(ops) {
+		if size += len(op.Value); end-i > 1 && (size > maxTxn || end-i > limits.TxnOps-otherOps) {
+			txns = append(txns, ops[i+1:end:end])
+			end, size = i+1, len(op.Value)
+		}
+	}
+
+	txns = append(txns, ops[:end:end])
+	slices.Reverse(txns)
+	return txns
+}
+
+// planGeneration returns the transactions that write the generation after g, without the operations
+// on the head. The first operation deletes an earlier attempt, and the last one generation g.
+func (k keys) planGeneration(g uint64, snapshot []byte, records [][]byte, limits Limits) [][]Op {
+	txns := pack(k.values(g+1, snapshot, records, limits), limits)
+	txns[0] = slices.Insert(txns[0], 0, Op{Kind: OpDeletePrefix, Key: k.generation(g + 1)})
+	txns[len(txns)-1] = append(txns[len(txns)-1], Op{Kind: OpDeletePrefix, Key: k.generation(g)})
+	return txns
 }
 
 const (

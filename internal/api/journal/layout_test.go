@@ -46,12 +46,9 @@ func load(text string) (*cart, *log, error) {
 		return nil, nil, err
 	}
 
-	j := &Journal[cart, order]{
-		log:   &log{keys: goldenKeys, contents: c},
-		apply: func(c *cart, o order) { (*c)[o.Item] += o.N },
-	}
-	state, err := j.replay(len(c.records))
-	return state, j.log, err
+	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return nil })
+	state, _, err := apply.replay(goldenKeys, c)
+	return state, &log{contents: c}, err
 }
 
 // TestFormatStaysReadable: the file is stored data, and never changes.
@@ -77,9 +74,8 @@ func TestFormatIsWritten(t *testing.T) {
 		batch = append(batch, &pending[order]{data: data})
 	}
 
-	l := &log{keys: goldenKeys}
-	ops := slices.Concat(goldenKeys.planSnapshot(6, snapshot, Limits{ValueBytes: 12, TxnOps: 128})...)
-	ops = append(ops, l.setHead(headOf(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: recordOf(batch)})
+	ops := slices.Concat(goldenKeys.planGeneration(6, snapshot, nil, Limits{ValueBytes: 12, TxnOps: 128})...)
+	ops = append(ops, goldenKeys.setHead(headOf(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: recordOf(batch)})
 
 	stored := entriesOf(golden(t))
 	for _, op := range ops {
@@ -157,7 +153,7 @@ func TestPlanSnapshot(t *testing.T) {
 
 		var joined []byte
 		var chunks []int
-		for _, ops := range goldenKeys.planSnapshot(0, snapshot, c.limits) {
+		for _, ops := range goldenKeys.planGeneration(0, snapshot, nil, c.limits) {
 			if len(ops)+1 > c.limits.TxnOps {
 				t.Errorf("%+v: %d operations and the head", c, len(ops))
 			}

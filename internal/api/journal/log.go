@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/mutation"
@@ -34,38 +35,31 @@ type log struct {
 	contents
 	recordBytes int // of all records
 	recordLimit int // for records of more than one event
+
+	committed kv.Revision // of the last transaction, 0 if its reply was lost
 }
 
 // readLog reads a journal, and writes nothing.
 func readLog(ctx context.Context, host Host) (*log, error) {
 	l := &log{host: host, keys: keysOf(host.Set, host.Count, host.Index), recordLimit: maxValue}
-	entries, err := host.Store.List(ctx, string(l.keys), 0)
-	if err == nil && len(entries) == 0 {
-		err = checkCount(ctx, host)
+	err := checkCount(ctx, host.Store, host.Set, host.Count)
+	if err == nil {
+		l.contents, err = l.keys.read(ctx, host.Store)
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	if l.contents, err = l.keys.parse(entries); err != nil {
-		return nil, err
-	}
 	for _, record := range l.records {
 		l.recordBytes += len(record)
 	}
 	return l, nil
 }
 
-// checkCount fails if the set has journals for another count. Each new journal passes this check,
-// and workers with different counts never run together, so one key stands for all.
-func checkCount(ctx context.Context, host Host) error {
-	first, err := host.Store.List(ctx, SetPrefix(host.Set), 1)
-	if err != nil || len(first) == 0 {
-		return err
-	}
-
-	stored, err := countOf(host.Set, first[0].Key)
-	if err == nil && stored != host.Count {
+// checkCount fails if the set has journals for another count.
+func checkCount(ctx context.Context, store Store, set string, count int) error {
+	stored, err := StoredCount(ctx, store, set)
+	if stored != 0 && stored != count {
 		return &CountError{Stored: stored}
 	}
 	return err
@@ -87,24 +81,78 @@ func (l *log) append(record []byte) error {
 	}
 
 	l.records, l.recordBytes = append(l.records, record), l.recordBytes+len(record)
-	return nil
+	return l.verify()
 }
 
 // amend replaces the last record by a shorter one. It fails only if the shard's context has ended.
 func (l *log) amend(record []byte) error {
 	last := len(l.records) - 1
 	set := Op{Kind: OpSet, Key: l.keys.record(l.head.generation, last), Value: record}
-	if err := l.insist(func() error { return l.commit(set, l.setHead(l.head)) }); err != nil {
+	if err := l.insist(func() error { return l.commit(set, l.keys.setHead(l.head)) }); err != nil {
 		return err
 	}
 
 	l.recordBytes += len(record) - len(l.records[last])
 	l.records[last] = record
-	return nil
+	return l.verify()
 }
 
 // replace replaces the snapshot and all records by a new snapshot.
 func (l *log) replace(snapshot []byte) error {
+	if err := l.writeGeneration(snapshot, nil); err != nil {
+		return err
+	}
+
+	l.recordBytes = 0
+	return l.verify()
+}
+
+// verify follows each write that is to be acknowledged, and makes sure that the next owner would
+// load what this one has. It undoes changes from outside, or else gives the shard up.
+func (l *log) verify() error {
+	if l.isIntact() {
+		return nil
+	}
+
+	if l.writeGeneration(l.snapshot, l.records) == nil && l.isIntact() {
+		l.report("restored a journal from its owner's copy", errChanged)
+		return nil
+	}
+	if l.host.Context.Err() == nil {
+		l.giveUp(errChanged)
+	}
+	return outcome.AtLeast(lost(l.host.Context), outcome.Unknown)
+}
+
+// isIntact reports whether the keys are known to have the log's contents after a transaction.
+func (l *log) isIntact() bool {
+	if l.committed != 0 && l.host.Store.Untouched(l.watched(Txn{}), l.committed, 1+l.chunks+len(l.records)) {
+		l.checked = l.committed
+		return true
+	}
+
+	var entries []kv.Entry
+	ended := l.insist(func() (err error) {
+		entries, err = l.host.Store.List(l.host.Context, string(l.keys), 0)
+		return err
+	})
+	stored, err := l.keys.parse(entries)
+	if ended != nil || err != nil || stored.head != l.head || !slices.EqualFunc(stored.records, l.records, bytes.Equal) {
+		return false
+	}
+
+	l.checked, l.chunks, l.garbage = stored.checked, stored.chunks, stored.garbage
+	return true
+}
+
+// watched returns t with what Store.Untouched needs.
+func (l *log) watched(t Txn) Txn {
+	t.Prefix, t.Since = string(l.keys), l.checked
+	return t
+}
+
+// writeGeneration replaces all keys by those of the next generation.
+func (l *log) writeGeneration(snapshot []byte, records [][]byte) error {
 	if err := l.create(); err != nil {
 		return err
 	}
@@ -112,22 +160,23 @@ func (l *log) replace(snapshot []byte) error {
 	if err != nil {
 		return refused(err)
 	}
-	l.recordLimit = min(limits.ValueBytes, maxValue)
+	l.recordLimit = limits.chunk()
 
-	txns := l.keys.planSnapshot(l.head.generation, snapshot, limits)
+	txns := l.keys.planGeneration(l.head.generation, snapshot, records, limits)
 	for _, ops := range txns[:len(txns)-1] {
 		l.garbage = true
-		if err := l.commit(append(ops, l.setHead(l.head))...); err != nil {
+		if err := l.commit(append(ops, l.keys.setHead(l.head))...); err != nil {
 			return refused(err) // chunks have no effect without their head
 		}
 	}
 
 	next := headOf(l.head.generation+1, snapshot)
-	if err := l.commit(append(txns[len(txns)-1], l.setHead(next))...); err != nil {
+	if err := l.commit(append(txns[len(txns)-1], l.keys.setHead(next))...); err != nil {
 		return err
 	}
 
-	l.contents, l.recordBytes = contents{head: next, revision: l.revision, snapshot: snapshot}, 0
+	l.head, l.snapshot, l.records, l.garbage = next, snapshot, records, false
+	l.chunks = (len(snapshot) + limits.chunk() - 1) / limits.chunk()
 	return nil
 }
 
@@ -136,7 +185,7 @@ func (l *log) replace(snapshot []byte) error {
 func (l *log) clean() {
 	if l.garbage {
 		remove := Op{Kind: OpDeletePrefix, Key: l.keys.generation(l.head.generation + 1)}
-		l.garbage = l.commit(remove, l.setHead(l.head)) != nil
+		l.garbage = l.commit(remove, l.keys.setHead(l.head)) != nil
 	}
 }
 
@@ -145,10 +194,8 @@ func (l *log) create() error {
 	if l.revision != 0 {
 		return nil
 	}
-	return refused(l.commit(l.setHead(l.head)))
+	return refused(l.commit(l.keys.setHead(l.head)))
 }
-
-func (l *log) setHead(h head) Op { return Op{Kind: OpSet, Key: l.keys.head(), Value: h.encode()} }
 
 // commit applies a transaction once. Its last operation is on a record or the head. Transactions
 // that must not be repeated after a later one rewrite the head, so that no copy of them applies.
@@ -156,10 +203,11 @@ func (l *log) commit(ops ...Op) error {
 	ctx := l.host.Context
 	backoff := retry.Backoff{Min: minRetryPause, Max: maxRetryPause}
 
-	for ctx.Err() == nil {
-		result, err := l.host.Store.Commit(ctx, l.txn(ops...))
+	for l.committed = 0; ctx.Err() == nil; {
+		result, err := l.host.Store.Commit(ctx, l.watched(l.txn(ops...)))
 		switch {
 		case err == nil && result.Succeeded:
+			l.committed = result.Revision
 			if ops[len(ops)-1].Key == l.keys.head() {
 				l.revision = result.Revision
 			}
@@ -195,7 +243,7 @@ func (l *log) txn(ops ...Op) Txn {
 func (l *log) settle(last Op) (done bool, err error) {
 	// Whether or not its conditions hold, the head is at another revision afterwards.
 	if l.revision != 0 {
-		if _, err := l.decide(l.txn(l.setHead(l.head))); err != nil {
+		if _, err := l.decide(l.txn(l.keys.setHead(l.head))); err != nil {
 			return false, err
 		}
 	}

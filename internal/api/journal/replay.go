@@ -4,50 +4,64 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
-	"runtime/debug"
+	"slices"
+
+	"github.com/kith-go/kith/internal/mutation"
 )
 
-// panicError is a panic of the user's code.
-type panicError struct {
-	value any
-	stack []byte
+// Apply changes a state by one event. It returns the JSON of the result, nil if there is none.
+type Apply[State, Event any] func(*State, Event) []byte
+
+// storedEvent is a line of a record.
+type storedEvent struct {
+	record, line int // from 0, and from 1
+	text         []byte
 }
 
-func (e *panicError) Error() string { return fmt.Sprint("panic: ", e.value) }
-
-// protect calls fn, and turns a panic into a *panicError.
-func protect(fn func() error) (err error) {
-	defer func() {
-		if value := recover(); value != nil {
-			err = &panicError{value: value, stack: debug.Stack()}
+// eventsOf returns the lines of records that are not empty.
+func eventsOf(records [][]byte) (events []storedEvent) {
+	for n, record := range records {
+		number := 0
+		for line := range bytes.Lines(record) {
+			if number++; len(bytes.TrimSpace(line)) > 0 {
+				events = append(events, storedEvent{record: n, line: number, text: line})
+			}
 		}
-	}()
-	return fn()
+	}
+	return events
 }
 
-// replay returns a new state from the log's snapshot and its first records. Errors are
-// ErrUnreadable.
-func (j *Journal[State, Event]) replay(records int) (*State, error) {
-	l, state := j.log, new(State)
-	if len(l.snapshot) > 0 {
-		if err := protect(func() error { return decode(l.snapshot, state) }); err != nil {
-			return nil, unreadable(l.keys.chunk(l.head.generation, 0), fmt.Errorf("decode the snapshot: %w", err))
-		}
+// replay returns the state and the requests of a stored journal. Errors are ErrUnreadable.
+func (apply Apply[State, Event]) replay(k keys, c contents) (*State, []*receipt, error) {
+	state := new(State)
+	snapshot, receipts, err := cutReceipts(c.snapshot)
+	if err == nil && len(snapshot) > 0 {
+		err = protect(func() error { return decode(snapshot, state) })
+	}
+	if err != nil {
+		return nil, nil, unreadable(k.chunk(c.head.generation, 0), fmt.Errorf("decode the snapshot: %w", err))
 	}
 	makeMap(state)
 
-	for n, record := range l.records[:records] {
-		number := 0
-		for line := range bytes.Lines(record) {
-			if number++; len(bytes.TrimSpace(line)) == 0 {
-				continue
-			}
-			if err := j.applyEncoded(state, line); err != nil {
-				return nil, unreadable(l.keys.record(l.head.generation, n), fmt.Errorf("event on line %d: %w", number, err))
-			}
+	events := eventsOf(c.records)
+	failed, err := watch(len(events), func(i int) error {
+		l, data, err := cutLabel(events[i].text)
+		if err != nil {
+			return err
 		}
+
+		result, err := apply.encoded(state, data)
+		if l.id != "" && !mutation.Bug(mutation.JournalForgetsRequests) {
+			receipts = append(receipts, &receipt{l, result})
+		}
+		return err
+	})
+	if err != nil {
+		e := events[failed]
+		err = fmt.Errorf("event on line %d: %w (event %d of `kith shards journal show`)", e.line, err, failed+1)
+		return nil, nil, unreadable(k.record(c.head.generation, e.record), err)
 	}
-	return state, nil
+	return state, receipts, nil
 }
 
 // makeMap replaces a state that is a nil map by an empty one.
@@ -57,43 +71,54 @@ func makeMap[State any](state *State) {
 	}
 }
 
-// applyEncoded decodes an event and applies it. After an error the state may be changed in part.
-func (j *Journal[State, Event]) applyEncoded(state *State, data []byte) error {
-	return protect(func() error {
-		var event Event
-		if err := decode(data, &event); err != nil {
-			return err
-		}
-
-		j.apply(state, event)
-		return nil
-	})
+// encoded decodes an event and applies it.
+func (apply Apply[State, Event]) encoded(state *State, data []byte) (result []byte, _ error) {
+	var event Event
+	if err := decode(data, &event); err != nil {
+		return nil, err
+	}
+	return apply(state, event), nil
 }
 
-// replayWith is replay, followed by the events of a batch. It rejects those at which the function
-// panics, and leaves them out.
+// replayWith returns a new state from the log's snapshot, its first records, and the events of a
+// batch. It rejects those at which the function fails, and leaves them out.
 func (j *Journal[State, Event]) replayWith(records int, batch []*pending[Event]) (*State, error) {
+	stored := j.log.contents
+	stored.records = stored.records[:records]
+
 	for {
-		state, err := j.replay(records)
+		state, _, err := j.apply.replay(j.log.keys, stored)
 		if err != nil {
 			return nil, err
 		}
 
-		if j.applyAll(batch, func(p *pending[Event]) error { return j.applyEncoded(state, p.data) }) {
+		if applyAll(batch, func(p *pending[Event]) ([]byte, error) { return j.apply.encoded(state, p.data) }) {
 			return state, nil
 		}
 	}
 }
 
-// applyAll calls apply for the events of a batch that are not rejected. If that fails, it rejects
-// the event and returns false.
-func (j *Journal[State, Event]) applyAll(batch []*pending[Event], apply func(*pending[Event]) error) bool {
-	for _, p := range batch {
-		if p.rejected == nil {
-			if p.rejected = apply(p); p.rejected != nil {
-				return false
-			}
-		}
+// applyAll calls apply for the events of a batch that are not rejected, and keeps their results. If
+// that fails, it rejects the event and returns false. The state must not be used then.
+func applyAll[Event any](batch []*pending[Event], apply func(*pending[Event]) ([]byte, error)) bool {
+	batch = accepted(batch)
+	results := make([][]byte, len(batch))
+	failed, err := watch(len(batch), func(i int) (err error) {
+		results[i], err = apply(batch[i])
+		return err
+	})
+	if err != nil {
+		batch[failed].rejected = err
+		return false
+	}
+
+	for i, p := range batch {
+		p.result = results[i]
 	}
 	return true
+}
+
+// accepted returns the events of a batch that are not rejected.
+func accepted[Event any](batch []*pending[Event]) []*pending[Event] {
+	return slices.DeleteFunc(slices.Clone(batch), func(p *pending[Event]) bool { return p.rejected != nil })
 }

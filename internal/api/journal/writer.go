@@ -1,6 +1,8 @@
 package journal
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"runtime"
@@ -38,22 +40,20 @@ func (j *Journal[State, Event]) run() {
 			return
 		}
 
-		expected = j.write(batch)
+		expected = j.process(batch)
 	}
 }
 
 // abandon ends the journal when the user's code has ended the writer with runtime.Goexit.
 func (j *Journal[State, Event]) abandon(batch []*pending[Event]) {
-	j.log.giveUp(errors.New("the function has called runtime.Goexit"))
+	j.log.giveUp(errGoexit)
 
 	for _, p := range batch {
-		if len(p.done) == 0 {
-			p.done <- outcome.AtLeast(lost(j.host.Context), outcome.Unknown)
-		}
+		p.answer(outcome.AtLeast(lost(j.host.Context), outcome.Unknown))
 	}
 	for batch := j.take(); batch != nil; batch = j.take() {
 		for _, p := range batch {
-			p.done <- lost(j.host.Context)
+			p.answer(lost(j.host.Context))
 		}
 	}
 }
@@ -89,9 +89,9 @@ func (j *Journal[State, Event]) take() []*pending[Event] {
 		return nil
 	}
 
-	n, size := 1, len(j.queue[0].data)
+	n, size := 1, j.queue[0].size()
 	for ; n < len(j.queue); n++ {
-		if size += 1 + len(j.queue[n].data); size > j.log.recordLimit {
+		if size += 1 + j.queue[n].size(); size > j.log.recordLimit {
 			break
 		}
 	}
@@ -101,8 +101,41 @@ func (j *Journal[State, Event]) take() []*pending[Event] {
 	return batch
 }
 
-// write stores and applies a batch, and answers its callers. It returns the number of callers that
-// are answered or wait.
+// process answers the callers of a batch. It returns the number of callers that are answered or wait.
+func (j *Journal[State, Event]) process(batch []*pending[Event]) (callers int) {
+	for rest := batch; len(rest) > 0; {
+		var fresh []*pending[Event]
+		if fresh, rest = j.admit(rest); len(fresh) > 0 {
+			callers += j.write(fresh)
+		}
+	}
+	return callers
+}
+
+// admit answers the repeated requests of a batch, and returns the other events. It stops at a
+// request that repeats one of those, because the answer depends on their write.
+func (j *Journal[State, Event]) admit(batch []*pending[Event]) (fresh, rest []*pending[Event]) {
+	admitted, now := make(map[string]bool), j.requests.now()
+	for i, p := range batch {
+		switch r, known := p.request, j.requests.byID[p.request.ID]; {
+		case r.ID == "":
+			fresh = append(fresh, p)
+		case admitted[r.ID]:
+			return fresh, batch[i:]
+		case known != nil:
+			p.result = known.result
+			p.answer(nil)
+		case j.requests.mayHaveForgotten(r.First):
+			p.answer(&outcome.Error{Outcome: outcome.Unknown, Err: ErrForgotten})
+		default:
+			p.label = label{time: now, keyHash: r.KeyHash, id: r.ID}
+			fresh, admitted[r.ID] = append(fresh, p), true
+		}
+	}
+	return fresh, nil
+}
+
+// write is process for events that are new.
 func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 	began := time.Now()
 
@@ -117,25 +150,36 @@ func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 		err = j.writeSnapshot(batch, err)
 	}
 
-	callers = len(batch) + j.queued()
-	for _, p := range batch {
-		p.done <- j.result(p, err)
+	full := errors.Is(err, outcome.ErrQuota)
+	for errors.Is(err, outcome.ErrQuota) && j.rejectGrowth(batch, err) {
+		err = j.writeSnapshot(batch, err)
+	}
+	if err == nil {
+		j.requests.add(receiptsOf(batch))
+		wakeup.Signal(j.changed)
 	}
 
-	if errors.Is(err, outcome.ErrQuota) {
+	callers = len(batch) + j.queued()
+	for _, p := range batch {
+		p.answer(j.errorOf(p, err))
+	}
+
+	if full {
 		wakeup.Sleep(j.host.Context, min(restFactor*time.Since(began), maxRest))
 	}
 	return callers
 }
 
-// result returns the result of an event whose batch was written with err.
-func (j *Journal[State, Event]) result(p *pending[Event], err error) error {
-	if p.rejected == nil {
-		return err
+// errorOf returns the error of an event whose batch was written with err.
+func (j *Journal[State, Event]) errorOf(p *pending[Event], err error) error {
+	if p.rejected == nil || errors.Is(p.rejected, outcome.ErrQuota) {
+		return cmp.Or(p.rejected, err)
 	}
 
 	if panicked, ok := errors.AsType[*panicError](p.rejected); ok {
 		j.log.report("the function of a journal has panicked", fmt.Errorf("%w\n%s", panicked, panicked.stack))
+	} else {
+		j.log.report("the function of a journal has failed", p.rejected)
 	}
 	rejection := refused(fmt.Errorf("%w: apply the event: %w", outcome.ErrInvalid, p.rejected))
 	if err != nil {
@@ -145,21 +189,33 @@ func (j *Journal[State, Event]) result(p *pending[Event], err error) error {
 }
 
 // recordOf returns the record with the events of a batch that are not rejected.
-func recordOf[Event any](batch []*pending[Event]) (record []byte) {
-	if len(batch) == 1 && batch[0].rejected == nil {
-		return batch[0].data
+func recordOf[Event any](batch []*pending[Event]) []byte {
+	size := len(batch)
+	for _, p := range batch {
+		size += p.size()
 	}
 
+	record := make([]byte, 0, size)
 	for _, p := range batch {
 		if p.rejected == nil {
-			record = append(append(record, p.data...), '\n')
+			record = append(p.label.appendLine(record, p.data), '\n')
 		}
 	}
 	return slices.Clip(record[:max(len(record)-1, 0)])
 }
 
+// receiptsOf returns the receipts for the requests of a batch that was applied.
+func receiptsOf[Event any](batch []*pending[Event]) (receipts []*receipt) {
+	for _, p := range batch {
+		if p.rejected == nil && p.label.id != "" {
+			receipts = append(receipts, &receipt{p.label, p.result})
+		}
+	}
+	return receipts
+}
+
 // writeRecord stores a batch, and then applies it. It takes back the events at which the function
-// panics, because no owner could load them.
+// panics or hangs, because no owner could load them.
 func (j *Journal[State, Event]) writeRecord(batch []*pending[Event]) error {
 	if err := j.log.append(recordOf(batch)); err != nil {
 		return err
@@ -177,17 +233,15 @@ func (j *Journal[State, Event]) writeRecord(batch []*pending[Event]) error {
 	return outcome.AtLeast(j.log.amend(recordOf(batch)), outcome.Unknown)
 }
 
-// applyRecord applies the batch of the last record. If the function panics, it builds the state
+// applyRecord applies the batch of the last record. If the function fails, it builds the state
 // again without that event, before any reader sees it. That fails only if the function is not
 // deterministic.
 func (j *Journal[State, Event]) applyRecord(batch []*pending[Event]) (whole bool, _ error) {
 	j.stateMu.Lock()
 	defer j.stateMu.Unlock()
 
-	whole = j.applyAll(batch, func(p *pending[Event]) error {
-		return protect(func() error { j.apply(j.state, p.event); return nil })
-	})
-	if whole {
+	current := j.state
+	if applyAll(batch, func(p *pending[Event]) ([]byte, error) { return j.apply(current, p.event), nil }) {
 		return true, nil
 	}
 
@@ -216,8 +270,8 @@ func (j *Journal[State, Event]) writeSnapshot(batch []*pending[Event], refusal e
 		return refusal
 	}
 
-	err = j.replace(snapshot, &decoded)
-	if record := recordOf(batch); j.crowded && j.stateBytes()-len(snapshot) > len(record)+recordOverhead {
+	err = j.replace(snapshot, &decoded, receiptsOf(batch))
+	if record := recordOf(batch); j.crowded && sizeOf(j.state)-len(snapshot) > len(record)+recordOverhead {
 		if err = j.log.append(record); err == nil { // it takes less room than it saves the snapshot
 			j.setState(state)
 		}
@@ -232,10 +286,49 @@ func (j *Journal[State, Event]) setState(state *State) {
 	j.state = state
 }
 
-// stateBytes returns the size of a snapshot of the state.
-func (j *Journal[State, Event]) stateBytes() int {
-	snapshot, _, _ := encode(j.state)
-	return len(snapshot)
+// rejectGrowth rejects the events of a batch that enlarge the snapshot, so that they do not keep
+// deletions out. It reports whether the others are worth another attempt.
+func (j *Journal[State, Event]) rejectGrowth(batch []*pending[Event], refusal error) bool {
+	if batch = accepted(batch); len(batch) < 2 {
+		return false
+	}
+	state, err := j.replayWith(len(j.log.records), nil)
+	if err != nil {
+		return false
+	}
+
+	size, grows := sizeOf(state), make([]bool, len(batch))
+	_, err = watch(len(batch), func(i int) error {
+		p, room := batch[i], size
+		result, err := j.apply.encoded(state, p.data)
+		if p.label.id != "" {
+			room -= len(appendReceipts(nil, &receipt{p.label, result}))
+		}
+
+		size = sizeOf(state)
+		grows[i] = size > room
+		return err
+	})
+	if err != nil {
+		return false
+	}
+
+	for i, p := range batch {
+		if grows[i] {
+			p.rejected = refusal
+		}
+	}
+	return slices.Contains(grows, true) && slices.Contains(grows, false)
+}
+
+// sizeOf returns the size of a state's JSON, 0 if it has none.
+func sizeOf[State any](state *State) (size int) {
+	_ = protect(func() error {
+		data, err := json.Marshal(state)
+		size = len(data)
+		return err
+	})
+	return size
 }
 
 // compact replaces the records by a snapshot if that is due. If that fails, nothing is lost: the
@@ -249,7 +342,7 @@ func (j *Journal[State, Event]) compact() {
 
 	snapshot, decoded, err := encode(j.state)
 	if err == nil {
-		err = j.replace(snapshot, &decoded)
+		err = j.replace(snapshot, &decoded, nil)
 	}
 
 	if err != nil && j.host.Context.Err() == nil {
@@ -264,8 +357,8 @@ func (j *Journal[State, Event]) compact() {
 //
 // While a snapshot is due and does not fit, the journal is crowded: more records would take the room
 // that the snapshot waits for.
-func (j *Journal[State, Event]) replace(snapshot []byte, decoded *State) error {
-	err := j.log.replace(snapshot)
+func (j *Journal[State, Event]) replace(state []byte, decoded *State, added []*receipt) error {
+	err := j.log.replace(appendReceipts(j.requests.appendTo(state), added...))
 	j.log.clean()
 
 	j.crowded = errors.Is(err, outcome.ErrQuota) && j.log.isSnapshotDue()

@@ -1,0 +1,96 @@
+package journal
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/transport"
+)
+
+// Handler answers a call whose body is an event, and which may arrive more than once.
+type Handler func(ctx context.Context, r Request, call transport.Message) (transport.Message, error)
+
+// errNoMachine refuses a call with a request ID.
+var errNoMachine = EncodeError(refused(&remoteError{
+	kind: outcome.ErrInvalid,
+	text: "the owner cannot recognize a repeated request: its function must call Machine.Serve",
+}))
+
+// errorCodes are the errors that reach the caller with their outcome. Only the code and the text of
+// a handler's error pass through agents and messages. The last code of each outcome takes all its
+// other errors, after which another attempt may succeed.
+var errorCodes = []struct {
+	code    string
+	outcome outcome.Outcome
+	kind    error
+	others  bool
+}{
+	{"kith.invalid", outcome.NotDone, outcome.ErrInvalid, false},
+	{"kith.too-large", outcome.NotDone, outcome.ErrTooLarge, false},
+	{"kith.quota", outcome.NotDone, outcome.ErrQuota, false},
+	{"kith.not-done", outcome.NotDone, transport.ErrNoHandler, true},
+	{"kith.forgotten", outcome.Unknown, ErrForgotten, false},
+	{"kith.unknown", outcome.Unknown, outcome.ErrUnknown, true},
+}
+
+// EncodeError returns what a handler returns for an error of a journal, and nil for nil.
+func EncodeError(err error) error {
+	e, ok := errors.AsType[*outcome.Error](err)
+	if !ok {
+		return err
+	}
+
+	sent := &transport.RemoteError{Text: e.Err.Error()}
+	if e.Hint != "" {
+		sent.Text += ": " + e.Hint
+	}
+	for _, c := range errorCodes {
+		if c.outcome == e.Outcome && (c.others || errors.Is(err, c.kind)) {
+			sent.Code = c.code
+			break
+		}
+	}
+
+	if e.Outcome == outcome.Unknown { // for callers of release 0.5.0
+		return outcome.AsUnknown(sent)
+	}
+	return sent
+}
+
+// DecodeError undoes EncodeError for the caller, and returns other errors as they are. The result
+// has no code, so that a handler that passes it on does not claim the same outcome.
+func DecodeError(err error) error {
+	if sent, ok := errors.AsType[*transport.RemoteError](err); ok {
+		for _, c := range errorCodes {
+			if c.code == sent.Code {
+				return &outcome.Error{Outcome: c.outcome, Err: &remoteError{c.kind, strings.TrimPrefix(sent.Text, c.code+": ")}}
+			}
+		}
+	}
+	return err
+}
+
+// remoteError has the owner's text, and matches kind.
+type remoteError struct {
+	kind error
+	text string
+}
+
+func (e *remoteError) Error() string { return e.text }
+func (e *remoteError) Unwrap() error { return e.kind }
+
+// Handle is the Handler of a journal. It refuses an event of which it would drop a field.
+func (j *Journal[State, Event]) Handle(ctx context.Context, r Request, call transport.Message) (transport.Message, error) {
+	var event Event
+	if err := protect(func() error { return decode(call.Body, &event) }); err != nil {
+		return transport.Message{}, EncodeError(refused(fmt.Errorf("%w: the owner cannot decode the event: %w", outcome.ErrInvalid, err)))
+	}
+
+	r.KeyHash = KeyHash(call.Subject)
+	result, err := j.Do(ctx, event, r)
+	return transport.Message{Body: bytes.Clone(result)}, EncodeError(err)
+}

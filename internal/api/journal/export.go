@@ -1,0 +1,244 @@
+package journal
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/kv"
+)
+
+// File is the journal of one shard, as kith shards journal exports it.
+type File struct {
+	Set   string `json:"set"`
+	Count int    `json:"count"`
+	Index int    `json:"index"`
+
+	// Version identifies the stored keys, so that an import does not drop later events.
+	Version string `json:"version"`
+	// Damage says why no owner can load them. The file may be incomplete then.
+	Damage string `json:"damage,omitempty"`
+
+	Snapshot FileValue   `json:"snapshot"`
+	Events   []FileValue `json:"events"`
+	Results  []FileValue `json:"results,omitempty"` // of the requests before the snapshot
+}
+
+// FileValue is a state, an event or a result, and the request that it belongs to.
+type FileValue struct {
+	Value   json.RawMessage `json:"value,omitempty"`
+	Damaged string          `json:"damaged,omitempty"` // in place of a value that is not JSON
+
+	RequestID string `json:"request_id,omitempty"`
+	Time      int64  `json:"time_ms,omitempty"`
+	KeyHash   uint64 `json:"key_hash,omitempty,string"`
+}
+
+func fileValue(l label, data []byte) FileValue {
+	v := FileValue{Value: data, RequestID: l.id, Time: l.time, KeyHash: l.keyHash}
+	if !json.Valid(data) {
+		v.Value, v.Damaged = nil, string(data)
+	}
+	return v
+}
+
+// stored undoes fileValue.
+func (v FileValue) stored() (l label, data []byte, err error) {
+	if v.Damaged != "" {
+		return l, nil, errors.New(`it is damaged: replace the field "damaged" by a "value"`)
+	}
+	if v.RequestID != "" {
+		l, err = label{time: max(v.Time, 1), keyHash: v.KeyHash, id: v.RequestID}, CheckID(v.RequestID)
+	}
+
+	var compact bytes.Buffer
+	if err == nil && len(v.Value) > 0 {
+		err = json.Compact(&compact, v.Value)
+	}
+	return l, compact.Bytes(), err
+}
+
+// ErrNoJournal means that a shard has no stored journal.
+var ErrNoJournal = errors.New("the shard has no journal")
+
+// Export returns the journal of a shard, which may have an owner. Of a damaged journal it returns
+// what is left.
+func Export(ctx context.Context, store Store, set string, index int) (File, error) {
+	count, err := StoredCount(ctx, store, set)
+	if err != nil {
+		return File{}, err
+	}
+
+	k := keysOf(set, count, index)
+	for before := ""; ; {
+		entries, err := store.List(ctx, string(k), 0)
+		if err != nil || len(entries) == 0 {
+			return File{}, cmp.Or(err, ErrNoJournal)
+		}
+
+		f := File{Set: set, Count: count, Index: index, Version: k.version(entries)}
+		f.fill(k, entries)
+		if f.Damage == "" || f.Damage == before { // a snapshot between two pages also looks like damage
+			return f, nil
+		}
+		before = f.Damage
+	}
+}
+
+func (f *File) fill(k keys, entries []kv.Entry) {
+	c, damage := k.parse(entries)
+	if damage != nil {
+		c = k.salvage(entries)
+	}
+
+	state, receipts, err := cutReceipts(c.snapshot)
+	if damage = cmp.Or(damage, err); damage != nil {
+		f.Damage = damage.Error()
+	}
+
+	f.Snapshot, f.Events = fileValue(label{}, state), []FileValue{}
+	for _, r := range receipts {
+		f.Results = append(f.Results, fileValue(r.label, r.result))
+	}
+	for _, e := range eventsOf(c.records) {
+		l, data, _ := cutLabel(e.text) // or it is not JSON either
+		f.Events = append(f.Events, fileValue(l, data))
+	}
+}
+
+// salvage returns the values of a journal that cannot be parsed: those of the head's generation, or
+// else of the first one.
+func (k keys) salvage(entries []kv.Entry) (c contents) {
+	first, _, _ := strings.Cut(strings.TrimPrefix(entries[0].Key, string(k)), "/")
+	generation := string(k) + first + "/"
+	if i := slices.IndexFunc(entries, func(e kv.Entry) bool { return e.Key == k.head() }); i >= 0 {
+		if h, err := decodeHead(entries[i].Value); err == nil {
+			generation = k.generation(h.generation)
+		}
+	}
+
+	for _, e := range entries {
+		switch {
+		case strings.HasPrefix(e.Key, generation+"snapshot/"):
+			c.snapshot = append(c.snapshot, e.Value...)
+		case strings.HasPrefix(e.Key, generation+"events/"):
+			c.records = append(c.records, e.Value)
+		}
+	}
+	return c
+}
+
+// version returns a digest of a journal's state and events. An unfinished snapshot or import does
+// not change it.
+func (k keys) version(entries []kv.Entry) string {
+	c, digest := k.salvage(entries), sha256.New()
+	for _, value := range append(c.records, c.snapshot) {
+		fmt.Fprintf(digest, "%d %s", len(value), value)
+	}
+	return fmt.Sprintf("%.8x", digest.Sum(nil))
+}
+
+// ParseFile decodes and checks the text of a File. It cannot know whether the values fit the types
+// of the program.
+func ParseFile(text []byte) (f File, _ error) {
+	if err := textfile.CheckJSON(text, "value"); err != nil {
+		return f, err
+	}
+
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(text, &fields) != nil {
+		return f, errors.New("it is not a JSON object, as `kith shards journal export` writes")
+	}
+	for _, name := range []string{"set", "count", "index", "snapshot", "events"} {
+		if value := string(fields[name]); value == "" || value == "null" {
+			return f, fmt.Errorf("the field %q is missing", name)
+		}
+	}
+
+	switch err := decode(text, &f); {
+	case err != nil:
+		return f, err
+	case f.Index < 0 || f.Index >= f.Count:
+		return f, fmt.Errorf("a set of %d shards has no index %d", f.Count, f.Index)
+	case f.Damage != "":
+		return f, errors.New(`it is the export of a damaged journal: check that it is complete, then remove the field "damage"`)
+	}
+
+	_, _, err := f.encode(maxValue)
+	return f, err
+}
+
+// encode returns the snapshot and the records of a file. limit is for records of several events.
+func (f File) encode(limit int) (snapshot []byte, records [][]byte, err error) {
+	if _, snapshot, err = f.Snapshot.stored(); err != nil {
+		return nil, nil, fmt.Errorf("the snapshot: %w", err)
+	}
+	for i, v := range f.Results {
+		l, result, err := v.stored()
+		if err != nil {
+			return nil, nil, fmt.Errorf("result %d: %w", i+1, err)
+		}
+		l.time = max(v.Time, 1) // also without an ID
+		snapshot = appendReceipts(snapshot, &receipt{l, result})
+	}
+
+	for i, v := range f.Events {
+		l, event, err := v.stored()
+		if err != nil || len(event) == 0 {
+			return nil, nil, fmt.Errorf("event %d: %w", i+1, cmp.Or(err, errors.New(`the field "value" is missing`)))
+		}
+
+		line := l.appendLine(nil, event)
+		if last := len(records) - 1; last >= 0 && len(records[last])+len(line) < limit {
+			records[last] = append(append(records[last], '\n'), line...)
+		} else {
+			records = append(records, line)
+		}
+	}
+	return snapshot, records, nil
+}
+
+// ErrOutdated refuses to import a file that was not exported from the journal as it is now.
+var ErrOutdated = errors.New("the journal has changed since the export")
+
+// Import replaces the journal of a shard by a file. fence is the shard's lock. Without force it
+// can fail with ErrOutdated. If it is interrupted, a sound journal stays as it was, and a damaged
+// one stays unreadable.
+func Import(ctx context.Context, store Store, fence kv.Holder, f File, force bool) error {
+	if err := checkCount(ctx, store, f.Set, f.Count); err != nil {
+		return fmt.Errorf("the file is for %d shards: %w", f.Count, err)
+	}
+
+	k := keysOf(f.Set, f.Count, f.Index)
+	entries, err := store.List(ctx, string(k), 0)
+	if err != nil {
+		return err
+	}
+	if len(entries) > 0 && k.version(entries) != f.Version && !force {
+		return ErrOutdated
+	}
+
+	limits, err := store.Limits(ctx)
+	if err != nil {
+		return err
+	}
+	snapshot, records, err := f.encode(limits.chunk())
+	if err != nil {
+		return err
+	}
+
+	c, damage := k.parse(entries)
+	txns := k.planGeneration(c.head.generation, snapshot, records, limits)
+	if damage != nil {
+		txns[0][0] = Op{Kind: OpDeletePrefix, Key: string(k)} // in place of the next generation alone
+	}
+	txns[len(txns)-1] = append(txns[len(txns)-1], k.setHead(headOf(c.head.generation+1, snapshot)))
+	return commitAll(ctx, store, fence, txns...)
+}

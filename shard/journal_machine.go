@@ -1,0 +1,117 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/transport"
+)
+
+// Machine is a [Journal] whose events have results, and take effect once for each request ID.
+// [OpenMachine] returns one. It is safe for concurrent use, and ends with its shard.
+type Machine[State, Event, Result any] struct {
+	name    string // SET/INDEX
+	shard   Owned
+	journal *journal.Journal[State, Event]
+}
+
+// MachineOption is an option of [OpenMachine].
+type MachineOption func(*machineOptions)
+
+type machineOptions struct {
+	keep    journal.Retention
+	invalid error
+}
+
+// KeepRequests makes a machine keep each request ID and its result for at least the time d, but
+// only the last n of its shard. The default is five minutes and 10,000. Both must be positive.
+//
+// It keeps fewer if they take more than 256 bytes times n, or times 10,000 if n is less. They are
+// part of each snapshot, and count towards the quota.
+func KeepRequests(d time.Duration, n int) MachineOption {
+	return func(o *machineOptions) {
+		if o.keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
+			o.invalid = fmt.Errorf("%w: KeepRequests(%v, %d): both must be positive", ErrInvalid, d, n)
+		}
+	}
+}
+
+// OpenMachine is [OpenJournal] for a function that returns a result, and blocks and fails as that
+// does. Each opens the journals of the other.
+//
+// Result has the rules of State and Event, so it cannot be an error: put a refusal into a field.
+// Callers get a copy that was decoded from its JSON, so it may point into the state.
+func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply func(state *State, event Event) Result, options ...MachineOption) (*Machine[State, Event, Result], error) {
+	var o machineOptions
+	for _, option := range options {
+		if option != nil {
+			option(&o)
+		}
+	}
+	if err := cmp.Or(o.invalid, journal.CheckType[Result]("result")); err != nil {
+		return nil, notDone(openOp, "", err)
+	}
+
+	j, err := openJournal(ctx, s, withEncodedResult(apply), o.keep)
+	if err != nil {
+		return nil, err
+	}
+	return &Machine[State, Event, Result]{name: j.name, shard: s, journal: j.journal}, nil
+}
+
+// withEncodedResult returns nil for nil.
+func withEncodedResult[State, Event, Result any](apply func(*State, Event) Result) journal.Apply[State, Event] {
+	if apply == nil {
+		return nil
+	}
+	return func(state *State, event Event) []byte {
+		result := apply(state, event)
+		data, _ := json.Marshal(&result) // the event stands, and its caller gets an error
+		return data
+	}
+}
+
+// Do records an event, applies it, and returns the result. It blocks and fails as [Journal.Append]
+// does. With a [RequestID] that the machine still has, it changes nothing and returns the first
+// result. If the result cannot be encoded or decoded, the outcome of the error is done.
+func (m *Machine[State, Event, Result]) Do(ctx context.Context, event Event, options ...DoOption) (result Result, _ error) {
+	id, err := requestID(options)
+	if err != nil {
+		return result, notDone(appendOp, m.name, err)
+	}
+
+	data, err := m.journal.Do(ctx, event, journal.Request{ID: id})
+	if err == nil {
+		result, err = decodeResult[Result](data)
+	}
+	return result, outcome.With(appendOp, m.name, err, outcome.Done)
+}
+
+// Serve makes the machine answer [Do] from any node. Call it in place of [Shard.Handle]. An event
+// with a field that Event lacks is refused as not done, so an older release drops nothing.
+//
+// calls answers [Set.Call], for example with reads. If it is nil, the body of such a call is an
+// event without a request ID, and the reply is its result.
+//
+// Serve does not block, and the shard's function can return its result. It fails only for a worker
+// of package client without ShardOptions.Machines, with [ErrInvalid].
+func (m *Machine[State, Event, Result]) Serve(calls transport.Handler) error {
+	if calls == nil {
+		calls = func(ctx context.Context, call transport.Message) (transport.Message, error) {
+			return m.journal.Handle(ctx, journal.Request{}, call)
+		}
+	}
+	return notDone("serve journal", m.name, m.shard.JournalHost().Serve(m.journal.Handle, calls))
+}
+
+// Read is [Journal.Read].
+func (m *Machine[State, Event, Result]) Read(fn func(state *State)) { m.journal.Read(fn) }
+
+// Changed returns a channel that has a value if events may have been applied since the last
+// receive. It is for one goroutine that acts on the state, and is never closed.
+func (m *Machine[State, Event, Result]) Changed() <-chan struct{} { return m.journal.Changed() }
