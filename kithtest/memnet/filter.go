@@ -7,6 +7,7 @@ type filters struct {
 	maxPacket map[pair]int
 	bandwidth map[pair]int
 	ports     map[netip.AddrPort]bool
+	window    map[pair]int
 }
 
 func newFilters() filters {
@@ -14,6 +15,7 @@ func newFilters() filters {
 		maxPacket: make(map[pair]int),
 		bandwidth: make(map[pair]int),
 		ports:     make(map[netip.AddrPort]bool),
+		window:    make(map[pair]int),
 	}
 }
 
@@ -27,6 +29,13 @@ func (n *Network) LimitPackets(from, to netip.Addr, size int) {
 // bytes of streams that it has delayed then arrive at once.
 func (n *Network) LimitBandwidth(from, to netip.Addr, bytesPerSecond int) {
 	n.change(func() { n.filters.bandwidth[pair{canonical(from), canonical(to)}] = max(bytesPerSecond, 0) })
+}
+
+// LimitWindow limits the bytes that each stream from one host to another can have in flight or
+// unread, until Heal, as TCP's congestion control does. One stream then delays the others by at
+// most the time that so many bytes take. A size of 0 or less means the usual 256 KiB.
+func (n *Network) LimitWindow(from, to netip.Addr, size int) {
+	n.change(func() { n.filters.window[pair{canonical(from), canonical(to)}] = size })
 }
 
 // BlockPort drops all that other hosts send to a port, until Heal, as a firewall does: packets
@@ -51,6 +60,14 @@ func (n *Network) liftBandwidthLocked() {
 			}
 		}
 	}
+}
+
+// window returns how many bytes of a stream can be in flight or unread.
+func (p *path) window() int {
+	if size := p.net.filters.window[p.pair]; size > 0 {
+		return size
+	}
+	return window
 }
 
 // drops reports whether a filter stops size bytes for an address.

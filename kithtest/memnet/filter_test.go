@@ -56,6 +56,23 @@ func TestLimitBandwidth(t *testing.T) {
 	})
 }
 
+func TestLimitWindow(t *testing.T) {
+	virtually(t, func(r *rig) {
+		near, far := r.connect()
+		r.LimitWindow(alphaAddr, bravoAddr, 4)
+
+		near.SetWriteDeadline(time.Now().Add(time.Second))
+		if n, err := near.Write([]byte("0123456789")); n != 4 || !isTimeout(err) {
+			r.Errorf("Write = %d, %v; want 4 bytes and a timeout", n, err)
+		}
+
+		r.Heal()
+		near.SetWriteDeadline(time.Time{})
+		r.write(near, "456789")
+		r.read(far, "0123456789")
+	})
+}
+
 func TestBlockPort(t *testing.T) {
 	virtually(t, func(r *rig) {
 		near, far := r.connect()

@@ -50,7 +50,7 @@ type halfConn struct {
 	scheduled bool // there is an event for segs[0]
 }
 
-func (h *halfConn) room() int { return window - h.buf.Len() - h.unacked }
+func (h *halfConn) room() int { return max(h.path.window()-h.buf.Len()-h.unacked, 0) }
 
 // write buffers as much of b as fits and returns how much that was.
 func (h *halfConn) write(b []byte) int {
@@ -218,7 +218,7 @@ func (h *halfConn) acknowledge() {
 		return
 	}
 	h.unacked = 0
-	if h.room() >= window/4 {
+	if h.room() >= h.path.window()/4 {
 		h.src.writes.cond.Broadcast()
 	}
 }

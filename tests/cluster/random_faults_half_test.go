@@ -32,10 +32,14 @@ type halfFault struct {
 	disk bool
 	// harmless: the node must keep writing.
 	harmless bool
+	// uncallable: other nodes cannot call it.
+	uncallable bool
 	// latent: doctor need not report it unless one of the nodes cannot write.
 	latent bool
 	// dns: it needs nodes that are listed by host name.
 	dns bool
+	// stuck: the node stores no more entries, so a spare must get its vote.
+	stuck bool
 }
 
 var halfFaults = []halfFault{
@@ -50,6 +54,7 @@ var halfFaults = []halfFault{
 				c.DropLargePackets(n.Name(), node)
 			}
 		},
+		stuck: true,
 	},
 	{
 		name:   "large packets on one link are lost",
@@ -70,22 +75,20 @@ var halfFaults = []halfFault{
 		harmless: true,
 	},
 	{
-		name: "links to it are slow",
-		apply: func(c *kithtest.Cluster, node, _ string) {
-			for _, n := range c.Nodes() {
-				c.SlowLink(n.Name(), node, 12<<10)
-			}
-		},
+		name:   "links to it are slow",
+		apply:  func(c *kithtest.Cluster, node, _ string) { slowLinksTo(c, node, 12<<10) },
 		latent: true,
 	},
 	{
 		name:  "its disk hangs",
 		apply: func(c *kithtest.Cluster, node, _ string) { c.HangDisk(node) },
+		stuck: true,
 		disk:  true,
 	},
 	{
 		name:  "its disk is full",
 		apply: func(c *kithtest.Cluster, node, _ string) { c.FillDisk(node) },
+		stuck: true,
 		disk:  true,
 	},
 	{
@@ -93,9 +96,10 @@ var halfFaults = []halfFault{
 		apply: func(c *kithtest.Cluster, node, _ string) { c.BlockControlPort(node) },
 	},
 	{
-		name:     "its message port is blocked",
-		apply:    func(c *kithtest.Cluster, node, _ string) { c.BlockMessagePort(node) },
-		harmless: true,
+		name:       "its message port is blocked",
+		apply:      func(c *kithtest.Cluster, node, _ string) { c.BlockMessagePort(node) },
+		uncallable: true,
+		harmless:   true,
 	},
 	{
 		name: "its log is blocked",
@@ -146,8 +150,8 @@ func (f halfFailure) String() string {
 	return fmt.Sprintf("%s: %s", describe(f.node), f.name)
 }
 
-// checkHalfFailure checks Progress and Truth under a random half failure, in a cluster whose other
-// faults have ended.
+// checkHalfFailure checks Progress, Truth and No harm in a cluster of randomCluster whose other
+// faults have ended: under a random strain, or a random half failure.
 func checkHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
 	t.Helper()
 	for _, n := range c.Nodes() {
@@ -155,8 +159,27 @@ func checkHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
 	}
 
 	awaitCleanDoctor(t, c, c.Nodes()[0])
-	if !t.Failed() {
-		randomHalfFailure(t, c, chance).check(t, c)
+	if t.Failed() {
+		return
+	}
+
+	if nodes := c.Nodes(); chance.IntN(3) == 0 {
+		strains[chance.IntN(len(strains))].check(t, c, nodes[chance.IntN(len(nodes))])
+		awaitCleanDoctor(t, c, nodes[0])
+		return
+	}
+
+	f := randomHalfFailure(t, c, chance)
+	witness, heal := f.endure(t, c)
+	defer heal()
+
+	if f.stuck && len(c.Peers().Peers) == sizeWithSpare {
+		for deadline := time.Now().Add(recoveryTime); slices.Contains(voterNames(witness), f.node.Name()); pause(t.Context()) {
+			if time.Now().After(deadline) {
+				t.Errorf("Progress: %s stores nothing, and keeps its vote beside a spare", f.node.Name())
+				return
+			}
+		}
 	}
 }
 
@@ -180,27 +203,62 @@ func votes(n *kith.Node) bool {
 	return slices.Contains([]string{"leader", "follower", "candidate"}, n.Status().Consensus.State)
 }
 
-// sound returns the nodes that must keep working.
-func (f halfFailure) sound(c *kithtest.Cluster) []*kith.Node {
+// sound returns the nodes that must keep working. Leadership moves only for the sake of voters, so
+// a node without a vote depends on its link to the leader.
+func (f halfFailure) sound(c *kithtest.Cluster, leader *kith.Node) []*kith.Node {
 	return slices.DeleteFunc(c.Nodes(), func(n *kith.Node) bool {
-		if f.link { // leadership moves only for the sake of voters
-			return (n == f.node || n == f.other) && !votes(n)
+		if f.link {
+			return f.hits(leader) && f.hits(n) && !votes(n)
 		}
 		return n == f.node && !f.harmless
 	})
 }
 
-// check applies the fault to a cluster in which all is well, checks Progress and Truth, and heals
-// it.
+func (f halfFailure) hits(n *kith.Node) bool { return n == f.node || f.link && n == f.other }
+
+// tolerance returns what the fault may cost.
+func (f halfFailure) tolerance(c *kithtest.Cluster, leader *kith.Node) tolerance {
+	may := tolerance{sound: f.sound(c, leader)}
+	if !f.link && f.harmless {
+		if f.uncallable { // it hands its shards over
+			for _, s := range shardsOwnedBy(f.node) {
+				may.shards = append(may.shards, s.index)
+			}
+		}
+		return may
+	}
+
+	if votes(f.node) && !f.link {
+		may.votes = 2 // a spare takes its place
+	}
+	if f.hits(leader) && (!f.link || votes(f.node) && votes(f.other)) {
+		may.elections = 1
+		may.sound = slices.DeleteFunc(may.sound, hasShortSession)
+	}
+	return may
+}
+
+// check applies the fault to a cluster in which all is well, checks Progress, Truth and No harm,
+// and heals it.
 func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
 	t.Helper()
+	_, heal := f.endure(t, c)
+	heal()
+}
+
+// endure is check, but the fault and the load last until heal is called. witness is a sound node.
+func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster) (witness *kith.Node, heal func()) {
+	t.Helper()
 	t.Log(f)
-	sound, limit, slowest := f.sound(c), recoveryTime, hasSlowDisks(c, 250*time.Millisecond)
-	if slowest { // an election alone takes up to eight seconds
+	leader := awaitLeader(t, c)
+	sound, may := f.sound(c, leader), f.tolerance(c, leader)
+	witness = sound[slices.IndexFunc(sound, func(n *kith.Node) bool { return n != f.node })]
+	harm, locks := watchHarm(t, c), holdAndAwait(t, c, f.node, witness)
+
+	limit := recoveryTime
+	if hasSlowDisks(c, 250*time.Millisecond) && may.elections > 0 { // it takes up to eight seconds
 		limit *= 2
 	}
-	witness := sound[slices.IndexFunc(sound, func(n *kith.Node) bool { return n != f.node })]
-	locks := holdAndAwait(t, c, f.node, witness)
 
 	f.apply(c, f.node.Name(), f.other.Name())
 	began := time.Now()
@@ -208,12 +266,12 @@ func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
 	time.Sleep(time.Second)
 	locks.release(t)
 
-	time.Sleep(time.Until(began.Add(limit)))
 	var checks sync.WaitGroup
+	time.Sleep(time.Until(began.Add(limit - callTime)))
 	for _, n := range sound {
 		checks.Go(func() {
 			if err := tryWrite(t, n); err != nil {
-				t.Errorf("Progress: %s cannot write after %v: %v", n.Name(), limit, err)
+				t.Errorf("Progress: %s cannot write within %v: %v", n.Name(), limit, err)
 			}
 		})
 	}
@@ -221,25 +279,23 @@ func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
 	if f.latent {
 		checks.Go(func() { impaired = tryWrite(t, f.node) != nil || f.link && tryWrite(t, f.other) != nil })
 	}
-	if !slowest {
-		checks.Go(func() { locks.check(t, witness, callTime) })
-	}
+
+	time.Sleep(time.Until(began.Add(limit)))
+	checks.Go(func() { locks.check(t, witness) })
 	findings := findFaults(t, c, witness)
 	checks.Wait()
-
-	if slowest { // under load, a session would take longer than its TTL to open
-		stop()
-		locks.check(t, witness, 2*callTime)
-	}
 
 	if impaired && !blames(findings, f.node.Name()) && !(f.link && blames(findings, f.other.Name())) {
 		t.Errorf("Truth: doctor on %s does not name %s:\n%s", witness.Name(), f.node.Name(), faultsText(findings))
 	}
+	harm.check(t, may)
 
-	stop()
-	c.Heal()
-	locks.end()
-	awaitCleanDoctor(t, c, witness)
+	return witness, func() {
+		stop()
+		c.Heal()
+		locks.end()
+		awaitCleanDoctor(t, c, witness)
+	}
 }
 
 // callTime is the time that a write or an acquisition may take on a slow cluster.
@@ -269,10 +325,6 @@ func findFaults(t *testing.T, c *kithtest.Cluster, on *kith.Node) []kithtype.Fin
 func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, on *kith.Node) {
 	t.Helper()
 	deadline := time.Now().Add(2 * recoveryTime)
-	if hasSlowDisks(c, 250*time.Millisecond) { // the fault has lasted twice as long
-		deadline = deadline.Add(2 * recoveryTime)
-	}
-
 	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
 		time.Sleep(pause)
 		faults := faultsText(findFaults(t, c, on))
@@ -288,8 +340,13 @@ func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, on *kith.Node) {
 
 // writeOnAllNodes writes up to 50 KiB per second, in values that need several packets.
 func writeOnAllNodes(t *testing.T, c *kithtest.Cluster) (stop func()) {
+	return writeInTurns(t, c, randomBytes(10<<10))
+}
+
+// writeInTurns writes a value up to five times per second, through one node after the other.
+func writeInTurns(t *testing.T, c *kithtest.Cluster, value []byte) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	nodes, value := c.Nodes(), randomBytes(10<<10)
+	nodes := c.Nodes()
 
 	var writers sync.WaitGroup
 	for i, n := range nodes {
@@ -342,13 +399,13 @@ func (l *halfLocks) release(t *testing.T) {
 }
 
 // check fails the test unless each lock is in use or free.
-func (l *halfLocks) check(t *testing.T, witness *kith.Node, timeout time.Duration) {
+func (l *halfLocks) check(t *testing.T, witness *kith.Node) {
 	for _, name := range []string{"half/released", "half/granted"} {
 		if held := l.granted.Load(); name == "half/granted" && held != nil && held.Context().Err() == nil {
 			continue
 		}
 
-		ctx := withTimeout(t, timeout)
+		ctx := withTimeout(t, callTime)
 		held, err := witness.Lock(name).Acquire(ctx)
 		if err != nil {
 			t.Errorf("Progress: %s is neither in use nor free: %v", name, err)

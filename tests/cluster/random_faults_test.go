@@ -29,9 +29,9 @@ var (
 
 // TestRandomFaults runs clients that write, read and hold locks, while nodes are killed, lose power, are paused and
 // partitioned, lose their disks, leave the peers list for a while and have wrong clocks, and checks the results.
-// Nodes also half work. After that, one half failure lasts long enough to check Progress and Truth.
+// Nodes also half work. After that, a half failure or a strain lasts long enough to check Progress, Truth and No harm.
 // Locks are held by nodes, by several handles of one client, and over HTTP.
-// Every other seed has observers, and a few have so many learners that some are paced. make soak runs thousands of seeds.
+// Every other seed has observers, some have zones or a spare, and a few have so many learners that some are paced. make soak runs thousands of seeds.
 func TestRandomFaults(t *testing.T) {
 	long.Test(t)
 	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
@@ -39,9 +39,12 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-// randomCluster chooses the size of a cluster, its network and clocks, and how long an fsync takes.
+// sizeWithSpare is the size of the random clusters in which a learner soon replaces a failed voter.
+const sizeWithSpare = 4
+
+// randomCluster chooses the size of a cluster, its zones, network and clocks, and how long an fsync takes.
 func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts kithtest.Options, slowDisk time.Duration) {
-	size = []int{3, 3, 3, 5}[chance.IntN(4)]
+	size = []int{3, 3, 3, sizeWithSpare, 5}[chance.IntN(5)]
 	if seed%50 == 25 {
 		size = 11
 	}
@@ -63,8 +66,15 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 	noCrashDetection := chance.IntN(4) == 0
 	opts.SnapshotBytes, opts.HostNames = snapshots, seed%3 == 0
 	short := shortSessions(seed, size, slowDisk == 0 && opts.Conditions.Delay == time.Millisecond)
+	zoned := chance.IntN(2) == 0
 	opts.Configure = func(name string, cfg *kith.Config) {
 		cfg.NoCrashDetection = noCrashDetection
+		if size == sizeWithSpare {
+			cfg.ReplaceAfter = 10 * time.Second
+		}
+		if zoned {
+			cfg.Zone = zoneOf(name, size)
+		}
 		if seed%5 >= 2 { // without TLS, handshakes pass where large packets are lost
 			cfg.Key, cfg.Insecure = "", true
 		}
@@ -78,8 +88,16 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 		opts.Drift[name] = []float64{-0.01, 0, 0.01}[chance.IntN(3)]
 	}
 	opts.Logger = faultsLogger()
-	t.Logf("%d nodes, %+v, syncs take %v", size, opts.Conditions, slowDisk)
+	t.Logf("%d nodes, %+v, syncs take %v, zones: %v", size, opts.Conditions, slowDisk, zoned)
 	return size, opts, slowDisk
+}
+
+// zoneOf gives the last two peers zones of their own. They must get votes, or doctor warns.
+func zoneOf(name string, size int) string {
+	if slices.Contains(kithtest.Names(size)[size-2:], name) {
+		return "zone-of-" + name
+	}
+	return "main"
 }
 
 // shortSessions returns which nodes have sessions of one second. Of the seeds with a fast network and

@@ -1,0 +1,213 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/shard"
+)
+
+// harmWatch checks No harm: sound nodes keep their sessions, locks, slots and shards, one of them
+// is ready, and leadership and votes settle.
+type harmWatch struct {
+	c      *kithtest.Cluster
+	duties []*duties
+	stop   func() // ends the sampling
+
+	// These belong to the sampling until stop has returned.
+	term             uint64
+	voters           []string
+	elections, votes []string // one text for each change
+}
+
+// tolerance is what a fault may cost.
+type tolerance struct {
+	sound     []*kith.Node // they lose nothing
+	shards    []int        // these may move anyway
+	elections int          // new leaders
+	votes     int          // votes that are given or taken
+}
+
+// duties are what one node holds.
+type duties struct {
+	node   *kith.Node
+	held   *lock.Held
+	slot   *group.Member
+	shards []ownedShard
+}
+
+type ownedShard struct {
+	set   string
+	index int
+	token uint64
+}
+
+// watchHarm gives each node a lock and a slot, and begins to count. Call it while all is well.
+func watchHarm(t *testing.T, c *kithtest.Cluster) *harmWatch {
+	t.Helper()
+	nodes := c.Nodes()
+	w := &harmWatch{c: c, duties: make([]*duties, len(nodes))}
+
+	var wg sync.WaitGroup
+	errs := make([]error, len(nodes))
+	for i, n := range nodes {
+		wg.Go(func() { w.duties[i], errs[i] = takeDuties(withTimeout(t, time.Minute), n) })
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+
+	leader := awaitLeader(t, c)
+	w.term, w.voters = term(leader), voterNames(leader)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	wg.Go(func() {
+		for began := time.Now(); wakeup.Sleep(ctx, 500*time.Millisecond); {
+			w.sample(time.Since(began))
+		}
+	})
+	w.stop = func() {
+		cancel()
+		wg.Wait()
+	}
+	t.Cleanup(w.stop)
+	return w
+}
+
+func takeDuties(ctx context.Context, n *kith.Node) (*duties, error) {
+	held, err := n.Lock("harm/" + n.Name()).Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	// In a shared group, the end of another node would be a grant to this one.
+	slot, err := n.Group("harm/group/" + n.Name()).Join(ctx)
+	return &duties{n, held, slot, shardsOwnedBy(n)}, err
+}
+
+// shardsOwnedBy returns the shards that a node has and is planned to keep. It leaves out the sets
+// in which it works for a client, which has a session of its own.
+func shardsOwnedBy(n *kith.Node) (owned []ownedShard) {
+	sets, _ := n.ShardSets() // a node without state has none
+	for _, set := range sets {
+		if slices.ContainsFunc(set.Workers, func(w shard.Worker) bool { return w.Node == n.Name() && w.Client != "" }) {
+			continue
+		}
+		for _, s := range set.Shards {
+			if s.Owner == n.Name() && !s.Moving {
+				owned = append(owned, ownedShard{set.Name, s.Index, s.Token})
+			}
+		}
+	}
+	return owned
+}
+
+// sample notes changes of the leader and of its voters.
+func (w *harmWatch) sample(after time.Duration) {
+	for _, n := range w.c.Nodes() {
+		s := n.Status().Consensus
+		if s.State != "leader" || s.Term < w.term {
+			continue
+		}
+		if s.Term > w.term {
+			w.elections = append(w.elections, fmt.Sprintf("%s after %v", n.Name(), after))
+		}
+
+		voters := voterNames(n)
+		for _, name := range slices.Concat(w.voters, voters) {
+			if slices.Contains(w.voters, name) != slices.Contains(voters, name) {
+				w.votes = append(w.votes, fmt.Sprintf("%s after %v", name, after))
+			}
+		}
+		w.term, w.voters = s.Term, voters
+	}
+}
+
+// check fails the test if a fault has cost more than it may, and ends the watch. Call it while the
+// fault lasts.
+func (w *harmWatch) check(t *testing.T, may tolerance) {
+	t.Helper()
+	if err := anyReady(t, may.sound); err != nil {
+		t.Errorf("No harm: no sound node is ready:\n%v", err)
+	}
+
+	w.stop()
+	if len(w.elections) > may.elections {
+		t.Errorf("No harm: %d new leaders, want at most %d: %q", len(w.elections), may.elections, w.elections)
+	}
+	if len(w.votes) > may.votes {
+		t.Errorf("No harm: %d changes of votes, want at most %d: %q", len(w.votes), may.votes, w.votes)
+	}
+
+	var releases sync.WaitGroup
+	defer releases.Wait()
+	for _, d := range w.duties {
+		if err := d.lost(may.shards); err != nil && slices.Contains(may.sound, d.node) {
+			t.Errorf("No harm: %s (%s) is sound, and has lost %v; new leaders: %q",
+				d.node.Name(), d.node.Status().Consensus.State, err, w.elections)
+		}
+
+		// They go on in the background.
+		releases.Go(func() { _ = d.held.Release(withTimeout(t, time.Millisecond)) })
+		releases.Go(func() { _ = d.slot.Leave(withTimeout(t, time.Millisecond)) })
+	}
+}
+
+// lost returns the first duty that the node no longer has.
+func (d *duties) lost(excused []int) error {
+	if err := context.Cause(d.held.Context()); err != nil {
+		return fmt.Errorf("its lock: %w", err)
+	}
+	if err := context.Cause(d.slot.Context()); err != nil {
+		return fmt.Errorf("its slot: %w", err)
+	}
+
+	owned := shardsOwnedBy(d.node)
+	for _, s := range d.shards {
+		if !slices.Contains(owned, s) && !slices.Contains(excused, s.index) {
+			return fmt.Errorf("shard %d of %s", s.index, s.set)
+		}
+	}
+	return nil
+}
+
+// hasShortSession reports whether a node's session is too short to outlast a slow round or a
+// handover. docs/guarantees.md states that limit.
+func hasShortSession(n *kith.Node) bool {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel() // no probes
+	return n.Checkup(ctx).SessionTTL < kith.MinSessionTTL
+}
+
+// anyReady returns nil if one of the nodes passes its readiness probe, and otherwise all errors.
+func anyReady(t *testing.T, nodes []*kith.Node) error {
+	ctx, cancel := context.WithTimeout(t.Context(), callTime)
+	defer cancel()
+
+	var probes sync.WaitGroup
+	errs := make([]error, len(nodes))
+	for i, n := range nodes {
+		probes.Go(func() {
+			if errs[i] = n.CheckReady(ctx); errs[i] == nil {
+				cancel()
+			}
+		})
+	}
+	probes.Wait()
+
+	if slices.Contains(errs, nil) {
+		return nil
+	}
+	return errors.Join(errs...)
+}
