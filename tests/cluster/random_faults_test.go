@@ -75,7 +75,7 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 		if zoned {
 			cfg.Zone = zoneOf(name, size)
 		}
-		if seed%5 >= 2 { // without TLS, handshakes pass where large packets are lost
+		if seed%5 != 1 { // without TLS, handshakes pass where large packets are lost
 			cfg.Key, cfg.Insecure = "", true
 		}
 		if short(name) {
