@@ -1,5 +1,5 @@
-# Start with "make demo" and "make test". Run "make check" before you commit. On Debian, all
-# targets install the packages that they need.
+# Start with "make demo" and "make test", which need only Go. Run "make check" before you commit.
+# Targets that need more name the Debian packages that are missing, and then install them.
 
 GO       ?= go
 # Only transport/zmq and its tests need libzmq; without it, they are left out.
@@ -17,6 +17,9 @@ SEEDS    ?= 1000
 FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
 KEEP     := -artifacts -outputdir bin
+# Calls go test, and aborts a package in which no test starts or ends for HANG.
+HANG     ?= 10m
+RUN       = $(GO) run ./tests/run -hang $(HANG)
 
 # The compiler and the simulations allocate much and keep little. With fewer collections they need
 # about a quarter less time. Benchmarks keep the default.
@@ -53,14 +56,14 @@ demo:
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/demo ./examples/demo
 	bin/demo
 
-# All tests but the long ones, with the race detector. Ends by naming what it has skipped.
-test: tools hosts-tools
-	@mkdir -p bin
-	$(GO) run ./tests/run -modules "$(MODULES)" $(PACKAGES)
+# The short tests, some of them with real processes. Ends by naming what it has left out.
+test: PACKAGES = ./...
+test:
+	$(GO) run ./tests/run -modules "$(MODULES)" quick $(PACKAGES)
 
-# "make test", and then the long tests that it has left out.
-test-all: test
-	$(GO) run ./tests/run -long
+# All tests of all modules, with the race detector.
+test-all: tools hosts-tools
+	$(RUN) -modules "$(MODULES)" all $(PACKAGES)
 
 # Checks that the benchmarks compile, and the modules for other systems.
 build-all: tools
@@ -85,11 +88,11 @@ hosts: tools hosts-tools
 # Checks the API, commands, routes, JSON fields and stored data against the baselines of each
 # release in testdata. "make test-all" includes it.
 compat: tools
-	cd tests/compat && $(GO) test -count=1 -timeout 20m .
+	$(RUN) in tests/compat -timeout 20m .
 
 # The commit of the latest release, and its version.
-REV     ?= 62dfee4
-RELEASE ?= 0.4.0
+REV     ?= 9760a068
+RELEASE ?= 0.5.0
 
 .PHONY: latest-release
 latest-release:
@@ -106,21 +109,24 @@ baseline: tools
 			-source "$$source" -record "$(CURDIR)/testdata/$(RELEASE)"
 
 # Upgrades a cluster of each commit in REV node by node, and downgrades it again, under load. By
-# default these are the releases 0.4.0 and 0.3.0.
-mixed: REV = 62dfee4 97a0b79
-mixed: tools
-	for rev in $(REV); do \
-		$(GO) test -v -count=1 -vet=off -timeout 20m -run '^TestMixedVersions$$' ./tests/e2e -e2e.previous $$rev && \
-		$(GO) -C tests/compat test -v -count=1 -vet=off -timeout 20m -run '^TestMixedFleet$$' . -previous $$rev || exit 1; \
-	done
+# default these are the releases 0.5.0, 0.4.0 and 0.3.0. "make -j2 mixed" runs both kinds at once.
+.PHONY: mixed-nodes mixed-fleets
+mixed: mixed-nodes mixed-fleets
+mixed-nodes mixed-fleets: REV = 9760a068 62dfee4 97a0b79
+mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' -e2e.previous
+mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixedFleet$$' -previous
+mixed-nodes mixed-fleets:
+	status=0; for rev in $(REV); do \
+		$(RUN) in $(MIXED) $$rev || { echo "--- FAIL: make $@ REV=$$rev"; status=1; }; \
+	done; exit $$status
 
 # Tests the module openstack with Keystone, Swift, Neutron, Nova, Glance and Cinder. Needs root the
 # first time.
 test-openstack:
 	TOKEN_LIFETIME=30 .ci/openstack sh -c 'cd openstack && $(GO) test -p 1 -count=1 -v -timeout 20m -run "$(OPENSTACK_TESTS)" . ./cluster -real'
 
-# The tests of gateway/redis with Redis 6.2 and 8, if micromamba can install them; "make test" uses
-# Debian's version. Leaves out the long tests, which kill gateways or wait for replies to expire.
+# The tests of gateway/redis with Redis 6.2 and 8, if micromamba can install them; "make test-all"
+# uses Debian's version. Leaves out the long tests, which kill gateways or wait for replies to expire.
 test-redis:
 	.ci/redis $(GO) test -count=1 -parallel 4 -timeout 10m -skip '$(LONG_REDIS_TESTS)' ./gateway/redis
 
@@ -154,7 +160,7 @@ check: lint test
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: the seeds
 # that follow the eight of "make test-all", and two with the race detector.
-SIMULATE = $(GO) test -count=1 -vet=off $(KEEP) -timeout 55m
+SIMULATE = $(RUN) in . $(KEEP) -timeout 55m
 faults: tools
 	@mkdir -p bin
 	$(SIMULATE) ./tests/cluster -run 'TestRandomFaults$$' -faults.from 9 -faults.seeds 92
@@ -184,7 +190,7 @@ soak: tools
 
 # gofmt, vet, staticcheck, a tidy go.mod, the files for builds without cgo, and the conventions that
 # internal/rules checks: imports between packages, doc comments.
-lint: tools
+lint:
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet $(PACKAGES)
 	$(STATICCHECK) $(PACKAGES)

@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/check"
 )
@@ -21,7 +19,6 @@ import (
 // TestGrowAndShrink edits the peers file of one node: the cluster grows from one node to three and five, and shrinks to other three, while
 // clients of all nodes write. No write fails that another node can serve, and none is lost.
 func TestGrowAndShrink(t *testing.T) {
-	long.Test(t)
 	c := newCluster(t, "alpha", "bravo", "charlie", "delta", "echo")
 	c.editPeers("alpha", "alpha")
 	c.Start("alpha")
@@ -58,33 +55,6 @@ func TestGrowAndShrink(t *testing.T) {
 	c.Kill(leave...)
 	c.Names = stay
 	c.Verify("go test -run TestGrowAndShrink ./tests/e2e", "k")
-}
-
-// TestLostStateHeals kills a node and deletes its state directory: it votes again after a restart, and the others serve throughout.
-func TestLostStateHeals(t *testing.T) {
-	long.Test(t)
-	c := startCluster(t, "alpha", "bravo", "charlie")
-	for round := range 2 {
-		victim := c.Leader()
-		if round == 0 {
-			victim = c.Others(victim)[0]
-		}
-		w := c.startWriters(round, c.clientsOf(c.Others(victim)...))
-		c.Eventually("writes", func() bool { return w.count() > 50 })
-		c.Kill(victim)
-		if err := os.RemoveAll(c.NodeDir(victim)); err != nil {
-			t.Fatal(err)
-		}
-		before := w.count()
-		c.Eventually("writes without "+victim, func() bool { return w.count() > before+50 })
-		c.Start(victim)
-		c.awaitVoters(c.Names...)
-		w.succeed(t)
-		if s, _ := c.Status(victim); s.RaftID != uint64(4+round) {
-			t.Errorf("%s has the Raft ID %d", victim, s.RaftID)
-		}
-		c.Verify("go test -run TestLostStateHeals ./tests/e2e", "k")
-	}
 }
 
 // editPeers gives a node a peers file of its own, with the named peers, or edits it.

@@ -61,7 +61,6 @@ func testRandomFaults(t *testing.T, seed uint64) {
 // TestWritesSurviveKillOfAll kills all nodes at once while clients write, several times: every
 // acknowledged write still exists afterwards.
 func TestWritesSurviveKillOfAll(t *testing.T) {
-	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for round := range 4 {
 		w := c.startWriters(round, c.clientsOf(c.Names...))
@@ -76,7 +75,6 @@ func TestWritesSurviveKillOfAll(t *testing.T) {
 // TestWritesSurviveKillOfLeader kills the leader while others write: every acknowledged write
 // still exists afterwards. It logs for how long writes stopped.
 func TestWritesSurviveKillOfLeader(t *testing.T) {
-	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	var gaps []time.Duration
 	for round := range 5 {

@@ -60,7 +60,6 @@ func finish(h *Holder) {
 // TestLockOfKilledProcessIsFreeAtOnce kills the process of a holder, at times the leader: the
 // next one holds after a small part of the session's time.
 func TestLockOfKilledProcessIsFreeAtOnce(t *testing.T) {
-	long.Test(t)
 	c := startCluster(t, "alpha", "bravo", "charlie")
 	for round := range 6 {
 		victim := c.Leader()

@@ -14,6 +14,8 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
+const rootModule = "github.com/kith-go/kith"
+
 // event is a line of go test -json; see "go doc test2json".
 type event struct {
 	Action, Package, Test, Output string
@@ -23,7 +25,7 @@ type event struct {
 type test struct{ pkg, name string }
 
 func (t test) dir() string {
-	return cmp.Or(strings.TrimPrefix(strings.TrimPrefix(t.pkg, "github.com/kith-go/kith"), "/"), ".")
+	return cmp.Or(strings.TrimPrefix(strings.TrimPrefix(t.pkg, rootModule), "/"), ".")
 }
 
 func (t test) String() string { return strings.TrimSpace(t.dir() + " " + t.name) }
@@ -33,7 +35,7 @@ type report struct {
 	out     io.Writer
 	output  map[test][]string   // of the tests and packages that have not ended
 	skipped map[string][]string // by reason
-	long    map[string]int      // the number of long tests, by package
+	paused  map[test]bool       // parallel tests that wait for their turn
 	failed  []string            // tests, and packages that have failed without one
 }
 
@@ -42,25 +44,24 @@ func newReport(out io.Writer) *report {
 		out:     out,
 		output:  make(map[test][]string),
 		skipped: make(map[string][]string),
-		long:    make(map[string]int),
+		paused:  make(map[test]bool),
 	}
 }
 
 // read handles events until their end. It returns the top-level tests that were skipped as long,
-// or have such a subtest, and their packages. The package with the most comes first, because go
-// test starts them in order, and the slowest one should not run alone at the end.
-func (r *report) read(events io.Reader) (packages, tests []string, err error) {
+// or have such a subtest.
+func (r *report) read(events io.Reader) (left []test, err error) {
 	for decoder := json.NewDecoder(events); ; {
 		var e event
 		if err := decoder.Decode(&e); errors.Is(err, io.EOF) {
-			return byFrequency(packages), byFrequency(tests), nil
+			return left, nil
 		} else if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 
-		if r.handle(e) {
-			name, _, _ := strings.Cut(e.Test, "/")
-			packages, tests = append(packages, e.Package), append(tests, name)
+		name, _, _ := strings.Cut(e.Test, "/")
+		if t := (test{e.Package, name}); r.handle(e) && !slices.Contains(left, t) {
+			left = append(left, t)
 		}
 	}
 }
@@ -79,6 +80,9 @@ func (r *report) handle(e event) (isLong bool) {
 			lines = append(lines, e.Output)
 		}
 		r.output[t] = lines
+		return false
+	case e.Action == "pause" || e.Action == "cont":
+		r.paused[t] = e.Action == "pause"
 		return false
 	case e.Action == "fail" && e.Test == "":
 		r.failPackage(t)
@@ -102,7 +106,9 @@ func (r *report) handle(e event) (isLong bool) {
 func (r *report) failPackage(pkg test) {
 	for t, lines := range r.output {
 		if t.pkg == pkg.pkg && t != pkg {
-			r.failed = append(r.failed, t.String()+" has not ended"+findPanic(lines))
+			if !r.paused[t] {
+				r.failed = append(r.failed, t.String()+" has not ended"+findPanic(lines))
+			}
 			r.print(lines)
 			delete(r.output, t)
 		}
@@ -125,7 +131,6 @@ func (r *report) print(lines []string) { io.WriteString(r.out, strings.Join(line
 
 func (r *report) skipTest(t test, reason string) (isLong bool) {
 	if reason == long.Reason {
-		r.long[t.dir()]++
 		return true
 	}
 
@@ -159,7 +164,7 @@ func (r *report) summarize() {
 }
 
 func (r *report) printSkipped() {
-	if len(r.skipped) == 0 && len(r.long) == 0 {
+	if len(r.skipped) == 0 {
 		fmt.Fprintln(r.out, "\nNothing was skipped.")
 		return
 	}
@@ -171,22 +176,4 @@ func (r *report) printSkipped() {
 			fmt.Fprintf(r.out, "      %s\n", what)
 		}
 	}
-
-	if len(r.long) > 0 {
-		fmt.Fprintf(r.out, "  long tests, which \"make test-all\" runs; %s names them\n", longTestsFile)
-		for _, pkg := range slices.Sorted(maps.Keys(r.long)) {
-			fmt.Fprintf(r.out, "      %s: %d\n", pkg, r.long[pkg])
-		}
-	}
-}
-
-// byFrequency returns each name once, the most frequent first, and otherwise sorted.
-func byFrequency(names []string) []string {
-	count := make(map[string]int)
-	for _, name := range names {
-		count[name]++
-	}
-	return slices.SortedFunc(maps.Keys(count), func(a, b string) int {
-		return cmp.Or(cmp.Compare(count[b], count[a]), cmp.Compare(a, b))
-	})
 }

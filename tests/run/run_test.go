@@ -1,25 +1,45 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
-// runSample runs a job on the package in testdata, and returns what it prints.
-func runSample(t *testing.T, j job) (output string, left job, err error) {
-	t.Helper()
-	var out strings.Builder
-	r := newReport(&out)
-
-	left, err = j.run(r, false)
-	r.summarize()
-	return out.String(), left, err
+// TestMain is also the program that watches the tests of the sample.
+func TestMain(m *testing.M) {
+	if slices.Contains(os.Args, "watch") {
+		main()
+		return
+	}
+	m.Run()
 }
 
-var sample = job{Module: ".", Packages: []string{"./testdata/sample"}}
+const sample = rootModule + "/tests/run/testdata/sample"
+
+// runCommand runs a command of the runner, and returns what it prints.
+func runCommand(hang time.Duration, args ...string) (string, error) {
+	var out strings.Builder
+	err := runner{report: newReport(&out), modules: []string{"other"}, hang: hang}.command(args)
+	return out.String(), err
+}
+
+// expectFailure runs some tests of the sample, which must fail, and returns the output.
+func expectFailure(t *testing.T, hang time.Duration, tests string) string {
+	t.Helper()
+	output, err := runCommand(hang, "in", ".", "-run", tests, sample)
+	if err == nil {
+		t.Error("the run has passed")
+	}
+	return output
+}
 
 func expectTexts(t *testing.T, output string, texts ...string) {
 	t.Helper()
@@ -30,39 +50,72 @@ func expectTexts(t *testing.T, output string, texts ...string) {
 	}
 }
 
+func TestQuickNamesWhatItLeavesOut(t *testing.T) {
+	t.Setenv("CI", "true") // even then it needs no other program
+	t.Cleanup(func() { os.RemoveAll(filepath.Dir(leftOutFile)) })
+	output, err := runCommand(time.Minute, "quick", sample)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	expectTexts(t, output, "ok ", "make test-all", "the race detector", "the modules other", " 3 tests ")
+
+	names, _ := os.ReadFile(leftOutFile)
+	expectTexts(t, string(names), "sample TestLong\n", "sample TestLongSubtest\n", "sample TestNeeds\n")
+}
+
 func TestLongTestsRunLater(t *testing.T) {
 	t.Setenv("CI", "")
 	marker := filepath.Join(t.TempDir(), "ran")
 	t.Setenv("SAMPLE_MARKER", marker)
 
-	output, left, err := runSample(t, sample)
-	if err != nil || !slices.Equal(left.Tests, []string{"TestLong", "TestLongSubtest"}) {
-		t.Fatalf("the tests %v are left: %v\n%s", left.Tests, err, output)
-	}
-	expectTexts(t, output, "ok ", "sample: 2\n",
-		"no-such-program is missing: apt-get install nothing\n      tests/run/testdata/sample TestNeeds\n")
+	var out strings.Builder
+	r := runner{report: newReport(&out), hang: time.Minute}
+	err := r.shortThenLong(job{}.with(sample), job{}.with(sample))
+	r.report.summarize()
 
-	output, left, err = runSample(t, left)
-	if _, missing := os.Stat(marker); err != nil || missing != nil || len(left.Tests) > 0 {
-		t.Errorf("the tests %v are left: %v, %v", left.Tests, err, missing)
+	if _, missing := os.Stat(marker); err != nil || missing != nil {
+		t.Errorf("%v, %v\n%s", err, missing, &out)
 	}
-	expectTexts(t, output, "Nothing was skipped.")
+	expectTexts(t, out.String(), "no-such-program is missing: apt-get install nothing\n      tests/run/testdata/sample TestNeeds\n")
 }
 
 func TestMissingProgramFailsInCI(t *testing.T) {
 	t.Setenv("CI", "true")
-	output, _, err := runSample(t, sample)
-	if err == nil {
-		t.Error("the run has passed")
-	}
-	expectTexts(t, output, "--- FAIL: TestNeeds", "CI=true forbids skipping")
+	expectTexts(t, expectFailure(t, time.Minute, "TestNeeds"), "--- FAIL: TestNeeds", "CI=true forbids skipping")
 }
 
 func TestExitInTestIsShown(t *testing.T) {
 	t.Setenv("SAMPLE_EXIT", "1")
-	output, _, err := runSample(t, sample)
-	if err == nil {
-		t.Error("the run has passed")
-	}
+	output := expectFailure(t, time.Minute, "TestExit")
 	expectTexts(t, output, "last words", "FAIL\t", " has not ended\n--- FAIL: tests/run/testdata/sample\n")
+}
+
+func TestHangIsShownWithGoroutines(t *testing.T) {
+	long.Test(t)
+	t.Setenv("SAMPLE_HANG", "1")
+	output := expectFailure(t, 3*time.Second, "TestParallel|TestHang")
+
+	expectTexts(t, output, "TestHang has not ended: fatal error: no test has started or ended for 3s", "sample.TestHang(")
+	if strings.Contains(output, "TestParallel has not ended") {
+		t.Error("a test that only waits for its turn is blamed")
+	}
+}
+
+func TestProgressOfRealOutput(t *testing.T) {
+	var marks []string
+	for line := range strings.Lines(process.Run(t, process.Self("-test.v=test2json", "-test.run=^TestSlowestStartFirst$"))) {
+		w := progressWriter{out: io.Discard, progress: func() { marks = append(marks, line) }}
+		w.Write([]byte(line))
+	}
+	if len(marks) != 2 {
+		t.Errorf("want the start and the end of one test: %q", marks)
+	}
+}
+
+func TestSlowestStartFirst(t *testing.T) {
+	kv, command, cluster := rootModule+"/kv", rootModule+"/cmd/kith", rootModule+"/tests/cluster"
+	got := slices.Concat(partition([]string{rootModule, command, kv, cluster}, slowest))
+	if want := []string{cluster, command, rootModule, kv}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }

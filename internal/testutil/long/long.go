@@ -7,14 +7,14 @@ import (
 )
 
 // Reason is the message with which a long test is skipped.
-const Reason = `long test; "make test-all" runs it`
+const Reason = `left to "make test-all"`
 
-// SkipVariable names the environment variable with which "make test" skips long tests. It does not
-// use -short, because that also makes the property tests draw fewer cases.
+// SkipVariable names an environment variable that skips long tests. Unlike -short, it does not make
+// the property tests draw fewer cases.
 const SkipVariable = "SKIP_LONG_TESTS"
 
 // Test skips t if [SkipVariable] is not empty or the flag -short is set. Call it first in a test
-// that needs more than about two seconds with the race detector.
+// that needs more than about a second.
 func Test(t testing.TB) {
 	t.Helper()
 	if testing.Short() || os.Getenv(SkipVariable) != "" {

@@ -1,16 +1,20 @@
 // Package need handles programs that a test needs and a machine may lack. The test is skipped, or
-// fails if the environment has CI=true, so that CI cannot pass by testing less.
+// fails if the environment has CI=true, so that CI cannot pass by testing less. Such a test
+// counts as long, because "make test" needs only Go.
 package need
 
 import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 // Program returns the path of a program. If it is not in PATH, the test ends as in [Missing].
 func Program(t testing.TB, name, debianPackage string) string {
 	t.Helper()
+	long.Test(t)
 	path, err := exec.LookPath(name)
 	if err != nil {
 		Missing(t, name, debianPackage)
@@ -21,6 +25,7 @@ func Program(t testing.TB, name, debianPackage string) string {
 // Missing ends the test because what is not installed. Call it from the test's goroutine.
 func Missing(t testing.TB, what, debianPackage string) {
 	t.Helper()
+	long.Test(t)
 	if os.Getenv("CI") == "true" {
 		t.Fatalf("%s is missing, and CI=true forbids skipping: apt-get install %s", what, debianPackage)
 	}

@@ -4,6 +4,7 @@ package sample
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
@@ -28,3 +29,12 @@ func TestLongSubtest(t *testing.T) {
 }
 
 func TestNeeds(t *testing.T) { need.Program(t, "no-such-program", "nothing") }
+
+func TestParallel(t *testing.T) { t.Parallel() }
+
+func TestHang(t *testing.T) {
+	for os.Getenv("SAMPLE_HANG") != "" {
+		t.Log("output is no progress")
+		time.Sleep(100 * time.Millisecond)
+	}
+}

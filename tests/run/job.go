@@ -1,0 +1,71 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+)
+
+// A job is one call of go test.
+type job struct {
+	dir  string   // of its module; "" is the current one
+	env  []string // additional variables
+	args []string
+}
+
+// with returns a copy of j with more arguments.
+func (j job) with(args ...string) job {
+	j.args = slices.Concat(j.args, args)
+	return j
+}
+
+// runner runs jobs for one report.
+type runner struct {
+	report  *report
+	modules []string      // the directories of those beside the root module
+	hang    time.Duration // the limit of [watch]
+}
+
+// run blocks until go test has ended. It returns the long tests that were skipped.
+func (r runner) run(j job) (left []test, err error) {
+	// "make lint" runs go vet.
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off"}, j.args...)...)
+	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
+	cmd.Env = slices.Concat(os.Environ(), []string{long.SkipVariable + "="}, j.env)
+	if os.Getenv("GORACE") == "" {
+		cmd.Env = append(cmd.Env, "GORACE=atexit_sleep_ms=0") // by default a second for each process
+	}
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+
+	left, err = r.report.read(events)
+	if err != nil {
+		cmd.Process.Kill()
+	}
+	if err := errors.Join(err, cmd.Wait()); err != nil {
+		return left, fmt.Errorf("go test in %s: %w", cmp.Or(j.dir, "."), err)
+	}
+	return left, nil
+}
+
+// watched is run with each test binary under [watch]. It uses no cached results.
+func (r runner) watched(j job) (left []test, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+
+	j.args = append([]string{"-count=1", fmt.Sprintf(`-exec="%s" -hang=%v watch`, self, r.hang)}, j.args...)
+	return r.run(j)
+}
