@@ -23,6 +23,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/service"
@@ -64,13 +65,10 @@ func startPrometheus(t *testing.T, agent, token string) prometheus {
 	}
 
 	address := fmt.Sprint("127.0.0.1:", ports.Reserve(t))
-	cmd := exec.CommandContext(t.Context(), program,
+	cmd := exec.Command(program,
 		"--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address="+address, "--log.level=warn")
-	cmd.Dir, cmd.Stderr = dir, t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cmd.Wait() })
+	cmd.Dir = dir
+	process.Start(t, cmd)
 	return prometheus("http://" + address)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/bench/servers"
 	"github.com/kith-go/kith/gateway/redis"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -175,13 +176,12 @@ func (p *python) load(ctx context.Context, l harness.Loop) (*harness.Sample, err
 	cmd := exec.CommandContext(ctx, p.program, "clients.py", p.system, fmt.Sprint(l.Callers), seconds(l.Warmup), seconds(l.Window))
 	cmd.Dir, cmd.Stderr = p.dir, os.Stderr
 	cmd.Env = append(os.Environ(), "REDIS_URL="+p.url, "PYTHONDONTWRITEBYTECODE=1")
-	cmd.SysProcAttr = harness.ChildAttr()
-	out, err := cmd.Output()
+	out, err := process.Try(cmd)
 	if err != nil {
-		return nil, fmt.Errorf("clients.py: %w", err)
+		return nil, err
 	}
 	var latencies []int64
-	if err := json.Unmarshal(out, &latencies); err != nil {
+	if err := json.Unmarshal([]byte(out), &latencies); err != nil {
 		return nil, err
 	}
 	s := &harness.Sample{Elapsed: l.Window}

@@ -10,8 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 // CallTimeout limits short requests, such as asking a node for its leader.
@@ -25,12 +26,11 @@ const DrainTimeout = 10 * time.Second
 type Child struct {
 	name     string
 	log      string // path
-	cmd      *exec.Cmd
+	process  *process.Process
 	external bool
 	stdin    io.Closer     // nil if external
 	requests *json.Encoder // nil if external
 	replies  chan reply    // closed when the child has ended
-	reap     func() error
 }
 
 // Supervisor starts child processes and kills them. It is safe for concurrent use.
@@ -71,8 +71,8 @@ func (s *Supervisor) StartProgram(exe, name string, spec Spec) (*Child, error) {
 		replies.Close()
 		return nil, err
 	}
-	c := &Child{name: name, cmd: cmd, stdin: in, requests: json.NewEncoder(in), replies: make(chan reply)}
-	if err := s.run(c); err != nil {
+	c := &Child{name: name, stdin: in, requests: json.NewEncoder(in), replies: make(chan reply)}
+	if err := s.run(c, cmd); err != nil {
 		replies.Close()
 		return nil, err
 	}
@@ -85,19 +85,19 @@ func (s *Supervisor) StartProgram(exe, name string, spec Spec) (*Child, error) {
 
 // StartCommand starts the server program of another system.
 func (s *Supervisor) StartCommand(name string, cmd *exec.Cmd) (*Child, error) {
-	c := &Child{name: name, cmd: cmd, external: true, replies: make(chan reply)}
-	if err := s.run(c); err != nil {
+	c := &Child{name: name, external: true, replies: make(chan reply)}
+	if err := s.run(c, cmd); err != nil {
 		return nil, err
 	}
 	go func() {
 		defer close(c.replies)
-		c.reap()
+		c.process.Wait()
 	}()
 	return c, nil
 }
 
-// run starts c's command and redirects its output to a log file.
-func (s *Supervisor) run(c *Child) error {
+// run starts cmd as the process of c, and redirects its output to a log file.
+func (s *Supervisor) run(c *Child, cmd *exec.Cmd) error {
 	s.mu.Lock()
 	s.started++
 	c.log = filepath.Join(s.dir, fmt.Sprintf("%02d-%s.log", s.started, c.name))
@@ -107,10 +107,8 @@ func (s *Supervisor) run(c *Child) error {
 		return err
 	}
 	defer log.Close()
-	c.cmd.Stdout, c.cmd.Stderr = log, log
-	c.cmd.SysProcAttr = ChildAttr()
-	c.reap = sync.OnceValue(c.cmd.Wait)
-	if err := c.cmd.Start(); err != nil {
+	cmd.Stdout, cmd.Stderr = log, log
+	if c.process, err = process.Launch(cmd); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -138,18 +136,14 @@ func (s *Supervisor) Kill(c *Child) {
 	s.mu.Lock()
 	delete(s.children, c)
 	s.mu.Unlock()
-	c.cmd.Process.Kill()
+	c.process.Kill()
 	for range c.replies { // discards remaining replies
 	}
-	if c.stdin != nil {
-		c.stdin.Close()
-	}
-	c.reap()
 }
 
 // Stop asks the child to end in an orderly way, and waits until it has. After the limit it kills the child.
 func (s *Supervisor) Stop(c *Child, limit time.Duration) {
-	defer time.AfterFunc(limit, func() { c.cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(limit, c.process.Kill).Stop()
 	c.stdin.Close()
 	for range c.replies { // until it has ended
 	}
@@ -170,7 +164,7 @@ func (s *Supervisor) KillAll() {
 }
 
 // PID returns the child's process ID.
-func (c *Child) PID() int { return c.cmd.Process.Pid }
+func (c *Child) PID() int { return c.process.PID() }
 
 // Ready waits until the child is ready. It does not wait for programs of other systems: probe those
 // through a load generator.
@@ -246,6 +240,3 @@ func tail(path string, n int) string {
 	lines := strings.Split(strings.TrimRight(string(text), "\n"), "\n")
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
-
-func (c *Child) pause() error  { return c.cmd.Process.Signal(syscall.SIGSTOP) }
-func (c *Child) resume() error { return c.cmd.Process.Signal(syscall.SIGCONT) }

@@ -270,7 +270,7 @@ func (c *Cluster) all() []*Child {
 func (c *Cluster) Pause() error {
 	var errs []error
 	for _, each := range c.all() {
-		errs = append(errs, each.pause())
+		errs = append(errs, each.process.Pause())
 	}
 	syscall.Sync()
 	return errors.Join(errs...)
@@ -280,7 +280,7 @@ func (c *Cluster) Pause() error {
 func (c *Cluster) Resume() error {
 	var errs []error
 	for _, each := range c.all() {
-		errs = append(errs, each.resume())
+		errs = append(errs, each.process.Resume())
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 // fake is a client whose operations take some time and may fail.
@@ -159,15 +160,7 @@ func TestFill(t *testing.T) {
 
 // TestFailover: the time starts with SIGKILL, and a write that started earlier does not count.
 func TestFailover(t *testing.T) {
-	victim := exec.Command("sleep", "60")
-	if err := victim.Start(); err != nil {
-		t.Skip("no sleep(1) to kill:", err)
-	}
-	died := make(chan struct{})
-	go func() {
-		victim.Wait()
-		close(died)
-	}()
+	victim := process.Start(t, exec.Command("sleep", "60"))
 	f := newFake(0)
 	var once sync.Once
 	var since time.Time
@@ -176,15 +169,13 @@ func TestFailover(t *testing.T) {
 			err = errors.New("no leader")
 		}
 		once.Do(func() { // the first write is in progress when the leader dies
-			<-died
+			<-victim.Ended()
 			since = time.Now()
 		})
 		return err
 	}
-	k := &failoverJob{PID: victim.Process.Pid, Before: 20 * time.Millisecond, Limit: 20 * time.Second}
+	k := &failoverJob{PID: victim.PID(), Before: 20 * time.Millisecond, Limit: 20 * time.Second}
 	result, err := k.Run(t.Context(), f)
-	victim.Process.Kill() // no effect unless Run has failed
-	<-died
 	if err != nil {
 		t.Fatal(err)
 	}

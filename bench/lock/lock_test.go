@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/bench/harness/smoke"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 func TestMain(m *testing.M) { smoke.Main(m, main) }
@@ -110,7 +111,7 @@ type fairLock struct {
 	client // other methods are not called
 	openMemberships
 	delay  time.Duration
-	killed chan struct{}
+	killed <-chan struct{}
 	fail   error // returned once after the kill
 
 	mu   sync.Mutex
@@ -190,20 +191,12 @@ func TestLockJobCountsPerCaller(t *testing.T) {
 
 // TestFailover: the time starts with SIGKILL, and failed attempts are counted.
 func TestFailover(t *testing.T) {
-	victim := exec.Command("sleep", "60")
-	if err := victim.Start(); err != nil {
-		t.Skip("no sleep(1) to kill:", err)
-	}
+	victim := process.Start(t, exec.Command("sleep", "60"))
 	f := newFair(50 * time.Millisecond)
-	f.killed, f.fail = make(chan struct{}), errors.New("no leader")
-	go func() {
-		victim.Wait()
-		close(f.killed)
-	}()
-	q := &failoverJob{Signal: syscall.SIGKILL, PIDs: []int{victim.Process.Pid}, Before: 20 * time.Millisecond, Limit: 20 * time.Second}
+	f.killed, f.fail = victim.Ended(), errors.New("no leader")
+	q := &failoverJob{Signal: syscall.SIGKILL, PIDs: []int{victim.PID()}, Before: 20 * time.Millisecond, Limit: 20 * time.Second}
 	result, err := q.Run(t.Context(), f)
 	if err != nil {
-		victim.Process.Kill()
 		t.Fatal(err)
 	}
 	if o := result.(*failoverResult); o.Elapsed < 50*time.Millisecond || o.Failed != 1 || o.Error != "no leader" {

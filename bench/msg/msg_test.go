@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os/exec"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/bench/harness/smoke"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 func TestMain(m *testing.M) { smoke.Main(m, main) }
@@ -156,7 +156,7 @@ func TestPublishJob(t *testing.T) {
 type fakeRequester struct {
 	harness.NoProber
 	requester
-	died  chan struct{}
+	died  <-chan struct{}
 	early error // returned by requests before that, if not nil
 	tries atomic.Int32
 }
@@ -183,20 +183,10 @@ func (m *fakeRequester) requestNow(context.Context) error {
 // TestFailureJob: the times start with the signal, and earlier failures are errors.
 func TestFailureJob(t *testing.T) {
 	for _, early := range []error{nil, errors.New("refused")} {
-		victim := exec.Command("sleep", "60")
-		if err := victim.Start(); err != nil {
-			t.Skip("no sleep(1) to kill:", err)
-		}
-		m := &fakeRequester{died: make(chan struct{}), early: early}
-		var wg sync.WaitGroup
-		wg.Go(func() {
-			victim.Wait()
-			close(m.died)
-		})
-		q := &failureJob{PID: victim.Process.Pid, Signal: syscall.SIGKILL, Pending: 5, Before: 20 * time.Millisecond, Limit: harness.RecoveryTimeout}
+		victim := process.Start(t, exec.Command("sleep", "60"))
+		m := &fakeRequester{died: victim.Ended(), early: early}
+		q := &failureJob{PID: victim.PID(), Signal: syscall.SIGKILL, Pending: 5, Before: 20 * time.Millisecond, Limit: harness.RecoveryTimeout}
 		result, err := q.Run(t.Context(), m)
-		victim.Process.Kill() // no effect unless Run has failed
-		wg.Wait()
 		if early != nil {
 			if err == nil {
 				t.Error("no error although requests failed before the signal")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -124,13 +125,11 @@ func resident(program, dir string) (kib int64, err error) {
 	cmd := exec.Command(program)
 	cmd.Dir = dir
 	cmd.Env = []string{"HOME=" + dir}
-	if err := cmd.Start(); err != nil {
+	p, err := process.Launch(cmd)
+	if err != nil {
 		return 0, err
 	}
-	defer func() {
-		cmd.Process.Kill() // there is no state to lose, and SIGINT may be ignored
-		cmd.Wait()
-	}()
+	defer p.Kill() // there is no state to lose, and SIGINT may be ignored
 	time.Sleep(3 * time.Second)
-	return harness.ProcStatus(cmd.Process.Pid, "VmRSS")
+	return harness.ProcStatus(p.PID(), "VmRSS")
 }

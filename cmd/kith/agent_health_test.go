@@ -51,6 +51,6 @@ func TestAgentHealth(t *testing.T) {
 	}
 	taken := launch(t, t.TempDir(), "agent", "--name", "solo", "--http", "off", "--health", health)
 	if code := taken.wait(t); code != exitFailed || !strings.Contains(taken.err.String(), "kith: --health: ") {
-		t.Errorf("with a port in use: code %d, %s", code, &taken.err)
+		t.Errorf("with a port in use: code %d, %s", code, taken.err)
 	}
 }

@@ -26,7 +26,7 @@ func TestAgentInMaintenance(t *testing.T) {
 	stop := func(p *program) {
 		p.signal(t, syscall.SIGTERM)
 		if code := p.wait(t); code != exitOK {
-			t.Fatalf("exit code %d: %s", code, &p.err)
+			t.Fatalf("exit code %d: %s", code, p.err)
 		}
 	}
 

@@ -15,26 +15,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // startRedis starts a server, which is killed at the end of the test.
 func startRedis(t *testing.T, args ...string) {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is missing; to run this test, install it: apt-get install redis-server")
-	}
-
-	server := exec.Command(path, append(args, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())...)
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = server.Process.Kill()
-		_ = server.Wait()
-	})
+	path := need.Program(t, "redis-server", "redis-server")
+	process.Start(t, exec.Command(path, append(args, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())...))
 }
 
 // launchRedisAgent starts an agent with more flags and returns the address of its API.
@@ -75,9 +66,7 @@ func TestAgentRedisSettings(t *testing.T) {
 
 	client := exec.Command("redis-cli", "-p", port, "-n", "1")
 	client.Stdin = strings.NewReader("SET CERBAS-REQUEST-0000000001 '{\"func\":\"sum\"}'\nRPUSH CERBAS-QUEUE 1\n")
-	if out, err := client.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	process.Run(t, client)
 	awaitRedisProblem(t, api, "give the user the access list")
 
 	if log := agent.err.String(); strings.Contains(log, "hunter2") {

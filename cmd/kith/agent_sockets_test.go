@@ -45,6 +45,6 @@ func TestAgentWithSockets(t *testing.T) {
 
 	p := launch(t, t.TempDir(), "agent", "--http", "127.0.0.1:0", "--name", "solo", "--socket-dir", "/dev/null")
 	if code := p.wait(t); code != exitFailed || !strings.Contains(p.err.String(), "kith: --socket-dir: ") {
-		t.Errorf("without a directory: code %d, %s", code, &p.err)
+		t.Errorf("without a directory: code %d, %s", code, p.err)
 	}
 }

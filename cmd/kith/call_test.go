@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
@@ -134,7 +135,7 @@ func TestPingUntilInterrupted(t *testing.T) {
 	api, _ := messageAgents(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	var out, errs lockedBuffer
+	var out, errs process.Output
 	code := make(chan int)
 	go func() {
 		code <- run(ctx, []string{"ping", "bravo", "--interval", "10ms", "--api", api}, strings.NewReader(""), &out, &errs, func(string) string { return "" })
@@ -148,10 +149,10 @@ func TestPingUntilInterrupted(t *testing.T) {
 
 func TestPublishAndSubscribeCommands(t *testing.T) {
 	api, bravo := messageAgents(t)
-	var out, errs lockedBuffer
+	var out, errs process.Output
 	code := make(chan int)
 	subscribe := func(args ...string) {
-		out, errs = lockedBuffer{}, lockedBuffer{}
+		out, errs = process.Output{}, process.Output{}
 		args = append([]string{"subscribe", "--api", api}, args...)
 		go func() {
 			code <- run(t.Context(), args, strings.NewReader(""), &out, &errs, func(string) string { return "" })
@@ -256,7 +257,7 @@ func TestCallBetweenAgents(t *testing.T) {
 	} else if r.want(t, exitOK); r.out != "hey" {
 		t.Errorf("bravo replies %q", r.out)
 	}
-	bravo.cmd.Process.Kill()
+	bravo.Signal(os.Kill)
 	bravo.wait(t)
 	wait.Until(t, "alpha sees that bravo is down", func() bool {
 		return cli(t, "call", "--peer", "bravo", "kith.ping", "hey", "--fail-fast", "--api", api).code == exitPeerDown

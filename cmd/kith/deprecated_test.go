@@ -237,7 +237,7 @@ func TestDemoInterrupted(t *testing.T) {
 
 	p := launch(t, dir, "demo")
 	wait.Until(t, "the demo has begun", func() bool { return len(left()) > 0 || p.out.String() != "" })
-	p.cmd.Process.Signal(os.Interrupt)
+	p.Signal(os.Interrupt)
 
 	// On a busy machine the demo can end before the signal is sent.
 	if code := p.wait(t); code != exitInterrupted && code != exitOK || len(left()) > 0 {

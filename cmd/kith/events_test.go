@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
@@ -54,7 +55,7 @@ func TestEvents(t *testing.T) {
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	var out lockedBuffer
+	var out process.Output
 	ended := make(chan int, 1)
 	go func() {
 		ended <- run(ctx, []string{"events", "--follow", "--api", api}, strings.NewReader(""), &out, &out, func(string) string { return "" })

@@ -53,7 +53,7 @@ func TestGrace(t *testing.T) {
 
 			awaitFile(t, filepath.Join(dir, "done"), "")
 			if call != nil && call.wait(t) != exitOK {
-				t.Errorf("the call has failed: %s", &call.err)
+				t.Errorf("the call has failed: %s", call.err)
 			}
 			if code := stopped.wait(t); code != exitOK {
 				t.Errorf("the exit code is %d", code)

@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
@@ -252,7 +253,7 @@ func TestWatchKey(t *testing.T) {
 	}
 
 	// rev=0 waits for the next change, whenever that is.
-	var out lockedBuffer
+	var out process.Output
 	ended := make(chan int, 1)
 	go func() {
 		ended <- run(t.Context(), []string{"watch", "k", "--json", "--api", api}, strings.NewReader(""), &out, &out, func(string) string { return "" })
@@ -291,9 +292,9 @@ func TestWatchPrefix(t *testing.T) {
 	set("a/x", "old\x1b[31m")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	var lines, objects lockedBuffer
+	var lines, objects process.Output
 	codes := make(chan int, 2)
-	watch := func(out *lockedBuffer, args ...string) {
+	watch := func(out *process.Output, args ...string) {
 		codes <- run(ctx, append([]string{"watch", "--prefix", "a/", "--api", api}, args...), strings.NewReader(""), out, out, func(string) string { return "" })
 	}
 	go watch(&lines)
@@ -334,7 +335,7 @@ func TestWatchPrefix(t *testing.T) {
 	if len(changes) != 4 || changes[1].Kind != "synced" || changes[3].Previous != 1 || !changes[3].Last {
 		t.Errorf("--json: %+v", changes)
 	}
-	var after lockedBuffer
+	var after process.Output
 	ctx2, cancel2 := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel2()
 	go func() {

@@ -218,7 +218,7 @@ func testJobOutlastsTTL(t *testing.T, c *agentCluster) {
 	long.Test(t)
 	p := c.kith(t, t.TempDir(), []string{"alpha"}, "lock", "lasts", "--ttl", "5s", "sh", "-c", "sleep 6; exit 3")
 	if code := p.wait(t); code != 3 {
-		t.Errorf("the code is %d: %s", code, &p.err)
+		t.Errorf("the code is %d: %s", code, p.err)
 	}
 }
 
@@ -234,7 +234,7 @@ func testCronOnce(t *testing.T, c *agentCluster) {
 		codes = codes[:0]
 		for _, p := range all {
 			select {
-			case <-p.ended:
+			case <-p.Ended():
 				codes = append(codes, p.wait(t))
 			default:
 			}
@@ -283,12 +283,12 @@ func testHolderKilled(t *testing.T, c *agentCluster) {
 	two := c.kith(t, dir, []string{"bravo"}, "lock", "killed", "--name", "two", "sh", "-c", nextJob)
 	c.waits(t, "lock", "killed", "two")
 	// The process group does not contain the process that holds the lock.
-	if err := syscall.Kill(-one.cmd.Process.Pid, syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(-one.PID(), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	wait.Until(t, "the next command runs before the session expires", func() bool {
 		select {
-		case <-two.ended:
+		case <-two.Ended():
 			return true
 		default:
 			return false
@@ -327,7 +327,7 @@ func testHolderPaused(t *testing.T, c *agentCluster) {
 	checkNoOverlap(t, dir)
 	one.signal(t, syscall.SIGCONT)
 	if code := one.wait(t); code != exitLost || !strings.Contains(one.err.String(), `the lock "stopped" was revoked`) {
-		t.Errorf("the resumed kith ended with %d: %s", code, &one.err)
+		t.Errorf("the resumed kith ended with %d: %s", code, one.err)
 	}
 }
 
@@ -341,7 +341,7 @@ func testInterruptedWaiterLeaves(t *testing.T, c *agentCluster) {
 		c.waits(t, "lock", "ghosts", "two")
 		two.signal(t, s)
 		if code := two.wait(t); code != exitInterrupted {
-			t.Errorf("after %v the code is %d: %s", s, code, &two.err)
+			t.Errorf("after %v the code is %d: %s", s, code, two.err)
 		}
 		if q := decode[httpapi.Queue](t, cli(t, "explain", "lock", "ghosts", "--json", "--api", c.api["alpha"]).out); len(q.Slots) != 1 {
 			t.Errorf("after %v there are %d slots in the queue", s, len(q.Slots))
@@ -365,7 +365,7 @@ func testRunSignals(t *testing.T, c *agentCluster) {
 		awaitFile(t, filepath.Join(dir, "log"), "start\nrun\n")
 		p.signal(t, signal)
 		if got := p.wait(t); got != code {
-			t.Errorf("after %v the code is %d, want %d: %s", signal, got, code, &p.err)
+			t.Errorf("after %v the code is %d, want %d: %s", signal, got, code, p.err)
 		}
 		awaitFile(t, filepath.Join(dir, "log"), "start\nrun\nstop\n")
 		if r := cli(t, "members", fmt.Sprint("signals", code), "--api", c.api["charlie"]).want(t, exitOK); r.out != "" {
@@ -384,11 +384,11 @@ func testRunWithoutCommand(t *testing.T, c *agentCluster) {
 	c.waits(t, "group", "hangup", "two")
 	two.signal(t, syscall.SIGTERM)
 	if code := two.wait(t); code != exitOK {
-		t.Errorf("the waiting member ends with %d: %s", code, &two.err)
+		t.Errorf("the waiting member ends with %d: %s", code, two.err)
 	}
 	one.signal(t, syscall.SIGHUP)
 	if code := one.wait(t); code != exitOK {
-		t.Errorf("the leader ends with %d: %s", code, &one.err)
+		t.Errorf("the leader ends with %d: %s", code, one.err)
 	}
 	awaitFile(t, filepath.Join(dir, "log"), "start one\nstop one\n")
 
@@ -397,7 +397,7 @@ func testRunWithoutCommand(t *testing.T, c *agentCluster) {
 	time.Sleep(100 * time.Millisecond) // give it time to become the leader
 	three.signal(t, syscall.SIGTERM)
 	if code := three.wait(t); code != exitOK {
-		t.Errorf("the member with only a stop script ends with %d: %s", code, &three.err)
+		t.Errorf("the member with only a stop script ends with %d: %s", code, three.err)
 	}
 }
 
@@ -424,7 +424,7 @@ func testRunRanks(t *testing.T, c *agentCluster) {
 	write(t, filepath.Join(dir, "slow"), "")
 	a.signal(t, syscall.SIGTERM)
 	if code := a.wait(t); code != exitOK {
-		t.Errorf("a ends with %d: %s", code, &a.err)
+		t.Errorf("a ends with %d: %s", code, a.err)
 	}
 	awaitFile(t, log("a"), "0 a *\nstopped\n")
 	awaitFile(t, log("b"), "1 a a *\n0 b * c d\n")
@@ -443,7 +443,7 @@ func testRunRanks(t *testing.T, c *agentCluster) {
 	for _, p := range []*program{cc, d} {
 		p.signal(t, syscall.SIGTERM)
 		if code := p.wait(t); code != exitOK {
-			t.Errorf("a member ends with %d: %s", code, &p.err)
+			t.Errorf("a member ends with %d: %s", code, p.err)
 		}
 	}
 }
@@ -469,7 +469,7 @@ func testRunFailures(t *testing.T, c *agentCluster) {
 			tt.code = 9 // of the stop script
 		}
 		if code != tt.code || !strings.Contains(p.err.String(), tt.text) || !strings.Contains(p.err.String(), "failed with code 9") {
-			t.Errorf("%s: code %d, want %d: %s", name, code, tt.code, &p.err)
+			t.Errorf("%s: code %d, want %d: %s", name, code, tt.code, p.err)
 		}
 		awaitFile(t, filepath.Join(dir, "log"), "start\nstop\n")
 		if r := cli(t, "members", "failures-"+name, "--api", c.api["charlie"]).want(t, exitOK); r.out != "" {
@@ -494,7 +494,7 @@ func testRevokedMemberRejoins(t *testing.T, c *agentCluster) {
 	awaitFile(t, filepath.Join(dir, "log"), "start one\nstop one\nstart two\nstop two\nstart one\n")
 	one.signal(t, syscall.SIGTERM)
 	if code := one.wait(t); code != exitOK {
-		t.Errorf("the code is %d: %s", code, &one.err)
+		t.Errorf("the code is %d: %s", code, one.err)
 	}
 }
 
@@ -542,7 +542,7 @@ func testAgentKilled(t *testing.T, c *agentCluster) {
 	for name, p := range map[string]*program{"safe": safe, "single": single} {
 		p.signal(t, syscall.SIGTERM)
 		if code := p.wait(t); code != exitOK {
-			t.Errorf("%s ends with %d: %s", name, code, &p.err)
+			t.Errorf("%s ends with %d: %s", name, code, p.err)
 		}
 	}
 	awaitFile(t, filepath.Join(dir, "safe"), "start\nstop\n")

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
@@ -211,7 +212,7 @@ func TestNodeLines(t *testing.T) {
 }
 
 // watching runs kith nodes --watch until stop, which returns its exit code.
-func watching(t *testing.T, out *lockedBuffer, args ...string) (stop func() int) {
+func watching(t *testing.T, out *process.Output, args ...string) (stop func() int) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan int, 1)
@@ -227,7 +228,7 @@ func watching(t *testing.T, out *lockedBuffer, args ...string) (stop func() int)
 
 func TestNodesWatch(t *testing.T) {
 	f, other := newFakeNode(), newFakeNode() // each view reaches only one watch of a node
-	var lines, events lockedBuffer
+	var lines, events process.Output
 	stopLines := watching(t, &lines, "--api", serveFake(t, f, ""))
 	stopEvents := watching(t, &events, "--api", serveFake(t, other, ""), "--json")
 	wait.Until(t, "both watches have begun", func() bool {

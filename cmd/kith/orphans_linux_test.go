@@ -49,7 +49,7 @@ func TestReapsOrphansAsPID1(t *testing.T) {
 		kithWith("set", "k", fmt.Sprint(i+1)).want(t, exitOK)
 	}
 	wait.Until(t, "four orphans have ended", func() bool { return lines("orphans") == 4 })
-	wait.Until(t, "there are no zombies", func() bool { return zombies(t, p.cmd.Process.Pid) == 0 })
+	wait.Until(t, "there are no zombies", func() bool { return zombies(t, p.PID()) == 0 })
 	p.signal(t, syscall.SIGTERM)
 	if code := p.wait(t); code != exitOK {
 		t.Errorf("kith sync ends with %d", code)

@@ -215,12 +215,12 @@ func TestAgentWithTLS(t *testing.T) {
 
 	job := launch(t, dir, "lock", "--api", url, "--token-file", token, "--ca-file", ca, "l", "sh", "-c", `echo "$KITH_API $KITH_CA_FILE"`)
 	if code := job.wait(t); code != exitOK || job.out.String() != url+" "+ca+"\n" {
-		t.Errorf("kith lock: code %d, %q", code, &job.out)
+		t.Errorf("kith lock: code %d, %q", code, job.out)
 	}
 
 	wrong := launch(t, dir, "agent", "--http", "127.0.0.1:0", "--http-cert-file", "tls.crt")
 	if code := wrong.wait(t); code != exitFailed || !strings.Contains(wrong.err.String(), "--http-key-file: tls.crt contains no private key") {
-		t.Errorf("without a key: code %d, %s", code, &wrong.err)
+		t.Errorf("without a key: code %d, %s", code, wrong.err)
 	}
 }
 

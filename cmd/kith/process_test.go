@@ -9,20 +9,20 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // program is a process of kith.
 type program struct {
+	*process.Process
 	cmd      *exec.Cmd
-	out, err lockedBuffer
-	ended    chan struct{}
+	out, err *process.Output // its Stdout and Stderr
 }
 
 // launch starts kith with only PATH from the environment. It is killed at the end of the test.
@@ -34,49 +34,27 @@ func launch(t *testing.T, dir string, args ...string) *program {
 // launchWith lets prepare change the command before it starts.
 func launchWith(t *testing.T, dir string, prepare func(*exec.Cmd), args ...string) *program {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &program{cmd: exec.Command(self, args...), ended: make(chan struct{})}
-	p.cmd.Dir = dir
-	p.cmd.Env = []string{beKith + "=1", "HOME=" + dir, "TMPDIR=" + dir, "STATE_DIRECTORY=" + filepath.Join(dir, ".state"), "PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + t.TempDir()}
-	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.err
-	supervise.OwnGroup(p.cmd) // also if the test is killed
-	prepare(p.cmd)
-	detachTerminal(p.cmd)
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		defer close(p.ended)
-		p.cmd.Wait()
-	}()
-	t.Cleanup(func() {
-		p.cmd.Process.Kill()
-		<-p.ended
-		if t.Failed() {
-			t.Logf("kith %s\nout: %s\nerr: %s", strings.Join(args, " "), &p.out, &p.err)
-		}
-	})
-	return p
+	cmd := process.Self(args...)
+	cmd.Dir = dir
+	cmd.Env = []string{beKith + "=1", "HOME=" + dir, "TMPDIR=" + dir, "STATE_DIRECTORY=" + filepath.Join(dir, ".state"), "PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + t.TempDir()}
+	supervise.OwnGroup(cmd)
+	prepare(cmd)
+	detachTerminal(cmd)
+
+	p := process.Start(t, cmd)
+	return &program{Process: p, cmd: cmd, out: &p.Stdout, err: &p.Stderr}
 }
 
 // wait returns the exit code, -1 if a signal ended the process. It fails the test when the
 // process does not end.
 func (p *program) wait(t *testing.T) int {
 	t.Helper()
-	select {
-	case <-p.ended:
-	case <-time.After(wait.Patience):
-		t.Fatalf("kith %s did not end within %v", strings.Join(p.cmd.Args[1:], " "), wait.Patience)
-	}
-	return p.cmd.ProcessState.ExitCode()
+	return p.AwaitExit(t)
 }
 
 func (p *program) signal(t *testing.T, s os.Signal) {
 	t.Helper()
-	if err := p.cmd.Process.Signal(s); err != nil {
+	if err := p.Signal(s); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -84,17 +62,10 @@ func (p *program) signal(t *testing.T, s os.Signal) {
 // ready waits for the ready line of an agent that was started with --json.
 func (p *program) ready(t *testing.T) agentReady {
 	t.Helper()
-	wait.Until(t, "the agent is ready", func() bool {
-		select {
-		case <-p.ended:
-			t.Fatalf("the agent ended: %s", &p.err)
-		default:
-		}
-		return strings.Contains(p.out.String(), "\n")
-	})
+	p.AwaitLine(t, "")
 	r := decode[agentReady](t, p.out.String())
 	if !r.Ready || r.Control == "" {
-		t.Fatalf("the ready line is %s", &p.out)
+		t.Fatalf("the ready line is %s", p.out)
 	}
 	return r
 }
@@ -110,7 +81,7 @@ func TestStandaloneAgent(t *testing.T) {
 	needSignals(t)
 	p := launch(t, t.TempDir(), "agent", "-json", "-http", "127.0.0.1:0", "-name", "solo", "-tag", "zone=a", "-tag", "rack=7")
 	ready := p.ready(t)
-	if ready.Name != "solo" || ready.Process != p.cmd.Process.Pid || !strings.HasPrefix(ready.HTTP, "http://127.0.0.1:") {
+	if ready.Name != "solo" || ready.Process != p.PID() || !strings.HasPrefix(ready.HTTP, "http://127.0.0.1:") {
 		t.Errorf("ready: %+v", ready)
 	}
 	wait.Until(t, "the node is the leader", func() bool {
@@ -127,7 +98,7 @@ func TestStandaloneAgent(t *testing.T) {
 	taken := launch(t, t.TempDir(), "agent", "--http", strings.TrimPrefix(ready.HTTP, "http://"))
 	if code := taken.wait(t); code != exitFailed || !strings.Contains(taken.err.String(), "--http") ||
 		!strings.Contains(taken.err.String(), strings.TrimPrefix(ready.HTTP, "http://")) {
-		t.Errorf("with a port in use: code %d, %s", code, &taken.err)
+		t.Errorf("with a port in use: code %d, %s", code, taken.err)
 	}
 
 	p.signal(t, syscall.SIGTERM)
@@ -161,7 +132,7 @@ func TestInterruptedAgentLeaves(t *testing.T) {
 	alpha, bravo := agent("alpha"), agent("bravo")
 	api := alpha.ready(t).HTTP
 	bravo.ready(t)
-	var lines lockedBuffer
+	var lines process.Output
 	stop := watching(t, &lines, "--api", api)
 	wait.Until(t, "alpha sees bravo", func() bool { return cli(t, "nodes", "--api", api).code == exitOK })
 	wait.Until(t, "alpha is healthy", func() bool { return cli(t, "status", "--api", api).code == exitOK })
@@ -210,7 +181,7 @@ func TestDuplicateAgentName(t *testing.T) {
 
 	if code := duplicate.wait(t); code != exitFailed || !strings.Contains(duplicate.err.String(), "kith: the node has ended: ") ||
 		!strings.Contains(duplicate.err.String(), "name") {
-		t.Errorf("the duplicate ended with %d: %s", code, &duplicate.err)
+		t.Errorf("the duplicate ended with %d: %s", code, duplicate.err)
 	}
 	wait.Until(t, "alpha continues, and sees bravo", func() bool { return cli(t, "nodes", "--api", api).code == exitOK })
 }
@@ -242,7 +213,7 @@ func TestAgentStartErrors(t *testing.T) {
 	} {
 		p := launch(t, dir, append([]string{"agent"}, strings.Fields(tt.line)...)...)
 		if code := p.wait(t); code != tt.code || !strings.Contains(p.err.String(), tt.words) || p.out.String() != "" {
-			t.Errorf("agent %s: code %d, want %d and %q\nout: %s\nerr: %s", tt.line, code, tt.code, tt.words, &p.out, &p.err)
+			t.Errorf("agent %s: code %d, want %d and %q\nout: %s\nerr: %s", tt.line, code, tt.code, tt.words, p.out, p.err)
 		}
 	}
 }
@@ -279,9 +250,9 @@ func TestInterruptedRead(t *testing.T) {
 	}
 	defer token.Close()
 	wait.Until(t, "the signals end kith", func() bool {
-		p.cmd.Process.Signal(syscall.SIGTERM)
+		p.Signal(syscall.SIGTERM)
 		select {
-		case <-p.ended:
+		case <-p.Ended():
 			return true
 		default:
 			return false

@@ -31,7 +31,7 @@ func (c *growingCluster) stop(t *testing.T, name string) {
 	t.Helper()
 	c.agents[name].signal(t, os.Interrupt)
 	if code := c.agents[name].wait(t); code != exitOK {
-		t.Fatalf("%s ended with %d: %s", name, code, &c.agents[name].err)
+		t.Fatalf("%s ended with %d: %s", name, code, c.agents[name].err)
 	}
 }
 

@@ -68,7 +68,7 @@ func (h *hosts) at(t *testing.T, host, agent, script string) *program {
 		cmd.Env = append(cmd.Env, "KITH_API="+h.c.api[agent], "KITH_NAME="+host, "HOST="+filepath.Join(h.dir, host),
 			"PATH="+h.dir+":"+h.c.bin(t)+":"+os.Getenv("PATH"))
 	})
-	t.Cleanup(func() { syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) }) // also kills what the script has left running
+	t.Cleanup(p.KillGroup) // also kills what the script has left running
 	return p
 }
 
@@ -113,7 +113,7 @@ func testMySQLFailover(t *testing.T, c *agentCluster) {
 	h.awaitState(t, "mysql", map[string]string{"db4": "slave of db2"})
 	db2.signal(t, syscall.SIGTERM) // kith stops
 	if code := db2.wait(t); code != exitOK {
-		t.Errorf("db2 ends with %d: %s", code, &db2.err)
+		t.Errorf("db2 ends with %d: %s", code, db2.err)
 	}
 	h.awaitState(t, "mysql", map[string]string{"db2": "-", "db3": "master", "db4": "slave of db3"})
 	h.awaitState(t, "master-ips", map[string]string{"db2": "-", "db3": "", "db4": "-"})
@@ -137,7 +137,7 @@ func testOpenStackFailover(t *testing.T, c *agentCluster) {
 	setup.wait(t)
 	write(t, filepath.Join(h.dir, "api0/etc/nova/nova.conf"), "verbose=yes\n")
 	if setup = h.at(t, "api0", "alpha", "setup.sh"); setup.wait(t) != exitOK {
-		t.Fatalf("the setup fails: %s", &setup.err)
+		t.Fatalf("the setup fails: %s", setup.err)
 	}
 	servers := map[string]*program{}
 	for i, host := range []string{"api1", "api2", "api3", "api4"} {

@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
@@ -57,7 +58,7 @@ func TestServeCommand(t *testing.T) {
 	kithWith, api, dir := startAgentForLocks(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	var out, errs lockedBuffer
+	var out, errs process.Output
 	codes := make(chan int, 2)
 	for name, limit := range map[string]string{"f": "1m", "short": "300ms"} {
 		go func() {
@@ -125,7 +126,7 @@ func TestServeExample(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		code <- run(ctx, []string{"serve", "disk-usage", "--api", api, "../../examples/shell-function/disk-usage.sh"},
-			strings.NewReader(""), new(lockedBuffer), new(lockedBuffer), func(string) string { return "" })
+			strings.NewReader(""), new(process.Output), new(process.Output), func(string) string { return "" })
 	}()
 	defer func() { interrupt(); <-code }()
 	wait.Until(t, "the function replies", func() bool { return kithWith("call", "disk-usage", "/").code == exitOK })
@@ -146,7 +147,7 @@ func TestServeConcurrency(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		code <- run(ctx, []string{"serve", "f", "--api", api, "--concurrency", "1", "--timeout", "0", "--cache", "1h", "--", "sh", "-c", `mkdir $D/one || exit 1; cat; echo >> $D/runs; rmdir $D/one`},
-			strings.NewReader(""), new(lockedBuffer), new(lockedBuffer), func(string) string { return "" })
+			strings.NewReader(""), new(process.Output), new(process.Output), func(string) string { return "" })
 	}()
 	defer func() { interrupt(); <-code }()
 	wait.Until(t, "the function is offered", func() bool { return cli(t, "call", "f", "0", "--api", api).code == exitOK })
@@ -181,7 +182,7 @@ func TestServeProcess(t *testing.T) {
 		return p
 	}
 	p := serve()
-	first.cmd.Process.Kill()
+	first.Signal(os.Kill)
 	first.wait(t)
 	agent()
 	wait.Until(t, "the function is offered again", func() bool { return strings.Count(p.err.String(), "serving f") == 2 })

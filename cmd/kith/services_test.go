@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/service"
 )
@@ -46,7 +47,7 @@ func TestServicesUsage(t *testing.T) {
 func TestServicesCommand(t *testing.T) {
 	_, api, dir := startAgentForLocks(t)
 	kith := func(args ...string) result {
-		var out, errs lockedBuffer // kith and its command write at the same time
+		var out, errs process.Output // kith and its command write at the same time
 		code := run(t.Context(), append([]string{"--api", api}, args...), strings.NewReader(""), &out, &errs, func(string) string { return "" })
 		return result{code, out.String(), errs.String()}
 	}
@@ -119,7 +120,7 @@ func TestServicesProcesses(t *testing.T) {
 	server := fmt.Sprintf(`trap "'%s' services api; echo listed \$?; exit" TERM; echo $$ >>server; while :; do sleep 0.05; done`, self)
 	register := launch(t, dir, "services", "register", "api", "a:1", "--api", api, "--ttl", "2s", "--delay", "0",
 		"--check", "test -e server -a ! -e sick", "--interval", "100ms", "sh", "-c", server)
-	awaitOutput := func(output *lockedBuffer, end string) {
+	awaitOutput := func(output *process.Output, end string) {
 		t.Helper()
 		wait.Until(t, fmt.Sprintf("the output ends with %q", end), func() bool { return strings.HasSuffix("\n"+output.String(), "\n"+end+"\n") })
 	}
@@ -127,35 +128,35 @@ func TestServicesProcesses(t *testing.T) {
 
 	agent := startAgent()
 	watch := launch(t, dir, "services", "watch", "api", "--api", api)
-	awaitOutput(&watch.out, "a:1")
+	awaitOutput(watch.out, "a:1")
 
-	agent.cmd.Process.Kill()
-	awaitOutput(&watch.err, "kith: no agent is current; the list may be out of date")
-	awaitOutput(&watch.out, "a:1")
+	agent.Signal(os.Kill)
+	awaitOutput(watch.err, "kith: no agent is current; the list may be out of date")
+	awaitOutput(watch.out, "a:1")
 
 	startAgent() // without the state of the first one
 	wait.Until(t, "the instance is back", func() bool { return cli(t, "services", "api", "--api", api).code == exitOK })
-	awaitOutput(&watch.err, "the agent at http://"+api+" is current")
-	awaitOutput(&watch.out, "a:1")
+	awaitOutput(watch.err, "the agent at http://"+api+" is current")
+	awaitOutput(watch.out, "a:1")
 
 	sick := filepath.Join(dir, "sick")
 	if err := os.WriteFile(sick, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	awaitOutput(&watch.out, "")
+	awaitOutput(watch.out, "")
 	os.Remove(sick)
-	awaitOutput(&watch.out, "a:1")
+	awaitOutput(watch.out, "a:1")
 
 	register.signal(t, syscall.SIGTERM)
 	if code := register.wait(t); code != exitOK || register.out.String() != "listed 8\n" || groupRuns(t, filepath.Join(dir, "server")) {
-		t.Errorf("after SIGTERM the code is %d, and the command has printed %q", code, &register.out)
+		t.Errorf("after SIGTERM the code is %d, and the command has printed %q", code, register.out)
 	}
 
 	killed := launch(t, dir, "services", "register", "api", "b:1", "--api", api, "--delay", "0", "sh", "-c", "echo $$ >killed; echo runs; exec sleep 60")
-	awaitOutput(&killed.out, "runs")
-	awaitOutput(&watch.out, "b:1")
-	killed.cmd.Process.Kill()
-	awaitOutput(&watch.out, "")
+	awaitOutput(killed.out, "runs")
+	awaitOutput(watch.out, "b:1")
+	killed.Signal(os.Kill)
+	awaitOutput(watch.out, "")
 	wait.Until(t, "the command has ended with kith", func() bool { return !groupRuns(t, filepath.Join(dir, "killed")) })
 
 	if watch.signal(t, syscall.SIGINT); watch.wait(t) != exitOK {

@@ -19,13 +19,14 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // startSync runs kith sync until stop, which returns the exit code.
-func startSync(t *testing.T, api string, args ...string) (output *lockedBuffer, stop func() int) {
+func startSync(t *testing.T, api string, args ...string) (output *process.Output, stop func() int) {
 	t.Helper()
-	output = new(lockedBuffer)
+	output = new(process.Output)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan int, 1)
 	go func() {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -23,7 +24,7 @@ type ptyProgram struct {
 	*program
 	t     *testing.T
 	typed *os.File
-	shown lockedBuffer
+	shown process.Output
 	read  int // how much of shown the test has waited for
 }
 
@@ -61,7 +62,7 @@ func startAtTerminal(t *testing.T, dir, api string, prepare func(*exec.Cmd), arg
 		io.Copy(&s.shown, master) // ends when no program has the terminal open
 	}()
 	t.Cleanup(func() {
-		s.cmd.Process.Kill()
+		s.Signal(os.Kill)
 		select {
 		case <-read:
 		case <-time.After(wait.Patience):

@@ -63,7 +63,7 @@ func testHolderProcessKilled(t *testing.T, c *agentCluster) {
 	one := c.kith(t, dir, []string{"alpha"}, "run", "fails", "--name", "one", "--ttl", "5s", "--stop", "echo stopped > $D/stopped", "sh", "-c", stubbornJob)
 	awaitJob(t, dir)
 	holder := parentOf(t, pidIn(t, filepath.Join(dir, "one.child")))
-	if holder == one.cmd.Process.Pid {
+	if holder == one.PID() {
 		t.Fatal("there is no watchdog")
 	}
 	syscall.Kill(holder, syscall.SIGSTOP)
@@ -73,16 +73,16 @@ func testHolderProcessKilled(t *testing.T, c *agentCluster) {
 	})
 	time.Sleep(5 * time.Second) // longer than the session's TTL
 	if !alive(pidIn(t, filepath.Join(dir, "one.child"))) {
-		t.Fatalf("the command has ended: %s", &one.err)
+		t.Fatalf("the command has ended: %s", one.err)
 	}
 	two := c.kith(t, dir, []string{"bravo"}, "run", "fails", "--name", "two", "sh", "-c", nextJob)
 	c.waits(t, "group", "fails", "two")
 	syscall.Kill(holder, syscall.SIGKILL)
 	if code := one.wait(t); code != exitLost || !strings.Contains(one.err.String(), "was killed") {
-		t.Errorf("the code is %d: %s", code, &one.err)
+		t.Errorf("the code is %d: %s", code, one.err)
 	}
 	if strings.Contains(one.err.String(), "cannot be killed") {
-		t.Errorf("the watchdog did not notice the end of the jobs: %s", &one.err)
+		t.Errorf("the watchdog did not notice the end of the jobs: %s", one.err)
 	}
 	awaitFile(t, filepath.Join(dir, "stopped"), "stopped\n")
 	if code := two.wait(t); code != exitOK {

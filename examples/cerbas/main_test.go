@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 func TestMain(m *testing.M) {
@@ -32,15 +33,9 @@ func startRedis(t *testing.T) *goredis.Client {
 
 	port := strconv.Itoa(int(ports.Reserve(t)))
 	server := exec.Command("redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
+	process.Start(t, server)
 	client := goredis.NewClient(&goredis.Options{Addr: "127.0.0.1:" + port, DB: 1, Protocol: 2})
-	t.Cleanup(func() {
-		client.Close()
-		_ = server.Process.Kill()
-		_ = server.Wait()
-	})
+	t.Cleanup(func() { client.Close() })
 
 	replicas.Await(t, "redis-server answers", func() bool { return client.Ping(t.Context()).Err() == nil })
 	return client

@@ -63,9 +63,7 @@ func TestSentinelFailover(t *testing.T) {
 	wait.Until(t, "the Sentinel knows the replica", func() bool {
 		return strings.Contains(fmt.Sprint(sentinel.Do(t.Context(), "SENTINEL", "REPLICAS", "jobs").Val()), "master-link-status ok")
 	})
-	if err := primary.cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	primary.process.Kill()
 	wait.Until(t, "the replica is promoted", func() bool { return strings.Contains(replica.Info(t.Context()).Val(), "role:master") })
 
 	entry := replica.ZRange(t.Context(), delayedKey, 0, 0).Val()[0]

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,11 +9,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +19,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 )
@@ -292,29 +290,20 @@ func runGateway(url string) {
 }
 
 // startProcess starts a gateway as a process of its own.
-func startProcess(t *testing.T, s *server) *exec.Cmd {
+func startProcess(t *testing.T, s *server) *process.Process {
 	t.Helper()
-	cmd := exec.Command(os.Args[0])
+	cmd := process.Self()
 	cmd.Env = []string{beGateway + "=" + s.url(), "HOME=" + t.TempDir()}
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if line, err := bufio.NewReader(out).ReadString('\n'); line != "ready\n" {
-		t.Fatal("the gateway does not start: ", line, err)
-	}
-	return cmd
+	p := process.Start(t, cmd)
+	p.AwaitLine(t, "ready")
+	return p
 }
 
 // TestKilledGateways kills gateways at random. Each request gets a reply, and each function runs at most once.
 func TestKilledGateways(t *testing.T) {
 	long.Test(t)
 	s := startRedis(t)
-	processes := []*exec.Cmd{startProcess(t, s), startProcess(t, s), startProcess(t, s)}
+	processes := []*process.Process{startProcess(t, s), startProcess(t, s), startProcess(t, s)}
 	var clients sync.WaitGroup
 	var next, lost atomic.Int64
 	finished := make(chan struct{})
@@ -355,15 +344,10 @@ func TestKilledGateways(t *testing.T) {
 			ended = true
 		case <-time.After(rand.N(time.Second)):
 			i := rand.N(len(processes))
-			_ = processes[i].Process.Signal(syscall.SIGKILL)
-			_ = processes[i].Wait()
+			processes[i].Kill()
 			processes[i] = startProcess(t, s)
 			kills++
 		}
-	}
-	for _, p := range processes {
-		_ = p.Process.Kill()
-		_ = p.Wait()
 	}
 	t.Logf("%d of %d requests were lost in %d kills", lost.Load(), requests, kills)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/transport"
@@ -40,11 +41,11 @@ func TestMain(m *testing.M) {
 // server is a real Redis server on a free port, which keeps its data when it restarts.
 type server struct {
 	*goredis.Client
-	t    testing.TB
-	port int
-	dir  string
-	args []string
-	cmd  *exec.Cmd
+	t       testing.TB
+	port    int
+	dir     string
+	args    []string
+	process *process.Process
 }
 
 // startRedis starts a server with more arguments.
@@ -77,16 +78,16 @@ func (s *server) url() string  { return "redis://" + s.addr() + "/1" }
 
 func (s *server) start() {
 	s.t.Helper()
-	s.cmd = exec.Command("redis-server", s.args...)
-	if err := s.cmd.Start(); err != nil {
+	var err error // not process.Start: a restarted server must outlive the gateways of its test
+	if s.process, err = process.Launch(exec.Command("redis-server", s.args...)); err != nil {
 		s.t.Fatal(err)
 	}
 	wait.Until(s.t, "redis-server answers", func() bool { return s.Ping(context.Background()).Err() == nil })
 }
 
 func (s *server) stop() {
-	_ = s.cmd.Process.Signal(syscall.SIGTERM)
-	_ = s.cmd.Wait()
+	_ = s.process.Signal(syscall.SIGTERM)
+	s.process.AwaitExit(s.t)
 }
 
 // functions are the handlers of the test's node.

@@ -5,7 +5,6 @@ package redis
 import (
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -14,10 +13,10 @@ import (
 
 // pause makes a server silent until the test ends.
 func (s *server) pause() {
-	if err := s.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := s.process.Pause(); err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { _ = s.cmd.Process.Signal(syscall.SIGCONT) })
+	s.t.Cleanup(func() { _ = s.process.Resume() })
 }
 
 // The URL names one Sentinel, which goes silent. The gateway has learnt of another one from it, and

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/boottime"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -49,20 +50,7 @@ func startGroup(t *testing.T, script string) (group int, dir string) {
 	dir = t.TempDir()
 	cmd := shell(script)
 	cmd.Env = append(os.Environ(), "D="+dir)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		cmd.Wait()
-	}()
-	t.Cleanup(func() {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		<-ended
-	})
-	return cmd.Process.Pid, dir
+	return process.Start(t, cmd).PID(), dir
 }
 
 // TestEndGroups checks that process groups get SIGTERM, and SIGKILL at the given time.

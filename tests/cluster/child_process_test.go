@@ -1,14 +1,12 @@
 package cluster_test
 
 import (
-	"context"
 	"log/slog"
-	"os"
-	"os/exec"
-	"sync"
+	"math"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/kithtest"
 )
 
@@ -18,16 +16,8 @@ func TestRestartWhileProcessesStart(t *testing.T) {
 	long.Test(t)
 	c := kithtest.Start(t, 1, kithtest.Options{Logger: slog.New(slog.DiscardHandler)})
 
-	ctx, stop := context.WithCancel(t.Context())
-	var starting sync.WaitGroup
-	defer starting.Wait()
-	defer stop()
 	for range 2 {
-		starting.Go(func() {
-			for ctx.Err() == nil {
-				exec.CommandContext(ctx, os.Args[0], "-test.run=^$").Run()
-			}
-		})
+		process.Churn(t, math.MaxInt)
 	}
 
 	for range 100 {

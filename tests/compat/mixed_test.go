@@ -7,10 +7,10 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -21,14 +21,21 @@ const (
 	previousProgram = "kith-previous"
 	// firstWithFleets is the commit of release 0.4.0.
 	firstWithFleets = "62dfee4"
+	// firstWithLevel3 is the commit of release 0.5.0.
+	firstWithLevel3 = "9760a068"
 )
+
+// previousIncludes reports whether the earlier release is this commit or a later one.
+func previousIncludes(commit string) bool {
+	return exec.Command("git", "merge-base", "--is-ancestor", commit, *previous).Run() == nil
+}
 
 // TestMixedFleet runs this release together with an earlier one.
 func TestMixedFleet(t *testing.T) {
 	if *previous == "" {
 		t.Skip(`no earlier version to test with; use "make mixed"`)
 	}
-	if exec.Command("git", "merge-base", "--is-ancestor", firstWithFleets, *previous).Run() != nil {
+	if !previousIncludes(firstWithFleets) {
 		t.Skip("that release has no observers and no shards")
 	}
 	if err := buildCommit(*previous, previousProgram); err != nil {
@@ -59,7 +66,9 @@ func testFleetUpgrade(t *testing.T) {
 	f.check(order)
 
 	for _, name := range order {
-		f.checkKeysAtLevel2(order)
+		if !previousIncludes(firstWithLevel3) {
+			f.checkKeysAtLevel2(order)
+		}
 		f.stop[name]()
 		f.startNode("kith", name)
 		f.await("limits", "--api", f.address(name))
@@ -70,7 +79,7 @@ func testFleetUpgrade(t *testing.T) {
 }
 
 // testMixedWorkers has workers of both releases share sets, with each release as the planner.
-// The workers of this release fail, have limits and are drained, which the earlier one cannot know.
+// The workers of this release fail, have limits and are drained, which 0.4.0 cannot know.
 func testMixedWorkers(t *testing.T) {
 	f := newFleet(t)
 	const earlier, current = "alpha", "bravo"
@@ -210,45 +219,22 @@ func (f *fleet) awaitBalance(workers int) {
 // checkPublications publishes on each node until a subscriber on each node has received from all.
 func (f *fleet) checkPublications(names []string) {
 	f.t.Helper()
-	received := make(map[string]*lines)
+	received := make(map[string]*process.Output)
 	for _, name := range names {
-		received[name] = new(lines)
-		subscriber := f.command(f.t.Context(), previousProgram, "subscribe", "--api", f.address(name), "news/")
-		subscriber.Stdout = received[name]
-		if err := subscriber.Start(); err != nil {
-			f.t.Fatal(err)
-		}
-		defer subscriber.Wait()
-		defer subscriber.Process.Kill()
+		subscriber := process.Start(f.t, f.command(f.t.Context(), previousProgram, "subscribe", "--api", f.address(name), "news/"))
+		defer subscriber.Kill()
+		received[name] = &subscriber.Stdout
 	}
 
 	for _, from := range names {
 		wait.NoError(f.t, func() error {
 			f.kith("publish", "--api", f.address(from), "news/"+from, "text")
 			for to, output := range received {
-				if !strings.Contains(output.String(), "news/"+from) {
+				if !output.Contains("news/" + from) {
 					return fmt.Errorf("no publication of %s has reached %s: %q", from, to, output)
 				}
 			}
 			return nil
 		})
 	}
-}
-
-// lines collects the output of a program that runs.
-type lines struct {
-	mu   sync.Mutex // guards text
-	text strings.Builder
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
 }

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,12 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -42,8 +41,8 @@ var buildPrograms = sync.OnceValue(func() error {
 
 		build := exec.Command("go", "build", "-o", binDir, ".")
 		build.Dir = filepath.Join(*source, dir)
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build %s: %w\n%s", dir, err, out)
+		if _, err := process.Try(build); err != nil {
+			return fmt.Errorf("build %s: %w", dir, err)
 		}
 	}
 	return nil
@@ -57,10 +56,8 @@ func buildCommit(commit, program string) error {
 
 	build := exec.Command("sh", "-c", script, "sh", commit, filepath.Join(binDir, program))
 	build.Dir = *source
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build commit %s: %w\n%s", commit, err, out)
-	}
-	return nil
+	_, err := process.Try(build)
+	return err
 }
 
 // shell runs the programs in an empty directory, without the user's settings.
@@ -107,14 +104,7 @@ func (s *shell) try(program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 
-	var stderr bytes.Buffer
-	cmd := s.command(ctx, program, args...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, &stderr)
-	}
-	return string(out), err
+	return process.Try(s.command(ctx, program, args...))
 }
 
 // kith runs kith, which must succeed, and returns its output.
@@ -146,25 +136,7 @@ func (s *shell) start(args ...string) (stop func()) {
 // startProgram is start for any program.
 func (s *shell) startProgram(program string, args ...string) (stop func()) {
 	s.t.Helper()
-	var log bytes.Buffer
-	ctx, kill := context.WithCancel(context.Background())
-	cmd := s.command(ctx, program, args...)
-	cmd.Stderr = &log
-	if err := cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-
-	stop = sync.OnceFunc(func() {
-		kill()
-		cmd.Wait()
-	})
-	s.t.Cleanup(func() {
-		stop()
-		if s.t.Failed() {
-			s.t.Logf("log of %s %s:\n%s", program, strings.Join(args, " "), &log)
-		}
-	})
-	return stop
+	return process.Start(s.t, s.command(context.Background(), program, args...)).Kill
 }
 
 // startAgent runs a node of peers.json, with the state directory of its name. stop kills it.

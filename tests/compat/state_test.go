@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -122,9 +123,7 @@ func unpack(t *testing.T, dir string, files ...string) (*shell, expected) {
 	t.Helper()
 	s := newShell(t)
 	args := append([]string{"-xzof", filepath.Join(dir, "cluster.tar.gz"), "-C", s.dir}, files...)
-	if out, err := exec.Command("tar", args...).CombinedOutput(); err != nil {
-		t.Fatalf("tar: %v\n%s", err, out)
-	}
+	process.Run(t, exec.Command("tar", args...))
 
 	list := decode[struct{ Replicas []struct{ Port int } }](t, readFile(t, filepath.Join(s.dir, "peers.json")))
 	for _, peer := range list.Replicas {

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 const deploy = root + "/examples/deploy/"
@@ -24,9 +26,7 @@ func unitCommand(t *testing.T) string {
 
 // TestUnit has systemd check the unit, if it is installed.
 func TestUnit(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("systemd-analyze is not installed")
-	}
+	need.Program(t, "systemd-analyze", "systemd")
 	text, err := os.ReadFile(deploy + "kith.service")
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,6 @@
 package docs
 
 import (
-	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,11 +14,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -189,7 +188,7 @@ func TestReadme(t *testing.T) {
 	for name, l := range logs {
 		wait.Until(t, name+" is a member of the cluster", func() bool { return l.contains("member of the cluster") })
 	}
-	logs[leader].cmd.Process.Kill()
+	logs[leader].Kill()
 	awaitLeader(t, logs, leader)
 }
 
@@ -247,38 +246,16 @@ func TestCommands(t *testing.T) {
 }
 
 // log is a running process and what it has printed.
-type log struct {
-	cmd  *exec.Cmd
-	path string
-}
+type log struct{ *process.Process }
 
 // start starts a process that ends with the test.
 func start(t *testing.T, dir string, env []string, name string, args ...string) *log {
 	t.Helper()
-	out, err := os.CreateTemp(t.TempDir(), "log")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer out.Close()
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append(os.Environ(), env...), out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	l := &log{cmd, out.Name()}
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-		if t.Failed() {
-			text, _ := os.ReadFile(l.path)
-			t.Logf("%s %s:\n%s", name, strings.Join(args, " "), text)
-		}
-	})
-	return l
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
+	return &log{process.Start(t, cmd)}
 }
 
 func (l *log) contains(text string) bool {
-	all, err := os.ReadFile(l.path)
-	return err == nil && bytes.Contains(all, []byte(text))
+	return l.Stdout.Contains(text) || l.Stderr.Contains(text)
 }

@@ -152,8 +152,8 @@ func (m *machine) run(t *testing.T, command string) (string, error) {
 func (m *machine) systemctl(t *testing.T, verb string) {
 	t.Helper()
 	if verb != "start" {
-		m.agent.cmd.Process.Signal(os.Interrupt)
-		m.agent.cmd.Wait()
+		m.agent.Signal(os.Interrupt)
+		m.agent.Wait()
 	}
 	if verb != "stop" {
 		m.agent = start(t, filepath.Join(m.dir, "root"), m.environment(), "sh", "-c", "exec "+m.translate(unitCommand(t))+m.flags())

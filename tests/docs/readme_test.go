@@ -120,8 +120,8 @@ func TestEmbeddingProgram(t *testing.T) {
 		})
 	}
 
-	l.cmd.Process.Signal(syscall.SIGTERM)
-	if err := l.cmd.Wait(); err != nil {
+	l.Signal(syscall.SIGTERM)
+	if err := l.Wait(); err != nil {
 		t.Errorf("after SIGTERM: %v", err)
 	}
 }

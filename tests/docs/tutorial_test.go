@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 // goFromCheckout makes the command go take kith from the directory $CHECKOUT. Package tests/install
@@ -103,19 +103,18 @@ func runScript(t *testing.T, script string) string {
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CHECKOUT="+checkout, "GOWORK=off",
 		"PEERS_PATH=", "KITH_API=", "KITH_NODE=", "KITH_KEY_FILE=", "no_proxy=127.0.0.1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.WaitDelay = time.Second
+	var out process.Output
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, time.Second
 
-	out, err := cmd.CombinedOutput()
-	if cmd.Process != nil {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-	}
+	shell := process.Start(t, cmd)
+	err = shell.Wait()
+	shell.KillGroup()
 	if err != nil {
 		logs, _ := filepath.Glob(filepath.Join(dir, "*", "*.log"))
 		for _, path := range logs {
 			t.Logf("%s:\n%s", filepath.Base(path), readFile(t, path))
 		}
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("%v\n%s", err, &out)
 	}
-	return string(out)
+	return out.String()
 }

@@ -155,7 +155,7 @@ func (c *cluster) StartWith(config Config) {
 	c.wg.Go(func() {
 		<-p.exited
 		if !p.stopping.Load() {
-			c.T.Errorf("%s exited: %v, started: %v", name, p.cmd.ProcessState, p.WaitStarted(context.Background()))
+			c.T.Errorf("%s exited: %v, started: %v", name, p.Wait(), p.WaitStarted(context.Background()))
 		}
 	})
 }
@@ -171,8 +171,10 @@ func (c *cluster) StartFails(config Config) error {
 	ctx, cancel := context.WithTimeout(c.T.Context(), patience)
 	defer cancel()
 	failure := p.WaitStarted(ctx)
-	if err := p.close(patience / 2); err != nil || p.cmd.ProcessState.ExitCode() != 1 {
-		c.T.Errorf("%+v: %v, %v", config, p.cmd.ProcessState, err)
+	if err := p.close(patience / 2); err != nil {
+		c.T.Errorf("%+v: %v", config, err)
+	} else if code := p.ExitCode(); code != 1 {
+		c.T.Errorf("%+v: the exit code is %d", config, code)
 	}
 	return failure
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 // nextRaiseAfter replaces the ten minutes after which the next release raises the feature level.
@@ -108,8 +109,6 @@ func buildNext(t *testing.T) string {
 	if err := os.WriteFile(overlay, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("go", "test", "-c", "-overlay", overlay, "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("building the next release: %v\n%s", err, out)
-	}
+	process.Run(t, exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program, "."))
 	return program
 }

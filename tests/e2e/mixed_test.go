@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/tests/check"
 )
@@ -115,14 +116,14 @@ func testWiped(t *testing.T, leader, wiped string) {
 }
 
 // buildPrevious builds this test's binary from an earlier commit. Nodes that it runs understand
-// the same requests, because those are JSON.
+// the same requests, because those are JSON. The flags are those of tests/compat, so that both share
+// the build cache.
 func buildPrevious(t *testing.T, revision string) string {
 	t.Helper()
 	source, program := t.TempDir(), filepath.Join(t.TempDir(), "previous.test")
-	const build = `cd "$(git rev-parse --show-toplevel)" && git archive "$1" | tar -x -C "$2" && cd "$2" && go test -c -o "$3" ./tests/e2e`
-	if out, err := exec.Command("sh", "-c", build, "sh", revision, source, program).CombinedOutput(); err != nil {
-		t.Fatalf("building %s: %v\n%s", revision, err, out)
-	}
+	const build = `cd "$(git rev-parse --show-toplevel)" && git archive "$1" | tar -x -C "$2" && cd "$2" &&
+		CGO_ENABLED=0 go test -c -vet=off -trimpath -o "$3" ./tests/e2e`
+	process.Run(t, exec.Command("sh", "-c", build, "sh", revision, source, program))
 	return program
 }
 

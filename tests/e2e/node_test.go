@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -12,12 +11,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -26,14 +24,15 @@ var ErrExited = errors.New("the node's process has exited")
 
 // Node is a node's process, as the test sees it. It is safe for concurrent use.
 type Node struct {
-	cmd      *exec.Cmd
+	*process.Process
+
 	stopping atomic.Bool   // the test ends it
 	lines    chan []byte   // to its standard input
 	sent     atomic.Int64  // lines
 	quit     chan struct{} // closed by askToExit
 	exit     func()        // closes quit, which ends its standard input
 	started  chan response // has the first response, once
-	exited   chan struct{} // closed when there is no more output, and cmd was waited for
+	exited   chan struct{} // closed when there is no more output, and the process has ended
 	wg       sync.WaitGroup
 
 	mu    sync.Mutex // guards the fields below
@@ -74,20 +73,23 @@ func (c *cluster) launch(config Config) (*Node, error) {
 	if c.Stderr != nil {
 		cmd.Stderr = c.Stderr(config.Name)
 	}
-	cmd.SysProcAttr = sysProcAttr()
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
+	out, nodeEnd, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
+	defer nodeEnd.Close()
+	cmd.Stdout = nodeEnd
+	launched, err := process.Launch(cmd)
+	if err != nil {
+		out.Close()
+		return nil, err
+	}
 	p := &Node{
-		cmd: cmd, lines: make(chan []byte), quit: make(chan struct{}), started: make(chan response, 1),
+		Process: launched, lines: make(chan []byte), quit: make(chan struct{}), started: make(chan response, 1),
 		exited: make(chan struct{}), calls: make(map[uint64]*call),
 	}
 	p.exit = sync.OnceFunc(func() { close(p.quit) })
@@ -115,8 +117,9 @@ func (p *Node) write(in io.WriteCloser) {
 }
 
 // read passes responses to their calls until there are no more.
-func (p *Node) read(out io.Reader) {
+func (p *Node) read(out io.ReadCloser) {
 	defer close(p.exited)
+	defer out.Close()
 	for decoder := json.NewDecoder(out); ; {
 		var r response
 		if decoder.Decode(&r) != nil {
@@ -137,8 +140,7 @@ func (p *Node) read(out io.Reader) {
 		case <-c.done:
 		}
 	}
-	p.cmd.Process.Kill() // if it is still running, its output was invalid
-	p.cmd.Wait()
+	p.Kill() // if it is still running, its output was invalid
 }
 
 // ask sends q to the node and passes the changes it sends to receive. It blocks until the
@@ -207,9 +209,6 @@ func (p *Node) WaitStarted(ctx context.Context) error {
 	}
 }
 
-// PID returns the number of the process.
-func (p *Node) PID() int { return p.cmd.Process.Pid }
-
 // Sent returns how many requests the process was sent. It may not have read all of them.
 func (p *Node) Sent() int64 { return p.sent.Load() }
 
@@ -237,46 +236,11 @@ func (p *Node) Watch(ctx context.Context, prefix string, after uint64, until str
 	return err
 }
 
-// Running reports whether the process has not exited.
-func (p *Node) Running() bool {
-	select {
-	case <-p.exited:
-		return false
-	default:
-		return true
-	}
-}
-
 // kill sends SIGKILL and does not wait.
 func (p *Node) kill() {
 	p.stopping.Store(true)
-	p.cmd.Process.Kill()
+	p.Signal(os.Kill)
 }
-
-// Pause stops the process until resume, and waits until no thread runs: on a busy machine
-// that is long enough after the signal to answer more requests.
-func (p *Node) Pause() {
-	p.cmd.Process.Signal(syscall.SIGSTOP)
-	for start := time.Now(); p.threadsRun() && time.Since(start) < patience; {
-		time.Sleep(time.Millisecond)
-	}
-}
-
-// threadsRun reports whether a thread is neither stopped nor dead, according to /proc.
-func (p *Node) threadsRun() bool {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.cmd.Process.Pid))
-	for _, path := range threads {
-		stat, _ := os.ReadFile(path)
-		// The state follows the name, which is in parentheses; see proc_pid_stat(5).
-		if _, state, _ := bytes.Cut(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" ")); len(state) > 0 && !bytes.Contains([]byte("TtZX"), state[:1]) {
-			return true
-		}
-	}
-	return false
-}
-
-// Resume ends a pause.
-func (p *Node) Resume() { p.cmd.Process.Signal(syscall.SIGCONT) }
 
 // close asks the process to exit. That it does not within the timeout is an error, and so is
 // an exit code other than 0, unless the process was killed before.
@@ -287,18 +251,13 @@ func (p *Node) close(timeout time.Duration) error {
 	var err error
 	select {
 	case <-p.exited:
-		if !killed && p.cmd.ProcessState.ExitCode() != 0 {
-			err = fmt.Errorf("the process was asked to exit, and did with %v", p.cmd.ProcessState)
+		if !killed && p.ExitCode() != 0 {
+			err = fmt.Errorf("the process was asked to exit, and did with %v", p.Wait())
 		}
 	case <-time.After(timeout):
 		err = fmt.Errorf("the process was asked to exit, and did not within %v", timeout)
-		p.cmd.Process.Signal(syscall.SIGQUIT) // logs where it hangs
-		select {
-		case <-p.exited:
-		case <-time.After(5 * time.Second):
-		}
+		p.Abort() // logs where it hangs
 	}
-	p.cmd.Process.Kill()
 	return errors.Join(err, p.wait())
 }
 
@@ -313,6 +272,6 @@ func (p *Node) wait() error {
 	case <-done:
 		return nil
 	case <-time.After(patience):
-		return fmt.Errorf("process %d was killed and has not exited within %v", p.cmd.Process.Pid, patience)
+		return fmt.Errorf("process %d was killed and has not exited within %v", p.PID(), patience)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 // checkout returns the root of the repository.
@@ -45,15 +47,7 @@ func (s shell) command(name string, args ...string) *exec.Cmd {
 // program fails.
 func (s shell) run(name string, args ...string) string {
 	s.t.Helper()
-	var errs strings.Builder
-	cmd := s.command(name, args...)
-	cmd.Stderr = &errs
-
-	out, err := cmd.Output()
-	if err != nil {
-		s.t.Fatalf("%s %s: %v\n%s%s", name, strings.Join(args, " "), err, out, &errs)
-	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(process.Run(s.t, s.command(name, args...)))
 }
 
 func readFile(t *testing.T, path ...string) string {

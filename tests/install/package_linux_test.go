@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -61,13 +62,9 @@ func (m machine) start() (stop func()) {
 		}
 	}
 
-	agent := m.command(words[0], words[1:]...)
-	agent.Stderr = m.t.Output()
-	must(m.t, agent.Start())
-	m.t.Cleanup(func() { agent.Wait() }) // the end of the test's context has killed it
-
+	agent := process.Start(m.t, m.command(words[0], words[1:]...))
 	return func() {
-		must(m.t, agent.Process.Signal(syscall.SIGTERM))
+		must(m.t, agent.Signal(syscall.SIGTERM))
 		must(m.t, agent.Wait())
 	}
 }

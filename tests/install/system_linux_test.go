@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -44,26 +45,17 @@ func bootSystem(t *testing.T) system {
 		UseCgroupFD: true,
 		CgroupFD:    int(cgroup.Fd()),
 	}
-	must(t, boot.Start())
-
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		boot.Wait()
-	}()
+	systemd := process.Start(t, boot)
 	t.Cleanup(func() {
-		<-ended // the end of the test's context has killed it
 		if t.Failed() {
 			t.Logf("the log of the system:\n%s", readFile(t, log.Name()))
 		}
 	})
 
-	s := system{t, strconv.Itoa(boot.Process.Pid)}
+	s := system{t, strconv.Itoa(systemd.PID())}
 	wait.Until(t, "systemd runs", func() bool {
-		select {
-		case <-ended:
+		if !systemd.Running() {
 			t.Fatal("the system has ended")
-		default:
 		}
 
 		// Until then, its root is that of this machine.

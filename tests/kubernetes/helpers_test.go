@@ -1,12 +1,14 @@
 package kubernetes
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 const (
@@ -28,17 +30,11 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-// try runs a command with this input, and returns its standard output. The error has all its output.
+// try runs a command with this input, and returns its standard output. The error has its output, too.
 func try(input, name string, args ...string) (string, error) {
-	var stderr strings.Builder
 	cmd := exec.Command(name, args...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
-
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s %s: %w\n%.4000s%s", name, strings.Join(args, " "), err, out, &stderr)
-	}
-	return string(out), err
+	cmd.Stdin = strings.NewReader(input)
+	return process.Try(cmd)
 }
 
 // run is try for a command that must succeed.
@@ -53,6 +49,7 @@ func run(t *testing.T, name string, args ...string) string {
 // failure with CI=true, unless the machine has no way to install it.
 func helmPath(t *testing.T) string {
 	t.Helper()
+	long.Test(t)
 	installed, err := filepath.Abs(root + "/bin/helm/bin/helm")
 	must(t, err)
 	for _, name := range []string{installed, "helm"} {

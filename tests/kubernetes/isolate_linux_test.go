@@ -7,13 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 // workVariable names the directory of the test. It is set only inside the namespaces.
@@ -37,9 +38,7 @@ func isolate(t *testing.T) {
 
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(work, "workload"), "./testdata/workload")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	process.Run(t, build)
 
 	self, err := os.Executable()
 	must(t, err)
@@ -54,15 +53,10 @@ func isolate(t *testing.T) {
 		fmt.Sprintf("PATH=%s:%[2]s/conda/bin:%[2]s/debian/usr/bin:%[2]s/debian/usr/sbin:/usr/sbin:/usr/bin:/sbin:/bin",
 			filepath.Dir(helmPath(t)), programs),
 	}
-
-	// The kernel kills it when this thread ends, however this process does.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	inNamespaces(cmd)
-	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 
 	before := machineState(t, work)
-	if err := cmd.Run(); err != nil {
+	if err := process.Start(t, cmd).Wait(); err != nil {
 		t.Errorf("inside the namespaces: %v; the logs are in %s", err, keepLogs(t, work))
 	}
 	if after := machineState(t, work); !slices.Equal(before, after) {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 const (
@@ -35,12 +37,12 @@ var nodeZones = []string{"a", "b", "c", "a", "b"}
 type rig struct {
 	work   string
 	images []string
-	nodes  map[int]*exec.Cmd // process 1 of each
+	nodes  map[int]*process.Process // process 1 of each
 }
 
 // startRig returns when pods can run. image is the archive of "make dist".
 func startRig(t *testing.T, work, image string) *rig {
-	r := &rig{work: work, nodes: make(map[int]*exec.Cmd)}
+	r := &rig{work: work, nodes: make(map[int]*process.Process)}
 	r.images = []string{image, r.path("pause.tar"), r.path("workload.tar")}
 	writeImage(t, r.images[1], "example.test/pause:1", r.path("workload"), "pause")
 	writeImage(t, r.images[2], workloadImage, r.path("workload"), "observer")
@@ -65,13 +67,15 @@ func startRig(t *testing.T, work, image string) *rig {
 func (r *rig) path(names ...string) string { return filepath.Join(r.work, filepath.Join(names...)) }
 
 // start starts a program whose output goes to the log with this name.
-func (r *rig) start(t *testing.T, name string, cmd *exec.Cmd) {
+func (r *rig) start(t *testing.T, name string, cmd *exec.Cmd) *process.Process {
 	log, err := os.OpenFile(r.path(name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	must(t, err)
 	defer log.Close()
 
 	cmd.Stdout, cmd.Stderr = log, log
-	must(t, cmd.Start())
+	p, err := process.Launch(cmd) // it outlives the step that t may be
+	must(t, err)
+	return p
 }
 
 func (r *rig) startControlPlane(t *testing.T) {
@@ -122,8 +126,7 @@ func (r *rig) powerOn(t *testing.T, number int) {
 	args := []string{strconv.Itoa(number), strconv.Itoa(len(nodeZones)), nodeZones[number-1], r.path(name)}
 	node := exec.Command("testdata/node", append(args, r.images...)...)
 	inNamespaces(node)
-	r.start(t, name, node)
-	r.nodes[number] = node
+	r.nodes[number] = r.start(t, name, node)
 
 	// The address of its link stays the same, as that of a real machine does.
 	run(t, "ip", "link", "add", name, "type", "veth", "peer", "name", "eth0",
@@ -138,8 +141,7 @@ func (r *rig) powerOff(t *testing.T, numbers ...int) {
 		run(t, "ip", "link", "delete", fmt.Sprint("node", number))
 	}
 	for _, number := range numbers {
-		must(t, r.nodes[number].Process.Kill())
-		r.nodes[number].Wait() // it reports the signal
+		r.nodes[number].Kill()
 	}
 }
 
@@ -147,7 +149,7 @@ func (r *rig) powerOff(t *testing.T, numbers ...int) {
 func (r *rig) onNode(t *testing.T, name string, command ...string) {
 	number, err := strconv.Atoi(strings.TrimPrefix(name, "node"))
 	must(t, err)
-	run(t, "nsenter", append([]string{"--all", "--target", strconv.Itoa(r.nodes[number].Process.Pid)}, command...)...)
+	run(t, "nsenter", append([]string{"--all", "--target", strconv.Itoa(r.nodes[number].PID())}, command...)...)
 }
 
 // createVolumes creates volumes that are bound to a zone, as the disks of a cloud are, and one for

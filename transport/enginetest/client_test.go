@@ -3,7 +3,6 @@
 package enginetest
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -19,6 +18,7 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/need"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -240,28 +240,15 @@ func TestPythonClient(t *testing.T) {
 		if out, err := run("call", "shout").CombinedOutput(); err == nil || string(out) != "status 1 empty: nothing to shout\n" {
 			t.Errorf("a call that fails: %v, %q", err, out)
 		}
-		subscriber := run("subscribe", "news.", "2")
-		out, err := subscriber.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
+
+		subscriber := process.Start(t, run("subscribe", "news.", "2"))
+		subscriber.AwaitLine(t, "subscribed")
+		for _, topic := range []string{"news.a 1", "gossip -", "news.b 2"} {
+			topic, body, _ := strings.Cut(topic, " ")
+			_, _ = m.Publish(t.Context(), topic, []byte(body))
 		}
-		if err := subscriber.Start(); err != nil {
-			t.Fatal(err)
-		}
-		lines := bufio.NewScanner(out)
-		for _, want := range []string{"subscribed", "news.a 1", "news.b 2"} {
-			if !lines.Scan() || lines.Text() != want {
-				t.Fatalf("subscribe: got %q, want %q", lines.Text(), want)
-			}
-			if want == "subscribed" {
-				for _, topic := range []string{"news.a 1", "gossip -", "news.b 2"} {
-					topic, body, _ := strings.Cut(topic, " ")
-					_, _ = m.Publish(t.Context(), topic, []byte(body))
-				}
-			}
-		}
-		if err := subscriber.Wait(); err != nil {
-			t.Error(err)
+		if err := subscriber.Wait(); err != nil || subscriber.Stdout.String() != "subscribed\nnews.a 1\nnews.b 2\n" {
+			t.Errorf("subscribe: %v, %q", err, &subscriber.Stdout)
 		}
 	})
 }

@@ -3,22 +3,20 @@
 package enginetest
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -80,35 +78,17 @@ func TestPeerProcess(t *testing.T) {
 }
 
 // peerProcess starts bravo and waits until it listens.
-func peerProcess(t testing.TB, at string, incarnation uint64, alpha string, key clusterkey.Key) *exec.Cmd {
+func peerProcess(t testing.TB, at string, incarnation uint64, alpha string, key clusterkey.Key) *process.Process {
 	t.Helper()
-	cmd := exec.Command(os.Args[0], "-test.run=^TestPeerProcess$", "-test.v")
+	cmd := process.Self("-test.run=^TestPeerProcess$", "-test.v")
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %s %s", childVar, at, incarnation, alpha, key.Text()))
-	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
-	if err != nil {
+	if _, err := cmd.StdinPipe(); err != nil { // open until either process ends
 		t.Fatal(err)
 	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGCONT)
-		cmd.Process.Kill()
-		cmd.Wait()
-		in.Close()
-	})
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if lines.Text() == "ready" {
-			return cmd
-		}
-	}
-	t.Fatal("bravo did not start")
-	return nil
+
+	p := process.Start(t, cmd)
+	p.AwaitLine(t, "ready")
+	return p
 }
 
 // TestKilledAndStoppedProcesses kills the process of a peer during requests and streams, restarts it, and then
@@ -174,12 +154,11 @@ func TestKilledAndStoppedProcesses(t *testing.T) {
 	if _, err := io.CopyN(io.Discard, stream, 1<<20); err != nil {
 		t.Fatal(err)
 	}
-	bravo.Process.Kill()
+	bravo.Kill()
 	t.Logf("killed: requests failed after %v", allFail(failed, "killed"))
 	if _, err := io.Copy(io.Discard, stream); !errors.Is(err, transport.ErrUnreachable) {
 		t.Errorf("the stream to the killed process ended with %v", err)
 	}
-	bravo.Wait()
 	if _, err := handle.Request(ctx, "echo", nil, transport.FailFast()); !errors.Is(err, transport.ErrUnreachable) || outcome.Of(err) != outcome.NotDone {
 		t.Errorf("a new request to the killed process: %v", err)
 	}
@@ -187,8 +166,8 @@ func TestKilledAndStoppedProcesses(t *testing.T) {
 	works("the same handle, after the restart")
 
 	failed = hang()
-	bravo.Process.Signal(syscall.SIGSTOP)
+	bravo.Pause()
 	t.Logf("stopped: requests failed after %v, with heartbeats every %v", allFail(failed, "stopped"), processHeartbeat)
-	bravo.Process.Signal(syscall.SIGCONT)
+	bravo.Resume()
 	works("the same handle, after the pause")
 }

@@ -3,19 +3,18 @@
 package smoke
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/bench/harness"
+	"github.com/kith-go/kith/internal/testutil/process"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // runBenchmark is the environment variable that makes a test binary run the benchmark.
@@ -38,9 +37,8 @@ func command(t *testing.T, args []string) (cmd *exec.Cmd, dir string) {
 		t.Skip("-short: skipping the benchmark")
 	}
 	dir = t.TempDir()
-	cmd = exec.Command(os.Args[0], append([]string{"-dir", dir}, args...)...)
+	cmd = process.Self(append([]string{"-dir", dir}, args...)...)
 	cmd.Env = append(os.Environ(), runBenchmark+"=1")
-	cmd.SysProcAttr = harness.ChildAttr() // kills the benchmark if the test dies
 	return cmd, dir
 }
 
@@ -56,22 +54,23 @@ func checkEmpty(t *testing.T, dir string) {
 func Run(t *testing.T, args []string, metrics []string) {
 	t.Helper()
 	cmd, dir := command(t, args)
-	var out, progress bytes.Buffer
-	silence := startWatchdog(t, cmd)
-	cmd.Stdout, cmd.Stderr = &out, io.MultiWriter(&progress, silence)
-	if err := cmd.Run(); err != nil {
+	p := process.Start(t, cmd)
+	for progress := ""; !p.EndsWithin(silence); progress = p.Stderr.String() {
+		if p.Stderr.String() == progress {
+			p.Abort()
+			t.Fatalf("no progress for %v", silence)
+		}
+	}
+	if err := p.Wait(); err != nil {
 		t.Errorf("the benchmark failed: %v", err)
 	}
-	silence.timer.Stop()
+
 	for _, metric := range metrics {
-		if !regexp.MustCompile(`(?m)^` + metric + `$`).Match(out.Bytes()) {
+		if !regexp.MustCompile(`(?m)^` + metric + `$`).MatchString(p.Stdout.String()) {
 			t.Errorf("no line matches %s", metric)
 		}
 	}
 	checkEmpty(t, dir)
-	if t.Failed() {
-		t.Logf("\n%s\n%s", out.String(), progress.String())
-	}
 }
 
 // Interrupt starts the benchmark, waits until its progress output contains text, and sends SIGINT.
@@ -79,21 +78,12 @@ func Run(t *testing.T, args []string, metrics []string) {
 func Interrupt(t *testing.T, args []string, text string, want int) {
 	t.Helper()
 	cmd, dir := command(t, args)
-	progress := make(lineWriter, 100)
-	cmd.Stderr = progress
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer cmd.Process.Kill()
-	progress.await(t, text)
-	children := childrenOf(t, cmd.Process.Pid)
-	cmd.Process.Signal(syscall.SIGINT)
-	limit := time.AfterFunc(timeout, func() {
-		t.Errorf("the benchmark did not exit within %v of SIGINT", timeout)
-		cmd.Process.Kill()
-	})
-	defer limit.Stop()
-	if err := cmd.Wait(); err == nil {
+	p := process.Start(t, cmd)
+	wait.Until(t, "the benchmark prints "+text, func() bool { return p.Stderr.Contains(text) })
+	children := childrenOf(t, p.PID())
+
+	p.Signal(os.Interrupt)
+	if p.AwaitExit(t) == 0 {
 		t.Error("the exit code is 0 after SIGINT")
 	}
 	if len(children) != want {
@@ -107,26 +97,8 @@ func Interrupt(t *testing.T, args []string, text string, want int) {
 	checkEmpty(t, dir)
 }
 
-// timeout is how long a benchmark may print nothing, or take to exit.
-const timeout = 50 * time.Second
-
-// watchdog is a writer that expects regular output.
-type watchdog struct{ timer *time.Timer }
-
-// startWatchdog kills cmd and fails the test if nothing is written for the timeout.
-func startWatchdog(t *testing.T, cmd *exec.Cmd) watchdog {
-	return watchdog{time.AfterFunc(timeout, func() {
-		t.Errorf("no progress for %v", timeout)
-		if cmd.Process != nil {
-			cmd.Process.Kill()
-		}
-	})}
-}
-
-func (s watchdog) Write(text []byte) (int, error) {
-	s.timer.Reset(timeout)
-	return len(text), nil
-}
+// silence is how long a benchmark may print nothing.
+const silence = 50 * time.Second
 
 // childrenOf returns the process IDs of all children of a process.
 func childrenOf(t *testing.T, pid int) (children []string) {
@@ -142,26 +114,4 @@ func childrenOf(t *testing.T, pid int) (children []string) {
 		children = append(children, strings.Fields(string(text))...)
 	}
 	return children
-}
-
-// lineWriter sends what is written to a channel.
-type lineWriter chan string
-
-func (l lineWriter) Write(text []byte) (int, error) {
-	l <- string(text)
-	return len(text), nil
-}
-
-func (l lineWriter) await(t *testing.T, text string) {
-	t.Helper()
-	for limit := time.After(timeout); ; {
-		select {
-		case line := <-l:
-			if strings.Contains(line, text) {
-				return
-			}
-		case <-limit:
-			t.Fatalf("%q was not printed within %v", text, timeout)
-		}
-	}
 }

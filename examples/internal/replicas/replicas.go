@@ -9,8 +9,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -39,14 +39,11 @@ func Main(m *testing.M, main func()) {
 	main()
 }
 
-// Cluster is a peers file on the loopback interface, and the processes that were started.
+// Cluster is a peers file on the loopback interface.
 type Cluster struct {
 	t        testing.TB
 	dir      string
 	contacts []string // the control addresses of the peers
-
-	mu        sync.Mutex // guards processes
-	processes []*Process
 }
 
 // New writes a peers.json with these names and free ports. All processes of the cluster are killed
@@ -76,7 +73,7 @@ func Loopback(t testing.TB) *Cluster {
 
 func newCluster(t testing.TB, list *peers.Peers) *Cluster {
 	t.Helper()
-	if !signals {
+	if runtime.GOOS == "windows" {
 		t.Skip("this system cannot send signals to processes")
 	}
 
@@ -94,7 +91,6 @@ func newCluster(t testing.TB, list *peers.Peers) *Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.close)
 	return c
 }
 
@@ -105,31 +101,6 @@ func (c *Cluster) Contacts() string { return strings.Join(c.contacts, ",") }
 func (c *Cluster) Start(name string, args ...string) *Process {
 	c.t.Helper()
 	return c.Run(name, append([]string{"-name", name}, args...)...)
-}
-
-// Run starts the example with args only. The name appears in messages of the test.
-func (c *Cluster) Run(name string, args ...string) *Process {
-	c.t.Helper()
-	p, err := start(c.t, name, c.dir, args)
-	if err != nil {
-		c.t.Fatalf("starting %s: %v", name, err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.processes = append(c.processes, p)
-	return p
-}
-
-// close kills all processes.
-func (c *Cluster) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, p := range c.processes {
-		p.Kill()
-		if c.t.Failed() {
-			c.t.Logf("%s printed:\n%s\nand to standard error:\n%s", p.Name, &p.out, &p.err)
-		}
-	}
 }
 
 // Await calls ok repeatedly until it returns true, and fails the test after a minute. It must be

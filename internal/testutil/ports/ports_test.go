@@ -1,13 +1,13 @@
 package ports
 
 import (
-	"context"
+	"math"
 	"net"
 	"os"
-	"os/exec"
 	"strconv"
-	"sync"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/process"
 )
 
 // portVariable makes TestOtherProcess try to reserve the port that it names.
@@ -32,11 +32,9 @@ func TestOtherProcess(t *testing.T) {
 		return
 	}
 
-	other := exec.Command(os.Args[0], "-test.run=^TestOtherProcess$")
+	other := process.Self("-test.run=^TestOtherProcess$")
 	other.Env = append(os.Environ(), portVariable+"="+strconv.Itoa(int(Reserve(t))))
-	if out, err := other.CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
-	}
+	process.Run(t, other)
 }
 
 func TestPortInUse(t *testing.T) {
@@ -58,20 +56,9 @@ func TestPortInUse(t *testing.T) {
 // sockets of this one for a moment.
 func TestWhileProcessesStart(t *testing.T) {
 	// Once in each program, package os tests the kernel with a process that ignores syscall.ForkLock.
-	if err := exec.Command(os.Args[0], "-test.run=^$").Run(); err != nil {
-		t.Fatal(err)
-	}
-
-	ctx, stop := context.WithCancel(t.Context())
-	var starting sync.WaitGroup
-	defer starting.Wait()
-	defer stop()
+	process.Run(t, process.Self("-test.run=^$"))
 	for range 4 {
-		starting.Go(func() {
-			for ctx.Err() == nil {
-				exec.CommandContext(ctx, os.Args[0], "-test.run=^$").Run()
-			}
-		})
+		process.Churn(t, math.MaxInt)
 	}
 
 	for range 200 {

@@ -144,11 +144,11 @@ func (p *Process) KillGroup() {
 	p.Signal(os.Kill)
 }
 
-// Abort ends a process that hangs. It sends SIGQUIT, at which a Go program prints its goroutines,
+// Abort ends a process that hangs. It sends SIGABRT, at which a Go program prints its goroutines,
 // and kills the group if the process has not ended after ten seconds.
 func (p *Process) Abort() {
 	p.Resume()
-	if p.Signal(syscall.SIGQUIT) != nil || !p.EndsWithin(10*time.Second) {
+	if p.Signal(syscall.SIGABRT) != nil || !p.EndsWithin(10*time.Second) {
 		p.KillGroup()
 	}
 }
