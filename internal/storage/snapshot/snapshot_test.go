@@ -511,3 +511,30 @@ func seal(file []byte) []byte {
 	}
 	return file
 }
+
+// repeatable writes the same content each time.
+type repeatable []byte
+
+func (r repeatable) WriteTo(w io.Writer) (int64, error) { return bytes.NewReader(r).WriteTo(w) }
+
+// A stream is a valid file of the announced length, and can be closed at any time.
+func TestStream(t *testing.T) {
+	for _, length := range []int{0, 1, maxBlock, maxBlock + 1} {
+		want := content(1, length)
+		file, size, err := Stream(Meta{Index: 7, Term: 2}, repeatable(want))
+		must(t, err)
+		r, err := store(t, memdisk.New().Mount()).Receive(Meta{Index: 7, Term: 2, Size: size})
+		must(t, err)
+		if n, err := io.Copy(r, file); n != size || err != nil {
+			t.Fatalf("%d of %d bytes: %v", n, size, err)
+		}
+		if got, err := io.ReadAll(r.Content()); !bytes.Equal(got, want) || err != nil {
+			t.Errorf("%d bytes became %d others: %v", length, len(got), err)
+		}
+		must(t, errors.Join(r.Commit(), file.Close()))
+
+		unread, _, err := Stream(Meta{}, repeatable(want))
+		must(t, err)
+		must(t, unread.Close())
+	}
+}

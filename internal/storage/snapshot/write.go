@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
 	"sync"
@@ -17,10 +16,8 @@ func (s *Store) Create(index, term uint64) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{d: d, block: make([]byte, prefixBytes, prefixBytes+maxBlock)}
-	head, sum := header(index, term)
-	w.sum = sum
-	if err := d.write(head); err != nil {
+	w := &Writer{d: d, blocks: newEncoder(index, term, d.write)}
+	if err := w.blocks.err; err != nil {
 		d.abort()
 		return nil, err
 	}
@@ -29,45 +26,22 @@ func (s *Store) Create(index, term uint64) (*Writer, error) {
 
 // Writer writes the content of a snapshot. It is not safe for concurrent use.
 type Writer struct {
-	d     *draft
-	block []byte // the prefix of a block, and data not yet written
-	total uint64
-	sum   uint32
+	d      *draft
+	blocks *encoder
 }
 
 // Write adds content. After an error the snapshot cannot be committed.
 func (w *Writer) Write(p []byte) (n int, err error) {
-	for len(p) > 0 && w.d.err == nil {
-		take := min(len(p), cap(w.block)-len(w.block))
-		w.block = append(w.block, p[:take]...)
-		p = p[take:]
-		n += take
-		if len(w.block) == cap(w.block) {
-			w.flush()
-		}
+	if w.d.err != nil {
+		return 0, w.d.err
 	}
-	return n, w.d.err
-}
-
-func (w *Writer) flush() error {
-	length := len(w.block) - prefixBytes
-	if length == 0 {
-		return w.d.err
-	}
-	w.total += uint64(length)
-	w.sum = putPrefix(w.block, length, w.sum)
-	err := w.d.write(w.block)
-	w.block = w.block[:prefixBytes]
-	return err
+	return w.blocks.Write(p)
 }
 
 // Commit makes the snapshot durable, and then visible to the methods of Store. If the directory cannot be synced,
 // Commit fails and the snapshot may still be there after a restart. Later calls return os.ErrClosed.
 func (w *Writer) Commit() error {
-	w.flush()
-	trailer := binary.LittleEndian.AppendUint64(make([]byte, prefixBytes), w.total)
-	putPrefix(trailer, 0, w.sum)
-	w.d.write(trailer)
+	w.blocks.finish()
 	return w.d.commit() // or return the first error of a write
 }
 
