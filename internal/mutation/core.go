@@ -40,6 +40,16 @@ const (
 	TrustHeartbeats Kind = "trust-heartbeats"
 	// KeepLeader keeps leadership although more nodes reach another voter.
 	KeepLeader Kind = "keep-leader"
+	// ForgetMoves gives each leader its own budget for moves of leadership.
+	ForgetMoves Kind = "forget-moves"
+	// StuckKeepsVote replaces only voters that are silent.
+	StuckKeepsVote Kind = "stuck-keeps-vote"
+	// SlowIsStuck calls a member stuck although the bytes of its entries arrive.
+	SlowIsStuck Kind = "slow-is-stuck"
+	// PromoteUntested gives a learner a vote without fresh evidence that it works.
+	PromoteUntested Kind = "promote-untested"
+	// LoadIsFault reports writes that wait in the leader's queue as a problem of their node.
+	LoadIsFault Kind = "load-is-fault"
 	// RenewWithoutApplying renews the sessions of a node that does not apply the log.
 	RenewWithoutApplying Kind = "renew-without-applying"
 	// RenewWithoutGrant renews a session whose node has not applied a grant or revocation for it.

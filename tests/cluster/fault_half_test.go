@@ -145,7 +145,7 @@ func TestNoStormOfElections(t *testing.T) {
 			for _, voter := range kithtest.Names(3) {
 				c.CutBoth(voter, c.AddObserver("cut-from-"+voter).Name())
 			}
-		}, 12},
+		}, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
@@ -290,4 +290,89 @@ func TestStalledVoterKeepsNoConnectionsOfObservers(t *testing.T) {
 			t.Errorf("the voters served %d connections, and %d half a minute later", before, after)
 		}
 	})
+}
+
+// Leadership does not move for a node without a vote. The other voters name it.
+func TestStrandedNodesAreReported(t *testing.T) {
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		leader, follower := awaitLeader(t, c), nodeByRole(t, c, "follower")
+		before, cut := term(leader), []string{nodeByRole(t, c, "learner").Name(), nodeByRole(t, c, "observer").Name()}
+		for _, name := range cut {
+			c.CutBoth(leader.Name(), name)
+		}
+
+		time.Sleep(recoveryTime)
+		if s := follower.Status().Consensus; s.Term != before || !slices.Equal(s.Stranded, cut) {
+			t.Errorf("%d elections; %v are stranded, want %v", s.Term-before, s.Stranded, cut)
+		}
+		c.Heal()
+		c.Await("no node is stranded", func() bool { return len(follower.Status().Consensus.Stranded) == 0 })
+	})
+}
+
+// One voter keeps losing its link to whichever node leads.
+func TestLeadershipSettles(t *testing.T) {
+	long.Test(t)
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		flaky, before := nodeByRole(t, c, "follower"), term(awaitLeader(t, c))
+		for range 6 {
+			c.CutBoth(awaitLeader(t, c).Name(), flaky.Name())
+			time.Sleep(6 * time.Second)
+			c.Heal()
+			time.Sleep(4 * time.Second)
+		}
+		leader := awaitLeader(t, c)
+		if n := term(leader) - before; n != 2 {
+			t.Errorf("%d elections, want 2", n)
+		}
+
+		// A leader that cannot commit does not wait for the budget.
+		c.DropLargePackets(leader.Name())
+		if _, err := flaky.KV().Set(withTimeout(t, 10*time.Second), "k", randomBytes(10<<10)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// Votes pass from a voter that stores nothing to a learner that does, and to no other.
+func TestVotesFollowWork(t *testing.T) {
+	long.Test(t)
+	deafen := func(c *kithtest.Cluster, name string) {
+		for _, n := range c.Nodes() {
+			c.DropLargePackets(n.Name(), name)
+		}
+	}
+
+	for _, test := range []struct {
+		name  string
+		apply func(*kithtest.Cluster)
+		bytes int // of one write
+		// The third voter in the end, and the verdicts of charlie and delta.
+		want string
+	}{
+		{"stuck voter", func(c *kithtest.Cluster) { deafen(c, "charlie") }, 4000, "delta stuck works"},
+		{"slow voter", func(c *kithtest.Cluster) { c.SlowLink("alpha", "charlie", 30_000) }, 1_000_000, "charlie lags works"},
+		{"stuck learner", func(c *kithtest.Cluster) { deafen(c, "delta"); c.Kill("charlie") }, 0, "charlie silent stuck"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			opts := kithtest.Options{Conditions: lan, Logger: faultsLogger()}
+			opts.Configure = func(_ string, cfg *kith.Config) { cfg.ReplaceAfter = 10 * time.Second }
+			kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
+				awaitReady(t, c)
+				if err := c.Node("alpha").TransferLeader(withTimeout(t, time.Minute), "alpha"); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(2 * time.Second)
+				test.apply(c)
+				mustSet(t, c.Node("alpha"), "k", string(randomBytes(test.bytes)))
+				time.Sleep(25 * time.Second)
+
+				leader := awaitLeader(t, c)
+				members := leader.Status().Consensus.Members
+				if got := voterNames(leader)[2] + " " + members[2].Verdict + " " + members[3].Verdict; got != test.want {
+					t.Errorf("got %q, want %q", got, test.want)
+				}
+			})
+		})
+	}
 }

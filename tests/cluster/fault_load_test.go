@@ -2,12 +2,14 @@ package cluster_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 // behindSlowLinks runs fn with a node of each role whose links carry 200 kB/s. burst writes what
@@ -68,6 +70,40 @@ func TestGrantInBacklogPassesOn(t *testing.T) {
 		}
 		if _, err := leader.Lock("job").Acquire(withTimeout(t, 12*time.Second)); err != nil {
 			t.Errorf("the lock is neither in use nor free: %v", err)
+		}
+	})
+}
+
+// Writes wait for ten seconds behind those of one node. That is reported, and is no node's fault.
+func TestOverloadLeavesNodesReady(t *testing.T) {
+	long.Test(t)
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		leader, lost := awaitLeader(t, c), holdLocks(t, c)
+		before, value := term(leader), randomBytes(250_000)
+		c.Network().SetDefault(memnet.Conditions{Delay: time.Millisecond, Bandwidth: 600_000})
+
+		var writers sync.WaitGroup
+		for range 24 {
+			writers.Go(func() { leader.KV().Set(t.Context(), "bulk", value) })
+		}
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes() {
+			writers.Go(func() { n.KV().Set(t.Context(), "small", nil) })
+			writers.Go(func() {
+				time.Sleep(7 * time.Second)
+				if !n.Status().Consensus.Overloaded {
+					t.Errorf("%s reports no overload", n.Name())
+				}
+				if err := n.CheckReady(withTimeout(t, 5*time.Second)); err != nil {
+					t.Errorf("%s: %v", n.Name(), err)
+				}
+			})
+		}
+		writers.Wait()
+
+		c.Await("the overload ends", func() bool { return !leader.Status().Consensus.Overloaded })
+		if all := lost(); len(all) > 0 || term(leader) != before {
+			t.Errorf("%d elections; lost locks: %q", term(leader)-before, all)
 		}
 	})
 }

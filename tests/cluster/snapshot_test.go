@@ -95,8 +95,8 @@ func TestNewMemberBeginsWithOlderSnapshot(t *testing.T) {
 	})
 }
 
-// The log of a large state leaves memory before a snapshot has it. A node that needs it gets a new
-// snapshot, and the log on disk is still complete.
+// The log of a large state leaves memory before a snapshot has it. A node that needs it gets the
+// state even if no other node can write a snapshot, and the log on disk is still complete.
 func TestCatchUpAfterLogLeftMemory(t *testing.T) {
 	long.Test(t)
 	value := strings.Repeat("x", 10<<10)
@@ -113,6 +113,15 @@ func TestCatchUpAfterLogLeftMemory(t *testing.T) {
 		time.Sleep(time.Second)
 		if index := lead.Status().Consensus.SnapshotIndex; index != 0 {
 			t.Fatalf("there is a snapshot of %d already", index)
+		}
+
+		for _, n := range c.Nodes() {
+			c.Disk(n.Name()).OnOp(func(op memdisk.Op) error {
+				if op.Kind == memdisk.Create && strings.Contains(op.Path, "/snapshots/") {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
 		}
 
 		back := c.Restart(away)

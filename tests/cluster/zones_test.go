@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/shard"
@@ -175,7 +176,7 @@ func TestZoneThatFlaps(t *testing.T) {
 func TestZoneWithHalfWorkingNode(t *testing.T) {
 	long.Test(t)
 	for reason, impair := range map[string]func(zoned){
-		"gets no vote while it does not answer large packets": func(z zoned) { z.DropLargePackets("alpha", "delta") },
+		"it does not answer large packets": func(z zoned) { z.DropLargePackets("alpha", "delta") },
 
 		"disk": func(z zoned) { z.HangDisk("delta") },
 	} {
@@ -201,6 +202,37 @@ func TestZoneWithHalfWorkingNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The only nodes of two zones are as far and as slow as the guarantees allow.
+func TestFarZonesGetVotes(t *testing.T) {
+	long.Test(t)
+	withZones(t, "aaabc", 0, func(t *testing.T, z zoned) {
+		far := []string{"delta", "echo"}
+		for _, name := range far {
+			z.Leave(name)
+		}
+		if votes := z.votes(); strings.Count(votes, "a") < 2 {
+			t.Fatalf("the votes are in the zones %s", votes)
+		}
+
+		for _, name := range far {
+			for other := range z.zones {
+				z.Network().SetPath(z.Addr(name), z.Addr(other), memnet.Conditions{Delay: 150 * time.Millisecond})
+				z.Network().SetPath(z.Addr(other), z.Addr(name), memnet.Conditions{Delay: 150 * time.Millisecond})
+			}
+			z.Restart(name)
+		}
+		slowSyncs(z.Cluster, far, 500*time.Millisecond)
+		defer slowSyncs(z.Cluster, far, 0)
+		defer writeFromManyCallers(t, z.Cluster)()
+
+		z.Await("each zone has a vote", func() bool { return z.votes() == "abc" })
+		for range 20 {
+			time.Sleep(time.Second)
+			z.mustBeSafe("later")
+		}
+	})
 }
 
 // Config.Zone wins over the peers entry, and that over the tag. An edit of the entry moves votes

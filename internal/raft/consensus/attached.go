@@ -52,6 +52,7 @@ type attachment struct {
 	reads int     // that wait for a read index
 
 	pinged    atomic.Bool // since the last tick
+	heard     uint64      // the tick of its last frame
 	verifying bool
 	detached  uint64 // the tick at which conn ended
 	closed    bool   // by the other side
@@ -137,7 +138,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link
 
 	switch kind {
 	case link.KindPing:
-		d.send(link.KindReport, encodeValues(report{Committed: s.lastApplied.Load()}))
+		d.send(link.KindReport, encodeValues(report{Committed: s.lastApplied.Load(), Overloaded: s.member.queued.Load()}))
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:

@@ -1,8 +1,6 @@
 package consensus
 
 import (
-	"time"
-
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -10,7 +8,7 @@ import (
 
 // The log on disk goes back to the newest snapshot, for the next start. Other nodes get entries only
 // from memory, where a large state keeps just a tail of that log. So the newest snapshot can be too
-// old for a member that needs one. The leader then writes another one.
+// old for a member that needs one. The leader then sends its state from memory.
 
 // raftStorage is the log as raft reads it.
 type raftStorage struct {
@@ -18,19 +16,18 @@ type raftStorage struct {
 	store *store
 }
 
-// Snapshot implements [raft.Storage]. Raft calls it for each answer of a member that needs a
-// snapshot, until it has got one.
+// Snapshot implements [raft.Storage].
 func (r raftStorage) Snapshot() (*pb.Snapshot, error) {
-	s := &r.store.snapshots
-	s.keepUntil = r.store.tick + 2*retryTicks // until the transfer has begun
-	if r.store.snaps == nil || r.store.continuesSnapshot() {
+	s := r.store
+	if s.snaps == nil || s.canSendFile() {
 		return r.MemoryStorage.Snapshot()
 	}
-
-	s.wanted = s.wanted || !s.writing
-	s.notBefore = min(s.notBefore, r.store.tick+retryTicks) // however often it has failed
-	return nil, raft.ErrSnapshotTemporarilyUnavailable
+	return newSnapshot(s.machine.Index(), s.machine.Term(), s.conf), nil
 }
+
+// canSendFile reports whether the newest snapshot on disk is of use to other members. One that could
+// not be replaced may be damaged.
+func (s *store) canSendFile() bool { return s.continuesSnapshot() && s.snapshots.failures == 0 }
 
 // continuesSnapshot reports whether all entries after the newest snapshot are in memory.
 func (s *store) continuesSnapshot() bool {
@@ -40,7 +37,7 @@ func (s *store) continuesSnapshot() bool {
 // maybeTrimLog discards applied entries from memory, except for the tail.
 func (m *member) maybeTrimLog() {
 	s, tail := &m.store.snapshots, m.cfg.TrailBytes
-	if s.untrimmed < tail/4 || m.tick < s.keepUntil || m.store.snaps == nil {
+	if s.untrimmed < tail/4 || m.store.snaps == nil {
 		return
 	}
 
@@ -94,17 +91,11 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 		case other == nil:
 		case other.transfer != nil:
 			keep(max(p.Match, other.snapshotIndex, other.transfer.index))
-		case other.contact.connected && l.mayReturn(other):
+		case other.contact.connected && l.links.silence(other.peer) < staleAfter: // it may wait for its disk
 			keep(max(p.Match, other.snapshotIndex))
 		}
 	})
 	return upTo
-}
-
-// mayReturn reports whether a member was heard of recently. One that installs a snapshot, or waits
-// for its disk, is silent for longer than an election timeout.
-func (l *leader) mayReturn(f *follower) bool {
-	return l.isActive(f) || time.Duration(l.tick-f.heard)*tickInterval < staleAfter
 }
 
 // oldestKeepable returns the lowest index after which the log is complete and small enough to be

@@ -1,22 +1,19 @@
 package consensus
 
 import (
+	"cmp"
 	"math"
 	"slices"
-	"time"
 
-	"go.etcd.io/raft/v3/tracker"
-
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // controlTicks is the time between two looks at the configuration: 100 ms. A new node needs two of
 // them to become a voter.
 const controlTicks = 2
-
-// maxPromotionLag is how many entries a learner may lack when it becomes a voter.
-const maxPromotionLag = 500
 
 const awaitsMajority = "a majority must agree on a change of the voters or learners"
 
@@ -35,13 +32,10 @@ func (l *leader) controlMembers() {
 		l.pending = []string{"the voters are changing; until this is complete, writes also need a majority of the former voters"}
 	}
 
-	if l.tick%controlTicks != 0 {
+	if l.tick%controlTicks != 0 && l.promotion == 0 {
 		return
 	}
 	l.choosePaced()
-	l.continueTrials()
-	input := l.plannerInput()
-	l.observeMembers(input.Members)
 	if joint { // raft ends a joint change when it applies an entry
 		if l.inFlight == 0 {
 			l.proposeEntry(nil)
@@ -54,22 +48,48 @@ func (l *leader) controlMembers() {
 		return
 	}
 	cluster := l.machine.Cluster()
-	next := planner.Next(input)
-	l.pending = append(next.Reasons, l.failedTrials()...)
+	next := planner.Next(l.plannerInput())
+	l.pending = next.Reasons
+	if next.Change == nil || len(next.Change.Voters) == 0 {
+		l.promotion = 0
+	}
+
 	switch {
 	case next.HandOver:
 		if !l.transferLeadership(next.Successor) {
 			l.pending = append(l.pending, "this leader is to leave, and no other voter answers")
 		}
 	case next.Change == nil:
-	case input.HasZones() && !l.passTrials(next.Change.Voters):
+	case !l.mayPromote(next.Change.Voters):
 	default:
-		l.pending = append(l.pending, awaitsMajority)
+		l.pending, l.promotion = append(l.pending, awaitsMajority), 0
 		next.Change.Expected = cluster.GetConfiguration().GetIndex()
 		if err := l.member.node.ProposeConfChange(encodeConfChange(next.Change)); err != nil {
 			l.log.Debug("raft refused a configuration change", "error", err)
 		}
 	}
+}
+
+// mayPromote reports whether the verdicts of these learners rest on a new entry and a recent large
+// probe, and asks for both. In an idle cluster nothing else shows a hung disk or a wrong MTU.
+func (l *leader) mayPromote(ids []uint64) bool {
+	if len(ids) == 0 || mutation.Bug(mutation.PromoteUntested) {
+		return true
+	}
+
+	l.promotion = cmp.Or(l.promotion, l.store.lastIndex()+1)
+	if l.inFlight == 0 && l.store.lastIndex() < l.promotion {
+		l.proposeEntry(nil)
+	}
+
+	tested := true
+	for _, id := range ids {
+		f := l.follower(id)
+		if l.links.probe(f.peer); f.link.probing || f.match < l.promotion {
+			l.pending, tested = append(l.pending, l.name(id)+" must show that it works before it votes"), false
+		}
+	}
+	return tested
 }
 
 // plannerInput returns what this leader knows about the members.
@@ -93,28 +113,17 @@ func (s *store) proposedConfChange() bool {
 }
 
 func (l *leader) candidates(c *statepb.Cluster) []planner.Member {
-	progress := l.progress()
 	var all []planner.Member
 	for _, mb := range c.GetMembers() {
 		candidate := planner.Member{ID: mb.GetRaftId(), Name: mb.GetName(), PID: mb.GetPid()}
 		zone, known := l.zone(mb.GetName())
 		candidate.Zone, candidate.ZoneUnknown = zone, !known
 
-		p, takesPart := progress[candidate.ID]
-		switch {
-		case takesPart && p.IsLearner:
-			candidate.Role = planner.Learner
-		case takesPart:
-			candidate.Role = planner.Voter
-		}
-		if candidate.ID == l.id {
-			candidate.Active, candidate.CaughtUp, candidate.Stopping = true, true, l.member.settling.stopping
-		} else if other := l.follower(candidate.ID); other != nil {
-			candidate.Active = other.contact.connected && (!takesPart || l.isActive(other))
-			candidate.CaughtUp = p.State == tracker.StateReplicate && p.Match+maxPromotionLag >= l.store.lastIndex()
-			candidate.Silent = time.Duration(l.tick-max(other.heard, l.ledSince)) * tickInterval
-			candidate.Stopping = l.member.settling.isStopping(other.peer)
-			candidate.Impaired, candidate.Probation = l.isImpaired(other), other.history.Probation(l.member.links.now)
+		if f := l.follower(candidate.ID); f != nil {
+			candidate.Role, candidate.Verdict, candidate.Failing = f.role, f.Verdict, f.Failing
+			candidate.Stopping, candidate.Probation = l.member.settling.isStopping(f.peer), f.history.Probation(l.links.now)
+		} else if candidate.ID == l.id {
+			candidate.Role, candidate.Verdict, candidate.Stopping = planner.Voter, verdict.Works, l.member.settling.stopping
 		}
 		all = append(all, candidate)
 	}

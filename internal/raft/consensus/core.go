@@ -64,8 +64,10 @@ type core struct {
 	writeWait   atomic.Int64  // see Status.WriteWait
 	// isolated: this voter's large packets are lost, and it reaches no majority.
 	isolated atomic.Bool
-	ran      atomic.Int64 // see noteRun; nanoseconds since created
-	advanced atomic.Int64 // the same for noteAdvance
+	// overloadedUntil is the time, by the clock, until which the leader counts as overloaded.
+	overloadedUntil atomic.Int64
+	ran             atomic.Int64 // see noteRun; nanoseconds since created
+	advanced        atomic.Int64 // the same for noteAdvance
 
 	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
 	machine    *state.Machine

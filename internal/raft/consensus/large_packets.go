@@ -26,15 +26,16 @@ const (
 
 // recheck finds out when a blocked link works again.
 func (s *links) recheck(p *peer) {
-	if p.link.blocked = p.link.blocked && s.hears(p); p.link.blocked {
+	matters := s.host.leaderID() == s.id || s.host.votes(s.id) && s.host.votes(p.GetRaftId())
+	if p.link.blocked = p.link.blocked && matters && s.hears(p); p.link.blocked {
 		s.probe(p)
 	}
 }
 
 // probeAll probes the links to the other voters.
 func (s *links) probeAll() {
-	for _, id := range s.conf.GetVoters() {
-		if p := s.member.peer(id); p != nil && p.sendsReports() && s.hears(p) {
+	for _, id := range s.host.voters() {
+		if p := s.host.peer(id); p != nil && p.sendsReports() && s.hears(p) {
 			s.probe(p)
 		}
 	}
@@ -48,7 +49,7 @@ func (s *links) probe(p *peer) {
 	}
 
 	l.probing = true
-	addr, timeout := p.contact.addr, largeProbeTimeout+5*s.member.timing.response
+	addr, timeout := p.contact.addr, largeProbeTimeout+5*max(s.timing.response, p.response)
 	s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, timeout)
 		defer cancel()
@@ -62,9 +63,9 @@ func (s *links) probed(p *peer, err error) {
 	l := &p.link
 	was := l.blocked
 	switch l.probing = false; {
-	case link.FailureOf(err) != link.FailureSilent, !s.hears(p), l.report.Flowing:
+	case link.FailureOf(err) != link.FailureSilent, !s.hears(p), s.flowsTo(p):
 		l.blocked = false
-	case s.flowsFrom(p) && s.lags(): // the answers have waited behind the entries for this node
+	case s.flowsFrom(p) && s.host.lags(): // the answers have waited behind the entries for this node
 	default:
 		l.blocked = true
 	}
@@ -91,10 +92,20 @@ func (s *links) flowsFrom(p *peer) bool {
 	return p.link.flowed != 0 && s.now-p.link.flowed < markSilence
 }
 
+// flowsTo reports whether a member has just reported the same of this node.
+func (s *links) flowsTo(p *peer) bool {
+	return p.link.report.Flowing && s.now-p.link.reportedAt < staleAfter
+}
+
+// isIsolated reports whether this voter's large packets are lost, and it reaches no majority.
+func (s *links) isIsolated() bool {
+	return len(s.blockedVoters()) > 0 && !s.isMajority(s.count(s.mayReach))
+}
+
 // blockedVoters returns the Raft IDs of the voters that this node's large packets do not reach.
 func (s *links) blockedVoters() (blocked []uint64) {
-	for _, id := range s.conf.GetVoters() {
-		if p := s.member.peer(id); p != nil && p.link.blocked {
+	for _, id := range s.host.voters() {
+		if p := s.host.peer(id); p != nil && p.link.blocked {
 			blocked = append(blocked, id)
 		}
 	}
@@ -104,13 +115,13 @@ func (s *links) blockedVoters() (blocked []uint64) {
 // describeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
 func (s *links) describeBlocked() string {
 	ids := s.blockedVoters()
-	if len(ids) == 0 || !slices.Contains(ids, s.lead) && !s.isolated.Load() {
+	if len(ids) == 0 || !slices.Contains(ids, s.host.leaderID()) && !s.isIsolated() {
 		return ""
 	}
 
 	var blocked []string
 	for _, id := range ids {
-		blocked = append(blocked, s.name(id))
+		blocked = append(blocked, s.host.name(id))
 	}
 	slices.Sort(blocked)
 	return fmt.Sprintf("large packets from this node to %s are lost, and small ones arrive: "+

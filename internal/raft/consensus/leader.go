@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -18,6 +19,7 @@ type leader struct {
 	*core
 	member *member
 	store  *store
+	links  *links
 
 	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
 	termCommitted bool
@@ -25,6 +27,7 @@ type leader struct {
 	// Its pending entries have waited since waitingSince, after the index waitingAt.
 	waitingAt    uint64
 	waitingSince time.Duration
+	proposed     backlog // when they were in the log
 
 	queue       batchQueue
 	refused     bool // raft accepts no proposals until the next tick
@@ -45,12 +48,13 @@ type leader struct {
 	proposing     []uint64 // nodes whose commands are in the entries that are being applied
 
 	pending      []string // what the next change of the members waits for
+	promotion    uint64   // the entry that learners must store for the planned change, or 0
 	featureSince uint64   // the tick since which all members support a higher feature level
 	raising      bool     // a proposal to raise the feature level is pending
 	removing     bool     // a proposal to remove observers is pending
 }
 
-// follower is what a leader knows about another member, voter or learner, beyond Raft's progress.
+// follower is what a leader knows about another member, voter or learner.
 type follower struct {
 	*peer
 	unanswered unanswered
@@ -58,12 +62,15 @@ type follower struct {
 	pace       pace
 	interests  interests
 	history    planner.History
-	trial      trial
 
-	// better counts its consecutive reports that show it as the better leader, the last at betterAt.
+	// These are of the last call of judge.
+	verdict.Judgement
+	role  planner.Role
+	match uint64
+
+	// betterSince is when its reports began to show it as the better leader, 0 if they do not.
 	// committedAtReport is what this node had applied at its last report.
-	better            int
-	betterAt          time.Duration
+	betterSince       time.Duration
 	committedAtReport uint64
 }
 
@@ -72,6 +79,7 @@ func newLeader(m *member) *leader {
 		core:         m.core,
 		member:       m,
 		store:        m.store,
+		links:        &m.links,
 		crashes:      make(crashReports),
 		followers:    make(map[uint64]*follower),
 		feeds:        make(map[uint64]*feed),
@@ -118,6 +126,7 @@ func (l *leader) onTick() {
 	l.forgetCrashReports()
 	l.renewDeferred()
 	l.expireSessions()
+	l.judge()
 	l.controlMembers()
 	l.removeGoneObservers()
 	l.sendPaced()
@@ -150,35 +159,40 @@ func (l *leader) beginLeading() {
 	})
 }
 
-// isActive reports whether a member was heard of within the election timeout.
-// A paced learner has the time between two of its heartbeats, twice, on top.
-func (l *leader) isActive(f *follower) bool {
-	patience := electionTicks * l.member.tickRatio()
-	if f.paced {
-		patience += 2 * pacedHeartbeatTicks
+// judge updates the verdicts of the other members (S21).
+func (l *leader) judge() {
+	progress := make(map[uint64]tracker.Progress)
+	l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { progress[id] = p })
+
+	for id := range l.member.allPeers() {
+		f := l.follower(id)
+		e := l.links.evidence(f.peer)
+		if f.paced {
+			e.Patience += 2 * pacedHeartbeatTicks * tickInterval
+		}
+
+		p, takesPart := progress[id]
+		e.Match, e.Committed, e.Replicating = p.Match, l.applied, p.State == tracker.StateReplicate
+		switch {
+		case !takesPart: // Raft sends it nothing yet
+			f.role, e.Silence, e.Committed = planner.Admitted, 0, 0
+		case p.IsLearner:
+			f.role = planner.Learner
+		default:
+			f.role = planner.Voter
+		}
+
+		f.Judgement, f.match = verdict.Judge(f.Judgement, e), p.Match
+		f.history.Observe(e.Now, f.Verdict >= verdict.Lags && !l.member.settling.isStopping(f.peer), f.contact.incarnation)
 	}
-	return f.heard+patience > l.tick
 }
 
-// reportToLearners sends a report to the learners that lack committed entries, or that it does not
-// hear. Raft's messages show a learner neither of these.
+// reportToLearners sends a report to the learners that lack committed entries or are not heard, and
+// to all during an overload. Raft's messages show a learner none of these.
 func (l *leader) reportToLearners() {
-	if len(l.conf.GetLearners()) == 0 {
-		return
-	}
-
-	links := &l.member.links
-	for id, progress := range l.progress() {
-		p := l.member.peer(id)
-		if p != nil && progress.IsLearner && (progress.Match < l.applied || !links.hears(p)) {
-			links.sendReport(p)
+	for _, f := range l.followers {
+		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || l.member.queued.Load()) {
+			l.links.sendReport(f.peer)
 		}
 	}
-}
-
-// progress returns Raft's view of the voters and learners, by Raft ID.
-func (l *leader) progress() map[uint64]tracker.Progress {
-	all := make(map[uint64]tracker.Progress)
-	l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { all[id] = p })
-	return all
 }

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -14,85 +15,57 @@ import (
 
 // Raft keeps a leader while a majority answers its heartbeats, even if its entries are lost or a
 // voter is cut off from it. So the leader compares its links (links.go) with those that the other
-// voters report, and hands over to one that more nodes reach. If none is better, nothing moves.
+// voters report, and hands over to one that more voters reach. If none is better, nothing moves.
 
 const (
-	// forgetMoves is how long all must be well before earlier moves delay no further one.
-	forgetMoves = 30 * time.Second
+	// moveCost is how long the cluster takes to forget one move of leadership.
+	moveCost = 5 * time.Minute
 	// maxAbstention is how long a voter with blocked links leaves an election to the others.
 	maxAbstention = 10 * time.Second
 )
 
-// reach is how many nodes a voter reaches.
-type reach struct {
-	voters   int // including itself
-	stranded int // nodes without a vote that have no leader
+// moveDelays says how long another voter must be the better leader, by the number of recent moves.
+// Each move interrupts writes, and gives dead holders a new TTL (S11).
+var moveDelays = [...]time.Duration{reportInterval / 2, reportInterval / 2, 7 * time.Second, 30 * time.Second, moveCost}
+
+// moveBudget counts the recent moves of the whole cluster. Reports carry it to the next leader.
+type moveBudget struct {
+	paid time.Duration // when all moves are forgotten, by the replica's clock
 }
 
-// reportsToMove returns how many consecutive reports must show a voter with the reach other before
-// a leader hands over to it, or 0 if that voter is no better. The number doubles with each of the
-// leader's recent moves: up to 8 s for voters, and to 9 minutes for other nodes, whose wishes may
-// contradict each other for good.
-func reportsToMove(leader, other reach, recent moves) int {
-	switch {
-	case other.voters > leader.voters:
-		return 2 << min(recent.forVoters, 3)
-	case other.voters == leader.voters && other.stranded > leader.stranded:
-		return 4 << min(recent.forStranded, 8)
-	}
-	return 0
-}
+func (b *moveBudget) debt(now time.Duration) time.Duration { return max(0, b.paid-now) }
 
-// moves counts how often this node has handed over recently, for the sake of voters and of stranded
-// nodes.
-type moves struct {
-	forVoters, forStranded int
-	// The times of the last move for voters, and of the last sign of a stranded node.
-	voterMove, strandedSeen time.Duration
-}
+func (b *moveBudget) spend(now time.Duration) { b.paid = now + b.debt(now) + moveCost }
 
-// update forgets the moves that are long past.
-func (m *moves) update(stranded bool, now time.Duration) {
-	if now-m.voterMove > forgetMoves {
-		m.forVoters = 0
-	}
-	if now-m.strandedSeen > forgetMoves {
-		m.forStranded = 0
-	}
-	if stranded {
-		m.strandedSeen = now
+// adopt takes the debt that another node reports if that has a further move. A small difference is
+// the age of the report.
+func (b *moveBudget) adopt(debt, now time.Duration) {
+	if debt > b.debt(now)+moveCost/10 && !mutation.Bug(mutation.ForgetMoves) {
+		b.paid = now + min(debt, moveCost*time.Duration(len(moveDelays)))
 	}
 }
 
-func (m *moves) add(forVoters bool, now time.Duration) {
-	if forVoters {
-		m.forVoters, m.voterMove = m.forVoters+1, now
-	} else {
-		m.forStranded++
-	}
+func (b *moveBudget) delay(now time.Duration) time.Duration {
+	moves := int((b.debt(now) + moveCost - 1) / moveCost)
+	return moveDelays[min(moves, len(moveDelays)-1)]
 }
 
-// compareReach is called with each report of a voter.
-func (l *leader) compareReach(p *peer) {
-	f, r, links := l.follower(p.GetRaftId()), p.link.report, &l.member.links
-	own := reach{voters: links.count(links.mayReach), stranded: len(links.stranded)}
-	needed := reportsToMove(own, reach{int(r.Reach), int(r.Stranded)}, l.member.moves)
-
-	committed := f.committedAtReport
+// compareReach is called with each report of a member. steady is false if it follows a silence.
+func (l *leader) compareReach(f *follower, steady bool) {
+	own, committed := l.links.count(l.links.mayReach), f.committedAtReport
 	f.committedAtReport = l.applied
-	if needed == 0 || !l.couldLead(f, committed) || mutation.Bug(mutation.KeepLeader) {
-		f.better = 0
+	if !steady || int(f.link.report.Reach) <= own || !l.couldLead(f, committed) || mutation.Bug(mutation.KeepLeader) {
+		f.betterSince = 0
 		return
 	}
 
-	if f.better > 0 && links.now-f.betterAt < reportInterval/2 {
-		return // reports that have queued up during a pause count as one
-	}
-
-	f.betterAt = links.now
-	if f.better++; f.better >= needed {
-		l.member.moves.add(int(r.Reach) > own.voters, links.now)
-		l.moveTo(f, links.isMajority(own.voters))
+	f.betterSince = cmp.Or(f.betterSince, l.links.now)
+	switch better := l.links.now - f.betterSince; {
+	case !l.links.isMajority(own) && better >= moveDelays[0]: // it cannot commit
+		l.moveTo(f, false)
+	case better >= l.member.moves.delay(l.clock()):
+		l.member.moves.spend(l.clock())
+		l.moveTo(f, true)
 	}
 }
 
@@ -101,26 +74,26 @@ func (l *leader) compareReach(p *peer) {
 func (l *leader) couldLead(f *follower, index uint64) bool {
 	r := f.link.report
 	return r.Configuration == l.machine.Cluster().GetConfiguration().GetIndex() &&
-		l.progress()[f.GetRaftId()].Match >= index &&
-		l.member.links.isMajority(int(r.Reach)) &&
+		f.match >= index &&
+		l.links.isMajority(int(r.Reach)) &&
 		!l.member.settling.isStopping(f.peer)
 }
 
-// moveTo hands leadership over to a voter that more nodes reach.
+// moveTo hands leadership over to a voter that more voters reach.
 func (l *leader) moveTo(to *follower, hasMajority bool) {
 	for _, f := range l.followers {
-		f.better = 0
+		f.betterSince = 0
 	}
 
 	cause := l.describeReach()
-	l.log.Warn("transferring leadership to a voter that more nodes reach", "to", to.GetName(), "reason", cause)
+	l.log.Warn("transferring leadership to a voter that more voters reach", "to", to.GetName(), "reason", cause)
 	l.cfg.Timeline.Add(timeline.Event{
 		Kind:  timeline.Election,
 		Text:  l.name(l.id) + " hands leadership over to " + l.name(to.GetRaftId()),
 		Cause: cause,
 	})
 
-	if hasMajority && l.member.links.mayReach(to.peer) {
+	if hasMajority && l.links.mayReach(to.peer) {
 		l.transferLeadership(to.GetRaftId())
 		return
 	}
@@ -135,7 +108,7 @@ func (l *leader) moveTo(to *follower, hasMajority bool) {
 	})
 }
 
-// describeReach says which nodes this leader does not reach.
+// describeReach says which voters this leader does not reach.
 func (l *leader) describeReach() string {
 	var missed []string
 	for _, id := range l.conf.GetVoters() {
@@ -143,13 +116,9 @@ func (l *leader) describeReach() string {
 		case p == nil:
 		case p.link.blocked:
 			missed = append(missed, "its large packets to "+l.name(id)+" are lost")
-		case !l.member.links.mayReach(p):
+		case !l.links.mayReach(p):
 			missed = append(missed, "its link to "+l.name(id)+" does not work")
 		}
-	}
-
-	if len(missed) == 0 {
-		return "learners or observers do not reach it"
 	}
 	return strings.Join(missed, "; ")
 }

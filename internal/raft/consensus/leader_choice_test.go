@@ -1,28 +1,28 @@
 package consensus
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
-func TestReportsToMove(t *testing.T) {
-	for _, test := range []struct {
-		name          string
-		leader, other reach
-		recent        moves
-		want          int
-	}{
-		{"all is well", reach{3, 0}, reach{3, 0}, moves{}, 0},
-		{"a voter is dead", reach{2, 0}, reach{2, 0}, moves{}, 0},
-		{"the other voter is cut from one", reach{3, 0}, reach{2, 0}, moves{}, 0},
-		{"the leader is cut from one", reach{2, 0}, reach{3, 0}, moves{}, 2},
-		{"again", reach{2, 0}, reach{3, 0}, moves{forVoters: 1}, 4},
-		{"again and again", reach{2, 0}, reach{3, 0}, moves{forVoters: 100}, 16},
-		{"after moves for observers", reach{2, 0}, reach{3, 0}, moves{forStranded: 5}, 2},
-		{"an observer is cut from the leader", reach{3, 0}, reach{3, 1}, moves{}, 4},
-		{"observers are cut from every leader", reach{3, 0}, reach{3, 1}, moves{forStranded: 100}, 1024},
-		{"the leader hears the observer too", reach{3, 1}, reach{3, 1}, moves{}, 0},
-		{"voters count more than observers", reach{3, 0}, reach{2, 50}, moves{}, 0},
-	} {
-		if got := reportsToMove(test.leader, test.other, test.recent); got != test.want {
-			t.Errorf("%s: %d reports, want %d", test.name, got, test.want)
+func TestMoveBudget(t *testing.T) {
+	var leader, next moveBudget
+	for _, want := range moveDelays {
+		if got := leader.delay(0); got != want {
+			t.Errorf("the delay is %v, want %v", got, want)
 		}
+		leader.spend(0)
+		next.adopt(leader.debt(0), 0)
+		leader, next = next, moveBudget{}
+	}
+
+	// Reports that take a second each way do not keep the debt alive.
+	end := leader.debt(0) + time.Second
+	for now := time.Duration(0); now < end; now += time.Second {
+		next.adopt(leader.debt(now), now+time.Second)
+		leader, next = next, leader
+	}
+	if debt := leader.debt(end) + next.debt(end); debt != 0 {
+		t.Errorf("a debt of %v is left", debt)
 	}
 }

@@ -1,15 +1,17 @@
 package consensus
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 )
 
 const (
@@ -29,11 +31,26 @@ const (
 	flowingBytes = 4 << 10
 )
 
+// linkHost is what links may read of their member.
+type linkHost interface {
+	peer(id uint64) *peer
+	allPeers() map[uint64]*peer
+	voters() []uint64
+	votes(id uint64) bool
+	leaderID() uint64
+	name(id uint64) string
+	lags() bool
+	// newReport returns a report without what it says about links.
+	newReport() report
+}
+
 // links is what a member knows about its links to other nodes, from reports (report.go). Its state
 // is in their peerLinks. It belongs to the Raft loop.
 type links struct {
-	*core
-	member *member
+	*scope
+	host   linkHost
+	inbox  *inbox
+	timing *timing // read-only
 
 	// now is the time for which the Raft loop has run, at the last tick. It skips the loop's long
 	// pauses, during which other nodes were not silent but unheard. All times here are of it.
@@ -43,8 +60,13 @@ type links struct {
 	reported   time.Duration // when the last reports were sent
 	leaderSeen time.Duration // when there last was a leader
 
-	// stranded has the time of the last report of each node without a vote and without a leader.
-	stranded map[uint64]time.Duration
+	stranded map[uint64]complaint // by the node's ID
+}
+
+// complaint is the last report of a node without a vote and without a leader.
+type complaint struct {
+	name string
+	at   time.Duration
 }
 
 // peerLink is the link to one member. Apart from arrivals it belongs to the Raft loop.
@@ -74,11 +96,31 @@ func (p *peer) sendsReports() bool { return p.link.incarnation != 0 && p.link.in
 
 // patience returns how long a member may be silent.
 func (s *links) patience() time.Duration {
-	return linkSilence * time.Duration(s.member.timing.ratio(s.tick, false))
+	return linkSilence * time.Duration(s.timing.ratio(0, false))
 }
 
-// hears reports whether a member has shown recently that it works.
-func (s *links) hears(p *peer) bool { return s.now-p.link.heard < s.patience() }
+func (s *links) silence(p *peer) time.Duration { return s.now - p.link.heard }
+
+// hears reports whether the link from a member works.
+func (s *links) hears(p *peer) bool { return s.silence(p) < s.patience() }
+
+func (s *links) hasFreshReport(p *peer) bool {
+	return p.sendsReports() && s.now-p.link.reportedAt < freshReport
+}
+
+// evidence returns what the link to a member adds to its verdict.
+func (s *links) evidence(p *peer) verdict.Evidence {
+	deaf := s.hasFreshReport(p) && p.link.unlinked > 1 && !p.link.report.Blocked
+	return verdict.Evidence{
+		Now:       s.now,
+		Connected: p.contact.connected && !deaf,
+		Silence:   s.silence(p),
+		Patience:  s.patience() + p.response,
+		Blocked:   p.link.blocked,
+		// Snapshots that keep failing bring a member nothing.
+		Receiving: (s.flowsTo(p) || p.transfer != nil && p.transfer.sent.Load() > 0) && p.snapshotFailures < 2,
+	}
+}
 
 // mayReach reports whether the link to a voter works in both directions, or is not known to fail.
 func (s *links) mayReach(p *peer) bool {
@@ -87,31 +129,29 @@ func (s *links) mayReach(p *peer) bool {
 
 // surelyReaches reports whether a fresh report shows that the link to a voter works.
 func (s *links) surelyReaches(p *peer) bool {
-	return p.sendsReports() && s.now-p.link.reportedAt < freshReport && !p.link.probing && s.mayReach(p)
+	return s.hasFreshReport(p) && !p.link.probing && s.mayReach(p)
 }
 
 // count returns the number of voters that match. This node always does.
 func (s *links) count(match func(*peer) bool) (n int) {
-	for _, id := range s.conf.GetVoters() {
-		if p := s.member.peer(id); id == s.id || p != nil && match(p) {
+	for _, id := range s.host.voters() {
+		if p := s.host.peer(id); id == s.id || p != nil && match(p) {
 			n++
 		}
 	}
 	return n
 }
 
-func (s *links) isMajority(voters int) bool { return 2*voters > len(s.conf.GetVoters()) }
+func (s *links) isMajority(voters int) bool { return 2*voters > len(s.host.voters()) }
 
-// answers reports whether a member counts as connected in the status.
-func (s *links) answers(p *peer) bool {
+// isUp reports whether the link to a member counts as connected in the status.
+func (s *links) isUp(p *peer) bool {
 	switch {
-	case !p.pipes.Load().up(), s.lead == raft.None && p.link.heard <= s.leaderSeen:
+	case !p.pipes.Load().up(), s.host.leaderID() == raft.None && p.link.heard <= s.leaderSeen:
 		return false
-	case p.sendsReports() && s.votes(s.id) && s.votes(p.GetRaftId()):
+	case p.sendsReports() && s.host.votes(s.id) && s.host.votes(p.GetRaftId()):
 		// One report without Linked is normal after a start.
 		return s.hears(p) && !p.link.blocked && p.link.unlinked < 2
-	case s.lead == s.id:
-		return s.hears(p)
 	}
 	return true
 }
@@ -119,8 +159,8 @@ func (s *links) answers(p *peer) bool {
 // isUnheard reports whether the leader keeps reporting that it has no link to this node. After a
 // pause of this node's Raft loop that says nothing about the network.
 func (s *links) isUnheard() bool {
-	p := s.member.peer(s.lead)
-	return p != nil && p.link.unlinked > 1 && s.now-p.link.reportedAt < freshReport && s.now-s.paused > linkSilence
+	p := s.host.peer(s.host.leaderID())
+	return p != nil && p.link.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > linkSilence
 }
 
 // problem returns "" unless a link keeps this node from working.
@@ -128,51 +168,47 @@ func (s *links) problem() string {
 	lost := s.describeBlocked()
 	if lost == "" && s.isUnheard() {
 		return fmt.Sprintf("the leader %s reports that its link to this node does not work: "+
-			"check the network between the two", s.name(s.lead))
+			"check the network between the two", s.host.name(s.host.leaderID()))
 	}
 	return lost
 }
 
-func (s *links) onTick() {
+// onTick reports whether it was time to send reports.
+func (s *links) onTick() bool {
 	clock := s.clock()
 	elapsed := clock - s.ticked
 	s.now, s.ticked = s.now+min(elapsed, reportInterval), clock
 	if elapsed > reportInterval {
 		s.paused = s.now
 	}
-	if s.lead != raft.None {
+	if s.host.leaderID() != raft.None {
 		s.leaderSeen = s.now
 	}
 
-	if s.now-s.reported >= reportInterval-tickInterval/2 {
-		s.reported = s.now
-		s.sendReports()
-		s.forgetSilentLeader()
+	if s.now-s.reported < reportInterval-tickInterval/2 {
+		return false
 	}
+	s.reported = s.now
+	s.sendReports()
+	return true
 }
 
 func (s *links) sendReports() {
-	maps.DeleteFunc(s.stranded, func(_ uint64, at time.Duration) bool { return s.now-at > complaintAge })
+	maps.DeleteFunc(s.stranded, func(_ uint64, c complaint) bool { return s.now-c.at > complaintAge })
 
-	votes := s.votes(s.id)
-	complains := !votes && (s.isStranded() || s.isUnheard() || s.writesOverdue())
-	for id, p := range *s.member.peers.Load() {
+	own := s.host.newReport()
+	for id, p := range s.host.allPeers() {
 		s.lookAtArrivals(&p.link)
-		if votes && s.votes(id) {
+		switch {
+		case !s.host.votes(id):
+		case s.host.votes(s.id):
 			s.sendMark(p)
 			s.sendReport(p)
-			s.recheck(p)
-			continue
-		}
-
-		p.link.blocked = false
-		if complains && s.votes(id) {
+		case own.Stranded > 0 || own.Gap || s.flowsFrom(p):
 			s.sendReport(p)
 		}
+		s.recheck(p)
 	}
-
-	s.isolated.Store(len(s.blockedVoters()) > 0 && !s.isMajority(s.count(s.mayReach)))
-	s.member.ifLeading((*leader).reportToLearners)
 }
 
 func (s *links) lookAtArrivals(l *peerLink) {
@@ -197,45 +233,25 @@ func (s *links) sendMark(to *peer) {
 }
 
 func (s *links) sendReport(to *peer) {
-	l := &to.link
-	r := report{
-		Committed:     s.applied,
-		Configuration: s.machine.Cluster().GetConfiguration().GetIndex(),
-		Linked:        s.hears(to) && !l.blocked,
-	}
-
-	if s.votes(s.id) {
-		r.Stranded, r.Reach = uint32(len(s.stranded)), uint8(max(1, s.count(s.surelyReaches)))
-		r.Flowing, r.Blocked = s.flowsFrom(to), len(s.blockedVoters()) > 0
+	l, r := &to.link, s.host.newReport()
+	r.Linked, r.Flowing = s.hears(to) && !l.blocked, s.flowsFrom(to)
+	if s.host.votes(s.id) {
+		r.Reach, r.Blocked = uint8(max(1, s.count(s.surelyReaches))), len(s.blockedVoters()) > 0
 		r.Gap = l.arrivals.skipped.Swap(false) || l.reportedAt-l.bulkHeard >= markSilence
-	} else {
-		r.Gap = s.writesOverdue()
-		if s.isStranded() || s.isUnheard() {
-			r.Stranded = 1
-		}
 	}
 	to.pipes.Load().send(link.KindReport, encodeValues(r))
 }
 
-// takeReport takes the report of a member or an observer.
-func (s *links) takeReport(from uint64, r report) {
-	if state.IsObserverID(from) {
-		s.takeComplaint(from, r)
-		return
-	}
-	p := s.member.peer(from)
-	if p == nil {
-		return
-	}
-
+// takeReport takes the report of a member.
+func (s *links) takeReport(p *peer, r report) {
 	isNew := !p.sendsReports() || !s.hears(p)
 	p.link.record(r, p.newest, s.now)
 	switch {
-	case !s.votes(s.id):
+	case !s.host.votes(s.id):
 	case r.Reach == 0: // it takes itself for a learner, and needs an answer to know of the link
-		s.takeComplaint(from, r)
+		s.takeComplaint(p, r)
 		s.sendReport(p)
-	case !s.votes(from):
+	case !s.host.votes(p.GetRaftId()):
 	case isNew: // it need not wait for the next report to learn that it is heard
 		p.link.bulkHeard = s.now
 		s.sendReport(p)
@@ -246,8 +262,6 @@ func (s *links) takeReport(from uint64, r report) {
 		if r.Blocked {
 			s.probeAll()
 		}
-		s.member.moves.update(r.Stranded > 0 || len(s.stranded) > 0, s.now)
-		s.member.ifLeading(func(l *leader) { l.compareReach(p) })
 	}
 }
 
@@ -262,26 +276,21 @@ func (l *peerLink) record(r report, incarnation uint64, now time.Duration) {
 }
 
 // takeComplaint takes the report of a node that has no vote and cannot use the leader.
-func (s *links) takeComplaint(from uint64, r report) {
+func (s *links) takeComplaint(from *peer, r report) {
 	if r.Stranded > 0 && r.Linked {
-		s.stranded[from] = s.now
+		s.stranded[from.GetRaftId()] = complaint{cmp.Or(s.host.name(from.GetRaftId()), from.GetName()), s.now}
 	}
 
 	// If the fault is the leader's, large packets from this node are lost too.
-	if leader := s.member.peer(s.lead); r.Gap && leader != nil && leader.sendsReports() {
+	if leader := s.host.peer(s.host.leaderID()); r.Gap && leader != nil && leader.sendsReports() {
 		s.probe(leader)
 	}
 }
 
-// forgetSilentLeader gives a learner the time-out that Raft has only for voters.
-func (s *links) forgetSilentLeader() {
-	p := s.member.peer(s.lead)
-	if p == nil || s.votes(s.id) {
-		return
+func (s *links) strandedNames() (names []string) {
+	for _, c := range s.stranded {
+		names = append(names, c.name)
 	}
-
-	if s.now-p.link.heard > s.patience()+2*pacedHeartbeatTicks*tickInterval {
-		s.member.history.lost = p.GetName() + " did not answer"
-		_ = s.member.node.ForgetLeader() // fails only for messages of other nodes
-	}
+	slices.Sort(names)
+	return names
 }

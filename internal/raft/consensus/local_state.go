@@ -79,9 +79,21 @@ func (c *core) votes(id uint64) bool {
 	return slices.Contains(c.conf.GetVoters(), id) || slices.Contains(c.conf.GetVotersOutgoing(), id)
 }
 
+func (c *core) voters() []uint64 { return c.conf.GetVoters() }
+
+func (c *core) leaderID() uint64 { return c.lead }
+
 func (c *core) isLearner() bool { return c.learns(c.id) }
 
 func (c *core) learns(id uint64) bool {
 	_, found := slices.BinarySearch(c.machine.Cluster().GetConfiguration().GetLearners(), id)
 	return found
+}
+
+// zone returns the zone of a node, and false if that is not known yet.
+func (c *core) zone(name string) (zone string, known bool) {
+	if c.cfg.Zone == nil {
+		return "", true
+	}
+	return c.cfg.Zone(name)
 }

@@ -110,11 +110,8 @@ func (m *member) onTick() {
 		m.detector.probeLost(false)
 	}
 
-	m.checkWrites(m.commitWait())
-	m.links.onTick()
-	if p := m.peer(m.lead); p != nil && m.links.flowsFrom(p) {
-		m.noteAdvance()
-	}
+	m.checkWrites(m.checkCommits())
+	m.checkLinks()
 	m.checkPipes()
 	m.served.checkObservers()
 	m.ifLeading((*leader).onTick)
@@ -129,7 +126,7 @@ func (m *member) step(msg *pb.Message) {
 		return // it has left the cluster since
 	}
 
-	from.heard, from.link.heard = m.tick, m.links.now
+	from.link.heard = m.links.now
 	if index := m.store.contradicts(msg); index != 0 {
 		m.store.diverge(msg.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
 	}
@@ -232,6 +229,7 @@ func (m *member) followLeader(rd raft.Ready) {
 	m.leader = nil
 	if lead == m.id {
 		m.leader = newLeader(m)
+		m.leader.judge()
 	}
 
 	m.announced, m.memberList = announced{}, nil

@@ -38,6 +38,7 @@ type member struct {
 	peers        atomic.Pointer[map[uint64]*peer]
 	transfers    transfers
 	manyLearners atomic.Bool // the leader paces some learners
+	queued       atomic.Bool // it leads, and entries wait long for their commit
 	writing      atomic.Bool // the Raft loop writes to the log
 
 	node *raft.RawNode
@@ -52,7 +53,7 @@ type member struct {
 	campaign   campaign
 	detector   crashDetector
 	links      links
-	moves      moves
+	moves      moveBudget
 	settling   settling
 	lostClaims lostClaims
 	history    history
@@ -102,7 +103,7 @@ func newMember(c *core) *member {
 	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, DefaultElectionTimeout)
 	m.transfers = newTransfers(m)
 	m.detector = crashDetector{core: c, member: m}
-	m.links = links{core: c, member: m, stranded: make(map[uint64]time.Duration)}
+	m.links = links{scope: c.scope, host: m, inbox: c.inbox, timing: &m.timing, stranded: make(map[uint64]complaint)}
 	m.settling = settling{core: c, member: m}
 	m.served = servedObservers{core: c, member: m, attached: make(map[uint64]*attachment)}
 	m.peers.Store(new(make(map[uint64]*peer)))
@@ -152,7 +153,7 @@ func (m *member) startRaft() (err error) {
 
 func (m *member) close() error {
 	closePipes := func() {
-		for _, p := range *m.peers.Load() {
+		for _, p := range m.allPeers() {
 			p.pipes.Load().close()
 		}
 	}

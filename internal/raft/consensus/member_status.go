@@ -5,6 +5,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -22,6 +24,9 @@ func (m *member) publish() {
 	s.State, s.RaftID, s.Members = m.describeState(basic.RaftState), m.id, m.memberList
 	s.Committed, s.SnapshotIndex = basic.GetCommit(), m.store.snapshots.index
 	s.Problem = m.links.problem()
+	if m.lead != raft.None {
+		s.Stranded = m.links.strandedNames()
+	}
 	if m.leader != nil {
 		s.Pending = m.leader.pending
 	}
@@ -48,7 +53,7 @@ func (m *member) memberStatus() (all []MemberStatus) {
 		if p := m.peer(s.RaftID); p == nil { // this node
 			s.Connected, s.FeatureLevel = true, state.Feature
 		} else {
-			s.Connected = m.links.answers(p)
+			s.Connected = m.links.isUp(p)
 			if p.contact.connected {
 				s.FeatureLevel = max(p.feature, 1)
 			}
@@ -61,14 +66,17 @@ func (m *member) memberStatus() (all []MemberStatus) {
 	return all
 }
 
-// addProgress adds how much of the log each member has.
+// addProgress adds the verdicts, and how much of the log each member has.
 func (l *leader) addProgress(members []MemberStatus) {
-	progress, last := l.progress(), l.store.lastIndex()
+	last := l.store.lastIndex()
 	for i := range members {
 		s := &members[i]
-		if p, ok := progress[s.RaftID]; ok {
-			f := l.follower(s.RaftID)
-			s.Match, s.Lag, s.Active = p.Match, last-min(last, p.Match), f == nil || l.isActive(f)
+		if s.RaftID == l.id {
+			s.Match, s.Active, s.Verdict = last, true, verdict.Works.String()
+		} else if f := l.follower(s.RaftID); f != nil && f.role != planner.Admitted {
+			s.Match, s.Lag = f.match, last-min(last, f.match)
+			s.Active, s.Verdict, s.Cause, s.Failing = f.Verdict != verdict.Silent, f.Verdict.String(), f.Cause, f.Failing
+			s.Connected = s.Connected && s.Active
 		}
 	}
 }

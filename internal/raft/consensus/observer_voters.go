@@ -258,7 +258,7 @@ func (o *observer) acceptFromVoter(from process, kind link.Kind, body []byte) er
 		return o.acceptObstacle(body)
 	case link.KindReport:
 		r, err := decodeReport(body)
-		o.noteCommitted(r.Committed)
+		o.noteReport(r)
 		return err
 	case link.KindRead:
 		answers, err := decodeValues[readRequest](body)

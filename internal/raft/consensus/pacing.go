@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -61,7 +62,7 @@ func (l *leader) choosePaced() {
 		case spare >= spareLearners && p.feature >= state.ObserverFeature:
 			// Members of a lower level announce no interests.
 			paced[p] = true
-		case p.contact.connected && l.isActive(p) && !l.member.settling.isStopping(p.peer):
+		case p.Verdict >= verdict.Lags && !l.member.settling.isStopping(p.peer):
 			spare++
 		}
 	}

@@ -24,7 +24,6 @@ type peer struct {
 	// bulkIncarnation is the one that the bulk pipe was connected to last, newest the highest that
 	// this node has heard of.
 	bulkIncarnation, newest uint64
-	heard                   uint64 // tick of its last message
 	contact                 contact
 	link                    peerLink
 
@@ -43,6 +42,9 @@ type peer struct {
 
 // peer returns another member, nil if this node has not heard of it or it has left the cluster.
 func (m *member) peer(id uint64) *peer { return (*m.peers.Load())[id] }
+
+// allPeers returns the other members, by Raft ID. The result is read-only.
+func (m *member) allPeers() map[uint64]*peer { return *m.peers.Load() }
 
 // updatePeers connects to new members, and closes the connections to those that have left the
 // cluster. If this node has, it stops.

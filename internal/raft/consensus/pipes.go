@@ -88,7 +88,7 @@ func (m *member) checkPipes() {
 	}
 
 	var unconnected []*peer
-	for id, p := range *m.peers.Load() {
+	for id, p := range m.allPeers() {
 		switch {
 		case p.pipes.Load() == nil:
 			unconnected = append(unconnected, p)
@@ -134,7 +134,7 @@ func (m *member) newPipe(to *peer, owner *pipes, up func(addr string, other link
 func (m *member) markUrgent() {
 	m.manyLearners.Store(len(m.conf.GetLearners()) > spareLearners)
 	m.announces.Store(m.manyLearners.Load() && !m.votes(m.id))
-	for id, p := range *m.peers.Load() {
+	for id, p := range m.allPeers() {
 		p.urgent.Store(id == m.lead || m.votes(m.id) && m.votes(id))
 	}
 }

@@ -25,7 +25,7 @@ const (
 	// disks under load, followers lag by some fsyncs, and renewals have no time to spare.
 	normalLag = 2 * time.Second
 	// maxNotices limits the committed indexes that a backlog remembers.
-	maxNotices = 64
+	maxNotices = 256
 )
 
 // backlog has indexes or revisions that this node knows of and has not applied. It is safe
@@ -77,9 +77,12 @@ func (b *backlog) age(applied uint64, now time.Duration) time.Duration {
 	return 0
 }
 
-// noteCommitted takes an index that another node knows to be committed. It does not need raftMu.
-func (c *core) noteCommitted(index uint64) {
-	c.backlog.add(notice{index, c.clock()}, c.lastApplied.Load())
+// noteReport takes what any voter's report says about the log. It does not need raftMu.
+func (c *core) noteReport(r report) {
+	c.backlog.add(notice{r.Committed, c.clock()}, c.lastApplied.Load())
+	if r.Overloaded {
+		c.overloadedUntil.Store(int64(c.clock() + commitOverdue))
+	}
 }
 
 // lags reports whether entries take more than a second to reach this node.
@@ -113,17 +116,26 @@ func (c *core) checkWrites(commitWait time.Duration) {
 
 func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
 
-// commitWait returns how long this node has led with pending entries and committed none.
-func (m *member) commitWait() time.Duration {
-	l := m.leader
+// checkCommits returns how long this node has led with pending entries that did not advance. If
+// they advance and yet wait long, it notes an overload. It is called on each tick.
+func (m *member) checkCommits() time.Duration {
+	l, now := m.leader, m.clock()
 	if l == nil {
+		m.queued.Store(false)
 		return 0
 	}
 
-	if l.waitingAt != m.applied || m.applied == m.store.lastIndex() {
-		l.waitingAt, l.waitingSince = m.applied, m.clock()
+	last := m.store.lastIndex()
+	if l.waitingAt != m.applied || m.applied == last || len(m.voters()) > 1 && m.links.isMajority(m.links.count(m.links.flowsTo)) {
+		l.waitingAt, l.waitingSince = m.applied, now
 	}
-	return m.clock() - l.waitingSince
+	wait := now - l.waitingSince
+
+	l.proposed.add(notice{last, now}, m.applied)
+	long := l.proposed.age(m.applied, now)-wait >= staleAfter || l.uncommitted >= maxUncommittedBytes
+	m.queued.Store(long && wait < staleAfter)
+	m.noteReport(report{Overloaded: m.queued.Load()})
+	return wait
 }
 
 // renewsBehindWrites reports whether renewals take the connection of proposals. If that does not
@@ -159,7 +171,10 @@ func (c *core) currentStatus() Status {
 		return s
 	}
 
-	s.WriteWait = time.Duration(c.writeWait.Load())
+	s.Overloaded = int64(c.clock()) < c.overloadedUntil.Load()
+	if !s.Overloaded || mutation.Bug(mutation.LoadIsFault) {
+		s.WriteWait = time.Duration(c.writeWait.Load())
+	}
 	if behind := c.backlog.age(c.lastApplied.Load(), c.clock()); behind >= staleAfter {
 		s.Behind = behind
 	}

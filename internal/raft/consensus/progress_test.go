@@ -44,3 +44,14 @@ func FuzzDecodeReport(f *testing.F) {
 		}
 	})
 }
+
+func TestReportOfEarlierRelease(t *testing.T) {
+	want := report{Committed: 1, Blocked: true}
+	body := append([]byte{7: 1, 23: 0}, 1)
+	if got, err := decodeReport(body); got != want || err != nil {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if _, err := decodeReport(body[1:]); err == nil {
+		t.Error("a shorter report was accepted")
+	}
+}

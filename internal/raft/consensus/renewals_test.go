@@ -24,6 +24,9 @@ func TestRenewalsAreConfirmed(t *testing.T) {
 	if q.confirm([]renewal{{1, a}}); len(forA) != 0 || len(q.answers) != 0 {
 		t.Error("a request that was given up is still pending")
 	}
+	if second := newPendingRenewals(); second.nonce-q.nonce < 1<<20 || q.nonce-second.nonce < 1<<20 {
+		t.Errorf("the nonces of two processes begin at %d and at %d", q.nonce, second.nonce)
+	}
 }
 
 // scriptedLeader confirms each renewal at once, with a fixed answer.
@@ -52,7 +55,7 @@ func TestRenewalsOfNodeThatIsBehind(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			c := startMember(t, memdisk.New()).core
 			c.host = scriptedLeader{c, test.answer}
-			c.noteCommitted(100)
+			c.noteReport(report{Committed: 100})
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()

@@ -12,7 +12,7 @@ import (
 // Raft's heartbeats show only that small packets pass between the leader and a follower. So the Raft
 // loop of each voter sends each other voter a report, and a numbered mark behind the entries and
 // proposals on the bulk connection. A node that does not vote sends reports only while it cannot
-// use the leader. Releases up to 0.4.0 send neither, and ignore both.
+// use the leader, or receives much. Releases up to 0.4.0 send neither, and ignore both.
 
 // reportInterval is the time between two reports. It is not counted in ticks, of which a slow disk
 // swallows most.
@@ -24,8 +24,7 @@ type report struct {
 	Committed uint64
 	// Configuration is the index of the entry that has led to the sender's voters.
 	Configuration uint64
-	// Stranded is the number of nodes without a vote that reach the sender and have no leader. Such
-	// a node counts itself.
+	// Stranded is 1 if the sender has no vote and no leader. That of a voter is ignored.
 	Stranded uint32
 	// Reach is the number of voters that the sender certainly reaches, including itself.
 	Reach uint8
@@ -37,13 +36,72 @@ type report struct {
 	Flowing bool
 	// Blocked: the sender's large packets to some voter are lost.
 	Blocked bool
+
+	// Overloaded: the sender leads and commits, and its entries wait long for that.
+	Overloaded bool
+	// MoveDebt is what the sender knows of the cluster's moveBudget.
+	MoveDebt time.Duration
 }
 
+// minReportBytes is the size of a report of release 0.5.0, which ends with Blocked.
+const minReportBytes = 25
+
+// decodeReport leaves out the fields of later releases, and those that earlier ones lack are zero.
 func decodeReport(body []byte) (r report, err error) {
-	if _, err := binary.Decode(body, binary.BigEndian, &r); err != nil { // later releases may append
+	if len(body) < minReportBytes {
 		return r, errFrame
 	}
-	return r, nil
+	whole := make([]byte, binary.Size(r))
+	copy(whole, body)
+	_, err = binary.Decode(whole, binary.BigEndian, &r)
+	return r, err
+}
+
+// newReport implements linkHost.
+func (m *member) newReport() report {
+	r := report{
+		Committed:     m.applied,
+		Configuration: m.machine.Cluster().GetConfiguration().GetIndex(),
+		Gap:           m.writesOverdue(),
+		Overloaded:    m.queued.Load(),
+		MoveDebt:      m.moves.debt(m.clock()),
+	}
+	if !m.votes(m.id) && (m.isStranded() || m.links.isUnheard()) {
+		r.Stranded = 1
+	}
+	return r
+}
+
+// checkLinks sends the reports that are due, and acts on what the links show. It is called on each
+// tick.
+func (m *member) checkLinks() {
+	if !m.links.onTick() {
+		return
+	}
+	m.isolated.Store(m.links.isIsolated())
+	m.ifLeading((*leader).reportToLearners)
+
+	switch p := m.peer(m.lead); {
+	case p == nil:
+	case m.links.flowsFrom(p):
+		m.noteAdvance()
+	case !m.votes(m.id) && m.links.silence(p) > m.links.patience()+2*pacedHeartbeatTicks*tickInterval:
+		// Raft has this time-out only for voters.
+		m.history.lost = p.GetName() + " did not answer"
+		_ = m.node.ForgetLeader() // fails only for messages of other nodes
+	}
+}
+
+// takeReport takes the report of a member or an observer.
+func (m *member) takeReport(from uint64, r report) {
+	if a := m.served.attached[from]; a != nil {
+		m.links.takeComplaint(&a.peer, r)
+	} else if p := m.peer(from); p != nil {
+		m.moves.adopt(r.MoveDebt, m.clock())
+		steady := m.links.hears(p)
+		m.links.takeReport(p, r)
+		m.ifLeading(func(l *leader) { l.compareReach(l.follower(from), steady) })
+	}
 }
 
 // acceptReport does not wait for the Raft loop to note what is committed: the loop may be stalled.
@@ -53,9 +111,9 @@ func (m *member) acceptReport(body []byte, from uint64) error {
 		return err
 	}
 
-	m.noteCommitted(r.Committed)
+	m.noteReport(r)
 	if !m.isStalled() {
-		m.later(len(body), func() { m.links.takeReport(from, r) })
+		m.later(len(body), func() { m.takeReport(from, r) })
 	}
 	return nil
 }

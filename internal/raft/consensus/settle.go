@@ -123,7 +123,7 @@ func (s *settling) awaitRole(ctx context.Context) error {
 func (s *settling) askRole() bool {
 	s.asked++
 	question := encodeValues(roleQuestion{s.cfg.Incarnation, s.asked, s.stopping})
-	for id := range *s.member.peers.Load() {
+	for id := range s.member.allPeers() {
 		if id == s.lead || s.stopping {
 			s.member.send(id, link.KindRole, question)
 		}
@@ -190,5 +190,6 @@ func (l *leader) isSettled(id uint64) bool {
 	if !l.termCommitted || len(l.conf.GetVotersOutgoing()) > 0 || l.store.proposedConfChange() {
 		return false
 	}
+	l.judge()
 	return planner.IsSettled(l.plannerInput(), id)
 }

@@ -34,13 +34,11 @@ type snapshots struct {
 	index     uint64 // of the newest one on disk, 0 if there is none
 	logBytes  int64  // appended to the log since then
 	writing   bool
-	wanted    bool   // a new member needs one, or the newest is damaged
+	wanted    bool   // after an import, or because the newest is damaged
 	failures  int    // since the last success
 	notBefore uint64 // tick of the next attempt
-	// untrimmed counts the bytes of log that were applied since the last trim. No trim happens before
-	// the tick keepUntil, because a member waits for a snapshot.
+	// untrimmed counts the bytes of log that were applied since the last trim.
 	untrimmed int64
-	keepUntil uint64
 	// received is a state that was restored from the leader's snapshot, until raft has decided
 	// about it.
 	received *state.Machine

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/snapshot"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -46,6 +47,7 @@ func newTransfers(m *member) transfers {
 // transfer is a snapshot that is being sent to a member.
 type transfer struct {
 	index       uint64
+	copied      *state.Snapshot // what is sent, nil for a file
 	sent, total atomic.Int64
 	// connectedAt is the address of the member's Raft connection, "" if there is none.
 	connectedAt string
@@ -54,7 +56,7 @@ type transfer struct {
 	turn        *turn
 }
 
-// sendSnapshot sends the newest snapshot to a member that lacks entries which the log does not have
+// sendSnapshot sends a snapshot to a member that lacks entries which the log does not have
 // any more.
 func (s *transfers) sendSnapshot(msg *pb.Message) {
 	to := s.member.peer(msg.GetTo())
@@ -62,16 +64,14 @@ func (s *transfers) sendSnapshot(msg *pb.Message) {
 		return
 	}
 
-	index := msg.GetSnapshot().GetMetadata().GetIndex()
-	// A member of a former release has ignored this snapshot, because it was written before the
-	// member joined.
-	if !inConfState(msg.GetSnapshot().GetMetadata().GetConfState(), msg.GetTo()) && to.snapshotIndex == index {
-		s.member.store.snapshots.wanted = !s.member.store.snapshots.writing
-		s.inbox.do(func() { s.member.node.ReportSnapshot(to.GetRaftId(), raft.SnapshotFailure) })
-		return
+	of := msg.GetSnapshot().GetMetadata()
+	t := &transfer{index: of.GetIndex()}
+	// A member of a former release ignores a snapshot that was written before it joined.
+	ignored := !inConfState(of.GetConfState(), msg.GetTo()) && to.snapshotIndex == t.index
+	if store := s.member.store; ignored || !store.canSendFile() || t.index != store.snapshots.index {
+		t.copied = s.copyState()
+		t.index, msg.Snapshot = s.applied, newSnapshot(s.applied, t.copied.Term(), confState(t.copied.Cluster()))
 	}
-
-	t := &transfer{index: index}
 	if to.contact.connected {
 		t.connectedAt = to.contact.addr
 	}
@@ -101,7 +101,7 @@ func (s *transfers) sendSnapshot(msg *pb.Message) {
 // replaceIfDamaged reads a snapshot whose transfer has failed. If the file is damaged or missing,
 // the state in memory is written again: the member needs that, and so does this node's next start.
 func (s *transfers) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
-	if t.unreachable || s.ctx.Err() != nil {
+	if t.unreachable || t.copied != nil || s.ctx.Err() != nil {
 		return
 	}
 
@@ -137,10 +137,19 @@ func (s *transfers) dialForSnapshot(to *peer, t *transfer) (net.Conn, error) {
 	return conn, err
 }
 
+// open returns the file of a transfer, and its length.
+func (s *transfers) open(t *transfer, term uint64) (io.ReadCloser, int64, error) {
+	meta := snapshot.Meta{Index: t.index, Term: term}
+	if t.copied != nil {
+		return snapshot.Stream(meta, t.copied)
+	}
+	return s.member.store.snaps.Raw(meta)
+}
+
 // transferSnapshot sends a snapshot to a member. If waits is set, it waits for a turn after it has
 // opened the file, because a newer snapshot may replace that file during the wait.
 func (s *transfers) transferSnapshot(to *peer, t *transfer, msg *pb.Message, waits bool) error {
-	file, size, err := s.member.store.snaps.Raw(snapshot.Meta{Index: t.index, Term: msg.GetSnapshot().GetMetadata().GetTerm()})
+	file, size, err := s.open(t, msg.GetSnapshot().GetMetadata().GetTerm())
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -9,10 +10,10 @@ import (
 	"strings"
 
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -96,23 +97,24 @@ func (m *member) requestTransfer(to uint64) {
 }
 
 // transferLeadership begins to transfer leadership from this node to a voter, or to the one that
-// has most of the log if to is raft.None. It returns false if that voter, or every one, is silent
+// works best if to is raft.None. It returns false if that voter, or every one, is silent
 // or stops: raft accepts no proposals during a transfer.
 func (l *leader) transferLeadership(to uint64) bool {
-	var best, match uint64
-	l.member.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-		// p.RecentActive is false for everyone once in each election timeout.
-		other := l.follower(id)
-		if other == nil || kind != raft.ProgressTypePeer || !l.isActive(other) || l.member.settling.isStopping(other.peer) {
-			return
+	l.judge()
+	var able []*follower
+	for _, id := range l.voters() {
+		f := l.follower(id)
+		if f != nil && (to == raft.None || to == id) && f.match > 0 && f.Verdict != verdict.Silent && !l.member.settling.isStopping(f.peer) {
+			able = append(able, f)
 		}
-		if p.Match > match && (to == raft.None || id == to) {
-			best, match = id, p.Match
-		}
-	})
-	if best == 0 {
+	}
+	if len(able) == 0 {
 		return false
 	}
-	l.member.node.TransferLeader(best)
+
+	best := slices.MaxFunc(able, func(a, b *follower) int {
+		return cmp.Or(cmp.Compare(a.Verdict, b.Verdict), cmp.Compare(a.match, b.match), cmp.Compare(a.link.heard, b.link.heard))
+	})
+	l.member.node.TransferLeader(best.GetRaftId())
 	return true
 }

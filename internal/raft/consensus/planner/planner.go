@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -43,18 +44,19 @@ type Member struct {
 	Name     string
 	PID      uint32
 	Role     Role
-	Active   bool          // it answers
-	CaughtUp bool          // it has almost all of the log
-	Silent   time.Duration // since it has answered
+	Verdict  verdict.Verdict
+	Failing  time.Duration // how long it has been stuck or silent
 	Stopping bool          // it has announced an orderly stop, and has not started again
 
 	Zone        string // "" if it has none
 	ZoneUnknown bool   // the leader has not heard yet whether it has one
-	// Impaired: it does not do its part, even if it answers (S21). Such a learner gets no vote.
-	Impaired bool
 	// Probation is how much longer it must work before it may displace a voter; see [History].
 	Probation time.Duration
 }
+
+func (m Member) answers() bool  { return m.Verdict != verdict.Silent }
+func (m Member) advances() bool { return m.Verdict >= verdict.Lags }
+func (m Member) works() bool    { return m.Verdict == verdict.Works }
 
 // Plan is what the leader does next. At most one of its fields is set, apart from the reasons.
 type Plan struct {
@@ -72,7 +74,7 @@ type Cluster struct {
 	Self         uint64 // the leader's Raft ID
 	Peers        []*statepb.Peer
 	Members      []Member
-	ReplaceAfter time.Duration // 0 or less: silent voters are never replaced
+	ReplaceAfter time.Duration // 0 or less: stuck and silent voters are never replaced
 }
 
 // Next returns the next change. It does not modify c.
@@ -109,7 +111,7 @@ func (p *planner) plan() Plan {
 	stay, leave := p.divide()
 	next := &state.Reconfiguration{}
 	for _, m := range stay {
-		if m.Role == Admitted && m.Active {
+		if m.Role == Admitted && m.answers() {
 			next.Learners = append(next.Learners, m.ID)
 		}
 	}
@@ -149,7 +151,7 @@ func (p *planner) keepLeader(next *state.Reconfiguration) bool {
 func (p *planner) remainingVoter(next *state.Reconfiguration) uint64 {
 	for _, m := range p.Members {
 		changed := slices.Contains(next.Learners, m.ID) || slices.Contains(next.Removed, m.ID)
-		if m.Role == Voter && m.ID != p.Self && !changed && m.Active && m.CaughtUp && !m.Stopping {
+		if m.Role == Voter && m.ID != p.Self && !changed && m.works() && !m.Stopping {
 			return m.ID
 		}
 	}
@@ -162,7 +164,7 @@ func (p *planner) divide() (stay, leave []Member) {
 	names := p.listedNames()
 	current := make(map[string]Member, len(p.Members)) // by name
 	for i, m := range p.Members {
-		if before, ok := current[names[i]]; names[i] != "" && (!ok || m.Active && !before.Active || m.Active == before.Active && m.ID > before.ID) {
+		if before, ok := current[names[i]]; names[i] != "" && (!ok || cmp.Or(falseFirst(m.answers(), before.answers()), cmp.Compare(m.ID, before.ID)) > 0) {
 			current[names[i]] = m
 		}
 	}
@@ -204,20 +206,21 @@ func (p *planner) listedNames() []string {
 // roster sorts the members that stay by what they can do for the quorum.
 type roster struct {
 	voters  []Member
-	absent  []Member // voters that stop, or have been silent for too long
+	absent  []Member // voters that stop, or have been stuck or silent for too long
 	ready   []Member // learners that can vote now
 	joining []string // names of those that can vote when they have caught up
 }
 
 func (p *planner) roster(stay []Member) (r roster) {
 	for _, m := range stay {
+		failed := p.ReplaceAfter > 0 && m.Failing >= p.ReplaceAfter && !(m.answers() && mutation.Bug(mutation.StuckKeepsVote))
 		switch {
-		case m.Role == Voter && (m.Stopping || !m.Active && p.ReplaceAfter > 0 && m.Silent >= p.ReplaceAfter):
+		case m.Role == Voter && (m.Stopping || failed):
 			r.absent = append(r.absent, m)
 		case m.Role == Voter:
 			r.voters = append(r.voters, m)
-		case m.Stopping || !m.Active || m.Impaired:
-		case m.Role == Learner && (m.CaughtUp || mutation.Bug(mutation.PromoteEarly)):
+		case m.Stopping || !m.advances():
+		case m.Role == Learner && (m.works() || mutation.Bug(mutation.PromoteEarly)):
 			r.ready = append(r.ready, m)
 		default:
 			r.joining = append(r.joining, m.Name)
@@ -234,7 +237,7 @@ func (p *planner) countVoters() int {
 }
 
 // targetVoters returns how many members should vote (S6). The number grows only with members that
-// answer and have caught up. Five voters become three if one of them has no successor.
+// work. Five voters become three if one of them has no successor.
 func (p *planner) targetVoters(r roster) int {
 	present := p.countVoters()
 	available := len(r.voters) + len(r.ready)
@@ -250,11 +253,11 @@ func (p *planner) targetVoters(r roster) int {
 		keep = minVoters
 	}
 
-	live := len(r.ready) + count(r.voters, func(m Member) bool { return m.Active && m.CaughtUp })
+	live := len(r.ready) + count(r.voters, Member.works)
 	return max(min(keep, p.votersFor(len(p.Peers))), p.votersFor(live))
 }
 
-// chooseVoters decides who votes. No voter that is listed and answers loses its vote unless there
+// chooseVoters decides who votes. No voter that is listed and advances loses its vote unless there
 // are too many, it stops, or its zone has a majority (S6).
 func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member) {
 	r := p.roster(stay)
@@ -265,10 +268,10 @@ func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member
 	// tolerates as many failures as with five.
 	if p.votersFor(len(r.voters)+len(r.ready)) > target && len(r.voters) <= target {
 		r.voters = slices.DeleteFunc(r.voters, func(m Member) bool {
-			if !m.Active {
+			if !m.answers() {
 				r.absent = append(r.absent, m)
 			}
-			return !m.Active
+			return !m.answers()
 		})
 	}
 
@@ -300,7 +303,7 @@ func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member
 	}
 
 	for _, m := range p.mostUsefulFirst(leave) {
-		if m.Role == Voter && vacant > 0 && (m.Active && !m.Stopping || len(r.joining) > 0) {
+		if m.Role == Voter && vacant > 0 && (m.advances() && !m.Stopping || len(r.joining) > 0) {
 			successor := cmp.Or(strings.Join(r.joining, ", "), "another node")
 			p.wait("member %d (%s) keeps its vote until %s has caught up", m.ID, m.Name, successor)
 			vacant--
@@ -311,16 +314,13 @@ func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member
 }
 
 // mostUsefulFirst sorts members by how much their votes are worth: the leader, then by the time
-// since they have answered.
+// for which they have failed.
 func (p *planner) mostUsefulFirst(members []Member) []Member {
 	rank := func(m Member) time.Duration {
-		switch {
-		case m.ID == p.Self:
+		if m.ID == p.Self {
 			return -1
-		case m.Active:
-			return 0
 		}
-		return m.Silent
+		return m.Failing
 	}
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(rank(a), rank(b)) })
 	return members
@@ -337,36 +337,26 @@ func count(members []Member, match func(Member) bool) (n int) {
 
 func largestOdd(n int) int { return n - (1 - n%2) }
 
-// lostQuorum returns why a change must wait: a majority of the voters must answer, before it and
+// lostQuorum returns why a change must wait: a majority of the voters must advance, before it and
 // after it.
 func (p *planner) lostQuorum(next *state.Reconfiguration) string {
-	var before, after, activeBefore, activeAfter int
-	var silent []string
-	for _, m := range p.Members {
-		active := 0
-		if m.Active {
-			active = 1
-		}
-		if m.Role == Voter {
-			before++
-			activeBefore += active
-		}
-		stays := m.Role == Voter && !slices.Contains(next.Learners, m.ID) &&
-			(!slices.Contains(next.Removed, m.ID) || mutation.Bug(mutation.CountRemoved))
-		if stays || slices.Contains(next.Voters, m.ID) {
-			after++
-			activeAfter += active
-			if !m.Active {
-				silent = append(silent, m.Name)
-			}
-		}
-	}
-
-	if activeBefore > before/2 && activeAfter > after/2 {
+	before := filter(p.Members, func(m Member) bool { return m.Role == Voter })
+	after := filter(p.Members, func(m Member) bool {
+		removed := slices.Contains(next.Removed, m.ID) && !mutation.Bug(mutation.CountRemoved)
+		return m.Role == Voter && !removed && !slices.Contains(next.Learners, m.ID) || slices.Contains(next.Voters, m.ID)
+	})
+	if count(before, Member.advances) > len(before)/2 && count(after, Member.advances) > len(after)/2 {
 		return ""
 	}
+
+	var failing []string
+	for _, m := range after {
+		if !m.advances() {
+			failing = append(failing, m.Name)
+		}
+	}
 	return fmt.Sprintf("a change to %d voters waits for %s, since a majority of them must answer",
-		after, strings.Join(silent, ", "))
+		len(after), strings.Join(failing, ", "))
 }
 
 func (p *planner) isSettled(id uint64) bool {
@@ -384,8 +374,8 @@ func (p *planner) isSettled(id uint64) bool {
 	for i := range p.Members {
 		m := &p.Members[i]
 		voters[m.ID] = m.Role == Voter
-		if m.ID == id || asker.Stopping && m.Active {
-			m.Role, m.Active, m.CaughtUp = max(m.Role, Learner), true, true
+		if m.ID == id && m.Verdict != verdict.Stuck || asker.Stopping && m.advances() {
+			m.Role, m.Verdict, m.Failing = max(m.Role, Learner), verdict.Works, 0
 		}
 		if (m.ID == id || !asker.Stopping) && m.Probation <= briefProbation { // they may be needed together
 			m.Probation = 0

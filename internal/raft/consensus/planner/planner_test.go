@@ -9,12 +9,14 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 // TestController runs the script in testdata/controller.txt. Its input is a peers list, the leader,
-// and the members: for each its Raft ID, name, PID, role, and whether it is behind, silent, gone or
-// stopping. The output is the next configuration change, or what the leader waits for.
+// and the members: for each its Raft ID, name, PID, role, and whether it is behind, stuck,
+// long-stuck, silent, gone or stopping.
+// The output is the next configuration change, or what the leader waits for.
 func TestController(t *testing.T) {
 	datadriven.RunTest(t, "testdata/controller.txt", func(t *testing.T, d *datadriven.TestData) string {
 		p := Cluster{ReplaceAfter: 10 * time.Minute}
@@ -44,7 +46,7 @@ func TestController(t *testing.T) {
 }
 
 func parseCandidate(t *testing.T, words []string) Member {
-	m := Member{Active: true, CaughtUp: true}
+	m := Member{Verdict: verdict.Works}
 	if _, err := fmt.Sscan(strings.Join(words[:3], " "), &m.ID, &m.Name, &m.PID); err != nil {
 		t.Fatal(err)
 	}
@@ -52,13 +54,17 @@ func parseCandidate(t *testing.T, words []string) Member {
 	for _, w := range words[4:] {
 		switch w {
 		case "behind":
-			m.CaughtUp = false
+			m.Verdict = verdict.Lags
 		case "silent":
-			m.Active, m.CaughtUp, m.Silent = false, false, time.Minute
+			m.Verdict, m.Failing = verdict.Silent, time.Minute
+		case "stuck":
+			m.Verdict, m.Failing = verdict.Stuck, time.Minute
+		case "long-stuck":
+			m.Verdict, m.Failing = verdict.Stuck, time.Hour
 		case "stopping":
 			m.Stopping = true
 		case "gone":
-			m.Active, m.CaughtUp, m.Silent = false, false, time.Hour
+			m.Verdict, m.Failing = verdict.Silent, time.Hour
 		default:
 			t.Fatalf("unknown word %q", w)
 		}

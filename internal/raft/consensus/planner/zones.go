@@ -19,13 +19,10 @@ import (
 // restart takes less.
 const briefSilence = 10 * time.Second
 
-// HasZones reports whether any member has a zone.
-func (c Cluster) HasZones() bool {
+// hasZones reports whether any member has a zone.
+func (c Cluster) hasZones() bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Zone != "" })
 }
-
-// works reports whether a member does its part now.
-func (m Member) works() bool { return m.Active && m.CaughtUp && !m.Impaired }
 
 // isProven reports whether a member works, has done so for long enough, and is known to be in its
 // zone or in none.
@@ -58,11 +55,11 @@ func (r roster) pool() []Member {
 
 // voterLimit returns how many members may vote: three if they can be safe and five cannot.
 func (p *planner) voterLimit(r roster) int {
-	if !p.HasZones() || len(r.voters)+len(r.ready) < maxVoters || canBeSafe(r.pool(), maxVoters) {
+	if !p.hasZones() || len(r.voters)+len(r.ready) < maxVoters || canBeSafe(r.pool(), maxVoters) {
 		return maxVoters
 	}
 
-	three := filter(r.pool(), func(m Member) bool { return m.Active || m.Silent < briefSilence })
+	three := filter(r.pool(), func(m Member) bool { return m.Failing < briefSilence })
 	if p.countVoters() > minVoters {
 		three = filter(r.voters, Member.isProven) // the others lose their votes for these
 	}
@@ -74,7 +71,7 @@ func (p *planner) voterLimit(r roster) int {
 
 // mostNeeded returns the index of the learner that is to join the voters, which will be n.
 func (p *planner) mostNeeded(learners, voters []Member, n int) int {
-	if !p.HasZones() {
+	if !p.hasZones() {
 		return 0
 	}
 
@@ -91,16 +88,16 @@ func (p *planner) mostNeeded(learners, voters []Member, n int) int {
 	return slices.Index(learners, best)
 }
 
-// leastNeeded returns the index of the voter to demote, which is never the leader: a silent one,
+// leastNeeded returns the index of the voter to demote, which is never the leader: a failing one,
 // else one of the zone with most votes, else the one with the highest PID.
 func (p *planner) leastNeeded(voters []Member) int {
-	zones := p.HasZones()
+	zones := p.hasZones()
 	others := filter(voters, func(m Member) bool { return m.ID != p.Self })
 	slices.Reverse(others)
 
 	least := slices.MinFunc(others, func(a, b Member) int {
 		return cmp.Or(
-			falseFirst(a.Active, b.Active),
+			falseFirst(a.advances(), b.advances()),
 			cmp.Compare(max(1, votesBeside(b, voters)), max(1, votesBeside(a, voters))),
 			falseFirst(zones && a.works(), zones && b.works()),
 			falseFirst(zones && a.isProven(), zones && b.isProven()),

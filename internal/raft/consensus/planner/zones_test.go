@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -19,7 +20,7 @@ func parseZones(t *testing.T, members string) Cluster {
 	c := Cluster{Self: 1, ReplaceAfter: 10 * time.Minute}
 	for i, word := range strings.Fields(members) {
 		name, state, _ := strings.Cut(word, ":")
-		m := Member{ID: uint64(i + 1), PID: uint32(i + 1), Name: strings.ToLower(name), Role: Learner, Active: true, CaughtUp: true}
+		m := Member{ID: uint64(i + 1), PID: uint32(i + 1), Name: strings.ToLower(name), Role: Learner, Verdict: verdict.Works}
 		if m.Zone = strings.Trim(m.Name[:1], "x"); m.Name != name {
 			m.Role = Voter
 		}
@@ -27,9 +28,9 @@ func parseZones(t *testing.T, members string) Cluster {
 		switch state {
 		case "":
 		case "behind":
-			m.CaughtUp = false
-		case "impaired":
-			m.Impaired = true
+			m.Verdict = verdict.Lags
+		case "stuck":
+			m.Verdict = verdict.Stuck
 		case "new":
 			m.Probation = time.Second
 		case "flapping":
@@ -39,15 +40,15 @@ func parseZones(t *testing.T, members string) Cluster {
 		case "unknown":
 			m.Zone, m.ZoneUnknown = "", true
 		case "restarting":
-			m.Active, m.CaughtUp, m.Silent = false, false, time.Second
+			m.Verdict, m.Failing = verdict.Silent, time.Second
 		case "silent":
-			m.Active, m.CaughtUp, m.Silent = false, false, time.Minute
+			m.Verdict, m.Failing = verdict.Silent, time.Minute
 		case "gone":
-			m.Active, m.CaughtUp, m.Silent = false, false, time.Hour
+			m.Verdict, m.Failing = verdict.Silent, time.Hour
 		case "silent,unknown":
-			m.Active, m.CaughtUp, m.Silent, m.Zone, m.ZoneUnknown = false, false, time.Minute, "", true
+			m.Verdict, m.Failing, m.Zone, m.ZoneUnknown = verdict.Silent, time.Minute, "", true
 		case "gone,unknown":
-			m.Active, m.CaughtUp, m.Silent, m.Zone, m.ZoneUnknown = false, false, time.Hour, "", true
+			m.Verdict, m.Failing, m.Zone, m.ZoneUnknown = verdict.Silent, time.Hour, "", true
 		default:
 			t.Fatalf("unknown state %q", state)
 		}
@@ -101,10 +102,10 @@ func TestZones(t *testing.T) {
 		{"a steady node goes first", "A1 A2 A3 C1 C2 b1:flapping b2", "+b2 -a3"},
 		{"a steady node takes a free vote", "A1 A2 B1:stopping C1 C2 b2:flapping b3", "+b3 -b1"},
 		{"behind", "A1 A2 A3 C1 C2 b1:behind", ""},
-		{"impaired", "A1 A2 A3 C1 C2 b1:impaired", ""},
-		{"impaired, and a vote is free", "A1 A2 B1:stopping C1 C2 b2:impaired a3", "+a3 -b1"},
+		{"stuck", "A1 A2 A3 C1 C2 b1:stuck", ""},
+		{"stuck, and a vote is free", "A1 A2 B1:stopping C1 C2 b2:stuck a3", "+a3 -b1"},
 		{"the zone of a learner is not known", "A1 A2 A3 C1 C2 b1:unknown", ""},
-		{"a voter that does not work is displaced first", "A1 A2:impaired A3 C1 C2 b1", "+b1 -a2"},
+		{"a voter that does not work is displaced first", "A1 A2:stuck A3 C1 C2 b1", "+b1 -a2"},
 		{"a bare majority", "A1 A2 A3 C1:silent C2:silent b1", "zone a keeps its majority of the votes until more voters work"},
 
 		{"two zones", "A1 A2 A3 A4 B1 b2 b3", ""},
@@ -145,7 +146,7 @@ func TestZones(t *testing.T) {
 
 // A node is ready when it has the vote that its zone needs, unless that takes long.
 func TestSettledWithZones(t *testing.T) {
-	for state, want := range map[string]bool{"new": false, "behind": false, "flapping": true, "impaired": true} {
+	for state, want := range map[string]bool{"new": false, "behind": false, "flapping": true, "stuck": true} {
 		if got := IsSettled(parseZones(t, "A1 A2 A3 C1 C2 b1:"+state), 6); got != want {
 			t.Errorf("%s: settled is %v", state, got)
 		}
@@ -173,7 +174,7 @@ func drawCluster(t *rapid.T, faults bool) Cluster {
 		pids[i] = uint32(i + 1)
 	}
 	for i, pid := range rapid.Permutation(pids).Draw(t, "PIDs") {
-		m := Member{ID: uint64(i + 1), PID: pid, Name: fmt.Sprint("n", i+1), Role: Learner, Active: true, CaughtUp: true}
+		m := Member{ID: uint64(i + 1), PID: pid, Name: fmt.Sprint("n", i+1), Role: Learner, Verdict: verdict.Works}
 		m.Zone = strings.Trim(rapid.SampledFrom(strings.Split(zones, "")).Draw(t, "zone"), "-")
 		if i < votes {
 			m.Role = Voter
@@ -191,9 +192,10 @@ func drawCluster(t *rapid.T, faults bool) Cluster {
 func drawFault(t *rapid.T, m *Member) {
 	switch rapid.IntRange(0, 13).Draw(t, "fault") {
 	case 7:
-		m.CaughtUp = false
+		m.Verdict = verdict.Lags
 	case 8:
-		m.Impaired = true
+		m.Failing = rapid.SampledFrom([]time.Duration{time.Second, time.Hour}).Draw(t, "stuck")
+		m.Verdict = verdict.Stuck
 	case 9:
 		m.Stopping = true
 	case 10:
@@ -201,8 +203,8 @@ func drawFault(t *rapid.T, m *Member) {
 	case 11:
 		m.Zone, m.ZoneUnknown = "", true
 	case 12, 13:
-		m.Active, m.CaughtUp = false, false
-		m.Silent = rapid.SampledFrom([]time.Duration{time.Second, time.Minute, time.Hour}).Draw(t, "silence")
+		m.Verdict = verdict.Silent
+		m.Failing = rapid.SampledFrom([]time.Duration{time.Second, time.Minute, time.Hour}).Draw(t, "silence")
 	}
 }
 
@@ -248,7 +250,7 @@ func withoutZones(c Cluster) Cluster {
 	c.Members = slices.Clone(c.Members)
 	for i := range c.Members {
 		m := &c.Members[i]
-		m.Zone, m.ZoneUnknown, m.Probation, m.Impaired = "", false, 0, false
+		m.Zone, m.ZoneUnknown, m.Probation = "", false, 0
 	}
 	return c
 }
@@ -263,8 +265,8 @@ func TestChangesAreSafe(t *testing.T) {
 			}
 
 			was, now := voters(before), voters(after)
-			live := func(m Member) bool { return m.Active && !m.Stopping }
-			active := func(m Member) bool { return m.Active }
+			live := func(m Member) bool { return m.advances() && !m.Stopping }
+			active := func(m Member) bool { return m.advances() }
 			if len(now)%2 == 0 || len(now) > maxVoters || len(now) < min(len(was), minVoters) {
 				t.Fatalf("%d voters become %d", len(was), len(now))
 			}
@@ -288,12 +290,12 @@ func TestChangesAreSafe(t *testing.T) {
 // checkDisplacement checks a change that takes the vote of a member that runs.
 func checkDisplacement(t *rapid.T, before, after Cluster, p Plan) {
 	was, now := voters(before), voters(after)
-	displaced := filter(was, func(m Member) bool { return m.Active && !m.Stopping && slices.Contains(p.Change.Learners, m.ID) })
+	displaced := filter(was, func(m Member) bool { return m.advances() && !m.Stopping && slices.Contains(p.Change.Learners, m.ID) })
 
 	switch {
 	case len(displaced) == 0:
 	case len(now) < len(was):
-		failed := slices.ContainsFunc(was, func(m Member) bool { return !m.Active || m.Stopping })
+		failed := slices.ContainsFunc(was, func(m Member) bool { return !m.advances() || m.Stopping })
 		if !failed && (survives(was) || !survives(now) || count(now, Member.works) < len(now)) {
 			t.Fatal("five voters become three without need, or without gain")
 		}
@@ -314,7 +316,7 @@ func TestVotersBecomeSafe(t *testing.T) {
 		spare := len(voters(c)) / 2
 		for i := range c.Members[1:] {
 			if m := &c.Members[i+1]; rapid.IntRange(0, 4).Draw(t, "gone") == 4 && (m.Role != Voter || spare > 0) {
-				m.Active, m.CaughtUp, m.Silent = false, false, time.Hour
+				m.Verdict, m.Failing = verdict.Silent, time.Hour
 				spare -= count(c.Members[i+1:i+2], func(m Member) bool { return m.Role == Voter })
 			}
 		}
@@ -341,14 +343,14 @@ func TestZonesThatChangeNothing(t *testing.T) {
 
 		for i := range c.Members {
 			m := &c.Members[i]
-			m.Zone, m.Impaired = "", m.Impaired && m.Role == Voter // only zones lead to trials
+			m.Zone = ""
 		}
 		if got := Next(c); !reflect.DeepEqual(got, want) {
 			t.Fatalf("probations have changed the plan from %+v to %+v", want.Change, got.Change)
 		}
 
 		// Zones also make a voter that is behind the first to lose its vote.
-		if slices.ContainsFunc(voters(plain), func(m Member) bool { return m.Active && !m.CaughtUp }) {
+		if slices.ContainsFunc(voters(plain), func(m Member) bool { return m.Verdict == verdict.Lags }) {
 			return
 		}
 		for _, zone := range []func(Member) string{

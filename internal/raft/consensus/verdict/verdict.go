@@ -1,0 +1,99 @@
+// Package verdict decides what the leader thinks of a member (S21). A member is measured against
+// the committed log, which a majority has stored. So load that slows all members counts against none.
+package verdict
+
+import (
+	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+)
+
+const (
+	// A member lags if it lacks an entry that was committed one to two times lagInterval ago.
+	lagInterval = 2 * time.Second
+	// stuckAfter is how long a member may lack committed entries without receiving any.
+	stuckAfter = 5 * time.Second
+)
+
+// Verdict is how well a member does its part. A higher one is better.
+type Verdict int
+
+// The verdicts.
+const (
+	Silent Verdict = iota // it does not answer
+	Stuck                 // it answers and does not advance
+	Lags                  // it advances, well behind the majority
+	Works                 // it keeps up, however far away it is
+)
+
+// String returns the verdict as the status shows it.
+func (v Verdict) String() string { return [...]string{"silent", "stuck", "lags", "works"}[v] }
+
+// Evidence is what the leader knows about a member at one moment.
+type Evidence struct {
+	Now time.Duration // since any fixed moment
+
+	Connected bool // there is a connection, and the member does not report that it hears nothing
+	// Silence is the time since the member was heard, and Patience how long that may be.
+	Silence, Patience time.Duration
+	Blocked           bool // large packets do not reach it
+
+	// Match is the last index that it has stored, Committed the last that a majority has.
+	Match, Committed uint64
+	Replicating      bool // the leader sends it entries as they come
+	Receiving        bool // bytes of entries or of a snapshot are arriving there
+}
+
+// Judgement is a verdict, and what the next one needs of earlier evidence. The zero value precedes
+// the first.
+type Judgement struct {
+	Verdict Verdict
+	// Cause says why the member is stuck.
+	Cause string
+	// Failing is the time since a stuck or silent member last did its part, 0 for others.
+	Failing time.Duration
+
+	begun   bool
+	match   uint64
+	sound   time.Duration // when it last did its part
+	waiting time.Duration // since when it has answered without advancing
+	// due is the index that it must have. next replaces that lagInterval after the time noted.
+	due, next uint64
+	noted     time.Duration
+}
+
+// Judge returns the judgement that follows j. The leader calls it on each tick.
+func Judge(j Judgement, e Evidence) Judgement {
+	if !j.begun {
+		j = Judgement{begun: true, sound: e.Now, waiting: e.Now, due: e.Committed, next: e.Committed, noted: e.Now}
+	}
+	if e.Now-j.noted >= lagInterval {
+		j.due, j.next, j.noted = j.next, e.Committed, e.Now
+	}
+
+	silent := !e.Connected || e.Silence >= e.Patience
+	advances := e.Match > j.match || e.Match >= e.Committed || e.Receiving && !mutation.Bug(mutation.SlowIsStuck)
+	if j.match = e.Match; advances || silent {
+		j.waiting = e.Now
+	}
+
+	switch j.Cause = ""; {
+	case silent:
+		j.Verdict = Silent
+	case e.Blocked:
+		j.Verdict, j.Cause = Stuck, "it does not answer large packets from the leader: check the MTU of that path"
+	case e.Now-j.waiting >= stuckAfter:
+		j.Verdict, j.Cause = Stuck, "it stores no entries: check its disk, and the MTU of the path from the leader"
+	case !e.Replicating || e.Match < j.due:
+		j.Verdict = Lags
+	default:
+		j.Verdict = Works
+	}
+
+	if j.Failing = 0; j.Verdict <= Stuck {
+		j.Failing = e.Now - j.sound
+	} else if advances {
+		j.sound = max(j.sound, e.Now-e.Silence)
+	}
+	return j
+}
