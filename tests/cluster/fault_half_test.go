@@ -122,6 +122,10 @@ func TestNoStormOfElections(t *testing.T) {
 		{"large packets from a follower are lost", func(t *testing.T, c *kithtest.Cluster) {
 			c.DropLargePackets(nodeByRole(t, c, "follower").Name())
 		}, 0},
+		{"large packets from a far follower are lost", func(t *testing.T, c *kithtest.Cluster) {
+			c.Network().SetDefault(memnet.Conditions{Delay: 100 * time.Millisecond})
+			c.DropLargePackets(nodeByRole(t, c, "follower").Name())
+		}, 0},
 		{"large packets to a follower are lost", func(t *testing.T, c *kithtest.Cluster) {
 			follower := nodeByRole(t, c, "follower")
 			for _, n := range c.Nodes() {

@@ -20,11 +20,11 @@
 // through the interface driver, so neither it nor an observer has a path to Raft or the log. A
 // member creates a new leader for each election that it wins, and never resets one. It leaves five
 // jobs to types of their own: crashDetector, links, transfers (of snapshots), settling (of roles at
-// a start or stop) and servedObservers.
+// a start or stop) and servedObservers. Links and sessions see only linkHost and sessionHost.
 //
-// What needs none of their fields is in packages: planner decides about the voters, proposal keeps
-// pending proposals, notify calls subscribers, and describe writes the texts of the timeline. All
-// lasting connections are dialled, checked and replaced by link.PeerConn.
+// What needs none of their fields is in packages: verdict judges members, planner decides about the
+// voters, proposal keeps pending proposals, notify calls subscribers, and describe writes the texts
+// of the timeline. All lasting connections are dialled, checked and replaced by link.PeerConn.
 //
 // # Locks
 //
@@ -81,10 +81,10 @@
 //
 // # Half failures
 //
-// A duty stays only with a node that performs it. Voters exchange reports about their links
-// (report.go, links.go, large_packets.go), and the leader hands over to a voter that more nodes reach
-// (leader_choice.go). A node that does not apply the log, or whose proposals do not arrive, does not
-// renew sessions, and its status says why (progress.go).
+// Voters exchange reports about their links (report.go, links.go, large_packets.go). The leader
+// forms one verdict for each member (leader.judge), and hands over to a voter that more voters reach
+// (leader_choice.go). A node finds out by itself whether it is stuck (progress.go). It then renews no
+// session, nor one whose grant it does not apply in time (renewals.go).
 //
 // # Nodes that do not vote
 //

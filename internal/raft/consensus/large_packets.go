@@ -87,6 +87,11 @@ func (s *links) probed(p *peer, err error) {
 	}
 }
 
+// isUnsure reports whether a probe is under way that does not just repeat a recent one.
+func (s *links) isUnsure(p *peer) bool {
+	return p.link.probing && (p.link.nextProbe == 0 || s.now-p.link.nextProbe > passedPause)
+}
+
 // flowsFrom reports whether much has just arrived from a member.
 func (s *links) flowsFrom(p *peer) bool {
 	return p.link.flowed != 0 && s.now-p.link.flowed < markSilence

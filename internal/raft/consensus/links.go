@@ -129,7 +129,7 @@ func (s *links) mayReach(p *peer) bool {
 
 // surelyReaches reports whether a fresh report shows that the link to a voter works.
 func (s *links) surelyReaches(p *peer) bool {
-	return s.hasFreshReport(p) && !p.link.probing && s.mayReach(p)
+	return s.hasFreshReport(p) && !s.isUnsure(p) && !p.link.report.Unsure && s.mayReach(p)
 }
 
 // count returns the number of voters that match. This node always does.
@@ -234,7 +234,7 @@ func (s *links) sendMark(to *peer) {
 
 func (s *links) sendReport(to *peer) {
 	l, r := &to.link, s.host.newReport()
-	r.Linked, r.Flowing = s.hears(to) && !l.blocked, s.flowsFrom(to)
+	r.Linked, r.Flowing, r.Unsure = s.hears(to) && !l.blocked, s.flowsFrom(to), s.isUnsure(to)
 	if s.host.votes(s.id) {
 		r.Reach, r.Blocked = uint8(max(1, s.count(s.surelyReaches))), len(s.blockedVoters()) > 0
 		r.Gap = l.arrivals.skipped.Swap(false) || l.reportedAt-l.bulkHeard >= markSilence

@@ -50,8 +50,8 @@ type Config struct {
 	SessionTTL, SessionGrace time.Duration
 	// NoCrashDetection keeps the sessions of crashed nodes until they time out (S12).
 	NoCrashDetection bool
-	// ReplaceAfter is how long a voter may be silent before a learner replaces it; 0 or less: never
-	// replace.
+	// ReplaceAfter is how long a voter may be stuck or silent before a learner replaces it; 0 or
+	// less: never.
 	ReplaceAfter time.Duration
 	// Zone returns the zone of a node, "" if it has none, and false if that is not known yet. It
 	// must not block. Nil means that no node has a zone.

@@ -37,6 +37,8 @@ type report struct {
 	// Blocked: the sender's large packets to some voter are lost.
 	Blocked bool
 
+	// Unsure: the sender has yet to find out whether its large packets reach the receiver.
+	Unsure bool
 	// Overloaded: the sender leads and commits, and its entries wait long for that.
 	Overloaded bool
 	// MoveDebt is what the sender knows of the cluster's moveBudget.

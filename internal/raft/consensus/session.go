@@ -234,7 +234,13 @@ func (all *sessions) openSession(ctx context.Context) (*Session, error) {
 	}
 
 	s := all.newSession(id, all.cfg.SessionTTL)
-	s.renewed(requested)
+	if s.renewed(requested); s.Left() < s.TTL/2 {
+		// The command has waited, and the leader counts only from its commit. Nothing is held yet.
+		renewing, cancel := context.WithTimeout(ctx, s.TTL)
+		_ = s.Renew(renewing) // the deadline decides
+		cancel()
+	}
+
 	all.mu.Lock()
 	all.own = s
 	all.mu.Unlock()

@@ -183,7 +183,7 @@ func TestEndRacesExpiry(t *testing.T) {
 	})
 }
 
-// A session that took most of its TTL to open is renewed in time.
+// A session that took more than its TTL to open is usable.
 func TestSessionOpensSlowly(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newTestLeader(t)
@@ -205,13 +205,14 @@ func TestSessionOpensSlowly(t *testing.T) {
 			}
 			opened <- s
 		}()
-		alive(began.Add(lasts - c.cfg.SessionTTL/10))
+		alive(began.Add(2 * lasts))
 		c.acknowledge()
+		c.confirmRounds()
 		s := <-opened
 		if s == nil {
 			return
 		}
-		for time.Since(began) < lasts+c.cfg.SessionTTL/10 {
+		for time.Since(began) < 4*lasts {
 			c.confirmRounds()
 		}
 		if err := s.ctx.Err(); err != nil {
