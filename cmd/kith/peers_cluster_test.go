@@ -192,6 +192,6 @@ func TestJoinedCluster(t *testing.T) {
 	taken := launch(t, t.TempDir(), "agent", "--name", "bravo", "--http", "off", "--join", c.control,
 		"--key-file", filepath.Join(filepath.Dir(c.peersFile), "key"))
 	if code := taken.wait(t); code != exitFailed || !strings.Contains(taken.err.String(), "give this one another name") {
-		t.Errorf("a second bravo ended with %d: %s", code, &taken.err)
+		t.Errorf("a second bravo ended with %d: %s", code, taken.err)
 	}
 }

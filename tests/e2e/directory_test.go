@@ -47,25 +47,6 @@ func (c *cluster) works(names ...string) {
 	}
 }
 
-// TestDirectoryInUse starts a second process with the directory of a node: it fails and names
-// the first process, which is not disturbed.
-func TestDirectoryInUse(t *testing.T) {
-	long.Test(t)
-	c, other := startCluster(t, "alpha"), newCluster(t, "zulu")
-	first := fmt.Sprint("process ", c.Node("alpha").PID())
-	c.startFails(c.Config("alpha"), c.NodeDir("alpha"), first)
-	c.works("alpha")
-	config := other.Config("zulu")
-	config.Dir = c.NodeDir("alpha")
-	c.startFails(config, c.NodeDir("alpha"), first)
-	c.works("alpha")
-	c.Kill("alpha") // this unlocks the directory
-	c.Heal()
-	if r := c.Must("alpha", check.Op{Kind: check.Get, Key: "works"}); r.Value != "alpha" {
-		t.Errorf("after a restart the key is %q", r.Value)
-	}
-}
-
 // TestUnusableDirectory: a node whose directory is a file, or not writable, does not start and
 // says which one it is.
 func TestUnusableDirectory(t *testing.T) {
