@@ -2,13 +2,8 @@ package kith
 
 import (
 	"context"
-	"fmt"
-	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/doctor"
-	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )
@@ -97,147 +92,40 @@ type PortCheckup struct {
 	Took time.Duration `json:"took_ns,omitzero"`
 }
 
-const (
-	// probeLimit bounds all probes of a checkup, so that it arrives before its caller gives up.
-	probeLimit = 6 * time.Second
-	// readyLimit is how long a checkup waits for a read, the disk, and the conditions of the program.
-	readyLimit = 3 * time.Second
-)
-
 // Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
 // blocks until that is done, six seconds at most, or until ctx ends; then ports that were being
 // tried count as silent. It waits three seconds for a disk that hangs, whatever ctx says.
-func (n *Node) Checkup(ctx context.Context) Checkup {
-	raft := n.raft.Status()
-	status, faults := n.status(&raft)
-	c := Checkup{
-		Status:    status,
-		Consensus: status.Consensus,
-		SyncP99:   raft.SyncP99,
-		Faults:    faults,
-		DiskFree:  -1,
+func (n *Node) Checkup(ctx context.Context) Checkup { return n.newCheckup(n.health.Checkup(ctx)) }
+
+// newCheckup returns c as this package has it.
+func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
+	status := n.newStatus(c)
+	return Checkup{
+		Status:          status,
+		Consensus:       status.Consensus,
+		SyncP99:         c.SyncP99,
+		Faults:          c.Faults,
+		Warnings:        c.Warnings,
+		StateLimit:      c.StateLimit,
+		LockBytes:       c.LockBytes,
+		LockLimit:       c.LockLimit,
+		DiskFree:        c.DiskFree,
+		OpenFiles:       c.OpenFiles,
+		MaxFiles:        c.MaxFiles,
+		MemoryLimit:     c.MemoryLimit,
+		MemoryCollected: c.MemoryCollected,
+		ElectionTimeout: c.ElectionTimeout,
+		SessionTTL:      c.SessionTTL,
+		Peers:           newPeerCheckups(c.Peers),
+		Time:            c.Time,
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, probeLimit)
-	defer cancel()
-
-	var files fileCheckup
-	var filesErr error
-	var probes sync.WaitGroup
-	probes.Go(func() { files, filesErr = n.checkFiles(ctx) })
-	probes.Go(func() { c.Faults = append(c.Faults, n.readinessFaults(ctx, &raft)...) })
-	probes.Go(func() { c.Warnings = n.raft.CheckJoinAddrs(ctx) })
-	examiner := n.examiner(&raft)
-	c.Peers = newPeerCheckups(examiner.Peers(ctx, examiner.Tried()))
-	probes.Wait()
-
-	if own, _, _ := n.PeersLists(); !n.cfg.NoBootstrap && !n.cfg.Observer {
-		if warning := doctor.SecondCluster(own, n.Name(), &raft); warning != "" {
-			c.Warnings = append(c.Warnings, warning)
-		}
-	}
-
-	c.Warnings = append(c.Warnings, doctor.KeyRotation(n.endpoint.Key)...)
-	c.Warnings = append(c.Warnings, files.warnings...)
-	if filesErr != nil {
-		c.Faults = append(c.Faults, fmt.Sprintf("cannot examine its files: %v; look for a disk that hangs", filesErr))
-	} else {
-		c.DiskFree = files.diskFree
-	}
-	c.OpenFiles, c.MaxFiles = host.Descriptors()
-	c.ElectionTimeout, c.SessionTTL = n.cfg.ElectionTimeout, n.cfg.SessionTTL
-	if !n.host.Simulated {
-		c.MemoryLimit, c.MemoryCollected = doctor.MemoryLimit()
-	}
-
-	// View fails while there is no state, and then the limit stays 0.
-	_ = n.raft.View(func(m *state.Machine) {
-		usage := m.Usage()
-		c.StateLimit, c.LockBytes, c.LockLimit = uint64(usage.KeysQuota), uint64(usage.Other), uint64(usage.OtherQuota)
-	})
-
-	c.Time = n.host.Now()
-	return c
-}
-
-// fileCheckup is the part of a checkup that needs the disk.
-type fileCheckup struct {
-	warnings []string
-	diskFree int64 // -1 if it is unknown
-}
-
-// checkFiles examines the node's files. It fails if that takes seconds, as on a disk that hangs.
-func (n *Node) checkFiles(ctx context.Context) (fileCheckup, error) {
-	// A caller that is in a hurry proves nothing about the disk.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyLimit)
-	defer cancel()
-
-	return n.files.Do(ctx, func() (fileCheckup, error) {
-		c := fileCheckup{diskFree: -1}
-		c.warnings = append(doctor.KeyFile(n.endpoint.KeyFile(), n.endpoint.Key), n.warnings.Report()...)
-		if n.dir != "" {
-			if free, ok := host.FreeSpace(n.dir); ok {
-				c.diskFree = free
-			}
-		}
-		return c, nil
-	})
-}
-
-// readinessFaults returns the reasons why this node is not ready that its status does not have.
-func (n *Node) readinessFaults(ctx context.Context, raft *kithtype.ConsensusStatus) (faults doctor.Problems) {
-	probing, cancel := context.WithTimeout(ctx, readyLimit)
-	defer cancel()
-
-	var unmet []error
-	var checking sync.WaitGroup
-	checking.Go(func() { unmet = n.conditions.Unmet(probing) })
-	late := raft.Leader != "" && raft.Problem == "" && n.raft.Barrier(probing) != nil && probing.Err() != nil
-	checking.Wait()
-	if ctx.Err() != nil { // the caller has not waited long enough
-		return nil
-	}
-
-	if late {
-		faults.Add("a read has not completed within %v, so this node does not keep up: check its disk, and its link to the leader", readyLimit)
-	}
-	for _, err := range unmet {
-		faults.Add("not ready: %v", err)
-	}
-	return faults
 }
 
 // CheckPeers tries to reach the named peers or observers on each port, as [Node.Checkup] does. It
 // leaves out this node. It blocks until that is done or ctx ends. The ports have no address if the
 // node is unknown, or was not tried in time.
 func (n *Node) CheckPeers(ctx context.Context, names ...string) []PeerCheckup {
-	raft := n.raft.Status()
-	return newPeerCheckups(n.examiner(&raft).Peers(ctx, names))
-}
-
-// examiner returns the parts of this node that try the ports of others.
-func (n *Node) examiner(raft *kithtype.ConsensusStatus) doctor.Node {
-	node := doctor.Node{
-		Name: n.Name(),
-		Fleet: doctor.Fleet{
-			List:       n.Peers(),
-			Members:    n.Members(),
-			Voters:     doctor.Voters(raft),
-			Registered: raft.Observers,
-		},
-		Link:     n.link,
-		Network:  n.cfg.Network,
-		Ping:     n.gossip.Ping,
-		Endpoint: func(name string) string { return n.Peer(name).Status().Endpoint },
-	}
-
-	if n.messages.Port() != 0 {
-		node.Request = func(ctx context.Context, name string) error {
-			_, err := n.Request(ctx, name, transport.SubjectPing, nil)
-			return err
-		}
-	}
-	return node
+	return newPeerCheckups(n.health.CheckPeers(ctx, names))
 }
 
 func newPeerCheckups(all []kithtype.PeerCheckup) []PeerCheckup {

@@ -153,8 +153,6 @@ type ConsensusMember struct {
 	Lag uint64 `json:"lag,omitzero"`
 	// Active reports whether the member has answered recently. Only the leader sets it.
 	Active bool `json:"active,omitzero"`
-	// Silence is the time since the member was last heard. Only the leader sets it.
-	Silence time.Duration `json:"-"`
 	// Verdict is "works", "lags" (it stores entries, seconds after the majority), "stuck" (it answers
 	// and stores nothing) or "silent". Only the leader sets it, since release 0.6.0.
 	Verdict string `json:"verdict,omitempty"`

@@ -71,13 +71,7 @@ type Node struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup // goroutines of the node; they end with running
 
-	// What other parts of the program add to the health of the node.
-	problems, warnings doctor.Sources
-	conditions         doctor.Conditions
-
-	files       doctor.Guard[fileCheckup] // of checkups
-	stuckWrites doctor.StuckWrites
-	greetings   doctor.Greetings
+	health doctor.Monitor
 
 	applying  sync.Mutex // serialises new peers lists
 	closeOnce sync.Once

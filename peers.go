@@ -165,16 +165,3 @@ func (n *Node) PeersLists() (own, agreed, current *peers.Peers) {
 func (n *Node) WatchPeers(ctx context.Context) iter.Seq2[peers.Change, error] {
 	return n.list.Watch(ctx)
 }
-
-// peersProblems returns the files that this node has missed, and the nodes that its list lacks.
-func (n *Node) peersProblems() (problems []string) {
-	for _, f := range n.search.Unused() {
-		if f.Missed {
-			problems = append(problems, f.Text)
-		}
-	}
-	for _, name := range n.raft.Unlisted() {
-		problems = append(problems, name+" runs and asks to be admitted, but is not in the peers list: stop it, or add it")
-	}
-	return problems
-}

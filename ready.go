@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
-	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
@@ -21,12 +19,13 @@ var ErrNotReady = errors.New("kith: not ready")
 //
 // check is called for each probe, in a goroutine of its own and never twice at the same time. It
 // should return within milliseconds. One that panics, or has not returned when the probe ends,
-// fails the probe. Close does not wait for it.
+// fails the probe. Close does not wait for it. After a failure it is also called every two seconds
+// until it passes, and [Status].Findings has the failure meanwhile.
 func (n *Node) RequireForReady(name string, check func() error) (remove func()) {
 	if check == nil {
 		panic("kith: RequireForReady " + name + ": check is nil")
 	}
-	return n.conditions.Add(name, check)
+	return n.health.Conditions.Add(name, check)
 }
 
 // CheckReady is the readiness probe, which /readyz serves. It returns nil if [Node.Ready] does, the
@@ -36,34 +35,11 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 //
 // Errors: those of Ready, and [ErrNotReady], which wraps the errors of the conditions.
 func (n *Node) CheckReady(ctx context.Context) error {
-	if raft := n.raft.Status(); n.running.Err() == nil && doctor.Impaired(&raft) {
-		return notReady([]error{errors.New(raft.Problem)})
-	}
-	if stuck := n.stuckWrites.Problems(); n.running.Err() == nil && len(stuck) > 0 {
-		return notReady([]error{errors.New(stuck[0])})
-	}
-
-	var checking sync.WaitGroup
-	defer checking.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	var unmet []error
-	checking.Go(func() { unmet = n.conditions.Unmet(ctx) })
-	if err := n.Ready(ctx); err != nil {
+	reasons, err := n.health.CheckReady(ctx, n.Ready)
+	if err != nil {
 		return err
 	}
-
-	checking.Wait()
-	return notReady(unmet)
-}
-
-// watchWrites keeps n.stuckWrites up to date until the node begins to close.
-func (n *Node) watchWrites() {
-	n.stuckWrites.Watch(n.running, n.raft.Status, func(ctx context.Context, name string) doctor.Port {
-		raft := n.raft.Status()
-		return n.examiner(&raft).TryLarge(ctx, name)
-	})
+	return notReady(reasons)
 }
 
 // notReady returns the error of CheckReady for these reasons, nil if there is none.

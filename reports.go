@@ -22,9 +22,13 @@ func (n *Node) KeyFingerprint() string {
 // AddProblems adds a source of problems, like Config.Problems, to a node that runs. check returns
 // what is wrong with a part of the program, in sentences, for [Status] and `kith doctor`. It must
 // not block, and may be called concurrently. remove takes it away again.
-func (n *Node) AddProblems(check func() []string) (remove func()) { return n.problems.Add(check) }
+func (n *Node) AddProblems(check func() []string) (remove func()) {
+	return n.health.Problems.Add(check)
+}
 
 // AddWarnings adds a source of warnings: check returns what works now and may fail later, in
 // sentences, for [Checkup] and `kith doctor`. Warnings do not make the node unhealthy. check may
 // read local files, and may be called concurrently. remove takes it away again.
-func (n *Node) AddWarnings(check func() []string) (remove func()) { return n.warnings.Add(check) }
+func (n *Node) AddWarnings(check func() []string) (remove func()) {
+	return n.health.Warnings.Add(check)
+}

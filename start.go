@@ -69,7 +69,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if mutation.Bug(mutation.WaitForLog) {
 		n.log = cfg.Logger
 	}
-	n.problems.Add(n.logs.Problems)
+	if cfg.Problems != nil {
+		n.AddProblems(cfg.Problems)
+	}
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	n.running, n.stop = context.WithCancel(n.ctx)
 
@@ -111,7 +113,6 @@ func (n *Node) start(ctx context.Context) (err error) {
 		return err
 	}
 	n.search = n.newFileSearch(lists.Searched)
-	n.problems.Add(n.peersProblems)
 	if err := n.listen(ctx); err != nil {
 		return err
 	}
@@ -199,7 +200,6 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 	n.queues = queue.New(n.raft, n.Name())
 	n.handles = remote.NewHandles(n.queues)
 	n.backups = n.newBackups()
-	n.warnings.Add(n.backups.Warnings)
 	n.services = services.NewOwner(n.queues, n.log, n.AddProblems)
 	return nil
 }
@@ -310,7 +310,7 @@ func (n *Node) admit(ctx context.Context, h link.Hello) *link.Refusal {
 		return refusal
 	}
 
-	n.greetings.Add(h.Name)
+	n.health.Greetings.Add(h.Name)
 	return nil
 }
 
@@ -404,17 +404,18 @@ func (n *Node) run(addresses upkeep.AddressFile) {
 	// A call right after Start must find the nodes that gossip has reported already.
 	n.router.Update()
 
+	keeper := n.upkeep(addresses)
+	n.health.Node = n.healthParts(keeper.DNS.Problems)
+
 	close(n.started)
 	n.raft.Start()
 
 	n.wg.Go(func() { n.edits.Run(n.running) })
 	n.wg.Go(func() { n.source.Follow(n.running, n.list, n.log, n.edits.Edit) })
 	n.wg.Go(func() { n.search.Run(n.running) })
-	keeper := n.upkeep(addresses)
-	n.problems.Add(keeper.DNS.Problems)
 	n.wg.Go(func() { keeper.Run(n.running) })
 	n.wg.Go(n.awaitConflict)
-	n.wg.Go(n.watchWrites)
+	n.wg.Go(func() { n.health.Run(n.running) })
 	n.wg.Go(func() { n.backups.Run(n.running) })
 	if n.cfg.ForgetAfter > 0 && n.source.Syncer == nil {
 		n.wg.Go(func() { n.raft.ForgetPeers(n.running, n.cfg.ForgetAfter) })

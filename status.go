@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/node/doctor"
@@ -73,6 +72,9 @@ type Status struct {
 	Backup *kithtype.BackupStatus `json:"backup,omitempty"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
 	Problems []string `json:"problems"`
+	// Findings has the Problems with their codes, and what else the node knows without a probe:
+	// warnings, and conditions for readiness that fail. Nodes before release 0.6.0 report none.
+	Findings []kithtype.Finding `json:"findings,omitempty"`
 
 	// Agreement repeats Consensus, but has the State "founding" in place of "bootstrapping".
 	//
@@ -106,140 +108,87 @@ type MissingPeer struct {
 
 // Status describes this node from its local knowledge. It does not block. The caller owns the
 // result.
-func (n *Node) Status() Status {
-	raft := n.raft.Status()
-	s, _ := n.status(&raft)
-	return s
-}
+func (n *Node) Status() Status { return n.newStatus(n.health.Status()) }
 
-// status returns the node's status, and those of its problems that concern the node itself.
-func (n *Node) status(raft *kithtype.ConsensusStatus) (s Status, faults []string) {
-	s = Status{
-		Name:        n.endpoint.Self.Name,
-		PID:         n.endpoint.Self.PID,
-		Cluster:     n.endpoint.Cluster,
-		Version:     Version,
-		Incarnation: n.endpoint.ID,
-		Started:     n.endpoint.ID.Started(),
-		ControlAddr: n.link.Addr(),
-		Dir:         n.dir,
-		Encrypted:   !n.endpoint.Key.IsZero(),
-		Observer:    n.cfg.Observer,
-		Consensus:   newConsensusStatus(raft),
-		Backup:      n.backups.Status(),
-		Agreement:   newAgreementStatus(raft),
-	}
-	s.Zone, _ = n.gossip.Zone(s.Name)
-	n.describePeersList(&s)
-
-	list, members := n.Peers(), n.Members()
-	s.countMembers(members)
-
-	missing := doctor.WithoutRunning(doctor.Missing(list, members, n.gossip.SeedPeers()), raft, &n.greetings)
-	for _, m := range missing {
-		s.Missing = append(s.Missing, MissingPeer(m.MissingPeer))
-	}
-
-	advice := doctor.MajorityAdvice(doctor.MajorityStopped(raft, missing, len(list.Peers)))
-	problems := n.faults(s, raft, advice)
-	faults = slices.Clone(problems)
-	problems.AddMissing(missing, raft)
-	problems.AddMembers(list, members)
-	problems.AddQuorum(raft, missing, advice)
-	if sets, err := n.shards.TroubledSets(); err == nil { // otherwise other problems say why there is no state
-		problems.AddShards(sets)
-	}
-	s.Problems = problems
-
-	return s, faults
-}
-
-// describePeersList sets the fields of s that describe the peers list and its source.
-func (n *Node) describePeersList(s *Status) {
-	list := n.list.State()
-	s.PeersPath = n.endpoint.PeersPath
-	s.PeersPending = list.Pending
-	if !n.source.Standalone {
-		s.PeersLoaded = list.Loaded
-	}
-	if list.Err != nil {
-		s.PeersError = list.Err.Error()
+// newStatus returns the status in c as this package has it.
+func (n *Node) newStatus(c kithtype.Checkup) Status {
+	s := c.Status
+	status := Status{
+		Name:           s.Name,
+		PID:            s.PID,
+		Zone:           s.Zone,
+		Cluster:        s.Cluster,
+		Version:        s.Version,
+		Incarnation:    s.Incarnation,
+		Started:        s.Started,
+		ControlAddr:    s.ControlAddr,
+		Dir:            s.Dir,
+		Encrypted:      s.Encrypted,
+		Observer:       s.Observer,
+		PeersPath:      s.PeersPath,
+		PeersLoaded:    s.PeersLoaded,
+		PeersPending:   s.PeersPending,
+		PeersError:     s.PeersError,
+		PeersConflicts: s.PeersConflicts,
+		Alive:          s.Alive,
+		Observers:      s.Observers,
+		Leaving:        s.Leaving,
+		Left:           s.Left,
+		Failed:         s.Failed,
+		Unreachable:    s.Unreachable,
+		Backup:         s.Backup,
+		Problems:       s.Problems,
+		Findings:       s.Findings,
+		Consensus:      newConsensusStatus(c.Consensus),
+		Agreement:      newAgreementStatus(c.Consensus),
 	}
 
-	for _, c := range n.edits.Conflicts() {
-		s.PeersConflicts = append(s.PeersConflicts, c.String())
+	for _, m := range s.Missing {
+		status.Missing = append(status.Missing, MissingPeer(m))
 	}
-
 	if n.source.Syncer != nil {
-		s.Sync = new(n.source.Syncer.State())
+		status.Sync = new(n.source.Syncer.State())
+	}
+	return status
+}
+
+// healthParts returns the parts of this node that state facts about its health.
+func (n *Node) healthParts(dns func() []string) doctor.Node {
+	return doctor.Node{
+		Endpoint: n.endpoint,
+		Host:     n.host,
+		Network:  n.cfg.Network,
+		Link:     n.link,
+		Gossip:   n.gossip,
+		Raft:     n.raft,
+		Messages: n.messages,
+		Source:   &n.source,
+		List:     n.list,
+		Search:   n.search,
+		Edits:    n.edits,
+		Shards:   n.shards,
+		Backups:  n.backups,
+
+		Ended:      n.endCause,
+		PeersLists: n.PeersLists,
+		Log:        n.logs.Problems,
+		DNS:        dns,
+
+		Version:         Version,
+		Dir:             n.dir,
+		ElectionTimeout: n.cfg.ElectionTimeout,
+		SessionTTL:      n.cfg.SessionTTL,
+		Observer:        n.cfg.Observer,
+		NoBootstrap:     n.cfg.NoBootstrap,
+		NamesCluster:    n.cfg.Cluster != "",
+		MakesBackups:    n.cfg.Backups.Dir != "",
 	}
 }
 
-// countMembers sets the number of members in each state.
-func (s *Status) countMembers(members []membership.Member) {
-	for _, m := range members {
-		switch m.Status {
-		case membership.StatusAlive:
-			s.Alive++
-			if m.Observer {
-				s.Observers++
-			}
-		case membership.StatusLeaving:
-			s.Leaving++
-		case membership.StatusLeft:
-			s.Left++
-		case membership.StatusFailed:
-			s.Failed++
-		}
-
-		if m.Unreachable {
-			s.Unreachable++
-		}
+// endCause returns why the node has begun to close, nil while it runs.
+func (n *Node) endCause() error {
+	if n.running.Err() == nil {
+		return nil
 	}
-}
-
-// faults returns the problems of this node itself. advice is the remedy for a lost majority.
-func (n *Node) faults(s Status, raft *kithtype.ConsensusStatus, advice string) doctor.Problems {
-	var found doctor.Problems
-	if n.running.Err() != nil {
-		found.Add("this node has ended: %v", cmp.Or(context.Cause(n.ctx), ErrClosed))
-	}
-
-	if s.PeersError != "" {
-		found.Add("the newest peers list was not applied: %s", s.PeersError)
-	}
-	if s.Sync != nil && s.Sync.LastError != "" {
-		found.Add("%s does not deliver the peers list (the current one is %s old): %s",
-			s.Sync.URL, s.Sync.Age.Round(time.Second), s.Sync.LastError)
-	}
-
-	remote := func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }
-	if s.ControlAddr.Addr().IsLoopback() && slices.ContainsFunc(n.Peers().Peers, remote) {
-		remedy := "give it an ip_address in the peers file"
-		if s.Observer {
-			remedy = "join through another address, or set Config.Advertise (--advertise)"
-		}
-		found.Add("this node advertises %s, which other hosts cannot reach: %s", s.ControlAddr, remedy)
-	}
-
-	if problem := n.raft.AddressProblem(); problem != "" {
-		found.Add("%s", problem)
-	}
-
-	if _, err := n.Peers().Cluster(); err != nil && n.cfg.Cluster == "" {
-		found.Add("the peers list: %v", err)
-	}
-	if s.PeersPending != "" {
-		found.Add("%s", s.PeersPending)
-	}
-	for _, c := range s.PeersConflicts {
-		found.Add("an edit of the peers list was not applied: %s", c)
-	}
-
-	found.AddConsensus(raft, advice)
-	found = append(found, n.stuckWrites.Problems()...)
-	if n.cfg.Problems != nil {
-		found = append(found, n.cfg.Problems()...)
-	}
-	return append(found, n.problems.Report()...)
+	return cmp.Or(context.Cause(n.ctx), ErrClosed)
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/node/doctor"
+	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -27,12 +27,13 @@ type Diagnosis struct {
 }
 
 // Healthy reports whether all findings are [LevelOK].
-func Healthy(findings []Finding) bool { return doctor.Healthy(findings) }
+func Healthy(findings []Finding) bool { return health.Healthy(findings) }
 
 // DiagnosePeers returns what is wrong with the control ports of c.Peers. It is for programs that
 // have tried them without a node.
 func DiagnosePeers(c kith.Checkup) []Finding {
-	return doctor.DiagnosePeers(examined{Checkup: c}.report().Checkup)
+	probed := examined{Checkup: c}.report().Checkup
+	return health.Diagnose(health.Facts{Machine: &health.Machine{Probed: &probed}}).List()
 }
 
 // checkupPatience is how long nodes may examine themselves and their connections.
@@ -58,15 +59,19 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 	trying.Go(func() { observers = h.tryObservers(ctx, fleet.Untried(all)) })
 	nodes, silent := h.checkups(ctx, asked)
 	trying.Wait()
-	silent, silentObservers := fleet.SplitObservers(silent)
+
+	facts := health.Cluster{
+		Collector: status.Name,
+		Coverage:  health.Coverage{Listed: len(fleet.List.Sorted()), Observers: len(fleet.Observers()), Asked: len(asked)},
+	}
+	facts.Silent, facts.Coverage.SilentObservers = fleet.SplitObservers(silent)
 
 	d := Diagnosis{Node: status.Name, Checkups: []kith.Checkup{}}
-	var reports []doctor.Report
 	for _, n := range nodes {
 		if n.Status.Name == status.Name {
 			n.Peers = slices.Concat(n.Peers, observers)
 		}
-		reports = append(reports, n.report())
+		facts.Reports = append(facts.Reports, n.report())
 
 		c := n.Checkup
 		c.Peers = orEmpty(c.Peers)
@@ -74,27 +79,15 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 		d.Checkups = append(d.Checkups, c)
 	}
 
-	d.Findings = doctor.Diagnose(reports, silent)
-	d.Findings = append(d.Findings, h.currentShardFindings(status)...)
-	d.Findings = append(d.Findings, h.serviceFindings(r.Context())...)
-	d.Findings = append(d.Findings, fleet.Coverage(asked, silentObservers)...)
-	d.Healthy = Healthy(d.Findings)
-	return reply(w, d)
-}
-
-// currentShardFindings returns the findings about shards, unless the node's copy of the state is
-// old. Then it can confirm nothing about them.
-func (h *Handler) currentShardFindings(s kith.Status) []Finding {
-	findings := h.shardFindings()
-	if c := s.Consensus; len(findings) == 0 || c == nil || c.Leader != "" && c.Behind == 0 {
-		return findings
+	// Both fail while the node has no state, and other facts say why.
+	facts.Services, _ = h.serviceReader().List(r.Context(), true)
+	if node, err := h.shardNode(); err == nil {
+		facts.Shards, _ = node.ShardSets()
 	}
 
-	return []Finding{{
-		Level: LevelWarning,
-		About: "shards",
-		Text:  "their owners are unknown, because the state of " + s.Name + " is old; the other findings say why",
-	}}
+	d.Findings = health.Diagnose(health.Facts{Cluster: &facts}).List()
+	d.Healthy = Healthy(d.Findings)
+	return reply(w, d)
 }
 
 // tryObservers tries the ports of observers, if the node can: the interface Node does not require it.
@@ -114,9 +107,9 @@ type examined struct {
 	ahead time.Duration // how far its clock is ahead of this machine's, less the time that the reply took
 }
 
-// report returns the checkup in the form that package doctor reads.
-func (e examined) report() doctor.Report {
-	r := doctor.Report{Ahead: e.ahead}
+// report returns the checkup in the form that package health reads.
+func (e examined) report() health.Report {
+	r := health.Report{Ahead: e.ahead}
 	_ = httpwire.Convert(e.Checkup, &r.Checkup) // the two types have the same JSON form
 	return r
 }

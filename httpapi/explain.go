@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -79,7 +79,7 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 		p.compareLists(file, agreed, wanted, e.file != nil)
 	}
 	if seen || !e.isConnected(name) { // otherwise it runs, and gossip is about to meet it
-		p.compareGossip(wanted, member, seen, doctor.LacksQuorum(leadership(e.consensus)))
+		p.compareGossip(wanted, member, seen, health.LacksQuorum(leadership(e.consensus)))
 	}
 	p.compareConsensus(wanted != nil, e.consensus)
 	return p.PeerExplanation
@@ -168,7 +168,7 @@ func (p *comparison) compareConsensus(listed bool, c *kith.ConsensusStatus) {
 	}
 }
 
-// leadership returns the parts of s that [doctor.LacksQuorum] needs.
+// leadership returns the parts of s that [health.LacksQuorum] needs.
 func leadership(s *kith.ConsensusStatus) *kithtype.ConsensusStatus {
 	if s == nil {
 		return nil

@@ -2,15 +2,12 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"net/http"
-	"slices"
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/node/services"
-	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/registration"
 	"github.com/kith-go/kith/service"
 )
@@ -89,25 +86,4 @@ func (h *Handler) streamService(w http.ResponseWriter, r *http.Request, name str
 	}, func(ctx context.Context) iter.Seq2[service.View, error] {
 		return h.serviceReader().Watch(ctx, name, nil)
 	})
-}
-
-// serviceFindings warns about services with instances that have withdrawn, as far as this node
-// knows. Those of clients are in the status of no node.
-func (h *Handler) serviceFindings(ctx context.Context) (findings []Finding) {
-	views, _ := h.serviceReader().List(ctx, true) // other findings say why there is no state
-	for _, view := range views {
-		withdrawn := slices.DeleteFunc(view.Withdrawn, func(i service.Instance) bool { return i.Address == "" })
-		if len(withdrawn) == 0 {
-			continue
-		}
-
-		const format = "%s has %s, of which %d withdrew, such as %s: %s; `kith services %[1]s` lists them"
-		all := phrase.Count(len(view.Instances)+len(withdrawn), "instance")
-		findings = append(findings, Finding{
-			Level: LevelWarning,
-			About: "services",
-			Text:  fmt.Sprintf(format, view.Name, all, len(withdrawn), withdrawn[0].Address, withdrawn[0].Reason),
-		})
-	}
-	return findings
 }

@@ -1,8 +1,6 @@
 package kithtype
 
-import (
-	"time"
-)
+import "time"
 
 // ConsensusStatus describes a node's part in Raft. It is updated 20 times per second.
 type ConsensusStatus struct {
@@ -150,8 +148,6 @@ type ConsensusMember struct {
 	Lag uint64 `json:"lag,omitzero"`
 	// Active reports whether the member has answered recently. Only the leader sets it.
 	Active bool `json:"active,omitzero"`
-	// Silence is the time since the member was last heard. Only the leader sets it.
-	Silence time.Duration `json:"-"`
 	// Verdict is "works", "lags" (it stores entries, seconds after the majority), "stuck" (it answers
 	// and stores nothing) or "silent". Only the leader sets it, since release 0.6.0.
 	Verdict string `json:"verdict,omitempty"`

@@ -18,4 +18,17 @@ type Finding struct {
 	About string `json:"about"`
 	// Text is a sentence. If something is wrong, it has the remedy.
 	Text string `json:"text"`
+
+	// Code identifies the kind of finding, such as "no-leader", and stays the same in later releases.
+	// docs/monitoring.md lists the codes. It and the fields below are empty for [LevelOK], and from
+	// nodes before release 0.6.0.
+	Code string `json:"code,omitempty"`
+	// Subject names the node, zone, set of shards or service, "" if it is about several or all.
+	Subject string `json:"subject,omitempty"`
+	// Cause is the part of Text that says what is wrong.
+	Cause string `json:"cause,omitempty"`
+	// Remedy is the part of Text that says what to do, "" if there is none or Cause includes it.
+	Remedy string `json:"remedy,omitempty"`
+	// Unready reports whether it fails the readiness probe of the node that has it.
+	Unready bool `json:"unready,omitempty"`
 }

@@ -61,6 +61,9 @@ type Status struct {
 	Backup *BackupStatus `json:"backup,omitempty"`
 	// Problems describes everything that needs attention, each with a remedy if there is one.
 	Problems []string `json:"problems"`
+	// Findings has the Problems with their codes, and what else the node knows without a probe:
+	// warnings, and conditions for readiness that fail. Nodes before release 0.6.0 report none.
+	Findings []Finding `json:"findings,omitempty"`
 }
 
 // Healthy reports whether there are no problems.

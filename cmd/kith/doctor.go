@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/node/doctor"
+	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/kithtype"
 )
 
@@ -58,7 +59,7 @@ Warnings are about what works now and may fail soon.`,
 		case isThisMachine(c.URL()):
 			d.Findings = append(doctor.ExamineFiles(files, peersPathOf(d)), d.Findings...)
 		}
-		d.Healthy = doctor.Healthy(d.Findings)
+		d.Healthy = health.Healthy(d.Findings)
 		err = a.print(d, func() { a.printFindings(d.Findings) })
 		if err == nil && !d.Healthy {
 			err = &exitError{code: exitUnhealthy}

@@ -3,7 +3,6 @@ package autobackup
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"sync"
 	"time"
 
@@ -106,30 +105,4 @@ func (m *monitor) status() *kithtype.BackupStatus {
 		s.Error = m.err.Error()
 	}
 	return &s
-}
-
-// warnings returns what doctor says about backups with this status, which may be nil. scheduled
-// reports that this node makes backups.
-func warnings(s *kithtype.BackupStatus, scheduled bool) (found []string) {
-	if s == nil {
-		return nil
-	}
-
-	switch {
-	case s.Age <= 2*s.Every:
-	case s.Time.IsZero():
-		found = append(found, fmt.Sprintf("there is no scheduled backup yet, although one is due every %v", s.Every))
-	default:
-		text := fmt.Sprintf("the last scheduled backup is old: %s made it at %s, and one is due every %v",
-			s.Node, s.Time.Format(time.RFC3339), s.Every)
-		if !scheduled {
-			text += "; start a node with --backup-dir or, if you want no more backups, run: kith rm " + Key
-		}
-		found = append(found, text)
-	}
-
-	if s.Error != "" {
-		found = append(found, "scheduled backups fail on this node: "+s.Error)
-	}
-	return found
 }

@@ -74,9 +74,6 @@ func New(cfg Config) *Scheduler {
 // Status describes the backups, and is nil if the cluster schedules none. It does not block.
 func (s *Scheduler) Status() *kithtype.BackupStatus { return s.monitor.status() }
 
-// Warnings reports a last backup that is old, and attempts that fail. It does not block.
-func (s *Scheduler) Warnings() []string { return warnings(s.Status(), s.cfg.Dir != "") }
-
 // Run makes backups until ctx ends. It returns at once if there is no directory.
 func (s *Scheduler) Run(ctx context.Context) {
 	if s.cfg.Dir == "" {

@@ -1,289 +1,119 @@
-// Package doctor has the checks of "kith status" and "kith doctor". It describes in words what
-// needs attention, with the remedy.
-//
-//   - One node: [Problems] collects what it knows at the moment, and [Node.Peers] tries the ports
-//     of its peers.
-//   - The cluster: [Diagnose] compares the checkups of all nodes.
-//   - A machine: [ExamineFiles] and [ExamineMachine] work without a node.
 package doctor
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net"
-	"net/netip"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/kithtype"
-	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/transport"
 )
-
-// Peer is how a node reaches a peer.
-type Peer = kithtype.PeerCheckup
-
-// Port is the result of an attempt to reach a port.
-type Port = kithtype.PortCheckup
 
 const (
-	// timeout limits the attempts to reach one port, or to look up one name.
-	timeout = 2 * time.Second
-	// largeTimeout limits the probe with large packets.
-	largeTimeout = 3 * time.Second
-	// largeHeadStart is how long the probe with large packets runs alone. If it succeeds in that
-	// time, the control port needs no second handshake.
-	largeHeadStart = 500 * time.Millisecond
-	// maxProbes is how many peers are tried at the same time.
-	maxProbes = 32
-	// maxPings is how many packets may be lost before UDP counts as blocked.
-	maxPings = 4
+	// probeLimit bounds all probes of a checkup, so that it arrives before its caller gives up.
+	probeLimit = 6 * time.Second
+	// readyLimit is how long a checkup waits for a read, the disk, and the conditions of the program.
+	readyLimit = 3 * time.Second
 )
 
-// Values of Port.Failure. Those of the package link also occur.
-const (
-	failureRefused = string(link.FailureRefused)
-	failureSilent  = string(link.FailureSilent)
-	failureOther   = string(link.FailureOther)
-	failureUnknown = "unknown" // DNS has no such name
-	failureStale   = "stale"   // DNS has an address at which the peer no longer runs
-)
+// Checkup examines the node, and tries the ports of its peers. It blocks until that is done, for
+// probeLimit at most, or until ctx ends.
+func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
+	f := m.facts()
+	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
 
-// Node is what a checkup uses of a node.
-type Node struct {
-	Fleet
-	Name    string
-	Link    *link.Link
-	Network link.Network
-	// Ping sends a packet to a peer.
-	Ping func(name string) (time.Duration, error)
-	// Request sends a message to a peer, and Endpoint returns where. Request is nil for a node
-	// without messages.
-	Request  func(ctx context.Context, name string) error
-	Endpoint func(name string) string
-}
+	var probes sync.WaitGroup
+	probes.Go(func() { m.probeFiles(ctx, f) })
+	probes.Go(func() { m.probeReadiness(ctx, f) })
+	probes.Go(func() { f.Probes.Join = m.Raft.CheckJoinAddrs(ctx) })
+	prober := m.prober(f.Consensus)
+	f.Peers = prober.Peers(ctx, prober.Tried())
+	probes.Wait()
 
-// Peers tries to reach each of the named nodes, but not the node itself, on each port. It blocks
-// until that is done or ctx ends.
-func (n Node) Peers(ctx context.Context, names []string) []Peer {
-	all := []Peer{}
-	for _, name := range names {
-		if name != n.Name {
-			all = append(all, Peer{Name: name})
-		}
+	f.List.Own = m.bootstrapNames()
+	f.OpenFiles, f.MaxFiles = host.Descriptors()
+	if !m.Host.Simulated {
+		f.MemoryLimit, f.MemoryCollected = MemoryLimit()
 	}
 
-	var running sync.WaitGroup
-	defer running.Wait()
-	slots := make(chan struct{}, maxProbes)
-	for i := range all {
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			if ctx.Err() == nil {
-				n.examine(ctx, &all[i])
+	f.Time = m.Host.Now()
+	return judge(f)
+}
+
+// fileCheckup is the part of a checkup that needs the disk.
+type fileCheckup struct {
+	key, warnings []string
+	diskFree      int64 // -1 if it is unknown
+}
+
+// probeFiles examines the node's files. It gives up after seconds, as on a disk that hangs.
+func (m *Monitor) probeFiles(ctx context.Context, f *health.Node) {
+	// A caller that is in a hurry proves nothing about the disk.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyLimit)
+	defer cancel()
+
+	files, err := m.files.Do(ctx, func() (fileCheckup, error) {
+		c := fileCheckup{key: KeyFile(m.Endpoint.KeyFile(), m.Endpoint.Key), warnings: m.Warnings.Report(), diskFree: -1}
+		if m.Dir != "" {
+			if free, ok := host.FreeSpace(m.Dir); ok {
+				c.diskFree = free
 			}
-		})
-	}
-	return all
-}
+		}
+		return c, nil
+	})
 
-// examine tries all ports of c.Name at the same time.
-func (n Node) examine(ctx context.Context, c *Peer) {
-	m, known := membership.View{Members: n.Members}.Find(c.Name)
-	if known {
-		c.Gossip = m.Status.String()
-	}
-	addr, observer := n.locate(c.Name)
-	if addr == "" {
+	f.Probes.Key = append(KeyRotation(m.Endpoint.Key), files.key...)
+	if err != nil {
+		f.Probes.FilesError = err.Error()
 		return
 	}
-	c.Observer = observer || m.Observer
-
-	var running sync.WaitGroup
-	if known && m.Status != membership.StatusLeft {
-		running.Go(func() { c.Packets = n.tryPackets(ctx, c.Name, m.Addr) })
-	}
-	if m.MessagePort != 0 && n.Request != nil { // both carry messages
-		running.Go(func() { c.Messages = n.tryMessages(ctx, c.Name) })
-	}
-	c.Lookup, c.Control, c.Large = n.tryAddress(ctx, c.Name, addr, m.Addr)
-	running.Wait()
-
-	// Of a peer that shows no sign of life, the other ports say nothing new.
-	if c.Control.Failure != "" && !answers(c.Packets) && !answers(c.Messages) {
-		c.Packets, c.Messages = Port{}, Port{}
-	}
+	f.Probes.Warnings, f.DiskFree = files.warnings, files.diskFree
 }
 
-// locate returns the control address of a node, "" if it has none, and whether that is from the
-// registration of an observer.
-func (n Node) locate(name string) (addr string, observer bool) {
-	if addr, err := gossip.Locate(n.List, n.Members, name); err == nil {
-		return addr, false
-	}
-
-	for _, o := range n.Registered {
-		if o.Name == name {
-			return o.Addr, true
-		}
-	}
-	return "", false
-}
-
-// tryAddress tries the control port at addr. If that has a host name, it also distinguishes
-// faults of DNS from those of the peer by trying last, the peer's address in gossip, if it is set.
-func (n Node) tryAddress(ctx context.Context, name, addr string, last netip.AddrPort) (lookup, control, large Port) {
-	host, port, _ := net.SplitHostPort(addr)
-	if _, err := netip.ParseAddr(host); err == nil {
-		control, large = n.tryControl(ctx, name, addr)
-		return lookup, control, large
-	}
-
-	ips, lookup := n.lookUp(ctx, host)
-	switch {
-	case lookup.Failure != "" && !last.IsValid():
-		return lookup, Port{Address: addr, Failure: failureOther, Error: lookup.Error}, Port{}
-	case lookup.Failure != "":
-		control, large = n.tryControl(ctx, name, last.String())
-		return lookup, control, large
-	case !last.IsValid() || slices.Contains(ips, last.Addr()):
-		control, large = n.tryControl(ctx, name, addr)
-		return lookup, control, large
-	}
-
-	// DNS and gossip disagree. Either may be out of date, or the host has several addresses.
-	var byDNS, byDNSLarge Port
-	var running sync.WaitGroup
-	running.Go(func() { byDNS, byDNSLarge = n.tryControl(ctx, name, net.JoinHostPort(ips[0].String(), port)) })
-	control, large = n.tryControl(ctx, name, last.String())
-	running.Wait()
-
-	if control.Failure != "" || byDNS.Failure == "" {
-		return lookup, byDNS, byDNSLarge
-	}
-	lookup.Failure, lookup.Error = failureStale, fmt.Sprintf("DNS says %s, and the node runs at %s", ips[0], last.Addr())
-	return lookup, control, large
-}
-
-// lookUp returns the addresses of a host name, at least one unless the result has a failure.
-func (n Node) lookUp(ctx context.Context, host string) (ips []netip.Addr, result Port) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	found, err := n.Network.Resolve(ctx, host)
-	for _, ip := range found {
-		ips = append(ips, ip.Unmap())
-	}
-
-	dns, _ := errors.AsType[*net.DNSError](err)
-	switch {
-	case err == nil && len(ips) > 0:
-		return ips, Port{Address: host}
-	case err == nil || dns != nil && dns.IsNotFound:
-		return nil, Port{Address: host, Failure: failureUnknown, Error: "DNS has no such host"}
-	case ctx.Err() != nil || link.TimedOut(err):
-		return nil, Port{Address: host, Failure: failureSilent, Error: "DNS does not answer"}
-	}
-	return nil, Port{Address: host, Failure: failureOther, Error: "DNS fails: " + err.Error()}
-}
-
-// tryControl tries the control port over TCP, with large packets and, unless they pass at once,
-// with a mere handshake.
-func (n Node) tryControl(ctx context.Context, name, addr string) (control, large Port) {
-	ctx, cancel := context.WithCancel(ctx)
+// probeReadiness tries a read, and checks the conditions of the program.
+func (m *Monitor) probeReadiness(ctx context.Context, f *health.Node) {
+	probing, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 
-	result := make(chan Port, 1)
-	go func() { result <- n.tryLarge(ctx, name, addr) }()
+	var checking sync.WaitGroup
+	checking.Go(func() { m.Conditions.Unmet(probing) })
+	late := f.Consensus.Leader != "" && f.Consensus.Problem == "" && m.Raft.Barrier(probing) != nil && probing.Err() != nil
+	checking.Wait()
 
-	select {
-	case early := <-result:
-		if answers(early) {
-			return Port{Address: addr}, early
-		}
-		result <- early
-	case <-time.After(largeHeadStart):
+	f.Unmet = m.Conditions.failures()
+	if late && ctx.Err() == nil { // otherwise the caller has not waited long enough
+		f.Probes.ReadWait = readyLimit
 	}
-
-	control = n.tryHandshake(ctx, name, addr)
-	if control.Failure != "" {
-		cancel()
-		<-result
-		return control, Port{}
-	}
-	if large = <-result; large.Failure != "" && large.Failure != failureSilent {
-		return control, Port{} // earlier releases refuse this probe
-	}
-	return control, large
 }
 
-func (n Node) tryLarge(ctx context.Context, name, addr string) Port {
-	began := time.Now()
-	p := try(ctx, addr, largeTimeout, func(ctx context.Context) error {
-		return n.Link.ProbeLarge(ctx, link.Call{Name: name, Addr: addr})
-	})
-	p.Took = time.Since(began)
-	return p
+// CheckPeers tries the ports of the named nodes. It blocks until that is done or ctx ends.
+func (m *Monitor) CheckPeers(ctx context.Context, names []string) []Peer {
+	return m.prober(new(m.Raft.Status())).Peers(ctx, names)
 }
 
-// tryHandshake tries a handshake, and a mere TCP connection beside it: the kernel accepts that
-// even for a paused process, and its packets are small.
-func (n Node) tryHandshake(ctx context.Context, name, addr string) Port {
-	var connection Port
-	var running sync.WaitGroup
-	running.Go(func() {
-		connection = try(ctx, addr, timeout, func(ctx context.Context) error {
-			conn, err := n.Network.Dial(ctx, addr)
-			if err == nil {
-				conn.Close()
-			}
+func (m *Monitor) prober(raft *kithtype.ConsensusStatus) prober {
+	p := prober{
+		Name: m.Endpoint.Self.Name,
+		Fleet: health.Fleet{
+			List:       m.List.Get(),
+			Members:    m.Gossip.Members(),
+			Voters:     health.Voters(raft),
+			Registered: raft.Observers,
+		},
+		Link:     m.Link,
+		Network:  m.Network,
+		Ping:     m.Gossip.Ping,
+		Endpoint: func(name string) string { return m.Messages.Peer(name).Status().Endpoint },
+	}
+
+	if m.Messages.Port() != 0 {
+		p.Request = func(ctx context.Context, name string) error {
+			_, err := m.Messages.Request(ctx, name, transport.SubjectPing, nil)
 			return err
-		})
-	})
-
-	p := try(ctx, addr, timeout, func(ctx context.Context) error {
-		_, _, err := n.Link.Dial(ctx, link.Call{Name: name, Addr: addr, Purpose: link.Probe})
-		return err
-	})
-	running.Wait()
-
-	p.Accepted = p.Failure == failureSilent && answers(connection)
+		}
+	}
 	return p
 }
-
-func (n Node) tryPackets(ctx context.Context, name string, addr netip.AddrPort) Port {
-	return try(ctx, addr.String(), timeout, func(ctx context.Context) error {
-		var err error
-		for range maxPings {
-			if _, err = n.Ping(name); err == nil || ctx.Err() != nil {
-				return err
-			}
-		}
-		return errors.Join(err, context.DeadlineExceeded)
-	})
-}
-
-func (n Node) tryMessages(ctx context.Context, name string) Port {
-	addr := strings.TrimPrefix(n.Endpoint(name), "tcp://")
-	return try(ctx, addr, timeout, func(ctx context.Context) error { return n.Request(ctx, name) })
-}
-
-// try describes the result of an attempt to reach a port.
-func try(ctx context.Context, addr string, limit time.Duration, reach func(context.Context) error) Port {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	err := reach(ctx)
-	if err == nil {
-		return Port{Address: addr}
-	}
-
-	text, _ := link.DescribeDialError(err)
-	return Port{Address: addr, Failure: string(link.FailureOf(err)), Error: text}
-}
-
-// answers reports whether a port was tried and has answered.
-func answers(p Port) bool { return p.Address != "" && p.Failure == "" }

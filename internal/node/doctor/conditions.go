@@ -2,10 +2,16 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 )
+
+// minPatience is how long a probe must have waited to show that a check hangs.
+const minPatience = 500 * time.Millisecond
 
 // Conditions is a set of named checks that a node must pass to be ready. The zero value is empty.
 // It is safe for concurrent use.
@@ -15,9 +21,10 @@ type Conditions struct {
 }
 
 type condition struct {
-	name  string
-	check func() error
-	guard Guard[struct{}]
+	name    string
+	check   func() error
+	guard   Guard[struct{}]
+	failure atomic.Pointer[string] // of the last check, nil if that passed
 }
 
 // Add adds check to the set, until remove is called.
@@ -37,22 +44,59 @@ func (s *Conditions) Add(name string, check func() error) (remove func()) {
 
 // Unmet runs all checks at the same time, and returns an error for each one that fails, panics, or
 // has not returned when ctx ends. Each error starts with the name of its condition.
-func (s *Conditions) Unmet(ctx context.Context) []error {
-	s.mu.Lock()
-	all := slices.Clone(s.all)
-	s.mu.Unlock()
+func (s *Conditions) Unmet(ctx context.Context) []error { return checkAll(ctx, s.list()) }
 
+// failures describes the conditions that have failed their last check. It does not block.
+func (s *Conditions) failures() (texts []string) {
+	for _, c := range s.list() {
+		if text := c.failure.Load(); text != nil {
+			texts = append(texts, *text)
+		}
+	}
+	return texts
+}
+
+// recheck runs the checks that have failed again, so that a failure ends without another probe.
+func (s *Conditions) recheck(ctx context.Context) {
+	failed := slices.DeleteFunc(s.list(), func(c *condition) bool { return c.failure.Load() == nil })
+	if len(failed) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	checkAll(ctx, failed)
+}
+
+func (s *Conditions) list() []*condition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.all)
+}
+
+func checkAll(ctx context.Context, all []*condition) []error {
 	results := make([]error, len(all))
 	var checking sync.WaitGroup
 	for i, c := range all {
-		checking.Go(func() {
-			_, err := c.guard.Do(ctx, func() (struct{}, error) { return struct{}{}, c.check() })
-			if err != nil {
-				results[i] = fmt.Errorf("%s: %w", c.name, err)
-			}
-		})
+		checking.Go(func() { results[i] = c.run(ctx) })
 	}
 
 	checking.Wait()
 	return slices.DeleteFunc(results, func(err error) bool { return err == nil })
+}
+
+// run calls the check, and remembers the result.
+func (c *condition) run(ctx context.Context) error {
+	began := time.Now()
+	_, err := c.guard.Do(ctx, func() (struct{}, error) { return struct{}{}, c.check() })
+	if err == nil {
+		c.failure.Store(nil)
+		return nil
+	}
+
+	err = fmt.Errorf("%s: %w", c.name, err)
+	if !errors.Is(err, errNoAnswer) || time.Since(began) >= minPatience {
+		c.failure.Store(new(err.Error()))
+	}
+	return err
 }

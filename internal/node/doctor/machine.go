@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
@@ -30,19 +31,6 @@ type Files struct {
 	Peers, Key string
 }
 
-// localFindings are the results of examining this machine.
-type localFindings []kithtype.Finding
-
-func (l *localFindings) add(level, about, format string, args ...any) {
-	*l = append(*l, kithtype.Finding{Level: level, About: about, Text: fmt.Sprintf(format, args...)})
-}
-
-const (
-	aboutPeersFile = "peers file"
-	aboutKey       = "key"
-	aboutMachine   = "this machine"
-)
-
 // ExamineFiles examines the files of a running node, which may not start again with them. inUse is
 // the path of its peers file, as its status has it.
 func ExamineFiles(files Files, inUse string) []kithtype.Finding {
@@ -53,115 +41,99 @@ func ExamineFiles(files Files, inUse string) []kithtype.Finding {
 		return nil
 	}
 
-	var found localFindings
-	found.peersFile(files.Peers)
-	found.keyFile(files, false)
-	return found
+	var m health.Machine
+	_, m.PeersFile = readPeersFile(files.Peers)
+	_, m.KeyFile = readKeyFile(files, false)
+	return health.Diagnose(health.Facts{Machine: &m}).List()
 }
 
 // ExamineMachine examines this machine and the control ports of all peers, without the help of an
 // agent.
 func ExamineMachine(ctx context.Context, files Files) []kithtype.Finding {
-	var found localFindings
+	return health.Diagnose(health.Facts{Machine: machineFacts(ctx, files)}).List()
+}
+
+func machineFacts(ctx context.Context, files Files) *health.Machine {
 	if files.Peers == "" {
 		path, err := peers.Find()
 		if err != nil {
-			found.add(kithtype.LevelProblem, aboutPeersFile, "%s; make one with `kith peers add NAME --ip ADDRESS --port PORT`, or name a running agent with --api", phrase.Error(err))
-			return found
+			return &health.Machine{SearchError: phrase.Error(err)}
 		}
 		files.Peers = path
 	}
 
-	list := found.peersFile(files.Peers)
+	list, peersFile := readPeersFile(files.Peers)
+	m := &health.Machine{PeersFile: peersFile}
 	if list == nil {
-		return found
+		return m
 	}
 
-	remote := slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() })
-	key, usable := found.keyFile(files, remote)
-	for _, warning := range KeyRotation(key) {
-		found.add(kithtype.LevelWarning, aboutKey, "%s", warning)
-	}
-	found.freeSpace()
-	if !usable {
-		return found
+	m.Dir, m.DiskFree = freeSpace()
+	key, keyFile := readKeyFile(files, slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() }))
+	if m.KeyFile = keyFile; keyFile != nil {
+		if keyFile.Error != "" {
+			return m
+		}
+		keyFile.Rotation = KeyRotation(key)
 	}
 
 	here := localPeers(list)
 	hostname, _ := os.Hostname()
-	c := kithtype.Checkup{Status: kithtype.Status{Name: cmp.Or(hostname, aboutMachine), PeersPath: files.Peers}}
+	m.Unlisted = len(here) == 0
+	m.Probed = &kithtype.Checkup{Status: kithtype.Status{Name: cmp.Or(hostname, "this machine"), PeersPath: files.Peers}}
 	for i, port := range tryControlPorts(ctx, list, key) {
-		p := list.Peers[i]
-		switch own := len(here) == 1 && here[0] == p; {
-		case own && port.Failure == "":
-			found.add(kithtype.LevelOK, aboutMachine, "%s runs here; for all checks, name an agent with --api", p.Name)
-		case own && port.Failure == string(link.FailureRefused):
-			found.add(kithtype.LevelProblem, aboutMachine, "%s belongs here and does not run: nothing listens at %s; start it, for example with `systemctl start kith`", p.Name, port.Address)
-		default:
-			c.Peers = append(c.Peers, kithtype.PeerCheckup{Name: p.Name, Control: port})
+		p := Peer{Name: list.Peers[i].Name, Control: port}
+		if len(here) == 1 && here[0] == list.Peers[i] && (port.Failure == "" || port.Failure == health.FailureRefused) {
+			m.Own = &p
+		} else {
+			m.Probed.Peers = append(m.Probed.Peers, p)
 		}
 	}
-
-	if len(here) == 0 {
-		found.add(kithtype.LevelWarning, aboutMachine, "no peer of the list has the name or an address of this machine (%s): a node needs --name to start here", hostname)
-	}
-	return append(found, DiagnosePeers(c)...)
+	return m
 }
 
-// peersFile examines the peers file and returns the list, nil if it is invalid.
-func (l *localFindings) peersFile(path string) *peers.Peers {
+// readPeersFile returns the list, nil if it is invalid, and the facts about its file.
+func readPeersFile(path string) (*peers.Peers, *health.PeersFile) {
 	list, err := peers.LoadFrom(path)
 	if err == nil {
 		err = list.Validate()
 	}
-
 	if err != nil {
-		l.add(kithtype.LevelProblem, aboutPeersFile, "%s; no node can start with it: correct it, and check it with `kith peers validate %s`",
-			phrase.Error(redact.Input(err, path)), redact.Value(path))
-		return nil
+		return nil, &health.PeersFile{Path: redact.Value(path), Error: phrase.Error(redact.Input(err, path))}
 	}
 
+	file := &health.PeersFile{Path: path, Peers: len(list.Peers)}
 	for _, w := range list.Warnings() {
-		l.add(kithtype.LevelWarning, aboutPeersFile, "%s: %s", path, w)
+		file.Warnings = append(file.Warnings, fmt.Sprint(w))
 	}
-
-	if len(list.Warnings()) == 0 {
-		l.add(kithtype.LevelOK, aboutPeersFile, "%s is valid, with %s", path, phrase.Count(len(list.Peers), "peer"))
-	}
-	return list
+	return list, file
 }
 
-// keyFile examines the file with the cluster key. It returns the key, which is zero if there is
-// none, and whether a node could start with that.
-func (l *localFindings) keyFile(files Files, needed bool) (key clusterkey.Key, usable bool) {
+// readKeyFile returns the cluster key, zero if there is none, and the facts about its file, nil if
+// a node can start without it.
+func readKeyFile(files Files, needed bool) (clusterkey.Key, *health.KeyFile) {
 	path := cmp.Or(files.Key, filepath.Join(filepath.Dir(files.Peers), "key"))
 	key, err := secret.Load(path)
+	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case err == nil:
-		l.add(kithtype.LevelOK, aboutKey, "%s can be used", path)
-	case errors.Is(err, fs.ErrNotExist) && !needed && files.Key == "":
-		return key, true // the node may have its key from elsewhere
-	case errors.Is(err, fs.ErrNotExist) && secret.CheckPath(path) == nil:
-		l.add(kithtype.LevelProblem, aboutKey, "there is no cluster key: copy that of another node to %s, or make the first one with `kith keygen --output %[1]s`", path)
-	default:
-		l.add(kithtype.LevelProblem, aboutKey, "%s; no node can start with it", phrase.Error(err))
+		return key, &health.KeyFile{Path: path}
+	case missing && !needed && files.Key == "":
+		return key, nil // the node may have its key from elsewhere
 	}
-	return key, err == nil
+	return key, &health.KeyFile{Path: path, Error: phrase.Error(err), Missing: missing && secret.CheckPath(path) == nil}
 }
 
-// freeSpace examines the disk that has the state directory by default.
-func (l *localFindings) freeSpace() {
-	const least = 256 << 20
+// freeSpace returns the space on the disk that has the state directory by default, and a directory
+// on it, "" if that is unknown.
+func freeSpace() (dir string, free int64) {
 	dir, err := statedir.Parent(os.Geteuid())
 	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) { // it may not exist yet
-		if free, ok := host.FreeSpace(dir); ok && free < least {
-			l.add(kithtype.LevelWarning, "disks", "%s has only %s left: when the disk is full, nodes stop writing; free some", dir, phrase.Size(free))
-			return
-		} else if ok {
-			l.add(kithtype.LevelOK, "disks", "%s has %s left", dir, phrase.Size(free))
-			return
+		if free, ok := host.FreeSpace(dir); ok {
+			return dir, free
 		}
 	}
+	return "", 0
 }
 
 // localPeers returns the peers that have the name or an address of this machine.

@@ -1,16 +1,11 @@
 package doctor
 
 import (
-	"fmt"
 	"math"
 	"runtime/debug"
 
 	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/kithtype"
 )
-
-// baseMiB is what a node needs for the tail of its log, its history and its buffers.
-const baseMiB = 64
 
 // HeapLimit returns the part of a cgroup's limit that Go may use. The rest is for the program's code,
 // the kernel, and bursts.
@@ -31,25 +26,4 @@ func memoryLimit(cgroup, heap int64) (limit int64, collected bool) {
 		limit = min(limit, cgroup)
 	}
 	return limit, true
-}
-
-// memory adds nodes whose limit is too low for a state that fills the quota. The benchmark "memory"
-// checks both factors.
-func (d *diagnosis) memory() {
-	for _, n := range d.nodes {
-		factor, remedy := 3.0, "set GOMEMLIMIT to nine tenths of that"
-		if n.MemoryCollected {
-			factor, remedy = 1.5, "give it more, with a GOMEMLIMIT of nine tenths if you set one"
-		}
-
-		need, has := int64(factor*float64(n.StateLimit))>>20+baseMiB, (n.MemoryLimit+1<<19)>>20
-		if n.MemoryLimit == 0 || n.StateLimit == 0 || need <= has {
-			continue
-		}
-		if fits := int64(float64(has-baseMiB) / factor); fits > 0 {
-			remedy += fmt.Sprintf(", or lower the quota with `kith limits state_bytes=%dMiB`", fits)
-		}
-		d.add(kithtype.LevelWarning, "memory", "%s needs %d MiB when the keys fill their quota, and has %d MiB by its cgroup or GOMEMLIMIT: %s",
-			n.Status.Name, need, has, remedy)
-	}
 }

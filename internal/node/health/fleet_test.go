@@ -1,12 +1,10 @@
-package doctor
+package health
 
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -32,22 +30,5 @@ func TestExaminedPeersAreBounded(t *testing.T) {
 	}
 	if all := f.Asked("n20", true); len(all) != 100 {
 		t.Errorf("%d nodes are asked, want all", len(all))
-	}
-
-	report := Report{Checkup: kithtype.Checkup{Consensus: new(kithtype.ConsensusStatus)}}
-	findings := fmt.Sprint(Diagnose([]Report{report}, []string{"n77"}))
-	if !strings.Contains(findings, "further listed peers do not answer: n77") {
-		t.Errorf("a silent peer that no node has tried is not reported: %s", findings)
-	}
-}
-
-func TestManyMissingPeersAreSummedUp(t *testing.T) {
-	f := halfDown()
-	status := &kithtype.ConsensusStatus{Leader: "n0", Members: []kithtype.ConsensusMember{{Name: "n99", Voter: true}}}
-
-	var problems Problems
-	problems.AddMissing(Missing(f.List, f.Members, nil), status)
-	if len(problems) != SmallCluster+1 || !strings.HasPrefix(problems[0], "n99 ") || !strings.Contains(problems[SmallCluster], "n62 and 36 more") {
-		t.Errorf("problems:\n%s", strings.Join(problems, "\n"))
 	}
 }

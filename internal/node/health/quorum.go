@@ -1,4 +1,4 @@
-package doctor
+package health
 
 import (
 	"cmp"
@@ -8,7 +8,16 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-const aboutQuorum = "quorum"
+var (
+	// Writes, locks and elections wait.
+	noLeader = kind{"no-leader", problem, aboutQuorum, unhealthy | unready}
+	// The cluster has a leader, and a node has no contact with it.
+	leaderUnreachable = kind{"leader-unreachable", problem, aboutNodes, unready}
+	// If one more voter fails, writes stop. One that is paused or stalled counts as failed.
+	quorumAtRisk = kind{"quorum-at-risk", warning, aboutQuorum, unhealthy}
+	// Two voters do not reach each other.
+	voterLinkDown = kind{"voter-link-down", warning, aboutQuorum, 0}
+)
 
 // takingPart are the states of a node that takes part in consensus, from the one that knows least
 // about the voters to the one that knows most.
@@ -34,31 +43,27 @@ func (d *diagnosis) quorum() {
 	left := (len(voters)-1)/2 - len(missing) - len(impaired)
 	switch {
 	case c.Leader == "" && absent == "":
-		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader, and all voters answer: an election should end within seconds; if not, see the logs")
+		d.add(noLeader, "", "there is no leader, and all voters answer: an election should end within seconds").
+			remedy("; if not, see the logs")
 	case c.Leader == "" && 2*len(empty) >= len(voters):
-		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader, because these voters run without their former state: %s; unless they get it back, "+
-			"stop all nodes, and run `kith recover` on the one with the newest state", phrase.List(empty))
+		d.add(noLeader, "", "there is no leader, because these voters run without their former state: %s",
+			phrase.List(empty)).
+			remedy("; unless they get it back, stop all nodes, and run `kith recover` on the one with the newest state")
 	case c.Leader == "" && 2*len(missing) < len(voters) && !d.majorityStopped():
-		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader, although a majority of the voters %s runs; %s; the other findings say why",
+		d.add(noLeader, "", "there is no leader, although a majority of the voters %s runs; %s; the other findings say why",
 			phrase.List(voters), absent)
 	case c.Leader == "":
-		d.add(kithtype.LevelProblem, aboutQuorum, "there is no leader: writes wait for a majority of the voters %s; %s; start them, or repair the network; %s",
-			phrase.List(voters), absent, d.majorityAdvice())
+		d.add(noLeader, "", "there is no leader: writes wait for a majority of the voters %s; %s",
+			phrase.List(voters), absent).
+			remedy("; start them, or repair the network; %s", d.majorityAdvice())
 	case absent != "" && left <= 0:
-		d.add(kithtype.LevelWarning, aboutQuorum, "if one more voter fails, writes stop; %s; start or repair them, or see `kith peers explain`", absent)
+		d.add(quorumAtRisk, "", "if one more voter fails, writes stop; %s", absent).
+			remedy("; start or repair them, or see `kith peers explain`")
 	default:
 		d.brokenVoterLink(voters, slices.Concat(missing, impaired))
 	}
 
-	for _, p := range c.Pending {
-		d.add(kithtype.LevelWarning, aboutQuorum, "the leader waits before it changes the members: %s", p)
-	}
-
-	if c.RefusalsForged {
-		d.add(kithtype.LevelWarning, aboutQuorum, "the locks of crashed nodes are free only after a time-out, because something has refused connections in the name of a live node: "+
-			"look for firewall rules that reject with TCP resets (`nft list ruleset`)")
-	}
-
+	d.members()
 	d.fine(aboutQuorum, "%s leads; voters: %s; %d of them may fail", c.Leader, phrase.List(voters), max(0, left))
 	d.zones()
 }
@@ -71,7 +76,7 @@ func (d *diagnosis) absentVoters() (missing, impaired []string) {
 		isIt := func(p kithtype.MissingPeer) bool { return p.Name == m.Name }
 		switch {
 		case !m.Voter:
-		case own != nil && Impaired(own.Consensus), !m.Connected && (own != nil || !d.fails(m.Name)):
+		case isStuck(m), own != nil && isImpaired(own.Consensus), !m.Connected && (own != nil || !d.fails(m.Name)):
 			impaired = append(impaired, m.Name)
 		case !m.Connected || own == nil && d.fails(m.Name) && slices.ContainsFunc(best.Status.Missing, isIt):
 			missing = append(missing, m.Name)
@@ -87,7 +92,8 @@ func (d *diagnosis) brokenVoterLink(voters, absent []string) {
 	for i, n := range d.nodes {
 		for _, p := range n.Peers {
 			if v := (view{&d.nodes[i], p}); counts(v.origin()) && counts(v.Name) && (v.cutOff() || v.losesLarge()) && !hears(n, v.Name) {
-				d.add(kithtype.LevelWarning, aboutQuorum, "the link between the voters %s and %s does not work, so fewer voters may fail before writes stop",
+				d.add(voterLinkDown, "",
+					"the link between the voters %s and %s does not work, so fewer voters may fail before writes stop",
 					v.origin(), v.Name)
 				return
 			}
@@ -125,8 +131,9 @@ func (d *diagnosis) leaderless() {
 	}
 
 	if leader != "" && len(names) > 0 {
-		d.add(kithtype.LevelProblem, "nodes", "%s: no contact with the leader, so writes and locks wait there; check the network to %s",
-			phrase.Some(names), leader)
+		d.add(leaderUnreachable, only(names), "%s: no contact with the leader, so writes and locks wait there",
+			phrase.Some(names)).
+			remedy("; check the network to %s", leader)
 	}
 }
 
@@ -160,7 +167,7 @@ func (d *diagnosis) lacksQuorum() bool {
 }
 
 // majorityAdvice returns the remedy for a majority that does not return.
-func (d *diagnosis) majorityAdvice() string { return MajorityAdvice(d.majorityStopped()) }
+func (d *diagnosis) majorityAdvice() string { return recoverAdvice(d.majorityStopped()) }
 
 // majorityStopped reports whether so many voters have certainly stopped, or lost their state, that
 // the others are no majority. If no node knows the voters, all peers count.
@@ -177,7 +184,7 @@ func (d *diagnosis) majorityStopped() bool {
 
 	stopped := 0
 	for _, name := range voters {
-		refuses := slices.ContainsFunc(d.triedBy(name), func(p Peer) bool { return p.Control.Failure == failureRefused })
+		refuses := slices.ContainsFunc(d.triedBy(name), func(p kithtype.PeerCheckup) bool { return p.Control.Failure == FailureRefused })
 		if own := d.report(name); own.hasLostState() || own == nil && refuses && d.fails(name) {
 			stopped++
 		}
@@ -187,15 +194,15 @@ func (d *diagnosis) majorityStopped() bool {
 
 // fails reports whether no node has had an answer from any port of a peer.
 func (d *diagnosis) fails(name string) bool {
-	return !slices.ContainsFunc(d.triedBy(name), func(p Peer) bool {
-		return answers(p.Control) || answers(p.Packets) || answers(p.Messages)
+	return !slices.ContainsFunc(d.triedBy(name), func(p kithtype.PeerCheckup) bool {
+		return Answers(p.Control) || Answers(p.Packets) || Answers(p.Messages)
 	})
 }
 
 // triedBy returns how each node reaches a peer.
-func (d *diagnosis) triedBy(name string) (all []Peer) {
+func (d *diagnosis) triedBy(name string) (all []kithtype.PeerCheckup) {
 	for _, n := range d.nodes {
-		if i := slices.IndexFunc(n.Peers, func(p Peer) bool { return p.Name == name }); i >= 0 {
+		if i := slices.IndexFunc(n.Peers, func(p kithtype.PeerCheckup) bool { return p.Name == name }); i >= 0 {
 			all = append(all, n.Peers[i])
 		}
 	}

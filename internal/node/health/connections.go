@@ -1,4 +1,4 @@
-package doctor
+package health
 
 import (
 	"cmp"
@@ -11,7 +11,22 @@ import (
 	"github.com/kith-go/kith/membership"
 )
 
-const aboutConnections = "connections"
+var (
+	// A node has another cluster key.
+	keyMismatch = kind{"key-mismatch", problem, aboutConnections, 0}
+	// Another program listens at the control port of a peer.
+	portTaken = kind{"port-taken", problem, aboutConnections, 0}
+	// A control port answers over TCP, and not over UDP.
+	udpBlocked = kind{"udp-blocked", problem, aboutConnections, 0}
+	// A message port does not answer.
+	messagesBlocked = kind{"messages-blocked", problem, aboutConnections, 0}
+	// A peer answers, and gossip does not consider it alive.
+	peerSuspected = kind{"peer-suspected", warning, aboutConnections, 0}
+	// An observer is registered, and does not answer.
+	observerSilent = kind{"observer-silent", warning, aboutConnections, 0}
+	// A node runs, and has not answered `kith doctor`.
+	noCheckup = kind{"no-checkup", warning, aboutConnections, 0}
+)
 
 // view is how one node reaches a peer.
 type view struct {
@@ -50,9 +65,20 @@ func (d *diagnosis) connections(silent []string) {
 	for _, name := range silent {
 		toIt := func(v view) bool { return v.Name == name }
 		if slices.ContainsFunc(views, toIt) && !slices.ContainsFunc(troubled, toIt) {
-			d.add(kithtype.LevelWarning, aboutConnections, "%s runs and has sent no checkup: run `kith status` there, and see its log; "+
-				"its disk may hang, or its release is too old", name)
+			d.add(noCheckup, name, "%s runs and has sent no checkup", name).
+				remedy(": run `kith status` there, and see its log; its disk may hang, or its release is too old")
 		}
+	}
+}
+
+// connected adds that the connections are well, unless a finding says otherwise.
+func (d *diagnosis) connected() {
+	switch {
+	case d.has(func(f Finding) bool { return f.Code == dnsBlocks.code }):
+	case d.partial():
+		d.fine(aboutConnections, "the nodes that were asked reach the voters on all ports")
+	default:
+		d.fine(aboutConnections, "all nodes reach each other on all ports")
 	}
 }
 
@@ -61,13 +87,13 @@ func (d *diagnosis) views() (views []view) {
 	for i := range d.nodes {
 		n := &d.nodes[i]
 		if others := n.keyDiffers(); len(others) > 1 { // that is its fault, not theirs
-			d.add(kithtype.LevelProblem, aboutConnections, "%s has another cluster key than %s: copy theirs to %s, and restart the node",
-				n.Status.Name, phrase.Some(others), n.keyFile())
+			d.add(keyMismatch, n.Status.Name, "%s has another cluster key than %s", n.Status.Name, phrase.Some(others)).
+				remedy(": copy theirs to %s, and restart the node", n.keyFile())
 			continue
 		}
 
 		for _, p := range n.Peers {
-			if p.Control != (Port{}) { // it was tried
+			if p.Control != (kithtype.PortCheckup{}) { // it was tried
 				views = append(views, view{n, p})
 			}
 		}
@@ -96,28 +122,31 @@ func (d *diagnosis) controlPort(all []view) {
 	}
 
 	v := mostSpecific(failed)
-	runs := d.report(v.Name) != nil || slices.ContainsFunc(all, func(v view) bool { return answers(v.Packets) || answers(v.Messages) })
+	runs := d.report(v.Name) != nil || slices.ContainsFunc(all, func(v view) bool { return Answers(v.Packets) || Answers(v.Messages) })
 	switch {
 	case len(failed) < len(all):
-		d.add(kithtype.LevelProblem, aboutConnections, "%s cannot reach %s at %s, and others can: %s; allow TCP to that port between them, "+
-			"or repair their link if it is down or overloaded", origins(failed), v.Name, v.Control.Address, v.Control.Error)
-	case runs && (v.Control.Failure == failureSilent || v.Control.Failure == failureRefused) && !v.Control.Accepted:
+		d.add(peerUnreachable, v.Name, "%s cannot reach %s at %s, and others can: %s",
+			origins(failed), v.Name, v.Control.Address, v.Control.Error).
+			remedy("; allow TCP to that port between them, or repair their link if it is down or overloaded")
+	case runs && (v.Control.Failure == FailureSilent || v.Control.Failure == FailureRefused) && !v.Control.Accepted:
 		d.blocked = append(d.blocked, v.Name)
-		d.add(kithtype.LevelProblem, aboutConnections, "%s runs, but %s cannot reach its control port at %s: allow TCP and UDP to that port "+
-			"in its firewall", v.Name, origins(failed), v.Control.Address)
+		d.add(peerUnreachable, v.Name, "%s runs, but %s cannot reach its control port at %s",
+			v.Name, origins(failed), v.Control.Address).
+			remedy(": allow TCP and UDP to that port in its firewall")
 	case v.Observer && !runs && !v.Control.Accepted:
 		d.silentObserver(v)
 	default:
-		d.add(kithtype.LevelProblem, aboutConnections, "%s", down(failed, d.ifGone(v)))
+		d.down(failed)
 	}
 }
 
 // silentObserver adds an observer without a sign of life, unless it has just gone. Observers may go
 // at any time, and one that does is unregistered within seconds.
 func (d *diagnosis) silentObserver(v view) {
-	if v.Control.Failure == failureSilent && v.Gossip != membership.StatusAlive.String() {
-		d.add(kithtype.LevelWarning, aboutConnections, "the observer %s is still registered, and does not answer at %s: if its host is down, "+
-			"that ends with its session; otherwise allow TCP and UDP to that port in its firewall", v.Name, v.Control.Address)
+	if v.Control.Failure == FailureSilent && v.Gossip != membership.StatusAlive.String() {
+		d.add(observerSilent, v.Name, "the observer %s is still registered, and does not answer at %s",
+			v.Name, v.Control.Address).
+			remedy(": if its host is down, that ends with its session; otherwise allow TCP and UDP to that port in its firewall")
 	}
 }
 
@@ -127,21 +156,24 @@ func (d *diagnosis) otherPorts(all []view) {
 	hearing := where(all, func(v view) bool { return !slices.Contains(d.blocked, v.origin()) })
 
 	if failed := where(hearing, func(v view) bool { return v.Packets.Failure != "" }); len(failed) > 0 {
-		d.add(kithtype.LevelProblem, aboutConnections, "packets from %s to %s at %s get no answer; allow UDP to that port between them",
-			origins(failed), failed[0].Name, failed[0].Packets.Address)
+		d.add(udpBlocked, failed[0].Name, "packets from %s to %s at %s get no answer",
+			origins(failed), failed[0].Name, failed[0].Packets.Address).
+			remedy("; allow UDP to that port between them")
 	}
 
 	if failed := where(all, func(v view) bool { return v.Messages.Failure != "" && v.Lookup.Failure == "" }); len(failed) > 0 {
-		d.add(kithtype.LevelProblem, aboutConnections, "%s cannot send messages to %s at %s; allow TCP to that port between them",
-			origins(failed), failed[0].Name, failed[0].Messages.Address)
+		d.add(messagesBlocked, failed[0].Name, "%s cannot send messages to %s at %s",
+			origins(failed), failed[0].Name, failed[0].Messages.Address).
+			remedy("; allow TCP to that port between them")
 	}
 
 	suspects := where(hearing, func(v view) bool {
 		return !v.Observer && v.Gossip != "" && v.Gossip != membership.StatusAlive.String()
 	})
 	if len(suspects) > 0 {
-		d.add(kithtype.LevelWarning, aboutConnections, "for %s, %s is %s, although it answers; if that lasts, allow UDP to %s between them",
-			origins(suspects), suspects[0].Name, suspects[0].Gossip, suspects[0].Control.Address)
+		d.add(peerSuspected, suspects[0].Name, "for %s, %s is %s, although it answers",
+			origins(suspects), suspects[0].Name, suspects[0].Gossip).
+			remedy("; if that lasts, allow UDP to %s between them", suspects[0].Control.Address)
 	}
 }
 
@@ -166,7 +198,7 @@ func (n *Report) keyFile() string {
 
 // mostSpecific returns the failed view that says most: another key or program more than a silence.
 func mostSpecific(failed []view) view {
-	order := []string{"key", "program", failureOther, failureRefused, failureSilent}
+	order := []string{"key", "program", FailureOther, FailureRefused, FailureSilent}
 	return slices.MinFunc(failed, func(a, b view) int {
 		return cmp.Compare(slices.Index(order, a.Control.Failure), slices.Index(order, b.Control.Failure))
 	})
@@ -183,27 +215,37 @@ func (d *diagnosis) ifGone(v view) string {
 	return fmt.Sprintf("if it is gone for good, run `kith peers remove %s`", v.Name)
 }
 
-// down describes a peer that no node reaches.
-func down(all []view, ifGone string) string {
+// down adds a peer that no node reaches.
+func (d *diagnosis) down(all []view) {
 	v := mostSpecific(all)
+	ifGone := d.ifGone(v)
 	switch {
 	case v.Control.Failure == "key":
-		return fmt.Sprintf("%s at %s has another cluster key than %s: copy the right one with `scp %s %[1]s:%[4]s`, and restart the node there",
-			v.Name, v.Control.Address, origins(all), v.from.keyFile())
+		d.add(keyMismatch, v.Name, "%s at %s has another cluster key than %s", v.Name, v.Control.Address, origins(all)).
+			remedy(": copy the right one with `scp %s %s:%s`, and restart the node there",
+				v.from.keyFile(), v.Name, v.from.keyFile())
 	case v.Control.Failure == "program":
-		return fmt.Sprintf("another program listens at %s, the control port of %s: find it there with `ss -lntup`, and stop it or change the port in the peers list",
-			v.Control.Address, v.Name)
-	case v.Control.Failure == failureRefused:
-		return fmt.Sprintf("%s does not run: nothing listens at %s; start it there, for example with `systemctl start kith`; %s", v.Name, v.Control.Address, ifGone)
-	case v.Lookup.Failure == failureUnknown:
-		return fmt.Sprintf("%s does not answer, and DNS has no host %s: start it, or correct the name in DNS or in the peers list; %s", v.Name, v.Lookup.Address, ifGone)
+		d.add(portTaken, v.Name, "another program listens at %s, the control port of %s", v.Control.Address, v.Name).
+			remedy(": find it there with `ss -lntup`, and stop it or change the port in the peers list")
+	case v.Control.Failure == FailureRefused:
+		d.add(peerMissing, v.Name, "%s does not run: nothing listens at %s", v.Name, v.Control.Address).
+			remedy("; start it there, for example with `systemctl start kith`; %s", ifGone)
+	case v.Lookup.Failure == FailureUnknown:
+		d.add(peerMissing, v.Name, "%s does not answer, and DNS has no host %s", v.Name, v.Lookup.Address).
+			remedy(": start it, or correct the name in DNS or in the peers list; %s", ifGone)
 	case v.Control.Accepted:
-		return fmt.Sprintf("%s accepts connections at %s and does not answer: its process is paused, hangs or gets no CPU; "+
-			"look at it there (`ps -o stat,cmd`), and resume or restart it", v.Name, v.Control.Address)
-	case v.Control.Failure == failureSilent:
-		return fmt.Sprintf("%s does not answer at %s: its host is down, paused or cut off, or a firewall drops the packets; %s", v.Name, v.Control.Address, ifGone)
+		d.add(peerMissing, v.Name,
+			"%s accepts connections at %s and does not answer: its process is paused, hangs or gets no CPU",
+			v.Name, v.Control.Address).
+			remedy("; look at it there (`ps -o stat,cmd`), and resume or restart it")
+	case v.Control.Failure == FailureSilent:
+		d.add(peerMissing, v.Name,
+			"%s does not answer at %s: its host is down, paused or cut off, or a firewall drops the packets",
+			v.Name, v.Control.Address).
+			remedy("; %s", ifGone)
+	default:
+		d.add(peerMissing, v.Name, "%s cannot reach %s at %s: %s", origins(all), v.Name, v.Control.Address, v.Control.Error)
 	}
-	return fmt.Sprintf("%s cannot reach %s at %s: %s", origins(all), v.Name, v.Control.Address, v.Control.Error)
 }
 
 // origins returns the names of the nodes that have these views.

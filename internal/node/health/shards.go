@@ -1,4 +1,4 @@
-package doctor
+package health
 
 import (
 	"fmt"
@@ -9,11 +9,25 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/phrase"
-	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/shard"
 )
 
-const aboutShards = "shards"
+var (
+	// The shards of a worker keep failing, as after a bad release.
+	workerFailing = kind{"worker-failing", problem, aboutShards, unhealthy}
+	// The other workers cannot call a worker.
+	workerUnreachable = kind{"worker-unreachable", problem, aboutShards, unhealthy}
+	// Shards have no owner.
+	shardUnowned = kind{"shard-unowned", problem, aboutShards, unhealthy}
+	// Shards load slowly, and calls wait.
+	shardLoading = kind{"shard-loading", problem, aboutShards, unhealthy}
+	// Shards do not drain, and calls wait.
+	shardDraining = kind{"shard-draining", problem, aboutShards, unhealthy}
+	// A node that is drained still has shards.
+	drainBlocked = kind{"drain-blocked", warning, aboutShards, 0}
+	// The node that was asked has no current state of the shards.
+	shardsUnknown = kind{"shards-unknown", warning, aboutShards, 0}
+)
 
 const (
 	// maxUnowned is how long after a plan its shards may be without an owner.
@@ -22,50 +36,33 @@ const (
 	maxDrain = 10 * time.Second
 	// maxNamedShards is how many shards one finding names.
 	maxNamedShards = 8
-	// maxShardProblems is how many problems with shards a status has.
-	maxShardProblems = 10
 )
 
-// DiagnoseShards names the workers that fail or cannot be called, and the shards that have no owner,
-// do not load or do not drain. Without sets it returns nothing.
-func DiagnoseShards(sets []shard.Status) []kithtype.Finding {
-	if len(sets) == 0 {
-		return nil
+// currentShards adds the findings about shards, unless the collector's copy of the state is old.
+func (d *diagnosis) currentShards(c *Cluster) {
+	if n := d.report(c.Collector); len(c.Shards) > 0 && n != nil && !n.current() {
+		d.add(shardsUnknown, "", "their owners are unknown, because the state of %s is old; the other findings say why", c.Collector)
+		return
 	}
+	d.shards(c.Shards)
+}
 
-	d, total := new(diagnosis), 0
+// shards adds the findings of each set, causes before their effects.
+func (d *diagnosis) shards(sets []shard.Status) {
+	total := 0
 	for _, set := range sets {
-		d.shardSet(set)
+		d.failingWorkers(set)
+		d.unreachableWorkers(set)
+		d.lateShards(set)
+		d.unownedShards(set)
+		d.stuckShards(set)
 		d.drainedWorkers(set)
 		total += set.Count
 	}
 
-	d.fine(aboutShards, "%s in %s, none stuck", phrase.Count(total, "shard"), phrase.Count(len(sets), "set"))
-	return d.findings
-}
-
-// AddShards adds the first problems of these sets.
-func (p *Problems) AddShards(sets []shard.Status) {
-	d := new(diagnosis)
-	for _, set := range sets {
-		d.shardSet(set)
+	if len(sets) > 0 {
+		d.fine(aboutShards, "%s in %s, none stuck", phrase.Count(total, "shard"), phrase.Count(len(sets), "set"))
 	}
-
-	for _, f := range d.findings[:min(len(d.findings), maxShardProblems)] {
-		p.Add("%s", f.Text)
-	}
-	if more := len(d.findings) - maxShardProblems; more > 0 {
-		p.Add("there are %d more problems with shards: `kith doctor` lists them", more)
-	}
-}
-
-// shardSet adds the problems of a set, causes before their effects.
-func (d *diagnosis) shardSet(set shard.Status) {
-	d.failingWorkers(set)
-	d.unreachableWorkers(set)
-	d.lateShards(set)
-	d.unownedShards(set)
-	d.stuckShards(set)
 }
 
 // workerNodes returns the nodes of the workers that match, sorted.
@@ -94,17 +91,18 @@ func lastError(set shard.Status, match func(shard.Worker) bool) string {
 func (d *diagnosis) failingWorkers(set shard.Status) {
 	failing := func(w shard.Worker) bool { return w.Failing && !w.Drained && !w.Leaving }
 	if nodes := workerNodes(set, failing); nodes != nil {
-		d.add(kithtype.LevelProblem, aboutShards, "the shards of %q fail on %s: %s; fix the cause or roll back",
-			set.Name, phrase.Some(nodes), lastError(set, failing))
+		d.add(workerFailing, set.Name, "the shards of %q fail on %s: %s",
+			set.Name, phrase.Some(nodes), lastError(set, failing)).
+			remedy("; fix the cause or roll back")
 	}
 }
 
 // unreachableWorkers adds the workers that the others cannot call.
 func (d *diagnosis) unreachableWorkers(set shard.Status) {
 	if nodes := workerNodes(set, func(w shard.Worker) bool { return w.Unreachable && !w.Drained }); nodes != nil {
-		d.add(kithtype.LevelProblem, aboutShards,
-			"the other workers of %q cannot call %s, and take the shards over if they can: check the firewalls for the message port",
-			set.Name, phrase.Some(nodes))
+		d.add(workerUnreachable, set.Name, "the other workers of %q cannot call %s, and take the shards over if they can",
+			set.Name, phrase.Some(nodes)).
+			remedy(": check the firewalls for the message port")
 	}
 }
 
@@ -112,8 +110,8 @@ func (d *diagnosis) unreachableWorkers(set shard.Status) {
 // these move.
 func (d *diagnosis) drainedWorkers(set shard.Status) {
 	if nodes := workerNodes(set, func(w shard.Worker) bool { return w.Drained && w.Planned > 0 }); nodes != nil && set.PlanAge >= maxUnowned {
-		d.add(kithtype.LevelWarning, aboutShards,
-			"shards of %q stay on %s, although drained: no other worker has room, or the first worker runs an older release",
+		d.add(drainBlocked, set.Name,
+			"shards of %q stay on %s, although drained: no other worker can take them, or the first worker runs an older release",
 			set.Name, phrase.Some(nodes))
 	}
 }
@@ -129,9 +127,9 @@ func (d *diagnosis) lateShards(set shard.Status) {
 	}
 
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
-		d.add(kithtype.LevelProblem, aboutShards,
-			"%s has been loading %s of %q for %v, and calls wait: the function must call Handle or Draining; if it needs longer, raise LoadTimeout",
-			node, nameShards(byNode[node]), set.Name, longest[node].Round(time.Second))
+		d.add(shardLoading, set.Name, "%s has been loading %s of %q for %v, and calls wait",
+			node, nameShards(byNode[node]), set.Name, longest[node].Round(time.Second)).
+			remedy(": the function must call Handle or Draining")
 	}
 }
 
@@ -153,11 +151,11 @@ func (d *diagnosis) unownedShards(set shard.Status) {
 	}
 
 	if failed != nil {
-		d.add(kithtype.LevelProblem, aboutShards, "no owner for %s of %q, because the function fails: %s",
+		d.add(shardUnowned, set.Name, "no owner for %s of %q, because the function fails: %s",
 			nameShards(failed), set.Name, lastError(set, func(shard.Worker) bool { return true }))
 	}
 	if blocked != nil {
-		d.add(kithtype.LevelProblem, aboutShards, "no owner for %s of %q: %s", nameShards(blocked), set.Name, set.Blocked)
+		d.add(shardUnowned, set.Name, "no owner for %s of %q: %s", nameShards(blocked), set.Name, set.Blocked)
 	}
 
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
@@ -165,8 +163,8 @@ func (d *diagnosis) unownedShards(set shard.Status) {
 		if node == "" {
 			remedy = "there is no plan; all workers are leaving, or the first one hangs"
 		}
-		d.add(kithtype.LevelProblem, aboutShards, "no owner for %s of %q: %s (`kith shards` lists the workers)",
-			nameShards(byNode[node]), set.Name, remedy)
+		d.add(shardUnowned, set.Name, "no owner for %s of %q", nameShards(byNode[node]), set.Name).
+			remedy(": %s (`kith shards` lists the workers)", remedy)
 	}
 }
 
@@ -181,9 +179,9 @@ func (d *diagnosis) stuckShards(set shard.Status) {
 	}
 
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
-		d.add(kithtype.LevelProblem, aboutShards,
-			"%s does not drain %s of %q, for %v now, and calls wait: the function must return when Draining is closed; if it hangs, restart %s",
-			node, nameShards(byNode[node]), set.Name, longest[node].Round(time.Second), node)
+		d.add(shardDraining, set.Name, "%s does not drain %s of %q, for %v now, and calls wait",
+			node, nameShards(byNode[node]), set.Name, longest[node].Round(time.Second)).
+			remedy(": the function must return when Draining is closed; if it hangs, restart %s", node)
 	}
 }
 

@@ -1,12 +1,17 @@
-package doctor
+package health
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 	"time"
+)
 
-	"github.com/kith-go/kith/kithtype"
+var (
+	// A link carries small packets and loses large ones.
+	largePacketsLost = kind{"large-packets-lost", problem, aboutConnections, 0}
+	// A node does not keep up, and its link is slow.
+	linkSlow = kind{"link-slow", problem, aboutConnections, 0}
 )
 
 // slowProbe is the time for a probe with large packets from which a link explains why a node does
@@ -16,7 +21,7 @@ const slowProbe = 500 * time.Millisecond
 // losesLarge reports whether small packets reach the peer and large ones do not. The TLS handshake
 // itself has large packets in both directions, so it may be the one that fails.
 func (v view) losesLarge() bool {
-	return v.Large.Failure != "" || v.Control.Accepted && answers(v.Packets)
+	return v.Large.Failure != "" || v.Control.Accepted && Answers(v.Packets)
 }
 
 // joins reports whether one of the two nodes of the view is called name.
@@ -28,9 +33,9 @@ func (d *diagnosis) largePackets(views []view) (rest []view) {
 	lossy := where(views, view.losesLarge)
 	for left := lossy; len(left) > 0; {
 		node := commonNode(left)
-		d.add(kithtype.LevelProblem, aboutConnections, "large packets %s vanish or take seconds, while small ones arrive: "+
-			"compare the MTU along the path (`ping -M do -s 1472`), or look for an overloaded link",
-			describeLinks(node, where(left, func(v view) bool { return v.joins(node) })))
+		d.add(largePacketsLost, node, "large packets %s vanish or take seconds, while small ones arrive",
+			describeLinks(node, where(left, func(v view) bool { return v.joins(node) }))).
+			remedy(": compare the MTU along the path (`ping -M do -s 1472`), or look for an overloaded link")
 		left = where(left, func(v view) bool { return !v.joins(node) })
 	}
 
@@ -89,13 +94,14 @@ func (d *diagnosis) slowLinks(views []view) {
 		slow := where(views, func(v view) bool { return v.joins(n.Status.Name) && v.Large.Took >= slowProbe })
 		if len(slow) > 0 {
 			v := slices.MaxFunc(slow, func(a, b view) int { return cmp.Compare(a.Large.Took, b.Large.Took) })
-			d.add(kithtype.LevelProblem, aboutConnections, "the link from %s to %s is too slow: a new connection takes %v to carry 16 KiB; "+
-				"give it more bandwidth, or write less", v.origin(), v.Name, v.Large.Took.Round(100*time.Millisecond))
+			d.add(linkSlow, n.Status.Name, "the link from %s to %s is too slow: a new connection takes %v to carry 16 KiB",
+				v.origin(), v.Name, v.Large.Took.Round(100*time.Millisecond)).
+				remedy("; give it more bandwidth, or write less")
 		}
 	}
 }
 
 // lags reports whether a node runs, and does not keep up with the cluster.
 func (n Report) lags() bool {
-	return n.Consensus != nil && n.Consensus.Stalled == 0 && !n.Consensus.DiskFull && Impaired(n.Consensus)
+	return n.Consensus != nil && n.Consensus.Stalled == 0 && !n.Consensus.DiskFull && isImpaired(n.Consensus)
 }

@@ -1,4 +1,4 @@
-package doctor
+package health
 
 import (
 	"cmp"
@@ -6,6 +6,11 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/kithtype"
+)
+
+var (
+	// The sessions of a node may end during an election.
+	sessionShort = kind{"session-short", warning, aboutSessions, 0}
 )
 
 // formerElectionTimeout is that of the releases which do not report one.
@@ -24,9 +29,11 @@ func (d *diagnosis) timeouts() {
 
 	for _, n := range d.nodes {
 		if n.SessionTTL > 0 && n.SessionTTL < 8*timeout {
-			d.add(kithtype.LevelWarning, "sessions",
-				"%s has sessions of %v, and may lose its locks when a silent leader is replaced: the voter %s has an election timeout of %v; give all nodes the same `--election-timeout`",
-				n.Status.Name, n.SessionTTL, slowest, timeout)
+			d.add(sessionShort, n.Status.Name,
+				"%s has sessions of %v, and may lose its locks when a silent leader is replaced: the voter %s has an "+
+					"election timeout of %v",
+				n.Status.Name, n.SessionTTL, slowest, timeout).
+				remedy("; give all nodes the same `--election-timeout`")
 		}
 	}
 }

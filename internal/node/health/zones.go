@@ -1,4 +1,4 @@
-package doctor
+package health
 
 import (
 	"cmp"
@@ -10,7 +10,14 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-const aboutZones = "zones"
+var (
+	// If this zone fails, writes stop.
+	zoneAtRisk = kind{"zone-at-risk", warning, aboutZones, 0}
+	// The cluster has only one zone.
+	zoneSingle = kind{"zone-single", warning, aboutZones, 0}
+	// A member has no zone, and others have one.
+	zoneUnset = kind{"zone-unset", warning, aboutZones, 0}
+)
 
 // zoneLayout is where the members and their votes are.
 type zoneLayout struct {
@@ -32,18 +39,24 @@ func (d *diagnosis) zones() {
 		return
 	}
 
-	critical := l.critical()
-	for _, zone := range critical {
-		d.add(kithtype.LevelWarning, aboutZones, "if zone %s fails, writes stop: without %s, %d of %s would work; %s",
-			zone, phrase.List(l.working[zone]), l.left(zone), phrase.Count(l.voters, "voter"), l.remedy(zone))
+	k := zoneAtRisk
+	if len(l.zones) == 1 {
+		k = zoneSingle
+	}
+	for _, zone := range l.critical() {
+		d.add(k, zone, "if zone %s fails, writes stop: without %s, %d of %s would work",
+			zone, phrase.List(l.working[zone]), l.left(zone), phrase.Count(l.voters, "voter")).
+			remedy("; %s", l.remedy(zone))
 	}
 	if len(l.zoneless) > 0 {
-		d.add(kithtype.LevelWarning, aboutZones, "without a zone: %s; such a node counts as a zone of its own, "+
-			"which is wrong if it can fail together with others: start it with --zone", phrase.Some(l.zoneless))
+		d.add(zoneUnset, only(l.zoneless),
+			"without a zone: %s; such a node counts as a zone of its own, which is wrong if it can fail together with others",
+			phrase.Some(l.zoneless)).
+			remedy(": start it with --zone")
 	}
 
 	// A broken link between two voters, or a change that is under way, can make a zone critical.
-	if slices.ContainsFunc(d.findings, func(f kithtype.Finding) bool { return f.About == aboutQuorum && f.Level != kithtype.LevelOK }) {
+	if d.has(func(f Finding) bool { return f.About == aboutQuorum && f.wrong() }) {
 		return
 	}
 
@@ -54,13 +67,21 @@ func (d *diagnosis) zones() {
 	d.fine(aboutZones, "any one zone may fail; voters that work: %s", phrase.List(votes))
 }
 
+// CriticalZones returns the zones whose loss would stop writes, by the leader's view of the members.
+func CriticalZones(members []kithtype.ConsensusMember) []string {
+	leader := kithtype.Checkup{Consensus: &kithtype.ConsensusStatus{Members: members}}
+	d := diagnosis{nodes: []Report{{Checkup: leader}}}
+	return d.zoneLayout().critical()
+}
+
 func (d *diagnosis) zoneLayout() zoneLayout {
 	l := zoneLayout{working: make(map[string][]string), running: make(map[string]bool), zones: make(map[string]bool)}
 	missing, impaired := d.absentVoters()
+	zones := d.zonesByName()
 
 	for _, m := range d.bestInformed().Consensus.Members {
-		zone, own := d.zoneOf(m.Name), d.report(m.Name)
-		works := m.Connected && (own == nil || !Impaired(own.Consensus))
+		zone, own := zones[m.Name], d.report(m.Name)
+		works := m.Connected && (own == nil || !isImpaired(own.Consensus))
 		if m.Voter {
 			l.voters++
 			works = !slices.Contains(missing, m.Name) && !slices.Contains(impaired, m.Name)
@@ -86,23 +107,17 @@ func (d *diagnosis) zoneLayout() zoneLayout {
 	return l
 }
 
-// zoneOf returns the zone of a member as it states it itself, else as any node knows it. Nodes of
-// earlier releases report no zones.
-func (d *diagnosis) zoneOf(name string) (zone string) {
-	if own := d.report(name); own != nil {
-		zone = own.Status.Zone
-	}
+// zonesByName returns the zone of each member as it states it itself, else as any node knows it.
+// Nodes of earlier releases report no zones.
+func (d *diagnosis) zonesByName() map[string]string {
+	zones := make(map[string]string)
 	for _, n := range d.nodes {
+		zones[n.Status.Name] = cmp.Or(n.Status.Zone, zones[n.Status.Name])
 		for _, m := range n.Consensus.Members {
-			if m.Name == name {
-				zone = cmp.Or(zone, m.Zone)
-			}
-		}
-		if zone != "" {
-			break
+			zones[m.Name] = cmp.Or(zones[m.Name], m.Zone)
 		}
 	}
-	return zone
+	return zones
 }
 
 // left returns how many voters work without a zone.

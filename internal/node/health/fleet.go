@@ -1,4 +1,4 @@
-package doctor
+package health
 
 import (
 	"fmt"
@@ -130,27 +130,32 @@ func (f Fleet) SplitObservers(names []string) (others, observers []string) {
 	return others, observers
 }
 
-// Coverage returns a finding that says how much of a fleet was examined, or none for a cluster
-// without observers of which all nodes were asked. An observer that has not answered is no problem
-// by itself: it may have just gone. If it runs, the findings about its ports say more.
-func (f Fleet) Coverage(asked, silentObservers []string) []kithtype.Finding {
-	listed, observers := len(f.List.Sorted()), len(f.Observers())
-	skipped := listed + observers - len(asked)
-	if observers == 0 && skipped <= 0 {
-		return nil
+// Coverage is how much of a cluster was examined.
+type Coverage struct {
+	Listed, Observers, Asked int
+	SilentObservers          []string
+}
+
+// coverage adds how much of a fleet was examined, and nothing for a cluster without observers of
+// which all nodes were asked. An observer that has not answered is no problem by itself: it may have
+// just gone. If it runs, the findings about its ports say more.
+func (d *diagnosis) coverage(c Coverage) {
+	skipped := c.Listed + c.Observers - c.Asked
+	if c.Observers == 0 && skipped <= 0 {
+		return
 	}
 
-	text := phrase.Count(listed, "listed node")
-	if observers > 0 {
-		text += " and " + phrase.Count(observers, "observer")
+	text := phrase.Count(c.Listed, "listed node")
+	if c.Observers > 0 {
+		text += " and " + phrase.Count(c.Observers, "observer")
 	}
 	if skipped > 0 {
 		text += fmt.Sprintf("; %d of them were not asked: `kith doctor --all` asks all", skipped)
 	}
-	if len(silentObservers) > 0 {
-		text += "; observers that have just gone, or receive no messages: " + phrase.Some(silentObservers)
+	if len(c.SilentObservers) > 0 {
+		text += "; observers that have just gone, or receive no messages: " + phrase.Some(c.SilentObservers)
 	}
-	return []kithtype.Finding{{Level: kithtype.LevelOK, About: "fleet", Text: text}}
+	d.fine(aboutFleet, "%s", text)
 }
 
 // untried adds the listed peers that are missing or silent, and whose ports no node has tried.
@@ -173,7 +178,8 @@ func (d *diagnosis) untried(silent []string) {
 	slices.Sort(names)
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return tried[name] })
 	if len(names) > 0 {
-		d.add(kithtype.LevelProblem, aboutConnections, "further listed peers do not answer: %s; see `kith status --all`", phrase.Some(names))
+		d.add(peerMissing, "", "further listed peers do not answer: %s", phrase.Some(names)).
+			remedy("; see `kith status --all`")
 	}
 }
 

@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/membership"
+)
+
+// consensusFacts returns the facts that can impair a node. Unlike the others, they need neither the
+// state nor code of the program, so a probe gets them even from a node that hangs.
+func (m *Monitor) consensusFacts() *health.Node {
+	raft := m.Raft.Status()
+	return &health.Node{
+		Checkup: kithtype.Checkup{Consensus: &raft, SyncP99: raft.SyncP99, DiskFree: -1},
+		StuckTo: m.stuckWrites.to(),
+	}
+}
+
+// facts returns what the node knows at this moment. It does not block.
+func (m *Monitor) facts() *health.Node {
+	f := m.consensusFacts()
+	f.Status = m.identity()
+	f.Status.Backup, f.MakesBackups = m.Backups.Status(), m.MakesBackups
+	f.ElectionTimeout, f.SessionTTL = m.ElectionTimeout, m.SessionTTL
+	f.Log, f.DNS, f.Problems = m.Log(), m.DNS(), m.Problems.Report()
+	f.Unmet = m.Conditions.failures()
+	if err := m.Ended(); err != nil {
+		f.Ended = err.Error()
+	}
+
+	list, members := m.List.Get(), m.Gossip.Members()
+	m.describePeersList(f, list)
+	countMembers(&f.Status, members)
+	f.Live = livePeers(list, members)
+	f.Missing = withoutRunning(Missing(list, members, m.Gossip.SeedPeers()), f.Consensus, &m.Greetings)
+	for _, p := range f.Missing {
+		f.Status.Missing = append(f.Status.Missing, p.MissingPeer)
+	}
+
+	// Both fail while there is no state, and other facts say why.
+	f.Shards, _ = m.Shards.TroubledSets()
+	_ = m.Raft.View(func(machine *state.Machine) {
+		usage := machine.Usage()
+		f.StateLimit, f.LockBytes, f.LockLimit = uint64(usage.KeysQuota), uint64(usage.Other), uint64(usage.OtherQuota)
+	})
+	return f
+}
+
+// identity returns the fields of the status that say which node this is.
+func (m *Monitor) identity() kithtype.Status {
+	e := m.Endpoint
+	zone, _ := m.Gossip.Zone(e.Self.Name)
+	return kithtype.Status{
+		Name:        e.Self.Name,
+		PID:         e.Self.PID,
+		Zone:        zone,
+		Cluster:     e.Cluster,
+		Version:     m.Version,
+		Incarnation: e.ID,
+		Started:     e.ID.Started(),
+		ControlAddr: m.Link.Addr(),
+		Dir:         m.Dir,
+		Encrypted:   !e.Key.IsZero(),
+		Observer:    m.Observer,
+	}
+}
+
+// countMembers sets the number of members in each state.
+func countMembers(s *kithtype.Status, members []membership.Member) {
+	for _, m := range members {
+		switch m.Status {
+		case membership.StatusAlive:
+			s.Alive++
+			if m.Observer {
+				s.Observers++
+			}
+		case membership.StatusLeaving:
+			s.Leaving++
+		case membership.StatusLeft:
+			s.Left++
+		case membership.StatusFailed:
+			s.Failed++
+		}
+
+		if m.Unreachable {
+			s.Unreachable++
+		}
+	}
+}

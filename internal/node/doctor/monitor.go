@@ -1,0 +1,112 @@
+// Package doctor gathers the facts that package health judges. A [Monitor] does that for a node that
+// runs. [ExamineFiles] and [ExamineMachine] work without a node.
+package doctor
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/autobackup"
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/node/messaging"
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/raftnode"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/shard"
+)
+
+// watchPause is the time between two rounds of [Monitor.Run].
+const watchPause = 2 * time.Second
+
+// Node has the parts of a node that state facts, and its settings.
+type Node struct {
+	Endpoint *endpoint.Endpoint
+	Host     host.Host
+	Network  link.Network
+	Link     *link.Link
+	Gossip   *membership.Gossip
+	Raft     *raftnode.Node
+	Messages *messaging.Messenger
+	Source   *peerlist.Source
+	List     *peerlist.List
+	Search   *peerlist.FileSearch
+	Edits    *peerlist.Reconciler
+	Shards   *shard.Manager
+	Backups  *autobackup.Scheduler
+
+	Ended      func() error // returns nil until the node begins to close
+	PeersLists func() (own, agreed, inForce *peers.Peers)
+	Log, DNS   func() []string // return the problems of the log queue and of lookups
+
+	Version, Dir                string
+	ElectionTimeout, SessionTTL time.Duration
+	Observer                    bool
+	NoBootstrap                 bool
+	NamesCluster                bool // the name of the cluster is not from the peers list
+	MakesBackups                bool
+}
+
+// Monitor reports the health of one node. Set Node before you call a method; the other fields can be
+// used at any time. It is safe for concurrent use.
+type Monitor struct {
+	Node
+
+	// What the program adds to the health of the node.
+	Problems, Warnings Sources
+	Conditions         Conditions
+
+	Greetings Greetings
+
+	files       Guard[fileCheckup]
+	stuckWrites stuckWrites
+}
+
+// Run keeps the facts up to date that outlast the call which found them, until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	for wakeup.Sleep(ctx, watchPause) {
+		raft := m.Raft.Status()
+		m.stuckWrites.update(&raft, func(name string) Port { return m.prober(&raft).TryLarge(ctx, name) })
+		m.Conditions.recheck(ctx)
+	}
+}
+
+// Status returns the part of a checkup that needs no probes. It does not block.
+func (m *Monitor) Status() kithtype.Checkup { return judge(m.facts()) }
+
+// judge returns the checkup in f, with all fields that derive from the findings.
+func judge(f *health.Node) kithtype.Checkup {
+	c, found := f.Checkup, health.Diagnose(health.Facts{Node: f})
+	c.Status.Findings, c.Status.Problems = found.List(), found.Problems()
+	c.Faults, c.Warnings = found.Own(kithtype.LevelProblem), found.Own(kithtype.LevelWarning)
+	return c
+}
+
+// CheckReady returns the reasons why the node is not ready, or the error of ready, which waits for
+// the cluster. It blocks until it has the result or ctx ends.
+func (m *Monitor) CheckReady(ctx context.Context, ready func(context.Context) error) (reasons []error, err error) {
+	if why := health.Diagnose(health.Facts{Node: m.consensusFacts()}).Impairment(); why != "" && m.Ended() == nil {
+		return []error{errors.New(why)}, nil
+	}
+
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	var unmet []error
+	checking.Go(func() { unmet = m.Conditions.Unmet(ctx) })
+	if err := ready(ctx); err != nil {
+		return nil, err
+	}
+
+	checking.Wait()
+	return unmet, nil
+}

@@ -1,0 +1,58 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/peers"
+)
+
+// describePeersList states the facts about the current peers list and its source.
+func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
+	s, state := &f.Status, m.List.State()
+	s.PeersPath = m.Endpoint.PeersPath
+	s.PeersPending = state.Pending
+	if !m.Source.Standalone {
+		s.PeersLoaded = state.Loaded
+	}
+	if state.Err != nil {
+		s.PeersError = state.Err.Error()
+	}
+	for _, c := range m.Edits.Conflicts() {
+		s.PeersConflicts = append(s.PeersConflicts, c.String())
+	}
+
+	f.List = health.PeersList{
+		Listed:   len(list.Peers),
+		Remote:   slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }),
+		Address:  m.Raft.AddressProblem(),
+		Unlisted: m.Raft.Unlisted(),
+	}
+	if waiting := m.Edits.Waiting(); waiting.Blocked == "" { // otherwise it is a conflict
+		f.List.Unconfirmed = waiting.Peers
+	}
+	for _, file := range m.Search.Unused() {
+		if file.Missed {
+			f.List.Missed = append(f.List.Missed, file.Text)
+		} else {
+			f.List.Unused = append(f.List.Unused, file.Text)
+		}
+	}
+
+	if m.Source.Syncer != nil {
+		f.List.Sync = m.Source.Syncer.State()
+	}
+	if _, err := list.Cluster(); err != nil && !m.NamesCluster {
+		f.List.LabelError = err.Error()
+	}
+}
+
+// bootstrapNames returns the peers with which the node would bootstrap if its disk were empty.
+func (m *Monitor) bootstrapNames() (names []string) {
+	if own, _, _ := m.PeersLists(); !m.NoBootstrap && !m.Observer {
+		for _, p := range own.Sorted() {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,117 @@
+// Package health decides what is wrong with a node, a cluster or a machine. [Diagnose] is a pure
+// function from [Facts] to [Findings]. The status, /readyz, kith doctor, the status page and the
+// metrics show or filter its result. Package doctor gathers the facts.
+//
+// Each file has the rules of one topic, and begins with their kinds of findings. The script of the
+// same name in testdata shows them at work.
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kith-go/kith/kithtype"
+)
+
+// Diagnose returns the findings about f, which it does not modify. Only the facts of a cluster or a
+// machine also yield findings that say what is well.
+func Diagnose(f Facts) Findings {
+	d := new(diagnosis)
+	switch {
+	case f.Node != nil:
+		d.ofNode(f.Node)
+	case f.Cluster != nil:
+		d.ofCluster(f.Cluster)
+	case f.Machine != nil:
+		d.ofMachine(f.Machine)
+	}
+	return d.findings
+}
+
+// diagnosis collects findings. Its methods are the rules.
+type diagnosis struct {
+	nodes    []Report // the nodes that have stated facts: one, or all that have answered
+	findings Findings
+	blocked  []string // nodes that run, and whose control port no other one reaches
+}
+
+// ofNode applies the rules for the facts of one node, causes before their effects.
+func (d *diagnosis) ofNode(n *Node) {
+	d.nodes = []Report{{Checkup: n.Checkup}}
+
+	d.ended(n)
+	d.peersList(n)
+	d.consensus(n)
+	d.reported(n)
+	d.backups(n)
+	d.readiness(n)
+
+	d.missingPeers(n)
+	d.livePeers(n)
+	d.leadership(n)
+	d.members()
+	if n.Consensus.State == "leader" { // only the leader knows which members work
+		d.zones()
+	}
+	d.shards(n.Shards)
+	d.disks()
+	d.quota()
+
+	d.findings = d.findings.where(Finding.wrong) // one node cannot say that all is well
+}
+
+// ofCluster applies the rules that compare the checkups of nodes, and adds what these have found.
+func (d *diagnosis) ofCluster(c *Cluster) {
+	d.nodes = c.Reports
+
+	d.ownFindings()
+	d.connections(c.Silent)
+	d.untried(c.Silent)
+	d.connected()
+	d.quorum()
+	d.versions()
+	d.clocks()
+	d.disks()
+	d.files()
+	d.quota()
+	d.memory()
+	d.timeouts()
+	d.currentShards(c)
+	d.services(c.Services)
+	d.coverage(c.Coverage)
+	d.unexplained()
+}
+
+// report returns the checkup of a node, nil if it has sent none.
+func (d *diagnosis) report(name string) *Report {
+	if i := slices.IndexFunc(d.nodes, func(n Report) bool { return n.Status.Name == name }); i >= 0 {
+		return &d.nodes[i]
+	}
+	return nil
+}
+
+// add adds a finding with its cause. subject names the node, zone, set or service that it is about,
+// or is "". The result is valid until the next call.
+func (d *diagnosis) add(k kind, subject, format string, args ...any) *Finding {
+	d.findings = append(d.findings, k.finding(subject, fmt.Sprintf(format, args...)))
+	return &d.findings[len(d.findings)-1]
+}
+
+// addEach adds a finding for each sentence that is not empty.
+func (d *diagnosis) addEach(k kind, subject string, sentences ...string) {
+	for _, sentence := range sentences {
+		if sentence != "" {
+			d.add(k, subject, "%s", sentence)
+		}
+	}
+}
+
+// fine adds a finding that all is well, unless there is another one about the same.
+func (d *diagnosis) fine(about, format string, args ...any) {
+	if !d.has(func(f Finding) bool { return f.About == about }) {
+		d.add(kind{level: kithtype.LevelOK, about: about}, "", format, args...).Cause = ""
+	}
+}
+
+// has reports whether a finding so far matches.
+func (d *diagnosis) has(match func(Finding) bool) bool { return slices.ContainsFunc(d.findings, match) }

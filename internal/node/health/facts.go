@@ -1,0 +1,77 @@
+package health
+
+import (
+	"time"
+
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/service"
+	"github.com/kith-go/kith/shard"
+)
+
+// Facts are what was observed from one point of view. Set one field.
+type Facts struct {
+	Node    *Node
+	Cluster *Cluster
+	Machine *Machine
+}
+
+// Node is what a node knows without asking others. Fields that are zero raise no finding.
+type Node struct {
+	// Checkup has the facts that nodes also send to each other. Consensus must not be nil. The fields
+	// that derive from findings, such as Faults, are ignored.
+	kithtype.Checkup
+
+	Ended        string // why the node has ended
+	List         PeersList
+	Missing      []MissingPeer // sorted by PID
+	Live         []LivePeer
+	StuckTo      string // the leader that large packets have not reached since writes were stuck
+	MakesBackups bool
+	Shards       []shard.Status // at least the sets that have a finding
+	Unmet        []string       // the conditions for readiness that failed when they were last checked
+
+	// Sentences of the log queue, of the lookups in DNS, and of Config.Problems and Node.AddProblems.
+	Log, DNS, Problems []string
+
+	Probes Probes
+}
+
+// Probes are the facts of a node that take time, so that only a checkup has them.
+type Probes struct {
+	ReadWait   time.Duration // how long a read has waited in vain
+	FilesError string        // why the files could not be examined
+
+	// Sentences about Config.Join, the cluster key and its file, and those of Node.AddWarnings.
+	Join, Key, Warnings []string
+}
+
+// Cluster is what one node has collected from all.
+type Cluster struct {
+	Reports  []Report // of the nodes that have answered; at least one, and each with Consensus
+	Silent   []string // the listed peers that have not answered
+	Coverage Coverage
+
+	// Shards and Services are from the state of the node Collector.
+	Collector string
+	Shards    []shard.Status
+	Services  []service.View
+}
+
+// Report is the checkup of a node, as another node has received it.
+type Report struct {
+	kithtype.Checkup
+	// Ahead is how far its clock is ahead of this machine's, less the time that the reply took.
+	Ahead time.Duration
+}
+
+// Values of PortCheckup.Failure.
+const (
+	FailureRefused = "refused"
+	FailureSilent  = "silent"
+	FailureOther   = "other"
+	FailureUnknown = "unknown" // DNS has no such name
+	FailureStale   = "stale"   // DNS has an address at which the peer no longer runs
+)
+
+// Answers reports whether a port was tried and has answered.
+func Answers(p kithtype.PortCheckup) bool { return p.Address != "" && p.Failure == "" }

@@ -1,0 +1,140 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/kithtype"
+)
+
+// kind is what all findings with one code have in common. Its comment is its row in the manual.
+type kind struct {
+	code    string // never changes: alerts depend on it
+	level   string
+	about   string
+	effects effects
+}
+
+const (
+	problem = kithtype.LevelProblem
+	warning = kithtype.LevelWarning
+)
+
+// effects are what a finding does to the node that has it. Every finding fails kith doctor.
+type effects uint8
+
+const (
+	unhealthy effects = 1 << iota // it is in Status.Problems, and fails kith status
+	unready                       // it fails /readyz
+	impairs                       // /readyz fails at once, without trying a read
+)
+
+// Values of Finding.About.
+const (
+	aboutNodes       = "nodes" // the node itself; kith doctor repeats these with its name
+	aboutClocks      = "clocks"
+	aboutConnections = "connections"
+	aboutDisks       = "disks"
+	aboutFiles       = "files"
+	aboutFleet       = "fleet"
+	aboutKey         = "key"
+	aboutMembers     = "members"
+	aboutMemory      = "memory"
+	aboutQuorum      = "quorum"
+	aboutQuota       = "quota"
+	aboutServices    = "services"
+	aboutSessions    = "sessions"
+	aboutShards      = "shards"
+	aboutVersions    = "versions"
+	aboutZones       = "zones"
+	aboutDNS         = "DNS"
+	aboutMachine     = "this machine"
+	aboutPeersFile   = "peers file"
+)
+
+// maxShardProblems is how many problems with shards Status.Problems has.
+const maxShardProblems = 10
+
+// Finding is one result of a diagnosis.
+type Finding struct {
+	kithtype.Finding
+	effects effects
+}
+
+func (k kind) finding(subject, cause string) Finding {
+	return Finding{
+		Finding: kithtype.Finding{
+			Level:   k.level,
+			About:   k.about,
+			Text:    cause,
+			Code:    k.code,
+			Subject: subject,
+			Cause:   cause,
+			Unready: k.effects&unready != 0,
+		},
+		effects: k.effects,
+	}
+}
+
+// remedy says what to do. format begins with the "; " or ": " that joins it to the cause.
+func (f *Finding) remedy(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	f.Text, f.Remedy = f.Cause+text, strings.TrimLeft(text, ";: ")
+}
+
+func (f Finding) wrong() bool { return f.Level != kithtype.LevelOK }
+
+// Findings are the result of [Diagnose].
+type Findings []Finding
+
+// List returns the findings as the API has them.
+func (all Findings) List() (list []kithtype.Finding) {
+	for _, f := range all {
+		list = append(list, f.Finding)
+	}
+	return list
+}
+
+// Problems returns the value of Status.Problems.
+func (all Findings) Problems() []string {
+	all = all.where(func(f Finding) bool { return f.effects&unhealthy != 0 })
+	others := all.where(func(f Finding) bool { return f.About != aboutShards }).texts()
+	shards := all.where(func(f Finding) bool { return f.About == aboutShards }).texts()
+
+	if more := len(shards) - maxShardProblems; more > 0 {
+		shards = append(shards[:maxShardProblems], fmt.Sprintf("there are %d more problems with shards: `kith doctor` lists them", more))
+	}
+	return append(others, shards...)
+}
+
+// Own returns the texts of one level about the node itself: Checkup.Faults or Checkup.Warnings.
+func (all Findings) Own(level string) []string {
+	return all.where(func(f Finding) bool { return f.About == aboutNodes && f.Level == level }).texts()
+}
+
+// Impairment returns why the node is not ready even if a read succeeds, or "".
+func (all Findings) Impairment() string {
+	for _, f := range all {
+		if f.effects&impairs != 0 {
+			return strings.TrimPrefix(f.Text, consensusPrefix)
+		}
+	}
+	return ""
+}
+
+func (all Findings) where(match func(Finding) bool) Findings {
+	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return !match(f) })
+}
+
+func (all Findings) texts() (texts []string) {
+	for _, f := range all {
+		texts = append(texts, f.Text)
+	}
+	return texts
+}
+
+// Healthy reports whether all findings have the level OK.
+func Healthy(findings []kithtype.Finding) bool {
+	return !slices.ContainsFunc(findings, func(f kithtype.Finding) bool { return f.Level != kithtype.LevelOK })
+}

@@ -1,0 +1,114 @@
+package health
+
+import (
+	"cmp"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
+)
+
+var (
+	// A listed peer does not answer.
+	peerMissing = kind{"peer-missing", problem, aboutConnections, unhealthy}
+	// A peer runs, and some nodes cannot reach its control port.
+	peerUnreachable = kind{"peer-unreachable", problem, aboutConnections, unhealthy}
+	// A peer runs at another address than the list says.
+	peerMoved = kind{"peer-moved", problem, aboutConnections, unhealthy}
+)
+
+// MissingPeer is a listed peer that is not alive.
+type MissingPeer struct {
+	kithtype.MissingPeer
+
+	NotRunning bool          // LastError is what a peer causes that does not run
+	Stopped    bool          // it has left, or its host says that nothing listens
+	Lookup     *net.DNSError // the cause of LastError, if that is DNS
+}
+
+// LivePeer is a member that gossip considers alive.
+type LivePeer struct {
+	Name        string
+	Addr        netip.AddrPort
+	ListedAt    string // its address in the peers list, if that is another one
+	Unreachable bool   // from this node
+	Reason      string
+}
+
+// missingPeers adds the peers that are missing. Of many, the voters come first, and those beyond
+// [SmallCluster] are one finding.
+func (d *diagnosis) missingPeers(n *Node) {
+	start := "start it, or remove it from the peers list"
+	if LacksQuorum(n.Consensus) {
+		start = "start it"
+	}
+
+	var rest []string
+	missing := n.Missing
+	if len(missing) > SmallCluster {
+		missing, rest = votersFirst(missing, Voters(n.Consensus))
+	}
+
+	for _, m := range missing {
+		d.missingPeer(m, start)
+	}
+	if len(rest) > 0 {
+		d.add(peerMissing, "", "further peers are missing: %s", phrase.Some(rest)).remedy("; see `kith status --all`")
+	}
+}
+
+// missingPeer adds one of them. start is the remedy if it does not run.
+func (d *diagnosis) missingPeer(m MissingPeer, start string) {
+	if m.Status == 0 && m.LastError == "" { // nothing says that it does not run
+		d.add(peerMissing, m.Name, "%s at %s is not contacted yet", m.Name, m.Addr)
+		return
+	}
+
+	status := "never seen"
+	if m.Status != 0 {
+		status = m.Status.String()
+	}
+
+	f := d.add(peerMissing, m.Name, "%s at %s is missing (%s): %s", m.Name, m.Addr, status, cmp.Or(m.LastError, "not contacted yet"))
+	switch {
+	case m.Lookup != nil && m.Lookup.IsNotFound:
+		f.remedy("; DNS does not have its name: correct that if it runs, else %s", start)
+	case m.Lookup != nil:
+		f.remedy("; DNS fails here, so it may well run: repair DNS")
+	case m.NotRunning:
+		f.remedy("; %s", start)
+	}
+}
+
+// votersFirst returns the first [SmallCluster] of many missing peers, and the names of the others.
+func votersFirst(missing []MissingPeer, voters []string) (first []MissingPeer, rest []string) {
+	for _, wanted := range []bool{true, false} {
+		for _, m := range missing {
+			switch {
+			case slices.Contains(voters, m.Name) != wanted:
+			case len(first) < SmallCluster:
+				first = append(first, m)
+			default:
+				rest = append(rest, m.Name)
+			}
+		}
+	}
+	return first, rest
+}
+
+// livePeers adds the members that run elsewhere than the list says, and those that cannot be
+// reached.
+func (d *diagnosis) livePeers(n *Node) {
+	for _, m := range n.Live {
+		if m.ListedAt != "" {
+			d.add(peerMoved, m.Name, "%s is at %s, the peers list says %s", m.Name, m.Addr, m.ListedAt).
+				remedy(": restart it to apply the list")
+		}
+		if m.Unreachable {
+			d.add(peerUnreachable, m.Name, "%s at %s is alive but cannot be reached from here: %s", m.Name, m.Addr, m.Reason).
+				remedy("; check the network between the two")
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package health
+
+import "slices"
+
+var (
+	// DNS fails or has a wrong record, and the nodes use addresses that they know.
+	dnsFaulty = kind{"dns-faulty", warning, aboutDNS, 0}
+	// DNS fails or has a wrong record, and a node cannot be reached.
+	dnsBlocks = kind{"dns-blocks", problem, aboutDNS, 0}
+)
+
+// lookups adds the faults of DNS. It returns the views without those that had no address to try.
+func (d *diagnosis) lookups(views []view) (rest []view) {
+	unanswered := func(v view) bool { return v.Lookup.Failure == FailureSilent || v.Lookup.Failure == FailureOther }
+	if failed := where(views, unanswered); len(failed) > 0 {
+		d.add(kindOfLookups(failed), "", "%s cannot look up %s: %s",
+			origins(failed), names(failed, func(v view) string { return v.Lookup.Address }), failed[0].Lookup.Error).
+			remedy("; only known addresses work until you repair DNS there (`getent hosts %s`)", failed[0].Lookup.Address)
+	}
+
+	// DNS may have no name for a peer that does not run. That is not its fault.
+	wrong := where(views, func(v view) bool {
+		return v.Lookup.Failure == FailureStale || v.Lookup.Failure == FailureUnknown && !v.cutOff()
+	})
+	for _, failed := range byPeer(wrong) {
+		v := failed[0]
+		d.add(kindOfLookups(failed), v.Name, "%s cannot find %s by its host name %s: %s",
+			origins(failed), v.Name, v.Lookup.Address, v.Lookup.Error).
+			remedy("; correct the record, or flush the DNS cache there (`getent hosts %s`)", v.Lookup.Address)
+	}
+
+	return where(views, func(v view) bool { return !unanswered(v) || v.Control.Failure != FailureOther })
+}
+
+// kindOfLookups returns the kind of failed lookups: a warning while the peers answer all the same.
+func kindOfLookups(failed []view) kind {
+	if slices.ContainsFunc(failed, func(v view) bool { return v.cutOff() || v.Messages.Failure != "" }) {
+		return dnsBlocks
+	}
+	return dnsFaulty
+}

@@ -1,0 +1,117 @@
+package health
+
+import (
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
+)
+
+var (
+	// The peers file of this machine is missing or invalid.
+	peersFileUnusable = kind{"peers-file-unusable", problem, aboutPeersFile, 0}
+	// The peers file of this machine has a doubtful entry.
+	peersFileWarning = kind{"peers-file-warning", warning, aboutPeersFile, 0}
+	// The key file of this machine is missing or cannot be used.
+	keyFileUnusable = kind{"key-file-unusable", problem, aboutKey, 0}
+	// The node of this machine does not run.
+	nodeStopped = kind{"node-stopped", problem, aboutMachine, 0}
+	// No peer has the name or an address of this machine.
+	machineUnlisted = kind{"machine-unlisted", warning, aboutMachine, 0}
+)
+
+// Machine is what a command finds without a node. A field is zero if it was not examined.
+type Machine struct {
+	SearchError string // why no peers file was found
+	PeersFile   *PeersFile
+	KeyFile     *KeyFile
+
+	Dir      string // has the state directories by default
+	DiskFree int64  // bytes
+
+	Probed   *kithtype.Checkup     // the host name, and the control ports of the peers elsewhere
+	Own      *kithtype.PeerCheckup // the peer of this machine, if its port answers or refuses
+	Unlisted bool                  // no peer has the name or an address of this machine
+}
+
+// PeersFile is the result of reading the peers file.
+type PeersFile struct {
+	Path, Error string
+	Peers       int
+	Warnings    []string
+}
+
+// KeyFile is the result of reading the file with the cluster key.
+type KeyFile struct {
+	Path, Error string
+	Missing     bool
+	Rotation    []string // a sentence, if the key is being rotated
+}
+
+// ofMachine applies the rules for a machine.
+func (d *diagnosis) ofMachine(m *Machine) {
+	if m.SearchError != "" {
+		d.add(peersFileUnusable, "", "%s", m.SearchError).
+			remedy("; make one with `kith peers add NAME --ip ADDRESS --port PORT`, or name a running agent with --api")
+	}
+	if m.PeersFile != nil {
+		d.peersFile(m.PeersFile)
+	}
+	if m.KeyFile != nil {
+		d.keyFile(m.KeyFile)
+	}
+
+	if m.Dir != "" {
+		if m.DiskFree < minDiskFree {
+			d.add(diskLow, "", "%s has only %s left: when the disk is full, nodes stop writing", m.Dir, phrase.Size(m.DiskFree)).
+				remedy("; free some")
+		}
+		d.fine(aboutDisks, "%s has %s left", m.Dir, phrase.Size(m.DiskFree))
+	}
+
+	if m.Probed != nil {
+		d.nodes = []Report{{Checkup: *m.Probed}}
+		d.ownPeer(m)
+		d.connections(nil)
+		d.fine(aboutConnections, "the control ports of all peers answer")
+	}
+}
+
+func (d *diagnosis) peersFile(f *PeersFile) {
+	if f.Error != "" {
+		d.add(peersFileUnusable, "", "%s; no node can start with it", f.Error).
+			remedy(": correct it, and check it with `kith peers validate %s`", f.Path)
+	}
+	for _, w := range f.Warnings {
+		d.add(peersFileWarning, "", "%s: %s", f.Path, w)
+	}
+	d.fine(aboutPeersFile, "%s is valid, with %s", f.Path, phrase.Count(f.Peers, "peer"))
+}
+
+func (d *diagnosis) keyFile(f *KeyFile) {
+	switch {
+	case f.Missing:
+		d.add(keyFileUnusable, "", "there is no cluster key").
+			remedy(": copy that of another node to %s, or make the first one with `kith keygen --output %[1]s`", f.Path)
+	case f.Error != "":
+		d.add(keyFileUnusable, "", "%s; no node can start with it", f.Error)
+	}
+	d.fine(aboutKey, "%s can be used", f.Path)
+
+	for _, sentence := range f.Rotation {
+		d.add(keyChange, "", "%s", sentence).About = aboutKey
+	}
+}
+
+// ownPeer adds whether the peer that belongs on this machine runs.
+func (d *diagnosis) ownPeer(m *Machine) {
+	switch p := m.Own; {
+	case m.Unlisted:
+		d.add(machineUnlisted, "", "no peer of the list has the name or an address of this machine (%s)", m.Probed.Status.Name).
+			remedy(": a node needs --name to start here")
+	case p == nil:
+	case Answers(p.Control):
+		d.fine(aboutMachine, "%s runs here; for all checks, name an agent with --api", p.Name)
+	default:
+		d.add(nodeStopped, p.Name, "%s belongs here and does not run: nothing listens at %s", p.Name, p.Control.Address).
+			remedy("; start it, for example with `systemctl start kith`")
+	}
+}

@@ -1,0 +1,80 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
+)
+
+var (
+	// The leader waits before it changes the members.
+	changeWaits = kind{"change-waits", warning, aboutQuorum, 0}
+	// Crash detection is off, because a firewall has refused connections to a live node.
+	refusalsForged = kind{"refusals-forged", warning, aboutQuorum, 0}
+	// Writes arrive faster than a majority stores them.
+	clusterOverloaded = kind{"cluster-overloaded", warning, aboutMembers, 0}
+	// A member answers the leader, and stores nothing.
+	memberStuck = kind{"member-stuck", problem, aboutMembers, unhealthy}
+	// A member stores writes seconds after the majority.
+	memberLags = kind{"member-lags", warning, aboutMembers, 0}
+	// A learner or an observer reaches a voter, and not the leader.
+	nodeStranded = kind{"node-stranded", problem, aboutMembers, unhealthy}
+)
+
+// minFailing is how long a member must be stuck to be reported. A new leader needs a moment to judge.
+const minFailing = 2 * time.Second
+
+func isStuck(m kithtype.ConsensusMember) bool { return m.Verdict == "stuck" && m.Failing >= minFailing }
+
+// members adds what the leader and the voters know about the other nodes.
+func (d *diagnosis) members() {
+	c := d.bestInformed().Consensus
+	for _, p := range c.Pending {
+		d.add(changeWaits, "", "the leader waits before it changes the members: %s", p)
+	}
+
+	if c.RefusalsForged {
+		d.add(refusalsForged, "",
+			"the locks of crashed nodes are free only after a time-out, because something has refused "+
+				"connections in the name of a live node").
+			remedy(": look for firewall rules that reject with TCP resets (`nft list ruleset`)")
+	}
+
+	if c.Overloaded {
+		d.add(clusterOverloaded, "", "writes arrive faster than a majority of the voters stores them").
+			remedy("; write less, or give the voters faster disks and links")
+	}
+
+	d.verdicts(c)
+	d.stranded()
+}
+
+// verdicts adds the members that answer the leader and do not keep up.
+func (d *diagnosis) verdicts(c *kithtype.ConsensusStatus) {
+	for _, m := range c.Members {
+		switch {
+		case isStuck(m):
+			d.add(memberStuck, m.Name, "%s answers the leader and stores nothing: %s", m.Name, m.Cause)
+		case m.Verdict == "lags" && m.SnapshotTotal == 0:
+			d.add(memberLags, m.Name, "%s stores writes seconds after the majority", m.Name).
+				remedy("; if that lasts, check its disk, and its link to the leader")
+		}
+	}
+}
+
+// stranded adds the nodes without a vote that reach a voter and not the leader.
+func (d *diagnosis) stranded() {
+	var names []string
+	for _, n := range d.nodes {
+		names = append(names, n.Consensus.Stranded...)
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+
+	if leader := d.bestInformed().Consensus.Leader; leader != "" && len(names) > 0 {
+		d.add(nodeStranded, only(names), "%s can reach a voter, but not the leader %s", phrase.Some(names), leader).
+			remedy("; repair that link, or transfer leadership")
+	}
+}

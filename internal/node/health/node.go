@@ -1,0 +1,90 @@
+package health
+
+import "time"
+
+var (
+	// The node was closed, or another one has its name.
+	nodeEnded = kind{"node-ended", problem, aboutNodes, unhealthy | unready}
+	// The log output takes no records.
+	logBlocked = kind{"log-blocked", problem, aboutNodes, unhealthy}
+	// The node has failed to look up its peers in DNS for seconds.
+	lookupsFail = kind{"lookups-fail", problem, aboutNodes, unhealthy}
+	// A problem from `Node.AddProblems`, as of the HTTP server, or from an earlier release.
+	reportedProblem = kind{"reported-problem", problem, aboutNodes, unhealthy}
+	// A warning from `Node.AddWarnings`, as of a journal, or from an earlier release.
+	reportedWarning = kind{"reported-warning", warning, aboutNodes, 0}
+	// An address to join leads to another cluster.
+	joinAddress = kind{"join-address", warning, aboutNodes, 0}
+	// A rotation of the cluster key is not finished, or the key file has changed.
+	keyChange = kind{"key-change", warning, aboutNodes, 0}
+	// The node cannot read its files in time.
+	filesHang = kind{"files-hang", problem, aboutNodes, 0}
+	// The node has a leader, and a read does not complete.
+	readsStuck = kind{"reads-stuck", problem, aboutNodes, unready}
+	// A condition of `Node.RequireForReady` has failed a probe, and still fails.
+	conditionUnmet = kind{"condition-unmet", problem, aboutNodes, unready}
+	// The last scheduled backup is two intervals old.
+	backupOld = kind{"backup-old", warning, aboutNodes, 0}
+	// The node fails to make scheduled backups.
+	backupFails = kind{"backup-fails", warning, aboutNodes, 0}
+)
+
+const unmetPrefix = "not ready: "
+
+// ended adds that the node no longer runs.
+func (d *diagnosis) ended(n *Node) {
+	if n.Ended != "" {
+		d.add(nodeEnded, n.Status.Name, "this node has ended: %s", n.Ended)
+	}
+}
+
+// reported adds the sentences of the parts of the node and of its program.
+func (d *diagnosis) reported(n *Node) {
+	self := n.Status.Name
+	d.addEach(logBlocked, self, n.Log...)
+	d.addEach(lookupsFail, self, n.DNS...)
+	d.addEach(reportedProblem, self, n.Problems...)
+	d.addEach(joinAddress, self, n.Probes.Join...)
+	d.addEach(keyChange, self, n.Probes.Key...)
+	d.addEach(reportedWarning, self, n.Probes.Warnings...)
+
+	if err := n.Probes.FilesError; err != "" {
+		d.add(filesHang, self, "cannot examine its files: %s", err).remedy("; look for a disk that hangs")
+	}
+}
+
+// readiness adds what probes for readiness have found. It leaves the node healthy, because a
+// condition of the program may itself wait for that.
+func (d *diagnosis) readiness(n *Node) {
+	if wait := n.Probes.ReadWait; wait > 0 {
+		d.add(readsStuck, n.Status.Name, "a read has not completed within %v, so this node does not keep up", wait).
+			remedy(": check its disk, and its link to the leader")
+	}
+	for _, unmet := range n.Unmet {
+		d.add(conditionUnmet, n.Status.Name, unmetPrefix+"%s", unmet)
+	}
+}
+
+// backups adds a last backup that is old, and attempts that fail.
+func (d *diagnosis) backups(n *Node) {
+	s, self := n.Status.Backup, n.Status.Name
+	if s == nil {
+		return
+	}
+
+	switch {
+	case s.Age <= 2*s.Every:
+	case s.Time.IsZero():
+		d.add(backupOld, self, "there is no scheduled backup yet, although one is due every %v", s.Every)
+	default:
+		f := d.add(backupOld, self, "the last scheduled backup is old: %s made it at %s, and one is due every %v",
+			s.Node, s.Time.Format(time.RFC3339), s.Every)
+		if !n.MakesBackups {
+			f.remedy("; start a node with --backup-dir or, if you want no more backups, run: kith rm kith/backup")
+		}
+	}
+
+	if s.Error != "" {
+		d.add(backupFails, self, "scheduled backups fail on this node: %s", s.Error)
+	}
+}

@@ -1,0 +1,121 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/peers"
+)
+
+var (
+	// The newest peers list has an error.
+	peersInvalid = kind{"peers-invalid", problem, aboutNodes, unhealthy}
+	// The server of the peers list does not deliver it.
+	peersServerFails = kind{"peers-server-fails", problem, aboutNodes, unhealthy}
+	// An edit of the peers file was not applied.
+	peersConflict = kind{"peers-conflict", problem, aboutNodes, unhealthy}
+	// The node's entry has changed, which takes effect when it restarts.
+	restartNeeded = kind{"restart-needed", problem, aboutNodes, unhealthy}
+	// The node advertises an address that others cannot reach.
+	addressWrong = kind{"address-wrong", problem, aboutNodes, unhealthy}
+	// A peers file that the node does not read has an edit.
+	peersEditMissed = kind{"peers-edit-missed", problem, aboutNodes, unhealthy}
+	// There is a peers file whose edits would not reach the node.
+	peersFileUnused = kind{"peers-file-unused", warning, aboutNodes, 0}
+	// A change in the server's list waits for further answers.
+	peersUnconfirmed = kind{"peers-unconfirmed", warning, aboutNodes, 0}
+	// A node asks to be admitted, and is not in the peers list.
+	nodeUnlisted = kind{"node-unlisted", problem, aboutNodes, unhealthy}
+	// With an empty disk, the node could form a second cluster.
+	secondCluster = kind{"second-cluster", warning, aboutNodes, 0}
+)
+
+// PeersList is what a node knows about its peers list, beside the fields of its status.
+type PeersList struct {
+	Listed      int  // the number of peers
+	Remote      bool // another peer is not on loopback
+	Sync        peers.SyncState
+	LabelError  string   // why the list gives the cluster no name
+	Address     string   // why members cannot reach the address of this node
+	Unlisted    []string // the nodes that ask to be admitted, and are not in the list
+	Unconfirmed []string // the peers whose entries wait for further answers of the server
+	// Sentences about peers files that the node does not read: with an edit, and without one so far.
+	Missed, Unused []string
+	// Own are the names in the node's own list, if it would bootstrap with that on an empty disk.
+	Own []string
+}
+
+// peersList adds what is wrong with the node's peers list, or with its own entry.
+func (d *diagnosis) peersList(n *Node) {
+	s, list := &n.Status, &n.List
+	if s.PeersError != "" {
+		d.add(peersInvalid, s.Name, "the newest peers list was not applied: %s", s.PeersError)
+	}
+	if list.Sync.LastError != "" {
+		d.add(peersServerFails, s.Name, "%s does not deliver the peers list (the current one is %s old): %s",
+			list.Sync.URL, list.Sync.Age.Round(time.Second), list.Sync.LastError)
+	}
+
+	d.address(n)
+
+	if list.LabelError != "" {
+		d.add(peersInvalid, s.Name, "the peers list: %s", list.LabelError)
+	}
+	d.addEach(restartNeeded, s.Name, s.PeersPending)
+	for _, c := range s.PeersConflicts {
+		d.add(peersConflict, s.Name, "an edit of the peers list was not applied: %s", c)
+	}
+
+	d.unapplied(n)
+	d.isolatedList(n)
+}
+
+// unapplied adds the files, answers and nodes that disagree with the current list.
+func (d *diagnosis) unapplied(n *Node) {
+	self := n.Status.Name
+	d.addEach(peersEditMissed, self, n.List.Missed...)
+	d.addEach(peersFileUnused, self, n.List.Unused...)
+
+	if names := n.List.Unconfirmed; len(names) > 0 {
+		d.add(peersUnconfirmed, self, "the server's list differs in %s, which applies if further answers confirm it", phrase.Some(names))
+	}
+	for _, name := range n.List.Unlisted {
+		d.add(nodeUnlisted, name, "%s runs and asks to be admitted, but is not in the peers list", name).remedy(": stop it, or add it")
+	}
+}
+
+// address adds that others cannot reach the node where it says it is.
+func (d *diagnosis) address(n *Node) {
+	s := &n.Status
+	if s.ControlAddr.Addr().IsLoopback() && n.List.Remote {
+		remedy := "give it an ip_address in the peers file"
+		if s.Observer {
+			remedy = "join through another address, or set Config.Advertise (--advertise)"
+		}
+		d.add(addressWrong, s.Name, "this node advertises %s, which other hosts cannot reach", s.ControlAddr).remedy(": %s", remedy)
+	}
+	d.addEach(addressWrong, s.Name, n.List.Address)
+}
+
+// isolatedList adds that the node, with an empty disk, would form a cluster without asking any
+// other member.
+func (d *diagnosis) isolatedList(n *Node) {
+	var others []string
+	for _, m := range n.Consensus.Members {
+		switch {
+		case m.Name == n.Status.Name:
+		case len(n.List.Own) == 0 || slices.Contains(n.List.Own, m.Name):
+			return
+		default:
+			others = append(others, m.Name)
+		}
+	}
+
+	if len(others) > 0 {
+		d.add(secondCluster, n.Status.Name, "its own peers list has none of the other members (%s): "+
+			"if it loses its disk while it is cut off, it can form a second cluster", strings.Join(others, ", ")).
+			remedy("; update the list, also where machines are set up from, or start it with Config.NoBootstrap (--no-bootstrap)")
+	}
+}

@@ -1,0 +1,30 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+)
+
+// recoverAdvice returns the remedy for a majority that does not return. kith recover discards
+// writes, and beside a majority that runs it makes a second cluster. So the advice names it only
+// if stopped is set: the voters have certainly stopped. Silent ones may merely be cut off.
+func recoverAdvice(stopped bool) string {
+	if stopped {
+		return "if a majority of the voters is lost for good, stop the other nodes and run `kith recover` on the one with the newest state"
+	}
+	return `run ` + "`kith doctor`" + ` on other machines, too; only if a majority of the voters is lost for good, ` +
+		`follow "The majority is lost" in docs/operations.md`
+}
+
+// majorityAdvice returns the remedy for a majority that does not return. If the node knows no
+// voters, because it has no state, all listed peers count.
+func (n *Node) majorityAdvice() string {
+	voters, stopped := Voters(n.Consensus), 0
+	for _, m := range n.Missing {
+		if m.Stopped && (len(voters) == 0 || slices.Contains(voters, m.Name)) {
+			stopped++
+		}
+	}
+
+	return recoverAdvice(stopped > 0 && 2*stopped >= cmp.Or(len(voters), n.List.Listed))
+}

@@ -1,0 +1,163 @@
+package health
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
+)
+
+var (
+	// The nodes run several releases.
+	versionsDiffer = kind{"versions-differ", warning, aboutVersions, 0}
+)
+
+// ownFindings adds what nodes say about themselves.
+func (d *diagnosis) ownFindings() {
+	d.repeat(reportedProblem, 1, func(n Report) []string { return n.Faults })
+	d.repeat(reportedWarning, 3, func(n Report) []string { return n.Warnings })
+	d.leaderless()
+
+	var names []string
+	for _, n := range d.nodes {
+		names = append(names, n.Status.Name)
+	}
+	d.fine(aboutNodes, "%s: no problems of their own", phrase.Some(names))
+}
+
+// repeat adds the sentences of nodes, after their names. A sentence that more than few nodes have is
+// one finding. One without a code gets the kind unknown.
+func (d *diagnosis) repeat(unknown kind, few int, sentences func(Report) []string) {
+	by, found := make(map[string][]string), make(map[string]Finding)
+	for _, n := range d.nodes {
+		for _, text := range sentences(n) {
+			by[text] = append(by[text], n.Status.Name)
+			if f, ok := n.findingOf(text); ok {
+				found[text] = f
+			}
+		}
+	}
+
+	for _, text := range slices.Sorted(maps.Keys(by)) {
+		size := 1
+		if len(by[text]) > few {
+			size = len(by[text])
+		}
+		for names := range slices.Chunk(by[text], size) {
+			f := cmp.Or(found[text], unknown.finding("", text))
+			f.Text = phrase.Some(names) + ": " + text
+			if f.Subject == "" || slices.Contains(by[text], f.Subject) {
+				f.Subject = only(names)
+			}
+			d.findings = append(d.findings, f)
+		}
+	}
+}
+
+// only returns the name if there is exactly one, else "".
+func only(names []string) string {
+	if len(names) == 1 {
+		return names[0]
+	}
+	return ""
+}
+
+// findingOf returns the finding behind a sentence of n. Nodes before release 0.6.0 send no findings,
+// so the rules are applied here to the facts that they do send.
+func (n Report) findingOf(text string) (Finding, bool) {
+	known := n.Status.Findings
+	if len(known) == 0 {
+		facts := &Node{Checkup: n.Checkup}
+		for _, m := range n.Status.Missing {
+			facts.Missing = append(facts.Missing, MissingPeer{MissingPeer: m})
+		}
+		if unmet, ok := strings.CutPrefix(text, unmetPrefix); ok {
+			facts.Unmet = []string{unmet}
+		}
+		known = Diagnose(Facts{Node: facts}).List()
+	}
+
+	i := slices.IndexFunc(known, func(f kithtype.Finding) bool { return f.Text == text })
+	if i < 0 { // the remedy can depend on facts that are not sent
+		i = slices.IndexFunc(known, func(f kithtype.Finding) bool { return strings.HasPrefix(text, f.Cause) })
+	}
+	if i < 0 {
+		return Finding{}, false
+	}
+
+	f := Finding{Finding: known[i]}
+	f.remedy("%s", strings.TrimPrefix(text, f.Cause))
+	return f, true
+}
+
+// unexplained adds what the status of a node says about others, if the comparison of all nodes has
+// found nothing on that topic. So kith doctor never passes while kith status fails on a node.
+func (d *diagnosis) unexplained() {
+	compared := d.findings.where(Finding.wrong)
+	explained := func(f Finding) bool {
+		return slices.ContainsFunc(compared, func(other Finding) bool {
+			if f.Code == reportedProblem.code { // its topic is unknown
+				return other.Level == problem
+			}
+			return other.About == f.About || other.Code == dnsBlocks.code && f.About == aboutConnections
+		})
+	}
+
+	anyCurrent := slices.ContainsFunc(d.nodes, Report.current)
+	for _, n := range d.nodes {
+		if anyCurrent && !n.current() { // what it knows is old, which is a finding of its own
+			continue
+		}
+
+		for _, f := range n.aboutOthers() {
+			if explained(f) || d.has(func(other Finding) bool { return other.Code == f.Code && other.Subject == f.Subject }) {
+				continue
+			}
+
+			f.Text = n.Status.Name + ": " + f.Text
+			d.findings = append(d.findings.where(func(other Finding) bool { return other.wrong() || other.About != f.About }), f)
+		}
+	}
+}
+
+// aboutOthers returns the findings in the status of n that are not about n itself.
+func (n Report) aboutOthers() (all Findings) {
+	for _, f := range n.Status.Findings {
+		if f.About != aboutNodes {
+			all = append(all, Finding{Finding: f})
+		}
+	}
+	for _, text := range n.Status.Problems {
+		if len(n.Status.Findings) == 0 && !slices.Contains(n.Faults, text) {
+			f, _ := n.findingOf(text)
+			all = append(all, cmp.Or(f, reportedProblem.finding(n.Status.Name, text)))
+		}
+	}
+	return all
+}
+
+// current reports whether the node's copy of the state is up to date.
+func (n Report) current() bool { return n.Consensus.Leader != "" && n.Consensus.Behind == 0 }
+
+// versions adds a warning if the nodes run several.
+func (d *diagnosis) versions() {
+	by := make(map[string][]string)
+	for _, n := range d.nodes {
+		by[n.Status.Version] = append(by[n.Status.Version], n.Status.Name)
+	}
+
+	var parts []string
+	for _, version := range slices.Sorted(maps.Keys(by)) {
+		parts = append(parts, version+" on "+phrase.Some(by[version]))
+	}
+
+	if len(parts) > 1 {
+		d.add(versionsDiffer, "", "the nodes run several versions: %s", strings.Join(parts, ", ")).
+			remedy("; install the newest everywhere, one node after the other")
+	}
+
+	d.fine(aboutVersions, "%s", strings.Join(parts, ""))
+}

@@ -1,0 +1,185 @@
+package health
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/phrase"
+)
+
+var (
+	// A clock differs from the others by more than half a second.
+	clockOffset = kind{"clock-offset", warning, aboutClocks, 0}
+	// One fsync in 100 takes more than 100 ms.
+	diskSlow = kind{"disk-slow", warning, aboutDisks, 0}
+	// A disk is almost full.
+	diskLow = kind{"disk-low", warning, aboutDisks, 0}
+	// A process may run out of file descriptors.
+	descriptorsLow = kind{"descriptors-low", warning, aboutFiles, 0}
+	// The keys, or the locks and sessions, take more than 80 % of their quota.
+	quotaLow = kind{"quota-low", warning, aboutQuota, 0}
+	// The locks and sessions fill their quota, and new ones fail.
+	quotaFull = kind{"quota-full", problem, aboutQuota, 0}
+	// A node has too little memory for a state that fills the quota.
+	memoryLow = kind{"memory-low", warning, aboutMemory, 0}
+)
+
+// Thresholds of warnings.
+const (
+	maxClockOffset = 500 * time.Millisecond
+	maxSync        = 100 * time.Millisecond
+	minSyncs       = 200 // one slow write after the start says little about the disk
+	// minDiskFree is room for the log until the next snapshot. There must also be room for two
+	// snapshots.
+	minDiskFree = 256 << 20
+	minFiles    = 4096
+)
+
+// clocks adds nodes whose clock differs from that of the median.
+func (d *diagnosis) clocks() {
+	ahead := make([]time.Duration, len(d.nodes))
+	for i, n := range d.nodes {
+		ahead[i] = n.Ahead
+	}
+
+	slices.Sort(ahead)
+	median := ahead[len(ahead)/2]
+	for _, n := range d.nodes {
+		if offset := n.Ahead - median; offset.Abs() > maxClockOffset {
+			direction := "ahead of"
+			if offset < 0 {
+				direction = "behind"
+			}
+			d.add(clockOffset, n.Status.Name, "the clock of %s is %v %s the others: cron jobs and logs there have the wrong time",
+				n.Status.Name, offset.Abs().Round(100*time.Millisecond), direction).
+				remedy("; run `timedatectl set-ntp true` there")
+		}
+	}
+
+	d.fine(aboutClocks, "all within %v", max(time.Millisecond, (ahead[len(ahead)-1]-ahead[0]).Round(time.Millisecond)))
+}
+
+// disks adds those that are slow or almost full.
+func (d *diagnosis) disks() {
+	least, slowest := int64(-1), time.Duration(0)
+	for _, n := range d.nodes {
+		if n.Status.Dir == "" {
+			continue
+		}
+		if n.SyncP99 > maxSync && n.Consensus.Syncs >= minSyncs {
+			d.add(diskSlow, n.Status.Name, "one in 100 writes to the disk of %s takes %v or more, which delays all writes",
+				n.Status.Name, n.SyncP99.Round(time.Millisecond)).
+				remedy(": see what else uses %s (`iostat -x 1`), or move it to a faster disk", n.Status.Dir)
+		}
+		slowest = max(slowest, n.SyncP99)
+		if n.DiskFree < 0 {
+			continue
+		}
+		if need := minDiskFree + 2*n.Consensus.StateBytes; n.DiskFree < need {
+			d.add(diskLow, n.Status.Name,
+				"the disk of %s has %d MiB left, and the node may need %d MiB: when it is full, the node stops writing",
+				n.Status.Name, n.DiskFree>>20, need>>20).
+				remedy("; free some (`du -x %s | sort -n`)", filepath.Dir(n.Status.Dir))
+		}
+		if least < 0 || n.DiskFree < least {
+			least = n.DiskFree
+		}
+	}
+
+	if slices.ContainsFunc(d.nodes, func(n Report) bool { return n.Consensus.Stalled > 0 || n.Consensus.DiskFull }) {
+		return // the node names the cause, and the figures are of the writes that have returned
+	}
+	if least < 0 {
+		d.fine(aboutDisks, "not used, or unknown")
+	}
+
+	d.fine(aboutDisks, "at least %d MiB free; 99 of 100 writes take less than %v", least>>20, slowest.Round(10*time.Microsecond))
+}
+
+// files adds processes that may run out of file descriptors.
+func (d *diagnosis) files() {
+	const remedy = "raise LimitNOFILE in its systemd unit, or `ulimit -n`, and restart it"
+	most := 0
+	for _, n := range d.nodes {
+		switch {
+		case n.MaxFiles == 0:
+		case n.OpenFiles > n.MaxFiles/5*4:
+			d.add(descriptorsLow, n.Status.Name, "%s uses %d of %d file descriptors, and accepts no connections when none is left",
+				n.Status.Name, n.OpenFiles, n.MaxFiles).
+				remedy(": %s", remedy)
+		case n.MaxFiles < minFiles:
+			d.add(descriptorsLow, n.Status.Name, "%s may use only %d file descriptors, which limits its connections",
+				n.Status.Name, n.MaxFiles).
+				remedy(": %s", remedy)
+		}
+		most = max(most, n.OpenFiles)
+	}
+
+	d.fine(aboutFiles, "at most %d file descriptors in use", most)
+}
+
+// quota adds that the keys or the locks have almost reached their limit.
+func (d *diagnosis) quota() {
+	for _, n := range d.nodes {
+		used, limit := uint64(n.Consensus.StateBytes), n.StateLimit
+		if limit == 0 {
+			continue
+		}
+
+		d.lockQuota(n.LockBytes, n.LockLimit)
+		if used -= min(n.LockBytes, used); used > limit/5*4 {
+			d.add(quotaLow, "", "the keys take %d of %d MiB, and writes fail at the limit", used>>20, limit>>20).
+				remedy(": delete some, or raise it with `kith limits state_bytes=%dMiB` if all nodes have the memory", limit>>19)
+		}
+
+		locks := ""
+		if n.LockLimit > 0 { // older releases do not report it
+			locks = fmt.Sprintf(", locks and shards %d of %d MiB", n.LockBytes>>20, n.LockLimit>>20)
+		}
+		d.fine(aboutQuota, "the keys take %d of %d MiB%s", used>>20, limit>>20, locks)
+		return
+	}
+}
+
+// lockQuota adds that locks, groups, shards and sessions have almost reached their limit.
+func (d *diagnosis) lockQuota(used, limit uint64) {
+	if used <= limit/5*4 {
+		return
+	}
+
+	k := quotaLow
+	if used > limit/100*99 {
+		k = quotaFull
+	}
+	d.add(k, "", "locks, shards and sessions take %s of %s, an eighth of state_bytes, and new ones fail at the limit",
+		phrase.Size(int64(used)), phrase.Size(int64(limit))).
+		remedy(": raise it with `kith limits state_bytes=%dMiB`", 16*max(used, limit)>>20)
+}
+
+// baseMiB is what a node needs for the tail of its log, its history and its buffers.
+const baseMiB = 64
+
+// memory adds nodes whose limit is too low for a state that fills the quota. The benchmark "memory"
+// checks both factors.
+func (d *diagnosis) memory() {
+	for _, n := range d.nodes {
+		factor, remedy := 3.0, "set GOMEMLIMIT to nine tenths of that"
+		if n.MemoryCollected {
+			factor, remedy = 1.5, "give it more, with a GOMEMLIMIT of nine tenths if you set one"
+		}
+
+		need, has := int64(factor*float64(n.StateLimit))>>20+baseMiB, (n.MemoryLimit+1<<19)>>20
+		if n.MemoryLimit == 0 || n.StateLimit == 0 || need <= has {
+			continue
+		}
+		if fits := int64(float64(has-baseMiB) / factor); fits > 0 {
+			remedy += fmt.Sprintf(", or lower the quota with `kith limits state_bytes=%dMiB`", fits)
+		}
+		d.add(memoryLow, n.Status.Name,
+			"%s needs %d MiB when the keys fill their quota, and has %d MiB by its cgroup or GOMEMLIMIT",
+			n.Status.Name, need, has).
+			remedy(": %s", remedy)
+	}
+}

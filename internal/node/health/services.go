@@ -1,0 +1,29 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/service"
+)
+
+var (
+	// Instances of a service fail their checks.
+	instanceWithdrawn = kind{"instance-withdrawn", warning, aboutServices, 0}
+)
+
+// services adds those with instances that have withdrawn. The instances of clients are in the status
+// of no node.
+func (d *diagnosis) services(views []service.View) {
+	for _, view := range views {
+		withdrawn := slices.DeleteFunc(slices.Clone(view.Withdrawn), func(i service.Instance) bool { return i.Address == "" })
+		if len(withdrawn) == 0 {
+			continue
+		}
+
+		all := phrase.Count(len(view.Instances)+len(withdrawn), "instance")
+		d.add(instanceWithdrawn, view.Name, "%s has %s, of which %d withdrew, such as %s: %s",
+			view.Name, all, len(withdrawn), withdrawn[0].Address, withdrawn[0].Reason).
+			remedy("; `kith services %s` lists them", view.Name)
+	}
+}
