@@ -155,6 +155,9 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 		return fail(hello, r)
 	}
 	l.old.forget(hello.Addr)
+	if hello.Purpose == Raft {
+		l.attribute(tracked, hello.Name)
+	}
 	welcome := self.handshake()
 	welcome.Large = hello.Large
 	if err := writeHandshake(secured, welcome); err != nil {

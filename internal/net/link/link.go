@@ -98,7 +98,7 @@ type Link struct {
 	wg         sync.WaitGroup
 
 	mu    sync.Mutex // guards the fields below
-	conns map[net.Conn]struct{}
+	conns map[*conn]struct{}
 }
 
 // binding identifies a member of a cluster.
@@ -165,7 +165,7 @@ func newLink(cfg Config) (*Link, error) {
 		turns:      connlimit.NewTurns(maxPerHost),
 		open:       connlimit.New(connlimit.Budget()/2, connlimit.Budget()),
 		book:       newAddressBook(),
-		conns:      make(map[net.Conn]struct{}),
+		conns:      make(map[*conn]struct{}),
 	}
 	if !cfg.Key.IsZero() {
 		var err error
@@ -267,7 +267,7 @@ func (l *Link) Close() error {
 // track registers a connection to be closed with the link. It fails if the link is already closed.
 // ended, which may be nil, is called when the connection is closed.
 func (l *Link) track(raw net.Conn, ended func()) (*conn, error) {
-	c := &conn{Conn: raw, link: l, hungUp: make(chan struct{}), ended: ended}
+	c := &conn{Conn: raw, link: l, opened: time.Now(), hungUp: make(chan struct{}), ended: ended}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() != nil {
@@ -287,6 +287,10 @@ type conn struct {
 	ended  func()        // called by Close, once; may be nil
 
 	endTurn func() // see connlimit.Turns; nil except at the beginning of an accepted handshake
+
+	opened   time.Time
+	lastRead atomic.Int64 // time from opened until data last arrived
+	member   string       // see attribute; guarded by link.mu
 
 	reads    *atomic.Uint64        // counts successful reads; may be nil
 	writeErr atomic.Pointer[error] // of a write that has failed
@@ -322,6 +326,9 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 
 	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.lastRead.Store(int64(time.Since(c.opened)))
+	}
 	if c.reads != nil && n > 0 {
 		c.reads.Add(1)
 	}

@@ -24,41 +24,68 @@ const (
 	// learnerAnnouncements is the number of voters that a bootstrap has at most.
 	learnerAnnouncements = 5
 
-	// observerSilence is how long an observer hears no voter before it announces itself, and
-	// observerTick how often it checks that. Voters send a ping each second. The sum is below
-	// listenTime.
+	// voterSilence is how long a voter hears nothing of a member before it dials it, and silenceTick
+	// how often it checks that. With a handshake at round trips of 300 ms, the sum is below listenTime.
+	voterSilence = 600 * time.Millisecond
+	silenceTick  = 200 * time.Millisecond
+	// observerSilence is the same for observers, which get a ping each second, and for learners. It is
+	// longer, because there can be hundreds of them.
 	observerSilence = 1400 * time.Millisecond
-	observerTick    = 200 * time.Millisecond
 	// memberFoundPause is how long an observer leaves out a member that has answered. A fleet must not
 	// keep the remaining members busy with handshakes.
 	memberFoundPause = 10 * time.Second
 )
 
-// announce dials the listed peers that have no connection to this node, until it is closed. One that
+// announce dials the listed peers that are silent or not connected, until it is closed. One that
 // starts with an empty disk and an outdated list learns from the handshake that its cluster exists
 // (S1). Raft does not suffice for that: it dials members only, and waits long for silent hosts.
 //
 // The answers also show which peer has become which member. Otherwise this node would look for one
 // that has returned under a new Raft ID at the address of every peer.
 func (n *Node) announce() {
-	ticker := time.NewTicker(announcePause)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-n.running.Done():
-			return
-		}
+	var dials sync.WaitGroup
+	defer dials.Wait()
 
+	const ticksPerPause = int(announcePause / silenceTick)
+	dialled := make(map[string]int) // the tick, by name
+	for tick := 1; wakeup.Sleep(n.running, silenceTick); tick++ {
 		replica := n.current()
 		if replica == nil || n.cfg.Dir == "" {
 			continue
 		}
-		if s := replica.Status(); s.State == "leader" || s.Leader == "" {
-			missing := unconnected(n.announcesTo(s), s)
-			n.dialAll(missing, s.Leader == "" && s.State != "learner" && slices.ContainsFunc(missing, hasHostName))
+
+		s := replica.Status()
+		missing, survey := n.silentPeers(s), false
+		if tick%ticksPerPause == 0 && (s.State == "leader" || s.Leader == "") {
+			missing = append(missing, unconnected(n.announcesTo(s), s)...)
+			survey = s.Leader == "" && s.State != "learner" && slices.ContainsFunc(missing, hasHostName)
+		}
+
+		var due []*peers.Peer
+		maps.DeleteFunc(dialled, func(_ string, at int) bool { return tick-at >= ticksPerPause })
+		for _, p := range missing {
+			if dialled[p.Name] == 0 {
+				dialled[p.Name], due = tick, append(due, p)
+			}
+		}
+		if len(due) > 0 || survey {
+			dials.Go(func() { n.dialAll(due, survey) })
 		}
 	}
+}
+
+// silentPeers returns the peers that could form a cluster and that this node does not hear. It
+// leaves them to a leader that it hears. Raft's view does not suffice: on a slow cluster, its
+// time-outs are longer than listenTime.
+func (n *Node) silentPeers(s consensus.Status) []*peers.Peer {
+	limit := voterSilence
+	if s.State == "learner" {
+		limit = observerSilence
+	}
+	if n.link.Hears(s.Leader, limit) {
+		return nil
+	}
+	return slices.DeleteFunc(firstPeers(n.others()), func(p *peers.Peer) bool { return n.link.Hears(p.Name, limit) })
 }
 
 // announcesTo returns the peers that this node may dial. Learners have no connections to each other, so
@@ -124,7 +151,7 @@ func (n *Node) announceObserver() {
 	reads, due := n.link.ObserveReads(), time.Now().Add(observerSilence)
 	members := make(map[string]time.Time) // when they have answered, by address
 
-	for wakeup.Sleep(n.running, observerTick) && n.usable.Err() == nil {
+	for wakeup.Sleep(n.running, silenceTick) && n.usable.Err() == nil {
 		now := time.Now()
 		if latest := n.link.ObserveReads(); latest != reads {
 			reads, due = latest, now.Add(observerSilence)
