@@ -26,6 +26,8 @@ const (
 	maxVoters = 5
 	// minVoters is the number below which only the peers list reduces the voters.
 	minVoters = 3
+	// startTime is how long a new member may take to answer.
+	startTime = 30 * time.Second
 )
 
 // Role is a member's part in Raft.
@@ -169,9 +171,12 @@ func (p *planner) divide() (stay, leave []Member) {
 		}
 	}
 	for i, m := range p.Members {
-		if current[names[i]].ID == m.ID {
+		switch kept := current[names[i]]; {
+		case kept.ID == m.ID:
 			stay = append(stay, m)
-		} else {
+		case kept.ID != 0 && kept.ID < m.ID && m.Role != Voter && m.Failing < startTime:
+			// It is starting, and the silence of its predecessor has not been noticed yet.
+		default:
 			leave = append(leave, m)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 // TestController runs the script in testdata/controller.txt. Its input is a peers list, the leader,
 // and the members: for each its Raft ID, name, PID, role, and whether it is behind, stuck,
-// long-stuck, silent, gone or stopping.
-// The output is the next configuration change, or what the leader waits for.
+// long-stuck, starting, silent, gone or stopping. The output is the next configuration change, or
+// what the leader waits for.
 func TestController(t *testing.T) {
 	datadriven.RunTest(t, "testdata/controller.txt", func(t *testing.T, d *datadriven.TestData) string {
 		p := Cluster{ReplaceAfter: 10 * time.Minute}
@@ -57,6 +57,8 @@ func parseCandidate(t *testing.T, words []string) Member {
 			m.Verdict = verdict.Lags
 		case "silent":
 			m.Verdict, m.Failing = verdict.Silent, time.Minute
+		case "starting":
+			m.Verdict, m.Failing = verdict.Silent, time.Second
 		case "stuck":
 			m.Verdict, m.Failing = verdict.Stuck, time.Minute
 		case "long-stuck":
