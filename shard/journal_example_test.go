@@ -9,12 +9,11 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/shard"
-	"github.com/kith-go/kith/transport"
 )
 
 // Each shard counts the hits of its tenants. The second worker continues where the first one has
 // stopped, as it would after a crash.
-func ExampleOpenJournal() {
+func ExampleOpenMachine() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
@@ -28,21 +27,14 @@ func ExampleOpenJournal() {
 	type Hit struct{ Tenant string }
 
 	own := func(ctx context.Context, s *shard.Shard) error {
-		counts, err := shard.OpenJournal(ctx, s, func(state *Counts, hit Hit) { (*state)[hit.Tenant]++ })
+		counts, err := shard.OpenMachine(ctx, s, func(state *Counts, hit Hit) int {
+			(*state)[hit.Tenant]++
+			return (*state)[hit.Tenant]
+		})
 		if err != nil {
 			return err
 		}
-
-		s.Handle(func(ctx context.Context, r transport.Message) (reply transport.Message, _ error) {
-			if err := counts.Append(ctx, Hit{Tenant: r.Subject}); err != nil {
-				return reply, err
-			}
-			counts.Read(func(state *Counts) { reply.Body = fmt.Append(nil, (*state)[r.Subject]) })
-			return reply, nil
-		})
-
-		<-s.Draining()
-		return nil
+		return counts.Serve(nil)
 	}
 
 	hits := node.Shards("hits", 4)
@@ -55,11 +47,11 @@ func ExampleOpenJournal() {
 			}
 		})
 
-		reply, err := hits.Call(ctx, "acme", nil)
+		count, err := shard.Do[int](ctx, hits, "acme", Hit{Tenant: "acme"})
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Printf("hits of acme: %s\n", reply.Body)
+		fmt.Println("hits of acme:", count)
 
 		stop()
 		worker.Wait()

@@ -132,3 +132,82 @@ func TestCallsWaitForTheJournalOfAClient(t *testing.T) {
 		}
 	})
 }
+
+// TestMachineOfAClient: the worker, the caller and the program that changes the count use HTTP.
+func TestMachineOfAClient(t *testing.T) {
+	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		agents, stopAgents := newAgents(t, c, kithtest.Names(2))
+		defer stopAgents()
+		api := agents.connect(0)
+		defer api.Close()
+		time.Sleep(time.Second) // until they listen
+
+		set := api.ShardCaller("ledger")
+		with := func(worker func(context.Context) error, calls func()) {
+			ctx, stop := context.WithCancel(t.Context())
+			result := make(chan error, 1)
+			go func() { result <- worker(ctx) }()
+			calls()
+			if stop(); <-result != nil {
+				t.Error("the worker has failed")
+			}
+		}
+		enter := func(ids ...int) {
+			for _, id := range ids {
+				if got, err := shard.Do[int](t.Context(), set, "key", id, shard.RequestID(fmt.Sprint(id))); got != id || err != nil {
+					t.Errorf("request %d: %d, %v", id, got, err)
+				}
+			}
+		}
+		wantRefused := func(err error, text string) {
+			if !errors.Is(err, shard.ErrInvalid) || kith.OutcomeOf(err) != kith.NotDone || !strings.Contains(err.Error(), text) {
+				t.Errorf("got %v, want a refusal with %q", err, text)
+			}
+		}
+		reshard := func() error {
+			split := func(from *ledger, to func(string) *ledger) { *to("key") = *from }
+			return shard.Reshard(t.Context(), api.ShardJournals("ledger", 3), (*ledger).enter, split)
+		}
+
+		with(func(ctx context.Context) error { return runClientLedger(ctx, api, 1) }, func() {
+			enter(0, 1, 0)
+			_, err := shard.Do[int](t.Context(), set, "key", "text")
+			wantRefused(err, "cannot decode the event")
+			wantRefused(reshard(), "has workers")
+
+			_, err = set.Send(t.Context(), shard.Request{ID: "old", First: time.Now().Add(-time.Hour), Event: []byte("9")})
+			if !errors.Is(err, shard.ErrForgotten) || kith.OutcomeOf(err) != kith.Unknown {
+				t.Errorf("a late retry: %v", err)
+			}
+
+			if n, _, err := c.Nodes()[0].KV().DeletePrefix(t.Context(), "kith/journals/ledger/1/0/0"); n != 2 {
+				t.Errorf("deleted %d events: %v", n, err)
+			}
+			enter(2)
+		})
+
+		if err := reshard(); err != nil {
+			t.Fatal(err)
+		}
+		with(func(ctx context.Context) error { return runClientLedger(ctx, api, 3) }, func() {
+			enter(1, 3)
+			if reply, err := set.At(shard.Of("key", 3)).Call(t.Context(), "", nil, client.CallOptions{}); string(reply.Body) != "[0,1,2,3]" {
+				t.Errorf("the state is %s: %v", reply.Body, err)
+			}
+		})
+
+		withoutOption := func(ctx context.Context, s *client.Shard) error {
+			if s.Index() == 0 {
+				wantRefused(serveLedger(ctx, s), "ShardOptions.Machines")
+			}
+			return nil
+		}
+		with(func(ctx context.Context) error {
+			return api.RunShards(ctx, "ledger", 3, withoutOption, client.ShardOptions{})
+		}, func() {
+			_, err := shard.Do[int](t.Context(), set.At(0), "", 4)
+			wantRefused(err, "Machine.Serve")
+		})
+	})
+}

@@ -1,0 +1,200 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
+)
+
+const requestShards = 4
+
+// TestRandomFaultsWithRequests checks that each request of shard.Do has exactly one effect and one
+// result, under the faults of TestRandomFaults and while workers stop and start. One worker and one
+// caller are clients. Callers also repeat earlier requests. It takes a quarter of the seeds.
+func TestRandomFaultsWithRequests(t *testing.T) {
+	long.Test(t)
+	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds+3)/4; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomRequestFaults(t, seed) })
+	}
+}
+
+func randomRequestFaults(t *testing.T, seed uint64) {
+	chance := rand.New(rand.NewPCG(seed, 1))
+	size, opts, slowDisk := randomCluster(t, seed, chance)
+
+	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		names := kithtest.Names(size)
+		slowSyncs(c, names, slowDisk)
+		agents, stopAgents := newAgents(t, c, names)
+		defer stopAgents()
+		api := agents.connect(0)
+		defer api.Close()
+
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		faults, endFaults := context.WithTimeout(t.Context(), 25*time.Second)
+		defer endFaults()
+
+		// repeat calls fn during the faults, each time with a random time limit.
+		repeat := func(fn func(context.Context, *rand.Rand)) {
+			chance := rand.New(rand.NewPCG(seed, chance.Uint64()))
+			wg.Go(func() {
+				for ; faults.Err() == nil; pause(faults) {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(chance.Int64N(int64(15*time.Second))))
+					fn(ctx, chance)
+					cancel()
+				}
+			})
+		}
+
+		var history requestHistory
+		onNode := func(ctx context.Context, s *shard.Shard) error { return serveLedger(ctx, s) }
+		for _, name := range names {
+			repeat(func(ctx context.Context, _ *rand.Rand) {
+				if node := runningNode(c, name); node != nil {
+					_ = node.Shards("ledger", requestShards).Run(ctx, onNode)
+				}
+			})
+			for range 3 {
+				repeat(func(ctx context.Context, chance *rand.Rand) {
+					if node := runningNode(c, name); node != nil {
+						history.call(ctx, node.Shards("ledger", requestShards), chance)
+					}
+				})
+			}
+		}
+		repeat(func(ctx context.Context, _ *rand.Rand) { _ = runClientLedger(ctx, api, requestShards) })
+		repeat(func(ctx context.Context, chance *rand.Rand) { history.call(ctx, api.ShardCaller("ledger"), chance) })
+
+		(&nemesis{c: c, names: names, chance: chance}).run(faults)
+		healAll(t, c, names)
+		wg.Wait()
+
+		ctx, stop := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer stop()
+		set := c.Nodes()[0].Shards("ledger", requestShards)
+		wg.Go(func() { _ = set.Run(ctx, onNode) })
+
+		var final [requestShards]ledger
+		for i := range final {
+			c.Await("the final state", func() bool {
+				var err error
+				final[i], err = transport.TypedCall[ledger](ctx, set.At(i).Call, "", 0)
+				return err == nil
+			})
+		}
+		history.check(t, final)
+	})
+}
+
+// enter adds an ID, and returns its position.
+func (l *ledger) enter(id int) int {
+	l.add(id)
+	return len(*l) - 1
+}
+
+// serveLedger runs a machine whose other calls return its state.
+func serveLedger(ctx context.Context, s shard.Owned) error {
+	m, err := shard.OpenMachine(ctx, frequentSnapshots{s}, (*ledger).enter)
+	if err != nil {
+		return err
+	}
+
+	return m.Serve(transport.TypedHandler(func(context.Context, int) (all ledger, _ error) {
+		m.Read(func(state *ledger) { all = slices.Clone(*state) })
+		return all, nil
+	}))
+}
+
+func runClientLedger(ctx context.Context, api *client.Client, count int) error {
+	own := func(ctx context.Context, s *client.Shard) error { return serveLedger(ctx, s) }
+	return api.RunShards(ctx, "ledger", count, own, client.ShardOptions{Machines: true})
+}
+
+type frequentSnapshots struct{ shard.Owned }
+
+func (f frequentSnapshots) JournalHost() journal.Host {
+	host := f.Owned.JournalHost()
+	host.MinRecords = 8
+	return host
+}
+
+// requestHistory records calls of shard.Do. The zero value is ready.
+type requestHistory struct {
+	mu       sync.Mutex // guards the fields below
+	requests int
+	retries  int // attempts after an unknown outcome
+	calls    []requestCall
+}
+
+type requestCall struct {
+	id, position int
+	err          error
+}
+
+// call makes a new request or, one time in four, repeats a recent one, which may still run.
+func (h *requestHistory) call(ctx context.Context, to shard.Sender, chance *rand.Rand) {
+	h.mu.Lock()
+	h.requests++
+	call := requestCall{id: h.requests}
+	h.mu.Unlock()
+
+	if chance.IntN(4) == 0 {
+		call.id = max(call.id-chance.IntN(30), 1)
+	}
+	key := fmt.Sprint(call.id)
+	call.position, call.err = shard.Do[int](ctx, countedSender{to, h}, key, call.id, shard.RequestID(key))
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.calls = append(h.calls, call)
+}
+
+type countedSender struct {
+	shard.Sender
+	history *requestHistory
+}
+
+func (s countedSender) Send(ctx context.Context, r shard.Request) (transport.Message, error) {
+	if !r.First.IsZero() {
+		s.history.mu.Lock()
+		s.history.retries++
+		s.history.mu.Unlock()
+	}
+	return s.Sender.Send(ctx, r)
+}
+
+func (h *requestHistory) check(t *testing.T, final [requestShards]ledger) {
+	possible, outcomes := make(map[int]bool), make(map[kith.Outcome]int)
+	for _, call := range h.calls {
+		outcome := kith.OutcomeOf(call.err)
+		outcomes[outcome]++
+		possible[call.id] = possible[call.id] || outcome != kith.NotDone
+
+		position := slices.Index(final[shard.Of(fmt.Sprint(call.id), requestShards)], call.id)
+		if outcome == kith.Done && (call.err != nil || call.position != position) {
+			t.Errorf("request %d is at position %d, but got %d and the error %v", call.id, position, call.position, call.err)
+		}
+	}
+
+	for _, id := range slices.Concat(final[:]...) {
+		if !possible[id] {
+			t.Errorf("request %d has taken effect twice, or although it was not done", id)
+		}
+		possible[id] = false
+	}
+	t.Logf("calls: %v, with %d retries", outcomes, h.retries)
+}
