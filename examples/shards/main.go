@@ -1,9 +1,8 @@
 // Command shards counts visits by key, spread over all replicas. Ask any replica:
 //
-//	curl -X POST localhost:8080/acme    # counts a visit
-//	curl localhost:8080/acme            # only reads the count
+//	curl -X POST localhost:8080/acme
 //
-// The counts of each shard are in its journal. No visit that was answered is lost, also when
+// The counts of each shard are in its journal. Each visit that was answered counts once, also when
 // replicas are killed.
 package main
 
@@ -16,11 +15,9 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/shard"
-	"github.com/kith-go/kith/transport"
 )
 
 func main() {
@@ -37,22 +34,20 @@ func main() {
 	defer node.Leave(context.Background())
 
 	visits := node.Shards("visits", 64)
-	forward := func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
-		defer cancel()
-
-		reply, err := visits.Call(ctx, r.PathValue("key"), []byte(r.Method))
+	http.HandleFunc("POST /{key}", func(w http.ResponseWriter, r *http.Request) {
+		key := r.PathValue("key")
+		count, err := shard.Do[int](r.Context(), visits, key, visit{Key: key})
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		fmt.Fprintf(w, "%s on %s\n", reply.Body, reply.Peer)
-	}
-	http.HandleFunc("GET /{key}", forward)
-	http.HandleFunc("POST /{key}", forward)
+
+		owner, _ := visits.Owner(key) // no name if the shard has just moved
+		fmt.Fprintf(w, "%d on %s\n", count, owner.Node)
+	})
 	go func() { log.Fatal(http.ListenAndServe(*addr, nil)) }()
 
-	if err := visits.Run(ctx, count); err != nil {
+	if err := visits.Run(ctx, own); err != nil {
 		log.Print(err)
 	}
 }
@@ -63,25 +58,16 @@ type counts map[string]int
 // visit is the event that changes it.
 type visit struct{ Key string }
 
-// count runs for each shard that this replica owns.
-func count(ctx context.Context, s *shard.Shard) error {
-	journal, err := shard.OpenJournal(ctx, s, func(state *counts, v visit) { (*state)[v.Key]++ })
+func (c *counts) apply(v visit) int {
+	(*c)[v.Key]++
+	return (*c)[v.Key]
+}
+
+// own runs for each shard that this replica owns.
+func own(ctx context.Context, s *shard.Shard) error {
+	machine, err := shard.OpenMachine(ctx, s, (*counts).apply)
 	if err != nil {
 		return err // another replica takes the shard
 	}
-
-	s.Handle(func(ctx context.Context, r transport.Message) (reply transport.Message, _ error) {
-		key := r.Subject
-		if string(r.Body) == http.MethodPost {
-			if err := journal.Append(ctx, visit{Key: key}); err != nil {
-				return reply, err
-			}
-		}
-
-		journal.Read(func(state *counts) { reply.Body = fmt.Append(nil, (*state)[key]) })
-		return reply, nil
-	})
-
-	<-s.Draining()
-	return nil // there is nothing to save
+	return machine.Serve(nil)
 }

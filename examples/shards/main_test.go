@@ -13,8 +13,8 @@ import (
 
 func TestMain(m *testing.M) { replicas.Main(m, main) }
 
-// TestCountsSurvive: every replica owns keys. When one is terminated no visit fails or is lost, and
-// when one is killed the others continue with its counts.
+// TestCountsSurvive: every replica owns keys. When one is terminated or killed, no visit fails, is
+// lost or counts twice.
 func TestCountsSurvive(t *testing.T) {
 	long.Test(t)
 	c := replicas.New(t, "alpha", "bravo", "charlie")
@@ -26,24 +26,20 @@ func TestCountsSurvive(t *testing.T) {
 	bravo, _ := start("bravo")
 	charlie, _ := start("charlie")
 
-	ask := func(method, key string) (count int, owner string, err error) {
-		request, err := http.NewRequest(method, "http://"+addr+"/"+key, nil)
-		if err != nil {
-			return 0, "", err
-		}
-		response, err := http.DefaultClient.Do(request)
+	ask := func(key string) (count int, owner string, err error) {
+		response, err := http.Post("http://"+addr+"/"+key, "", nil)
 		if err != nil {
 			return 0, "", err
 		}
 		defer response.Body.Close()
 
 		body, _ := io.ReadAll(response.Body)
-		if _, err := fmt.Sscanf(string(body), "%d on %s", &count, &owner); err != nil {
+		if n, _ := fmt.Sscanf(string(body), "%d on %s", &count, &owner); n == 0 {
 			return 0, "", fmt.Errorf("%s: %s", response.Status, body)
 		}
 		return count, owner, nil
 	}
-	replicas.Await(t, "alpha answers", func() bool { _, _, err := ask(http.MethodGet, "first"); return err == nil })
+	replicas.Await(t, "alpha answers", func() bool { _, _, err := ask("first"); return err == nil })
 
 	// round visits 30 keys, and returns the number of their owners.
 	rounds := 0
@@ -51,12 +47,13 @@ func TestCountsSurvive(t *testing.T) {
 		rounds++
 		owners := make(map[string]bool)
 		for i := range 30 {
-			count, owner, err := ask(http.MethodPost, fmt.Sprint("key-", i))
+			count, owner, err := ask(fmt.Sprint("key-", i))
 			if err != nil || count != rounds {
 				t.Fatalf("visit %d of key-%d: count %d on %s, error %v", rounds, i, count, owner, err)
 			}
 			owners[owner] = true
 		}
+		delete(owners, "") // of a shard that has just moved
 		return len(owners)
 	}
 
@@ -67,11 +64,5 @@ func TestCountsSurvive(t *testing.T) {
 	replicas.Await(t, "three owners again", func() bool { return round() == 3 })
 
 	charlie.Kill()
-	for i := range 30 {
-		replicas.Await(t, "another owner", func() bool {
-			_, owner, err := ask(http.MethodGet, fmt.Sprint("key-", i))
-			return err == nil && owner != "charlie"
-		})
-	}
 	round()
 }

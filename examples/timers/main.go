@@ -22,7 +22,6 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/shard"
-	"github.com/kith-go/kith/transport"
 )
 
 func main() {
@@ -59,11 +58,8 @@ func main() {
 
 // forward sends an event to the owner of the request's timer, and replies with the owner's name.
 func forward(w http.ResponseWriter, r *http.Request, set *shard.Set, e event) {
-	ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
-	defer cancel()
-
 	id := r.PathValue("id")
-	if _, err := transport.TypedCall[struct{}](ctx, set.Call, id, e); err != nil {
+	if _, err := shard.Do[struct{}](r.Context(), set, id, e); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
@@ -81,7 +77,7 @@ type timer struct {
 }
 
 // event has one field for each kind of event, of which one is set. So a release that does not know
-// a new kind refuses the journal, and does not ignore the event.
+// a new kind refuses the event, and does not ignore it.
 type event struct {
 	Set    *timer `json:",omitzero"`
 	Cancel string `json:",omitzero"`
@@ -89,7 +85,7 @@ type event struct {
 }
 
 // apply does not read the clock, because later owners run it again.
-func (t *timers) apply(e event) {
+func (t *timers) apply(e event) struct{} {
 	switch {
 	case e.Set != nil:
 		(*t)[e.Set.ID] = e.Set.Due
@@ -98,6 +94,7 @@ func (t *timers) apply(e event) {
 	case e.Fired != nil && e.Fired.Due.Equal((*t)[e.Fired.ID]): // unless it was moved meanwhile
 		delete(*t, e.Fired.ID)
 	}
+	return struct{}{}
 }
 
 // first returns the timer that is due first, nil if there is none.
@@ -112,26 +109,17 @@ func (t *timers) first() (first *timer) {
 
 // own runs for each shard that this replica owns.
 func own(ctx context.Context, s *shard.Shard) error {
-	journal, err := shard.OpenJournal(ctx, s, (*timers).apply)
+	machine, err := shard.OpenMachine(ctx, s, (*timers).apply)
+	if err == nil {
+		err = machine.Serve(nil)
+	}
 	if err != nil {
 		return err // another replica takes the shard
 	}
 
-	changed := make(chan struct{}, 1)
-	s.Handle(transport.TypedHandler(func(_ context.Context, e event) (struct{}, error) {
-		// With the shard's context, Append returns only when the state is final, even if the caller
-		// has given up. So the loop below misses no timer.
-		err := journal.Append(ctx, e)
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-		return struct{}{}, err
-	}))
-
 	for {
 		var next *timer
-		journal.Read(func(t *timers) { next = t.first() })
+		machine.Read(func(t *timers) { next = t.first() })
 
 		var due <-chan time.Time
 		if next != nil {
@@ -141,10 +129,10 @@ func own(ctx context.Context, s *shard.Shard) error {
 		select {
 		case <-s.Draining():
 			return nil
-		case <-changed:
+		case <-machine.Changed():
 		case <-due:
 			fmt.Printf("%s fires, %v late\n", next.ID, time.Since(next.Due).Round(time.Millisecond))
-			if err := journal.Append(ctx, event{Fired: next}); err != nil {
+			if _, err := machine.Do(ctx, event{Fired: next}); err != nil {
 				return err
 			}
 		}
