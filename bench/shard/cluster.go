@@ -27,6 +27,7 @@ const (
 // cluster is a running system: its workers, and what their journals say.
 type cluster struct {
 	system     string
+	profile    string // the directory for CPU profiles, "" for none
 	supervisor *harness.Supervisor
 	members    []harness.Member // the workers, followed by the servers of etcd
 	processes  []*harness.Child // in the same order
@@ -42,7 +43,7 @@ type cluster struct {
 // startCluster starts the processes of a system. They do not take shards yet. The caller must
 // close the cluster, also after an error.
 func (b *bench) startCluster(system string, shards int) (*cluster, error) {
-	c := &cluster{system: system, supervisor: b.supervisor, owners: &ownership{claims: make([]workerSet, shards)}}
+	c := &cluster{system: system, profile: b.Profile, supervisor: b.supervisor, owners: &ownership{claims: make([]workerSet, shards)}}
 	if err := c.prepare(b.dir); err != nil {
 		return c, err
 	}
@@ -93,7 +94,7 @@ func (c *cluster) prepare(parent string) error {
 
 // launch starts the process of a member, and does not wait until it is ready.
 func (c *cluster) launch(i int) (err error) {
-	spec := harness.Spec{Kind: c.system, Node: i, Members: c.members}
+	spec := harness.Spec{Kind: c.system, Node: i, Members: c.members, Profile: c.profile}
 	if i >= workers {
 		spec = harness.Spec{Kind: "etcd-server", Node: i - workers, Members: c.members[workers:]}
 	}

@@ -5,6 +5,7 @@
 //	go run ./shard -time 500ms      (about five minutes, as "make bench-shard")
 //	go run ./shard -systems kith    (without the rivals)
 //	go run ./shard -only restart    (only the rolling restart)
+//	go run ./shard -only appends    (only the rates of journals)
 //	go run ./shard -only 'state|appends|release'
 //	go run ./shard -quick           (a minute; a smoke test without meaningful results)
 //
@@ -49,7 +50,8 @@
 //
 // In "appends" 64 callers in one worker replace items through the journal of one shard, and in
 // "appends on many shards" each through another shard. The rival "puts" writes the JSON of the same
-// items with kv.IfHeld, each caller to a key of its own.
+// items with kv.IfHeld, each caller to a key of its own. In "appends with results and request IDs" they
+// call one machine, with a random ID for each event; the rival "plain" is "appends".
 //
 // # A bad release
 //

@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/kith-go/kith/bench/harness"
@@ -47,13 +49,23 @@ func (w *kithWorker) complete() (n int) {
 
 // appendJob measures appends, or fenced puts of the same events.
 type appendJob struct {
-	Loop   harness.Loop
-	Spread bool // the callers use different shards, as far as the worker has them
-	Puts   bool
+	Loop     harness.Loop
+	Spread   bool // the callers use different shards, as far as the worker has them
+	Puts     bool
+	Requests bool // each event has a request ID and a result
+}
+
+// ProfileName implements harness.Profiled.
+func (j *appendJob) ProfileName() string {
+	return fmt.Sprintf("append-spread=%t-puts=%t-requests=%t", j.Spread, j.Puts, j.Requests)
 }
 
 func (j *appendJob) Run(ctx context.Context, worker *worker) (any, error) {
 	w := worker.system.(*kithWorker)
+	if j.Requests {
+		return j.runRequests(ctx, w)
+	}
+
 	owned := w.owned()
 	if len(owned) == 0 {
 		return nil, errors.New("the worker has no shard")
@@ -74,6 +86,41 @@ func (j *appendJob) Run(ctx context.Context, worker *worker) (any, error) {
 			if err == nil {
 				_, err = w.node.KV().Set(ctx, key, value, kv.IfHeld(s.shard))
 			}
+			return err
+		}
+	})
+}
+
+// runRequests measures a machine, in a set of its own that keeps its IDs from round to round.
+func (j *appendJob) runRequests(ctx context.Context, w *kithWorker) (sample *harness.Sample, err error) {
+	working, stop := context.WithCancel(ctx)
+	defer stop()
+
+	ended := w.node.Shards("requests", 1).Run(working, func(ctx context.Context, s *shard.Shard) error {
+		defer stop()
+		sample, err = j.measureMachine(ctx, s)
+		return nil
+	})
+	return sample, errors.Join(err, ended)
+}
+
+func (j *appendJob) measureMachine(ctx context.Context, s *shard.Shard) (*harness.Sample, error) {
+	m, err := shard.OpenMachine(ctx, s, (*shardState).swap)
+	if err == nil {
+		err = m.Serve(nil)
+	}
+	for n := 0; n < stateItems && err == nil; n++ {
+		_, err = m.Do(ctx, nthItem(n))
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	return j.Loop.Run(ctx, func(caller int) func(context.Context) error {
+		event := nthItem(caller)
+		return func(ctx context.Context) error {
+			event.Version++
+			_, err := m.Do(ctx, event, shard.RequestID(rand.Text()))
 			return err
 		}
 	})

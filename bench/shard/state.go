@@ -12,6 +12,7 @@ const (
 	takeoverName = "takeover with state"
 	appendsName  = "appends"
 	spreadName   = "appends on many shards"
+	requestsName = "appends with results and request IDs"
 )
 
 const (
@@ -35,6 +36,13 @@ type item struct {
 }
 
 func (s *shardState) put(i item) { (*s)[i.ID] = i }
+
+// swap is put with a result: the version that the item had.
+func (s *shardState) swap(i item) (former int) {
+	former = (*s)[i.ID].Version
+	s.put(i)
+	return former
+}
 
 // nthItem returns the n-th event of a shard.
 func nthItem(n int) item {
@@ -72,7 +80,7 @@ func (b *bench) state(sys *harness.System) error {
 			steps = append(steps, func(sys *harness.System, c *cluster) error { return b.takeover(sys, c, n) })
 		}
 	}
-	if sys.IsKith() && (b.selected(appendsName) || b.selected(spreadName)) {
+	if sys.IsKith() && (b.selected(appendsName) || b.selected(spreadName) || b.selected(requestsName)) {
 		steps = append(steps, b.appendRates)
 	}
 	if len(steps) == 0 {
@@ -112,25 +120,35 @@ func (b *bench) takeover(sys *harness.System, c *cluster, n int) error {
 	return c.settle()
 }
 
-// appendRates compares appends with fenced puts of the same events.
+// appendRates compares appends with fenced puts of the same events, and requests with appends.
 func (b *bench) appendRates(sys *harness.System, c *cluster) error {
-	puts := &harness.System{Name: "puts"}
+	puts, plain := &harness.System{Name: "puts"}, &harness.System{Name: "plain"}
+	cases := []struct {
+		name   string
+		system *harness.System
+		job    appendJob
+	}{
+		{appendsName, sys, appendJob{}},
+		{appendsName, puts, appendJob{Puts: true}},
+		{spreadName, sys, appendJob{Spread: true}},
+		{spreadName, puts, appendJob{Spread: true, Puts: true}},
+		{requestsName, sys, appendJob{Requests: true}},
+		{requestsName, plain, appendJob{}},
+	}
+
 	for round := range b.Rounds {
 		harness.Progress("%s, round %d of %d", appendsName, round+1, b.Rounds)
-		for _, name := range []string{appendsName, spreadName} {
-			for _, measured := range []*harness.System{sys, puts} {
-				job := appendJob{
-					Loop:   harness.Loop{Callers: appendCallers, Warmup: b.Warmup, Window: b.Window},
-					Spread: name == spreadName,
-					Puts:   measured == puts,
-				}
-
-				sample := new(harness.Sample)
-				if err := c.call(0, "append", job, sample); err != nil {
-					return err
-				}
-				b.report.Add(harness.Case{System: measured, Op: name, Callers: appendCallers}, sample)
+		for _, m := range cases {
+			if !b.selected(m.name) {
+				continue
 			}
+
+			m.job.Loop = harness.Loop{Callers: appendCallers, Warmup: b.Warmup, Window: b.Window, PIDs: c.pids()}
+			sample := new(harness.Sample)
+			if err := c.call(0, "append", m.job, sample); err != nil {
+				return err
+			}
+			b.report.Add(harness.Case{System: m.system, Op: m.name, Callers: appendCallers}, sample)
 		}
 	}
 	return nil
