@@ -2,11 +2,13 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )
@@ -16,23 +18,30 @@ const (
 	probeLimit = 6 * time.Second
 	// readyLimit is how long a checkup waits for a read, the disk, and the conditions of the program.
 	readyLimit = 3 * time.Second
+	// settleLimit is how long a problem with other nodes must last to be in a checkup.
+	settleLimit = 500 * time.Millisecond
 )
 
 // Checkup examines the node, and tries the ports of its peers. It blocks until that is done, for
 // probeLimit at most, or until ctx ends.
 func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
-	f := m.facts()
 	ctx, cancel := context.WithTimeout(ctx, probeLimit)
 	defer cancel()
 
+	var found health.Probes
+	var peers []Peer
+	var diskFree int64
 	var probes sync.WaitGroup
-	probes.Go(func() { m.probeFiles(ctx, f) })
-	probes.Go(func() { m.probeReadiness(ctx, f) })
-	probes.Go(func() { f.Probes.Join = m.Raft.CheckJoinAddrs(ctx) })
-	prober := m.prober(f.Consensus)
-	f.Peers = prober.Peers(ctx, prober.Tried())
+	raft := m.Raft.Status()
+	prober := m.prober(&raft)
+	probes.Go(func() { peers = prober.Peers(ctx, prober.Tried()) })
+	probes.Go(func() { diskFree = m.probeFiles(ctx, &found) })
+	probes.Go(func() { found.ReadWait = m.probeReadiness(ctx, &raft) })
+	probes.Go(func() { found.Join = m.Raft.CheckJoinAddrs(ctx) })
+	f := m.settledFacts(ctx)
 	probes.Wait()
 
+	f.Probes, f.Peers, f.DiskFree, f.Unmet = found, peers, diskFree, m.Conditions.failures()
 	f.List.Own = m.bootstrapNames()
 	f.OpenFiles, f.MaxFiles = host.Descriptors()
 	if !m.Host.Simulated {
@@ -43,6 +52,22 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 	return judge(f)
 }
 
+// settledFacts gives problems with other nodes a moment to pass: right after a start or an election,
+// connections are still being opened.
+func (m *Monitor) settledFacts(ctx context.Context) *health.Node {
+	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	defer cancel()
+
+	for {
+		f := m.facts()
+		c := judge(f)
+		aboutOthers := func(problem string) bool { return !slices.Contains(c.Faults, problem) }
+		if !slices.ContainsFunc(c.Status.Problems, aboutOthers) || !wakeup.Sleep(ctx, settleLimit/5) {
+			return f
+		}
+	}
+}
+
 // fileCheckup is the part of a checkup that needs the disk.
 type fileCheckup struct {
 	key, warnings []string
@@ -50,7 +75,7 @@ type fileCheckup struct {
 }
 
 // probeFiles examines the node's files. It gives up after seconds, as on a disk that hangs.
-func (m *Monitor) probeFiles(ctx context.Context, f *health.Node) {
+func (m *Monitor) probeFiles(ctx context.Context, found *health.Probes) (diskFree int64) {
 	// A caller that is in a hurry proves nothing about the disk.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyLimit)
 	defer cancel()
@@ -65,28 +90,30 @@ func (m *Monitor) probeFiles(ctx context.Context, f *health.Node) {
 		return c, nil
 	})
 
-	f.Probes.Key = append(KeyRotation(m.Endpoint.Key), files.key...)
+	found.Key = append(KeyRotation(m.Endpoint.Key), files.key...)
 	if err != nil {
-		f.Probes.FilesError = err.Error()
-		return
+		found.FilesError = err.Error()
+		return -1
 	}
-	f.Probes.Warnings, f.DiskFree = files.warnings, files.diskFree
+	found.Warnings = files.warnings
+	return files.diskFree
 }
 
-// probeReadiness tries a read, and checks the conditions of the program.
-func (m *Monitor) probeReadiness(ctx context.Context, f *health.Node) {
+// probeReadiness checks the conditions of the program, and returns how long a read has waited in
+// vain, 0 if it has not.
+func (m *Monitor) probeReadiness(ctx context.Context, raft *kithtype.ConsensusStatus) time.Duration {
 	probing, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 
 	var checking sync.WaitGroup
 	checking.Go(func() { m.Conditions.Unmet(probing) })
-	late := f.Consensus.Leader != "" && f.Consensus.Problem == "" && m.Raft.Barrier(probing) != nil && probing.Err() != nil
+	late := raft.Leader != "" && raft.Problem == "" && m.Raft.Barrier(probing) != nil && probing.Err() != nil
 	checking.Wait()
 
-	f.Unmet = m.Conditions.failures()
 	if late && ctx.Err() == nil { // otherwise the caller has not waited long enough
-		f.Probes.ReadWait = readyLimit
+		return readyLimit
 	}
+	return 0
 }
 
 // CheckPeers tries the ports of the named nodes. It blocks until that is done or ctx ends.
