@@ -32,7 +32,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		s.Consensus = new(kith.ConsensusStatus)
 	}
 	gauge(out, "kith_info", "The node that answers; always 1.", 1, "node", s.Name, "cluster", s.Cluster, "version", s.Version)
-	gauge(out, "kith_problems", "Problems that need attention; kith status describes them.", len(s.Problems))
+	out.findings(s)
 	if node, ok := c.node.(interface{ DroppedLogRecords() uint64 }); ok {
 		counter(out, "kith_dropped_log_records_total", "Log records that were dropped because the log was blocked.", node.DroppedLogRecords())
 	}

@@ -26,7 +26,8 @@ type fakeNode struct{ functions int }
 func (fakeNode) Status() kith.Status {
 	return kith.Status{
 		Name: "alpha", Zone: "a", Cluster: "test", Version: "1", Alive: 2, Failed: 1, Unreachable: 1, Missing: make([]kith.MissingPeer, 1), Problems: make([]string, 3),
-		Backup: &kithtype.BackupStatus{Every: time.Hour, Age: time.Minute},
+		Findings: []kithtype.Finding{{Code: "zone-single", Level: "warning", Subject: "a"}},
+		Backup:   &kithtype.BackupStatus{Every: time.Hour, Age: time.Minute},
 		Consensus: &kith.ConsensusStatus{
 			State: "leader", Leader: "alpha", Term: 7, Applied: 9, Committed: 10, Syncs: 4, SyncTime: 8 * time.Second, SyncP50: time.Second, SyncP99: 3 * time.Second,
 			Members: []kith.ConsensusMember{{Name: "alpha", Zone: "a", Voter: true, Connected: true}, {Name: "bravo", Voter: true, Lag: 5}, {Name: "charlie", Lag: 9}, {Name: "charlie", Learner: true, Connected: true, Lag: 2}},

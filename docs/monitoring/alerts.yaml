@@ -1,4 +1,5 @@
 # Alert rules for Prometheus; see ../monitoring.md. The job is called kith in prometheus.yaml.
+# ../findings.md lists the codes.
 groups:
   - name: kith
     rules:
@@ -10,53 +11,49 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "Look at the log of the node: journalctl -u kith"
       - alert: KithNoLeader
-        expr: kith_consensus_has_leader == 0 unless kith_consensus_stalled_seconds > 0
+        expr: sum without (code, level, subject) (kith_findings{code=~"no-leader|cluster-incomplete"})
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader: writes, locks and elections wait"
           description: "Run kith status there. It names the voters that are missing: start them, or repair the network."
       - alert: KithQuorumAtRisk
-        expr: >
-          kith_consensus_connected_voters < kith_consensus_voters
-          and 2 * (kith_consensus_connected_voters - 1) <= kith_consensus_voters
-          and kith_consensus_has_leader == 1
+        expr: sum without (code, level, subject) (kith_findings{code="quorum-at-risk"})
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reaches {{ $value }} voters: if one more fails, writes stop"
+          summary: "{{ $labels.instance }} does not hear from all voters: if one more fails, writes stop"
           description: "Run kith doctor. It names the voters that are down, paused or stalled, and what to do."
       - alert: KithZoneAtRisk
-        # A cluster that is in one zone on purpose is left out.
-        expr: >
-          kith_zone_critical == 1
-          and ignoring (zone) count without (zone) (kith_zone_members) > 1
+        expr: sum without (code, level, subject) (label_replace(kith_findings{code="zone-at-risk"}, "zone", "$1", "subject", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "If zone {{ $labels.zone }} fails, writes stop"
           description: "Run kith doctor. It says which nodes to start, or that a third zone is needed."
       - alert: KithStalled
-        expr: kith_consensus_stalled_seconds > 15
+        expr: sum without (code, level, subject) (kith_findings{code=~"node-stalled|disk-full"})
+        for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "The Raft loop of {{ $labels.instance }} has not run for {{ $value | humanizeDuration }}"
+          summary: "The Raft loop of {{ $labels.instance }} does not run"
           description: "Its disk hangs or is full, or the process is stuck. Run kith status there: it names the cause."
       - alert: KithBehind
-        expr: kith_consensus_behind_seconds > 0 unless kith_consensus_stalled_seconds > 0
+        expr: sum without (code, level, subject) (kith_findings{code="node-behind"})
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind the cluster, and loses its locks"
+          summary: "{{ $labels.instance }} is behind the cluster"
           description: "Its disk or its link to the leader is slower than the writers, or loses large packets. Run kith doctor."
       - alert: KithWritesStuck
-        expr: kith_consensus_write_wait_seconds > 15 unless kith_consensus_stalled_seconds > 0
+        expr: sum without (code, level, subject) (kith_findings{code="writes-stuck"})
+        for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "No write through {{ $labels.instance }} was committed for {{ $value | humanizeDuration }}"
+          summary: "No write through {{ $labels.instance }} is committed"
           description: "It has a leader all the same. Run kith doctor: it finds links that lose large packets or are overloaded."
       - alert: KithNodeOut
-        expr: kith_consensus_state{state=~"not a member|lost|halted"} == 1
+        expr: kith_consensus_state == 1 and on (job, instance) kith_findings{code="node-out"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -69,21 +66,21 @@ groups:
           summary: "{{ $labels.instance }} has seen {{ $value }} elections within 15 minutes"
           description: "Leaders are lost again and again. Look for a slow disk, an overloaded machine or a bad network."
       - alert: KithSlowDisk
-        expr: kith_disk_sync_seconds{quantile="0.99"} > 0.1
+        expr: sum without (code, level, subject) (kith_findings{code="disk-slow"})
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One in a hundred fsyncs on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+          summary: "One in a hundred fsyncs on {{ $labels.instance }} takes more than 100 ms"
           description: "Each write waits for the disks of a majority. Look for other programs that write to the same disk."
       - alert: KithQuota
-        expr: kith_state_bytes > 0.8 * kith_state_quota_bytes
+        expr: sum without (code, level, subject) (kith_findings{code=~"quota-low|quota-full"})
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The state has reached {{ $value | humanize1024 }}B, more than 80 % of its quota"
+          summary: "The state has reached more than 80 % of its quota"
           description: "At the quota, writes fail. Delete keys, or raise the limit: kith limits state_bytes=4GiB"
       - alert: KithUnreachable
-        expr: kith_gossip_unreachable_members > 0
+        expr: sum without (code, level, subject) (kith_findings{code="peer-unreachable"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -97,21 +94,21 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value }} open files, more than 80 % of its limit"
           description: "Raise LimitNOFILE in the unit, or find the program that opens so many connections."
       - alert: KithShardsUnserved
-        expr: max by (job, set) (kith_shards_unowned + kith_shards_late + (kith_shards_longest_drain_seconds > bool 60)) > 0
+        expr: max by (job, set) (label_replace(kith_findings{code=~"shard-unowned|shard-loading|shard-draining"}, "set", "$1", "subject", "(.+)"))
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "Shards of {{ $labels.set }} are not served"
           description: "They have no owner, do not load or do not drain. Run kith doctor: it names them and the cause."
       - alert: KithShardWorkersBad
-        expr: max by (job, set) (kith_shards_failing_workers + kith_shards_unreachable_workers) > 0
+        expr: max by (job, set) (label_replace(kith_findings{code=~"worker-failing|worker-unreachable"}, "set", "$1", "subject", "(.+)"))
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Workers of {{ $labels.set }} fail or cannot be called"
           description: "The other workers have their shards. Run kith shards: it shows the last error of each worker."
       - alert: KithBackupOld
-        expr: min by (job) (kith_backup_age_seconds / kith_backup_interval_seconds) > 2
+        expr: count by (job) (kith_findings{code="backup-old"}) == count by (job) (kith_backup_age_seconds)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -124,3 +121,89 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports {{ $value }} problems"
           description: "Run kith status there: it describes each one."
+  # Nodes before release 0.6.0 have neither kith_findings nor kith_warnings. These rules derive their
+  # findings from other metrics. You can delete the group when no such node is left.
+  - name: kith-earlier-releases
+    rules:
+      - record: kith_findings
+        labels: {code: no-leader, level: problem}
+        expr: >
+          group without () (kith_consensus_has_leader == 0 unless kith_consensus_stalled_seconds > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: quorum-at-risk, level: warning}
+        expr: >
+          group without () (kith_consensus_connected_voters < kith_consensus_voters
+          and 2 * (kith_consensus_connected_voters - 1) <= kith_consensus_voters
+          and kith_consensus_has_leader == 1)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: zone-at-risk, level: warning}
+        expr: >
+          group without () (kith_zone_critical == 1 and ignoring (zone) count without (zone) (kith_zone_members) > 1)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: node-stalled, level: problem}
+        expr: >
+          group without () (kith_consensus_stalled_seconds > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: node-behind, level: problem}
+        expr: >
+          group without () (kith_consensus_behind_seconds > 0 unless kith_consensus_stalled_seconds > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: writes-stuck, level: problem}
+        expr: >
+          group without () (kith_consensus_write_wait_seconds > 0 unless kith_consensus_stalled_seconds > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: node-out, level: problem}
+        expr: >
+          group without (state) (kith_consensus_state{state=~"not a member|lost|halted"} == 1)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: disk-slow, level: warning}
+        expr: >
+          group without (quantile) (kith_disk_sync_seconds{quantile="0.99"} > 0.1)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: quota-low, level: warning}
+        expr: >
+          group without () (kith_state_bytes > 0.8 * kith_state_quota_bytes)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: peer-unreachable, level: problem}
+        expr: >
+          kith_gossip_unreachable_members > 0
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: shard-unowned, level: problem}
+        expr: >
+          group without () (kith_shards_unowned > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: shard-loading, level: problem}
+        expr: >
+          group without () (kith_shards_late > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: shard-draining, level: problem}
+        expr: >
+          group without () (kith_shards_longest_drain_seconds > 10)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: worker-failing, level: problem}
+        expr: >
+          group without () (kith_shards_failing_workers > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: worker-unreachable, level: problem}
+        expr: >
+          group without () (kith_shards_unreachable_workers > 0)
+          unless on (job, instance) kith_warnings
+      - record: kith_findings
+        labels: {code: backup-old, level: warning}
+        expr: >
+          group without () (kith_backup_age_seconds > 2 * kith_backup_interval_seconds)
+          unless on (job, instance) kith_warnings

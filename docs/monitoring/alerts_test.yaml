@@ -1,7 +1,32 @@
 # Tests of alerts.yaml: promtool test rules alerts_test.yaml
 rule_files: [alerts.yaml]
 evaluation_interval: 30s
+group_eval_order: [kith-earlier-releases, kith]
 tests:
+  - interval: 30s
+    input_series:
+      - {series: 'kith_warnings{instance="a"}', values: "1x20"}
+      - {series: 'kith_findings{instance="a", code="zone-at-risk", level="warning", subject="east"}', values: "1x20"}
+      - {series: 'kith_findings{instance="a", code="shard-loading", level="problem", subject="jobs"}', values: "1x2 stale"}
+      - {series: 'kith_findings{instance="a", code="shard-unowned", level="problem", subject="jobs"}', values: "_x3 1x17"}
+      - {series: 'kith_consensus_behind_seconds{instance="a"}', values: "9x20"} # only its findings count
+    alert_rule_test:
+      - {alertname: KithBehind, eval_time: 8m, exp_alerts: []}
+      - alertname: KithZoneAtRisk
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, zone: east}
+            exp_annotations:
+              summary: "If zone east fails, writes stop"
+              description: "Run kith doctor. It says which nodes to start, or that a third zone is needed."
+      - alertname: KithShardsUnserved
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, set: jobs}
+            exp_annotations:
+              summary: "Shards of jobs are not served"
+              description: "They have no owner, do not load or do not drain. Run kith doctor: it names them and the cause."
+  # The nodes below run release 0.5.0.
   - interval: 30s
     input_series:
       - {series: 'kith_consensus_voters{instance="a"}', values: "3x20"}
@@ -19,7 +44,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "a reaches 2 voters: if one more fails, writes stop"
+              summary: "a does not hear from all voters: if one more fails, writes stop"
               description: "Run kith doctor. It names the voters that are down, paused or stalled, and what to do."
       - alertname: KithNoLeader
         eval_time: 5m
@@ -46,21 +71,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "The Raft loop of a has not run for 2m 0s"
+              summary: "The Raft loop of a does not run"
               description: "Its disk hangs or is full, or the process is stuck. Run kith status there: it names the cause."
       - alertname: KithBehind
         eval_time: 2m
         exp_alerts:
           - exp_labels: {severity: warning, instance: b}
             exp_annotations:
-              summary: "b is 10s behind the cluster, and loses its locks"
+              summary: "b is behind the cluster"
               description: "Its disk or its link to the leader is slower than the writers, or loses large packets. Run kith doctor."
       - alertname: KithWritesStuck
-        eval_time: 2m
+        eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: critical, instance: d}
             exp_annotations:
-              summary: "No write through d was committed for 30s"
+              summary: "No write through d is committed"
               description: "It has a leader all the same. Run kith doctor: it finds links that lose large packets or are overloaded."
   - interval: 30s
     input_series:

@@ -7,7 +7,9 @@
 {{- $expr := replace "job=\"kith\"" $job .expr }}
 {{- $expr = regexReplaceAll "\\b(kith_\\w+)(?:\\{([^}]*)\\})?" $expr (printf "${1}{%s,${2}}" $job) }}
 {{- $_ := set . "expr" (replace ",}" "}" $expr | trim) }}
+{{- if .alert }}
 {{- $_ = set .annotations "description" (replace "journalctl -u kith" "kubectl logs {{ $labels.instance }}" .annotations.description) }}
+{{- end }}
 {{- end }}
 {{- end -}}
 apiVersion: monitoring.coreos.com/v1
