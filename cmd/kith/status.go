@@ -23,7 +23,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Shows the state of one running agent: the node itself, the other nodes, and consensus, on
 which keys and locks depend. Only the leader knows how far the other nodes are behind.
 Of more than 12 members it shows the voters and the problems; --all lists every one.
-Ends with code 3 if there is a problem; each one is listed with its remedy.`,
+Ends with code 3 if the node is not healthy; each problem is listed with its remedy.`,
 		Example: `  kith status
   kith status --api bravo:2033 --token-file token --json`,
 		Args: cobra.NoArgs,
@@ -41,8 +41,7 @@ Ends with code 3 if there is a problem; each one is listed with its remedy.`,
 }
 
 func (a *app) printStatus(s client.Status, now time.Time) {
-	fmt.Fprintf(a.stdout, "%s of cluster %s is %s\n\n", clean(nameAndPID(s.Name, s.PID)), clean(s.Cluster),
-		either(s.Healthy, a.paint("healthy", good), a.paint("not healthy", bad)))
+	fmt.Fprintf(a.stdout, "%s of cluster %s is %s\n\n", clean(nameAndPID(s.Name, s.PID)), clean(s.Cluster), a.healthOf(s))
 
 	t := newTable()
 	t.add("version", fmt.Sprintf("%s, up for %s", s.Version, span(time.Duration(s.UptimeS*float64(time.Second)))))
@@ -64,11 +63,37 @@ func (a *app) printStatus(s client.Status, now time.Time) {
 	a.printConsensusMembers(s.Consensus, s.Name)
 
 	a.printMissing(s, now)
-	if len(s.Problems) > 0 {
-		a.say("\nproblems:")
-		for _, p := range s.Problems {
-			a.say("  - %s", strings.ReplaceAll(p, "\n", "\n    "))
+	a.printList("problems", s.Problems)
+
+	var others []string
+	for _, f := range s.Findings {
+		if !slices.Contains(s.Problems, f.Text) {
+			others = append(others, f.Text)
 		}
+	}
+	if more := len(others) - maxRows; more > 0 && !a.allNodes {
+		others = append(others[:maxRows], fmt.Sprintf("and %d more; kith status --all lists them", more))
+	}
+	a.printList("needs attention", others)
+}
+
+// healthOf sums up the findings of a node.
+func (a *app) healthOf(s client.Status) string {
+	switch {
+	case !s.Healthy:
+		return a.paint("not healthy", bad)
+	case slices.ContainsFunc(s.Findings, func(f client.Finding) bool { return f.Unready }):
+		return a.paint("healthy, but not ready", doubt)
+	}
+	return a.paint("healthy", good)
+}
+
+func (a *app) printList(title string, texts []string) {
+	if len(texts) > 0 {
+		a.say("\n%s:", title)
+	}
+	for _, text := range texts {
+		a.say("  - %s", strings.ReplaceAll(text, "\n", "\n    "))
 	}
 }
 

@@ -29,43 +29,14 @@ export function oldNotice({ status, confirmed }) {
 		confirmed ? `A majority of the voters last confirmed it at ${clock(confirmed)}.` : "No majority of the voters confirms it."));
 }
 
-/** verdict returns one sentence about the cluster, and how bad it is. */
-export function verdict({ status, nodes, peers, diagnosis, lost, unconfirmed }) {
+/** verdict returns one sentence about the cluster, and how bad it is. The findings decide that; the page only adds that its own requests fail. */
+export function verdict({ status, nodes, diagnosis, lost, unconfirmed }) {
 	if (lost) {
 		return { level: "problem", text: [`The agent at ${address} does not answer`] };
 	}
-	const { consensus } = status;
-	const down = nodes.filter(isDown).map((node) => node.name);
-	const are = [...few(down), down.length === 1 ? " is down" : " are down"];
-	if (["bootstrapping", "joining"].includes(consensus.state)) {
-		return { level: "warning", text: down.length ? ["The cluster waits for ", ...few(down), " to start"] : ["The cluster is starting"] };
-	}
-	if (consensus.state === "stalled") {
-		return { level: "problem", text: [name(status.name), " is stalled, and cannot tell whether the cluster works"] };
-	}
-	if (!["leader", "follower", "candidate", "learner", "observer"].includes(consensus.state)) {
-		return { level: "problem", text: [name(status.name), " takes no part in the cluster"] };
-	}
-	if (!consensus.leader) {
-		return { level: "problem", text: ["Writes are stopped: there is no leader", down.length ? ", and " : "", ...(down.length ? are : [])] };
-	}
-	if (consensus.behind_ns || unconfirmed) {
-		return { level: "problem", text: [name(status.name), " does not keep up with the cluster"] };
-	}
-	if (down.length) {
-		return { level: "problem", text: [...are, "; the cluster works without ", down.length === 1 ? "it" : "them"] };
-	}
-	const found = findings({ status, peers, diagnosis });
-	const unserved = found.find(({ level, about }) => level === "problem" && about === "shards");
-	if (unserved && found.every(({ level, about }) => level !== "problem" || about === "shards")) {
-		const text = unserved.text.replace(/; [^;"]*$/, ""); // the remedy follows below
-		return { level: "problem", text: ["The cluster works, but ", text] };
-	}
-	if (found.length) {
-		const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
-		const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];
-		const impaired = consensus.write_wait_ns || diagnosis?.findings.some(({ level, about }) => level === "problem" && about === "quorum");
-		return { level: found[0].level, text: [impaired ? "Writes may fail: " : "The cluster works, but ", ...who, " attention"] };
+	const found = findings({ status, diagnosis });
+	if (found.length || unconfirmed) {
+		return { level: unconfirmed ? "problem" : found[0].level, text: headline(found, { status, nodes, unconfirmed }) };
 	}
 	const well = diagnosis ? "healthy" : "alive"; // until they are examined
 	const examined = new Set(diagnosis?.checkups.map((checkup) => checkup.status.name));
@@ -78,18 +49,48 @@ export function verdict({ status, nodes, peers, diagnosis, lost, unconfirmed }) 
 /** differences returns how the configuration, gossip and consensus differ about a node that runs. For others, the diagnosis says more. */
 const differences = (peer) => (peer.gossip === "alive" ? peer.differences ?? [] : []);
 
-/** findings returns what is wrong, the worst first: as the whole cluster has found out, or until that is known, as the agent's node sees it. */
-function findings({ status, peers, diagnosis }) {
-	const found = (diagnosis?.findings ?? []).filter((finding) => finding.level !== "ok")
-		.concat(peers.flatMap((peer) => differences(peer).map((text) => ({ level: "warning", text: `${peer.name}: ${text}` }))));
-	if (found.length === 0) {
-		return status.problems.map((text) => ({ level: "problem", text }));
+/** headline sums up the findings, of which those of the agent's own node matter most. */
+function headline(found, { status, nodes, unconfirmed }) {
+	const own = (code) => status.findings?.some((finding) => finding.code === code);
+	const down = nodes.filter(isDown).map((node) => node.name);
+	const are = [...few(down), down.length === 1 ? " is down" : " are down"];
+	if (own("cluster-incomplete")) {
+		return down.length ? ["The cluster waits for ", ...few(down), " to start"] : ["The cluster is starting"];
 	}
-	return found.sort((a, b) => a.level.localeCompare(b.level)); // problem, warning
+	if (status.consensus.state === "stalled") {
+		return [name(status.name), " is stalled, and cannot tell whether the cluster works"];
+	}
+	if (own("node-out")) {
+		return [name(status.name), " takes no part in the cluster"];
+	}
+	if (own("no-leader")) {
+		return ["Writes are stopped: there is no leader", ...(down.length ? [", and ", ...are] : [])];
+	}
+	if (own("node-behind") || unconfirmed) {
+		return [name(status.name), " does not keep up with the cluster"];
+	}
+	const failing = own("writes-stuck") || found.some(({ code }) => code === "no-leader");
+	if (own("peer-missing") && down.length && !failing) {
+		return [...are, "; the cluster works without ", down.length === 1 ? "it" : "them"];
+	}
+	const problems = found.filter(({ level }) => level === "problem");
+	if (problems.length && problems.every(({ about }) => about === "shards")) {
+		return ["The cluster works, but ", problems[0].cause];
+	}
+	const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
+	const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];
+	return [failing ? "Writes may fail: " : "The cluster works, but ", ...who, " attention"];
+}
+
+/** findings returns what is wrong, the worst first: as the whole cluster has found out, or until that is known, as the agent's node sees it. */
+function findings({ status, diagnosis }) {
+	const all = (diagnosis?.findings ?? []).filter((finding) => finding.level !== "ok");
+	const own = status.findings ?? status.problems.map((text) => ({ level: "problem", text }));
+	return (all.length ? all : own).toSorted((a, b) => a.level.localeCompare(b.level)); // problem, warning
 }
 
 /** health returns the content below the verdict. */
-export function health({ status, nodes, peers, events, diagnosis, examining, lost, updated }, examine) {
+export function health({ status, nodes, events, diagnosis, examining, lost, updated }, examine) {
 	if (lost) {
 		return el("ul", { class: "findings" },
 			el("li", {}, prose("Start it, for example with `systemctl start kith`, or open the page of another node. The other nodes may be healthy.")),
@@ -101,7 +102,7 @@ export function health({ status, nodes, peers, events, diagnosis, examining, los
 	const voters = (members ?? []).filter((member) => member.voter).length;
 	const observers = nodes.filter((node) => node.observer).length;
 	const checked = (diagnosis?.findings ?? []).filter((finding) => finding.level === "ok");
-	const found = findings({ status, peers, diagnosis }).map(({ level, text }) =>
+	const found = findings({ status, diagnosis }).map(({ level, text }) =>
 		el("li", {}, mark(level, el("span", { class: "hidden" }, `${level}: `), prose(text, nodes.map((node) => node.name)))));
 	return [
 		el("ul", { class: "findings" }, found.slice(0, 3)),
@@ -153,7 +154,7 @@ function rowsTable(caption, entries, status) {
 			node.self && el("small", {}, "asked by this page")),
 		el("td", {}, gossip(node)),
 		el("td", {}, node.observer ? role("observer", old) : consensus(peer, member, status, old)),
-		el("td", {}, node.observer ? "–" : configuration(peer, status)),
+		el("td", {}, node.observer ? "–" : [configuration(peer, status), differences(peer).map((text) => el("small", {}, prose(text)))]),
 		el("td", wideNumeric, node.rtt_ms ? span(node.rtt_ms) : "–")));
 	return el("div", { class: "scroll" }, el("table", { class: "nodes" },
 		el("caption", { class: "hidden" }, caption),
@@ -194,7 +195,7 @@ function consensus(peer, member, status, old) {
 
 function configuration(peer, status) {
 	if (peer.agreed && peer.consensus && differences(peer).length > 0) {
-		return mark("warning", "differs"); // the findings say how
+		return mark("warning", "differs");
 	}
 	if (peer.agreed) {
 		return [mark("ok", "listed"), !peer.in_file && status.peers_path && el("small", {}, "not in the file of ", name(status.name))];
