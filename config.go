@@ -187,10 +187,10 @@ type Config struct {
 	// notices when it reaches that node again, and then stops crash detection by itself; see
 	// [ConsensusStatus] and [Node.TrustRefusals].
 	NoCrashDetection bool
-	// ReplaceAfter is how long a voter may be silent before it counts as stopped: a learner gets
-	// its vote or, without one, five voters become three. 0 means [DefaultReplaceAfter], and a
-	// negative value never. The voter is a learner when it returns. Only the value of the leader
-	// matters, so set the same on all nodes.
+	// ReplaceAfter is how long a voter may be silent, or store nothing, before it counts as stopped:
+	// a learner gets its vote or, without one, five voters become three. 0 means
+	// [DefaultReplaceAfter], and a negative value never. The voter is a learner when it returns.
+	// Only the value of the leader matters, so set the same on all nodes.
 	ReplaceAfter time.Duration
 	// BootstrapVoters names the voters that form the cluster if the others are gone for good: a
 	// majority of the voters at least, and the same on each of them. Those left out join when they

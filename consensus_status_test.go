@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand"
+	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
@@ -46,18 +47,37 @@ func encodedFields(t reflect.Type) string {
 }
 
 func TestConsensusStatusCopiesEveryField(t *testing.T) {
-	shared := kithtype.ConsensusStatus{Ticked: time.Now()}
+	shared := filled(kithtype.ConsensusStatus{Ticked: time.Now()})
+	checkCopied(t, shared, *newConsensusStatus(&shared))
+}
+
+func TestCheckupCopiesEveryField(t *testing.T) {
+	status := filled(kithtype.Status{
+		Started:     time.Now(),
+		PeersLoaded: time.Now(),
+		ControlAddr: netip.MustParseAddrPort("10.0.0.1:7000"),
+		Missing:     make([]kithtype.MissingPeer, 1),
+		Backup:      new(kithtype.BackupStatus),
+	})
+	shared := filled(kithtype.Checkup{Status: status, Consensus: new(kithtype.ConsensusStatus), Time: time.Now()})
+	checkCopied(t, shared, new(Node).newCheckup(shared))
+}
+
+// filled returns s with random values in the fields that are zero.
+func filled[T any](s T) T {
 	random := rand.New(rand.NewSource(1))
-	for f, v := range reflect.ValueOf(&shared).Elem().Fields() {
+	for f, v := range reflect.ValueOf(&s).Elem().Fields() {
 		for v.IsZero() || v.Kind() == reflect.Slice && v.Len() == 0 {
 			value, _ := quick.Value(f.Type, random)
 			v.Set(value)
 		}
 	}
+	return s
+}
 
-	own := reflect.ValueOf(newConsensusStatus(&shared)).Elem()
+func checkCopied[S, O any](t *testing.T, shared S, own O) {
 	for f, v := range reflect.ValueOf(shared).Fields() {
-		got, _ := json.Marshal(own.FieldByName(f.Name).Interface())
+		got, _ := json.Marshal(reflect.ValueOf(own).FieldByName(f.Name).Interface())
 		want, _ := json.Marshal(v.Interface())
 		if string(got) != string(want) {
 			t.Errorf("%s is %s, want %s", f.Name, got, want)

@@ -11,12 +11,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtype"
 )
 
 var allRoles = flag.Bool("doctor.all", false, "give each fault of TestDoctorNamesTheFault to each role, not to one")
@@ -170,6 +172,8 @@ func testTruth(t *testing.T, fault truthCase, role string) {
 			}
 		}
 
+		checkViewsAgree(t, c.Node(sick))
+		checkViewsAgree(t, sound)
 		checkReadiness(t, c.Node(sick))
 
 		stop()
@@ -179,6 +183,56 @@ func testTruth(t *testing.T, fault truthCase, role string) {
 		if found := faultsText(diagnose(t, c, sound)); found != "" {
 			t.Errorf("after the fault:\n%s", found)
 		}
+	})
+}
+
+// checkViewsAgree checks that the problems, the metrics and /readyz of a node follow its findings.
+// A finding that comes or goes meanwhile does not count.
+func checkViewsAgree(t *testing.T, n *kith.Node) {
+	t.Helper()
+	before := n.Status()
+	metrics, ready := askAPI(t, n, "/metrics").Body.String(), askAPI(t, n, "/readyz").Code == http.StatusOK
+
+	for _, f := range n.Status().Findings {
+		if !slices.ContainsFunc(before.Findings, func(g kithtype.Finding) bool { return g.Code == f.Code }) {
+			continue
+		}
+		if !strings.Contains(metrics, fmt.Sprintf("kith_findings{code=%q,level=%q", f.Code, f.Level)) {
+			t.Errorf("the metrics of %s lack %s", n.Name(), f.Code)
+		}
+		if f.Unready && ready {
+			t.Errorf("%s is ready despite %s", n.Name(), f.Code)
+		}
+	}
+
+	for _, text := range before.Problems {
+		if !slices.ContainsFunc(before.Findings, func(f kithtype.Finding) bool { return f.Text == text && f.Code != "" }) {
+			t.Errorf("a problem of %s has no code: %s", n.Name(), text)
+		}
+	}
+}
+
+// TestStatusHasUnmetCondition: what fails /readyz is a finding, which ends without another probe.
+func TestStatusHasUnmetCondition(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		var loaded atomic.Bool
+		node := c.Node("alpha")
+		c.Await("the node has settled", func() bool { return len(node.Status().Findings) == 0 })
+		node.RequireForReady("cache", func() error {
+			if !loaded.Load() || !node.Status().Healthy() { // the finding must not keep itself alive
+				return errors.New("loading")
+			}
+			return nil
+		})
+
+		askAPI(t, node, "/readyz")
+		if found := node.Status().Findings; len(found) != 1 || found[0].Code != "condition-unmet" || !found[0].Unready {
+			t.Fatalf("the findings are %+v", found)
+		}
+		checkViewsAgree(t, node)
+
+		loaded.Store(true)
+		c.Await("the finding ends", func() bool { return len(node.Status().Findings) == 0 })
 	})
 }
 
