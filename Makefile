@@ -58,8 +58,9 @@ demo:
 
 # The short tests, some of them with real processes. Ends by naming what it has left out.
 test: PACKAGES = ./...
+test: HANG = 4m
 test:
-	$(GO) run ./tests/run -modules "$(MODULES)" quick $(PACKAGES)
+	$(RUN) -modules "$(MODULES)" quick $(PACKAGES)
 
 # All tests of all modules, with the race detector.
 test-all: tools hosts-tools

@@ -32,10 +32,17 @@ type runner struct {
 	hang    time.Duration // the limit of [watch]
 }
 
-// run blocks until go test has ended. It returns the long tests that were skipped.
+// run blocks until go test has ended, with each test binary under [watch]. It returns the long tests
+// that were skipped.
 func (r runner) run(j job) (left []test, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+
 	// "make lint" runs go vet.
-	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off"}, j.args...)...)
+	args := []string{"test", "-json", "-vet=off", "-count=1", fmt.Sprintf(`-exec="%s" -hang=%v watch`, self, r.hang)}
+	cmd := exec.Command("go", append(args, j.args...)...)
 	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
 	cmd.Env = slices.Concat(os.Environ(), []string{long.SkipVariable + "="}, j.env)
 	if os.Getenv("GORACE") == "" {
@@ -57,15 +64,4 @@ func (r runner) run(j job) (left []test, err error) {
 		return left, fmt.Errorf("go test in %s: %w", cmp.Or(j.dir, "."), err)
 	}
 	return left, nil
-}
-
-// watched is run with each test binary under [watch]. It uses no cached results.
-func (r runner) watched(j job) (left []test, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-
-	j.args = append([]string{"-count=1", fmt.Sprintf(`-exec="%s" -hang=%v watch`, self, r.hang)}, j.args...)
-	return r.run(j)
 }

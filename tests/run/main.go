@@ -41,7 +41,7 @@ func (r runner) command(args []string) (err error) {
 	case "all":
 		err = r.all(args[1:])
 	case "in":
-		_, err = r.watched(job{dir: args[1], args: args[2:]})
+		_, err = r.run(job{dir: args[1], args: args[2:]})
 	case "watch":
 		return watch(r.hang, args[1], args[2:])
 	default:

@@ -51,6 +51,7 @@ func expectTexts(t *testing.T, output string, texts ...string) {
 }
 
 func TestQuickNamesWhatItLeavesOut(t *testing.T) {
+	long.Test(t)
 	t.Setenv("CI", "true") // even then it needs no other program
 	t.Cleanup(func() { os.RemoveAll(filepath.Dir(leftOutFile)) })
 	output, err := runCommand(time.Minute, "quick", sample)
@@ -64,6 +65,7 @@ func TestQuickNamesWhatItLeavesOut(t *testing.T) {
 }
 
 func TestLongTestsRunLater(t *testing.T) {
+	long.Test(t)
 	t.Setenv("CI", "")
 	marker := filepath.Join(t.TempDir(), "ran")
 	t.Setenv("SAMPLE_MARKER", marker)
@@ -80,11 +82,13 @@ func TestLongTestsRunLater(t *testing.T) {
 }
 
 func TestMissingProgramFailsInCI(t *testing.T) {
+	long.Test(t)
 	t.Setenv("CI", "true")
 	expectTexts(t, expectFailure(t, time.Minute, "TestNeeds"), "--- FAIL: TestNeeds", "CI=true forbids skipping")
 }
 
 func TestExitInTestIsShown(t *testing.T) {
+	long.Test(t)
 	t.Setenv("SAMPLE_EXIT", "1")
 	output := expectFailure(t, time.Minute, "TestExit")
 	expectTexts(t, output, "last words", "FAIL\t", " has not ended\n--- FAIL: tests/run/testdata/sample\n")

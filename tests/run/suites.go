@@ -20,6 +20,9 @@ const leftOutFile = "bin/left-out.txt"
 
 const noCgo = "CGO_ENABLED=0"
 
+// packageLimit is generous, for slow machines. [watch] finds a hang much earlier.
+const packageLimit = "-timeout=40m"
+
 // slowest are the packages that start first, so that none of them runs alone at the end.
 var slowest = []string{
 	"tests/cluster", "cmd/kith", "internal/mutation", "tests/install", "tests/e2e", "httpapi",
@@ -37,11 +40,7 @@ func (r runner) quick(patterns []string) error {
 		return err
 	}
 
-	// The time limit finds a hang. Watching would turn off the cache of test results.
-	j := job{args: []string{"-short", "-timeout=4m", parallel()}}.with(packages...)
-	if inCI() {
-		j = j.with("-count=1")
-	}
+	j := job{args: []string{"-short", packageLimit, parallel()}}.with(packages...)
 	if !hasLibzmq() {
 		j.env = []string{noCgo}
 		r.report.skip(long.Reason, "the engine libzmq")
@@ -76,7 +75,7 @@ func (r runner) all(patterns []string) error {
 		return err
 	}
 
-	plain := job{args: []string{"-timeout=40m", parallel()}}
+	plain := job{args: []string{packageLimit, parallel()}}
 	race := plain.with("-race")
 	if exec.Command("go", "list", "-race", "runtime/race").Run() != nil {
 		r.report.skip("the race detector needs cgo: apt-get install gcc libc6-dev", "all tests ran without it")
@@ -90,7 +89,7 @@ func (r runner) all(patterns []string) error {
 		// Without cgo, the tests of the other engines do not need it.
 		jobs = append(jobs, job{env: []string{noCgo}, args: plain.args}.with("./transport/enginetest"))
 	}
-	if inCI() && len(r.report.skipped) > 0 {
+	if os.Getenv("CI") == "true" && len(r.report.skipped) > 0 {
 		return fmt.Errorf("CI=true forbids skipping: %s", strings.Join(slices.Sorted(maps.Keys(r.report.skipped)), "; "))
 	}
 
@@ -106,7 +105,7 @@ func (r runner) all(patterns []string) error {
 		err = r.shortThenLong(race.with(simulated...), plain.with(simulated...))
 	}
 	for _, j := range jobs {
-		_, failure := r.watched(j)
+		_, failure := r.run(j)
 		err = errors.Join(err, failure)
 	}
 	return err
@@ -115,7 +114,7 @@ func (r runner) all(patterns []string) error {
 // shortThenLong runs first without the long tests, and second with only those.
 func (r runner) shortThenLong(first, second job) error {
 	first.env = []string{long.SkipVariable + "=1"}
-	left, firstErr := r.watched(first)
+	left, firstErr := r.run(first)
 	if len(left) == 0 {
 		return firstErr
 	}
@@ -124,7 +123,7 @@ func (r runner) shortThenLong(first, second job) error {
 	for _, t := range left {
 		names = append(names, t.name)
 	}
-	_, err := r.watched(second.with("-run=^(" + strings.Join(names, "|") + ")$"))
+	_, err := r.run(second.with("-run=^(" + strings.Join(names, "|") + ")$"))
 	return errors.Join(firstErr, err)
 }
 
@@ -150,5 +149,3 @@ func partition(packages, dirs []string) (named, others []string) {
 func parallel() string { return fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) }
 
 func hasLibzmq() bool { return exec.Command("pkg-config", "--exists", "libzmq").Run() == nil }
-
-func inCI() bool { return os.Getenv("CI") == "true" }
