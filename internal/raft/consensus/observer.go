@@ -184,8 +184,7 @@ func (o *observer) checkSaturation() {
 }
 
 // isSaturated reports whether the answers to pings may be waiting behind the feed. Then their
-// absence is no reason to hang up, which would end the feed. It does not
-// need raftMu.
+// absence is no reason to hang up, which would end the feed. It does not need raftMu.
 func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUntil.Load() }
 
 // pingVoters pings each voter, and adds a report if this observer cannot use the leader.

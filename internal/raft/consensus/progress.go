@@ -126,7 +126,8 @@ func (m *member) checkCommits() time.Duration {
 	}
 
 	last := m.store.lastIndex()
-	if l.waitingAt != m.applied || m.applied == last || len(m.voters()) > 1 && m.links.isMajority(m.links.count(m.links.flowsTo)) {
+	flowing := len(m.voters()) > 1 && m.links.isMajority(m.links.count(m.links.flowsTo))
+	if l.waitingAt != m.applied || m.applied == last || flowing {
 		l.waitingAt, l.waitingSince = m.applied, now
 	}
 	wait := now - l.waitingSince

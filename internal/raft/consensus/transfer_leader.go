@@ -104,7 +104,10 @@ func (l *leader) transferLeadership(to uint64) bool {
 	var able []*follower
 	for _, id := range l.voters() {
 		f := l.follower(id)
-		if f != nil && (to == raft.None || to == id) && f.match > 0 && f.Verdict != verdict.Silent && !l.member.settling.isStopping(f.peer) {
+		if f == nil || to != raft.None && to != id {
+			continue
+		}
+		if f.match > 0 && f.Verdict != verdict.Silent && !l.member.settling.isStopping(f.peer) {
 			able = append(able, f)
 		}
 	}
