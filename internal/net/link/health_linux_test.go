@@ -2,7 +2,9 @@ package link
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,13 +17,15 @@ import (
 func dropIncoming(t *testing.T, conn net.Conn) {
 	t.Helper()
 	drop := []unix.SockFilter{{Code: unix.BPF_RET | unix.BPF_K, K: 0}}
+	var attachErr error
 	err := rawConn(conn).Control(func(fd uintptr) {
-		if err := unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &drop[0]}); err != nil {
-			t.Error(err)
-		}
+		attachErr = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &drop[0]})
 	})
-	if err != nil {
-		t.Error(err)
+	if errors.Is(attachErr, unix.EPERM) && os.Geteuid() != 0 {
+		t.Skip("on this kernel, only root can filter a TCP socket")
+	}
+	if err := errors.Join(err, attachErr); err != nil {
+		t.Fatal(err)
 	}
 }
 
