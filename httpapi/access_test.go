@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
@@ -287,12 +288,12 @@ func TestLongQueues(t *testing.T) {
 		q.Slots = append(q.Slots, Slot{Position: i, Token: uint64(i), Data: make(Value, 2<<10), Self: i == 2*maxSlots})
 	}
 	page := q
-	filter{after: 10, first: 5}.apply(&page)
+	backend.Filter{After: 10, First: 5}.Apply(&page)
 	if len(page.Slots) != 6 || page.Slots[0].Position != 10 || page.Omitted != 3*maxSlots-6 {
 		t.Errorf("a page has %d slots, and %d are omitted", len(page.Slots), page.Omitted)
 	}
 	one := q
-	filter{token: 2500}.apply(&one)
+	backend.Filter{Token: 2500}.Apply(&one)
 	shorten(&one, maxSlotData)
 	if len(one.Slots) != 1 || one.Slots[0].Data == nil {
 		t.Errorf("one slot: %d slots", len(one.Slots))

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
 )
@@ -75,7 +75,7 @@ func encodeError(err error) (code int, p problem) {
 	if _, ok := errors.AsType[*kv.ConflictError](err); ok {
 		code, p.Reason = http.StatusPreconditionFailed, httpwire.ReasonConflict
 	}
-	if _, ok := errors.AsType[*queue.LimitError](err); ok {
+	if _, ok := errors.AsType[*backend.LimitError](err); ok {
 		code, p.Reason = http.StatusConflict, "limit"
 	}
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -80,8 +79,8 @@ func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, m
 	ctx, cancel := context.WithCancelCause(ctx)
 	var checking sync.WaitGroup
 	checking.Go(func() {
-		for wakeup.Sleep(ctx, time.Second) && !q.has(member) {
-			s := q.Status()
+		for wakeup.Sleep(ctx, time.Second) && !q.slots.Has(member) {
+			s := q.node.Sys().Status()
 			if err := commitError(s.WriteWait, s.DiskFull); err != nil {
 				cancel(err)
 			}
@@ -92,13 +91,4 @@ func (q *queueRequest) whileWritesCommit(ctx context.Context, r *http.Request, m
 		cancel(nil)
 		checking.Wait()
 	}
-}
-
-// has reports whether this node's copy of the queue has a slot of the requester with that name.
-func (q *queueRequest) has(member string) (found bool) {
-	_ = q.View(func(m *state.Machine) { // without a state it has none
-		all, _ := m.Queue(q.name.Kind, q.name.Name)
-		found = slices.ContainsFunc(ownOnly.positions(m, all, q.by), func(i int) bool { return all.Slots[i].Member == member })
-	})
-	return found
 }

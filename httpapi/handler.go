@@ -20,7 +20,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/metrics"
@@ -39,7 +39,7 @@ type Node interface {
 	Members() []membership.Member
 	WatchMembers(ctx context.Context) iter.Seq2[membership.View, error]
 	WatchPeers(ctx context.Context) iter.Seq2[peers.Change, error]
-	Sys() remote.Replica
+	Sys() backend.Replica
 	Timeline(after time.Time) []kith.TimelineEvent
 	WatchTimeline(ctx context.Context, after time.Time) iter.Seq2[kith.TimelineEvent, error]
 	Checkup(ctx context.Context) kith.Checkup

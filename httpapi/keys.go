@@ -14,7 +14,6 @@ import (
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/jsonarray"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -185,7 +184,7 @@ func writeBytes(w http.ResponseWriter, value []byte) {
 // store returns the store for a read. Its values are those of the node's state, not copies, so many
 // slow readers of a large value need no more memory than one. Do not modify them.
 func (h *Handler) store(p *parameters) *kv.Store {
-	store := kv.NewStore(replica.SharedValues{Replica: h.node.Sys()})
+	store := h.state().SharedKeys()
 	if p.flag("stale") {
 		return store.Stale()
 	}

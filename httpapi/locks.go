@@ -11,13 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/queue"
-	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
 )
@@ -27,15 +22,13 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	// For groups, limit and try are deprecated.
 	p := parse(r, "name", "timeout", "attempt", "instead", "limit", "try")
 	name, timeout := cmp.Or(p.text("name"), q.by.name()), p.duration("timeout")
-	request := queue.Request{
-		Kind:       q.name.Kind,
-		Queue:      q.name.Name,
-		Member:     queue.MemberName(name, p.number("attempt")),
+	request := backend.Request{
+		Member:     backend.MemberName(name, p.number("attempt")),
 		Limit:      min(p.number("limit"), math.MaxInt32),
 		OnlyIfHeld: p.flag("try"),
 	}
 
-	if request.Kind == statepb.QueueName_LOCK {
+	if q.kind == backend.Lock {
 		request.Limit = max(request.Limit, 1)
 	} else if timeout == 0 {
 		timeout = httpwire.ClusterTimeout // joining does not wait for others
@@ -57,7 +50,7 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 
 	// After a TTL the client has lost its session, or renews it through another agent. Then it would
 	// not learn that it holds the lock. A shorter outage does not cost it its position.
-	ctx, stop := q.monitor.untilStale(ctx, q.requesterTTL())
+	ctx, stop := q.monitor.untilStale(ctx, q.slots.RequesterTTL(q.sessionTTL))
 	defer stop()
 	ctx, stopChecks := q.whileWritesCommit(ctx, r, request.Member)
 	defer stopChecks()
@@ -75,7 +68,7 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 		return waitError(ctx, err)
 	}
 	if r.Context().Err() != nil { // the client is gone
-		q.abandon(slot)
+		q.slots.Abandon(slot)
 		return nil
 	}
 
@@ -85,122 +78,20 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	replyRevision(w, revision, nil)
 	// Once the reply is sent the client may rely on it, and close the connection.
 	if err := rc.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		q.abandon(slot)
+		q.slots.Abandon(slot)
 	}
 	return nil
 }
 
-// requesterTTL returns the TTL of the session in which the requester takes slots.
-func (q *queueRequest) requesterTTL() time.Duration {
-	ttl := q.sessionTTL
-	if q.by.id == "" {
-		return ttl
-	}
-
-	_ = q.View(func(m *state.Machine) { // without a state, the default applies
-		if s, ok := m.ClientSession(q.by.id); ok {
-			ttl = time.Duration(s.TTL) * time.Millisecond
-		}
-	})
-	return ttl
-}
-
-// take takes a slot in the requester's session. If it holds the slot already, it gets that one.
-func (q *queueRequest) take(ctx context.Context, request queue.Request) (Slot, kv.Revision, error) {
+// take takes a slot in the requester's session.
+func (q *queueRequest) take(ctx context.Context, request backend.Request) (Slot, kv.Revision, error) {
 	s, done, err := q.useSession(ctx, q.by)
 	if err != nil {
 		return Slot{}, 0, err
 	}
 	defer done()
 
-	taken, err := s.slots.Enter(ctx, request)
-	if errors.Is(err, queue.ErrTaken) {
-		own, revision, readErr := q.readOwn(ctx)
-		if readErr != nil {
-			return Slot{}, 0, readErr
-		}
-
-		i := slices.IndexFunc(own, func(s ownSlot) bool { return s.member == request.Member })
-		if i >= 0 && own[i].limit != request.Limit {
-			return Slot{}, 0, notDone(&queue.LimitError{Wanted: request.Limit, Actual: own[i].limit})
-		}
-		if i >= 0 && own[i].Holds && !own[i].Revoked {
-			return own[i].Slot, revision, nil
-		}
-		if i >= 0 {
-			return Slot{}, 0, err
-		}
-		// It was released through another node, and this node has applied that only now.
-		taken, err = s.slots.Enter(ctx, request)
-	}
-
-	if held, ok := errors.AsType[*queue.HeldError](err); ok {
-		return Slot{}, 0, q.heldError(held.Holder)
-	}
-	if err != nil {
-		return Slot{}, 0, err
-	}
-
-	slot := Slot{Token: taken.Token(), Session: taken.Session()}
-	slot.Position, _ = taken.Position()
-	if q.by.session != 0 && slot.Session != q.by.session {
-		q.abandon(slot)
-		return Slot{}, 0, notDone(kith.ErrSessionEnded)
-	}
-
-	// The client holds the slot, even if this node's state cannot be read any more.
-	revision := kv.Revision(slot.Token)
-	_ = q.View(func(m *state.Machine) { revision = kv.Revision(m.LastChange(q.name.Name)) })
-	return slot, revision, nil
-}
-
-func (q *queueRequest) heldError(holder *state.Slot) error {
-	e := &HeldError{Lock: q.name.Name}
-	if err := q.View(func(m *state.Machine) { e.Holder, _ = newSlot(m, holder) }); err != nil {
-		return err
-	}
-	e.Holder.Holds = true
-	return notDone(e)
-}
-
-// abandon gives up a slot that the client does not know of.
-func (q *queueRequest) abandon(s Slot) {
-	ctx, cancel := context.WithTimeout(q.Context(), httpwire.ClusterTimeout)
-	defer cancel()
-	if _, err := remote.Leave(ctx, q.Replica, q.name, s.Session, s.Token); err != nil {
-		q.log.Debug("giving up a slot failed; it lasts for its session's TTL", "queue", q.name.Name, "token", s.Token, "error", err)
-	}
-}
-
-// leaveOwn gives up the requester's slots that match. The error is lock.ErrLost if there is none.
-func (q *queueRequest) leaveOwn(ctx context.Context, match func(ownSlot) bool) (kv.Revision, error) {
-	own, _, err := q.readOwn(ctx)
-	if err != nil {
-		return 0, err
-	}
-
-	var revision uint64
-	for _, s := range own {
-		if !match(s) {
-			continue
-		}
-
-		left, err := remote.Leave(ctx, q.Replica, q.name, s.Session, s.Token)
-		switch {
-		case err == nil:
-			revision = left
-		case errors.Is(err, lock.ErrLost): // since it was read
-		case revision != 0: // another slot was given up
-			return 0, outcome.AtLeast(err, outcome.Unknown)
-		default:
-			return 0, err
-		}
-	}
-
-	if revision == 0 {
-		return 0, notDone(lock.ErrLost)
-	}
-	return kv.Revision(revision), nil
+	return q.slots.Take(ctx, s.slots, request)
 }
 
 // leaveAttempts gives up the slots of earlier attempts whose replies the client did not get. The
@@ -216,10 +107,10 @@ func (q *queueRequest) leaveAttempts(ctx context.Context, name, instead string) 
 		if err != nil {
 			return invalid("instead is %q: want numbers of attempts, separated by commas", instead)
 		}
-		members[queue.MemberName(name, n)] = true
+		members[backend.MemberName(name, n)] = true
 	}
 
-	_, err := q.leaveOwn(ctx, func(s ownSlot) bool { return members[s.member] })
+	_, err := q.slots.LeaveOwn(ctx, func(s backend.OwnSlot) bool { return members[s.Member] })
 	if errors.Is(err, lock.ErrLost) {
 		return nil
 	}
@@ -233,7 +124,7 @@ func (q *queueRequest) leave(w http.ResponseWriter, r *http.Request) error {
 	if revoke && token == 0 {
 		p.fail("break requires the token of the slot")
 	}
-	if name == "" && (attempt > 0 || q.name.Kind == statepb.QueueName_GROUP && token == 0) {
+	if name == "" && (attempt > 0 || q.kind == backend.Group && token == 0) {
 		name = q.by.name()
 	}
 
@@ -242,20 +133,18 @@ func (q *queueRequest) leave(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	var revision uint64
+	var revision kv.Revision
 	switch {
 	case revoke:
-		revision, err = remote.Revoke(ctx, q.Replica, q.name, token)
+		revision, err = q.slots.Revoke(ctx, token)
 	case token != 0 && q.by.session != 0:
-		revision, err = remote.Leave(ctx, q.Replica, q.name, q.by.session, token)
+		revision, err = q.slots.Leave(ctx, q.by.session, token)
 	default:
-		var left kv.Revision
-		left, err = q.leaveOwn(ctx, func(s ownSlot) bool {
-			return (token == 0 || s.Token == token) && (name == "" || s.Name == name) && (attempt == 0 || s.member == queue.MemberName(name, attempt))
+		revision, err = q.slots.LeaveOwn(ctx, func(s backend.OwnSlot) bool {
+			return (token == 0 || s.Token == token) && (name == "" || s.Name == name) && (attempt == 0 || s.Member == backend.MemberName(name, attempt))
 		})
-		revision = uint64(left)
 	}
-	return replyRevision(w, kv.Revision(revision), err)
+	return replyRevision(w, revision, err)
 }
 
 // update replaces the data of the requester's slot.
@@ -276,18 +165,18 @@ func (q *queueRequest) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	own, _, err := q.readOwn(ctx)
+	own, _, err := q.slots.ReadOwn(ctx)
 	if err != nil {
 		return err
 	}
 
-	i := slices.IndexFunc(own, func(s ownSlot) bool {
+	i := slices.IndexFunc(own, func(s backend.OwnSlot) bool {
 		return (token == 0 || s.Token == token) && (name == "" || s.Name == name)
 	})
 	if i < 0 {
 		return notDone(lock.ErrLost)
 	}
 
-	revision, err := remote.Update(ctx, q.Replica, q.name, own[i].Token, data)
-	return replyRevision(w, kv.Revision(revision), err)
+	revision, err := q.slots.Update(ctx, own[i].Token, data)
+	return replyRevision(w, revision, err)
 }

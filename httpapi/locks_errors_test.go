@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -253,12 +254,12 @@ func FuzzOwner(f *testing.F) {
 	f.Add("127.0.0.1:5", "alpha", "ABC")
 	f.Fuzz(func(t *testing.T, name, node, connection string) {
 		clean := func(s string) bool { return checkClientID(s) == nil && utf8.ValidString(s) }
-		decodeOwner(name) // any client ID
+		backend.DecodeOwner(name) // any client ID
 		if !clean(name) || !clean(node) || !clean(connection) || node == "" && connection != "" {
 			return
 		}
-		i := owner{name, node, connection}
-		if got := decodeOwner(i.encode()); got != i {
+		i := backend.Owner{Name: name, Node: node, Connection: connection}
+		if got := backend.DecodeOwner(i.Encode()); got != i {
 			t.Errorf("%+v comes back as %+v", i, got)
 		}
 	})
@@ -312,7 +313,7 @@ func TestLockOutlivesConnectionAfterReply(t *testing.T) {
 func TestLateRenewal(t *testing.T) {
 	_, node, h := oneNode(t)
 	keeper := newSessionKeeper(node, h.sessionPlaces, time.Minute, h.log)
-	s, done, err := keeper.use(owner{name: "a", node: node.Name()}, newConn(nil, keeper))
+	s, done, err := keeper.use(backend.Owner{Name: "a", Node: node.Name()}, newConn(nil, keeper))
 	if err != nil {
 		t.Fatal(err)
 	}

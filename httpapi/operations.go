@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // backup serves /backup.
@@ -78,12 +77,8 @@ func (h *Handler) leader(w http.ResponseWriter, r *http.Request) error {
 // node's state, which has the change: a read that can fail would hide that the change was made.
 // If the node has ended meanwhile, it returns the limits as they were set.
 func (h *Handler) appliedLimits(set kith.Limits) kith.Limits {
-	_ = h.node.Sys().View(func(m *state.Machine) {
-		l := m.Limits()
-		set.StateBytes, set.KeyBytes, set.ValueBytes = l.GetStateBytes(), l.GetKeyBytes(), l.GetValueBytes()
-		set.HistoryEvents, set.HistoryBytes = l.GetHistoryEvents(), l.GetHistoryBytes()
-		set.TxnOps, set.QueueSlots = l.GetTxnOps(), l.GetQueueSlots()
-		set.Sessions, set.Events = l.GetSessions(), l.GetEvents()
-	})
+	if l, err := h.state().Limits(); err == nil {
+		return kith.Limits(l)
+	}
 	return set
 }

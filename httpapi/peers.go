@@ -5,7 +5,10 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -98,4 +101,12 @@ func (h *Handler) explain(w http.ResponseWriter, _ *http.Request) error {
 		e.Leader, e.Pending = s.Consensus.Leader, orEmpty(s.Consensus.Pending)
 	}
 	return reply(w, e)
+}
+
+// explainPeers returns what the node knows about each peer.
+func explainPeers(n Node) []PeerExplanation {
+	sources := backend.PeerSources{Members: n.Members(), Consensus: new(kithtype.ConsensusStatus)}
+	sources.File, sources.Agreed, sources.Wanted = n.PeersLists()
+	_ = httpwire.Convert(n.Status().Consensus, sources.Consensus) // the two types have the same JSON form
+	return sources.Explain()
 }

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/proxy"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -168,14 +168,9 @@ func (h *Handler) runProxies(ctx context.Context) {
 
 // follow keeps the target at the address of the group's leader until ctx ends.
 func (p *proxyRoute) follow(ctx context.Context) {
-	q := queueRequest{
-		Handler: p.Handler,
-		Replica: p.node.Sys(),
-		name:    &statepb.QueueName{Kind: statepb.QueueName_GROUP, Name: p.leaderOf},
-	}
-
+	q := p.state().Queue(backend.Group, p.leaderOf, backend.Requester{}, p.log)
 	for ctx.Err() == nil {
-		for group, err := range q.watch(ctx, filter{}) {
+		for group, err := range q.Watch(ctx, backend.Filter{}) {
 			if err == nil {
 				p.current.Store(leaderTarget(group))
 			}

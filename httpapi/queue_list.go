@@ -3,8 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/node/backend"
 )
 
 // Queues is the reply to GET /locks and to GET /groups: the locks that are held, or the groups that
@@ -26,15 +25,15 @@ const (
 
 // locks serves /locks.
 func (h *Handler) locks(w http.ResponseWriter, r *http.Request) error {
-	return h.listQueues(w, r, statepb.QueueName_LOCK)
+	return h.listQueues(w, r, backend.Lock)
 }
 
 // groups serves /groups.
 func (h *Handler) groups(w http.ResponseWriter, r *http.Request) error {
-	return h.listQueues(w, r, statepb.QueueName_GROUP)
+	return h.listQueues(w, r, backend.Group)
 }
 
-func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind statepb.QueueName_Kind) error {
+func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind backend.Kind) error {
 	p := parse(r, "prefix", "limit", "after", "stale", "timeout")
 	prefix, after, limit, stale := p.text("prefix"), p.text("after"), p.number("limit"), p.flag("stale")
 	ctx, err := p.context(r)
@@ -50,33 +49,16 @@ func (h *Handler) listQueues(w http.ResponseWriter, r *http.Request, kind statep
 		limit = maxQueues
 	}
 
-	replica := h.node.Sys()
 	if !stale {
-		if err := replica.Barrier(ctx); err != nil {
+		if err := h.node.Sys().Barrier(ctx); err != nil {
 			return err
 		}
 	}
 
-	all, now := Queues{Queues: []Queue{}}, replica.Status().AgreedTime
-	err = replica.View(func(m *state.Machine) {
-		for found := range m.Queues(kind, prefix, after) {
-			if uint64(len(all.Queues)) == limit {
-				all.Next = all.Queues[limit-1].Name
-				return
-			}
-
-			first := make([]*state.Slot, min(len(found.Slots), firstSlots))
-			for i := range first {
-				s := *found.Slots[i]
-				s.Data = nil // it may be large
-				first[i] = &s
-			}
-			all.Queues = append(all.Queues, newQueue(m, found, first, by, now))
-		}
-	})
-
+	page := backend.Page{Prefix: prefix, After: after, Queues: int(limit), Slots: firstSlots}
+	all, next, err := h.state().Queues(kind, page, by.identity())
 	if err != nil {
 		return err
 	}
-	return reply(w, all)
+	return reply(w, Queues{Queues: orEmpty(all), Next: next})
 }

@@ -10,16 +10,15 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/kv"
 )
 
-// namedSessionKey is the key of the state.Session that a change names, in its request's context.
+// namedSessionKey is the key of the backend.Session that a change names, in its request's context.
 type namedSessionKey struct{}
 
 // bindSession refuses a change whose header X-Session names a session that has ended. Every route
-// passes through it. It returns r with the session, for [Handler.replica].
+// passes through it. It returns r with the session, for [Handler.stateFor].
 func (h *Handler) bindSession(r *http.Request) (*http.Request, error) {
 	text := r.Header.Get(httpwire.SessionHeader)
 	if text == "" || !isChange(r) {
@@ -41,10 +40,10 @@ func (h *Handler) bindSession(r *http.Request) (*http.Request, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 
-	session, found, err := h.localSession(id)
+	session, found, err := h.state().Session(id)
 	if err != nil || !found || needsBarrier(r) {
 		if err = h.node.Sys().Barrier(ctx); err == nil {
-			session, found, err = h.localSession(id)
+			session, found, err = h.state().Session(id)
 		}
 	}
 
@@ -53,7 +52,7 @@ func (h *Handler) bindSession(r *http.Request) (*http.Request, error) {
 		return nil, err
 	case !found || session.Client == "":
 		return nil, notDone(kith.ErrSessionEnded)
-	case client != "" && client != decodeOwner(session.Client).name:
+	case client != "" && client != backend.DecodeOwner(session.Client).Name:
 		const format = "%w: session %d does not belong to the client %q"
 		return nil, notDone(fmt.Errorf(format, kith.ErrSessionEnded, id, client))
 	}
@@ -71,45 +70,43 @@ func needsClientID(r *http.Request) bool {
 func needsBarrier(r *http.Request) bool {
 	switch segment, _ := cutPath(r.URL.Path); segment {
 	case "data", "txn", "watches", "locks", "groups", "sessions":
-		return false // the commands name the session, or Handler.replica confirms it
+		return false // the commands name the session, or Handler.stateFor confirms it
 	case "serve":
 		return r.Method != http.MethodPost // a call in progress gets its reply without a majority
 	}
 	return true
 }
 
-func (h *Handler) localSession(id uint64) (s state.Session, found bool, err error) {
-	err = h.node.Sys().View(func(m *state.Machine) { s, found = m.Session(id) })
-	return s, found, err
-}
-
 // checkSessionAgain returns an error if this node has applied the end of the session that r names.
 // The session may end while a client sends the body.
 func (h *Handler) checkSessionAgain(r *http.Request) error {
-	session, ok := r.Context().Value(namedSessionKey{}).(state.Session)
+	session, ok := r.Context().Value(namedSessionKey{}).(backend.Session)
 	if !ok {
 		return nil
 	}
 
-	if _, found, err := h.localSession(session.ID); err == nil && !found {
+	if _, found, err := h.state().Session(session.ID); err == nil && !found {
 		return notDone(kith.ErrSessionEnded)
 	}
 	return nil
 }
 
-// replica returns the replica for the changes of r. It makes none after the session that r names
-// has ended.
-func (h *Handler) replica(r *http.Request) remote.Replica {
-	if session, ok := r.Context().Value(namedSessionKey{}).(state.Session); ok {
-		return remote.Bind(h.node.Sys(), session.Client, session.ID)
+// state returns the replicated state of the node.
+func (h *Handler) state() backend.State { return backend.New(h.node.Sys()) }
+
+// stateFor returns the state for the changes of r. It makes none after the session that r names has
+// ended.
+func (h *Handler) stateFor(r *http.Request) backend.State {
+	if session, ok := r.Context().Value(namedSessionKey{}).(backend.Session); ok {
+		return h.state().In(session)
 	}
-	return h.node.Sys()
+	return h.state()
 }
 
-// writeStore returns the store for the changes of r, on [Handler.replica].
+// writeStore returns the store for the changes of r, on [Handler.stateFor].
 func (h *Handler) writeStore(r *http.Request) *kv.Store {
 	if r.Context().Value(namedSessionKey{}) == nil {
 		return h.node.KV()
 	}
-	return kv.NewStore(h.replica(r))
+	return h.stateFor(r).Keys()
 }

@@ -16,8 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/net/connlimit"
-	"github.com/kith-go/kith/internal/raft/queue"
-	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/node/backend"
 )
 
 const (
@@ -37,12 +36,12 @@ type sessionKeeper struct {
 	log  *slog.Logger
 	ttl  time.Duration
 
-	watches *queue.Watches // of all sessions
+	holders backend.Holders // of all sessions
 	wg      sync.WaitGroup
 
 	mu       sync.Mutex // guards the fields below, and those of sessions and connections that say so
 	closed   bool
-	sessions map[owner]*session
+	sessions map[backend.Owner]*session
 	renewed  map[string]*renewedSession // those that clients renew through this server, by client
 
 	places *places // of both kinds
@@ -57,8 +56,8 @@ type renewedSession struct {
 
 // session is what this server knows of a client that holds something.
 type session struct {
-	owner
-	slots *remote.Client
+	backend.Owner
+	slots backend.Holder
 
 	// Guarded by sessionKeeper.mu.
 	conns    int // open connections
@@ -121,7 +120,7 @@ func (c *conn) setState(state http.ConnState) {
 	for s := range c.keptAlive {
 		s.conns--
 		s.usedAt = time.Now()
-		s.over = s.connection != "" && c.isLocal()
+		s.over = s.Connection != "" && c.isLocal()
 		c.keeper.endIfOverLocked(s)
 	}
 }
@@ -160,8 +159,8 @@ func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger)
 		node:     node,
 		log:      log,
 		ttl:      ttl,
-		watches:  queue.NewWatches(node.Sys()),
-		sessions: make(map[owner]*session),
+		holders:  backend.New(node.Sys()).Holders(),
+		sessions: make(map[backend.Owner]*session),
 		renewed:  make(map[string]*renewedSession),
 		places:   p,
 	}
@@ -214,7 +213,7 @@ func (c *conn) forget(client string) {
 
 // use returns the session of an owner for a request through c that takes a slot. The caller
 // calls done after the request.
-func (k *sessionKeeper) use(o owner, c *conn) (s *session, done func(), err error) {
+func (k *sessionKeeper) use(o backend.Owner, c *conn) (s *session, done func(), err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed {
@@ -229,15 +228,15 @@ func (k *sessionKeeper) use(o owner, c *conn) (s *session, done func(), err erro
 		}
 
 		ttl := k.ttl
-		if o.node == "" {
+		if o.Node == "" {
 			ttl = 0 // the client opens and renews it
 		}
-		slots := remote.NewSharingClient(k.node.Sys(), o.encode(), ttl, k.watches)
-		s = &session{owner: o, slots: slots, release: release}
+		slots := k.holders.Open(o, ttl)
+		s = &session{Owner: o, slots: slots, release: release}
 		k.sessions[o] = s
 	}
 
-	s.kept = o.node != ""
+	s.kept = o.Node != ""
 	return s, k.beginLocked(s, c), nil
 }
 
@@ -252,7 +251,7 @@ func keepSession(r *http.Request) (done func()) {
 
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
-	s := c.keeper.sessions[owner{name: id, node: c.keeper.node.Status().Name}]
+	s := c.keeper.sessions[backend.Owner{Name: id, Node: c.keeper.node.Status().Name}]
 	if s == nil || !s.kept {
 		return func() {}
 	}
@@ -279,11 +278,11 @@ func (k *sessionKeeper) beginLocked(s *session, c *conn) (done func()) {
 // endIfOverLocked ends s in the background if the connection that is its client was closed, and its
 // last request has ended.
 func (k *sessionKeeper) endIfOverLocked(s *session) {
-	if !s.over || s.requests > 0 || k.closed || k.sessions[s.owner] != s {
+	if !s.over || s.requests > 0 || k.closed || k.sessions[s.Owner] != s {
 		return
 	}
 
-	delete(k.sessions, s.owner)
+	delete(k.sessions, s.Owner)
 	s.release()
 	k.wg.Go(func() { k.remove(s, true) })
 }
@@ -305,7 +304,7 @@ func (k *sessionKeeper) run(ctx context.Context) {
 	k.mu.Lock()
 	k.closed = true
 	for _, s := range k.sessions {
-		k.wg.Go(func() { k.remove(s, s.connection != "" && s.kept) })
+		k.wg.Go(func() { k.remove(s, s.Connection != "" && s.kept) })
 	}
 
 	k.mu.Unlock()
@@ -345,14 +344,14 @@ func (k *sessionKeeper) check(ctx context.Context, now time.Time, interval time.
 func (k *sessionKeeper) renew(ctx context.Context, s *session, usedAt time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, k.ttl)
 	defer cancel()
-	_, err := remote.RenewSession(ctx, k.node.Sys(), s.encode(), 0)
+	_, err := backend.New(k.node.Sys()).RenewSession(ctx, s.Encode(), 0)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s.renewing = false
 	if errors.Is(err, kith.ErrSessionEnded) && s.requests == 0 && s.usedAt.Equal(usedAt) {
 		s.kept = false // until the client takes a slot again
 	} else if err != nil {
-		k.log.Debug("renewing a client's session failed", "client", s.name, "error", err)
+		k.log.Debug("renewing a client's session failed", "client", s.Name, "error", err)
 	}
 }
 
@@ -365,7 +364,7 @@ func (k *sessionKeeper) remove(s *session, end bool) {
 
 	ctx, cancel := context.WithTimeout(k.node.Context(), endTimeout)
 	defer cancel()
-	if err := remote.EndSession(ctx, k.node.Sys(), s.encode()); err != nil && !errors.Is(err, kith.ErrSessionEnded) {
-		k.log.Debug("ending a client's session failed; it lasts for its TTL", "client", s.name, "error", err)
+	if err := backend.New(k.node.Sys()).EndSession(ctx, s.Encode()); err != nil && !errors.Is(err, kith.ErrSessionEnded) {
+		k.log.Debug("ending a client's session failed; it lasts for its TTL", "client", s.Name, "error", err)
 	}
 }

@@ -6,16 +6,13 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -26,37 +23,6 @@ const (
 	// when it is gone.
 	maxSessionTTL = time.Hour
 )
-
-// owner identifies a session. The cluster knows it as the session's client.
-type owner struct {
-	// name is the client's ID, or the address of the connection that is the client.
-	name string
-	// node is the agent that renews the session, "" if the client does. So each agent keeps a
-	// session of its own for a client, and a late request to one agent cannot affect what the
-	// client holds through another.
-	node string
-	// connection is the ID of the connection that is the client, "" for clients with an ID.
-	connection string
-}
-
-// separator is not allowed in the value of a header, so no client ID contains it.
-const separator = "\x1f"
-
-func (o owner) encode() string {
-	switch {
-	case o.node == "":
-		return o.name
-	case o.connection == "":
-		return o.name + separator + o.node
-	}
-	return o.name + separator + o.node + separator + o.connection
-}
-
-func decodeOwner(client string) (o owner) {
-	o.name, client, _ = strings.Cut(client, separator)
-	o.node, o.connection, _ = strings.Cut(client, separator)
-	return o
-}
 
 // requester is the client that makes a request.
 type requester struct {
@@ -87,35 +53,13 @@ func checkClientID(id string) error {
 	return nil
 }
 
-// owns reports whether what belongs to a session of a client is the requester's.
-func (req requester) owns(session uint64, client string) bool {
-	o := decodeOwner(client)
-	switch {
-	case req.session != 0:
-		return session == req.session
-	case client == "":
-		return false
-	case req.id != "":
-		return o.connection == "" && o.name == req.id
+// identity returns what decides which slots are the requester's.
+func (req requester) identity() backend.Requester {
+	by := backend.Requester{ID: req.id, Session: req.session, Name: req.name()}
+	if req.conn != nil {
+		by.Connection = req.conn.id
 	}
-	return req.conn != nil && o.connection == req.conn.id
-}
-
-// sessions returns the IDs of the requester's sessions in m. Each agent may keep one for it.
-func (req requester) sessions(m *state.Machine) (ids []uint64) {
-	if req.session != 0 {
-		return []uint64{req.session}
-	}
-
-	if s, ok := m.ClientSession(req.id); ok {
-		ids = append(ids, s.ID)
-	}
-	for s := range m.ClientSessions(req.name() + separator) {
-		if req.owns(s.ID, s.Client) {
-			ids = append(ids, s.ID)
-		}
-	}
-	return ids
+	return by
 }
 
 // name is the default name of the requester's slots.
@@ -129,16 +73,16 @@ func (h *Handler) useSession(ctx context.Context, req requester) (s *session, do
 	}
 
 	keeper := req.conn.keeper
-	kept := owner{name: req.id, node: h.node.Status().Name}
+	kept := backend.Owner{Name: req.id, Node: h.node.Status().Name}
 	if req.id == "" {
-		kept.name, kept.connection = req.addr, req.conn.id
+		kept.Name, kept.Connection = req.addr, req.conn.id
 		return keeper.use(kept, req.conn)
 	}
 
-	_, err = remote.FindSession(ctx, h.node.Sys(), req.id, req.session)
+	_, err = h.state().FindSession(ctx, req.id, req.session)
 	switch {
 	case err == nil:
-		return keeper.use(owner{name: req.id}, req.conn)
+		return keeper.use(backend.Owner{Name: req.id}, req.conn)
 	case req.session == 0 && errors.Is(err, kith.ErrSessionEnded):
 		return keeper.use(kept, req.conn)
 	}
@@ -152,23 +96,7 @@ func (h *Handler) sessions(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	if err := h.node.Sys().Barrier(ctx); err != nil {
-		return err
-	}
-	list := []SessionInfo{}
-	err = h.node.Sys().View(func(m *state.Machine) {
-		for s := range m.Sessions() {
-			if o := decodeOwner(s.Client); s.Client != "" {
-				list = append(list, SessionInfo{
-					Session: s.ID,
-					Client:  o.name,
-					TTL:     Millis(time.Duration(s.TTL) * time.Millisecond),
-					Node:    o.node,
-				})
-			}
-		}
-	})
-
+	list, err := h.state().Sessions(ctx)
 	if err != nil {
 		return err
 	}
@@ -200,7 +128,7 @@ func (h *Handler) sessionRequest(r *http.Request, p *parameters) (context.Contex
 		err = invalid("the header %s names another client, %q", httpwire.ClientHeader, req.id)
 	}
 	if err == nil && req.session != 0 { // it must not be one that an agent keeps
-		_, err = remote.FindSession(ctx, h.node.Sys(), id, req.session)
+		_, err = h.state().FindSession(ctx, id, req.session)
 	}
 	return ctx, req, err
 }
@@ -223,7 +151,7 @@ func (h *Handler) renewSession(w http.ResponseWriter, r *http.Request) error {
 
 	info := SessionInfo{Client: keyOf(r)}
 	err = req.conn.countSession(info.Client, func() (time.Duration, error) {
-		s, err := remote.RenewSession(ctx, h.replica(r), info.Client, ttl)
+		s, err := h.stateFor(r).RenewSession(ctx, info.Client, ttl)
 		if err != nil {
 			return 0, err
 		}
@@ -234,20 +162,8 @@ func (h *Handler) renewSession(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	renewal := client.Renewal{SessionInfo: info}
-	for _, slot := range remote.Revocations(ctx, h.node.Sys(), info.Session) {
-		renewal.Revoked = append(renewal.Revoked, newRevocation(slot))
-	}
-
+	renewal := client.Renewal{SessionInfo: info, Revoked: h.state().Revocations(ctx, info.Session)}
 	setRevision(w, kv.Revision(info.Session))
 	writeJSON(w, http.StatusOK, renewal)
 	return nil
-}
-
-func newRevocation(slot remote.Revocation) client.Revocation {
-	kind, name := httpwire.KindGroup, slot.Queue
-	if slot.Kind == statepb.QueueName_LOCK {
-		kind, name = httpwire.DescribeLock(slot.Queue)
-	}
-	return client.Revocation{Kind: kind, Name: name, Token: slot.Token}
 }

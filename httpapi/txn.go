@@ -76,7 +76,7 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	result, err := kv.NewStore(fencedReplica{h.replica(r), fences}).Commit(ctx, built)
+	result, err := h.stateFor(r).CommitFenced(ctx, built, fences)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -34,16 +33,15 @@ func (h *Handler) checkValueSize(r *http.Request, p *parameters, size int64) err
 	}
 
 	// The limit may just have been raised through another node.
-	replica := h.node.Sys()
-	if err := replica.Barrier(ctx); err != nil {
+	if err := h.node.Sys().Barrier(ctx); err != nil {
 		return notDone(err)
 	}
-	var limit uint64
-	if err := replica.View(func(m *state.Machine) { limit = m.Limits().GetValueBytes() }); err != nil {
+	limits, err := h.state().Limits()
+	if err != nil {
 		return notDone(err)
 	}
 
-	if uint64(size) > limit {
+	if limit := limits.ValueBytes; uint64(size) > limit {
 		return notDone(fmt.Errorf("%w: the body has %d bytes, the limit is %d (value_bytes)", kv.ErrTooLarge, size, limit))
 	}
 	return nil

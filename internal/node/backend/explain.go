@@ -1,11 +1,11 @@
-package httpapi
+package backend
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 
-	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/kithtype"
@@ -14,56 +14,54 @@ import (
 )
 
 // comparison collects the differences of one peer.
-type comparison struct{ PeerExplanation }
+type comparison struct{ client.PeerExplanation }
 
 func (p *comparison) differs(format string, args ...any) {
 	p.Differences = append(p.Differences, fmt.Sprintf(format, args...))
 }
 
-// explainPeers returns what the node knows about each peer: the listed ones, and others that gossip
-// or consensus know, except for observers. They are sorted by PID.
-func explainPeers(n Node) []PeerExplanation {
-	e := explainer{members: n.Members(), consensus: n.Status().Consensus}
-	e.file, e.agreed, e.wanted = n.PeersLists()
+// PeerSources has what a node knows about its peers at one moment. Its lists may be nil.
+type PeerSources struct {
+	File, Agreed, Wanted *peers.Peers
+	Members              []membership.Member
+	Consensus            *kithtype.ConsensusStatus
+}
+
+// Explain compares the sources for each peer: the listed ones, and others that gossip or consensus
+// know, except for observers. They are sorted by PID.
+func (e PeerSources) Explain() []client.PeerExplanation {
 	names := make(map[string]uint32)
-	for _, m := range e.consensus.Members {
+	for _, m := range e.Consensus.Members {
 		names[m.Name] = m.PID
 	}
 
-	e.members = slices.DeleteFunc(slices.Clone(e.members), func(m membership.Member) bool { return m.Observer })
-	for _, m := range e.members {
+	e.Members = slices.DeleteFunc(slices.Clone(e.Members), func(m membership.Member) bool { return m.Observer })
+	for _, m := range e.Members {
 		names[m.Name] = m.PID
 	}
-	for _, list := range []*peers.Peers{e.file, e.agreed, e.wanted} {
+	for _, list := range []*peers.Peers{e.File, e.Agreed, e.Wanted} {
 		for _, p := range list.Sorted() {
 			names[p.Name] = p.PID
 		}
 	}
 
-	all := make([]PeerExplanation, 0, len(names))
+	all := make([]client.PeerExplanation, 0, len(names))
 	for name, pid := range names {
 		all = append(all, e.explain(name, pid))
 	}
 
-	slices.SortFunc(all, func(a, b PeerExplanation) int {
+	slices.SortFunc(all, func(a, b client.PeerExplanation) int {
 		return cmp.Or(cmp.Compare(a.PID, b.PID), cmp.Compare(a.Name, b.Name))
 	})
 	return all
 }
 
-// explainer has what a node knows at one moment. Its lists may be nil.
-type explainer struct {
-	file, agreed, wanted *peers.Peers
-	members              []membership.Member
-	consensus            *kith.ConsensusStatus
-}
-
-func (e explainer) explain(name string, pid uint32) PeerExplanation {
-	file, _ := e.file.Get(name)
-	agreed, _ := e.agreed.Get(name)
-	wanted, _ := e.wanted.Get(name)
-	member, seen := membership.View{Members: e.members}.Find(name)
-	p := comparison{PeerExplanation{
+func (e PeerSources) explain(name string, pid uint32) client.PeerExplanation {
+	file, _ := e.File.Get(name)
+	agreed, _ := e.Agreed.Get(name)
+	wanted, _ := e.Wanted.Get(name)
+	member, seen := membership.View{Members: e.Members}.Find(name)
+	p := comparison{client.PeerExplanation{
 		Name:    name,
 		PID:     pid,
 		Address: wanted.ControlEndpoint(),
@@ -75,19 +73,19 @@ func (e explainer) explain(name string, pid uint32) PeerExplanation {
 		p.Address = cmp.Or(p.Address, member.Addr.String())
 	}
 
-	if e.agreed != nil {
-		p.compareLists(file, agreed, wanted, e.file != nil)
+	if e.Agreed != nil {
+		p.compareLists(file, agreed, wanted, e.File != nil)
 	}
 	if seen || !e.isConnected(name) { // otherwise it runs, and gossip is about to meet it
-		p.compareGossip(wanted, member, seen, health.LacksQuorum(leadership(e.consensus)))
+		p.compareGossip(wanted, member, seen, health.LacksQuorum(e.Consensus))
 	}
-	p.compareConsensus(wanted != nil, e.consensus)
+	p.compareConsensus(wanted != nil, e.Consensus)
 	return p.PeerExplanation
 }
 
 // isConnected reports whether the node has a Raft connection to a peer.
-func (e explainer) isConnected(name string) bool {
-	return slices.ContainsFunc(e.consensus.Members, func(m kith.ConsensusMember) bool { return m.Name == name && m.Connected })
+func (e PeerSources) isConnected(name string) bool {
+	return slices.ContainsFunc(e.Consensus.Members, func(m kithtype.ConsensusMember) bool { return m.Name == name && m.Connected })
 }
 
 // compareLists describes how this node's file differs from the agreed list. wanted has the edits
@@ -135,7 +133,7 @@ func (p *comparison) compareGossip(wanted *peers.Peer, m membership.Member, seen
 	}
 }
 
-func (p *comparison) compareConsensus(listed bool, c *kith.ConsensusStatus) {
+func (p *comparison) compareConsensus(listed bool, c *kithtype.ConsensusStatus) {
 	former := 0
 	for _, m := range c.Members {
 		if m.Name != p.Name {
@@ -166,12 +164,4 @@ func (p *comparison) compareConsensus(listed bool, c *kith.ConsensusStatus) {
 	case !listed && p.Consensus != "":
 		p.differs("it is still a member of the Raft group: the leader removes it as soon as the others have a majority without it")
 	}
-}
-
-// leadership returns the parts of s that [health.LacksQuorum] needs.
-func leadership(s *kith.ConsensusStatus) *kithtype.ConsensusStatus {
-	if s == nil {
-		return nil
-	}
-	return &kithtype.ConsensusStatus{State: s.State, Leader: s.Leader}
 }

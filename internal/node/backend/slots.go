@@ -1,0 +1,171 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/lock"
+)
+
+// Request describes the slot to take. [Queue.Take] sets its Kind and Queue.
+type Request = queue.Request
+
+// LimitError means that a lock has another limit than the request.
+type LimitError = queue.LimitError
+
+// MemberName returns the name of a slot in the replicated state. attempt may be 0.
+func MemberName(name string, attempt uint64) string { return queue.MemberName(name, attempt) }
+
+// Holders makes the holders of one server, which follow each queue once for all.
+type Holders struct {
+	replica Replica
+	watches *queue.Watches
+}
+
+// Holders returns a new set of holders.
+func (s State) Holders() Holders { return Holders{s.replica, queue.NewWatches(s.replica)} }
+
+// Holder takes slots in the session of one owner.
+type Holder struct{ slots *remote.Client }
+
+// Open returns a holder. Its first slot opens a session with this TTL, unless that is 0.
+func (h Holders) Open(o Owner, ttl time.Duration) Holder {
+	return Holder{remote.NewSharingClient(h.replica, o.Encode(), ttl, h.watches)}
+}
+
+// Close stops following the slots. They stay until they are given up or the session ends.
+func (h Holder) Close() { h.slots.Close() }
+
+// Take takes a slot and waits until it holds. If the requester holds it already, it gets that one.
+func (q *Queue) Take(ctx context.Context, h Holder, request Request) (client.Slot, kv.Revision, error) {
+	request.Kind, request.Queue = q.name.Kind, q.name.Name
+	taken, err := h.slots.Enter(ctx, request)
+	if errors.Is(err, queue.ErrTaken) {
+		own, revision, readErr := q.ReadOwn(ctx)
+		if readErr != nil {
+			return client.Slot{}, 0, readErr
+		}
+
+		i := slices.IndexFunc(own, func(s OwnSlot) bool { return s.Member == request.Member })
+		if i >= 0 && own[i].limit != request.Limit {
+			return client.Slot{}, 0, notDone(&queue.LimitError{Wanted: request.Limit, Actual: own[i].limit})
+		}
+		if i >= 0 && own[i].Holds && !own[i].Revoked {
+			return own[i].Slot, revision, nil
+		}
+		if i >= 0 {
+			return client.Slot{}, 0, err
+		}
+		// It was released through another node, and this node has applied that only now.
+		taken, err = h.slots.Enter(ctx, request)
+	}
+
+	if held, ok := errors.AsType[*queue.HeldError](err); ok {
+		return client.Slot{}, 0, q.heldError(held.Holder)
+	}
+	if err != nil {
+		return client.Slot{}, 0, err
+	}
+
+	slot := client.Slot{Token: taken.Token(), Session: taken.Session()}
+	slot.Position, _ = taken.Position()
+	if q.by.Session != 0 && slot.Session != q.by.Session {
+		q.Abandon(slot)
+		return client.Slot{}, 0, notDone(outcome.ErrSessionEnded)
+	}
+
+	// The client holds the slot, even if this node's state cannot be read any more.
+	revision := kv.Revision(slot.Token)
+	_ = q.replica.View(func(m *state.Machine) { revision = kv.Revision(m.LastChange(q.name.Name)) })
+	return slot, revision, nil
+}
+
+func (q *Queue) heldError(holder *state.Slot) error {
+	e := &client.HeldError{Lock: q.name.Name}
+	if err := q.replica.View(func(m *state.Machine) { e.Holder, _ = newSlot(m, holder) }); err != nil {
+		return err
+	}
+	e.Holder.Holds = true
+	return notDone(e)
+}
+
+// Abandon gives up a slot that the client does not know of.
+func (q *Queue) Abandon(s client.Slot) {
+	ctx, cancel := context.WithTimeout(q.replica.Context(), httpwire.ClusterTimeout)
+	defer cancel()
+	if _, err := remote.Leave(ctx, q.replica, q.name, s.Session, s.Token); err != nil {
+		q.log.Debug("giving up a slot failed; it lasts for its session's TTL", "queue", q.name.Name, "token", s.Token, "error", err)
+	}
+}
+
+// LeaveOwn gives up the requester's slots that match. The error is lock.ErrLost if there is none.
+func (q *Queue) LeaveOwn(ctx context.Context, match func(OwnSlot) bool) (kv.Revision, error) {
+	own, _, err := q.ReadOwn(ctx)
+	if err != nil {
+		return 0, err
+	}
+
+	var revision uint64
+	for _, s := range own {
+		if !match(s) {
+			continue
+		}
+
+		left, err := remote.Leave(ctx, q.replica, q.name, s.Session, s.Token)
+		switch {
+		case err == nil:
+			revision = left
+		case errors.Is(err, lock.ErrLost): // since it was read
+		case revision != 0: // another slot was given up
+			return 0, outcome.AtLeast(err, outcome.Unknown)
+		default:
+			return 0, err
+		}
+	}
+
+	if revision == 0 {
+		return 0, notDone(lock.ErrLost)
+	}
+	return kv.Revision(revision), nil
+}
+
+// RequesterTTL returns the TTL of the session that the requester renews itself, or else ttl.
+func (q *Queue) RequesterTTL(ttl time.Duration) time.Duration {
+	if q.by.ID == "" {
+		return ttl
+	}
+
+	_ = q.replica.View(func(m *state.Machine) { // without a state, the default applies
+		if s, ok := m.ClientSession(q.by.ID); ok {
+			ttl = time.Duration(s.TTL) * time.Millisecond
+		}
+	})
+	return ttl
+}
+
+// Leave gives up a slot of a session.
+func (q *Queue) Leave(ctx context.Context, session, token uint64) (kv.Revision, error) {
+	revision, err := remote.Leave(ctx, q.replica, q.name, session, token)
+	return kv.Revision(revision), err
+}
+
+// Revoke asks the holder of a slot to give it up.
+func (q *Queue) Revoke(ctx context.Context, token uint64) (kv.Revision, error) {
+	revision, err := remote.Revoke(ctx, q.replica, q.name, token)
+	return kv.Revision(revision), err
+}
+
+// Update replaces the data of a slot.
+func (q *Queue) Update(ctx context.Context, token uint64, data []byte) (kv.Revision, error) {
+	revision, err := remote.Update(ctx, q.replica, q.name, token, data)
+	return kv.Revision(revision), err
+}
