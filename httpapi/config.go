@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"net"
 	"strings"
 	"unicode"
 
-	"github.com/kith-go/kith/internal/filewatch"
+	"github.com/kith-go/kith/internal/api/credentials"
 	"github.com/kith-go/kith/metrics"
 )
 
@@ -81,7 +80,7 @@ func (c Config) Listen(ctx context.Context) (net.Listener, error) {
 
 	regular := c // a pipe can be read only once, by Start
 	for _, path := range []*string{&regular.TokenFile, &regular.ReadTokenFile} {
-		if isPipe(*path) {
+		if credentials.IsPipe(*path) {
 			*path = ""
 		}
 	}
@@ -139,11 +138,4 @@ func (c Config) listen(ctx context.Context) (net.Listener, error) {
 		return nil, &ConfigError{"Addr", err}
 	}
 	return ln, nil
-}
-
-// isPipe reports whether there is something other than a regular file at path.
-func isPipe(path string) bool {
-	err := filewatch.CheckRegular(path)
-	_, missing := errors.AsType[*fs.PathError](err)
-	return err != nil && !missing
 }

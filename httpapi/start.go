@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/credentials"
 	"github.com/kith-go/kith/internal/logqueue"
-	"github.com/kith-go/kith/internal/net/certfile"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/apidir"
 	"github.com/kith-go/kith/metrics"
@@ -114,9 +114,9 @@ func (s *Server) open(ctx context.Context, cfg Config) (*Handler, []net.Listener
 	handler := newHandler(s.node, opts)
 	handler.metrics = metrics.HandlerWith(s.node, cfg.Metrics)
 
-	tokens := new(tokenFiles)
-	s.atEnd(tokens.follow(s.serving, handler, opts, cfg))
-	s.atEnd(s.node.AddProblems(tokens.problems))
+	problems, stop := cfg.followTokens(s.serving, handler, opts)
+	s.atEnd(stop)
+	s.atEnd(s.node.AddProblems(problems))
 
 	if health != nil {
 		s.atEnd(serveHealth(s.serving, health, handler))
@@ -138,15 +138,14 @@ func (s *Server) options(cfg Config) (opts Options, err error) {
 		return opts, err
 	}
 
-	warnAboutTokenFile(s.log, cfg.TokenFile, opts.Token)
-	warnAboutTokenFile(s.log, cfg.ReadTokenFile, opts.ReadToken)
+	credentials.WarnAboutTokenFile(s.log, cfg.TokenFile, opts.Token)
+	credentials.WarnAboutTokenFile(s.log, cfg.ReadTokenFile, opts.ReadToken)
 	return opts, nil
 }
 
 // openTCP returns the listener for the API, nil if there is none.
 func (s *Server) openTCP(ctx context.Context, cfg Config) (net.Listener, error) {
-	files := new(certfile.Reader)
-	pair, err := cfg.readCertificate(files)
+	cert, err := cfg.readCertificate()
 	if err != nil {
 		return nil, err
 	}
@@ -156,17 +155,16 @@ func (s *Server) openTCP(ctx context.Context, cfg Config) (net.Listener, error) 
 	}
 	s.atEnd(func() { ln.Close() })
 
-	if pair == nil {
+	if cert == nil {
 		s.url = "http://" + ln.Addr().String()
 		return ln, nil
 	}
 
-	cert := &certificate{cfg: cfg, log: s.log, files: files, valid: pair}
-	s.atEnd(cert.follow(s.serving))
-	s.atEnd(s.node.AddProblems(cert.problems))
-	s.atEnd(s.node.AddWarnings(cert.warnings))
+	s.atEnd(cert.Follow(s.serving, s.log))
+	s.atEnd(s.node.AddProblems(cert.Problems))
+	s.atEnd(s.node.AddWarnings(cert.Warnings))
 	s.url = "https://" + ln.Addr().String()
-	return tlsListener{ln, cert.tlsConfig()}, nil
+	return tlsListener{ln, newTLSConfig(cert)}, nil
 }
 
 // openHealth returns the listener for health and metrics, nil if addr is "".

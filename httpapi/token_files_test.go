@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith/internal/filewatch"
 	virtual "github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
@@ -30,8 +29,8 @@ func TestTokenFilesInPlace(t *testing.T) {
 
 		opts := Options{Token: "first-token", ReadToken: "read-token", Logger: slog.New(slog.DiscardHandler)}
 		api := New(newFake(t), opts)
-		var files tokenFiles
-		defer files.follow(t.Context(), api, opts, o)()
+		problems, stop := o.followTokens(t.Context(), api, opts)
+		defer stop()
 
 		status := func(method, token string) int { return statusWithToken(api, method, token) }
 		for _, step := range []struct{ text, valid, invalid, problem string }{
@@ -51,50 +50,12 @@ func TestTokenFilesInPlace(t *testing.T) {
 			if code := status("POST", "read-token"); code != http.StatusForbidden {
 				t.Errorf("%q: a change with the read token gives %d", step.text, code)
 			}
-			got := strings.Join(files.problems(), "; ")
+			got := strings.Join(problems(), "; ")
 			if !strings.Contains(got, step.problem) || (got == "") != (step.problem == "") {
 				t.Errorf("%q: the problems are %q, want %q", step.text, got, step.problem)
 			}
 		}
 	})
-}
-
-// TestRefusedTokenStaysRefused: a token that was refused because the other file held it does not
-// become valid later, when its own file no longer holds it.
-func TestRefusedTokenStaysRefused(t *testing.T) {
-	for _, tt := range []struct {
-		name         string
-		copiedToFull bool
-		full, read   string // valid at the end
-		refused      string
-	}{
-		{"the read token in the file of the full token", true, "full-token", "other-token", "read-token"},
-		{"the full token in the file of the read token", false, "other-token", "read-token", "full-token"},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			api := New(newFake(t), Options{Token: "full-token", ReadToken: "read-token"})
-			var files tokenFiles
-			files.full, files.read = newFollowedToken("full-token"), newFollowedToken("read-token")
-			source, target := &files.full, &files.read
-			if tt.copiedToFull {
-				source, target = target, source
-			}
-
-			files.update(api, target, filewatch.Content{Data: []byte(tt.refused + "\n")})
-			files.update(api, target, filewatch.Content{Err: os.ErrNotExist})
-			files.update(api, source, filewatch.Content{Data: []byte("other-token\n")})
-
-			if code := statusWithToken(api, "GET", tt.refused); code != http.StatusUnauthorized {
-				t.Errorf("the token that is in no file gives %d", code)
-			}
-			if code := statusWithToken(api, "GET", tt.full); code != http.StatusOK {
-				t.Errorf("%s gives %d", tt.full, code)
-			}
-			if code := statusWithToken(api, "POST", tt.read); code != http.StatusForbidden {
-				t.Errorf("a change with %s gives %d", tt.read, code)
-			}
-		})
-	}
 }
 
 func statusWithToken(api http.Handler, method, token string) int {
@@ -110,8 +71,8 @@ func TestTokenFileMissingAtFirst(t *testing.T) {
 		o := Config{TokenFile: filepath.Join(t.TempDir(), "token")}
 		opts := Options{Token: "first-token", Logger: slog.New(slog.DiscardHandler)}
 		api := New(newFake(t), opts)
-		var files tokenFiles
-		defer files.follow(t.Context(), api, opts, o)()
+		_, stop := o.followTokens(t.Context(), api, opts)
+		defer stop()
 
 		if err := os.WriteFile(o.TokenFile, []byte("second-token\n"), 0o600); err != nil {
 			t.Fatal(err)

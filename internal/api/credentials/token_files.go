@@ -1,15 +1,11 @@
-package httpapi
+package credentials
 
 import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -27,29 +23,19 @@ const (
 	maxTokenFileSize = 64 << 10
 )
 
-// readTokens returns the tokens of c, from its files or its options. Errors are of type *ConfigError.
-func (c Config) readTokens() (token, readToken string, err error) {
-	token, readToken = c.Options.Token, c.Options.ReadToken
-	if c.TokenFile != "" {
-		if token, err = secret.LoadTokenFile(c.TokenFile); err != nil {
-			return "", "", &ConfigError{"TokenFile", err}
-		}
-	}
-	if c.ReadTokenFile != "" {
-		if readToken, err = secret.LoadTokenFile(c.ReadTokenFile); err != nil {
-			return "", "", &ConfigError{"ReadTokenFile", err}
-		}
-	}
+// TokenFile is a token and the file that it is from. Path is "" if it is from elsewhere.
+type TokenFile struct{ Path, Token string }
 
-	if token != "" && token == readToken {
-		err := errors.New("all rights and reading alone have the same token, so readers could write: give each its own, or omit the read token")
-		return "", "", &ConfigError{"ReadTokenFile", err}
-	}
-	return token, readToken, nil
+// ReadToken returns the token in a file.
+func ReadToken(path string) (string, error) { return secret.LoadTokenFile(path) }
+
+// Server takes new tokens, or refuses both. It must not block.
+type Server interface {
+	SetTokens(token, readToken string) error
 }
 
-// warnAboutTokenFile logs what is doubtful about the file that a token came from, if there is one.
-func warnAboutTokenFile(log *slog.Logger, path, token string) {
+// WarnAboutTokenFile logs what is doubtful about the file that a token came from, if there is one.
+func WarnAboutTokenFile(log *slog.Logger, path, token string) {
 	if path == "" {
 		return
 	}
@@ -62,17 +48,8 @@ func warnAboutTokenFile(log *slog.Logger, path, token string) {
 	}
 }
 
-// modeOf returns the permissions of a file, if they say who may read it.
-func modeOf(path string) (mode fs.FileMode, ok bool) {
-	info, err := os.Stat(path)
-	if err != nil || runtime.GOOS == "windows" {
-		return 0, false
-	}
-	return info.Mode().Perm(), true
-}
-
-// tokenFiles keeps the tokens of a server up to date. The zero value follows no file.
-type tokenFiles struct {
+// Tokens keeps the tokens of a server up to date. The zero value follows no file.
+type Tokens struct {
 	mu         sync.Mutex // guards the fields below
 	full, read followedToken
 	refusal    error // why the API does not have both
@@ -87,31 +64,30 @@ type followedToken struct {
 
 func newFollowedToken(token string) followedToken { return followedToken{valid: token, wanted: token} }
 
-// follow passes new tokens in the files of cfg to api, which was made with opts. stop ends that, and
-// waits for it.
-func (f *tokenFiles) follow(ctx context.Context, api *Handler, opts Options, cfg Config) (stop func()) {
+// Follow passes new tokens in the files to api. stop ends that, and waits for it.
+func (f *Tokens) Follow(ctx context.Context, api Server, full, read TokenFile, log *slog.Logger) (stop func()) {
 	f.mu.Lock()
-	f.full, f.read = newFollowedToken(opts.Token), newFollowedToken(opts.ReadToken)
+	f.full, f.read = newFollowedToken(full.Token), newFollowedToken(read.Token)
 	f.mu.Unlock()
 
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	watch := func(path, token string, state *followedToken) {
-		if path == "" || isPipe(path) {
+		if path == "" || IsPipe(path) {
 			return // there is none, or a pipe that was read once
 		}
 		running.Go(func() {
 			for content := range filewatch.Follow(ctx, watchedTokenFile(path, token)) {
 				changed, err := f.update(api, state, content)
-				logTokenChange(opts.Logger, path, changed, err)
+				logTokenChange(log, path, changed, err)
 				if changed && err == nil {
-					warnAboutTokenFile(opts.Logger, path, strings.TrimSuffix(string(content.Data), "\n"))
+					WarnAboutTokenFile(log, path, strings.TrimSuffix(string(content.Data), "\n"))
 				}
 			}
 		})
 	}
-	watch(cfg.TokenFile, opts.Token, &f.full)
-	watch(cfg.ReadTokenFile, opts.ReadToken, &f.read)
+	watch(full.Path, full.Token, &f.full)
+	watch(read.Path, read.Token, &f.read)
 
 	return func() {
 		cancel()
@@ -148,7 +124,7 @@ func watchedTokenFile(path, token string) filewatch.File {
 
 // update takes new content of one file. It returns whether that has another token, and why the API
 // does not use it.
-func (f *tokenFiles) update(api *Handler, state *followedToken, content filewatch.Content) (changed bool, err error) {
+func (f *Tokens) update(api Server, state *followedToken, content filewatch.Content) (changed bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -177,8 +153,8 @@ func logTokenChange(log *slog.Logger, path string, changed bool, err error) {
 	}
 }
 
-// problems returns why a former token is still valid.
-func (f *tokenFiles) problems() (all []string) {
+// Problems returns why a former token is still valid.
+func (f *Tokens) Problems() (all []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
