@@ -2,15 +2,12 @@ package kith
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/recovery"
-	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/kithtype"
 )
 
 // Backup writes a copy of the whole replicated state to w: everything that was acknowledged before
@@ -26,16 +23,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 }
 
 func (n *Node) backup(ctx context.Context, w io.Writer) error {
-	if err := n.raft.Barrier(ctx); err != nil {
-		return err
-	}
-
-	replica, err := n.raft.Replica(ctx)
-	if err != nil {
-		return err
-	}
-
-	snapshot, err := replica.Snapshot(ctx)
+	snapshot, err := n.raft.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
@@ -87,71 +75,15 @@ type Limits struct {
 // Limits returns the current limits. It is a linearizable read: it blocks until a majority of the
 // voters has answered or ctx ends.
 func (n *Node) Limits(ctx context.Context) (Limits, error) {
-	l, err := n.clusterLimits(ctx)
-	if err != nil {
-		return Limits{}, outcome.With("get limits", "", err, NotDone)
-	}
-
-	return Limits{
-		StateBytes:    l.GetStateBytes(),
-		KeyBytes:      l.GetKeyBytes(),
-		ValueBytes:    l.GetValueBytes(),
-		TxnOps:        l.GetTxnOps(),
-		HistoryEvents: l.GetHistoryEvents(),
-		HistoryBytes:  l.GetHistoryBytes(),
-		QueueSlots:    l.GetQueueSlots(),
-		Sessions:      l.GetSessions(),
-		Events:        l.GetEvents(),
-	}, nil
-}
-
-func (n *Node) clusterLimits(ctx context.Context) (l *statepb.Limits, err error) {
-	if err := n.raft.Barrier(ctx); err != nil {
-		return nil, err
-	}
-
-	err = n.raft.View(func(m *state.Machine) { l = m.Limits() })
-	return l, err
+	l, err := n.raft.Limits(ctx)
+	return Limits(l), outcome.With("get limits", "", err, NotDone)
 }
 
 // SetLimits replaces the limits of the cluster. It blocks until the change is committed or ctx
 // ends. Existing data stays, even beyond a lower limit. A value outside the permitted range is
 // [kv.ErrInvalid], and changes nothing.
 func (n *Node) SetLimits(ctx context.Context, l Limits) error {
-	const op = "set limits"
-	current, err := n.clusterLimits(ctx)
-	if err != nil {
-		return outcome.With(op, "", err, NotDone)
-	}
-
-	limits := &statepb.Limits{
-		StateBytes:    l.StateBytes,
-		KeyBytes:      l.KeyBytes,
-		ValueBytes:    l.ValueBytes,
-		TxnOps:        l.TxnOps,
-		HistoryEvents: l.HistoryEvents,
-		HistoryBytes:  l.HistoryBytes,
-		QueueSlots:    l.QueueSlots,
-		Sessions:      l.Sessions,
-		Events:        l.Events,
-
-		// These are not part of Limits, and keep their values.
-		Window:   current.Window,
-		MinTtlMs: current.MinTtlMs,
-		MaxTtlMs: current.MaxTtlMs,
-	}
-	command := &statepb.Command{
-		Op: &statepb.Command_SetLimits{SetLimits: &statepb.SetLimits{Limits: limits}},
-	}
-
-	result, err := n.raft.Propose(ctx, command)
-	if err != nil {
-		return outcome.With(op, "", err, Unknown)
-	}
-	if result.GetCode() != statepb.Result_OK {
-		return outcome.With(op, "", fmt.Errorf("%w: %s", kv.ErrInvalid, result.GetDetail()), NotDone)
-	}
-	return nil
+	return n.raft.SetLimits(ctx, kithtype.Limits(l))
 }
 
 // TrustRefusals resumes crash detection by refused connections after a wrong crash report has

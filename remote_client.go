@@ -8,7 +8,6 @@ import (
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/shard"
@@ -148,15 +147,9 @@ type ClientSession struct {
 // [kv.Store.Get] does.
 func (c *Client) ClientSessions(ctx context.Context) ([]ClientSession, error) {
 	var all []ClientSession
-	err := c.replica.Barrier(ctx)
-	if err == nil {
-		err = c.replica.View(func(m *state.Machine) {
-			for s := range m.Sessions() {
-				if s.Client != "" {
-					all = append(all, ClientSession{ID: s.ID, Client: s.Client, TTL: time.Duration(s.TTL) * time.Millisecond})
-				}
-			}
-		})
+	sessions, err := remote.ClientSessions(ctx, c.replica)
+	for _, s := range sessions {
+		all = append(all, ClientSession(s))
 	}
 	return all, outcome.With("list sessions", "", err, NotDone)
 }

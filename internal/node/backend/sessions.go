@@ -59,22 +59,12 @@ func (s State) EndSession(ctx context.Context, client string) error {
 
 // Sessions returns the sessions of all clients.
 func (s State) Sessions(ctx context.Context) ([]client.SessionInfo, error) {
-	if err := s.replica.Barrier(ctx); err != nil {
-		return nil, err
-	}
 	list := []client.SessionInfo{}
-	err := s.replica.View(func(m *state.Machine) {
-		for s := range m.Sessions() {
-			if o := DecodeOwner(s.Client); s.Client != "" {
-				list = append(list, client.SessionInfo{
-					Session: s.ID,
-					Client:  o.Name,
-					TTL:     client.Millis(time.Duration(s.TTL) * time.Millisecond),
-					Node:    o.Node,
-				})
-			}
-		}
-	})
+	all, err := remote.ClientSessions(ctx, s.replica)
+	for _, session := range all {
+		o := DecodeOwner(session.Client)
+		list = append(list, client.SessionInfo{Session: session.ID, Client: o.Name, TTL: client.Millis(session.TTL), Node: o.Node})
+	}
 	return list, err
 }
 

@@ -37,20 +37,7 @@ func (s State) SharedKeys() *kv.Store { return kv.NewStore(replica.SharedValues{
 
 // Limits returns the limits of the cluster, with defaults in place of zeros.
 func (s State) Limits() (limits kithtype.Limits, err error) {
-	err = s.replica.View(func(m *state.Machine) {
-		l := m.Limits()
-		limits = kithtype.Limits{
-			StateBytes:    l.GetStateBytes(),
-			KeyBytes:      l.GetKeyBytes(),
-			ValueBytes:    l.GetValueBytes(),
-			TxnOps:        l.GetTxnOps(),
-			HistoryEvents: l.GetHistoryEvents(),
-			HistoryBytes:  l.GetHistoryBytes(),
-			QueueSlots:    l.GetQueueSlots(),
-			Sessions:      l.GetSessions(),
-			Events:        l.GetEvents(),
-		}
-	})
+	err = s.replica.View(func(m *state.Machine) { limits = replica.PublicLimits(m.Limits()) })
 	return limits, err
 }
 
