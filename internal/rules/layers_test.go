@@ -11,7 +11,7 @@ var layers = []struct{ name, folders string }{
 	{"programs", "cmd examples tests kithtest"},
 	{"servers", "httpapi metrics"},
 	{"kith", "."},
-	{"node", "internal/node internal/storage/recovery"},
+	{"node", "internal/node"},
 	{"features", "shard cron service gateway client internal/api internal/testutil/replicatest"},
 	{"primitives", "kv lock group transport membership peers"},
 	{"foundation", "internal kithtype clusterkey"},

@@ -9,11 +9,12 @@ import (
 	"path/filepath"
 
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/peers"
 )
 
 // BaseFile is the name of the file in the state directory that contains a Base.
-const BaseFile = "peers-read.json"
+const BaseFile = statedir.PeersBaseFile
 
 // Base is the content of a node's peers file that the cluster knows. What the file has now is an edit of that (S18).
 type Base struct {

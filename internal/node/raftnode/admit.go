@@ -13,20 +13,6 @@ import (
 	"github.com/kith-go/kith/internal/storage/disk"
 )
 
-// InitialState is the replicated state that the bootstrap record describes. It is the same on all
-// members, so it contains nothing of this node's own.
-func InitialState(r *bootstrap.Record) *statepb.Cluster {
-	c := &statepb.Cluster{
-		Id: r.ClusterID, Feature: 1, NextMember: uint64(len(r.Members)) + 1,
-		Configuration: &statepb.Configuration{Index: 1},
-	}
-	for _, m := range r.Members {
-		c.Members = append(c.Members, &statepb.Member{RaftId: m.RaftID, Name: m.Name, Pid: m.PID, Directory: m.Directory})
-		c.Configuration.Voters = append(c.Configuration.Voters, m.RaftID)
-	}
-	return c
-}
-
 // ClusterIn returns the ID of the cluster whose member a state directory holds, "" if there is none
 // or if that cannot be read. It blocks for the disk.
 func ClusterIn(fs disk.FS, dir string) string {

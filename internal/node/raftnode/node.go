@@ -379,7 +379,7 @@ func (n *Node) set(edit func()) {
 // startReplica retries while the disk is full or the process lacks file descriptors or memory.
 func (n *Node) startReplica(ctx context.Context, id bootstrap.Identity) (*consensus.Replica, error) {
 	for logged := false; ; logged = true {
-		replica, err := consensus.Start(n.replicaConfig(InitialState(id.Record), id.RaftID))
+		replica, err := consensus.Start(n.replicaConfig(id.Record.InitialState(), id.RaftID))
 		if !disk.IsTemporary(err) || errors.Is(err, outcome.ErrStateLost) {
 			n.set(func() { n.problem = "" })
 			return replica, err

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,14 +12,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kith-go/kith/internal/node/peerlist"
-	"github.com/kith-go/kith/internal/node/raftnode"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/migrate"
 	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/storage/statedir"
 )
 
 // Directory is the state directory of a node that does not run. Close unlocks it.
@@ -158,7 +158,7 @@ func (d *Directory) read() error {
 		return fmt.Errorf("%s is not the state directory of a member of a cluster", d.Path)
 	}
 	d.State, err = consensus.ReadState(consensus.Config{
-		Cluster: raftnode.InitialState(id.Record), Self: id.RaftID, FS: disk.System{}, Dir: d.Path, Log: slog.New(slog.DiscardHandler),
+		Cluster: id.Record.InitialState(), Self: id.RaftID, FS: disk.System{}, Dir: d.Path, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func (d *Directory) StartCluster(now time.Time) (former string, err error) {
 
 func (d *Directory) create(dir string, now time.Time) error {
 	id := bootstrap.NewCluster(d.Name, d.pid, now)
-	if err := d.State.StartCluster(raftnode.InitialState(id.Record), uint64(now.UnixMicro())); err != nil {
+	if err := d.State.StartCluster(id.Record.InitialState(), uint64(now.UnixMicro())); err != nil {
 		return err
 	}
 	if err := consensus.CreateState(disk.System{}, dir, d.State, slog.New(slog.DiscardHandler)); err != nil {
@@ -210,10 +210,29 @@ func (d *Directory) create(dir string, now time.Time) error {
 // state and has one. So the node's present file counts as an edit, for example with the addresses of new machines (S18).
 func (d *Directory) savePeers(dir string) error {
 	c := d.State.Cluster()
-	if c.GetPeersRevision() == 0 || !d.restored && exists(filepath.Join(d.Path, peerlist.BaseFile)) {
+	if c.GetPeersRevision() == 0 || !d.restored && exists(filepath.Join(d.Path, statedir.PeersBaseFile)) {
 		return nil
 	}
-	return peerlist.Base{Read: raftnode.PeersOf(c)}.Save(disk.System{}, dir)
+
+	// This is a peerlist.Base. The state has the parts of its list as JSON already.
+	var base struct {
+		Read struct {
+			Info  json.RawMessage   `json:"info,omitempty"`
+			Peers []json.RawMessage `json:"replicas"`
+		} `json:"read"`
+	}
+	base.Read.Info = c.GetInfo()
+	for _, p := range c.GetPeers() {
+		if json.Valid(p.GetEntry()) {
+			base.Read.Peers = append(base.Read.Peers, p.GetEntry())
+		}
+	}
+
+	text, err := json.Marshal(base)
+	if err != nil {
+		return fmt.Errorf("the agreed peers list: %w", err)
+	}
+	return disk.WriteFile(disk.System{}, filepath.Join(dir, statedir.PeersBaseFile), text)
 }
 
 // install replaces the content of the directory by the new one. The identity leaves first and comes last, so that no node starts with a

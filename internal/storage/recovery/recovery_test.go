@@ -40,7 +40,7 @@ func start(t *testing.T, dir string) *consensus.Replica {
 	must(t, err)
 	began := time.Now()
 	r, err := consensus.Start(consensus.Config{
-		Cluster: raftnode.InitialState(id.Record), Self: id.RaftID, Name: id.Name, PID: 1, Incarnation: uint64(began.UnixNano()), FS: disk.System{}, Dir: dir,
+		Cluster: id.Record.InitialState(), Self: id.RaftID, Name: id.Name, PID: 1, Incarnation: uint64(began.UnixNano()), FS: disk.System{}, Dir: dir,
 		Dial: func(context.Context, *statepb.Member, string, link.Purpose) (net.Conn, link.Identity, error) {
 			return nil, link.Identity{}, errors.New("no answer")
 		},
@@ -167,8 +167,10 @@ func TestRestore(t *testing.T) {
 				t.Errorf("a is %q in %v", item.Value, m.Cluster())
 			}
 		})
-		if base, err := os.ReadFile(filepath.Join(path, peerlist.BaseFile)); err != nil || !bytes.Contains(base, []byte("10.0.0.2")) {
-			t.Errorf("the peers list: %s, %v", base, err)
+		base, err := peerlist.LoadBase(disk.System{}, path)
+		must(t, err)
+		if want := raftnode.PeersOf(d.State.Cluster()); len(want.Peers) != 2 || !peerlist.Same(base.Read, want) {
+			t.Errorf("the peers list is %+v, want %+v", base.Read, want)
 		}
 		must(t, r.Close())
 		if _, err := open(t, text).CreateDirectory(path, "alpha"); err == nil || !strings.Contains(err.Error(), "not empty") {

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/statedir"
 )
 
 // Reset sets aside the state in the directory of a node that does not run, so that the node starts
@@ -40,7 +40,7 @@ func Reset(path string, confirm func() error) (former string, err error) {
 	}
 
 	// With its base, the node would take its peers file for an edit of the new cluster's list (S18).
-	state := append([]string{peerlist.BaseFile}, consensus.StateFiles()...)
+	state := append([]string{statedir.PeersBaseFile}, consensus.StateFiles()...)
 	mark, err := bootstrap.InDirectory(disk.System{}, path, state...).SetAside()
 	if err != nil {
 		return "", err
