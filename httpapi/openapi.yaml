@@ -1309,6 +1309,7 @@ components:
         unreachable: {type: integer, description: The number of members that are alive and cannot be reached from here}
         missing: {type: array, items: {$ref: '#/components/schemas/MissingPeer'}, description: The listed peers that are not alive}
         problems: {type: array, items: {type: string}, description: 'What needs attention, with the remedy if there is one'}
+        findings: {type: array, items: {$ref: '#/components/schemas/Finding'}, description: 'The problems with their codes, and warnings'}
     MissingPeer:
       type: object
       required: [name, pid, address, attempts]
@@ -1345,6 +1346,8 @@ components:
         log_bytes: {type: integer, format: int64, description: The size of the log on disk}
         stalled_ns: {type: integer, format: int64, description: "How long the Raft loop has not run; absent below 3 s"}
         write_wait_ns: {type: integer, format: int64, description: "How long writes through the node have waited without any being committed; absent below 5 s"}
+        overloaded: {type: boolean, description: Writes arrive faster than a majority stores them}
+        stranded: {type: array, items: {type: string}, description: The learners and observers that reach this voter and not the leader}
         disk_full: {type: boolean, description: The node waits for space to write its log}
         behind_ns: {type: integer, format: int64, description: "How long the node has known of committed entries that it has not applied; absent below 3 s"}
         snapshot_bytes: {type: integer, format: int64, description: The size of the last snapshot on disk}
@@ -1386,6 +1389,9 @@ components:
         match: {type: integer, format: int64, description: The last log index that it is known to have. Only the leader knows that.}
         lag: {type: integer, format: int64, description: The number of log entries that it lacks. Only the leader knows that.}
         active: {type: boolean, description: Whether it has answered recently. Only the leader knows that.}
+        verdict: {type: string, description: '`works`, `lags`, `stuck` or `silent`. Only the leader knows'}
+        cause: {type: string, description: Why it is stuck}
+        failing_ns: {type: integer, format: int64, description: How long it has been stuck or silent}
         snapshot_sent: {type: integer, format: int64, description: How many bytes of a snapshot it has received}
         snapshot_total: {type: integer, format: int64, description: The size of that snapshot}
     Agreement:
@@ -1546,6 +1552,11 @@ components:
         level: {type: string, description: '`ok`, `warning` or `problem`'}
         about: {type: string, description: 'What was examined, such as `clocks`'}
         text: {type: string, description: 'A sentence, with the remedy if something is wrong'}
+        code: {type: string, description: 'The kind of finding, such as `no-leader`, which never changes; absent for `ok`'}
+        subject: {type: string, description: 'The node, zone, set of shards or service; absent for several'}
+        cause: {type: string, description: The part of `text` that says what is wrong}
+        remedy: {type: string, description: The part of `text` that says what to do}
+        unready: {type: boolean, description: Whether it fails `/readyz` on the node that has it}
       example: {level: ok, about: clocks, text: all within 1ms}
     Checkup:
       description: What a node finds out about itself and its connections
