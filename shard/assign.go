@@ -139,7 +139,7 @@ func shareOut(shards, room, current, successors []int) {
 func countOwned(workers int, owners []int) []int {
 	counts := make([]int, workers)
 	for _, w := range owners {
-		if w != none {
+		if w >= 0 {
 			counts[w]++
 		}
 	}

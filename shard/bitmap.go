@@ -1,5 +1,7 @@
 package shard
 
+import "iter"
+
 // bitmap is a set of indexes of shards. Index i is bit i%8 of byte i/8. The zero value is empty.
 type bitmap []byte
 
@@ -21,4 +23,26 @@ func (b bitmap) union(other bitmap) bitmap {
 		b[i] |= bits
 	}
 	return b
+}
+
+// remove takes the indexes of other out of b, and reports whether any are left.
+func (b bitmap) remove(other bitmap) (left bool) {
+	for i := range b {
+		if i < len(other) {
+			b[i] &^= other[i]
+		}
+		left = left || b[i] != 0
+	}
+	return left
+}
+
+// all returns the indexes in ascending order.
+func (b bitmap) all() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for index := range 8 * len(b) {
+			if b.has(index) && !yield(index) {
+				return
+			}
+		}
+	}
 }

@@ -1,8 +1,10 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -37,18 +39,18 @@ type localMember struct {
 	// The group as it was last read.
 	groupRevision uint64
 	members       []member
-	planRevision  uint64 // of the slot that was last searched for a plan
-	plan          *plan  // the last one seen; it stays when its planner has gone
+	planRevision  uint64         // of the slot that was last searched for a plan
+	plan          *plan          // the last one seen; it stays when its planner has gone
+	shares        map[uint64]int // its ownerIDs
 
 	// What follows from the group and the keys.
-	drained      map[string]bool // by node
-	unreachable  map[string]bool // by node
-	reported     map[string]bool // the same before reportsSettle is over
-	reportedAt   time.Time
-	excused      bitmap // see failedElsewhere
-	large        bitmap // see noteLarge
-	probeTargets []string
-	loadLimit    time.Duration
+	drained       map[string]bool // by node
+	unreachable   map[string]bool // by node
+	reported      map[string]bool // the same before reportsSettle is over
+	reportedAt    time.Time
+	refusesShards bool // see isDrained
+	drainWaits    bool // see standingOf
+	probeTargets  []string
 
 	parts    map[int]*part // shards that this worker has, waits for, or is planned for
 	owned    int           // parts that have their shard
@@ -67,10 +69,13 @@ type localMember struct {
 	quotaChecked time.Time // last
 	complained   time.Time // last; see complaintPause
 
-	progress progress
-	prober   prober
-	planner  planner
-	next     time.Time // when to wake without a signal; zero for never
+	progress  progress
+	loads     loads
+	probation probation
+	prober    prober
+	planner   planner
+	now       uint64    // see agreedTime
+	next      time.Time // when to wake without a signal; zero for never
 }
 
 // member is a worker in the group.
@@ -81,6 +86,9 @@ type member struct {
 	seen        time.Time // first
 }
 
+// run returns what identifies the worker across its sessions.
+func (w member) run() uint64 { return cmp.Or(w.Run, w.id) }
+
 func newLocalMember(w *worker, session replica.Session, slot *queue.Slot) *localMember {
 	return &localMember{
 		worker:  w,
@@ -90,9 +98,8 @@ func newLocalMember(w *worker, session replica.Session, slot *queue.Slot) *local
 		table:   w.server.tableFor(w.set.count),
 		parts:   make(map[int]*part),
 
-		loadLimit: w.set.loadLimitOf(nil),
-		progress:  progress{reportOld: true},
-		planner:   planner{record: w.set.record()},
+		progress: progress{late: make(map[int]*part)},
+		planner:  planner{record: w.firstRecord()},
 	}
 }
 
@@ -112,8 +119,12 @@ func (m *localMember) run() {
 	defer unsubscribe()
 	m.readDrained()
 
+	if m.readGroup(); !m.history.worked {
+		m.beginProbation()
+	}
+
 	for m.hasSession() {
-		m.next = time.Time{}
+		m.next, m.now = time.Time{}, 0
 		m.work()
 		if m.isLeaving() && len(m.parts) == 0 && m.planner.writing == nil {
 			return
@@ -159,6 +170,8 @@ func (m *localMember) work() {
 	}
 
 	m.checkProgress()
+	m.startWaiting()
+	m.checkProbation()
 	m.watchQuota()
 	m.probe()
 	m.settleUnreachable()
@@ -181,9 +194,23 @@ func (m *localMember) end() {
 		m.removePart(p)
 	}
 
+	if m.plan.workerIDs()[m.id] || m.isLeaving() {
+		m.past.interrupted.Store(!m.hasSession() || m.worker.ctx.Err() == nil)
+	}
+
 	if m.hasSession() {
+		m.left[m.id] = true
+		m.forgetSaved()
 		_ = m.slot.Leave(m.ctx) // fails only if the slot is gone already
 	}
+}
+
+// agreedTime returns the cluster's time. It asks once in each round of work.
+func (m *localMember) agreedTime() uint64 {
+	if m.now == 0 {
+		m.now = m.set.manager.agreedTime()
+	}
+	return m.now
 }
 
 // due reports whether t has come. If not, run wakes then.
@@ -217,29 +244,49 @@ func (m *localMember) checkLeaving() {
 
 func (m *localMember) wantsShards(w member) bool { return w.Count == m.set.count && !w.Leaving }
 
-func (m *localMember) isDrained() bool { return m.drained[m.set.manager.queues.Name()] }
+// isDrained reports whether a drain keeps shards from this worker.
+func (m *localMember) isDrained() bool { return m.refusesShards }
 
+// standingOf returns how the planner treats a worker. A drain waits while the other workers fail:
+// the worker keeps its shards, lends them for trials, and takes them back.
 func (m *localMember) standingOf(w member) standing {
 	switch {
-	case m.drained[w.Node]:
+	case m.drained[w.Node] && !(m.drainWaits && w.Serves && w.Compares && !w.Failing):
 		return drained
 	case m.unreachable[w.Node]:
 		return unreachable
 	case w.Failing:
 		return failing
+	case w.Untried:
+		return untried
 	}
 	return good
 }
 
 // readDrained brings the drained nodes up to date.
 func (m *localMember) readDrained() {
-	before := m.isDrained()
 	m.replica.View(func(machine *state.Machine) { m.drained = drainedNodes(machine) })
+	m.updateStandings()
+}
 
-	m.planner.settled = false
-	if m.isDrained() != before {
+// updateStandings follows a change of what standingOf depends on.
+func (m *localMember) updateStandings() {
+	others := make(map[standing]bool)
+	for _, w := range m.members {
+		if m.wantsShards(w) && !m.drained[w.Node] {
+			others[m.standingOf(w)] = true
+		}
+	}
+	m.drainWaits = len(others) > 0 && !others[good] && m.members[0].Compares
+
+	refuses := slices.ContainsFunc(m.members, func(w member) bool { return w.id == m.id && m.standingOf(w) == drained })
+	if refuses != m.refusesShards {
+		m.refusesShards = refuses
 		m.markParts()
 	}
+
+	m.planner.settled = false
+	m.progress.invalidate()
 }
 
 func (m *localMember) maxMoves() int {
@@ -269,6 +316,8 @@ func (m *localMember) readGroup() {
 		for _, w := range m.members {
 			if _, open := machine.Session(w.session); !open && !w.Leaving {
 				lost = append(lost, w.Node)
+			} else if _, stays := q.Find(w.id); !stays {
+				m.left[w.id] = true
 			}
 		}
 	})
@@ -308,24 +357,26 @@ func (m *localMember) setMembers(slots []*state.Slot) {
 		m.members = append(m.members, w)
 		if w.Count == m.set.count {
 			records = append(records, w.workerRecord)
+			if w.Loads || w.Handles {
+				m.past.loaded.Store(true)
+			}
 		}
 	}
 
 	m.noteUnreachable(unreachableNodes(records))
 	m.probeTargets = probeTargets(m.set.manager.queues.Name(), records)
-	m.loadLimit = max(m.loadLimit, m.set.loadLimitOf(m.members)) // a slow shard outlasts its owner
-	m.noteLarge()
-	m.planner.settled = false
-
-	wasFailing := m.health.failing
-	m.excused = m.failedElsewhere()
-	m.health.excuse(m.excused.has)
-	m.progress.reportOld = m.progress.reportOld || m.health.failing != wasFailing
+	m.updateStandings()
+	m.checkCount()
 }
 
 // adopt makes p the plan that this worker follows.
 func (m *localMember) adopt(p *plan) {
 	m.plan, m.planned, m.changed, m.impatient = p, time.Now(), time.Now(), false
+	m.remembered, m.shares = p, p.ownerIDs()
+	m.chooseTrial()
+
+	planned := p.workerIDs()
+	maps.DeleteFunc(m.left, func(id uint64, _ bool) bool { return !planned[id] })
 
 	for index := range m.set.count {
 		if owner, successor := p.of(index); owner == m.id || successor == m.id || m.parts[index] != nil {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
@@ -37,6 +38,7 @@ type Manager struct {
 	draining bool
 	workers  map[*worker]bool
 	servers  map[string]*server // by name of the set
+	pasts    map[string]*past   // likewise
 	idle     []idleServer       // oldest first
 	routes   map[routesKey]*routes
 }
@@ -44,6 +46,13 @@ type Manager struct {
 // A server without workers stays for a last look at its counters: for idleTime, and only the last
 // maxIdle. Some programs use another set for each job.
 const idleTime, maxIdle = time.Minute, 16
+
+// past is what a node remembers of a set for as long as it has its server. A client has a new worker
+// for each session.
+type past struct {
+	loaded      atomic.Bool // a function of the set has called Handle or Draining
+	interrupted atomic.Bool // the last worker that had a plan has lost its session
+}
 
 // idleServer is a server whose last worker has ended.
 type idleServer struct {
@@ -84,6 +93,7 @@ func NewManager(node Parts) *Manager {
 		drainTimeout: max(defaultDrainTimeout, 2*min(node.HandlerTime, maxDrainTimeout/2)),
 		workers:      make(map[*worker]bool),
 		servers:      make(map[string]*server),
+		pasts:        make(map[string]*past),
 		routes:       make(map[routesKey]*routes),
 	}
 }
@@ -171,7 +181,10 @@ func (m *Manager) add(w *worker) error {
 	s.workers++
 	m.idle = slices.DeleteFunc(m.idle, func(idle idleServer) bool { return idle.name == w.set.name })
 	m.servers[w.set.name], m.workers[w] = s, true
-	w.server = s
+	if m.pasts[w.set.name] == nil {
+		m.pasts[w.set.name] = new(past)
+	}
+	w.server, w.past = s, m.pasts[w.set.name]
 	return nil
 }
 
@@ -183,6 +196,9 @@ func (m *Manager) remove(w *worker) {
 	delete(m.workers, w)
 	if w.server.workers--; w.server.workers == 0 {
 		m.messages.Unhandle(w.set.group)
+		if !w.past.interrupted.Load() { // the next worker may have another function
+			delete(m.pasts, w.set.name)
+		}
 		m.idle = append(m.idle, idleServer{w.set.name, time.Now()})
 	}
 	m.forgetIdle()
@@ -192,6 +208,7 @@ func (m *Manager) remove(w *worker) {
 func (m *Manager) forgetIdle() {
 	for len(m.idle) > maxIdle || len(m.idle) > 0 && time.Since(m.idle[0].since) >= idleTime {
 		delete(m.servers, m.idle[0].name)
+		delete(m.pasts, m.idle[0].name)
 		m.idle = m.idle[1:]
 	}
 }
@@ -204,8 +221,8 @@ func (m *Manager) runningSets() int {
 	return len(m.servers) - len(m.idle)
 }
 
-// Ready returns an error if all shards of a worker of this node fail. It does not block.
-// Applications call Node.CheckReady.
+// Ready returns an error if the shards of a worker of this node fail or hang, and run well
+// elsewhere. It does not block. Applications call Node.CheckReady.
 func (m *Manager) Ready() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

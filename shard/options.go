@@ -16,7 +16,6 @@ const (
 
 	maxNameBytes        = 128
 	defaultDrainTimeout = 10 * time.Second
-	defaultLoadTimeout  = 20 * time.Second
 	maxDrainTimeout     = 24 * time.Hour
 )
 
@@ -49,13 +48,30 @@ func DrainTimeout(d time.Duration) Option {
 // LoadTimeout limits how long a shard loads, up to 24 hours: the time until its function calls
 // [Shard.Handle] or [Shard.Draining]. A shard that takes longer is reported, and no longer holds up
 // other moves. If another worker is likely to do better, the shard's context ends with
-// [ErrLoadTimeout], and it moves there. The default is 20 seconds, or at least twice as long as any
-// worker of the set has taken.
+// [ErrLoadTimeout], and it moves there.
+//
+// By default a load is reported after 20 seconds. It is canceled after ten minutes at the earliest,
+// and only if a running worker has loaded the same shard ten times as fast.
 func LoadTimeout(d time.Duration) Option {
 	return func(s *Set) {
 		s.loadTimeout = d
 		if d <= 0 || d > maxDrainTimeout {
 			s.invalid = fmt.Errorf("%w: a load timeout of %v; want more than 0 and at most %v", ErrInvalid, d, maxDrainTimeout)
+		}
+	}
+}
+
+// MaxLoads limits how many shards this worker loads at a time, to protect what they load from. The
+// others wait, and so do their calls. The function must call [Shard.Handle] or [Shard.Draining].
+//
+// The default is 16, and two more for each load in a row that has taken at most 250 ms. Loads that
+// are reported as slow do not count towards it. It applies only once a function of the set has called
+// one of these methods, or while loads fail, so functions that call neither all start at once.
+func MaxLoads(n int) Option {
+	return func(s *Set) {
+		s.maxLoads = n
+		if n < 1 {
+			s.invalid = fmt.Errorf("%w: %d loads at a time; want at least 1", ErrInvalid, n)
 		}
 	}
 }
@@ -73,8 +89,9 @@ func MaxShards(n int) Option {
 }
 
 // MinWorkers keeps a set from starting until it has n workers, so that the first one does not get
-// all shards. It applies again after all workers were gone, but a set that runs continues with
-// fewer. If the workers differ, the highest number counts. The default is 1.
+// all shards. A set that runs continues with fewer. After a crash of all workers it waits only for as
+// many as it had, and workers that have only lost their sessions wait five seconds at most. If the
+// workers differ, the highest number counts. The default is 1.
 func MinWorkers(n int) Option {
 	return func(s *Set) {
 		s.minWorkers = n

@@ -16,6 +16,8 @@ import (
 const (
 	// The pauses after failures of a shard. A function that has run for maxFailurePause resets them.
 	minFailurePause, maxFailurePause = 100 * time.Millisecond, 30 * time.Second
+	// trialFailures makes a pause long enough for the planner to end a trial in quarantine.
+	trialFailures = 6
 
 	// slowDrain is when a shard that drains says so in its slot. Most are gone by then, and save
 	// the write.
@@ -40,6 +42,7 @@ type part struct {
 
 	moving   *time.Timer // not nil while the part counts towards MaxMoves
 	moveEnd  time.Time   // when it does not count any more
+	waiting  bool        // it is in loads.waiting
 	deferred bool        // it is in localMember.deferred
 
 	failures int
@@ -50,19 +53,17 @@ type part struct {
 type ownership struct {
 	shard      *Shard    // nil unless the slot holds and the function was started
 	started    time.Time // by this node's clock
-	since      uint64    // the same in agreed time
+	since      instant   // the same in agreed time
 	announced  bool      // the slot's data is written, or being written
 	annotating *command  // the last write of that data, nil before the first
 	draining   bool
 	asked      bool // it drains because it moves, not because its context has ended
 
 	// See progress.
-	loaded time.Time // zero while it loads
-	proven bool      // it runs well
-	struck bool      // its loading has counted as a failure
-	silent bool      // it is late, and probably works without calling Handle or Draining
-	large  bool      // it has not loaded in time on a worker that runs others well
-	failed bool
+	loaded  time.Time // zero while it loads
+	proven  bool      // it runs well
+	hasTurn bool      // it counts towards MaxLoads
+	failed  bool
 }
 
 // lockView is the queue of a shard's lock, as one worker sees it. Positions are none for slots that
@@ -157,6 +158,9 @@ func (m *localMember) collect(p *part) bool {
 	if time.Since(p.started) >= maxFailurePause {
 		p.failures = 0
 	}
+	if p.failed && m.plan.Ledger.isQuarantined(p.index) { // a trial is one attempt
+		p.failures, m.planner.record = max(p.failures, trialFailures), workerRecord{}
+	}
 	if p.failed {
 		p.pause()
 	}
@@ -234,13 +238,11 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 	case lock.self == none || lock.revoked || p.slot.Context().Err() != nil || m.isLeaving() || inTheWay:
 		m.leave(p)
 	case m.declines(p, holds):
-		if holds && m.hangsUnnoticed(owner == m.id) { // the planner may have seen that it holds
-			m.health.avoid(p.index, time.Now())
-			m.progress.reportOld = true
-		}
 		m.leave(p)
 	case holds:
-		m.own(p, lock)
+		if !m.awaitTurn(p) {
+			m.own(p, lock)
+		}
 	case replaced:
 		m.leave(p)
 	}
@@ -249,26 +251,14 @@ func (m *localMember) stepQueued(p *part, lock lockView) {
 // declines reports whether this worker stays out of a shard's queue, whatever the plan says. first
 // is whether it would get the shard at once.
 func (m *localMember) declines(p *part, first bool) bool {
-	if m.isDrained() {
+	owner, _ := m.plan.of(p.index)
+	switch {
+	case m.isDrained() || m.refusesOnProbation(p.index, first) || owner != m.id && m.plan.Apart.has(p.index):
 		return true
-	}
-	if owner, _ := m.plan.of(p.index); first || owner == m.id {
-		return m.isFull() || m.hangsUnnoticed(owner == m.id)
+	case first || owner == m.id:
+		return m.isFull()
 	}
 	return m.tight
-}
-
-// hangsUnnoticed reports whether loading has hung on this worker, and a shard would reach it only
-// because of a plan that did not know. Its calls would wait for the whole time limit again. planned
-// is whether the current plan makes this worker the shard's owner.
-func (m *localMember) hangsUnnoticed(planned bool) bool {
-	if h := &m.health; !h.failing || !h.last.hung || h.onTrial(time.Now()) || m.plan == nil {
-		return false
-	}
-
-	unnoticed := func(w planWorker) bool { return w.ID == m.id && w.Standing == good }
-	better := func(w member) bool { return m.standingOf(w) == good && (!planned || w.Max == 0) }
-	return slices.ContainsFunc(m.plan.Workers, unnoticed) || m.anyOther(better)
 }
 
 // isFull reports whether this worker has as many shards as it may.
@@ -350,11 +340,12 @@ func (m *localMember) own(p *part, lock lockView) {
 	m.endMove(p) // the shard may have come back
 	p.shard = newShard(parent, p.index, p.lock, p.slot, p.wake)
 	p.shard.set = m.set
-	p.started, p.since = time.Now(), lock.time
-	p.large = m.large.has(p.index)
-	p.shard.onTrial.Store(m.health.failsAtOnce())
+	p.started, p.since, p.hasTurn = time.Now(), instant(max(lock.time, m.agreedTime())), true
+	m.loads.turns++
+	m.progress.active++
+	p.shard.onTrial.Store(m.history.failsAtOnce())
 	m.progress.loading = append(m.progress.loading, attempt{p, p.shard, p.started})
-	if m.owned++; m.isFull() {
+	if m.owned++; m.isFull() || m.probation.active && m.owned == 1 {
 		m.markParts()
 	}
 
@@ -365,10 +356,12 @@ func (m *localMember) own(p *part, lock lockView) {
 
 // disown counts the end of an ownership.
 func (m *localMember) disown(p *part) {
-	if m.isFull() {
+	if m.isFull() || m.probation.active && m.owned == 1 {
 		m.markParts()
 	}
 	m.owned--
+	m.endTurn(p)
+	delete(m.progress.late, p.index)
 	m.endProgress(p)
 
 	m.server.owned.Add(-1)
@@ -418,7 +411,7 @@ func (m *localMember) drain(p *part, lock lockView) {
 func (m *localMember) beginMove(p *part) {
 	m.endMove(p)
 
-	limit := m.set.drainTimeout + m.loadLimit // to drain here, and to load there
+	limit := m.set.drainTimeout + m.set.slowAfter() // to drain here, and to load there
 	p.moveEnd, p.moving = time.Now().Add(limit), time.AfterFunc(limit, p.wake)
 	m.moving++
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 	"slices"
+	"time"
 )
 
 // standing says how the planner treats a worker. The texts are part of the plan.
@@ -13,25 +15,29 @@ type standing string
 const (
 	good        standing = ""            // gets its share
 	failing     standing = "failing"     // keeps what it runs, and gets one shard in each trial
+	untried     standing = "untried"     // keeps the first shard that it loads, and gets no other
 	unreachable standing = "unreachable" // hands its shards over
 	drained     standing = "drained"     // hands its shards over, and gets none in any case
 )
 
 // candidate is what the planner knows about a worker.
 type candidate struct {
-	id       uint64
+	id, run  uint64
 	node     string
 	zone     string // "" for none
 	weight   int
 	limit    int // of its shards; 0 for none
 	standing standing
-	trial    int    // the number of the trial that it asks for; 0 for none
-	failed   bitmap // shards that have failed there
+	trial    int                   // the number of the trial that it asks for; 0 for none
+	failed   bitmap                // shards that have failed there
+	slow     bitmap                // shards that it loads slowly
+	took     map[int]time.Duration // see failureReport
+	lends    bool                  // it is drained, and good only while it has a shard
 }
 
 func (c candidate) equal(other candidate) bool {
 	return c.id == other.id && c.zone == other.zone && c.standing == other.standing && c.trial == other.trial &&
-		slices.Equal(c.failed, other.failed)
+		slices.Equal(c.failed, other.failed) && slices.Equal(c.slow, other.slow) && maps.Equal(c.took, other.took)
 }
 
 func (c candidate) hasRoom(count int) bool { return c.limit == 0 || count < c.limit }
@@ -58,6 +64,7 @@ func takers(set string, workers []candidate) []int {
 type placement struct {
 	workers []candidate
 	takers  []int
+	verdict shardVerdict
 
 	// For each shard: the worker that has it and has not failed with it, and the takers that are
 	// closest to having it.
@@ -68,7 +75,8 @@ type placement struct {
 	spread bool  // see constraints
 }
 
-// place returns the owner and the successor of each shard. It has no effects other than on p.tries.
+// place returns the owner and the successor of each shard. It has no effects other than on p.tries
+// and p.current.
 //
 // The takers get balanced shares of all shards but those that run on failing workers, those of
 // trials, and those that have failed on a taker. These last ones go from taker to taker until they
@@ -78,34 +86,77 @@ func (p placement) place() assignment {
 	next := unassigned(len(p.holders))
 	healthy := len(p.takers) > 0 && p.workers[p.takers[0]].standing == good
 
+	for i := range p.verdict.withheld.all() {
+		next.owners[i] = withheld
+	}
+
 	var failed bitmap
+	p.keepOnOthers(next.owners, healthy)
 	if healthy {
 		failed = p.failedOnTakers()
-		p.keepOnFailing(next.owners)
 		p.beginTrials(next.owners, failed)
 		p.keepFailed(next.owners, failed)
 	}
 
-	p.balance(next, failed, healthy)
+	fixed := p.fixed(healthy)
+	p.placeSuspects(next.owners, fixed)
+	p.balance(next, failed, fixed)
 	p.placeFailed(next.owners, failed)
 	p.placeRest(next.owners)
+
+	for i, owner := range next.owners {
+		next.owners[i] = max(owner, none)
+	}
 	p.completeSuccessors(next, failed)
+	p.preferFaster(next)
+	for i := range p.verdict.apart().all() {
+		next.successors[i] = none
+	}
 	return next
+}
+
+// fixed returns the shards that the balance must leave on their takers: all while a move is unsafe,
+// and otherwise those that load slowly, or have failed and not yet run well.
+func (p placement) fixed(healthy bool) []bool {
+	fixed := make([]bool, len(p.holders))
+	for i, holder := range p.holders {
+		if holder != none && holder == p.current.owners[i] {
+			fixed[i] = !healthy || p.verdict.hold || p.workers[holder].slow.has(i) || p.verdict.ledger.find(i) != nil
+		}
+	}
+	return fixed
+}
+
+// preferFaster makes the taker that has loaded a slow shard fastest its successor.
+func (p placement) preferFaster(next assignment) {
+	counts, best := countOwned(len(p.workers), next.owners), make(map[int]time.Duration)
+	for _, w := range p.takers {
+		for i, took := range p.workers[w].took {
+			if fastest, ok := best[i]; (!ok || took < fastest) && next.owners[i] != none && next.owners[i] != w && p.workers[w].hasRoom(counts[w]) {
+				best[i], next.successors[i] = took, w
+			}
+		}
+	}
 }
 
 func unassigned(count int) assignment {
 	return assignment{slices.Repeat([]int{none}, count), slices.Repeat([]int{none}, count)}
 }
 
-// keepOnFailing leaves the failing workers the shards that they run or try.
-func (p placement) keepOnFailing(owners []int) {
+// keepOnOthers leaves workers that are not takers what they keep: the failing and the untried ones
+// the shards that they run or try, and the drained ones theirs while a move is unsafe.
+func (p placement) keepOnOthers(owners []int, healthy bool) {
+	keeps := map[standing]bool{failing: healthy, untried: healthy, drained: !healthy || p.verdict.hold}
 	for i, holder := range p.holders {
-		if holder != none && p.workers[holder].standing == failing {
+		if owners[i] == none && holder != none && keeps[p.workers[holder].standing] {
 			owners[i] = holder
 		}
 	}
+
 	for w, i := range p.tries {
-		if i != none {
+		if i != none && owners[i] == withheld {
+			p.tries[w] = none
+		} else if i != none && healthy {
 			owners[i] = w
 		}
 	}
@@ -114,7 +165,14 @@ func (p placement) keepOnFailing(owners []int) {
 // beginTrials gives a shard to each worker that asks for a trial and has none yet. It prefers one
 // that has no owner anyway, then one that has not failed there. Each trial takes another.
 func (p placement) beginTrials(owners []int, failed bitmap) {
-	counts := countOwned(len(p.workers), owners)
+	counts, spared := countOwned(len(p.workers), owners), p.verdict.apart()
+	keepsOne := make(map[int]bool)
+	for i, w := range p.holders {
+		if w != none && (p.verdict.hold || p.workers[w].slow.has(i) || p.workers[w].lends && !keepsOne[w]) {
+			spared, keepsOne[w] = spared.with(i), true
+		}
+	}
+
 	for w, c := range p.workers {
 		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) {
 			continue
@@ -125,7 +183,7 @@ func (p placement) beginTrials(owners []int, failed bitmap) {
 			i := (n + c.trial + w) % len(owners)
 			cost := 1
 			switch {
-			case owners[i] != none:
+			case owners[i] != none || spared.has(i):
 				continue
 			case failed.has(i):
 				cost = 4
@@ -164,8 +222,8 @@ func (p placement) keepFailed(owners []int, failed bitmap) {
 }
 
 // balance divides the shards that have no owner in next among the takers, except for those in
-// failed. Unless the takers are healthy, no shard that runs moves.
-func (p placement) balance(next assignment, failed bitmap, healthy bool) {
+// failed.
+func (p placement) balance(next assignment, failed bitmap, fixed []bool) {
 	if len(p.takers) == 0 {
 		return
 	}
@@ -187,7 +245,7 @@ func (p placement) balance(next assignment, failed bitmap, healthy bool) {
 			continue
 		}
 
-		shards, rules.fixed = append(shards, i), append(rules.fixed, !healthy && owner == p.holders[i])
+		shards, rules.fixed = append(shards, i), append(rules.fixed, fixed[i])
 		current.owners = append(current.owners, takerOf[owner])
 		current.successors = append(current.successors, takerOf[p.current.successors[i]])
 	}

@@ -45,7 +45,7 @@ func drawSet(t *rapid.T) (workers []candidate, c content) {
 func TestPlansRespectTheWorkers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		workers, c := drawSet(t)
-		p := makePlan("tenants", c, workers, nil, rapid.Bool().Draw(t, "spread"))
+		p := makePlan("tenants", c, placement{workers: workers, spread: rapid.Bool().Draw(t, "spread")}, nil)
 		if decodePlan(&state.Slot{Data: encodeWorker(workerRecord{}, p)}, len(c.locks)) == nil {
 			t.Fatalf("invalid: %+v", p)
 		}

@@ -2,11 +2,13 @@ package shard
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 const (
@@ -16,6 +18,12 @@ const (
 
 	// The least time between two plans for the same workers, and for each shard on top.
 	replanPause, replanPausePerShard = 50 * time.Millisecond, 30 * time.Microsecond
+
+	// resumeTime is how long a set that was interrupted waits for its MinWorkers.
+	resumeTime = 5 * time.Second
+
+	// deathReview is how often the planner looks at the shards of workers that have died.
+	deathReview = 10 * time.Second
 
 	// manySets is how many sets a node must run for its small ones to be spread, even by moves.
 	manySets = 4
@@ -37,30 +45,54 @@ func (m *localMember) nextPlan() (p *plan, settled bool) {
 	joins := first >= 0 && m.due(workers[first].seen.Add(settleTime))
 	pause := replanPause + time.Duration(m.set.count)*replanPausePerShard
 
+	changed := true
 	switch {
 	case len(workers) == 0:
 		return m.plan, true
 	case len(kept) == 0 && m.awaitsWorkers(workers):
-		return m.plan, complete
+		return m.plan, false
 	case joins || len(kept) < len(planned): // or a worker has gone
 	case slices.EqualFunc(kept, m.planner.basis, candidate.equal):
-		return m.plan, complete && first < 0
+		if changed = false; !m.ledgerIsDue() {
+			return m.plan, complete && first < 0
+		}
 	case !m.due(m.planner.made.Add(pause)):
 		return m.plan, false
 	}
 
 	c, err := m.set.read()
-	if err != nil {
-		return m.plan, false // the session ends, too
+	if err != nil || !slices.EqualFunc(c.workers, m.members, func(s *state.Slot, w member) bool { return s.Token == w.id }) {
+		return m.plan, false // the session ends, or a signal follows
+	}
+
+	before := m.lastPlan()
+	verdict := m.review(m.setFacts(c, before))
+	m.planner.made = time.Now()
+	if !changed && reflect.DeepEqual(verdict, m.planner.verdict) {
+		return m.plan, complete && first < 0
 	}
 
 	spread := m.set.count < 2*len(all) && m.set.manager.runningSets() >= manySets
-	p = makePlan(m.set.name, c, all, m.plan, spread)
-	m.planner.basis, m.planner.made, m.planner.blocked = all, time.Now(), describeUnplaced(p)
+	p = makePlan(m.set.name, c, placement{workers: all, verdict: verdict, spread: spread}, before)
+	for p.Ledger.Deaths != nil && uint64(len(encodeWorker(m.record(), p))) > c.valueBytes { // owners matter more
+		p.Ledger.Deaths = append([]death(nil), p.Ledger.Deaths[1:]...)
+	}
+
+	m.planner.basis, m.planner.verdict, m.planner.blocked = all, verdict, describeUnplaced(p)
 	if p.isLike(m.plan) {
 		p = m.plan
 	}
 	return p, complete
+}
+
+// ledgerIsDue reports whether the planner should look at the shards in the ledger again. No signal
+// tells it that one runs well.
+func (m *localMember) ledgerIsDue() bool {
+	v := m.planner.verdict
+	if v.suspects != nil || v.ledger.Troubles != nil {
+		return m.due(m.planner.made.Add(reviewInterval + 5*time.Duration(m.set.count)*replanPausePerShard))
+	}
+	return v.ledger.Deaths != nil && m.due(m.planner.made.Add(deathReview))
 }
 
 // eligible returns the members that a plan should have now, and whether no others wait for that.
@@ -93,6 +125,13 @@ func (m *localMember) awaitsWorkers(workers []member) bool {
 		}
 	}
 
+	if last := m.lastPlan(); last != nil {
+		wanted = min(wanted, len(last.workerIDs()))
+	}
+	if slices.ContainsFunc(workers, func(w member) bool { return w.Resumes && m.due(w.seen.Add(resumeTime)) }) {
+		wanted = 0
+	}
+
 	m.planner.blocked = ""
 	if present < wanted {
 		m.planner.blocked = fmt.Sprintf("the set starts with %s and has %d: start more, or lower MinWorkers (--min-workers)",
@@ -103,8 +142,19 @@ func (m *localMember) awaitsWorkers(workers []member) bool {
 
 func (m *localMember) candidates(workers []member) (all []candidate) {
 	for _, w := range workers {
-		c := candidate{id: w.id, node: w.Node, weight: w.Weight, limit: w.Max, standing: m.standingOf(w), failed: w.Failed}
-		c.zone = m.set.manager.zoneOf(w.Node)
+		c := candidate{
+			id:       w.id,
+			run:      w.Run,
+			node:     w.Node,
+			zone:     m.set.manager.zoneOf(w.Node),
+			weight:   w.Weight,
+			limit:    w.Max,
+			standing: m.standingOf(w),
+			lends:    m.drained[w.Node],
+			failed:   w.Failed,
+			slow:     w.Slow,
+			took:     w.Took,
+		}
 		if c.standing == failing {
 			c.trial = w.Trial
 		}
@@ -113,15 +163,18 @@ func (m *localMember) candidates(workers []member) (all []candidate) {
 	return all
 }
 
-// makePlan returns a plan for workers that starts from the locks as they are. before may be nil.
-func makePlan(set string, c content, workers []candidate, before *plan, spread bool) *plan {
-	input := placement{workers: workers, takers: takers(set, workers), tries: before.trials(workers), spread: spread}
+// makePlan returns a plan that starts from the locks as they are. input has the workers, the verdict
+// and spread. before may be nil.
+func makePlan(set string, c content, input placement, before *plan) *plan {
+	workers := input.workers
+	input.takers, input.tries = takers(set, workers), before.trials(workers)
 	input.holders, input.current = locate(c, input, before)
 	next := input.place()
 
 	p := &plan{Revision: c.revision, Time: c.time, Owners: next.owners, Successors: next.successors}
+	p.Ledger, p.Apart = input.verdict.ledger, input.verdict.apart()
 	for i, w := range workers {
-		entry := planWorker{ID: w.id, Node: w.node, Standing: w.standing}
+		entry := planWorker{ID: w.id, Node: w.node, Standing: w.standing, Run: w.run, Suspected: before.worker(w.id).Suspected}
 		if input.tries[i] != none {
 			entry.Trial, entry.Tries = w.trial, input.tries[i]
 		}
@@ -139,6 +192,9 @@ func makePlan(set string, c content, workers []candidate, before *plan, spread b
 		was, _ := before.of(i)
 		if now, _ := p.of(i); now != was {
 			p.Moves++
+			if now != 0 && p.Apart.has(i) {
+				p.Workers[owner].Suspected = instant(c.time)
+			}
 		}
 	}
 
@@ -187,30 +243,45 @@ func locate(c content, p placement, before *plan) (holders []int, current assign
 func (p *plan) trials(workers []candidate) []int {
 	tries := slices.Repeat([]int{none}, len(workers))
 	for i, c := range workers {
-		if p == nil || c.trial == 0 {
-			continue
-		}
-
-		for _, w := range p.Workers {
-			if w.ID == c.id && w.Trial == c.trial && w.Tries >= 0 && w.Tries < len(p.Owners) {
-				tries[i] = w.Tries
-			}
+		if w := p.worker(c.id); c.trial > 0 && w.Trial == c.trial && w.Tries >= 0 && w.Tries < len(p.Owners) {
+			tries[i] = w.Tries
 		}
 	}
 	return tries
 }
 
+// worker returns the entry of a worker, zero if there is none. p may be nil.
+func (p *plan) worker(id uint64) planWorker {
+	if p != nil {
+		if i := slices.IndexFunc(p.Workers, func(w planWorker) bool { return w.ID == id }); i >= 0 {
+			return p.Workers[i]
+		}
+	}
+	return planWorker{}
+}
+
 // isLike reports whether other, which may be nil, asks the same of the same workers.
 func (p *plan) isLike(other *plan) bool {
 	return other != nil && slices.Equal(p.Workers, other.Workers) &&
-		slices.Equal(p.Owners, other.Owners) && slices.Equal(p.Successors, other.Successors)
+		slices.Equal(p.Owners, other.Owners) && slices.Equal(p.Successors, other.Successors) &&
+		slices.Equal(p.Apart, other.Apart) && reflect.DeepEqual(p.Ledger, other.Ledger)
 }
 
-// describeUnplaced says why a plan gives shards no owner, "" if all have one.
+// describeUnplaced says why a plan gives shards no owner, "" if all have one or are in quarantine.
 func describeUnplaced(p *plan) string {
-	unplaced := p.ownerIDs()[0]
-	if unplaced == 0 {
+	unplaced, suspects := 0, 0
+	for i := range p.Owners {
+		if owner, _ := p.of(i); owner == 0 && !p.Ledger.isQuarantined(i) {
+			unplaced++
+			suspects += oneIf(p.Apart.has(i))
+		}
+	}
+
+	switch unplaced {
+	case 0:
 		return ""
+	case suspects:
+		return "workers keep dying, so their shards start in turns to find the one that kills them"
 	}
 
 	remedy := "start more workers, or raise MaxShards (--max-shards)"
@@ -249,6 +320,12 @@ func describeChange(before, now *plan) string {
 	compare(before, now, " is gone")
 	compare(now, before, " has joined")
 	causes = append(causes, describeStandings(before, now)...)
+	for _, t := range now.Ledger.Troubles {
+		was, _ := before.of(t.Index)
+		if owner, _ := now.of(t.Index); t.isQuarantined() && owner != was {
+			causes = append(causes, fmt.Sprintf("shard %d is in quarantine", t.Index))
+		}
+	}
 	if len(causes) > maxCauses {
 		causes = append(causes[:maxCauses], "and others")
 	}
@@ -268,7 +345,7 @@ func describeStandings(before, now *plan) (causes []string) {
 
 	for _, w := range now.Workers {
 		switch was, ok := former[w.ID]; {
-		case !ok || was == w:
+		case !ok || was.Standing == w.Standing && was.Trial == w.Trial:
 		case w.Trial > 0:
 			causes = append(causes, w.Node+" is tried again")
 		case w.Standing == good:

@@ -10,23 +10,31 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+const (
+	// reviewInterval is how often the rules are applied to facts that change without a signal.
+	reviewInterval = time.Second
+
+	// maxErrorBytes limits an error in a record.
+	maxErrorBytes = 600
 )
 
 // progress is the state of a localMember that follows its shards from their start until they run
-// well or fail. The results go to the worker's health.
+// well or fail. It collects the facts for judge.
 type progress struct {
 	loading, proving []attempt // oldest first
 
-	loaded, proven int           // shards that it has
-	silent         int           // likewise
-	late           map[int]*part // shards that have been loading for too long
+	active, proven int           // its shards that have not failed, and those that run well
+	late           map[int]*part // shards whose load is slow
 	handles        bool          // a function has called Handle
 	slowest        time.Duration // that a shard has taken to load
 
-	report     failureReport // of health
-	reportEnd  time.Time     // when it changes by itself; zero for never
-	reportOld  bool          // health has changed since
-	nextReview time.Time     // of late
+	results  []result // that judge has not seen
+	verdict  workerVerdict
+	reviewed time.Time // zero if the facts have changed since
 }
 
 // attempt is one ownership of a shard, since the beginning of its current phase.
@@ -38,14 +46,7 @@ type attempt struct {
 
 func (a attempt) isCurrent() bool { return a.part.shard == a.shard && !a.part.failed }
 
-const (
-	// lateReview is how often a worker decides whether to give up the shards that load too long.
-	lateReview = time.Second
-
-	// A large shard gets largeFactor times the default limit for loading. That doubles with each of
-	// its failures on this worker, up to maxDoublings times.
-	largeFactor, maxDoublings = 8, 6
-)
+func (g *progress) invalidate() { g.reviewed = time.Time{} }
 
 // followLoading notes that a shard has loaded.
 func (m *localMember) followLoading(p *part) {
@@ -55,8 +56,9 @@ func (m *localMember) followLoading(p *part) {
 
 	p.loaded = time.Now()
 	delete(m.progress.late, p.index)
-	m.progress.loaded++
 	m.progress.proving = append(m.progress.proving, attempt{p, p.shard, p.loaded})
+	m.finishLoad(p)
+	m.endProbation()
 }
 
 // followFailure notes that a shard has failed, also if its function has not returned yet.
@@ -66,47 +68,60 @@ func (m *localMember) followFailure(p *part) {
 		return
 	}
 
-	handedOver := p.asked && !p.loaded.IsZero() // an error of its last write does not stop others
-	f := failure{hung: errors.Is(err, ErrLoadTimeout)}
+	g := &m.progress
+	r := result{index: p.index, began: p.since, loading: time.Since(p.started), err: describeFailure(p.index, err)}
 	switch {
 	case !p.loaded.IsZero():
-		f.lasted = max(time.Since(p.loaded), 1)
+		r.loading, r.served = p.loaded.Sub(p.started), max(time.Since(p.loaded), 1)
 	case p.shard.hasHandler(): // it has loaded and failed since the last look
-		f.lasted = 1
+		r.served = 1
+	default:
+		m.failLoad(p)
+		if g.late[p.index] != nil && !m.finishesLoads() {
+			r.loading, r.served = 0, r.loading
+		}
 	}
 
-	p.failed = true
 	m.endProgress(p)
+	p.failed = true
 	m.server.failures.Add(1)
 	m.log.Error("the function of a shard has failed", "shard", p.index, "error", err)
-	if !handedOver {
-		m.recordFailure(p, f, err)
+
+	if handedOver := p.asked && !p.loaded.IsZero(); !handedOver { // an error of its last write does not stop others
+		r.hung = errors.Is(err, ErrLoadTimeout)
+		r.alone = g.active == 0 || r.hung && g.proven == 0
+		g.results = append(g.results, r)
+	}
+	if r.hung && r.alone {
+		m.beginProbation()
 	}
 }
 
-func (m *localMember) recordFailure(p *part, f failure, err error) {
-	f.index, f.text = p.index, shorten(fmt.Sprintf("shard %d: %s", p.index, strings.TrimPrefix(err.Error(), "shard: ")))
-	f.excused, f.alone = m.excused.has(p.index), m.progress.loaded == 0 && (f.hung || m.progress.silent == 0)
-	f.spare = m.anyOther(func(w member) bool { return m.standingOf(w) == good })
+func failurePrefix(index int) string { return fmt.Sprintf("shard %d: ", index) }
 
-	m.health.fail(f, time.Now())
-	m.progress.reportOld = true
+// describeFailure returns an error as one line for a record. A long one loses its middle, because
+// the remedy comes last.
+func describeFailure(index int, err error) string {
+	text := strings.TrimPrefix(err.Error(), "shard: ")
+	text, _, _ = strings.Cut(text, "\ngoroutine ") // the log has the stack
+	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
+	if len(text) > maxErrorBytes {
+		text = text[:maxErrorBytes/2] + " … " + text[len(text)-maxErrorBytes/2:]
+	}
+	return failurePrefix(index) + strings.ToValidUTF8(text, "")
 }
 
 // endProgress stops following a shard.
 func (m *localMember) endProgress(p *part) {
-	if !p.loaded.IsZero() {
-		m.progress.loaded--
+	if !p.failed {
+		m.progress.active--
 	}
 	if p.proven {
 		m.progress.proven--
 	}
-	if p.silent {
-		m.progress.silent--
-	}
 
-	delete(m.progress.late, p.index)
-	p.loaded, p.proven, p.silent = time.Time{}, false, false
+	p.proven = false
+	m.progress.invalidate()
 }
 
 // anyOther reports whether another worker that wants shards matches.
@@ -114,39 +129,13 @@ func (m *localMember) anyOther(match func(member) bool) bool {
 	return slices.ContainsFunc(m.members, func(w member) bool { return w.id != m.id && m.wantsShards(w) && match(w) })
 }
 
-// failedElsewhere returns the shards that have failed on other workers that run shards well.
-func (m *localMember) failedElsewhere() (failed bitmap) {
-	for _, w := range m.members {
-		if w.id != m.id && m.wantsShards(w) && w.Serves {
-			failed = failed.union(w.Failed)
-		}
-	}
-	return failed
-}
-
-// noteLarge notes the shards that have not loaded in time on other workers that run shards well.
-// They probably need longer than the rest, and would never load if each worker gave them up.
-func (m *localMember) noteLarge() {
-	m.large = nil
-	for _, w := range m.members {
-		if w.id != m.id && w.Serves && w.Hung {
-			m.large = m.large.union(w.Failed)
-		}
-	}
-
-	for _, a := range m.progress.loading { // a shard can arrive before the report
-		if a.isCurrent() && m.large.has(a.part.index) {
-			a.part.large = true
-		}
-	}
-}
-
-// checkProgress acts on the shards whose time to load or to prove themselves is over.
+// checkProgress acts on the shards whose time to load or to prove themselves is over, and applies
+// the rules if that is due.
 func (m *localMember) checkProgress() {
 	g := &m.progress
 	for ; len(g.proving) > 0; g.proving = g.proving[1:] {
 		if a := g.proving[0]; a.isCurrent() {
-			if !m.due(a.since.Add(m.health.proof())) {
+			if !m.due(a.since.Add(m.history.proof())) {
 				break
 			}
 			m.prove(a.part)
@@ -155,20 +144,15 @@ func (m *localMember) checkProgress() {
 
 	for ; len(g.loading) > 0; g.loading = g.loading[1:] {
 		if a := g.loading[0]; a.isCurrent() && a.part.loaded.IsZero() {
-			if !m.due(a.since.Add(m.loadLimit)) {
+			if !m.due(a.since.Add(m.set.slowAfter())) {
 				break
 			}
 			m.markLate(a.part)
 		}
 	}
 
-	if len(g.late) > 0 && m.due(g.nextReview) {
-		planned := m.plan.ownerIDs()
-		for _, p := range g.late {
-			m.reviewLate(p, planned)
-		}
-		g.nextReview = time.Now().Add(lateReview)
-		m.due(g.nextReview)
+	for m.needsReview() {
+		m.review(nil)
 	}
 }
 
@@ -179,111 +163,130 @@ func (m *localMember) prove(p *part) {
 		return
 	}
 
-	p.proven, m.served = true, true
+	p.proven = true
 	p.shard.onTrial.Store(false)
 	g.proven++
 	g.handles = g.handles || p.shard.hasHandler()
 	g.slowest = max(g.slowest, p.loaded.Sub(p.started))
-
-	g.reportOld = g.reportOld || g.report.Failing || g.report.Failed.has(p.index)
-	m.health.succeed(p.index)
+	g.results = append(g.results, result{index: p.index, loading: p.loaded.Sub(p.started)})
 }
 
-// markLate reports a shard that has not loaded in time. The data in its slot also ends its move.
+// markLate reports a slow load. The data in the shard's slot also ends its move.
 func (m *localMember) markLate(p *part) {
-	if m.progress.late == nil {
-		m.progress.late = make(map[int]*part)
-	}
-	m.progress.late[p.index], m.progress.nextReview = p, time.Time{}
+	g := &m.progress
+	g.late[p.index] = p
+	g.invalidate()
 
-	if len(m.progress.late) == 1 {
-		m.log.Warn("a shard does not load: its function must call Handle or Draining", "shard", p.index, "timeout", m.loadLimit)
+	if !m.finishesLoads() { // it may give no other sign that it runs well
+		g.results = append(g.results, result{index: p.index, loading: maxDrainTimeout})
+	}
+	if m.set.maxLoads == 0 {
+		m.endTurn(p)
+	}
+
+	if len(g.late) == 1 {
+		m.log.Warn("a shard is still loading: its function has not called Handle or Draining", "shard", p.index, "after", m.set.slowAfter())
 	}
 	if !p.draining {
 		m.annotate(p, ownerRecord{Since: p.since, Loading: true})
 	}
 }
 
-// reviewLate gives up a shard that loads too long if another worker is likely to do better. Without
-// evidence to the contrary, the function may be one that never calls Handle or Draining, and works.
-// planned has the number of shards of each worker.
-func (m *localMember) reviewLate(p *part, planned map[uint64]int) {
-	patience := largeFactor * m.loadLimit << min(m.health.failed[p.index].times, maxDoublings)
-	if p.large && m.set.loadTimeout == 0 && time.Since(p.started) < patience {
-		return
-	}
-
-	takes := func(w member) bool { return w.Reports && m.standingOf(w) == good && !w.Failed.has(p.index) }
-	expected := m.set.loadTimeout > 0 || p.shard.awaited.Load()
-
-	better := m.anyOther(func(w member) bool {
-		hasRoom := w.Max == 0 || planned[w.id] < w.Max
-		return takes(w) && hasRoom && (w.Serves || expected && planned[w.id] == 0)
-	})
-
-	err := fmt.Errorf("%w: its function has not called Handle or Draining within %v", ErrLoadTimeout, m.loadLimit)
-	switch {
-	case better:
-		p.shard.cancel(err)
-		m.followFailure(p)
-	case expected && !p.struck:
-		p.struck = true
-		m.recordFailure(p, failure{hung: true, kept: true}, err)
-	case !expected && !p.silent && !m.health.last.hung && !m.anyServes():
-		p.silent = true // it will give no other sign that it runs well
-		m.progress.silent++
-		m.progress.reportOld = true
-		m.health.succeed(p.index)
-	}
-}
-
-// anyServes reports whether a shard runs well on any worker.
-func (m *localMember) anyServes() bool {
-	return m.progress.proven > 0 || m.anyOther(func(w member) bool { return w.Serves })
-}
-
-// runsShards reports whether this worker has a shard that runs well, as far as it can tell.
-func (m *localMember) runsShards() bool {
-	return m.progress.proven > 0 || m.progress.silent > 0 && !m.health.last.hung
-}
-
-// loadLimitOf returns the time limit for loading among these workers.
-func (s *Set) loadLimitOf(members []member) time.Duration {
-	if s.loadTimeout > 0 {
-		return s.loadTimeout
-	}
-
-	limit := defaultLoadTimeout
-	for _, w := range members {
-		limit = max(limit, 2*time.Duration(w.Load)*time.Second)
-	}
-	return limit
-}
-
-// loadSeconds rounds a time to load up to a power of two, so that it seldom changes. Times that do
-// not affect the default limit are 0.
-func loadSeconds(d time.Duration) uint32 {
-	if 2*d <= defaultLoadTimeout {
-		return 0
-	}
-	return 1 << bits.Len32(uint32(min(d, maxDrainTimeout)/time.Second))
-}
-
-// failures returns the current report of the worker's health.
-func (m *localMember) failures() failureReport {
+func (m *localMember) needsReview() bool {
 	g := &m.progress
-	if g.reportOld || !g.reportEnd.IsZero() && m.due(g.reportEnd) {
-		g.report, g.reportEnd = m.health.report(time.Now())
-		g.reportOld = false
-		if m.health.last.hung && (!g.report.Failing || g.report.Trial > 0) { // see hangsUnnoticed
-			m.markParts()
+	polls := g.verdict.report.Slow != nil || m.history.awaitsComparison()
+	return g.reviewed.IsZero() || len(g.results) > 0 ||
+		!g.verdict.changes.IsZero() && m.due(g.verdict.changes) ||
+		polls && m.due(g.reviewed.Add(reviewInterval))
+}
+
+// review applies the rules, acts on the verdict on this worker, and returns that on the shards. set
+// may be nil.
+func (m *localMember) review(set *setFacts) shardVerdict {
+	g, f := &m.progress, m.facts(set)
+	v := judge(&m.history, f)
+	g.results, g.verdict, g.reviewed = nil, v.worker, f.now
+
+	for _, index := range v.worker.cancel {
+		g.late[index].shard.cancel(notLoaded(f.slow[index]))
+		m.followFailure(g.late[index])
+	}
+
+	if v.worker.unready && !m.isDrained() {
+		m.unready.Store(new(v.worker.report.Error))
+	} else {
+		m.unready.Store(nil)
+	}
+	return v.shards
+}
+
+func (m *localMember) facts(set *setFacts) facts {
+	g := &m.progress
+	f := facts{
+		now:           time.Now(),
+		client:        m.set.client,
+		loadTimeout:   m.set.loadTimeout,
+		results:       g.results,
+		runs:          g.proven > 0 || len(g.late) > 0 && !m.finishesLoads(),
+		runsElsewhere: m.history.awaitsComparison() && m.runsElsewhere(),
+		set:           set,
+	}
+
+	if m.finishesLoads() {
+		f.slow = make(map[int]time.Duration)
+		for index, p := range g.late {
+			f.slow[index] = f.now.Sub(p.started)
 		}
 	}
 
-	if !g.reportEnd.IsZero() {
-		m.due(g.reportEnd)
+	for _, w := range m.members {
+		if w.id != m.id && m.wantsShards(w) {
+			f.others = append(f.others, peer{workerRecord: w.workerRecord, good: m.standingOf(w) == good, planned: m.shares[w.id]})
+		}
 	}
-	return g.report
+	return f
+}
+
+// runsElsewhere reports whether a shard that has failed here has lasted longer on a good worker.
+func (m *localMember) runsElsewhere() bool {
+	holders := make(map[int]*state.Slot)
+	m.replica.View(func(machine *state.Machine) {
+		for index := range m.history.strikes {
+			if holder := head(machine, statepb.QueueName_LOCK, m.set.lock(index)); holder != nil {
+				holders[index] = holder
+			}
+		}
+	})
+
+	now, proof := instant(m.set.manager.agreedTime()), m.history.proof()
+	if last := m.history.last; last.served > 0 {
+		proof += last.loading
+	}
+
+	for index, holder := range holders {
+		owns := func(w member) bool {
+			return w.id == workerOf(holder) && m.standingOf(w) == good && !w.Failed.has(index)
+		}
+		if s := m.factsOf(holder); s.loaded && now.since(s.since) >= proof && m.anyOther(owns) {
+			return true
+		}
+	}
+	return false
+}
+
+// factsOf describes the shard that a slot holds.
+func (m *localMember) factsOf(holder *state.Slot) shardFacts {
+	r := decodeOwner(holder)
+	return shardFacts{since: r.Since, loaded: r.Since > 0 && r.Draining == 0 && !(r.Loading && m.finishesLoads())}
+}
+
+// loadSeconds rounds a time to load up to a power of two, so that it seldom changes. Workers of
+// release 0.5.0 derive their time limit from it. Times that do not affect that are 0.
+func loadSeconds(d time.Duration) uint32 {
+	if 2*d <= slowLoad {
+		return 0
+	}
+	return 1 << bits.Len32(uint32(min(d, maxDrainTimeout)/time.Second))
 }
 
 // failure returns why the shard has failed, nil if it has not. A shard has also failed if its

@@ -14,7 +14,7 @@ import (
 const (
 	minWritePause, maxWritePause = 100 * time.Millisecond, 10 * time.Second
 
-	// The least time between two writes of a worker's record, and if only the text of its error has
+	// The least time between two writes of a worker's record, and if only the details of errors have
 	// changed. All workers read each write.
 	recordPause, errorPause = 50 * time.Millisecond, 10 * time.Second
 )
@@ -23,10 +23,11 @@ const (
 // it is the first worker, the plan. Only the owner of a slot writes it, under the slot's token, so
 // a planner that has lost its session changes nothing.
 type planner struct {
-	settled bool        // the plan is up to date with the members
-	basis   []candidate // what the last plan was made from
-	made    time.Time   // when
-	blocked string      // why it gives shards no owner
+	settled bool         // the plan is up to date with the members
+	basis   []candidate  // what the last plan was made from
+	made    time.Time    // when
+	verdict shardVerdict // likewise
+	blocked string       // why it gives shards no owner
 
 	zonesChecked time.Time // see watchZones
 
@@ -51,41 +52,49 @@ func (m *localMember) publish() {
 		m.finishWrite(c.err)
 	}
 
-	m.updateReadiness()
 	if w.writing != nil || !m.due(w.pauseEnd) {
 		return
 	}
 
 	p := w.plan
-	if !w.settled && m.isPlanner() && m.due(w.refusalEnd) {
+	if m.isPlanner() && (!w.settled || m.ledgerIsDue()) && m.due(w.refusalEnd) {
 		w.refusal = ""
 		p, w.settled = m.nextPlan()
+		m.ledgerIsDue()   // sets the timer
+		m.checkProgress() // likewise
 	}
 
 	record := m.record()
+	record.Apart = p != nil && p.Apart != nil
 	if p.revision() == w.plan.revision() && !m.isDue(record) {
 		return
 	}
 
-	data := encodeWorker(record, p)
+	data, isNew := encodeWorker(record, p), p.revision() != w.plan.revision()
 	w.record, w.plan, w.written, w.size = record, p, time.Now(), len(data)
-	w.writing = m.background(m.mailbox.signal, func() (*queue.Slot, error) { return nil, m.slot.Update(m.ctx, data) })
+	w.writing = m.background(m.mailbox.signal, func() (*queue.Slot, error) {
+		if isNew {
+			m.save(m.slot.Context(), p)
+		}
+		return nil, m.slot.Update(m.ctx, data)
+	})
 }
 
 func (m *localMember) isPlanner() bool { return len(m.members) > 0 && m.members[0].id == m.id }
 
 // record returns what this worker has to report.
 func (m *localMember) record() workerRecord {
-	r, g := m.set.record(), &m.progress
-	r.failureReport = m.failures()
+	r, g := m.firstRecord(), &m.progress
+	r.failureReport = g.verdict.report
 	r.Serves, r.Handles, r.Load, r.Late = g.proven > 0, g.handles, loadSeconds(g.slowest), len(g.late) > 0
+	r.Loads, r.Untried = r.Serves && m.past.loaded.Load(), m.probation.untried
 	r.Unreached, r.Isolated = m.prober.report()
 	if r.Blocked = m.planner.refusal; r.Blocked == "" {
 		r.Blocked = m.planner.blocked
 	}
 
 	oldPlanner := len(m.members) > 0 && !m.members[0].Reports
-	aside := m.isDrained() || m.unreachable[r.Node] || r.Failing && r.Trial == 0
+	aside := m.isDrained() || m.unreachable[r.Node] || r.Failing && r.Trial == 0 && m.history.pauses > 0
 	r.Stays = oldPlanner && aside && !m.isLeaving()
 	r.Leaving = r.Stays || m.isLeaving()
 	return r
@@ -101,28 +110,15 @@ func (m *localMember) isDue(record workerRecord) bool {
 		return false
 	}
 
-	text := record.Error
-	record.Error = stored.Error
-	if !bytes.Equal(encode(record), encode(stored)) {
-		return m.due(m.planner.written.Add(recordPause))
+	if bytes.Equal(encode(record), encode(stored)) {
+		return false
 	}
-	return text != stored.Error && m.due(m.planner.written.Add(errorPause))
-}
 
-// updateReadiness publishes to Manager.Ready whether all shards of this worker fail.
-func (m *localMember) updateReadiness() {
-	if report := m.failures(); report.Failing && !m.runsShards() && !m.isDrained() && !m.sharesFault() {
-		m.unready.Store(new(report.Error))
-	} else {
-		m.unready.Store(nil)
+	record.Error, record.Recent = stored.Error, stored.Recent
+	if bytes.Equal(encode(record), encode(stored)) {
+		return m.due(m.planner.written.Add(errorPause))
 	}
-}
-
-// sharesFault reports whether this worker has worked before, and all others fail, too. Then there is
-// no roll-out to stop and no better node, and their nodes must stay in service for all else.
-func (m *localMember) sharesFault() bool {
-	return m.served && m.anyOther(func(w member) bool { return w.Failing }) &&
-		!m.anyOther(func(w member) bool { return m.standingOf(w) == good })
+	return m.due(m.planner.written.Add(recordPause))
 }
 
 func (m *localMember) finishWrite(err error) {

@@ -127,7 +127,8 @@ func (m *localMember) noteUnreachable(nodes map[string]bool) {
 // settleUnreachable acts on reports that have stayed the same for long enough.
 func (m *localMember) settleUnreachable() {
 	if !maps.Equal(m.unreachable, m.reported) && m.due(m.reportedAt.Add(reportsSettle)) {
-		m.unreachable, m.planner.settled = m.reported, false
+		m.unreachable = m.reported
+		m.updateStandings()
 	}
 }
 

@@ -2,18 +2,20 @@ package shard
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// A set stores everything in the data of its slots, as JSON. So it needs no keys, and nothing stays
-// behind when the last worker has gone. Nodes of several releases read these records: add fields,
-// never rename them.
+// A set stores its state in the data of its slots, as JSON, so nothing stays behind when the last
+// worker has left. Nodes of several releases read these records: add fields, never rename them.
 
 // workerRecord is the first line of a slot in the group of workers. The slot's token is the ID of
 // the worker.
@@ -41,6 +43,15 @@ type workerRecord struct {
 	Isolated  bool     `json:"isolated,omitempty"`  // it can call no node
 
 	Blocked string `json:"blocked,omitempty"` // why the planner gives shards no owner
+
+	// Compares means that the worker sets the fields below, and Recent, Slow and Took, and reads them
+	// if it plans.
+	Compares bool   `json:"compares,omitempty"`
+	Run      uint64 `json:"run,omitempty"`     // its first ID, if it has joined again
+	Resumes  bool   `json:"resumes,omitempty"` // its node has run the set until a session was lost
+	Loads    bool   `json:"loads,omitempty"`   // the functions of the set call Handle or Draining
+	Untried  bool   `json:"untried,omitempty"` // see probation
+	Apart    bool   `json:"apart,omitempty"`   // its plan keeps shards apart
 }
 
 // failureReport is what a worker reports of its health.
@@ -50,13 +61,24 @@ type failureReport struct {
 	Failed  bitmap `json:"failed,omitempty"` // shards that avoid it
 	Error   string `json:"error,omitempty"`  // the last one
 	Hung    bool   `json:"hung,omitempty"`   // that was a shard that has not loaded in time
+
+	Recent []failedAttempt       `json:"recent,omitempty"` // the last ones among Failed
+	Slow   bitmap                `json:"slow,omitempty"`   // shards whose load is slow
+	Took   map[int]time.Duration `json:"took,omitempty"`   // to load the shards that are slow elsewhere
+}
+
+// failedAttempt is the last failure of a shard on a worker.
+type failedAttempt struct {
+	Index  int           `json:"index"`
+	Began  instant       `json:"began"`
+	Lasted time.Duration `json:"lasted,omitempty"` // since then; 0 if it has not loaded
 }
 
 // needsAttention reports whether the slot of a worker may make the status of its set show a problem.
 // It does not decode the record, since each status of a node looks at all workers.
 func needsAttention(s *state.Slot) bool {
 	line, _, _ := bytes.Cut(s.Data, []byte("\n"))
-	return slices.ContainsFunc([]string{`"error":`, `"late":`, `"unreached":`, `"blocked":`}, func(field string) bool {
+	return slices.ContainsFunc([]string{`"error":`, `"late":`, `"unreached":`, `"blocked":`, `"apart":`}, func(field string) bool {
 		return bytes.Contains(line, []byte(field))
 	})
 }
@@ -75,6 +97,9 @@ type plan struct {
 	// Moves and Cause describe the difference from the plan before, for the timeline.
 	Moves int    `json:"moves"`
 	Cause string `json:"cause"`
+
+	Ledger ledger `json:"ledger,omitzero"`
+	Apart  bitmap `json:"apart,omitempty"` // the suspects, and the shards in quarantine
 }
 
 type planWorker struct {
@@ -84,29 +109,47 @@ type planWorker struct {
 	Standing standing `json:"standing,omitempty"`
 	Trial    int      `json:"trial,omitempty"` // the number of its trial, 0 for none
 	Tries    int      `json:"tries,omitempty"` // the shard of that trial
+
+	Run       uint64  `json:"run,omitempty"`       // as in its record
+	Suspected instant `json:"suspected,omitempty"` // when it last got a suspect
 }
+
+// run returns what identifies the worker across its sessions.
+func (w planWorker) run() uint64 { return cmp.Or(w.Run, w.ID) }
 
 // ownerRecord is the data of a slot in a shard's lock, once its owner has started or is late.
 type ownerRecord struct {
-	Since    uint64 `json:"since"`              // agreed time
-	Draining uint64 `json:"draining,omitempty"` // since this agreed time
-	Loading  bool   `json:"loading,omitempty"`  // it has not loaded in time
+	Since    instant `json:"since"`
+	Draining uint64  `json:"draining,omitempty"` // since this agreed time
+	Loading  bool    `json:"loading,omitempty"`  // it has not loaded in time
 }
 
-// record returns the record of a worker of s that has nothing to report.
-func (s *Set) record() workerRecord {
-	w := workerRecord{
-		Node:    s.manager.queues.Name(),
-		Count:   s.count,
-		Weight:  s.weight,
-		Reports: true,
-		Max:     min(s.maxShards, MaxCount),
-		Min:     s.minWorkers,
+// decodeOwner returns the record of a slot in a lock, or the zero record if it has none.
+func decodeOwner(s *state.Slot) (r ownerRecord) {
+	if len(s.Data) == 0 || json.Unmarshal(s.Data, &r) != nil {
+		return ownerRecord{}
+	}
+	return r
+}
+
+// firstRecord returns the record with which the worker joins.
+func (w *worker) firstRecord() workerRecord {
+	s := w.set
+	r := workerRecord{
+		Node:     s.manager.queues.Name(),
+		Count:    s.count,
+		Weight:   s.weight,
+		Reports:  true,
+		Max:      min(s.maxShards, MaxCount),
+		Min:      s.minWorkers,
+		Compares: true,
+		Run:      w.firstID,
+		Resumes:  w.past.interrupted.Load(),
 	}
 	if s.client {
-		w.Client = s.queues.Name()
+		r.Client = s.queues.Name()
 	}
-	return w
+	return r
 }
 
 func encode[T workerRecord | plan | ownerRecord](record T) []byte {
@@ -134,13 +177,18 @@ func decodeWorker(s *state.Slot) workerRecord {
 	w.Leaving = w.Leaving && !w.Stays || s.Revoked
 	w.Max = min(max(w.Max, 0), MaxCount)
 	w.Trial = min(max(w.Trial, 0), math.MaxInt32/2)
+	maps.DeleteFunc(w.Took, func(index int, _ time.Duration) bool { return index < 0 || index >= w.Count })
+	w.Recent = slices.DeleteFunc(w.Recent, func(a failedAttempt) bool { return a.Index < 0 || a.Index >= w.Count })
 	return w
 }
 
 // decodePlan returns the plan in a slot of the group, nil if it has no valid one for this count.
 func decodePlan(s *state.Slot, count int) *plan {
 	_, line, _ := bytes.Cut(s.Data, []byte("\n"))
+	return parsePlan(line, count)
+}
 
+func parsePlan(line []byte, count int) *plan {
 	p := new(plan)
 	if json.Unmarshal(line, p) != nil || len(p.Owners) != count || len(p.Successors) != count {
 		return nil
@@ -149,6 +197,14 @@ func decodePlan(s *state.Slot, count int) *plan {
 		if owner < 0 || p.Successors[i] < none || max(owner, p.Successors[i]) >= len(p.Workers) {
 			return nil
 		}
+	}
+
+	indexes := slices.Collect(p.Apart.all())
+	for _, t := range p.Ledger.Troubles {
+		indexes = append(indexes, t.Index)
+	}
+	if slices.ContainsFunc(indexes, func(i int) bool { return i < 0 || i >= count }) {
+		return nil
 	}
 	return p
 }

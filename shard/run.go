@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,10 +39,9 @@ const (
 //
 // If fn returns nil earlier, the worker keeps the shard, and its handler keeps serving. If fn
 // returns an error or panics, Run logs that and passes the shard to its successor. A worker whose
-// shards keep failing gets no others, and is tried again with one shard after a growing pause. While
-// none of its shards runs, its node is not ready, unless it has worked before and all other workers
-// fail, too. A shard that fails on all workers is tried again after a pause that grows from 100 ms
-// to 30 s. If the node loses its session, Run joins again.
+// shards keep failing gets no others, except for a trial. If they run well elsewhere, its node is not
+// ready. A shard that keeps failing or killing its owners is quarantined; see [Set.Retry]. If the
+// node loses its session, Run joins again.
 //
 // Run blocks until ctx ends or the node leaves. Then it drains all its shards, and returns nil. It
 // waits for that up to four seconds longer than [DrainTimeout]. If functions are still running
@@ -80,6 +80,7 @@ type worker struct {
 	set     *Set
 	fn      func(context.Context, *Shard) error
 	server  *server
+	past    *past
 	replica replica.Replica
 	log     *slog.Logger
 
@@ -89,13 +90,17 @@ type worker struct {
 	wg       sync.WaitGroup // of functions and commands
 
 	mailbox *mailbox
-	flaps   flaps           // belongs to the current localMember
-	health  health          // likewise
 	session replica.Session // of the latest attempt to join
-	joined  bool            // it has been a member
-	served  bool            // a shard has run well
+	firstID uint64          // 0 until its first localMember has ended
 
-	unready atomic.Pointer[string] // the last error, while all its shards fail
+	// These belong to the current localMember.
+	flaps      flaps
+	history    history
+	remembered *plan           // the last one seen, in any session
+	left       map[uint64]bool // its workers that have left in order, by ID
+	yielded    error           // see checkCount
+
+	unready atomic.Pointer[string] // the last error, while it makes its node unready
 
 	mu      sync.Mutex   // guards the fields below
 	running map[int]bool // shards whose function or handlers have not returned
@@ -111,6 +116,7 @@ func newWorker(ctx context.Context, s *Set, fn func(context.Context, *Shard) err
 		returned: make(chan struct{}),
 		mailbox:  newMailbox(),
 		flaps:    make(flaps),
+		left:     make(map[uint64]bool),
 		running:  make(map[int]bool),
 	}
 	w.ctx, w.stop = context.WithCancel(ctx)
@@ -153,6 +159,7 @@ func (w *worker) serve() error {
 		m, err := w.join()
 		if err == nil {
 			m.run()
+			w.firstID = cmp.Or(w.firstID, m.id)
 			backoff.Reset()
 			err = context.Cause(m.session.Context)
 		}
@@ -161,14 +168,14 @@ func (w *worker) serve() error {
 		case err == nil || w.ctx.Err() != nil:
 		case w.set.client && (w.hasLostSession() || errors.Is(err, outcome.ErrSessionEnded)): // only its program can renew it
 			return err
-		case m == nil && w.joined && errors.Is(err, outcome.ErrQuota): // others may free some
+		case m == nil && w.firstID != 0 && errors.Is(err, outcome.ErrQuota): // others may free some
 		case m == nil && !queue.Temporary(err):
 			return err
 		}
 
 		backoff.Sleep(w.ctx)
 	}
-	return nil
+	return w.yielded
 }
 
 // join enters the group of workers.
@@ -187,7 +194,7 @@ func (w *worker) join() (*localMember, error) {
 	slot, err := s.queues.Enter(w.ctx, "join", queue.Request{
 		Kind:  statepb.QueueName_GROUP,
 		Queue: s.group,
-		Data:  encodeWorker(s.record(), nil),
+		Data:  encodeWorker(w.firstRecord(), nil),
 	})
 	if err != nil {
 		return nil, err
@@ -205,7 +212,6 @@ func (w *worker) join() (*localMember, error) {
 		return nil, err
 	}
 
-	w.joined = true
 	return newLocalMember(w, session, slot), nil
 }
 
@@ -229,44 +235,10 @@ func (w *worker) hasLostSession() bool {
 
 // checkLimits calls Set.checkLimits, unless the worker only returns after a loss of its session.
 func (w *worker) checkLimits(id uint64) (err error) {
-	if !w.joined {
+	if w.firstID == 0 {
 		w.replica.View(func(m *state.Machine) { err = w.set.checkLimits(m, id) })
 	}
 	return err
-}
-
-// agreeOnCount waits until all workers ahead of slot use this worker's count. So two workers with
-// different counts never both start. It fails if the first worker uses another count; others with
-// another count fail in the same way, and leave.
-func (w *worker) agreeOnCount(slot *queue.Slot) error {
-	defer w.replica.Listen(w.set.group, w.mailbox.signal)()
-
-	for {
-		var ahead []*state.Slot
-		found := false
-		w.replica.View(func(m *state.Machine) {
-			q, _ := m.Queue(statepb.QueueName_GROUP, w.set.group)
-			if i, ok := q.Find(slot.Token()); ok {
-				ahead, found = slices.Clone(q.Slots[:i]), true
-			}
-		})
-
-		differs := slices.IndexFunc(ahead, func(s *state.Slot) bool { return w.set.checkWorkers(s) != nil })
-		if differs == 0 {
-			return w.set.checkWorkers(ahead[0])
-		}
-		if differs < 0 && found {
-			return nil
-		}
-
-		select {
-		case <-w.mailbox.wake:
-		case <-slot.Context().Done():
-			return outcome.ErrSessionEnded // join again
-		case <-w.ctx.Done():
-			return context.Cause(w.ctx)
-		}
-	}
 }
 
 // start runs the function for a shard, and serves its calls through an entry of the server's table.

@@ -34,6 +34,7 @@ type Set struct {
 	drainTimeout   time.Duration
 	loadTimeout    time.Duration // 0: the default
 	maxMoves       int           // 0: the default
+	maxLoads       int           // 0: the default
 	maxShards      int           // 0: any number
 	minWorkers     int
 	handlerOptions []transport.HandleOption

@@ -33,7 +33,7 @@ type Shard struct {
 	endCalls context.CancelCauseFunc
 
 	started        atomic.Bool // the function has called Handle or Draining, or has returned
-	awaited        atomic.Bool // a call has found no handler
+	signaled       atomic.Bool // it has called Handle or Draining
 	onTrial        atomic.Bool // calls wait, because the function is likely to fail at once
 	draining       chan struct{}
 	signalDraining func()
@@ -85,7 +85,7 @@ func (s *Shard) Fence() (kind, name string, token, first uint64) {
 // The channel is also closed when the shard is lost. Then the context has ended before, and
 // handlers may still be running.
 func (s *Shard) Draining() <-chan struct{} {
-	s.setStarted()
+	s.signal()
 	return s.draining
 }
 
@@ -97,7 +97,7 @@ func (s *Shard) Handle(h transport.Handler) {
 	s.handler = h
 	s.mu.Unlock()
 
-	s.setStarted()
+	s.signal()
 }
 
 func (s *Shard) hasHandler() bool {
@@ -105,6 +105,13 @@ func (s *Shard) hasHandler() bool {
 	defer s.mu.Unlock()
 
 	return s.handler != nil
+}
+
+func (s *Shard) signal() {
+	if !s.signaled.Load() {
+		s.signaled.Store(true)
+		s.setStarted()
+	}
 }
 
 func (s *Shard) setStarted() {
@@ -124,10 +131,7 @@ func (s *Shard) beginCall() (transport.Handler, error) {
 		return nil, errNotOwned
 	case s.closed:
 		return nil, errDraining
-	case s.handler == nil:
-		s.awaited.Store(true)
-		return nil, errNotHandled
-	case s.onTrial.Load():
+	case s.handler == nil || s.onTrial.Load():
 		return nil, errNotHandled
 	}
 

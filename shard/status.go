@@ -2,7 +2,6 @@ package shard
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,7 +60,8 @@ type Info struct {
 	Moving    bool   // the shard has an owner, and the plan names another worker
 	// Draining is how long the owner has been draining the shard. It is 0 in the first second.
 	Draining time.Duration
-	// Loading is how long the owner has been loading the shard. It is 0 within the [LoadTimeout].
+	// Loading is how long the owner has been loading the shard. It is 0 until that is slow; see
+	// [LoadTimeout].
 	Loading time.Duration
 	// Failed is the number of workers on which the shard has failed recently.
 	Failed int
@@ -107,6 +107,7 @@ type content struct {
 	locks          [][]*state.Slot // by index
 	drained        map[string]bool // by node
 	usage          state.Usage
+	valueBytes     uint64 // the limit
 }
 
 // read copies the slots of the set from this node's state.
@@ -115,7 +116,7 @@ func (s *Set) read() (c content, err error) {
 	err = s.manager.replica.View(func(m *state.Machine) {
 		group, _ := m.Queue(statepb.QueueName_GROUP, s.group)
 		c.revision, c.time, c.workers = m.Revision(), m.Time(), slices.Clone(group.Slots)
-		c.drained, c.usage = drainedNodes(m), m.Usage()
+		c.drained, c.usage, c.valueBytes = drainedNodes(m), m.Usage(), m.Limits().GetValueBytes()
 
 		for i := range c.locks {
 			lock, _ := m.Queue(statepb.QueueName_LOCK, s.lock(i))
@@ -164,9 +165,9 @@ func (s *Set) describe(c content) Status {
 		info.Owner, info.Token = queue.Name(holder.Member), holder.Token
 		info.Moving = p != nil && workerOf(holder) != plannedID
 
-		var record ownerRecord
-		if json.Unmarshal(holder.Data, &record) == nil {
-			info.Age = since(record.Since)
+		record := decodeOwner(holder)
+		if record.Since > 0 {
+			info.Age = since(uint64(record.Since))
 		}
 		if record.Loading {
 			info.Age, info.Loading = 0, info.Age
@@ -201,6 +202,9 @@ func (s *Set) describe(c content) Status {
 	}
 
 	status.addReports(records, c.usage)
+	if p != nil {
+		status.addLedger(p, instant(c.time))
+	}
 	return status
 }
 

@@ -1,0 +1,89 @@
+package shard
+
+import (
+	"cmp"
+	"slices"
+)
+
+// withheld stands in for the owner of a shard that must get none, while place runs.
+const withheld = -2
+
+// suspectLoad is what placeSuspects has given a worker.
+type suspectLoad struct{ count, limit int }
+
+func (l suspectLoad) admits(s suspect) bool { return l.count < min(cmp.Or(l.limit, s.limit), s.limit) }
+
+// placeSuspects chooses the workers of the suspects. Those of trials go into owners, so that they
+// displace no other shard. The others become fixed, and count in the balance.
+func (p placement) placeSuspects(owners []int, fixed []bool) {
+	for _, s := range p.verdict.suspects {
+		fixed[s.index] = false
+	}
+
+	// A worker has room unless it is full of shards that balance cannot move.
+	counts, held := countOwned(len(p.workers), owners), countOwned(len(p.workers), p.holders)
+	for i, holder := range p.holders {
+		if fixed[i] && owners[i] == none {
+			counts[holder]++
+		}
+	}
+
+	loads := make([]suspectLoad, len(p.workers))
+	takes := func(w int) bool { return slices.Contains(p.takers, w) && p.workers[w].hasRoom(counts[w]) }
+	give := func(s suspect, w int) {
+		loads[w] = suspectLoad{loads[w].count + 1, min(cmp.Or(loads[w].limit, s.limit), s.limit)}
+		counts[w]++
+		p.current.owners[s.index], fixed[s.index] = w, true
+		if s.trial {
+			owners[s.index] = w
+		}
+	}
+
+	var rest []suspect
+	for _, s := range p.verdict.suspects {
+		switch w := p.current.owners[s.index]; {
+		case owners[s.index] != none:
+		case takes(w) && loads[w].admits(s):
+			give(s, w)
+		default:
+			rest = append(rest, s)
+		}
+	}
+
+	for _, s := range rest {
+		choices := slices.DeleteFunc(slices.Clone(p.takers), func(w int) bool { return !takes(w) })
+		if len(choices) == 0 {
+			continue
+		}
+
+		cost := func(w int) []int {
+			return []int{oneIf(!loads[w].admits(s)), loads[w].count, oneIf(slices.Contains(s.avoid, p.workers[w].node)), held[w], -w}
+		}
+		switch best := slices.MinFunc(choices, func(a, b int) int { return slices.Compare(cost(a), cost(b)) }); {
+		case loads[best].admits(s):
+			give(s, best)
+		case takes(p.holders[s.index]): // a suspicion stops no shard
+			give(s, p.holders[s.index])
+		case s.waits && p.holders[s.index] == none:
+			owners[s.index] = withheld
+		default:
+			give(s, best)
+		}
+	}
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+// apart returns the shards that get no successor, so that only a plan starts them.
+func (v shardVerdict) apart() bitmap {
+	apart := slices.Clone(v.withheld)
+	for _, s := range v.suspects {
+		apart = apart.with(s.index)
+	}
+	return apart
+}

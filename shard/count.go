@@ -1,0 +1,90 @@
+package shard
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// yieldPatience is how long a worker with the count of the set's journals waits for workers with
+// another count to leave. Those of older releases never do.
+const yieldPatience = 30 * time.Second
+
+// agreeOnCount waits until all workers ahead of slot use this worker's count. So two workers with
+// different counts never both start. It fails if the first worker uses another count and does not
+// yield; others with another count fail in the same way, and leave.
+func (w *worker) agreeOnCount(slot *queue.Slot) error {
+	defer w.replica.Listen(w.set.group, w.mailbox.signal)()
+
+	for patience := time.After(yieldPatience); ; {
+		var ahead []*state.Slot
+		found := false
+		w.replica.View(func(m *state.Machine) {
+			q, _ := m.Queue(statepb.QueueName_GROUP, w.set.group)
+			if i, ok := q.Find(slot.Token()); ok {
+				ahead, found = slices.Clone(q.Slots[:i]), true
+			}
+		})
+
+		differs := slices.IndexFunc(ahead, func(s *state.Slot) bool { return w.set.checkWorkers(s) != nil })
+		if differs == 0 && (patience == nil || !w.set.displaces(ahead)) {
+			return w.set.checkWorkers(ahead[0])
+		}
+		if differs < 0 && found {
+			return nil
+		}
+
+		select {
+		case <-w.mailbox.wake:
+		case <-patience:
+			patience = nil
+		case <-slot.Context().Done():
+			return outcome.ErrSessionEnded // join again
+		case <-w.ctx.Done():
+			return context.Cause(w.ctx)
+		}
+	}
+}
+
+// displaces reports whether these workers, which use another count, will yield to a worker of s.
+func (s *Set) displaces(workers []*state.Slot) bool {
+	stays := func(slot *state.Slot) bool {
+		w := decodeWorker(slot)
+		return w.Count == 0 || w.Serves && !w.Leaving
+	}
+	return s.journalCount() == s.count && !slices.ContainsFunc(workers, stays)
+}
+
+// checkCount stops this worker if no shard runs, and another waits with the count of the journals.
+func (m *localMember) checkCount() {
+	if m.isLeaving() || slices.ContainsFunc(m.members, func(w member) bool { return w.Serves }) {
+		return
+	}
+
+	for _, w := range m.members {
+		if w.Count != 0 && w.Count != m.set.count && w.Count == m.set.journalCount() {
+			m.yielded = &CountError{Count: m.set.count, Actual: w.Count, Node: w.Node}
+			m.stop()
+		}
+	}
+}
+
+// journalCount returns the count with which the set's journals were written, 0 if that is unknown.
+func (s *Set) journalCount() (count int) {
+	s.manager.replica.View(func(m *state.Machine) {
+		for item := range m.Range(journal.SetPrefix(s.name), "") {
+			text, _, _ := strings.Cut(strings.TrimPrefix(item.Key, journal.SetPrefix(s.name)), "/")
+			count, _ = strconv.Atoi(text)
+			break
+		}
+	})
+	return count
+}

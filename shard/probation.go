@@ -1,0 +1,100 @@
+package shard
+
+import "time"
+
+// untriedAfter is how long the first load of a worker may take before the planner gives the rest of
+// its share to others.
+const untriedAfter = time.Second
+
+// probation is the state of a localMember that has joined a running set, or whose load has hung, and
+// that has not loaded a shard since. It takes one shard, so that a release that hangs holds up no
+// other. If that loads quickly, the planner never learns of it. The zero value is no probation.
+type probation struct {
+	active  bool
+	trial   int       // the shard that it asks for; none if the plan gives it none
+	asked   time.Time // since when
+	untried bool      // it has been loading for untriedAfter
+}
+
+// hasProvenPeer reports whether another worker has loaded shards that run well.
+func (m *localMember) hasProvenPeer() bool {
+	return m.anyOther(func(w member) bool { return w.Serves && !w.Failing && (w.Loads || w.Handles) })
+}
+
+func (m *localMember) beginProbation() {
+	if !m.probation.active && m.hasProvenPeer() {
+		m.probation = probation{active: true, trial: none}
+		m.chooseTrial()
+		m.markParts()
+	}
+}
+
+func (m *localMember) endProbation() {
+	if m.probation.active {
+		m.probation = probation{}
+		m.markParts()
+	}
+}
+
+// chooseTrial picks one of the shards that the plan gives this worker.
+func (m *localMember) chooseTrial() {
+	b := &m.probation
+	planned := func(index int) bool {
+		owner, _ := m.plan.of(index)
+		return owner == m.id
+	}
+	if b.active && (b.trial == none || !planned(b.trial)) {
+		m.nextTrial()
+	}
+}
+
+// nextTrial picks the next of the shards that the plan gives this worker.
+func (m *localMember) nextTrial() {
+	b := &m.probation
+	from := b.trial + 1
+	b.trial, b.asked = none, time.Now()
+
+	for n := range m.set.count {
+		index := (from + n) % m.set.count
+		if owner, _ := m.plan.of(index); owner == m.id {
+			b.trial = index
+			return
+		}
+	}
+}
+
+// checkProbation follows the trial, and ends a probation that protects no shard any more.
+func (m *localMember) checkProbation() {
+	b, g := &m.probation, &m.progress
+	if !b.active {
+		return
+	}
+
+	b.untried = len(g.late) > 0 || len(g.loading) > 0 && m.due(g.loading[0].since.Add(untriedAfter))
+	switch {
+	case !m.hasProvenPeer():
+		m.endProbation()
+	case m.owned == 0 && b.trial != none && m.due(b.asked.Add(m.set.drainTimeout+returnGrace)): // its owner is stuck
+		m.nextTrial()
+		m.markParts()
+	}
+}
+
+// refusesOnProbation reports whether the probation keeps this worker out of a shard's queue. first
+// is whether it would get the shard at once.
+func (m *localMember) refusesOnProbation(index int, first bool) bool {
+	if !m.probation.active || m.plan == nil {
+		return false
+	}
+
+	owner, _ := m.plan.of(index)
+	known := m.plan.worker(m.id).Standing != good
+	abandoned := first && m.impatient && !m.members[0].Compares // an older planner finds no other owner
+	switch {
+	case known || abandoned || m.plan.Apart.has(index):
+		return owner != m.id
+	case m.owned > 0 || m.history.failing && m.members[0].Reports:
+		return true
+	}
+	return !first && m.probation.trial != none && m.probation.trial != index
+}

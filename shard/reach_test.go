@@ -1,0 +1,61 @@
+package shard
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// reporting returns records from a text such as "a:b,c b: !c: ?d:". Each has a node and those that
+// it cannot call. ! marks a node that is isolated, and ? one of release 0.4.0.
+func reporting(text string) (workers []workerRecord) {
+	for field := range strings.FieldsSeq(text) {
+		node, unreached, _ := strings.Cut(field, ":")
+		workers = append(workers, workerRecord{
+			Node:      strings.TrimLeft(node, "!?"),
+			Reports:   node[0] != '?',
+			Handles:   true,
+			Isolated:  node[0] == '!',
+			Unreached: strings.FieldsFunc(unreached, func(r rune) bool { return r == ',' }),
+		})
+	}
+	return workers
+}
+
+func TestUnreachableNodes(t *testing.T) {
+	for text, want := range map[string]string{
+		"a: b: c:":      "",
+		"a:b b:":        "b",
+		"a:b b:a c:":    "",
+		"a:b,c b:a c:a": "a",
+		"a:b,c !b: !c:": "b c",
+		"a:b,c b:c c:b": "b c",
+		"a:c ?b: ?c:":   "c",
+		"a:b a:b b: c:": "",
+		"a:d b:d c: d:": "d",
+	} {
+		if got := strings.Join(slices.Sorted(maps.Keys(unreachableNodes(reporting(text)))), " "); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestProbeTargets(t *testing.T) {
+	for text, want := range map[string]string{
+		"b:":              "",
+		"b: b: a:":        "a",
+		"a: b: c: d: e:":  "c d",
+		"a: b: ?c: d: e:": "c d e",
+		"a: b: c: d: e:a": "c d a",
+		"a:c b: c: d: e:": "c d e",
+	} {
+		if got := strings.Join(probeTargets("b", reporting(text)), " "); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+
+	if got := probeTargets("b", []workerRecord{{Node: "a"}, {Node: "b"}}); got != nil {
+		t.Errorf("a set without calls checks %v", got)
+	}
+}

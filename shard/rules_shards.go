@@ -1,0 +1,384 @@
+package shard
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/retry"
+)
+
+const (
+	// A shard is a suspect after suspectDeaths of its owners on different nodes, or after loneDeaths
+	// in a set that has one node. It is quarantined after provenDeaths as the only suspect.
+	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
+
+	// A shard is cleared when it has run twice as long as it took to fail, and at least minClearing.
+	// A suspect waits for its turn only if that is at most maxTurn.
+	minClearing, maxTurn = 5 * time.Second, time.Minute
+
+	// failingTime is how long a shard must keep failing after another has started well.
+	failingTime = 30 * time.Second
+	// startSlack is how far apart two shards may start and still be compared.
+	startSlack = 2 * time.Second
+	// holdTime is how long no shard moves after a failure that may be shared.
+	holdTime = 5 * time.Minute
+
+	// The pause of a shard in quarantine. After deaths it grows fourfold from minDeathPause. Errors
+	// harm no other shard, so after those it is a tenth of the time in quarantine.
+	minDeathPause, minErrorPause, maxQuarantinePause = 15 * time.Second, time.Minute, time.Hour
+
+	// A ledger has at most so many deaths, and so many shards with errors.
+	maxDeaths, maxTroubles = 32, 32
+)
+
+// ledger is what the planners remember of the shards. It is part of the plan, and never modified.
+type ledger struct {
+	Deaths   []death   `json:"deaths,omitempty"` // oldest first
+	Troubles []trouble `json:"troubles,omitempty"`
+}
+
+// death is the loss of a worker, for as long as any of its shards may have caused it.
+type death struct {
+	Run    uint64        `json:"run"`
+	Node   string        `json:"node"`
+	At     instant       `json:"at"`
+	Shards bitmap        `json:"shards"`
+	Lasted time.Duration `json:"lasted,omitempty"` // at most, since they had started
+
+	Suspects int  `json:"suspects,omitempty"` // how many of them were suspects afterwards
+	Proven   bool `json:"proven,omitempty"`   // one was the only suspect before
+}
+
+// trouble is a shard that has failed or is in quarantine, until it runs well.
+type trouble struct {
+	Index  int           `json:"index"`
+	Began  instant       `json:"began"`
+	Runs   []uint64      `json:"runs,omitempty"`   // the first two workers on which it has failed
+	Lasted time.Duration `json:"lasted,omitempty"` // its longest attempt that had loaded
+
+	Compared instant `json:"compared,omitempty"` // since when others are known to start well
+	Strikes  int     `json:"strikes,omitempty"`  // its failures since then
+	Last     instant `json:"last,omitempty"`     // when the last of these had begun
+
+	Quarantine quarantine `json:"quarantine,omitzero"`
+}
+
+// quarantine is zero for a shard that is not in quarantine.
+type quarantine struct {
+	Cause    string  `json:"cause"`
+	Kills    int     `json:"kills,omitempty"` // the pauses in a row that a death has caused
+	Revision uint64  `json:"revision"`        // at which the pause has begun
+	Due      instant `json:"due"`             // when it ends
+	Trial    instant `json:"trial,omitempty"` // since when it is tried; 0 in the pause
+}
+
+func (t trouble) isQuarantined() bool { return t.Quarantine.Cause != "" }
+
+// find returns the trouble of a shard, nil if it has none.
+func (l ledger) find(index int) *trouble {
+	if i := slices.IndexFunc(l.Troubles, func(t trouble) bool { return t.Index == index }); i >= 0 {
+		return &l.Troubles[i]
+	}
+	return nil
+}
+
+func (l ledger) isQuarantined(index int) bool {
+	t := l.find(index)
+	return t != nil && t.isQuarantined()
+}
+
+// shardJudge is the state of judgeShards. It changes its own copy of the ledger.
+type shardJudge struct {
+	setFacts
+	failed  bitmap  // on any worker
+	started instant // the latest start of a shard that runs well; 0 for none
+	oneNode bool    // has all workers, and has had all deaths
+}
+
+// judgeShards is the part of judge that concerns the shards.
+func judgeShards(f setFacts) shardVerdict {
+	j := &shardJudge{setFacts: f}
+	j.ledger = ledger{slices.Clone(f.ledger.Deaths), slices.Clone(f.ledger.Troubles)}
+
+	nodes := make(map[string]bool)
+	for _, w := range f.workers {
+		nodes[w.Node], j.failed = true, j.failed.union(w.Failed)
+	}
+	for _, l := range f.losses {
+		nodes[l.Node] = true
+	}
+	for i, d := range j.ledger.Deaths {
+		nodes[d.Node], j.ledger.Deaths[i].Shards = true, slices.Clone(d.Shards)
+	}
+	j.oneNode = len(nodes) == 1
+
+	j.countDeaths()
+	j.countErrors()
+	j.clearShards()
+	j.beginTrial()
+	return j.verdict()
+}
+
+// deathRecord sums up the deaths of a shard's owners.
+type deathRecord struct {
+	deaths, proven int
+	nodes          []string
+	last           death
+	suspect        bool
+	clearing       time.Duration // how long it must run to be cleared
+}
+
+func (j *shardJudge) deathsOf(index int) (r deathRecord) {
+	for _, d := range j.ledger.Deaths {
+		if !d.Shards.has(index) {
+			continue
+		}
+
+		if r.deaths++; r.deaths > 1 { // before the first one it may have run for months
+			r.clearing = min(max(r.clearing, 2*d.Lasted, minClearing), memory)
+		}
+		if d.Proven {
+			r.proven++
+		}
+		if !slices.Contains(r.nodes, d.Node) {
+			r.nodes = append(r.nodes, d.Node)
+		}
+		r.last = d
+	}
+
+	r.clearing = cmp.Or(r.clearing, memory)
+	r.suspect = r.deaths >= suspectDeaths && len(r.nodes) > 1
+	if j.oneNode { // there is no other node to compare with, so only a crash loop counts
+		r.clearing, r.suspect = min(r.clearing, maxProof), r.deaths >= loneDeaths
+	}
+	return r
+}
+
+// suspectsAmong returns those of the shards that are suspects or in quarantine.
+func (j *shardJudge) suspectsAmong(shards []int) []int {
+	return slices.DeleteFunc(slices.Clone(shards), func(i int) bool { return !j.deathsOf(i).suspect && !j.ledger.isQuarantined(i) })
+}
+
+// countDeaths adds the losses to the ledger. A worker that is back has only lost its session.
+func (j *shardJudge) countDeaths() {
+	lives := func(run uint64) bool {
+		return slices.ContainsFunc(j.workers, func(w workerRecord) bool { return w.Run == run })
+	}
+	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return lives(d.Run) })
+
+	// Without a new plan, a shard can kill only its owner and its successor.
+	if shared := len(j.losses) == j.planned && j.planned > 2; shared {
+		return
+	}
+	for _, l := range j.losses {
+		if !lives(l.run()) {
+			j.addDeath(l)
+		}
+	}
+}
+
+// addDeath counts a death against the suspects of the worker or, without any, against all its shards.
+func (j *shardJudge) addDeath(l loss) {
+	shards, started := j.suspectsAmong(l.shards), l.Suspected
+	d := death{Run: l.run(), Node: l.Node, At: j.now, Proven: len(shards) == 1}
+	if len(shards) == 0 {
+		shards, started = l.shards, 0
+	}
+
+	for _, index := range shards {
+		d.Shards, started = d.Shards.with(index), max(started, j.deathsOf(index).last.At)
+	}
+	d.Lasted = min(j.now.since(started), memory)
+
+	j.ledger.Deaths = append(j.ledger.Deaths, d)
+	j.ledger.Deaths[len(j.ledger.Deaths)-1].Suspects = len(j.suspectsAmong(shards))
+	if !d.Proven {
+		return
+	}
+
+	index := shards[0]
+	if r := j.deathsOf(index); r.proven >= provenDeaths || j.ledger.isQuarantined(index) {
+		t := j.open(index, j.now)
+		if r.deaths > 1 {
+			t.Lasted = r.clearing / 2
+		}
+		t.Lasted = max(t.Lasted, min(d.Lasted, r.clearing/2))
+
+		kills := t.Quarantine.Kills + 1
+		pause := retry.Backoff{Min: minDeathPause, Max: maxQuarantinePause}.After(2*kills - 1)
+		cause := fmt.Sprintf("its owners keep dying, the last on %s", l.Node)
+		t.Quarantine = quarantine{Cause: cause, Kills: kills, Revision: j.revision, Due: j.now.add(pause)}
+	}
+}
+
+// open returns the trouble of a shard, which it adds if there is none.
+func (j *shardJudge) open(index int, began instant) *trouble {
+	if j.ledger.find(index) == nil {
+		j.ledger.Troubles = append(j.ledger.Troubles, trouble{Index: index, Began: began})
+	}
+	return j.ledger.find(index)
+}
+
+// countErrors adds the failures that the workers report. It sees each of them several times.
+func (j *shardJudge) countErrors() {
+	for _, w := range j.workers {
+		for _, a := range w.Recent {
+			if j.ledger.find(a.Index) == nil && len(j.ledger.Troubles) >= maxTroubles {
+				continue
+			}
+
+			t := j.open(a.Index, a.Began)
+			t.Lasted = max(t.Lasted, a.Lasted)
+			if len(t.Runs) < 2 && !slices.Contains(t.Runs, w.Run) {
+				t.Runs = append(slices.Clip(t.Runs), w.Run)
+			}
+		}
+	}
+
+	j.compare()
+	for _, w := range j.workers {
+		for _, a := range w.Recent {
+			if t := j.ledger.find(a.Index); t != nil && a.Began > t.Last {
+				j.strike(t, a, w)
+			}
+		}
+	}
+}
+
+// compare notes the shards that fail while others start well. If none starts, it is enough that the
+// others run, and that no second shard has begun to fail at about the same time.
+func (j *shardJudge) compare() {
+	for index, s := range j.shards {
+		if s.since > j.started && j.hasRun(index, startSlack) && !j.failed.has(index) && j.ledger.find(index) == nil {
+			j.started = s.since
+		}
+	}
+
+	for i := range j.ledger.Troubles {
+		t := &j.ledger.Troubles[i]
+		coincides := func(other trouble) bool {
+			return other.Index != t.Index && max(other.Began.since(t.Began), t.Began.since(other.Began)) < 2*holdTime
+		}
+
+		if j.othersStart(*t) || j.started > 0 && !slices.ContainsFunc(j.ledger.Troubles, coincides) {
+			t.Compared = cmp.Or(t.Compared, j.now)
+		} else {
+			t.Compared, t.Strikes = 0, 0
+		}
+	}
+}
+
+// othersStart reports whether another shard has started well since one has begun to fail.
+func (j *shardJudge) othersStart(t trouble) bool {
+	return j.started > 0 && j.started.add(startSlack) >= t.Began
+}
+
+// strike counts a failure against a shard, unless the worker or a shared fault may have caused it.
+func (j *shardJudge) strike(t *trouble, a failedAttempt, w workerRecord) {
+	if t.isQuarantined() {
+		if t.Quarantine.Trial == 0 || a.Began.add(startSlack) < t.Quarantine.Trial {
+			return
+		}
+	} else {
+		shared := len(j.ledger.Troubles) >= maxTroubles || 2*len(j.ledger.Troubles) > len(j.shards)
+		if shared || w.Failing || t.Compared == 0 {
+			return
+		}
+
+		t.Last = a.Began
+		t.Strikes++
+		if t.Strikes < maxStrikes || a.Began.since(t.Compared) < failingTime || len(t.Runs) < min(2, len(j.workers)) {
+			return
+		}
+	}
+
+	cause := fmt.Sprintf("its function keeps failing, last on %s", w.Node)
+	if text, ok := strings.CutPrefix(w.Error, failurePrefix(t.Index)); ok {
+		cause += ": " + text
+	}
+	pause := min(max(j.now.since(t.Began)/10, minErrorPause), maxQuarantinePause)
+	t.Last, t.Quarantine = a.Began, quarantine{Cause: cause, Revision: j.revision, Due: j.now.add(pause)}
+}
+
+// hasRun reports whether a shard has loaded, and has had its owner for d.
+func (j *shardJudge) hasRun(index int, d time.Duration) bool {
+	return j.shards[index].loaded && j.now.since(j.shards[index].since) >= d
+}
+
+// clearShards forgets the failures and deaths of the shards that run well.
+func (j *shardJudge) clearShards() {
+	var cleared bitmap
+	for index, s := range j.shards {
+		r := j.deathsOf(index)
+		survived := s.since > 0 && j.now.since(s.since) >= r.clearing || j.failed.has(index)
+		if r.deaths > 0 && (survived || j.ledger.isQuarantined(index)) {
+			cleared = cleared.with(index)
+		}
+	}
+	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return !d.Shards.remove(cleared) })
+	j.ledger.Deaths = j.ledger.Deaths[max(len(j.ledger.Deaths)-maxDeaths, 0):]
+
+	recovered := false
+	j.ledger.Troubles = slices.DeleteFunc(j.ledger.Troubles, func(t trouble) bool {
+		runs := j.hasRun(t.Index, max(2*t.Lasted, minClearing))
+		recovered = recovered || runs && t.isQuarantined()
+		return runs
+	})
+
+	for i := range j.ledger.Troubles { // the others may have had the same cause
+		if q := &j.ledger.Troubles[i].Quarantine; recovered && q.Kills == 0 {
+			q.Due = min(q.Due, j.now)
+		}
+	}
+}
+
+// beginTrial tries the shard in quarantine that has been due longest, unless another has its turn.
+func (j *shardJudge) beginTrial() {
+	var next *quarantine
+	busy := false
+	for i, t := range j.ledger.Troubles {
+		q := &j.ledger.Troubles[i].Quarantine
+		if j.retries[t.Index] > q.Revision {
+			q.Due = min(q.Due, j.now)
+		}
+
+		busy = busy || q.Trial > 0 && j.now.since(q.Trial) < maxTurn
+		if t.isQuarantined() && q.Trial == 0 && q.Due <= j.now && (next == nil || q.Due < next.Due) {
+			next = q
+		}
+	}
+
+	if next != nil && !busy {
+		next.Trial = j.now
+	}
+}
+
+func (j *shardJudge) verdict() (v shardVerdict) {
+	v.ledger.Deaths = append(v.ledger.Deaths, j.ledger.Deaths...) // nil if it is empty
+	v.ledger.Troubles = append(v.ledger.Troubles, j.ledger.Troubles...)
+
+	// The suspects of a death are divided among the workers, so each further death leaves fewer.
+	parts := max(len(j.workers), 2)
+	for index := range j.shards {
+		if r := j.deathsOf(index); r.suspect {
+			limit := max((r.last.Suspects+parts-1)/parts, 1)
+			v.suspects = append(v.suspects, suspect{index: index, limit: limit, waits: r.clearing <= maxTurn, avoid: r.nodes})
+		}
+	}
+	slices.SortStableFunc(v.suspects, func(a, b suspect) int { return b.limit - a.limit })
+
+	for _, t := range j.ledger.Troubles {
+		switch {
+		case t.Quarantine.Trial > 0:
+			v.suspects = append(v.suspects, suspect{index: t.Index, limit: 1, waits: true, trial: true})
+		case t.isQuarantined():
+			v.withheld = v.withheld.with(t.Index)
+		case len(t.Runs) > 1 && !j.othersStart(t):
+			v.hold = v.hold || j.now.since(t.Began) < holdTime || len(j.ledger.Troubles) >= maxTroubles
+		}
+	}
+	return v
+}
