@@ -39,7 +39,7 @@ func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 
 // DrainShards makes the workers of all sets on a node hand their shards over, and keeps them from
 // getting others until [Node.UndrainShards], also after restarts. It works from any node, and needs
-// no message to the drained one. A shard for which no other worker has room stays where it runs.
+// no message to the drained one. Shards stay where they run while the other workers are full or fail.
 //
 // It blocks until the cluster has recorded that, or until ctx or the node ends. It does not wait for
 // the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the cluster has no such

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
@@ -31,12 +32,12 @@ func (s ShardCaller) At(index int) ShardCaller {
 
 // Call is [Client.CallShard].
 func (s ShardCaller) Call(ctx context.Context, key string, body []byte, o CallOptions) (Reply, error) {
-	return s.c.exchange(ctx, s.request(key, body, o.Header), o)
+	return s.c.exchange(ctx, s.request(key, body, origin.Add(ctx, o.Header)), o)
 }
 
 // Send implements shard.Sender. Applications call shard.Do.
 func (s ShardCaller) Send(ctx context.Context, attempt shard.Request) (transport.Message, error) {
-	r := s.request(attempt.Key, attempt.Event, attempt.Header)
+	r := s.request(attempt.Key, attempt.Event, origin.Add(ctx, attempt.Header))
 	r.query.Set("request-id", attempt.ID)
 	if age := (journal.Request{First: attempt.First}).Age(); age > 0 {
 		r.query.Set("age", age.String())

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
@@ -43,7 +44,7 @@ type ShardEvent struct {
 	// [ShardReady].
 	Index int    `json:"index"`
 	Token uint64 `json:"token"`
-	// LoadedID is set in [ShardOwn] for a worker with a load timeout. A reply with this ID says that
+	// LoadedID is set in [ShardOwn] for a worker that reports loads. A reply with this ID says that
 	// the shard has loaded.
 	LoadedID string `json:"loaded_id,omitempty"`
 	// Cause says why the worker must stop its work.
@@ -57,6 +58,10 @@ type ShardEvent struct {
 	// since an earlier attempt that may have taken effect, 0 if there was none.
 	RequestID string `json:"request_id,omitempty"`
 	Age       Millis `json:"age_ms,omitzero"`
+	// Origin is set in [ShardCall]. Calls to shards that are made for this call must have it in the
+	// header "shard-origin", so that shards answer them while they drain. This package takes it from
+	// the context of the handler.
+	Origin int64 `json:"origin,omitempty"`
 }
 
 // ShardOptions are the options of [Client.RunShards]. For each, 0 is the default.
@@ -68,12 +73,16 @@ type ShardOptions struct {
 	DrainTimeout time.Duration
 	// MaxShards and MinWorkers are, too. They and LoadTimeout need an agent of release 0.5.0.
 	MaxShards, MinWorkers int
-	// LoadTimeout is shard.LoadTimeout. If you set it, the function must call [Shard.Loaded], and
-	// calls wait until then. Otherwise a shard counts as loaded at once.
+	// ReportsLoaded says that the function calls [Shard.Loaded], and makes calls wait until then.
+	// Otherwise a shard counts as loaded at once, so kith can neither limit loads nor notice one that
+	// hangs. It and MaxLoads need an agent of release 0.6.0.
+	ReportsLoaded bool
+	// LoadTimeout and MaxLoads are the options of package shard. Each implies ReportsLoaded.
 	LoadTimeout time.Duration
+	MaxLoads    int
 	// Handler answers the calls by key for a shard whose function runs, each on a goroutine of its
-	// own. The subject of a request is its key. Without a handler, such calls fail. Without a
-	// LoadTimeout, a call can arrive before the function has loaded the shard's state. Calls whose
+	// own. The subject of a request is its key. Without a handler, such calls fail. Without
+	// ReportsLoaded, a call can arrive before the function has loaded the shard's state. Calls whose
 	// key is not UTF-8 fail.
 	Handler func(ctx context.Context, s *Shard, request transport.Message) (transport.Message, error)
 	// Machines says that the function calls shard.Machine.Serve, which then answers all calls in
@@ -100,6 +109,12 @@ func (o ShardOptions) query(count int) url.Values {
 	if o.LoadTimeout != 0 {
 		query.Set("load", o.LoadTimeout.String())
 	}
+	if o.ReportsLoaded {
+		query.Set("loads", "true")
+	}
+	if o.MaxLoads != 0 {
+		query.Set("max-loads", strconv.Itoa(o.MaxLoads))
+	}
 	if o.MaxShards != 0 {
 		query.Set("max-shards", strconv.Itoa(o.MaxShards))
 	}
@@ -124,7 +139,7 @@ type Shard struct {
 	cancel   context.CancelCauseFunc
 	draining context.Context // a child of ctx
 	drain    context.CancelFunc
-	loaded   func() // nil without a load timeout
+	loaded   func() // nil unless the worker reports loads
 
 	mu       sync.Mutex // guards finished, and calls of calls.Add
 	finished bool       // no more calls are started
@@ -151,7 +166,7 @@ func (s *Shard) Fence() (kind, name string, token, first uint64) {
 func (s *Shard) Draining() <-chan struct{} { return s.draining.Done() }
 
 // Loaded reports that the function has loaded the shard's state, so that calls can begin. It does
-// not block. It has no effect without [ShardOptions].LoadTimeout, or a second time.
+// not block. It has no effect without [ShardOptions].ReportsLoaded, or a second time.
 func (s *Shard) Loaded() {
 	if s.loaded != nil {
 		s.loaded()
@@ -425,7 +440,7 @@ func (w *shardWorker) call(s *Shard, e ShardEvent) {
 		request.Body = *e.Body
 	}
 
-	ctx, cancel := context.WithCancel(s.ctx)
+	ctx, cancel := context.WithCancel(origin.With(s.ctx, origin.Stamp(e.Origin)))
 	w.calls.Store(e.ID, cancel)
 	w.running.Go(func() {
 		defer s.calls.Done()

@@ -81,6 +81,7 @@
 //	GET  /shards/{name}          all shards of a set
 //	POST /shards/{name}?key=K    calls the owner of a key; the bodies of request and reply
 //	GET  /shard-of/{name}?key=K  the shard of a key, and its owner
+//	POST /retry-shards/{name}    tries the shards in quarantine now
 //	GET  /drained                the nodes that get no shards
 //	PUT  /drained/{name}         moves all shards away from a node; DELETE ends that
 //	GET  /serve-shards/{name}    makes the client a worker of a set; docs/shards.md has the events

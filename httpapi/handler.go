@@ -221,6 +221,7 @@ func routes() []route {
 		{servePath, []string{get, post}, "with Accept: text/event-stream, offers a function and streams its calls; POST replies to one", (*Handler).serveFunction},
 		{"/shards", read, "the sets of shards, with their workers, owners and moves", (*Handler).shardSets},
 		{"/shards/{name}", []string{get, head, post}, "all shards of a set; POST calls the owner of a key, and returns the reply", (*Handler).shardSet},
+		{"/retry-shards/{name}", []string{post}, "tries the shards in quarantine now", (*Handler).retryShards},
 		{"/drained", read, "the nodes that get no shards", (*Handler).drainedNodes},
 		{"/drained/{name}", []string{put, del}, "PUT moves all shards away from a node; DELETE lets it have shards again", (*Handler).drainNode},
 		{"/shard-of/{name}", read, "the shard of a key in a set, and its owner", (*Handler).shardOf},

@@ -909,6 +909,22 @@ paths:
         - $ref: '#/components/parameters/CallTimeout'
       requestBody: {$ref: '#/components/requestBodies/Message'}
       responses: *reply
+  /retry-shards/{name}:
+    post:
+      tags: [shards]
+      operationId: retryShards
+      summary: Try the shards in quarantine now
+      description: They are tried one after the other. The reply does not wait for that.
+      parameters:
+        - $ref: '#/components/parameters/ShardSet'
+        - {name: shards, in: query, description: 'Indexes, separated by commas. Default: all', schema: {type: string}, example: '3,17'}
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: Those of the shards that are in quarantine
+          content: {application/json: {schema: {$ref: '#/components/schemas/RetriedShards'}}}
+        '404': *noWorkers
+        default: {$ref: '#/components/responses/Error'}
   /drained:
     get:
       tags: [shards]
@@ -931,7 +947,7 @@ paths:
       operationId: drainShards
       summary: Move all shards away from a node
       description: |
-        The node gets no shards until it is undrained, also after a restart. The reply does not wait for the moves. A shard for which no other worker has room stays
+        The node gets no shards until it is undrained, also after a restart. The reply does not wait for the moves. A shard that no other worker can take stays
         where it runs. The status is 400 if the cluster has no such node.
       responses: *drainedNodes
     delete:
@@ -973,7 +989,9 @@ paths:
         - {name: count, in: query, required: true, description: The number of shards. All workers must use the same., schema: {type: integer, minimum: 1, maximum: 16384}}
         - {name: weight, in: query, description: The share of this worker, schema: {type: integer, minimum: 1, maximum: 1000, default: 1}}
         - {name: drain, in: query, description: 'The time from when a shard begins to drain until `stop`. Default: 10 s', schema: {$ref: '#/components/schemas/Duration'}}
-        - {name: load, in: query, description: 'The time limit for loading a shard. With it, reply to the `loaded_id` of `own` when the shard has loaded; calls wait until then.', schema: {$ref: '#/components/schemas/Duration'}}
+        - {name: loads, in: query, description: 'The client replies to the `loaded_id` of `own` when the shard has loaded. Calls wait until then.', schema: {type: boolean}}
+        - {name: load, in: query, description: 'The time limit for loading a shard. It implies `loads`.', schema: {$ref: '#/components/schemas/Duration'}}
+        - {name: max-loads, in: query, description: 'The most shards that load at a time. It implies `loads`.', schema: {type: integer, minimum: 1}}
         - {name: max-shards, in: query, description: The most shards that this worker takes, schema: {type: integer, minimum: 1}}
         - {name: min-workers, in: query, description: The set starts only with so many workers, schema: {type: integer, minimum: 1, default: 1}}
         - {name: calls, in: query, description: The client answers calls by key. Otherwise they fail., schema: {type: boolean}}
@@ -1897,6 +1915,11 @@ components:
         timeout_ms: {type: number, format: double, description: 'The milliseconds until the call is canceled, missing without a limit'}
       example: {kind: call, id: LK4T6Q, peer: bravo, body: 1+2, timeout_ms: 8000}
 
+    RetriedShards:
+      type: object
+      required: [shards]
+      properties:
+        shards: {type: array, items: {type: integer}, description: 'The indexes, sorted'}
     DrainedNodes:
       type: object
       required: [nodes]
@@ -1948,6 +1971,9 @@ components:
         draining_ms: {type: number, format: double, description: 'The milliseconds for which it has been draining, missing in the first second'}
         loading_ms: {type: number, format: double, description: 'The milliseconds for which it has been loading, missing within the time limit'}
         failed: {type: integer, description: The number of workers on which it has failed recently}
+        suspect: {type: boolean, description: 'Its owners keep dying, so it is tried apart from the other suspects.'}
+        quarantine: {type: string, description: Why it is in quarantine}
+        next_trial_ms: {type: number, format: double, description: The milliseconds until a shard in quarantine is tried again}
     ShardOwner:
       type: object
       required: [index]
@@ -1965,7 +1991,8 @@ components:
         id: {type: string, description: 'Identifies the worker, the ownership or the call in the reply'}
         index: {type: integer, description: 'The number of the shard, 0 in `ready`'}
         token: {type: integer, format: int64, description: 'The fencing token, 0 in `ready`'}
-        loaded_id: {type: string, description: 'In `own` with the parameter `load`: the ID of the reply that says that the shard has loaded'}
+        loaded_id: {type: string, description: 'In `own` with the parameter `loads`: the ID of the reply that says that the shard has loaded'}
+        origin: {type: integer, format: int64, description: 'In `call`: give it to the calls to shards that you make for this one, as the message header `shard-origin`. Shards then answer them while they drain.'}
         cause: {type: string, description: Why the work must stop}
         key: {type: string, description: The key of a call}
         peer: {type: string, description: The calling node}

@@ -51,7 +51,7 @@ func TestClientThatDoesNotLoadIsFailing(t *testing.T) {
 		w := set.Workers[0]
 		return set.Shards[0].Loading > 0 && w.Failing && w.MaxShards == 1 && strings.Contains(w.Error, "loading took too long")
 	})
-	if err := a.node.CheckReady(t.Context()); !errors.Is(err, kith.ErrNotReady) {
+	if err := a.node.CheckReady(t.Context()); err != nil {
 		t.Errorf("CheckReady returned %v", err)
 	}
 	if _, err := a.CallShard(t.Context(), "tenants", "key", nil, CallOptions{Timeout: 50 * time.Millisecond}); err == nil {

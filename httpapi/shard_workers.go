@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
@@ -55,12 +56,12 @@ func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	p := parse(r, "count", "weight", "drain", "calls", "machines", "load", "max-shards", "min-workers")
+	p := parse(r, "count", "weight", "drain", "calls", "machines", "load", "loads", "max-loads", "max-shards", "min-workers")
 	count, options := shardOptions(p)
 	worker := &shardWorker{
 		Handler: h,
 		calls:   p.flag("calls") || p.flag("machines"),
-		loads:   p.values.Has("load") || p.flag("machines"),
+		loads:   p.flag("loads") || p.values.Has("load") || p.values.Has("max-loads") || p.flag("machines"),
 		once:    p.flag("machines"),
 		events:  make(chan client.ShardEvent),
 		ended:   make(chan struct{}),
@@ -87,7 +88,7 @@ func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
 		return secondWorker()
 	}
 	defer h.shardWorkers.Delete(id)
-	if err := worker.check(); err != nil {
+	if err := worker.check(ctx); err != nil {
 		return err
 	}
 
@@ -124,6 +125,9 @@ func shardOptions(p *parameters) (count int, options []shard.Option) {
 	if p.values.Has("load") {
 		options = append(options, shard.LoadTimeout(p.duration("load")))
 	}
+	if p.values.Has("max-loads") {
+		options = append(options, shard.MaxLoads(number("max-loads")))
+	}
 	if p.values.Has("max-shards") {
 		options = append(options, shard.MaxShards(number("max-shards")))
 	}
@@ -151,14 +155,20 @@ func (h *Handler) renewedSession(ctx context.Context, r *http.Request) (state.Se
 }
 
 // check returns why the worker cannot join, while the reply can still have a status for that.
-func (w *shardWorker) check() error {
-	if _, err := w.set.Owner(""); err != nil && !errors.Is(err, shard.ErrNoOwner) {
+func (w *shardWorker) check(ctx context.Context) error {
+	_, err := w.set.Owner("")
+	if errors.Is(err, shard.ErrCount) {
+		if stored, _ := journal.StoredCount(ctx, w.set.JournalAdmin().Store, w.set.Name()); stored == w.set.Count() {
+			err = nil // the other workers may yield
+		}
+	}
+	if err != nil && !errors.Is(err, shard.ErrNoOwner) {
 		return err
 	}
 
 	// A second worker of the session would take over the locks of the first.
 	joined := false
-	err := w.node.Sys().View(func(m *state.Machine) {
+	err = w.node.Sys().View(func(m *state.Machine) {
 		group, _ := m.Queue(statepb.QueueName_GROUP, state.ShardPrefix+w.set.Name())
 		joined = slices.ContainsFunc(group.Slots, func(s *state.Slot) bool { return s.Session == w.session.ID })
 	})
@@ -339,6 +349,7 @@ func (w *shardWorker) call(ctx context.Context, s *shard.Shard, once journal.Req
 	call := event
 	call.Key, call.Peer, call.Header, call.Body = m.Subject, m.Peer, m.Header, (*Value)(&m.Body)
 	call.RequestID, call.Age = once.ID, Millis(once.Age())
+	call.Origin = int64(origin.Of(ctx))
 	if !w.send(client.ShardCall, call) {
 		return transport.Message{}, transport.ErrNoHandler // the client has not seen the call
 	}

@@ -43,12 +43,13 @@ func (o output) shards(n Node) {
 
 // shardSet sends the metrics of a set in the whole cluster.
 func (o output) shardSet(set shard.Status) {
-	var unowned, moving, late int
+	var unowned, moving, late, quarantined int
 	var longestDrain time.Duration
 	for _, s := range set.Shards {
 		unowned += truth(s.Owner == "")
 		moving += truth(s.Moving)
 		late += truth(s.Loading > 0)
+		quarantined += truth(s.Quarantine != "")
 		longestDrain = max(longestDrain, s.Draining)
 	}
 
@@ -63,6 +64,7 @@ func (o output) shardSet(set shard.Status) {
 	gauge(o, "kith_shards_failing_workers", "Workers of a set whose shards keep failing.", failing, "set", set.Name)
 	gauge(o, "kith_shards_unreachable_workers", "Workers of a set that the others cannot call.", unreachable, "set", set.Name)
 	gauge(o, "kith_shards_late", "Shards of a set that have been loading for longer than the time limit.", late, "set", set.Name)
+	gauge(o, "kith_shards_quarantined", "Shards of a set that are in quarantine.", quarantined, "set", set.Name)
 	gauge(o, "kith_shards_unowned", "Shards of a set that have no owner.", unowned, "set", set.Name)
 	gauge(o, "kith_shards_moving", "Shards of a set that are to go to another worker.", moving, "set", set.Name)
 	gauge(o, "kith_shards_longest_drain_seconds", "Longest time that a shard of a set has been draining.", longestDrain.Seconds(), "set", set.Name)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -90,6 +91,7 @@ type call struct {
 // run makes all attempts of a request that has passed the middleware.
 func (c call) run(ctx context.Context, request transport.Message) (transport.Message, error) {
 	c.request = request
+	c.request.Header = origin.Add(ctx, request.Header)
 
 	reply, err := c.send(ctx, (*Set).cachedOwner)
 	if mayRetry(err) {

@@ -3,8 +3,6 @@ package shard
 import (
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
@@ -78,13 +76,7 @@ func (m *localMember) checkCount() {
 }
 
 // journalCount returns the count with which the set's journals were written, 0 if that is unknown.
-func (s *Set) journalCount() (count int) {
-	s.manager.replica.View(func(m *state.Machine) {
-		for item := range m.Range(journal.SetPrefix(s.name), "") {
-			text, _, _ := strings.Cut(strings.TrimPrefix(item.Key, journal.SetPrefix(s.name)), "/")
-			count, _ = strconv.Atoi(text)
-			break
-		}
-	})
+func (s *Set) journalCount() int {
+	count, _ := journal.StoredCount(s.manager.replica.Context(), s.journalStore(), s.name)
 	return count
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 )
@@ -85,7 +86,8 @@ func (s *server) admit(ctx context.Context, request transport.Message, next tran
 		return transport.Message{}, errNotOwned
 	}
 
-	handler, err := shard.beginCall()
+	stamp, header := origin.Take(request.Header)
+	handler, err := shard.beginCall(stamp)
 	if err != nil {
 		return transport.Message{}, err
 	}
@@ -94,10 +96,10 @@ func (s *server) admit(ctx context.Context, request transport.Message, next tran
 		handler = shard.journal.Handler(once)
 	}
 
-	call := &callContext{Context: ctx, shard: shard, key: key, handler: handler}
+	call := &callContext{Context: ctx, shard: shard, key: key, handler: handler, stamp: stamp}
 	defer call.end()
 
-	request.Body = body
+	request.Header, request.Body = header, body
 	return next(call, key, request)
 }
 
@@ -126,6 +128,7 @@ type callContext struct {
 	shard   *Shard
 	key     string
 	handler transport.Handler
+	stamp   origin.Stamp // of the request
 
 	mu     sync.Mutex // guards the fields below
 	ended  bool
@@ -143,10 +146,28 @@ func (c *callContext) Done() <-chan struct{} { return c.standard().Done() }
 
 // Value implements context.Context.
 func (c *callContext) Value(key any) any {
-	if _, ok := key.(callKey); ok {
+	switch key.(type) {
+	case callKey:
 		return c
+	case origin.Key:
+		return c.origin()
 	}
 	return c.standard().Value(key)
+}
+
+// origin returns the stamp for the calls that the handler makes. Work that outlasts it has none.
+func (c *callContext) origin() origin.Stamp {
+	c.mu.Lock()
+	ended := c.ended
+	c.mu.Unlock()
+
+	switch {
+	case ended:
+		return 0
+	case c.stamp != 0:
+		return c.stamp
+	}
+	return c.shard.newStamp()
 }
 
 // Err implements context.Context.

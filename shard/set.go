@@ -2,8 +2,6 @@ package shard
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -11,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -99,9 +98,7 @@ func (s *Set) Of(key string) int { return Of(key, s.count) }
 // of the key's SHA-256, as an unsigned big-endian number, modulo count. This never changes, so you
 // can store the result or compute it in another language. Of returns 0 if count is below 1.
 func Of(key string, count int) int {
-	var short [128]byte // avoids an allocation
-	sum := sha256.Sum256(append(short[:0], key...))
-	return int(binary.BigEndian.Uint64(sum[:]) % uint64(max(count, 1)))
+	return int(journal.KeyHash(key) % uint64(max(count, 1)))
 }
 
 // Owner is the owner of a shard.

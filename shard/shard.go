@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
 )
@@ -14,10 +15,11 @@ import (
 // safe for concurrent use, and do not block.
 type Shard struct {
 	// Each call uses these, so they share a line of the processor's cache.
-	mu      sync.Mutex // guards the next three fields
+	mu      sync.Mutex // guards the next four fields
 	handler transport.Handler
 	running int             // calls
 	closed  bool            // new calls are refused
+	horizon origin.Stamp    // see package origin
 	ctx     context.Context // a child of the slot's
 
 	index int
@@ -92,6 +94,8 @@ func (s *Shard) Draining() <-chan struct{} {
 // Handle sets the handler of [Set.Call] for the keys of this shard. Calls wait until there is one.
 // The subject of a request is its key. Calls run concurrently. Their contexts end as those of other
 // handlers do, and also when the shard is lost. A second Handle replaces the handler.
+//
+// A handler that calls shards must pass its context on, so that they answer it while they drain.
 func (s *Shard) Handle(h transport.Handler) {
 	s.mu.Lock()
 	s.handler = h
@@ -122,21 +126,33 @@ func (s *Shard) setStarted() {
 
 // beginCall returns the handler for a call, after which the caller must call endCall, or the reason
 // why the shard refuses it.
-func (s *Shard) beginCall() (transport.Handler, error) {
+func (s *Shard) beginCall(stamp origin.Stamp) (transport.Handler, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	switch {
 	case s.ctx.Err() != nil && !s.closed:
 		return nil, errNotOwned
-	case s.closed:
+	case s.closed && (stamp == 0 || stamp > s.horizon || s.running == 0 || s.calls.Err() != nil):
 		return nil, errDraining
 	case s.handler == nil || s.onTrial.Load():
 		return nil, errNotHandled
 	}
 
 	s.running++
+	s.horizon = max(s.horizon, stamp)
 	return s.handler, nil
+}
+
+// newStamp returns the stamp for a call by a handler whose own request has none.
+func (s *Shard) newStamp() origin.Stamp {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if !s.closed {
+		s.horizon = max(s.horizon, origin.Now())
+	}
+	return s.horizon
 }
 
 func (s *Shard) endCall() {
@@ -153,7 +169,7 @@ func (s *Shard) refuseCalls() {
 	defer s.mu.Unlock()
 
 	if !s.closed {
-		s.closed = true
+		s.closed, s.horizon = true, max(s.horizon, origin.Now())
 		s.checkIdle()
 	}
 }

@@ -38,7 +38,7 @@ workers. For a set that is named like one of the commands below, write "--" firs
 	}
 	a.asksAgent(cmd, a.listShards)
 
-	cmd.AddCommand(a.shardsRunCommand(), a.shardsOwnerCommand(), a.shardsCallCommand(), a.shardsDrainCommand(), a.shardsUndrainCommand())
+	cmd.AddCommand(a.shardsRunCommand(), a.shardsOwnerCommand(), a.shardsCallCommand(), a.shardsRetryCommand(), a.shardsDrainCommand(), a.shardsUndrainCommand())
 	cmd.AddCommand(a.shardsJournalCommand())
 	flagsFirst(cmd)
 	return cmd
@@ -147,6 +147,12 @@ func (a *app) printShards(shards []client.ShardInfo) {
 func shardState(s client.ShardInfo) cell {
 	draining := fmt.Sprintf("draining for %s", span(time.Duration(s.Draining)))
 	switch {
+	case s.Quarantine != "" && s.Owner != "":
+		return cell{"in quarantine, on trial: " + s.Quarantine, bad}
+	case s.Quarantine != "":
+		return cell{fmt.Sprintf("in quarantine, next trial in %s: %s", span(time.Duration(s.NextTrial)), s.Quarantine), bad}
+	case s.Suspect:
+		return cell{"suspect: its owners keep dying", doubt}
 	case s.Owner == "" && s.Failed > 0:
 		return cell{"no owner, has failed on " + phrase.Count(s.Failed, "worker"), bad}
 	case s.Loading > 0:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -48,7 +49,7 @@ can repeat the command and get the first result.`,
 			return err
 		}
 
-		ctx, cancel := c.withTimeout(ctx)
+		ctx, cancel := c.withTimeout(origin.With(ctx, origin.Parse(a.getenv(originVariable))))
 		defer cancel()
 
 		var reply client.Reply

@@ -27,7 +27,7 @@ func (a *app) shardsDrainCommand() *cobra.Command {
 It works through any agent. NODE gets no shards until "kith shards undrain", also after
 a restart.
 
-A shard for which no other worker has room stays where it runs. The exit code is 1 if
+A shard that no other worker can take stays where it runs. The exit code is 1 if
 NODE still has shards after --wait. It is drained all the same.`,
 		Example: `  kith shards drain web-2
   kith shards drain web-2 --wait 0`,
@@ -67,7 +67,7 @@ func awaitDrained(ctx context.Context, c *client.Client, node string, wait time.
 			return nil
 		case time.Now().After(deadline):
 			return &exitError{exitFailed, fmt.Errorf(
-				"%s is drained, but still has %s: they move when another worker has room; `kith shards` lists the moves",
+				"%s is drained, but still has %s: they move when another worker has room and does not fail; `kith shards` lists the moves",
 				node, phrase.Some(left))}
 		case !wakeup.Sleep(ctx, drainPoll):
 			return context.Cause(ctx)

@@ -9,8 +9,8 @@ import (
 	"github.com/kith-go/kith/internal/supervise"
 )
 
-// defaultShardLoad is how long the command of --ready may keep failing for a shard.
-const defaultShardLoad = 20 * time.Second
+// oldAgentLoad is the time limit for --ready with an agent of release 0.5.0, which needs one.
+const oldAgentLoad = 20 * time.Second
 
 // awaitLoaded runs the command of --ready until it succeeds, and then reports that the shard has
 // loaded. It also returns when ctx ends.

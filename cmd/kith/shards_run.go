@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/kv"
@@ -32,6 +32,9 @@ const (
 	maxShardCalls = 64
 	// spareThreads is Go's default limit of threads. Each running command needs another one.
 	spareThreads = 10_000
+
+	// originVariable passes the stamp of a call from --on-call to kith shards call; see package origin.
+	originVariable = "KITH_SHARD_ORIGIN"
 )
 
 // shardsRun is kith shards run.
@@ -43,9 +46,9 @@ type shardsRun struct {
 	count, weight uint32
 	ttl, drain    time.Duration
 
-	maxShards, minWorkers uint32 // 0: not given
-	ready                 string
-	load                  time.Duration // 0: not given
+	maxShards, maxLoads, minWorkers uint32 // 0: not given
+	ready                           string
+	load                            time.Duration // 0: not given
 
 	env   []string        // added to kith's own environment
 	calls chan struct{}   // has an element for each running call
@@ -65,11 +68,12 @@ $KITH_SHARD, from 0, and the fencing token in $KITH_TOKEN. It has no standard in
 When a shard moves, or kith is interrupted, the process group of its COMMAND gets SIGTERM,
 and SIGKILL after --drain. The next owner starts when the group has ended. If COMMAND ends
 by itself, the shard goes to another worker. A worker whose commands keep ending gets no
-shards, and is tried again with one after a growing pause.
+shards, and is tried again with one after a growing pause. A shard whose command keeps
+ending on different workers is quarantined; see "kith shards retry".
 
 --ready is a shell command that succeeds when COMMAND has loaded its shard. Calls wait
-until then. A shard that takes longer than --load-timeout is reported, and goes to another
-worker if one does better.
+until then, and only --max-loads shards load at a time. A slow load is reported. After
+--load-timeout, the shard goes to another worker if one does better.
 
 When the agent or the session is lost, all commands are ended before others get their
 shards, and kith joins again as soon as it can. That also holds when kith is killed or
@@ -102,7 +106,8 @@ as the command of "kith serve" does. It also gets $KITH_SHARD_KEY and $KITH_CALL
 	timeFlag(f, &r.ttl, "ttl", "how long the cluster waits for a worker that does not answer, a `time` (default "+r.ttl.String()+")")
 	f.StringVar(&r.onCall, "on-call", "", "answer calls by key with this shell `command`")
 	f.StringVar(&r.ready, "ready", "", "a shard has loaded when this shell `command` succeeds")
-	timeFlag(f, &r.load, "load-timeout", "how long a shard may load, a `time`; needs --ready (default "+defaultShardLoad.String()+")")
+	timeFlag(f, &r.load, "load-timeout", "how long a shard may load, a `time`; needs --ready")
+	numberFlag(f, &r.maxLoads, "max-loads", "load at most this `number` of shards at a time; needs --ready; 0: 16, or more while loads are fast")
 	numberFlag(f, &r.maxShards, "max-shards", "take at most this `number` of shards; 0: any")
 	numberFlag(f, &r.minWorkers, "min-workers", "start the set only with this `number` of workers (default 1)")
 	a.agentFlags(f)
@@ -120,6 +125,8 @@ func (r *shardsRun) check() error {
 		return usageError(errors.New("--ttl and --drain must be longer than 0"))
 	case r.load != 0 && r.ready == "":
 		return usageError(errors.New("--load-timeout needs --ready"))
+	case r.maxLoads != 0 && r.ready == "":
+		return usageError(errors.New("--max-loads needs --ready"))
 	case len(r.argv) > 0:
 		return checkProgram(r.argv[0])
 	case r.onCall == "":
@@ -166,14 +173,14 @@ func (r *shardsRun) work(ctx context.Context, ready func()) error {
 
 	r.env = append(agent.env(), "KITH_SHARDS="+r.name, fmt.Sprint("KITH_SHARD_COUNT=", r.count))
 	options := client.ShardOptions{
-		Session:      client.SessionOptions{TTL: r.ttl, Grace: r.ttl / graceShare},
-		Weight:       int(r.weight),
-		DrainTimeout: r.drain,
-		MaxShards:    int(r.maxShards),
-		MinWorkers:   int(r.minWorkers),
-	}
-	if r.ready != "" {
-		options.LoadTimeout = cmp.Or(r.load, defaultShardLoad)
+		Session:       client.SessionOptions{TTL: r.ttl, Grace: r.ttl / graceShare},
+		Weight:        int(r.weight),
+		DrainTimeout:  r.drain,
+		MaxShards:     int(r.maxShards),
+		MinWorkers:    int(r.minWorkers),
+		LoadTimeout:   r.load,
+		MaxLoads:      int(r.maxLoads),
+		ReportsLoaded: r.ready != "" && r.load == 0,
 	}
 	if r.onCall != "" {
 		options.Handler = r.answer
@@ -196,6 +203,10 @@ func (r *shardsRun) work(ctx context.Context, ready func()) error {
 	}
 
 	err = c.RunShards(ctx, r.name, int(r.count), r.own, options)
+	if options.ReportsLoaded && r.pool == nil && errors.Is(err, shard.ErrInvalid) {
+		options.ReportsLoaded, options.LoadTimeout = false, oldAgentLoad
+		err = c.RunShards(ctx, r.name, int(r.count), r.own, options)
+	}
 	if r.pool != nil {
 		r.pool.Close()
 	}
@@ -251,7 +262,8 @@ func (r *shardsRun) answer(ctx context.Context, s *client.Shard, m transport.Mes
 		return reply, context.Cause(ctx)
 	}
 
-	cmd := supervise.Command{Line: r.onCall}.Process(r.shardEnv(s, "KITH_SHARD_KEY="+m.Subject, "KITH_CALLER="+m.Peer))
+	env := r.shardEnv(s, "KITH_SHARD_KEY="+m.Subject, "KITH_CALLER="+m.Peer, fmt.Sprintf("%s=%d", originVariable, origin.Of(ctx)))
+	cmd := supervise.Command{Line: r.onCall}.Process(env)
 	return answerWithCommand(ctx, cmd, m.Body, r.stderr, func(ctx context.Context, cmd *exec.Cmd) (*os.ProcessState, error) {
 		return r.pool.Run(ctx, cmd, shardCallEnd)
 	})

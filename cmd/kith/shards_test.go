@@ -25,9 +25,12 @@ func TestShardsUsage(t *testing.T) {
 		"shards run tenants --count 4 --weight 0 true":        "--weight",
 		"shards run tenants --count 4 --drain 0 -- true":      "--drain",
 		"shards run tenants --count 4 --load-timeout 1s true": "--ready",
-		"shards drain":         "1 arg",
-		"shards owner tenants": "2 arg",
-		"shards a b":           "at most 1",
+		"shards run tenants --count 4 --max-loads 2 true":     "--ready",
+		"shards retry":              "1 arg",
+		"shards retry tenants acme": "number of a shard",
+		"shards drain":              "1 arg",
+		"shards owner tenants":      "2 arg",
+		"shards a b":                "at most 1",
 	} {
 		cli(t, strings.Fields(line)...).want(t, exitUsage, text)
 	}
@@ -38,7 +41,7 @@ func TestShardsCommands(t *testing.T) {
 	long.Test(t)
 	kith, api, dir := startAgentForLocks(t)
 	kith("shards").want(t, exitOK, "no set of shards")
-	for _, line := range []string{"shards tenants", "shards owner tenants k", "shards call tenants k body"} {
+	for _, line := range []string{"shards tenants", "shards retry tenants", "shards owner tenants k", "shards call tenants k body"} {
 		kith(strings.Fields(line)...).want(t, exitAbsent, "no workers")
 	}
 
@@ -67,6 +70,8 @@ func TestShardsCommands(t *testing.T) {
 	kith("shards", "owner", "tenants", "acme").want(t, exitOK, fmt.Sprintln(acme.Index, acme.Owner, acme.Token))
 	kith("shards", "call", "tenants", "acme", "hello").want(t, exitOK, fmt.Sprintln(acme.Index, "acme hello"))
 	kith("shards", "call", "tenants", "bad", "hello").want(t, exitFailed, "refused")
+	kith("shards", "retry", "tenants", "0", "2").want(t, exitOK, "nothing to retry")
+	kith("shards", "retry", "tenants", "3").want(t, exitFailed, "there is no shard 3")
 	kith("shards", "run", "tenants", "--count", "4", "true").want(t, exitFailed, "4 shards", "uses 3")
 
 	worker.signal(t, syscall.SIGTERM)

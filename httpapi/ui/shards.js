@@ -32,6 +32,7 @@ function summary(set, { old }) {
 		el("span", {}, count(set.count, "shard"), " on ", count(set.workers.length, "worker")),
 		moving > 0 && mark("warning", `${count(moving, "shard")} moving`),
 		late > 0 && mark("problem", `${count(late, "shard")} loading too long`),
+		set.shards.filter((shard) => shard.quarantine).map((shard) => mark("problem", `shard ${shard.index} is in quarantine: ${shard.quarantine}`)),
 		set.blocked && mark("problem", set.blocked),
 		missing > 0 ? mark("problem", `${count(missing, "shard")} without an owner`) : owned);
 }

@@ -9,6 +9,7 @@ import (
 
 func init() {
 	documentedTypes["DrainedNodes"] = []any{kithclient.DrainedNodes{}}
+	documentedTypes["RetriedShards"] = []any{kithclient.RetriedShards{}}
 	documentedTypes["ShardEvent"] = []any{kithclient.ShardEvent{}}
 	documentedTypes["ShardInfo"] = []any{kithclient.ShardInfo{}}
 	documentedTypes["ShardOwner"] = []any{kithclient.ShardOwner{}}
@@ -19,7 +20,7 @@ func init() {
 
 // shards is a worker with one shard, as a program without package client would be.
 func (c *client) shards() {
-	const serve, id = "/serve-shards/a%2Fb?count=1&weight=2&drain=1m&calls=true&load=1m&max-shards=5&min-workers=1", "X-Client-Id"
+	const serve, id = "/serve-shards/a%2Fb?count=1&weight=2&drain=1m&calls=true&loads=true&max-loads=2&load=1m&max-shards=5&min-workers=1", "X-Client-Id"
 	answer := func(event map[string]any, body string) {
 		c.do(200, "POST", fmt.Sprint("/serve/a%2Fb?id=", event["id"]), body)
 	}
@@ -40,6 +41,9 @@ func (c *client) shards() {
 	c.do(200, "PUT", "/drained/alpha", "")
 	c.do(400, "PUT", "/drained/nobody", "")
 	c.get("/drained")
+	c.do(200, "POST", "/retry-shards/a%2Fb?shards=0", "")
+	c.do(400, "POST", "/retry-shards/a%2Fb?shards=0,x", "")
+	c.do(404, "POST", "/retry-shards/other", "")
 	c.do(200, "DELETE", "/drained/alpha", "")
 
 	c.get("/shards")
