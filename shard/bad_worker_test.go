@@ -84,6 +84,15 @@ func (s *service) checkReady(node string) error {
 	return s.Node(node).CheckReady(within(s.t, time.Second))
 }
 
+func (s *service) wantAllReady() {
+	s.t.Helper()
+	for _, n := range s.Nodes() {
+		if err := s.checkReady(n.Name()); err != nil {
+			s.t.Fatalf("%s: %v", n.Name(), err)
+		}
+	}
+}
+
 func TestBadReleaseFailsNoCall(t *testing.T) {
 	long.Test(t)
 	for name, c := range map[string]struct {
@@ -135,14 +144,15 @@ func TestFailingPlannerAndOnlyWorker(t *testing.T) {
 	withService(t, 2, 8, func(t *testing.T, s *service) {
 		s.run("alpha", failAtOnce)
 		time.Sleep(5 * time.Second)
-		if err := s.checkReady("alpha"); !errors.Is(err, kith.ErrNotReady) {
-			t.Errorf("CheckReady returned %v", err)
+		if err := s.checkReady("alpha"); err != nil || !s.worker("alpha").Failing {
+			t.Errorf("without a better worker: %+v, error %v", s.worker("alpha"), err)
 		}
 
 		s.run("bravo", echo)
 		if n := s.callAll("bravo", 3*time.Second); n > 0 {
 			t.Errorf("%d calls have failed", n)
 		}
+		s.Await("alpha to be unready", func() bool { return errors.Is(s.checkReady("alpha"), kith.ErrNotReady) })
 	})
 }
 
@@ -216,7 +226,10 @@ func TestAllWorkersReturnAfterSharedFault(t *testing.T) {
 		}
 
 		fixed.Store(true)
-		time.Sleep(31 * time.Second)
+		for range 124 {
+			time.Sleep(250 * time.Millisecond)
+			s.wantAllReady()
+		}
 		if n := s.callAll("alpha", time.Second); n > 0 {
 			t.Errorf("%d calls have failed", n)
 		}
@@ -247,10 +260,10 @@ func TestSharedFaultLeavesNodesReady(t *testing.T) {
 		time.Sleep(time.Second)
 
 		close(down)
-		s.run("charlie", fn) // it may be a bad release
+		s.run("charlie", fn)
 		time.Sleep(5 * time.Second)
-		for node, ready := range map[string]bool{"alpha": true, "bravo": true, "charlie": false} {
-			if err := s.checkReady(node); (err == nil) != ready || !s.worker(node).Failing {
+		for _, node := range []string{"alpha", "bravo", "charlie"} {
+			if err := s.checkReady(node); err != nil || !s.worker(node).Failing {
 				t.Errorf("%+v, error %v", s.worker(node), err)
 			}
 		}
@@ -267,7 +280,7 @@ func TestShardThatDoesNotLoadMoves(t *testing.T) {
 		s.run("bravo", func(ctx context.Context, owned *shard.Shard) error {
 			defer func() { cause.Store(context.Cause(ctx)) }()
 			return hang(ctx, owned)
-		})
+		}, shard.LoadTimeout(20*time.Second))
 		time.Sleep(time.Second)
 		s.run("charlie", echo)
 
@@ -290,12 +303,6 @@ func TestLateShardStaysWithoutBetterWorker(t *testing.T) {
 		info := s.status().Shards[0]
 		if err := s.checkReady(info.Owner); info.Loading < 20*time.Second || info.Age != 0 || s.started() != 1 || err != nil {
 			t.Errorf("%d starts, error %v; %+v", s.started(), err, info)
-		}
-
-		// A call shows that it should have a handler. Each worker gets a try.
-		s.callAll("alpha", 45*time.Second)
-		if s.started() != 2 || s.checkReady("alpha") == nil || s.checkReady("bravo") == nil {
-			t.Errorf("%d starts; %+v", s.started(), s.status())
 		}
 	})
 }
@@ -326,57 +333,6 @@ func TestFunctionThatOnlyUsesItsContextRecovers(t *testing.T) {
 			if err := s.checkReady("alpha"); err != nil || s.worker("alpha").Failing {
 				t.Errorf("after %v: %+v, error %v", after, s.worker("alpha"), err)
 			}
-		}
-	})
-}
-
-func TestDefaultLoadTimeoutFollowsTheWorkers(t *testing.T) {
-	long.Test(t)
-	withService(t, 2, 2, func(t *testing.T, s *service) {
-		slow := func(ctx context.Context, owned *shard.Shard) error {
-			time.Sleep(30 * time.Second)
-			return echo(ctx, owned)
-		}
-		s.run("alpha", slow)
-		time.Sleep(35 * time.Second)
-
-		s.run("bravo", slow)
-		time.Sleep(35 * time.Second)
-		if n := s.callAll("alpha", time.Second); n > 0 || s.started() != 3 {
-			t.Errorf("%d starts, %d calls have failed", s.started(), n)
-		}
-	})
-}
-
-func TestLargeShardLoadsAmongSmallOnes(t *testing.T) {
-	long.Test(t)
-	withService(t, 3, 6, func(t *testing.T, s *service) {
-		var attempts atomic.Int32
-		stop := make(map[string]func() error)
-		for _, n := range s.Nodes() {
-			stop[n.Name()] = s.runOn(n, func(ctx context.Context, owned *shard.Shard) error {
-				if owned.Index() == 0 {
-					attempts.Add(1)
-					select {
-					case <-time.After(30 * time.Second):
-					case <-ctx.Done():
-						return ctx.Err()
-					}
-				}
-				return echo(ctx, owned)
-			})
-		}
-
-		time.Sleep(55 * time.Second)
-		if n := s.callAll("alpha", time.Second); n > 0 || attempts.Load() != 2 {
-			t.Fatalf("%d attempts, %d calls have failed", attempts.Load(), n)
-		}
-
-		// The others remember how long it takes.
-		stop[s.status().Shards[0].Owner]()
-		time.Sleep(35 * time.Second)
-		if n := s.callAll("alpha", time.Second); n > 0 || attempts.Load() != 3 {
-			t.Errorf("%d attempts, %d calls have failed", attempts.Load(), n)
 		}
 	})
 }
@@ -482,5 +438,91 @@ func TestFailedMoveDoesNotHoldUpOthers(t *testing.T) {
 		if time.Sleep(2 * time.Second); s.worker("charlie").Owned != 2 {
 			t.Errorf("%+v", s.status().Workers)
 		}
+	})
+}
+
+func TestReleaseThatHangsHoldsUpOneShard(t *testing.T) {
+	long.Test(t)
+	withService(t, 2, 48, func(t *testing.T, s *service) {
+		s.run("alpha", echo)
+		stop := s.run("alpha", echo)
+		s.awaitBalanced(2)
+		time.Sleep(time.Second)
+
+		s.run("bravo", hang)
+		time.Sleep(25 * time.Second)
+		if err := s.checkReady("bravo"); !errors.Is(err, kith.ErrNotReady) {
+			t.Errorf("CheckReady returned %v", err)
+		}
+
+		time.Sleep(9 * time.Minute)
+		if n := s.served(); n != 47 {
+			t.Errorf("%d shards are served", n)
+		}
+		s.Await("the shard to return", func() bool { return s.served() == 48 })
+
+		stop()
+		time.Sleep(10 * time.Second)
+		if n := s.Node("bravo").ShardStats()[0].Acquired; n != 1 || s.served() != 48 || s.checkReady("bravo") == nil {
+			t.Errorf("bravo has started %d shards; %+v", n, s.status().Workers)
+		}
+	})
+}
+
+func TestFailingClientLeavesItsNodeReady(t *testing.T) {
+	withService(t, 2, 4, func(t *testing.T, s *service) {
+		s.run("alpha", echo)
+		client := s.Node("bravo").Client("job", time.Minute)
+		defer client.Close()
+		s.wg.Go(func() { client.Shards(setName, s.count).Run(t.Context(), failAtOnce) })
+
+		time.Sleep(6 * time.Second)
+		if s.wantAllReady(); !s.worker("bravo").Failing {
+			t.Errorf("%+v", s.worker("bravo"))
+		}
+	})
+}
+
+func TestDrainWaitsWhileOthersFail(t *testing.T) {
+	long.Test(t)
+	withService(t, 2, 6, func(t *testing.T, s *service) {
+		s.run("alpha", echo)
+		s.awaitBalanced(1)
+		time.Sleep(time.Second)
+		if err := s.Node("alpha").DrainShards(t.Context(), "alpha"); err != nil {
+			t.Fatal(err)
+		}
+
+		var fixed atomic.Bool
+		s.run("bravo", until(&fixed, failAtOnce))
+		if n := s.callAll("alpha", 10*time.Second); n > 0 {
+			t.Errorf("%d calls have failed", n)
+		}
+
+		fixed.Store(true)
+		s.Await("the drain to finish", func() bool { return s.worker("bravo").Owned == 6 })
+	})
+}
+
+// The database is down, but the shards that have loaded do not need it.
+func TestRunningShardsStayWhileNoneCanLoad(t *testing.T) {
+	long.Test(t)
+	withService(t, 3, 24, func(t *testing.T, s *service) {
+		var up atomic.Bool
+		up.Store(true)
+		s.run("alpha", until(&up, failAtOnce))
+		s.run("bravo", until(&up, failAtOnce))
+		s.awaitBalanced(2)
+		time.Sleep(5 * time.Second)
+
+		up.Store(false)
+		s.run("charlie", until(&up, failAtOnce))
+		time.Sleep(2 * time.Minute)
+		if s.wantAllReady(); s.served() < 21 {
+			t.Errorf("%d shards are served", s.served())
+		}
+
+		up.Store(true)
+		s.awaitBalanced(3)
 	})
 }

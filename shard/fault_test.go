@@ -366,3 +366,24 @@ func TestNoWorkers(t *testing.T) {
 		}
 	})
 }
+
+func TestWrongCountYieldsToThatOfTheJournals(t *testing.T) {
+	withService(t, 2, 2, func(t *testing.T, s *service) {
+		fn := func(ctx context.Context, owned *shard.Shard) error {
+			j, err := shard.OpenJournal(ctx, owned, func(last *int, n int) { *last = n })
+			if err != nil {
+				return err
+			}
+			return j.Append(ctx, 1)
+		}
+		if err := s.set("alpha").Run(within(t, time.Second), fn); err != nil {
+			t.Fatal(err)
+		}
+
+		time.AfterFunc(time.Second, func() { s.run("alpha", fn) })
+		if err := s.Node("bravo").Shards(setName, 3).Run(within(t, time.Minute), fn); !errors.Is(err, shard.ErrCount) {
+			t.Fatalf("with the wrong count, Run returned %v", err)
+		}
+		s.awaitBalanced(1)
+	})
+}

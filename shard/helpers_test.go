@@ -210,3 +210,8 @@ func within(t *testing.T, d time.Duration) context.Context {
 	t.Cleanup(cancel)
 	return ctx
 }
+
+// served returns the number of shards that have loaded.
+func (s *service) served() int {
+	return len(slices.DeleteFunc(s.status().Shards, func(i shard.Info) bool { return i.Age == 0 }))
+}

@@ -119,9 +119,9 @@ func (m *localMember) run() {
 	defer unsubscribe()
 	m.readDrained()
 
-	if m.readGroup(); !m.history.worked {
-		m.beginProbation()
-	}
+	m.readGroup()
+	m.probation.pending = !m.history.worked && (m.plan != nil || m.hasProvenPeer())
+	m.checkProbation()
 
 	for m.hasSession() {
 		m.next, m.now = time.Time{}, 0

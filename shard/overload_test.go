@@ -222,3 +222,16 @@ func TestNodeForgetsSetsThatHaveEnded(t *testing.T) {
 		}
 	})
 }
+
+func TestMinWorkersDoesNotStopASetThatHasRun(t *testing.T) {
+	long.Test(t)
+	withService(t, 3, 6, func(t *testing.T, s *service) {
+		s.runAll(echo, shard.MinWorkers(3))
+		s.Partition([]string{"alpha"}, []string{"bravo"}, []string{"charlie"})
+		time.Sleep(10 * time.Second)
+
+		s.Kill("alpha")
+		s.Heal()
+		s.awaitBalanced(2)
+	})
+}

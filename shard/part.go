@@ -46,6 +46,7 @@ type part struct {
 	deferred bool        // it is in localMember.deferred
 
 	failures int
+	refused  bool      // its last command has failed
 	pauseEnd time.Time // it does not enter the queue before
 }
 
@@ -134,7 +135,7 @@ func (m *localMember) collect(p *part) bool {
 			return false
 		}
 
-		p.command, p.slot = nil, c.slot
+		p.command, p.slot, p.refused = nil, c.slot, c.err != nil
 		if c.err != nil {
 			if !queue.Temporary(c.err) && m.replica.Context().Err() == nil && time.Since(m.complained) >= complaintPause {
 				m.complained = time.Now()
@@ -218,12 +219,19 @@ func (m *localMember) stepAbsent(p *part, lock lockView) {
 		if p.moving == nil || m.isLeaving() {
 			m.removePart(p)
 		}
-	case time.Now().Before(p.pauseEnd):
+	case time.Now().Before(p.pauseEnd) && !m.isTrial(p):
 	case m.isRunning(p.index): // the function of an earlier session has not returned
 	case m.declines(p, lock.length == 0):
 	case owner == m.id || lock.owner != none || givenUp || m.impatient:
 		m.enter(p)
 	}
+}
+
+// isTrial reports whether a shard that has failed here is the one of the trial that this worker asks
+// for. The worker's pause has then taken the place of the shard's.
+func (m *localMember) isTrial(p *part) bool {
+	entry := m.plan.worker(m.id)
+	return !p.refused && entry.Trial > 0 && entry.Trial == m.progress.verdict.report.Trial && entry.Tries == p.index
 }
 
 // stepQueued is the step of a worker that has a slot and has not started the function.

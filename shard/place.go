@@ -241,17 +241,22 @@ func (p placement) balance(next assignment, failed bitmap, fixed []bool) {
 	var shards []int
 	var current assignment
 	for i, owner := range p.current.owners {
-		if next.owners[i] != none || failed.has(i) {
+		// A shard on trial is likely to come back, so no other takes its place.
+		lent := next.owners[i] >= 0 && p.tries[next.owners[i]] == i && owner != none && p.workers[owner].limit == 0
+		if next.owners[i] != none && !lent || failed.has(i) {
 			continue
 		}
 
-		shards, rules.fixed = append(shards, i), append(rules.fixed, fixed[i])
+		shards, rules.fixed = append(shards, i), append(rules.fixed, fixed[i] || lent)
 		current.owners = append(current.owners, takerOf[owner])
 		current.successors = append(current.successors, takerOf[p.current.successors[i]])
 	}
 
 	result := assign(weights, rules, current)
 	for n, i := range shards {
+		if next.owners[i] != none {
+			continue
+		}
 		if t := result.owners[n]; t != none {
 			next.owners[i] = p.takers[t]
 		}

@@ -10,7 +10,8 @@ const untriedAfter = time.Second
 // that has not loaded a shard since. It takes one shard, so that a release that hangs holds up no
 // other. If that loads quickly, the planner never learns of it. The zero value is no probation.
 type probation struct {
-	active  bool
+	pending bool      // it must load a shard
+	active  bool      // and another worker has shown that this is possible
 	trial   int       // the shard that it asks for; none if the plan gives it none
 	asked   time.Time // since when
 	untried bool      // it has been loading for untriedAfter
@@ -21,19 +22,11 @@ func (m *localMember) hasProvenPeer() bool {
 	return m.anyOther(func(w member) bool { return w.Serves && !w.Failing && (w.Loads || w.Handles) })
 }
 
-func (m *localMember) beginProbation() {
-	if !m.probation.active && m.hasProvenPeer() {
-		m.probation = probation{active: true, trial: none}
-		m.chooseTrial()
-		m.markParts()
-	}
-}
-
 func (m *localMember) endProbation() {
 	if m.probation.active {
-		m.probation = probation{}
 		m.markParts()
 	}
+	m.probation = probation{}
 }
 
 // chooseTrial picks one of the shards that the plan gives this worker.
@@ -63,18 +56,20 @@ func (m *localMember) nextTrial() {
 	}
 }
 
-// checkProbation follows the trial, and ends a probation that protects no shard any more.
+// checkProbation follows the other workers and the trial.
 func (m *localMember) checkProbation() {
 	b, g := &m.probation, &m.progress
+	if active := b.pending && m.hasProvenPeer(); active != b.active {
+		*b = probation{pending: true, active: active, trial: none}
+		m.chooseTrial()
+		m.markParts()
+	}
 	if !b.active {
 		return
 	}
 
 	b.untried = len(g.late) > 0 || len(g.loading) > 0 && m.due(g.loading[0].since.Add(untriedAfter))
-	switch {
-	case !m.hasProvenPeer():
-		m.endProbation()
-	case m.owned == 0 && b.trial != none && m.due(b.asked.Add(m.set.drainTimeout+returnGrace)): // its owner is stuck
+	if m.owned == 0 && b.trial != none && m.due(b.asked.Add(m.set.drainTimeout+returnGrace)) { // its owner is stuck
 		m.nextTrial()
 		m.markParts()
 	}

@@ -93,7 +93,7 @@ func (m *localMember) followFailure(p *part) {
 		g.results = append(g.results, r)
 	}
 	if r.hung && r.alone {
-		m.beginProbation()
+		m.probation.pending = true
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 const (
 	// A shard is a suspect after suspectDeaths of its owners on different nodes, or after loneDeaths
-	// in a set that has one node. It is quarantined after provenDeaths as the only suspect.
+	// on one. It is quarantined after provenDeaths as the only suspect.
 	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
 
 	// A shard is cleared when it has run twice as long as it took to fail, and at least minClearing.
@@ -150,9 +150,9 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 	}
 
 	r.clearing = cmp.Or(r.clearing, memory)
-	r.suspect = r.deaths >= suspectDeaths && len(r.nodes) > 1
+	r.suspect = r.deaths >= suspectDeaths && len(r.nodes) > 1 || r.deaths >= loneDeaths
 	if j.oneNode { // there is no other node to compare with, so only a crash loop counts
-		r.clearing, r.suspect = min(r.clearing, maxProof), r.deaths >= loneDeaths
+		r.clearing = min(r.clearing, maxProof)
 	}
 	return r
 }

@@ -51,7 +51,8 @@ func (p *plan) mustOutlive(minWorkers int) bool {
 	}
 	delete(nodes, "")
 
-	return len(p.Ledger.Deaths) > 1 || p.Apart != nil || len(nodes) <= 2 || len(p.workerIDs()) < minWorkers
+	unwitnessed := len(nodes) == 2 || len(nodes) == 1 && len(p.Owners) > 1 // or there is nothing else to protect
+	return len(p.Ledger.Deaths) > 1 || p.Apart != nil || unwitnessed || len(p.workerIDs()) < minWorkers
 }
 
 // onlyErrorsSince reports whether p can differ from an earlier plan, which may be nil, only because

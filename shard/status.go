@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -230,27 +231,39 @@ func (s *Status) addReports(records []workerRecord, usage state.Usage) {
 
 // Sets describes all sets that have workers, by name. Applications call Node.ShardSets.
 func (m *Manager) Sets() ([]Status, error) {
-	return m.describeSets(func([]*state.Slot, state.Usage) bool { return true })
+	return m.describeSets(func(*state.Machine, state.Queue) bool { return true })
 }
 
 // TroubledSets is Sets for the sets that may have a problem. It costs little while there are none.
 // Applications call Node.Status.
-func (m *Manager) TroubledSets() ([]Status, error) {
-	return m.describeSets(func(workers []*state.Slot, usage state.Usage) bool {
-		return isFull(usage) || slices.ContainsFunc(workers, needsAttention)
-	})
+func (m *Manager) TroubledSets() ([]Status, error) { return m.describeSets(isTroubled) }
+
+// isTroubled reports whether the status of a group's set may show a problem. It decodes no lock.
+func isTroubled(m *state.Machine, group state.Queue) bool {
+	if slices.ContainsFunc(group.Slots, needsAttention) {
+		return true
+	}
+
+	owned, drained, prefix := 0, drainedNodes(m), group.Name+"/"
+	for lock := range m.Queues(statepb.QueueName_LOCK, prefix, "") {
+		if holder := lock.Slots[0]; drained[queue.Name(holder.Member)] || bytes.Contains(holder.Data, []byte(`"draining":`)) {
+			return true
+		}
+		owned += oneIf(!strings.Contains(lock.Name[len(prefix):], "/")) // or it belongs to another set
+	}
+	return owned < decodeWorker(group.Slots[0]).Count
 }
 
 // describeSets describes the sets that match, by name.
-func (m *Manager) describeSets(match func(workers []*state.Slot, usage state.Usage) bool) ([]Status, error) {
-	var groups [][]*state.Slot
-	var usage state.Usage
+func (m *Manager) describeSets(match func(m *state.Machine, group state.Queue) bool) ([]Status, error) {
+	var firsts []*state.Slot
 	var names []string
 	err := m.replica.View(func(machine *state.Machine) {
 		for q := range machine.Queues(statepb.QueueName_GROUP, state.ShardPrefix, "") {
-			groups, names = append(groups, slices.Clone(q.Slots)), append(names, strings.TrimPrefix(q.Name, state.ShardPrefix))
+			if match(machine, q) {
+				firsts, names = append(firsts, q.Slots[0]), append(names, strings.TrimPrefix(q.Name, state.ShardPrefix))
+			}
 		}
-		usage = machine.Usage()
 	})
 	if err != nil {
 		return nil, notDone("list shards", "", err)
@@ -258,11 +271,7 @@ func (m *Manager) describeSets(match func(workers []*state.Slot, usage state.Usa
 
 	var all []Status
 	for i, name := range names {
-		if !match(groups[i], usage) {
-			continue
-		}
-
-		status, err := m.Set(name, decodeWorker(groups[i][0]).Count).Status()
+		status, err := m.Set(name, decodeWorker(firsts[i]).Count).Status()
 		switch {
 		case err == nil:
 			all = append(all, status)

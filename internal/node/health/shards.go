@@ -17,6 +17,10 @@ var (
 	workerFailing = kind{"worker-failing", problem, aboutShards, unhealthy}
 	// The other workers cannot call a worker.
 	workerUnreachable = kind{"worker-unreachable", problem, aboutShards, unhealthy}
+	// A shard keeps failing or killing its owners, and is tried only rarely.
+	shardQuarantined = kind{"shard-quarantined", problem, aboutShards, unhealthy}
+	// The owners of shards keep dying.
+	shardSuspect = kind{"shard-suspect", warning, aboutShards, 0}
 	// Shards have no owner.
 	shardUnowned = kind{"shard-unowned", problem, aboutShards, unhealthy}
 	// Shards load slowly, and calls wait.
@@ -53,6 +57,7 @@ func (d *diagnosis) shards(sets []shard.Status) {
 	for _, set := range sets {
 		d.failingWorkers(set)
 		d.unreachableWorkers(set)
+		d.suspectShards(set)
 		d.lateShards(set)
 		d.unownedShards(set)
 		d.stuckShards(set)
@@ -116,6 +121,25 @@ func (d *diagnosis) drainedWorkers(set shard.Status) {
 	}
 }
 
+// suspectShards adds the shards that are in quarantine, and those that may kill their owners.
+func (d *diagnosis) suspectShards(set shard.Status) {
+	var suspects []int
+	for _, s := range set.Shards {
+		if s.Quarantine != "" {
+			d.add(shardQuarantined, set.Name, "shard %d of %q is in quarantine: %s", s.Index, set.Name, s.Quarantine).
+				remedy("; fix the cause, then run `kith shards retry %s %d`", set.Name, s.Index)
+		}
+		if s.Suspect {
+			suspects = append(suspects, s.Index)
+		}
+	}
+
+	if suspects != nil {
+		d.add(shardSuspect, set.Name, "the owners of %s of %q keep dying", nameShards(suspects), set.Name).
+			remedy(": look for the cause in their logs")
+	}
+}
+
 // lateShards adds the shards that have been loading for too long, by their owner.
 func (d *diagnosis) lateShards(set shard.Status) {
 	byNode, longest := make(map[string][]int), make(map[string]time.Duration)
@@ -140,6 +164,7 @@ func (d *diagnosis) unownedShards(set shard.Status) {
 	byNode := make(map[string][]int)
 	for _, s := range set.Shards {
 		switch {
+		case s.Quarantine != "":
 		case s.Failed > 0 && s.Age == 0 && (s.Owner == "" || s.Failed > 1): // also during another attempt
 			failed = append(failed, s.Index)
 		case s.Owner != "":
