@@ -27,7 +27,6 @@ import (
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
-	"github.com/kith-go/kith/shard"
 )
 
 // Version is the version of this library.
@@ -60,7 +59,7 @@ type Node struct {
 	queues     *queue.Manager  // of locks and groups
 	handles    *remote.Handles // of clients
 	services   *services.Owner
-	shards     *shard.Manager
+	shards     *shardManager
 	backups    *autobackup.Scheduler
 	timeline   *timeline.Log
 	started    chan struct{} // closed when all of these are set

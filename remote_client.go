@@ -10,7 +10,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
-	"github.com/kith-go/kith/shard"
 )
 
 // Client acts in the cluster for a program that is not a node, as the HTTP API does for its callers.
@@ -36,7 +35,7 @@ type Client struct {
 	replica remote.Replica
 	remote  *remote.Handle
 	keys    *kv.Store
-	shards  *shard.Manager
+	shards  *shardManager
 }
 
 // Client returns the client with this ID. It does not block; call [Client.Close] when you no longer

@@ -6,6 +6,10 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
+//lint:file-ignore SA1019 shard.Manager is deprecated for applications only.
+
+type shardManager = shard.Manager
+
 // Shards returns the set of count shards with this name, from 1 to [shard.MaxCount]. It is shared by
 // the whole cluster: the nodes that call its Run divide the shards among themselves, and any node
 // can call the owner of a key. All of them must use the same count. If the name, the count or an
@@ -59,7 +63,7 @@ func (n *Node) UndrainShards(ctx context.Context, node string) error {
 func (n *Node) DrainedNodes() ([]string, error) { return n.shards.Drained() }
 
 // newShards returns the manager of this node's shards.
-func (n *Node) newShards() *shard.Manager {
+func (n *Node) newShards() *shardManager {
 	m := shard.NewManager(shard.Parts{
 		Queues:       n.queues,
 		Messages:     n.messages.Messenger,

@@ -14,20 +14,23 @@
 //
 //	reply, err := tenants.Call(ctx, "acme", body)
 //
+// Most programs need only [Set.Run], [Set.Call] and [Shard]. Skip Manager, Parts and the methods
+// JournalHost and JournalAdmin: they connect the packages of kith.
+//
 // # Ownership
 //
 // Each shard is a lock, and has the guarantees of package lock: the context of an owner ends before
 // the next owner starts, and each owner has a higher fencing token than the one before. Without a
 // majority of the voters, all shards stop.
 //
-// The workers, one for each call of [Set.Run], form a group. Its leader writes a plan that names
-// the owner and the successor of each shard. Both enter the queue of the shard's lock. So the end
-// of a session passes all its shards on at once, without the planner. A wrong or old plan costs
-// balance, never safety.
+// The oldest worker plans an owner and a successor for each shard, so the end of a session passes
+// all its shards on at once. A wrong or old plan costs balance, never safety.
 //
-// Each worker reports in its slot of the group which shards have failed there, and which nodes it
-// cannot call. The planner keeps shards away from workers that fail, cannot be called, are drained,
-// or are at their [MaxShards].
+// # Failures
+//
+// A shard whose function fails goes to another worker. One that keeps failing or killing its owners
+// is quarantined; see [Set.Retry]. A worker whose shards keep failing gets no others, except for a
+// trial. A fault that all workers share makes no node unready. [Set.Status] shows all of that.
 //
 // # Two signals
 //
@@ -36,5 +39,6 @@
 //
 // # State
 //
-// [OpenJournal] keeps state that follows a shard to its next owner, also after a crash.
+// [OpenMachine] keeps state that follows a shard to its next owner, also after a crash. [Do] applies
+// an event to it exactly once, from any node. [Reshard] changes the number of shards.
 package shard

@@ -20,8 +20,9 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-// Manager has the shards of one node. Only kith itself has one: applications call Node.Shards. It
-// is safe for concurrent use.
+// Manager has the shards of one node. It is safe for concurrent use.
+//
+// Deprecated: Only package kith uses it. Applications call Node.Shards.
 type Manager struct {
 	queues   *queue.Manager
 	replica  replica.Replica
@@ -60,7 +61,9 @@ type idleServer struct {
 	since time.Time
 }
 
-// Parts are the parts of a node that its shards need. Only kith itself has them.
+// Parts are the parts of a node that its shards need.
+//
+// Deprecated: Only package kith uses it. Applications call Node.Shards.
 type Parts struct {
 	Queues   *queue.Manager       // of the node's session
 	Messages *transport.Messenger // for calls
@@ -79,7 +82,9 @@ type Parts struct {
 	Zone func(node string) (zone string, known bool)
 }
 
-// NewManager returns the manager of a node. Applications call Node.Shards.
+// NewManager returns the manager of a node.
+//
+// Deprecated: Only package kith uses it. Applications call Node.Shards.
 func NewManager(node Parts) *Manager {
 	return &Manager{
 		queues:       node.Queues,

@@ -376,7 +376,7 @@ func (j *shardJudge) verdict() (v shardVerdict) {
 			v.suspects = append(v.suspects, suspect{index: t.Index, limit: 1, waits: true, trial: true})
 		case t.isQuarantined():
 			v.withheld = v.withheld.with(t.Index)
-		case len(t.Runs) > 1 && !j.othersStart(t):
+		case len(t.Runs) > 1 && !j.othersStart(t) && !j.hasRun(t.Index, 2*t.Lasted):
 			v.hold = v.hold || j.now.since(t.Began) < holdTime || len(j.ledger.Troubles) >= maxTroubles
 		}
 	}

@@ -167,7 +167,7 @@ func (h *history) avoid(r result, now time.Time) {
 	if r.served < maxProof {
 		a := failedAttempt{Index: r.index, Began: r.began}
 		if r.served > 0 {
-			a.Lasted = (r.loading + r.served).Round(time.Second)
+			a.Lasted = (r.loading + r.served).Truncate(minProof) + minProof // seldom changes
 		}
 		h.recent = append(slices.DeleteFunc(h.recent, func(old failedAttempt) bool { return old.Index == r.index }), a)
 		h.recent = h.recent[max(len(h.recent)-maxRecent, 0):]
