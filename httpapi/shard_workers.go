@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -16,11 +15,9 @@ import (
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/api/origin"
+	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/queue"
-	"github.com/kith-go/kith/internal/raft/remote"
-	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -34,7 +31,7 @@ type shardWorker struct {
 	*Handler
 	client  *kith.Client
 	set     *shard.Set
-	session state.Session
+	session backend.Session
 	calls   bool // the client answers calls by key
 	loads   bool // the client reports when a shard has loaded
 	once    bool // the client recognizes repeated requests
@@ -105,7 +102,7 @@ func (h *Handler) serveShards(w http.ResponseWriter, r *http.Request) error {
 // secondWorker returns the error for a session that has joined the set before.
 func secondWorker() error {
 	const text = "the session has a worker of this set, or its locks; end the session and open another"
-	return notDone(fmt.Errorf("%w: %s", queue.ErrTaken, text))
+	return notDone(fmt.Errorf("%w: %s", lock.ErrTaken, text))
 }
 
 // shardOptions returns the count and the options that the parameters ask for. Package shard checks
@@ -138,20 +135,20 @@ func shardOptions(p *parameters) (count int, options []shard.Option) {
 }
 
 // renewedSession returns the session that the client of r renews itself, from a current state.
-func (h *Handler) renewedSession(ctx context.Context, r *http.Request) (state.Session, error) {
+func (h *Handler) renewedSession(ctx context.Context, r *http.Request) (backend.Session, error) {
 	req, err := newRequester(r)
 	if err != nil {
-		return state.Session{}, err
+		return backend.Session{}, err
 	}
 	if req.id == "" {
-		return state.Session{}, invalid("a worker needs a session: open one with POST /sessions/ID, and send the header %s",
+		return backend.Session{}, invalid("a worker needs a session: open one with POST /sessions/ID, and send the header %s",
 			httpwire.ClientHeader)
 	}
 
 	if err := h.node.Sys().Barrier(ctx); err != nil {
-		return state.Session{}, err
+		return backend.Session{}, err
 	}
-	return remote.FindSession(ctx, h.node.Sys(), req.id, req.session)
+	return h.state().FindSession(ctx, req.id, req.session)
 }
 
 // check returns why the worker cannot join, while the reply can still have a status for that.
@@ -167,11 +164,7 @@ func (w *shardWorker) check(ctx context.Context) error {
 	}
 
 	// A second worker of the session would take over the locks of the first.
-	joined := false
-	err = w.node.Sys().View(func(m *state.Machine) {
-		group, _ := m.Queue(statepb.QueueName_GROUP, state.ShardPrefix+w.set.Name())
-		joined = slices.ContainsFunc(group.Slots, func(s *state.Slot) bool { return s.Session == w.session.ID })
-	})
+	joined, err := w.state().HasWorker(w.set.Name(), w.session.ID)
 	if joined {
 		return secondWorker()
 	}
@@ -203,13 +196,13 @@ func (w *shardWorker) all(stream context.Context) iter.Seq2[client.ShardEvent, e
 
 		var running sync.WaitGroup
 		result := make(chan error, 1)
-		running.Go(func() { result <- w.set.Run(queue.ForRemoteHolder(ctx), w.own) })
+		running.Go(func() { result <- w.set.Run(backend.ForRemoteHolder(ctx), w.own) })
 
 		defer running.Wait()
 		defer close(w.ended)
 		defer w.client.Close() // first: from now on nothing is released
 
-		ttl := time.Duration(w.session.TTL) * time.Millisecond
+		ttl := w.session.TTL
 		heartbeat := time.NewTicker(ttl / 5)
 		defer heartbeat.Stop()
 
@@ -250,8 +243,8 @@ func (w *shardWorker) all(stream context.Context) iter.Seq2[client.ShardEvent, e
 
 // checkSession returns an error if the session has ended, or if this node cannot know.
 func (w *shardWorker) checkSession() error {
-	exists := false
-	if err := w.node.Sys().View(func(m *state.Machine) { _, exists = m.Session(w.session.ID) }); err != nil {
+	_, exists, err := w.state().Session(w.session.ID)
+	if err != nil {
 		return err
 	}
 	if !exists {
