@@ -27,6 +27,8 @@
 //   SILENCE_IS_CONNECTED     A member or an observer does not dial a node while its silent
 //                            connection to the node's former host lasts. Release 0.4.0 has this
 //                            fault.
+//   SILENCE_STRETCHES        A member notices that silence by Raft's time-outs, which grow on a slow
+//                            cluster. Release 0.5.0 has this fault.
 //   CALLER_IS_TRUSTED        A node at a reused address joins any cluster that dials it. Release
 //                            0.4.0 has this fault.
 //
@@ -64,6 +66,8 @@
 #define JOIN_PATIENCE 3 // a member with Join asks for two seconds before it starts with its state
 #ifdef SILENCE_IS_CONNECTED
 #define NOTICE 3
+#elif defined(SILENCE_STRETCHES)
+#define NOTICE 2
 #else
 #define NOTICE 1 // a running caller finds that the target's former host has gone
 #endif
@@ -372,7 +376,7 @@ inline greet() {
 }
 
 // Go: raftnode.announce, raftnode.unconnected, raftnode.announceObserver, raftnode.Heard
-// Go: bootstrap.Hear
+// Go: raftnode.silentPeers, bootstrap.Hear
 inline dial() {
 	printf("the caller dials %c\n", name(target))
 	node[target].dialled = mayJoin(target)

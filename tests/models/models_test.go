@@ -46,13 +46,14 @@ var models = []model{
 			{"NO_GREETING", "REBUILT WIPES=0", "oneCluster"},
 			{"OBSERVER_DIALS_LATE", "REBUILT WIPES=0", "oneCluster"},
 			{"SILENCE_IS_CONNECTED", "REBUILT WIPES=0", "oneCluster"},
+			{"SILENCE_STRETCHES", "REBUILT WIPES=0", "oneCluster"},
 			{"CALLER_IS_TRUSTED", "REBUILT WIPES=0", "noForeignJoin"},
 			{"NO_UNUSED_CHECK", "FIRST_START WIPES=2", "raftIDUsedOnce"},
 		},
 	},
 	{
 		name:   "sessions",
-		bounds: []string{"CLOCKS TTL=6", "CRASHES", "CLOCKS STALLS"},
+		bounds: []string{"CLOCKS TTL=6", "CRASHES", "CLOCKS STALLS", "CLOCKS STALLS LAG=10"},
 		large:  []string{"CLOCKS TTL=10", "CLOCKS STALLS TTL=8"},
 		faults: []fault{
 			{"TIMEOUT_IS_EVIDENCE", "CRASHES", "holderStopsFirst"},
@@ -60,6 +61,7 @@ var models = []model{
 			{"CLIENT_WITHOUT_DEADLINE", "CLOCKS", "holderStopsFirst"},
 			{"RENEW_WITHOUT_APPLYING", "CLOCKS STALLS", "lockIsUsedOrFree"},
 			{"RENEW_ALONE", "CLOCKS", "holderStopsFirst"},
+			{"LAG_RESTARTS", "CLOCKS STALLS", "lockIsUsedOrFree"},
 			{"NO_CLOCK_MARGIN", "CLOCKS", "holderStopsFirst"},
 			{"LEADER_REPORT_SUFFICES", "CRASHES", "holderStopsFirst"},
 			{"ANY_INCARNATION", "CRASHES", "holderStopsFirst"},

@@ -9,8 +9,8 @@
 // Properties:
 //   holderStopsFirst  when the session ends in the log, the holder's work has stopped
 //   lockIsUsedOrFree  a lock that was granted to a node that does not apply the grant passes on: the
-//                     lease runs out within PATIENCE ticks after the node was told its index. The
-//                     count begins again with a new leader, who gives each session a full lease.
+//                     lease runs out within PATIENCE ticks after the grant. The count
+//                     begins again with a new leader, who gives each session a full lease.
 //
 // Faults that a switch brings back:
 //   TIMEOUT_IS_EVIDENCE      A connection that has timed out counts as closed. If the holder's host
@@ -26,6 +26,7 @@
 //
 // Switches that break a rule, to show that the model needs it:
 //   RENEW_ALONE              The leader confirms a renewal without a read round.
+//   LAG_RESTARTS             Each confirmation gives the node the full time to apply the grant.
 //   NO_CLOCK_MARGIN          Neither side allows for the error of clock rates.
 //   LEADER_REPORT_SUFFICES   The leader ends a session on its own crash report.
 //   ANY_INCARNATION          A report about a former process ends the session of its successor.
@@ -37,7 +38,8 @@
 // With CLOCKS time passes and the holder renews its session. With CRASHES it can crash and start
 // again, and its connections can fail. Both together have too many states for the tests.
 // STALLS adds to CLOCKS that the session is granted another lock, which its node applies at any
-// later time, or never. It is the node's own session, so no other node renews it.
+// later time, or never. It is the node's own session, so no other node renews it. A deposed
+// leader confirms nothing that was requested after the election, so STALLS leaves it out.
 #if !defined(CLOCKS) && !defined(CRASHES)
 #error "define CLOCKS, CRASHES or both"
 #endif
@@ -55,6 +57,11 @@
 #endif
 #define GRACE 1
 
+// normalLag is two seconds whatever the TTL: 2 ticks for the default session, 10 for the shortest.
+#ifndef LAG
+#define LAG 2
+#endif
+
 #define INCARNATIONS 2
 #define N            3
 
@@ -66,9 +73,10 @@
 #define LONGEST  (TTL + DRIFT)
 #endif
 
-// The node may get one more renewal confirmed until its deadline, and the leader may receive the
-// request of that renewal just before then. The holder's clock may lose a tick meanwhile.
-#define PATIENCE (SHORTEST - GRACE + DRIFT + LONGEST)
+// Each of three steps takes less than a TTL: until a confirmation names the grant; until the leader
+// receives the last request, which the node has sent up to LAG later; and the lease that this gives,
+// whose margin the other two make up for. The holder's clock may also lose ticks during LAG.
+#define PATIENCE (3 * TTL + LAG + LAG / TTL * DRIFT)
 
 // State. Each timer counts down to 0, by the clock of its owner.
 
@@ -82,12 +90,15 @@ byte requested                 // timer: the deadline that the open renewal woul
 bool asksAge                   // the open renewal is only a question
 bool confirmed                 // the answer is on its way
 byte age                       // in that answer
+bool namesGrant                // that answer has the revision of the grant
 
 // How far the holder's node is with the entry that grants it another lock.
-mtype = { NO_GRANT, COMMITTED, REPORTED, OWED, APPLIED }
+mtype = { NO_GRANT, COMMITTED, REPORTED, APPLIED }
 mtype grant = NO_GRANT
-byte unused // ticks since it was REPORTED, or since the last election
-#define isBehind (grant == REPORTED || grant == OWED)
+byte lag    // timer: how long the node still renews, once the grant is REPORTED
+byte unused // ticks since it was COMMITTED, or since the last election
+#define isBehind (grant == COMMITTED || grant == REPORTED)
+#define isLate   (grant == REPORTED && lag == 0)
 
 // The leader that can reach a majority, and its predecessor, which may not know that it is deposed.
 mtype = { NONE, RECEIVED, ROUND_DONE }
@@ -145,6 +156,7 @@ inline forgetRequest() {
 	asksAge = false
 	confirmed = false
 	age = 0
+	namesGrant = false
 	forgetRenewal(CURRENT)
 	forgetRenewal(DEPOSED)
 }
@@ -187,6 +199,7 @@ inline tick(holderTicks, leaderTicks) {
 
 	when (!holds) countDown(working, 1) done
 	countDown(until, holderTicks)
+	countDown(lag, holderTicks)
 	countDown(requested, holderTicks)
 	when (requested == 0) forgetRequest() done
 #ifndef CLIENT_WITHOUT_DEADLINE
@@ -196,12 +209,13 @@ inline tick(holderTicks, leaderTicks) {
 
 // The holder reads its clock and requests a renewal. A node that holds for a client may instead ask
 // how long ago the session was renewed through another node. The model keeps the latest request.
-// A node sends none before it has applied the index that it knew at its last confirmed renewal.
-// Go: consensus.Renew, consensus.awaitApplied, consensus.Refresh, consensus.requestRenewal
+// A node sends none while it is late with a grant. Other entries that it lacks do not matter. That
+// a stuck node sends none either only removes behaviours.
+// Go: consensus.Renew, consensus.mayRenew, consensus.Refresh, consensus.requestRenewal
 #ifdef RENEW_WITHOUT_APPLYING
 #define mayRenew holds
 #else
-#define mayRenew (holds && grant != OWED)
+#define mayRenew (holds && !isLate)
 #endif
 inline requestRenewal(onlyAsks) {
 	printf("the holder requests a renewal (only its age: %d)\n", onlyAsks)
@@ -226,7 +240,7 @@ inline answerRound(l) {
 }
 
 // The leader gets those answers, perhaps after it was deposed.
-// Go: consensus.confirmRenewals, consensus.answerAge
+// Go: consensus.confirmRenewals, consensus.answerAge, state.LastGrant
 inline confirmRenewal(l) {
 	printf("leader[%d] completes the round\n", l)
 	when (!leader[l].ending)
@@ -234,6 +248,7 @@ inline confirmRenewal(l) {
 		:: asksAge -> age = max(0, leader[l].received - leader[l].deadline)
 		:: else -> leader[l].deadline = max(leader[l].deadline, leader[l].received)
 		fi
+		namesGrant = (confirmed -> namesGrant : isBehind) // the first answer counts
 		confirmed = true
 	done
 	forgetRenewal(l)
@@ -246,11 +261,17 @@ inline confirmOtherRenewal() {
 	leader[CURRENT].deadline = LONGEST
 }
 
-// Go: consensus.renewed, consensus.knownAt
+// Go: consensus.Renew, consensus.renewed
 inline receiveConfirmation() {
 	printf("the holder receives the confirmation\n")
 	until = max(until, requested - age)
-	when (grant == REPORTED) grant = OWED done
+#ifdef LAG_RESTARTS
+	when (grant == REPORTED) lag = LAG done
+#endif
+	when (namesGrant && grant == COMMITTED)
+		grant = REPORTED
+		lag = LAG
+	done
 	forgetRequest()
 }
 
@@ -261,17 +282,12 @@ inline commitGrant() {
 	grant = COMMITTED
 }
 
-// The leader reports its commit index. The node notes that even while its Raft loop is stalled.
-// Go: consensus.acceptReport, consensus.noteCommitted
-inline receiveCommitIndex() {
-	printf("the node learns the index of the grant\n")
-	grant = REPORTED
-}
-
 // Go: state.Apply
 inline applyGrant() {
 	printf("the node applies the grant\n")
 	grant = APPLIED
+	namesGrant = false
+	lag = 0
 	unused = 0
 }
 
@@ -304,7 +320,7 @@ inline commitEnd() {
 // Go: consensus.newLeader, consensus.beginLeading
 inline beginLeading(v) {
 	printf("voter %d begins to lead\n", v)
-#ifdef CLOCKS
+#if defined(CLOCKS) && !defined(STALLS)
 	leader[DEPOSED].leads = true
 	leader[DEPOSED].deadline = leader[CURRENT].deadline
 	leader[DEPOSED].ending = leader[CURRENT].ending
@@ -458,23 +474,22 @@ init {
 	:: d_step { mayRenew -> requestRenewal(false) }
 #ifdef STALLS
 	:: d_step { grant == NO_GRANT -> commitGrant() }
-	:: d_step { grant == COMMITTED -> receiveCommitIndex() }
-	:: d_step { grant == COMMITTED || isBehind -> applyGrant() }
-	:: milestone("the lease of a node that is behind expires", grant == OWED && leader[CURRENT].ending)
+	:: d_step { isBehind -> applyGrant() }
+	:: milestone("the lease of a node that is behind expires", isLate && leader[CURRENT].ending)
 	:: milestone("a node renews after it has applied", grant == APPLIED && confirmed)
-	:: milestone("the bound is tight", unused == PATIENCE - 1)
+	:: milestone("two TTLs and LAG are not enough", unused > 2 * TTL + LAG)
 #else
 	:: d_step { holds -> requestRenewal(true) }
 	:: d_step { !leader[CURRENT].ending -> confirmOtherRenewal() }
 	:: milestone("an age moves the deadline", age > 0 && requested - age > until)
+	STEPS_OF_LEADER(DEPOSED)
+	:: milestone("renewals keep a session beyond the lease of a deposed leader",
+		holds && leader[DEPOSED].ending)
 #endif
 	:: d_step { confirmed -> receiveConfirmation() }
 	:: d_step { alive && working == 0 -> endLostSession() }
 	STEPS_OF_LEADER(CURRENT)
-	STEPS_OF_LEADER(DEPOSED)
 	:: d_step { beginLeading(leaderID) }
-	:: milestone("renewals keep a session beyond the lease of a deposed leader",
-		holds && leader[DEPOSED].ending)
 	:: milestone("a lease expires", leader[CURRENT].ending && alive)
 #endif
 #ifdef CRASHES
