@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"
 )
@@ -163,12 +165,38 @@ func checkHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
 		return
 	}
 
-	if nodes := c.Nodes(); chance.IntN(3) == 0 {
-		strains[chance.IntN(len(strains))].check(t, c, nodes[chance.IntN(len(nodes))])
-		awaitCleanDoctor(t, c, nodes[0])
+	node := c.Nodes()[chance.IntN(len(c.Nodes()))]
+	switch kind := chance.IntN(20); {
+	case kind == 0: // it takes longest
+		checkLossyFollower(t, c)
+	case kind < 8:
+		strains[chance.IntN(len(strains))].check(t, c, node)
+	default:
+		checkRandomHalfFailure(t, c, chance)
 		return
 	}
+	awaitCleanDoctor(t, c, node)
+}
 
+// checkLossyFollower checks that leadership and votes settle while the links of a voter keep
+// failing and recovering.
+func checkLossyFollower(t *testing.T, c *kithtest.Cluster) {
+	t.Helper()
+	lossy := nodeByRole(t, c, "follower")
+	t.Logf("%s (follower): it loses packets", lossy.Name())
+	sound := outlastingElection(t, awaitLeader(t, c), otherNodes(c, lossy))
+	harm := watchHarm(t, c)
+
+	setPathsOf(c, lossy, memnet.Conditions{Delay: 50 * time.Millisecond, Loss: 0.4})
+	defer setPathsOf(c, lossy, lan)
+	defer writeInTurns(t, c, nil)()
+
+	time.Sleep(2 * time.Minute)
+	harm.check(t, tolerance{sound: sound, elections: 4, votes: 4})
+}
+
+func checkRandomHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
+	t.Helper()
 	f := randomHalfFailure(t, c, chance)
 	witness, heal := f.endure(t, c)
 	defer heal()
@@ -217,7 +245,7 @@ func (f halfFailure) sound(c *kithtest.Cluster, leader *kith.Node) []*kith.Node 
 func (f halfFailure) hits(n *kith.Node) bool { return n == f.node || f.link && n == f.other }
 
 // tolerance returns what the fault may cost.
-func (f halfFailure) tolerance(c *kithtest.Cluster, leader *kith.Node) tolerance {
+func (f halfFailure) tolerance(t *testing.T, c *kithtest.Cluster, leader *kith.Node) tolerance {
 	may := tolerance{sound: f.sound(c, leader)}
 	if !f.link && f.harmless {
 		if f.uncallable { // it hands its shards over
@@ -233,7 +261,7 @@ func (f halfFailure) tolerance(c *kithtest.Cluster, leader *kith.Node) tolerance
 	}
 	if f.hits(leader) && (!f.link || votes(f.node) && votes(f.other)) {
 		may.elections = 1
-		may.sound = slices.DeleteFunc(may.sound, hasShortSession)
+		may.sound = outlastingElection(t, leader, may.sound)
 	}
 	return may
 }
@@ -251,7 +279,7 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster) (witness *kith.No
 	t.Helper()
 	t.Log(f)
 	leader := awaitLeader(t, c)
-	sound, may := f.sound(c, leader), f.tolerance(c, leader)
+	sound, may := f.sound(c, leader), f.tolerance(t, c, leader)
 	witness = sound[slices.IndexFunc(sound, func(n *kith.Node) bool { return n != f.node })]
 	harm, locks := watchHarm(t, c), holdAndAwait(t, c, f.node, witness)
 
@@ -407,6 +435,11 @@ func (l *halfLocks) check(t *testing.T, witness *kith.Node) {
 
 		ctx := withTimeout(t, callTime)
 		held, err := witness.Lock(name).Acquire(ctx)
+		if errors.Is(err, kith.ErrSessionEnded) && hasShortSession(witness) { // on a slow link to the leader
+			if all := lockQueue(t, witness, name); len(all) == 0 || all[0].Node == witness.Name() {
+				continue
+			}
+		}
 		if err != nil {
 			t.Errorf("Progress: %s is neither in use nor free: %v", name, err)
 			continue
