@@ -339,11 +339,11 @@ func hasSlowDisks(c *kithtest.Cluster, sync time.Duration) bool {
 	return slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Status().Consensus.SyncP50 >= sync })
 }
 
-// findFaults returns the findings of doctor, without the warnings about what a seed has chosen for
-// its whole run: slow disks, and a mixture of election timeouts.
+// findFaults returns the findings of doctor, without the warnings about what a seed has chosen:
+// disks that are or were slow, and a mixture of election timeouts.
 func findFaults(t *testing.T, c *kithtest.Cluster, on *kith.Node) []kithtype.Finding {
 	t.Helper()
-	slow := hasSlowDisks(c, 50*time.Millisecond)
+	slow := slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Status().Consensus.SyncP99 >= 50*time.Millisecond })
 	return slices.DeleteFunc(diagnose(t, c, on), func(f kithtype.Finding) bool {
 		return (slow && f.About == "disks" || f.About == "sessions") && f.Level == kithtype.LevelWarning
 	})

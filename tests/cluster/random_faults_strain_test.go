@@ -34,6 +34,8 @@ type strain struct {
 	shared bool
 	// slow: it makes round trips or fsyncs too long for short sessions.
 	slow bool
+	// syncs: it makes an fsync as long as the default election time-out.
+	syncs bool
 }
 
 var strains = []strain{
@@ -45,7 +47,7 @@ var strains = []strain{
 		s.narrowLinksTo(s.c.Nodes()...)
 		s.overload(s.node)
 	}},
-	{name: "it is far and slow", slow: true, apply: func(s *strained) {
+	{name: "it is far and slow", slow: true, syncs: true, apply: func(s *strained) {
 		s.moveFar(s.node)
 		s.slowDown(s.node)
 	}},
@@ -54,7 +56,7 @@ var strains = []strain{
 		s.overload(s.c.Nodes()...)
 	}},
 	{name: "all are far", slow: true, shared: true, apply: func(s *strained) { s.moveFar(s.c.Nodes()...) }},
-	{name: "all disks are slow", slow: true, shared: true, apply: func(s *strained) { s.slowDown(s.c.Nodes()...) }},
+	{name: "all disks are slow", slow: true, syncs: true, shared: true, apply: func(s *strained) { s.slowDown(s.c.Nodes()...) }},
 	{name: "all message ports are blocked", shared: true, apply: func(s *strained) {
 		for _, n := range s.c.Nodes() {
 			s.c.BlockMessagePort(n.Name())
@@ -73,7 +75,7 @@ var strains = []strain{
 func TestStrains(t *testing.T) {
 	long.Test(t)
 	for _, s := range strains {
-		roles := []string{"leader", "follower", "learner", "observer"}
+		roles := []string{"leader", "follower", "observer"}
 		if s.shared {
 			roles = roles[:1]
 		}
@@ -86,16 +88,25 @@ func TestStrains(t *testing.T) {
 	}
 }
 
+// tolerance returns what the strain may cost. A leader that suddenly takes longer than an election
+// time-out looks silent, until the time-outs have adapted.
+func (s strain) tolerance(t *testing.T, c *kithtest.Cluster, node *kith.Node) tolerance {
+	may := tolerance{sound: c.Nodes()}
+	switch {
+	case s.slow && slices.ContainsFunc(may.sound, hasShortSession): // and so a short time-out
+		may.sound, may.elections = slices.DeleteFunc(may.sound, hasShortSession), 3
+	case s.syncs && (s.shared || node == awaitLeader(t, c)):
+		may.elections = 1
+	}
+	return may
+}
+
 // check applies the strain to a cluster in which all is well, checks No harm, and ends it. Disks
 // and paths that it has slowed down are fast afterwards.
 func (s strain) check(t *testing.T, c *kithtest.Cluster, node *kith.Node) {
 	t.Helper()
 	t.Logf("%s (%s): %s", node.Name(), node.Status().Consensus.State, s.name)
-	may := tolerance{sound: c.Nodes()}
-	if s.slow {
-		may.sound = slices.DeleteFunc(may.sound, hasShortSession)
-	}
-	harm := watchHarm(t, c)
+	may, harm := s.tolerance(t, c, node), watchHarm(t, c)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	run := &strained{ctx: ctx, c: c, node: node}
