@@ -60,8 +60,10 @@ var halfFaults = []fault{
 
 // isExclusive reports whether a fault cannot be combined with another one. A process that waits for
 // a frozen disk cannot be killed, and hosts that move would have to follow the other fault's rules.
+// A strain shows what it costs by itself.
 func (f fault) isExclusive() bool {
-	return strings.HasSuffix(f.name, "hangs") || strings.HasSuffix(f.name, "replaced")
+	isStrain := slices.ContainsFunc(strains, func(s fault) bool { return s.name == f.name })
+	return isStrain || strings.HasSuffix(f.name, "hangs") || strings.HasSuffix(f.name, "replaced")
 }
 
 // leaderAndFollower returns the leader and another voter.

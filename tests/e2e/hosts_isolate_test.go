@@ -26,7 +26,7 @@ var (
 // own, for all tests. Whatever ends the process, the kernel then removes all links, namespaces
 // and mounts, and kills the nodes.
 func isolate() error {
-	for _, command := range []string{"ip", "nft", "ss", "mkfs.ext4", "mount", "findmnt", "fsfreeze"} {
+	for _, command := range []string{"ip", "tc", "nft", "ss", "mkfs.ext4", "mount", "findmnt", "fsfreeze"} {
 		if _, err := exec.LookPath(command); err != nil {
 			return fmt.Errorf("%w; on Debian: apt-get install iproute2 nftables e2fsprogs util-linux", err)
 		}
@@ -45,7 +45,9 @@ func isolate() error {
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
 		return fmt.Errorf("mount disks: %w", err)
 	}
-	if out, err := exec.Command("sh", "-c", "ip link set lo up && ip link add bridge type bridge && ip link set bridge up").CombinedOutput(); err != nil {
+	// Without an address of its own, the bridge would change it when ports come and go.
+	const addBridge = "ip link set lo up && ip link add bridge address 02:00:00:00:00:01 type bridge && ip link set bridge up"
+	if out, err := exec.Command("sh", "-c", addBridge).CombinedOutput(); err != nil {
 		return fmt.Errorf("create a bridge: %w: %s", err, out)
 	}
 	exe, err := os.Executable()

@@ -20,8 +20,9 @@ import (
 	"github.com/kith-go/kith/tests/check"
 )
 
-// TestHosts injects faults, prints how long the hosts took to recover from each, and checks the
-// results that clients got. The seed determines requests and faults, but not their timing.
+// TestHosts injects faults, prints what each has cost sound hosts and how long all took to recover,
+// and checks the results that clients got. The seed determines requests and faults, but not their
+// timing.
 func TestHosts(t *testing.T) {
 	long.Test(t)
 	if reason := os.Getenv(isolated); reason != "yes" {
@@ -35,7 +36,7 @@ func TestHosts(t *testing.T) {
 			r.run()
 		})
 	}
-	t.Logf("worst times by fault\n%s", summary(all))
+	t.Logf("worst figures by fault\n%s", summary(all))
 }
 
 // run is a cluster with its clients.
@@ -58,6 +59,7 @@ type figures struct {
 	// soundStall is the longest time that a sound host could not write during the fault, 0 if no host
 	// had to.
 	soundStall time.Duration
+	cost       cost
 }
 
 func newRun(t *testing.T, seed uint64) *run {
@@ -83,7 +85,7 @@ func (r *run) run() {
 		watchers.Go(func() { r.Watch(name, "k", "k-end") })
 	}
 	r.use(ctx)
-	r.recovered(figures{fault: "start"}, "")
+	r.report(r.recovered("start", ""), "")
 	var next []fault
 	if *hostsOnce {
 		next = chosen()
@@ -115,7 +117,7 @@ func chosen() []fault {
 	if *hostsFaults == "half" {
 		return slices.Clone(halfFaults)
 	}
-	return slices.DeleteFunc(slices.Concat(faults, halfFaults), func(f fault) bool { return *hostsFaults != "" && !slices.Contains(names, f.name) })
+	return slices.DeleteFunc(slices.Concat(faults, halfFaults, strains), func(f fault) bool { return *hostsFaults != "" && !slices.Contains(names, f.name) })
 }
 
 // use runs clients on all hosts until ctx ends.
@@ -159,6 +161,7 @@ func (r *run) hold(i int, q Queue) error {
 
 // inject causes a fault, at times with another one, ends it, and waits until all hosts serve.
 func (r *run) inject(f fault) {
+	stopMeter := r.meterCost()
 	for _, p := range r.probes() {
 		p.begin()
 	}
@@ -174,12 +177,15 @@ func (r *run) inject(f fault) {
 		lasts += 15 * time.Second // until the log needs another segment
 	}
 	sleep(r.T.Context(), lasts)
-	stall := r.awaitProgress(name + " " + hosts)
+	stall, sound := r.awaitProgress(name+" "+hosts), r.sound()
 	r.endFaults()
 	for _, p := range r.probes() {
 		p.heal()
 	}
-	r.recovered(figures{fault: name, soundStall: stall}, hosts)
+
+	result := r.recovered(name, hosts)
+	result.soundStall, result.cost = stall, stopMeter(sound)
+	r.report(result, hosts)
 	r.awaitVoters(r.voters...) // before another one is lost
 }
 
@@ -200,10 +206,10 @@ func (r *run) awaitProgress(fault string) time.Duration {
 	}
 }
 
-// recovered waits until all hosts serve, and prints how long that took.
-func (r *run) recovered(f figures, hosts string) {
+// recovered waits until all hosts serve, and returns how long that took.
+func (r *run) recovered(name, hosts string) figures {
 	r.T.Helper()
-	name := f.fault
+	f := figures{fault: name}
 	r.Eventually("all hosts to serve after "+name+" "+hosts, func() bool {
 		var ok [3]bool
 		f.noWrite, _, f.writes, ok[0] = r.writes.result(len(r.Names))
@@ -211,9 +217,17 @@ func (r *run) recovered(f figures, hosts string) {
 		f.noLock, f.firstShared, f.allShared, ok[2] = r.shared.result(len(r.Names))
 		return ok[0] && ok[1] && ok[2]
 	})
+	return f
+}
+
+// report prints the figures of a fault, and keeps them for the summary.
+func (r *run) report(f figures, hosts string) {
+	r.T.Helper()
 	r.figures = append(r.figures, f)
-	r.T.Logf("%s %s: %s: a sound host waited %.2fs, no write for %.2fs, no shared lock for %.2fs; after its end all hosts wrote in %.2fs, had a lock of their own in %.2fs, and the shared one in %.2fs to %.2fs",
-		r.writes.healed.Format("15:04:05.000"), name, hosts, f.soundStall.Seconds(), f.noWrite.Seconds(), f.noLock.Seconds(), f.writes.Seconds(), f.ownLocks.Seconds(), f.firstShared.Seconds(), f.allShared.Seconds())
+	r.T.Logf("%s %s: %s: sessions of sound hosts lost: %d, elections: %d; "+
+		"a sound host waited %.2fs, no write for %.2fs, no shared lock for %.2fs; after its end all hosts wrote in %.2fs, had a lock of their own in %.2fs, and the shared one in %.2fs to %.2fs",
+		r.writes.healed.Format("15:04:05.000"), f.fault, hosts, f.cost.sessions, f.cost.elections,
+		f.soundStall.Seconds(), f.noWrite.Seconds(), f.noLock.Seconds(), f.writes.Seconds(), f.ownLocks.Seconds(), f.firstShared.Seconds(), f.allShared.Seconds())
 }
 
 // summary returns a table of the worst figures of each fault.
@@ -225,18 +239,19 @@ func summary(all []figures) string {
 		worst[f.fault] = figures{
 			f.fault, max(w.noWrite, f.noWrite), max(w.noLock, f.noLock), max(w.writes, f.writes), max(w.ownLocks, f.ownLocks),
 			max(w.firstShared, f.firstShared), max(w.allShared, f.allShared), max(w.soundStall, f.soundStall),
+			cost{max(w.cost.sessions, f.cost.sessions), max(w.cost.elections, f.cost.elections)},
 		}
 	}
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "fault\ttimes\tsound hosts write in\tno write for\tno shared lock for\tthen all write in\town locks in\tshared lock in\tby all in")
+	fmt.Fprintln(w, "fault\ttimes\tsound sessions lost\telections\tsound hosts write in\tno write for\tno shared lock for\tthen all write in\town locks in\tshared lock in\tby all in")
 	for _, fault := range slices.Sorted(maps.Keys(worst)) {
 		f := worst[fault]
 		sound := "-"
 		if f.soundStall > 0 {
 			sound = fmt.Sprintf("%.2fs", f.soundStall.Seconds())
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\n", fault, count[fault], sound,
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\t%.2fs\n", fault, count[fault], f.cost.sessions, f.cost.elections, sound,
 			f.noWrite.Seconds(), f.noLock.Seconds(), f.writes.Seconds(), f.ownLocks.Seconds(), f.firstShared.Seconds(), f.allShared.Seconds())
 	}
 	w.Flush()
