@@ -1,0 +1,97 @@
+//go:build unix
+
+package e2e
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kith-go/kith/peers"
+)
+
+// testMixedZones spreads the votes of a cluster of two releases over zones, under load. Leaders of
+// each release give votes to nodes of the other one, and the cluster outlasts its largest zone.
+func testMixedZones(t *testing.T, old string) {
+	if !hasObservers(*previous) {
+		t.Skip("it needs release 0.4.0 or a later one")
+	}
+
+	c := &mixedCluster{cluster: newCluster(t, "alpha", "bravo", "charlie", "delta", "echo")}
+	c.Programs["alpha"], c.Programs["bravo"], c.Programs["delta"] = old, old, old
+	for _, name := range c.Names {
+		c.Start(name)
+	}
+	c.Ready()
+	c.startClients()
+
+	// Three nodes in one zone leave three votes: two of them lose theirs.
+	c.lead("echo")
+	c.setZones("aaabc")
+	c.awaitSpread("aaabc")
+
+	// At least one of alpha and bravo has no vote yet.
+	c.setZones("bcaaa")
+	c.awaitVoters("alpha", "bravo", "echo")
+
+	c.lead("alpha")
+	c.setZones("aabac")
+	if spreadsVotes(*previous) {
+		c.awaitVoters("alpha", "charlie", "echo")
+	} else {
+		c.awaitVoters(c.Names...)
+	}
+
+	c.lead("echo")
+	c.awaitSpread("aabac")
+	c.Kill("alpha", "bravo", "delta")
+	c.awaitWrites("writes without zone a")
+
+	for _, name := range []string{"alpha", "bravo", "delta"} {
+		c.Start(name)
+	}
+	c.Ready()
+	c.verify()
+}
+
+// spreadsVotes reports whether the commit is release 0.5.0 or a later one.
+func spreadsVotes(revision string) bool {
+	return exec.Command("git", "merge-base", "--is-ancestor", "9760a068", revision).Run() == nil
+}
+
+// setZones edits the peers file. zones has a letter for each of c.Names.
+func (c *mixedCluster) setZones(zones string) {
+	c.T.Helper()
+	list, err := peers.LoadFrom(c.Config("").PeersPath)
+	if err != nil {
+		c.T.Fatal(err)
+	}
+
+	for _, p := range list.Peers {
+		p.Zone = c.zoneOf(p.Name, zones)
+	}
+	c.WritePeers(list)
+}
+
+func (c *mixedCluster) zoneOf(name, zones string) string {
+	return string(zones[slices.Index(c.Names, name)])
+}
+
+// awaitSpread waits until the leader has one voter in each of three zones, and no pending change.
+func (c *mixedCluster) awaitSpread(zones string) {
+	c.T.Helper()
+	c.Eventually("one vote in each zone", func() bool {
+		s, _ := c.Status(c.Leader())
+
+		var votes []string
+		for _, m := range s.Members {
+			if m.Voter {
+				votes = append(votes, c.zoneOf(m.Name, zones))
+			}
+		}
+		slices.Sort(votes)
+		return strings.Join(votes, "") == "abc" && len(s.Pending) == 0
+	})
+	c.awaitWrites("writes with these voters")
+}
