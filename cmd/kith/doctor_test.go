@@ -120,7 +120,7 @@ func TestDoctorFindsSickNode(t *testing.T) {
 	diagnose("all nodes reach each other on all ports", true)
 	diagnose("1 of them may fail", true)
 
-	charlie.cmd.Process.Kill()
+	charlie.Kill()
 	charlie.wait(t)
 	diagnose("charlie does not run: nothing listens at ", false)
 	diagnose("if one more voter fails, writes stop; not answering: charlie", false)

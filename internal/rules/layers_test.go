@@ -48,3 +48,17 @@ func TestImportsFollowLayers(t *testing.T) {
 		}
 	}
 }
+
+// TestServersKnowNoRaft: what they need beyond the API of a node is in internal/node/backend.
+func TestServersKnowNoRaft(t *testing.T) {
+	for _, p := range packages(t) {
+		if name, _ := directory(p.ImportPath); layerOf(name) != layerOf("httpapi") {
+			continue
+		}
+		for _, imported := range p.Imports {
+			if within(imported, module+"/internal/raft") {
+				t.Errorf("%s imports %s", p.ImportPath, imported)
+			}
+		}
+	}
+}
