@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
+	"slices"
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/outcome"
@@ -141,9 +143,19 @@ func (s journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, 
 	return s.keys.Commit(ctx, txn)
 }
 
+// maxScannedRevisions is how much of the history is cheaper to read than the keys of a journal.
+const maxScannedRevisions = 1024
+
 // Untouched looks at this node's copy, which has applied t. A condition would cost every node.
 func (s journalStore) Untouched(t journal.Txn, at kv.Revision, n int) (untouched bool) {
 	_ = s.replica.View(func(m *state.Machine) {
+		if at-t.Since <= maxScannedRevisions {
+			if changes, _, err := m.Changes(t.Prefix, uint64(t.Since), math.MaxInt); err == nil {
+				untouched = !slices.ContainsFunc(changes, func(c state.Change) bool { return c.Revision != uint64(at) })
+				return
+			}
+		}
+
 		for item := range m.Range(t.Prefix, "") {
 			if n--; item.Revision > uint64(t.Since) && item.Revision != uint64(at) {
 				return
