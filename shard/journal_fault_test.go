@@ -253,3 +253,37 @@ func TestAppendsThatWaitWhenTheShardIsLost(t *testing.T) {
 		})
 	}
 }
+
+// TestJournalsShareWritesButNotFailures: one of the journals is deleted, so its condition fails.
+func TestJournalsShareWritesButNotFailures(t *testing.T) {
+	withService(t, 3, 8, func(t *testing.T, s *service) {
+		s.run("alpha", serveTally())
+		hitAll := func(want func(index int) int) {
+			var wg sync.WaitGroup
+			for i := range s.count {
+				wg.Go(func() {
+					if got, err := shard.Do[int](t.Context(), s.set("alpha").At(i), "", hit{}); got != want(i) {
+						t.Errorf("shard %d: got %d and %v, want %d", i, got, err, want(i))
+					}
+				})
+				time.Sleep(time.Microsecond) // all but the first share a write
+			}
+			wg.Wait()
+		}
+		hitAll(func(int) int { return 1 })
+		hitAll(func(int) int { return 2 })
+
+		revisions := make(map[kv.Revision]bool)
+		for e := range s.Node("alpha").KV().All(t.Context(), journal.SetPrefix(setName)) {
+			if strings.HasSuffix(e.Key, "events/0000000001") {
+				revisions[e.Revision] = true
+			}
+		}
+		if len(revisions) != 2 {
+			t.Errorf("the events took %d writes", len(revisions))
+		}
+
+		s.commit(kv.OpDeletePrefix(journal.SetPrefix(setName) + "8/5/"))
+		hitAll(func(i int) int { return []int{3, 3, 3, 3, 3, 1, 3, 3}[i] })
+	})
+}

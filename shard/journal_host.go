@@ -23,17 +23,22 @@ func (s *Shard) JournalHost() journal.Host {
 		return journal.Host{}
 	}
 
+	server, store := s.set.localServer(), s.set.journalStore()
+	if !s.set.client { // whose writes end with the client
+		store.batcher = &server.batcher
+	}
+
 	return journal.Host{
 		Set:     s.set.name,
 		Count:   s.set.count,
 		Index:   s.index,
 		Fence:   s,
-		Store:   s.set.journalStore(),
+		Store:   store,
 		Log:     s.set.manager.log,
 		Context: s.ctx,
 		GiveUp:  s.cancel,
 		Guard:   &s.journal,
-		Hangs:   s.set.hangs(),
+		Hangs:   &server.hangs,
 		Serve: func(requests journal.Handler, others transport.Handler) error {
 			s.journal.SetHandler(requests)
 			s.Handle(others)
@@ -86,15 +91,15 @@ func (s *Set) checkStopped(ctx context.Context) error {
 	return cmp.Or(err, journal.ErrWorkers)
 }
 
-// hangs returns what this node remembers of the set's loads.
-func (s *Set) hangs() *journal.Hangs {
+// localServer returns what the set's workers on this node share.
+func (s *Set) localServer() *server {
 	s.manager.mu.Lock()
 	defer s.manager.mu.Unlock()
 
 	if server := s.manager.servers[s.name]; server != nil {
-		return &server.hangs
+		return server
 	}
-	return new(journal.Hangs) // the worker has ended
+	return new(server) // the worker has ended
 }
 
 func (s *Set) journalStore() journalStore {
@@ -107,6 +112,7 @@ func (s *Set) journalStore() journalStore {
 type journalStore struct {
 	replica replica.Replica
 	keys    *kv.Store
+	batcher *batcher // may be nil
 }
 
 func (s journalStore) List(ctx context.Context, prefix string, limit int) (entries []kv.Entry, _ error) {
@@ -122,7 +128,25 @@ func (s journalStore) List(ctx context.Context, prefix string, limit int) (entri
 }
 
 func (s journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, error) {
+	isRecord := t.Key != "" && len(t.Ops) == 1 && t.Ops[0].Key != t.Key
+	if s.batcher != nil && isRecord && len(t.Ops[0].Value) <= maxSharedRecord {
+		if limits, err := s.Limits(ctx); err == nil {
+			return s.batcher.commit(ctx, s, t, min(limits.TxnOps/2, maxSharedRecords)) // each has two conditions
+		}
+	}
+	return s.commit(ctx, t)
+}
+
+// commit sends transactions as one.
+func (s journalStore) commit(ctx context.Context, all ...journal.Txn) (kv.TxnResult, error) {
 	txn := kv.Txn()
+	for _, t := range all {
+		addTxn(txn, t)
+	}
+	return s.keys.Commit(ctx, txn)
+}
+
+func addTxn(txn *kv.Transaction, t journal.Txn) {
 	if t.Fence != nil {
 		txn.If(kv.IfHeld(t.Fence))
 	}
@@ -140,7 +164,6 @@ func (s journalStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, 
 			txn.Then(kv.OpGet(op.Key))
 		}
 	}
-	return s.keys.Commit(ctx, txn)
 }
 
 // maxScannedRevisions is how much of the history is cheaper to read than the keys of a journal.

@@ -33,7 +33,8 @@ type server struct {
 	// Workers with another count have lost their sessions by then.
 	table atomic.Pointer[table]
 
-	hangs journal.Hangs
+	hangs   journal.Hangs
+	batcher batcher
 }
 
 // table has the shards that run on this node, by index.

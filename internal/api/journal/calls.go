@@ -15,10 +15,7 @@ import (
 type Handler func(ctx context.Context, r Request, call transport.Message) (transport.Message, error)
 
 // errNoMachine refuses a call with a request ID.
-var errNoMachine = EncodeError(refused(&remoteError{
-	kind: outcome.ErrInvalid,
-	text: "the owner cannot recognize a repeated request: its function must call Machine.Serve",
-}))
+var errNoMachine = fmt.Errorf("%w: the owner cannot recognize a repeated request: its function must call Machine.Serve", outcome.ErrInvalid)
 
 // errorCodes are the errors that reach the caller with their outcome. Only the code and the text of
 // a handler's error pass through agents and messages. The last code of each outcome takes all its

@@ -107,7 +107,7 @@ func (g *Guard) Handler(r Request) transport.Handler {
 		if h := g.handler.Load(); h != nil {
 			return (*h)(ctx, r, call)
 		}
-		return transport.Message{}, errNoMachine
+		return transport.Message{}, EncodeError(refused(errNoMachine))
 	}
 }
 
