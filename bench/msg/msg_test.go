@@ -12,7 +12,7 @@ import (
 
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/bench/harness/smoke"
-	"github.com/kith-go/kith/internal/testutil/process"
+	testprocess "github.com/kith-go/kith/internal/testutil/process"
 )
 
 func TestMain(m *testing.M) { smoke.Main(m, main) }
@@ -183,7 +183,7 @@ func (m *fakeRequester) requestNow(context.Context) error {
 // TestFailureJob: the times start with the signal, and earlier failures are errors.
 func TestFailureJob(t *testing.T) {
 	for _, early := range []error{nil, errors.New("refused")} {
-		victim := process.Start(t, exec.Command("sleep", "60"))
+		victim := testprocess.Start(t, exec.Command("sleep", "60"))
 		m := &fakeRequester{died: victim.Ended(), early: early}
 		q := &failureJob{PID: victim.PID(), Signal: syscall.SIGKILL, Pending: 5, Before: 20 * time.Millisecond, Limit: harness.RecoveryTimeout}
 		result, err := q.Run(t.Context(), m)
