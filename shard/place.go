@@ -240,23 +240,24 @@ func (p placement) balance(next assignment, failed bitmap, fixed []bool) {
 
 	var shards []int
 	var current assignment
+	away := 0
 	for i, owner := range p.current.owners {
-		// A shard on trial is likely to come back, so no other takes its place.
-		lent := next.owners[i] >= 0 && p.tries[next.owners[i]] == i && owner != none && p.workers[owner].limit == 0
-		if next.owners[i] != none && !lent || failed.has(i) {
+		if w := next.owners[i]; w != none || failed.has(i) {
+			away += oneIf(w < 0 || p.workers[w].standing == good || p.tries[w] == i)
 			continue
 		}
 
-		shards, rules.fixed = append(shards, i), append(rules.fixed, fixed[i] || lent)
+		shards, rules.fixed = append(shards, i), append(rules.fixed, fixed[i])
 		current.owners = append(current.owners, takerOf[owner])
 		current.successors = append(current.successors, takerOf[p.current.successors[i]])
 	}
 
+	// Shards that fail or are on trial leave a gap, so that no other moves to fill it.
+	gaps := unassigned(away)
+	current = assignment{append(current.owners, gaps.owners...), append(current.successors, gaps.successors...)}
+
 	result := assign(weights, rules, current)
 	for n, i := range shards {
-		if next.owners[i] != none {
-			continue
-		}
 		if t := result.owners[n]; t != none {
 			next.owners[i] = p.takers[t]
 		}

@@ -20,7 +20,7 @@ func drawSet(t *rapid.T) (workers []candidate, c content) {
 			node:     fmt.Sprint("node-", id),
 			weight:   rapid.IntRange(1, 3).Draw(t, "weight"),
 			limit:    rapid.SampledFrom([]int{0, 0, 1, 4, 9}).Draw(t, "limit"),
-			standing: rapid.SampledFrom([]standing{good, good, failing, unreachable, drained}).Draw(t, "standing"),
+			standing: rapid.SampledFrom([]standing{good, good, untried, failing, unreachable, drained}).Draw(t, "standing"),
 		}
 		if w.standing == failing {
 			w.trial = rapid.IntRange(0, 2).Draw(t, "trial")
@@ -42,10 +42,29 @@ func drawSet(t *rapid.T) (workers []candidate, c content) {
 	return workers, c
 }
 
+// drawVerdict returns a verdict on the shards that have not failed.
+func drawVerdict(t *rapid.T, workers []candidate, count int) shardVerdict {
+	v := shardVerdict{hold: rapid.Bool().Draw(t, "hold")}
+	for i := range count {
+		if slices.ContainsFunc(workers, func(w candidate) bool { return w.failed.has(i) }) {
+			continue
+		}
+
+		switch kind := rapid.IntRange(0, 12).Draw(t, "verdict"); kind {
+		case 9:
+			v.withheld = v.withheld.with(i)
+		case 10, 11, 12:
+			v.suspects = append(v.suspects, suspect{index: i, limit: 1 + kind%2, waits: kind > 10, trial: kind == 12})
+		}
+	}
+	return v
+}
+
 func TestPlansRespectTheWorkers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		workers, c := drawSet(t)
-		p := makePlan("tenants", c, placement{workers: workers, spread: rapid.Bool().Draw(t, "spread")}, nil)
+		v := drawVerdict(t, workers, len(c.locks))
+		p := makePlan("tenants", c, placement{workers: workers, verdict: v, spread: rapid.Bool().Draw(t, "spread")}, nil)
 		if decodePlan(&state.Slot{Data: encodeWorker(workerRecord{}, p)}, len(c.locks)) == nil {
 			t.Fatalf("invalid: %+v", p)
 		}
@@ -61,8 +80,11 @@ func TestPlansRespectTheWorkers(t *testing.T) {
 
 		for i, slots := range c.locks {
 			owner, successor := p.of(i)
+			if v.withheld.has(i) && owner != 0 || p.Apart.has(i) && successor != 0 {
+				t.Fatalf("shard %d is not kept apart: %+v", i, p)
+			}
 			if owner == 0 {
-				if slices.ContainsFunc(workers, hasRoom) {
+				if !p.Apart.has(i) && slices.ContainsFunc(workers, hasRoom) {
 					t.Fatalf("shard %d has no owner, although there is room: %+v", i, p)
 				}
 				continue
@@ -74,6 +96,7 @@ func TestPlansRespectTheWorkers(t *testing.T) {
 			case successor == owner, successor != 0 && workers[successor-1].standing == drained:
 				t.Fatalf("shard %d has the successor %d: %+v", i, successor, p)
 			case w.standing == good, w.standing == failing && (stays || entry.Trial > 0 && entry.Tries == i):
+			case stays && (w.standing == untried || w.standing == drained && v.hold):
 			case goodRoom, w.standing == drained && !stays:
 				t.Fatalf("shard %d goes to %+v: %+v", i, w, p)
 			}

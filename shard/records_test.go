@@ -17,6 +17,13 @@ const (
 		`"unreached":["bravo"],"isolated":true,"blocked":"why"}` + "\n" +
 		`{"revision":0,"time":0,"workers":[{"id":4,"node":"alpha","standing":"failing","trial":2,"tries":1},{"id":0,"node":""}],` +
 		`"owners":[1,0],"successors":[-1,-1],"moves":0,"cause":""}`
+	goldenLedger = `{"node":"alpha","count":2,"weight":1,"recent":[{"index":1,"began":5,"lasted":6}],"slow":"AQ==","took":{"1":7},` +
+		`"compares":true,"run":3,"resumes":true,"loads":true,"untried":true,"apart":true}` + "\n" +
+		`{"revision":0,"time":0,"workers":[{"id":4,"node":"alpha","standing":"untried","run":3,"suspected":8}],` +
+		`"owners":[0,0],"successors":[-1,-1],"moves":0,"cause":"","ledger":{` +
+		`"deaths":[{"run":2,"node":"bravo","at":9,"shards":"AQ==","lasted":1,"suspects":1,"proven":true}],` +
+		`"troubles":[{"index":1,"began":5,"runs":[3],"lasted":6,"compared":7,"strikes":3,"last":8,` +
+		`"quarantine":{"cause":"why","kills":1,"revision":2,"due":3,"trial":4}}]},"apart":"Aw=="}`
 	goldenOwner = `{"since":1500,"draining":2500}`
 	goldenCall  = "\x40\x00\x01\x02\x00\x00\x00\x03keybody"
 )
@@ -62,7 +69,16 @@ func TestFormatOfReports(t *testing.T) {
 	}
 }
 
+func TestFormatOfLedger(t *testing.T) {
+	slot := &state.Slot{Data: []byte(goldenLedger)}
+	if got := string(encodeWorker(decodeWorker(slot), decodePlan(slot, 2))); got != goldenLedger {
+		t.Errorf("got %s", got)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
+	f.Add([]byte(goldenLedger))
+	f.Add([]byte(strings.ReplaceAll(goldenLedger, `"index":1`, `"index":2`)))
 	f.Add([]byte(goldenWorker))
 	f.Add([]byte(goldenReport))
 	f.Add([]byte(goldenCall))
@@ -74,6 +90,9 @@ func FuzzDecode(f *testing.F) {
 		slot := &state.Slot{Data: data}
 		decodePlan(slot, 2).of(0)
 		decodePlan(slot, 2).of(1)
+		if p := decodePlan(slot, 2); p != nil {
+			(&Status{Shards: make([]Info, 2)}).addLedger(p, 0)
+		}
 
 		if w := decodeWorker(slot); w.Count != 0 && w.Weight < 1 {
 			t.Errorf("accepted %+v", w)

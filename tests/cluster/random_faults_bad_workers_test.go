@@ -130,6 +130,7 @@ func (s *shardService) surviveBadRelease(tight bool) {
 		}
 	}
 	s.callEachShard(set, "bad-")
+	s.wantReadyForShards(r.good)
 }
 
 // fillQuota leaves little of the quota of locks, until free is called.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,7 +25,8 @@ import (
 // TestRandomFaultsWithShards runs workers and callers of shards under the faults of TestRandomFaults.
 // The workers also stop and start, and their functions fail, panic and drain slowly. In half of the
 // seeds some get a bad release, during the faults or after them, and the others must serve all
-// shards, also with a tight quota. In the end all shards must serve and be balanced. Some fenced
+// shards, also with a tight quota. The other seeds have a bad shard or a shared fault, which must do
+// no harm. The options are random. In the end all shards must serve and be balanced. Some fenced
 // writes go over HTTP. In half of the seeds, two of the workers are handles of one client.
 func TestRandomFaultsWithShards(t *testing.T) {
 	long.Test(t)
@@ -62,6 +64,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 		defects := rand.New(rand.NewPCG(seed, 3))
 		s.release = newBadRelease(t.Context(), defects, names, s.count)
 		released := defects.IntN(2) == 0 // it doubles the time of a seed
+		s.options = randomShardOptions(defects, len(names), released)
 		if released && defects.IntN(2) == 0 {
 			s.release.deploy()
 		}
@@ -96,6 +99,10 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			s.surviveBadRelease(defects.IntN(2) == 0 && opts.Conditions.Bandwidth == 0)
 		}
 		s.awaitBalance(len(names), "healed-")
+		if !released {
+			s.containBadShards(defects, names, handles == 0)
+			s.awaitBalance(len(names), "contained-")
+		}
 		checkHalfFailure(t, c, chance)
 		s.awaitBalance(len(names), "last-")
 
@@ -123,6 +130,8 @@ type shardService struct {
 	shared  *sharedClient
 	api     *client.Client
 	release *badRelease
+	options []shard.Option
+	poison  atomic.Pointer[poison]
 	history check.Shards
 	journal journalModel
 
@@ -160,7 +169,7 @@ func (s *shardService) isStopped(node *kith.Node) bool {
 }
 
 func (s *shardService) set(o owner) *shard.Set {
-	return o.Shards("random", s.count, shard.DrainTimeout(2*time.Second), shard.LoadTimeout(3*time.Second), shard.MaxShards(s.release.maxShards))
+	return o.Shards("random", s.count, append(slices.Clip(s.options), shard.MaxShards(s.release.maxShards))...)
 }
 
 // work runs one worker after another on a node, until ctx ends. With asClient, each is a new handle
@@ -206,6 +215,10 @@ func (s *shardService) own(ctx context.Context, node *kith.Node, owned *shard.Sh
 	owner := s.history.Own(owned.Index(), node.Name(), owned.Token(), func() bool { return ctx.Err() == nil && !s.isStopped(node) })
 
 	if err := s.misbehave(ctx, node.Name(), owned); err != nil {
+		return err
+	}
+
+	if err := s.poison.Load().load(ctx, node, owned.Index()); err != nil {
 		return err
 	}
 
