@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,6 +64,55 @@ func TestClientThatDoesNotLoadIsFailing(t *testing.T) {
 		t.Error(err)
 	}
 	a.awaitShards(t, "the worker has recovered", func(set client.ShardSet) bool { return !set.Workers[0].Failing })
+}
+
+func TestClientLoadsFewShardsAtATime(t *testing.T) {
+	a := startShardAgent(t, Options{})
+	var started atomic.Int32
+	loading := make(chan *client.Shard, 5)
+	background(t, func(ctx context.Context) error {
+		return a.RunShards(ctx, "tenants", 5, func(_ context.Context, s *client.Shard) error {
+			started.Add(1)
+			loading <- s
+			<-s.Draining()
+			return nil
+		}, client.ShardOptions{Session: longSession, MaxLoads: 2})
+	})
+
+	a.awaitShards(t, "the worker has all locks", func(set client.ShardSet) bool { return len(set.Owners["alpha"]) == 5 })
+	for loaded := range int32(5) {
+		s := <-loading
+		if n := started.Load() - loaded; n > 2 {
+			t.Errorf("%d shards load", n)
+		}
+		s.Loaded()
+	}
+}
+
+func TestDrainingShardAnswersTheHandlerOfAClient(t *testing.T) {
+	a := startShardAgent(t, Options{})
+	working, stop := context.WithCancel(t.Context())
+	defer stop()
+
+	handler := func(ctx context.Context, _ *client.Shard, r transport.Message) (m transport.Message, err error) {
+		if r.Subject == "outer" {
+			stop()
+			for err == nil { // until the shard refuses other calls
+				_, err = a.CallShard(t.Context(), "tenants", "other", nil, CallOptions{Timeout: 200 * time.Millisecond})
+			}
+			_, err = a.CallShard(ctx, "tenants", "inner", nil, CallOptions{})
+		}
+		return m, err
+	}
+	background(t, func(context.Context) error {
+		idle := func(context.Context, *client.Shard) error { return nil }
+		return a.RunShards(working, "tenants", 1, idle, client.ShardOptions{Session: longSession, Handler: handler})
+	})
+
+	a.awaitShards(t, "the shard has an owner", func(set client.ShardSet) bool { return len(set.Owners) == 1 })
+	if _, err := a.CallShard(t.Context(), "tenants", "outer", nil, CallOptions{}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestDrainAndLimitsOverHTTP(t *testing.T) {

@@ -56,15 +56,17 @@ func (p placement) placeSuspects(owners []int, fixed []bool) {
 			continue
 		}
 
+		// The nodes that have died with it may be the cause, so all others come first.
+		died := func(w int) bool { return slices.Contains(s.avoid, p.workers[w].node) }
 		cost := func(w int) []int {
-			return []int{oneIf(!loads[w].admits(s)), loads[w].count, oneIf(slices.Contains(s.avoid, p.workers[w].node)), held[w], -w}
+			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), loads[w].count, held[w], -w}
 		}
 		switch best := slices.MinFunc(choices, func(a, b int) int { return slices.Compare(cost(a), cost(b)) }); {
 		case loads[best].admits(s):
 			give(s, best)
 		case takes(p.holders[s.index]): // a suspicion stops no shard
 			give(s, p.holders[s.index])
-		case s.waits && p.holders[s.index] == none:
+		case s.waits && (s.trial || died(best)) && p.holders[s.index] == none:
 			owners[s.index] = withheld
 		default:
 			give(s, best)

@@ -67,6 +67,7 @@ type localMember struct {
 	tight        bool      // see checkQuota
 	tightEnd     time.Time // it stays so until then
 	quotaChecked time.Time // last
+	terse        bool      // its record has exceeded value_bytes, so it leaves the details of errors out
 	complained   time.Time // last; see complaintPause
 
 	progress  progress

@@ -203,6 +203,19 @@ func TestPlanThatNoLongerFitsIsReported(t *testing.T) {
 	})
 }
 
+func TestFailuresAreReportedWithinASmallLimit(t *testing.T) {
+	withService(t, 1, 32, func(t *testing.T, s *service) {
+		s.setLimits(kith.Limits{ValueBytes: 1 << 10})
+		s.run("alpha", echo)
+		s.run("alpha", func(context.Context, *shard.Shard) error { return errors.New(strings.Repeat("long ", 200)) })
+
+		time.Sleep(5 * time.Second)
+		if workers := s.status().Workers; workers[0].Failing == workers[1].Failing || s.served() < s.count-1 {
+			t.Errorf("%d shards are served; %+v", s.served(), workers)
+		}
+	})
+}
+
 func TestNodeForgetsSetsThatHaveEnded(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		node := s.Node("alpha")

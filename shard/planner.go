@@ -74,8 +74,8 @@ func (m *localMember) nextPlan() (p *plan, settled bool) {
 
 	spread := m.set.count < 2*len(all) && m.set.manager.runningSets() >= manySets
 	p = makePlan(m.set.name, c, placement{workers: all, verdict: verdict, spread: spread}, before)
-	for p.Ledger.Deaths != nil && uint64(len(encodeWorker(m.record(), p))) > c.valueBytes { // owners matter more
-		p.Ledger.Deaths = append([]death(nil), p.Ledger.Deaths[1:]...)
+	if !p.Ledger.isEmpty() && uint64(len(encodeWorker(m.record(), p))) > c.valueBytes { // owners matter more
+		p.Ledger = ledger{}
 	}
 
 	m.planner.basis, m.planner.verdict, m.planner.blocked = all, verdict, describeUnplaced(p)

@@ -93,6 +93,10 @@ func (m *localMember) record() workerRecord {
 		r.Blocked = m.planner.blocked
 	}
 
+	if m.terse && r.Error != "" {
+		r.Error, r.Recent = "see the log: the error exceeds the limit value_bytes", nil
+	}
+
 	oldPlanner := len(m.members) > 0 && !m.members[0].Reports
 	aside := m.isDrained() || m.unreachable[r.Node] || r.Failing && r.Trial == 0 && m.history.pauses > 0
 	r.Stays = oldPlanner && aside && !m.isLeaving()
@@ -136,6 +140,7 @@ func (m *localMember) finishWrite(err error) {
 		m.log.Error("cannot write the plan of shards", "error", err)
 	}
 
+	m.terse = m.terse || w.record.Error != "" && errors.Is(err, outcome.ErrTooLarge)
 	next := planner{failures: w.failures + 1} // write everything again
 	retryAt := time.Now().Add(retry.Backoff{Min: minWritePause, Max: maxWritePause}.After(next.failures))
 	if w.plan != nil && errors.Is(err, outcome.ErrTooLarge) { // meanwhile the record alone says so

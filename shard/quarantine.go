@@ -81,7 +81,7 @@ func (m *localMember) setFacts(c content, before *plan) *setFacts {
 		}
 	}
 
-	if !reported && f.ledger.Deaths == nil && f.ledger.Troubles == nil { // saves decoding all locks
+	if !reported && f.ledger.isEmpty() { // saves decoding all locks
 		return f
 	}
 

@@ -78,9 +78,9 @@ func TestShardThatKillsIsQuarantined(t *testing.T) {
 		after          time.Duration // Handle; 0 for while it loads
 		deaths         int64         // at most
 	}{
-		"at once":         {3, 24, []int{5}, 0, 14},
-		"later":           {3, 24, []int{5}, 15 * time.Second, 10},
-		"two of them":     {3, 24, []int{5, 18}, time.Second, 24},
+		"at once":         {3, 24, []int{5}, 0, 16},
+		"later":           {3, 24, []int{5}, 15 * time.Second, 14},
+		"two of them":     {3, 24, []int{5, 18}, time.Second, 30},
 		"both workers":    {2, 8, []int{5}, 0, 20},
 		"the only worker": {1, 8, []int{5}, time.Second, 12},
 	} {
@@ -117,6 +117,33 @@ func TestShardThatKillsIsQuarantined(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReleaseThatCrashesCostsNoShard(t *testing.T) {
+	long.Test(t)
+	withService(t, 1, 12, func(t *testing.T, s *service) {
+		s.runAll(echo)
+		set, names := s.set("alpha"), []string{s.AddObserver("web-1").Name(), s.AddObserver("web-2").Name()}
+		deaths, stop := s.runMortal(names, func(die func()) function {
+			return func(ctx context.Context, owned *shard.Shard) error {
+				defer time.AfterFunc(3*time.Second, die).Stop()
+				return echo(ctx, owned)
+			}
+		})
+		defer time.Sleep(5 * time.Second) // for the timers
+		defer stop()
+
+		for range 240 {
+			time.Sleep(time.Second)
+			status, _ := set.Status()
+			if slices.ContainsFunc(status.Shards, func(i shard.Info) bool { return i.Planned == "" }) {
+				t.Fatalf("after %d deaths: %+v", deaths.Load(), status.Shards)
+			}
+		}
+		if deaths.Load() < 8 {
+			t.Errorf("only %d deaths", deaths.Load())
+		}
+	})
 }
 
 func TestRetryEndsThePause(t *testing.T) {

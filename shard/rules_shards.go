@@ -77,6 +77,8 @@ type quarantine struct {
 
 func (t trouble) isQuarantined() bool { return t.Quarantine.Cause != "" }
 
+func (l ledger) isEmpty() bool { return l.Deaths == nil && l.Troubles == nil }
+
 // find returns the trouble of a shard, nil if it has none.
 func (l ledger) find(index int) *trouble {
 	if i := slices.IndexFunc(l.Troubles, func(t trouble) bool { return t.Index == index }); i >= 0 {
