@@ -32,3 +32,6 @@ type Finding struct {
 	// Unready reports whether it fails the readiness probe of the node that has it.
 	Unready bool `json:"unready,omitempty"`
 }
+
+// String returns the level, the topic and the text, as kith doctor prints them.
+func (f Finding) String() string { return f.Level + " " + f.About + " " + f.Text }
