@@ -9,7 +9,6 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
 )
@@ -211,15 +210,4 @@ func (h *Handler) callShard(w http.ResponseWriter, r *http.Request) error {
 			Event:  body,
 		})
 	})
-}
-
-// shardFindings returns what /doctor says about shards. A node without state has none: other
-// findings say why.
-func (h *Handler) shardFindings() []Finding {
-	node, err := h.shardNode()
-	if err != nil {
-		return nil
-	}
-	sets, _ := node.ShardSets()
-	return doctor.DiagnoseShards(sets)
 }

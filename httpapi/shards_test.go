@@ -358,7 +358,7 @@ func TestDoctorNamesShards(t *testing.T) {
 
 	wait.NoError(t, func() error {
 		var texts []string
-		for _, f := range New(a.node, Options{}).shardFindings() {
+		for _, f := range a.node.Status().Findings {
 			texts = append(texts, f.Text)
 		}
 		if all := strings.Join(texts, "\n"); !strings.Contains(all, `no owner for shard 2 of "failing"`) ||
