@@ -111,8 +111,10 @@ func TestServicesOverHTTP(t *testing.T) {
 		}
 
 		d := must(c.Diagnose(t.Context()))(t)
-		warning := Finding{Level: LevelWarning, About: "services", Text: "api has 2 instances, of which 1 withdrew, such as b:1: sick; `kith services api` lists them"}
-		if d.Healthy || !slices.Contains(d.Findings, warning) {
+		warns := func(f Finding) bool {
+			return f.Code == "instance-withdrawn" && f.Cause == "api has 2 instances, of which 1 withdrew, such as b:1: sick"
+		}
+		if d.Healthy || !slices.ContainsFunc(d.Findings, warns) {
 			t.Errorf("the diagnosis is %+v", d.Findings)
 		}
 
