@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -24,8 +25,8 @@ func cgroupLimit(root fs.FS) (lowest int64) {
 		controllers, dir, _ := strings.Cut(line, ":")
 
 		mount, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
-		if controllers == "memory" {
-			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
+		if slices.Contains(strings.Split(controllers, ","), "memory") {
+			mount, files = memoryMount(root, controllers), []string{"memory.limit_in_bytes"}
 		} else if controllers != "" {
 			continue
 		}
@@ -41,4 +42,14 @@ func cgroupLimit(root fs.FS) (lowest int64) {
 		}
 	}
 	return lowest
+}
+
+// memoryMount returns the directory of a hierarchy of version 1. One with several controllers has
+// all their names, or a link for each.
+func memoryMount(root fs.FS, controllers string) string {
+	mount := "sys/fs/cgroup/" + controllers
+	if _, err := fs.Stat(root, mount); err != nil {
+		return "sys/fs/cgroup/memory"
+	}
+	return mount
 }

@@ -20,6 +20,8 @@ func TestCgroupLimit(t *testing.T) {
 		{"outside the namespace", "0::/../a\n", map[string]string{"memory.max": "500\n"}, 0},
 		{"version 1", "5:cpu:/x\n4:memory:/docker/1\n0::/\n", map[string]string{"memory/memory.limit_in_bytes": "700\n"}, 700},
 		{"version 1 without a limit", "4:memory:/\n", map[string]string{"memory/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
+		{"a joint mount", "4:cpu,memory:/a\n", map[string]string{"cpu,memory/a/memory.limit_in_bytes": "700\n"}, 700},
+		{"a link to a joint mount", "4:cpu,memory:/\n", map[string]string{"memory/memory.limit_in_bytes": "700\n"}, 700},
 		{"nonsense", "\n?\n", map[string]string{"memory.max": "-5", "memory.high": "1e3"}, 0},
 	} {
 		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(test.own)}}
