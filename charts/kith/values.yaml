@@ -49,7 +49,7 @@ backup:
   keep: 24
 
 # Your program, as a Deployment of observers, if there is an image. It gets $KITH_JOIN,
-# $KITH_KEY_FILE and $KITH_ZONE.
+# $KITH_KEY_FILE, $KITH_ZONE and $GOMEMLIMIT.
 observers:
   image: ""
   pullPolicy: IfNotPresent
@@ -60,7 +60,7 @@ observers:
   ports: []
   healthPort: 2034 # where it serves /livez, /readyz and /metrics; 0 if it does not
   resources:
-    requests: {cpu: 50m, memory: 256Mi} # at least twice the quota, and 32Mi more
+    requests: {cpu: 50m, memory: 256Mi} # at least 1.5 times the quota, and 64Mi more
   terminationGracePeriodSeconds: 30
   podAnnotations: {}
   podLabels: {}

@@ -143,3 +143,26 @@ tests:
             exp_annotations:
               summary: "If zone east fails, writes stop"
               description: "Run kith doctor. It says which nodes to start, or that a third zone is needed."
+  # The targets have a label zone of their own, and then disappear.
+  - interval: 30s
+    input_series:
+      - {series: 'up{job="kith", instance="a", zone="west"}', values: "1x20 stale"}
+      - {series: 'kith_zone_critical{instance="a", zone="west", exported_zone="east"}', values: "1x20"}
+      - {series: 'kith_zone_members{instance="a", zone="west", exported_zone="east"}', values: "2x20"}
+      - {series: 'kith_zone_members{instance="a", zone="west", exported_zone="west"}', values: "1x20"}
+    alert_rule_test:
+      - {alertname: KithAbsent, eval_time: 8m, exp_alerts: []}
+      - alertname: KithZoneAtRisk
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, zone: east}
+            exp_annotations:
+              summary: "If zone east fails, writes stop"
+              description: "Run kith doctor. It says which nodes to start, or that a third zone is needed."
+      - alertname: KithAbsent
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kith}
+            exp_annotations:
+              summary: "Prometheus finds no node of kith"
+              description: "Check its service discovery. On Kubernetes, look for pods that are pending."

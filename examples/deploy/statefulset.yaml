@@ -144,12 +144,11 @@ spec:
             - name: KITH_ZONE
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
-            - name: GOMEMLIMIT # collect garbage before it exceeds the request
-              valueFrom:
-                resourceFieldRef: {resource: requests.memory}
             - name: KITH_MAINTENANCE # this ConfigMap exists only during a restore or recovery
               valueFrom:
                 configMapKeyRef: {name: kith-maintenance, key: reason, optional: true}
+            - name: GOMEMLIMIT
+              value: 461MiB
           ports:
             - {name: http, containerPort: 2033}
             - {name: health, containerPort: 2034}

@@ -111,13 +111,16 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 30
+      affinity: # not a second spread constraint: the scheduler ignores both on nodes without a zone
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app: fleet-kith-observers}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app: fleet-kith-observers}
-        - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
@@ -138,6 +141,8 @@ spec:
             - name: KITH_ZONE
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            - name: GOMEMLIMIT
+              value: 231MiB
           ports:
             - {name: health, containerPort: 2034}
           resources:
@@ -240,12 +245,11 @@ spec:
             - name: KITH_ZONE
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
-            - name: GOMEMLIMIT # collect garbage before it exceeds the request
-              valueFrom:
-                resourceFieldRef: {resource: requests.memory}
             - name: KITH_MAINTENANCE # this ConfigMap exists only during a restore or recovery
               valueFrom:
                 configMapKeyRef: {name: fleet-kith-maintenance, key: reason, optional: true}
+            - name: GOMEMLIMIT
+              value: 461MiB
           ports:
             - {name: http, containerPort: 2033}
             - {name: health, containerPort: 2034}

@@ -89,7 +89,7 @@ func TestBadValues(t *testing.T) {
 		"terminationGracePeriodSeconds: 5":        "terminationGracePeriodSeconds",
 		"observers: {image: shop, healthPort: x}": "healthPort",
 
-		"{observers: {image: shop}, resources: {requests: {memory: 2Gi}}}": "to 992Mi or more",
+		"{observers: {image: shop}, resources: {requests: {memory: 2Gi}}}": "to 784Mi or more",
 	} {
 		if _, err := template(t, "kith", values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", values, err, want)
@@ -175,6 +175,43 @@ func TestSpread(t *testing.T) {
 		hosts, zones := fmt.Sprint(spec.Affinity.Apart[want[0]]), spec.Spread[0]
 		if !strings.Contains(hosts, "kubernetes.io/hostname") || zones.Key != "topology.kubernetes.io/zone" || zones.When != want[1] {
 			t.Errorf("%q: %v, %+v", values, spec.Affinity, spec.Spread)
+		}
+	}
+}
+
+func TestObserversSpreadWithoutZones(t *testing.T) {
+	t.Parallel()
+	spec := render(t, "observers: {image: shop}").pod(t, "Deployment/kith-observers").Spec
+	if len(spec.Spread) != 1 || !strings.Contains(fmt.Sprint(spec.Affinity.Apart), "kubernetes.io/hostname") {
+		t.Errorf("got %v and %+v", spec.Affinity, spec.Spread)
+	}
+}
+
+func TestTemplateHasNoJob(t *testing.T) {
+	t.Parallel()
+	if manifest, err := templateOf(t, chart, "kith", "replicas: 1"); err != nil || strings.Contains(manifest, "kind: Job") {
+		t.Errorf("got %v and\n%s", err, manifest)
+	}
+}
+
+func TestHeapLimit(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"env: []":                                "[461MiB 231MiB]",
+		"resources: {limits: {memory: 1Gi}}":     "[922MiB 922MiB]",
+		"env: [{name: GOMEMLIMIT, value: 1GiB}]": "[1GiB 1GiB]",
+	} {
+		all := render(t, fmt.Sprintf("{%s, observers: {image: shop, %[1]s}}", values))
+		var got []string
+		for _, name := range []string{"StatefulSet/kith", "Deployment/kith-observers"} {
+			for _, v := range all.pod(t, name).Spec.Containers[0].Env {
+				if v.Name == "GOMEMLIMIT" {
+					got = append(got, v.Value)
+				}
+			}
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("%s: got %s, want %s", values, got, want)
 		}
 	}
 }

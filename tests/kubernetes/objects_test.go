@@ -164,13 +164,25 @@ func (all objects) pod(t *testing.T, name string) (p podTemplate) {
 }
 
 // template runs "helm template" for a release with these values, which are YAML. It gives Helm a
-// configuration without a cluster.
+// configuration without a cluster, and a copy of the chart that has its hook all the same.
 func template(t *testing.T, release, values string, flags ...string) (string, error) {
+	t.Helper()
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS(chart)))
+
+	hook := filepath.Join(dir, "templates/shrink.yaml")
+	text := strings.Replace(readFile(t, hook), `(lookup "apps/v1" "StatefulSet" .Release.Namespace "")`, "true", 1)
+	must(t, os.WriteFile(hook, []byte(text), 0o600))
+	return templateOf(t, dir, release, values, flags...)
+}
+
+// templateOf is template for the chart in dir, as it is.
+func templateOf(t *testing.T, dir, release, values string, flags ...string) (string, error) {
 	t.Helper()
 	config := filepath.Join(t.TempDir(), "kubeconfig")
 	must(t, os.WriteFile(config, nil, 0o600))
 
-	args := []string{"template", release, chart, "--values=-", "--namespace=shop", "--kubeconfig=" + config, "--kube-version=1.34.0"}
+	args := []string{"template", release, dir, "--values=-", "--namespace=shop", "--kubeconfig=" + config, "--kube-version=1.34.0"}
 	return try(values, helmPath(t), append(args, flags...)...)
 }
 

@@ -10,6 +10,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Look at the log of the node: journalctl -u kith"
+      - alert: KithAbsent
+        expr: absent(up{job="kith"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no node of {{ $labels.job }}"
+          description: "Check its service discovery. On Kubernetes, look for pods that are pending."
       - alert: KithNoLeader
         expr: sum without (code, level, subject) (kith_findings{code=~"no-leader|cluster-incomplete"})
         for: 30s
@@ -78,7 +85,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The state has reached more than 80 % of its quota"
-          description: "At the quota, writes fail. Delete keys, or raise the limit: kith limits state_bytes=4GiB"
+          description: "At the quota, writes fail. Delete keys, or give all nodes more memory and then raise the quota."
       - alert: KithUnreachable
         expr: sum without (code, level, subject) (kith_findings{code="peer-unreachable"})
         for: 5m
@@ -139,8 +146,10 @@ groups:
           unless on (job, instance) kith_warnings
       - record: kith_findings
         labels: {code: zone-at-risk, level: warning}
+        # If a target has a label zone, Prometheus calls that of the metric exported_zone.
         expr: >
-          group without () (kith_zone_critical == 1 and ignoring (zone) count without (zone) (kith_zone_members) > 1)
+          group without (exported_zone) (label_replace(kith_zone_critical == 1, "subject", "$1", "exported_zone", "(.+)"))
+          and on (job, instance) count by (job, instance) (kith_zone_members) > 1
           unless on (job, instance) kith_warnings
       - record: kith_findings
         labels: {code: node-stalled, level: problem}

@@ -52,3 +52,19 @@ livenessProbe: # fails only if a restart helps
   httpGet: {path: /livez, port: health}
   timeoutSeconds: 5
 {{- end -}}
+
+{{/*
+kith.env takes the values of the agents or of the observers, and returns their variables. Unless
+these have GOMEMLIMIT, it is nine tenths of the memory: the rest is for code, the kernel and bursts.
+*/}}
+{{- define "kith.env" -}}
+{{- $env := .env | default list -}}
+{{- $names := list -}}
+{{- range $env }}{{ $names = append $names .name }}{{ end -}}
+{{- if not (has "GOMEMLIMIT" $names) -}}
+{{- $memory := (.resources.limits).memory | default .resources.requests.memory -}}
+{{- $heap := div (mul 9 (include "kith.mebibytes" (list "resources.limits.memory" $memory))) 10 | add1 -}}
+{{- $env = prepend $env (dict "name" "GOMEMLIMIT" "value" (printf "%dMiB" $heap)) -}}
+{{- end -}}
+{{- toYaml $env -}}
+{{- end -}}

@@ -76,13 +76,10 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             {{- include "kith.zone" . | nindent 12 }}
-            - name: GOMEMLIMIT # collect garbage before it exceeds the request
-              valueFrom:
-                resourceFieldRef: {resource: requests.memory}
             - name: KITH_MAINTENANCE # this ConfigMap exists only during a restore or recovery
               valueFrom:
                 configMapKeyRef: {name: {{ $name }}-maintenance, key: reason, optional: true}
-            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- include "kith.env" .Values | nindent 12 }}
           ports:
             - {name: http, containerPort: 2033}
             - {name: health, containerPort: 2034}

@@ -3,7 +3,7 @@
 {{- $name := include "kith.name" . }}
 {{- $app := printf "%s-observers" $name }}
 {{- $quota := include "kith.quota" . }}
-{{- $needed := add 32 (mul 2 $quota) }}
+{{- $needed := add 64 (div (mul 3 $quota) 2) }}
 {{- if lt (include "kith.mebibytes" (list "observers.resources.requests.memory" $o.resources.requests.memory) | int64) $needed }}
 {{- fail (printf "each observer has the whole state, up to %sMi: set observers.resources.requests.memory to %dMi or more, or lower quota" $quota $needed) }}
 {{- end -}}
@@ -29,14 +29,20 @@ spec:
       {{- include "kith.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ $o.terminationGracePeriodSeconds }}
       {{- with include "kith.placement" $o }}{{ trim . | nindent 6 }}{{ end }}
+      affinity: # not a second spread constraint: the scheduler ignores both on nodes without a zone
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app: {{ $app }}}
       topologySpreadConstraints:
-        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-        - topologyKey: {{ . }}
+        - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app: {{ $app }}}
-        {{- end }}
       containers:
         - name: observer
           image: {{ quote $o.image }}
@@ -51,7 +57,7 @@ spec:
             - {name: KITH_JOIN, value: "{{ $name }}-join:7000"}
             - {name: KITH_KEY_FILE, value: /run/secrets/kith/key}
             {{- include "kith.zone" . | nindent 12 }}
-            {{- with $o.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- include "kith.env" $o | nindent 12 }}
           {{- if or $o.healthPort $o.ports }}
           ports:
             {{- with $o.healthPort }}

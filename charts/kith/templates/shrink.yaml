@@ -2,8 +2,11 @@
 Agents that stop hand over their votes as long as three remain. One agent alone cannot agree on the
 removal of the others, so this hook removes them before they stop. Other upgrades leave it out,
 because it needs a majority. A rollback uses the hooks of an earlier revision, so each has it.
+
+"helm template" must not print the Job, which kubectl would run at once. Only there does the lookup
+of a list return nothing: Kubernetes answers with an object even if the list is empty.
 */ -}}
-{{- if eq (int .Values.replicas) 1 }}
+{{- if and (eq (int .Values.replicas) 1) (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
 {{- $name := include "kith.name" . }}
 {{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int -}}
 apiVersion: batch/v1
