@@ -30,6 +30,7 @@ func TestMixedVersions(t *testing.T) {
 	old := buildPrevious(t, *previous)
 
 	t.Run("feature level", func(t *testing.T) { testFeatureLevel(t, old) })
+	t.Run("zones", func(t *testing.T) { testMixedZones(t, old) })
 
 	// The downgrade begins at once, long before the cluster raises its feature level.
 	t.Run("upgrade and downgrade", func(t *testing.T) {
