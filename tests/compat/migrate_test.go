@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // The release whose state directories are migrated. testdata/make-state-0.2.0 describes its cluster.
@@ -209,7 +208,7 @@ func (s *shell) oldAPI(name string) string {
 // returns the output.
 func (s *shell) awaitOutput(text, program string, args ...string) (out string) {
 	s.t.Helper()
-	wait.NoError(s.t, func() (err error) {
+	poll(s.t, func() (err error) {
 		if out, err = s.try(program, args...); out == "" || !strings.Contains(out, text) {
 			return fmt.Errorf("%s %v printed %q (%v), want %q", program, args, out, err, text)
 		}

@@ -3,8 +3,6 @@ package compat
 import (
 	"fmt"
 	"strings"
-
-	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 const (
@@ -47,7 +45,7 @@ func (f *fleet) checkKeysAtLevel2(names []string) {
 // checkKeysAtLevel3 checks that a condition on a prefix works once all nodes are upgraded.
 func (f *fleet) checkKeysAtLevel3(names []string) {
 	f.t.Helper()
-	wait.NoError(f.t, func() error { // the last observer of 0.4.0 is registered until its session ends
+	poll(f.t, func() error { // the last observer of 0.4.0 is registered until its session ends
 		if out := f.txn(names[0], onPrefix); !strings.Contains(out, `"succeeded": true`) {
 			return fmt.Errorf("the first transaction: %s", out)
 		}

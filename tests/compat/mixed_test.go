@@ -11,7 +11,6 @@ import (
 
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"
-	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 var previous = flag.String("previous", "", "the earlier `commit` that TestMixedFleet upgrades")
@@ -106,8 +105,11 @@ func testMixedWorkers(t *testing.T) {
 		f.awaitOwners(set, earlier, map[string]int{earlier: 4, current: 2})
 
 		stop := work("kith", "charlie", set, "false")
-		wait.Until(t, "a worker is failing", func() bool {
-			return strings.Contains(f.await("shards", set, "--json", "--api", f.address(current)), `"failing"`)
+		poll(t, func() error {
+			if out := f.await("shards", set, "--json", "--api", f.address(current)); !strings.Contains(out, `"failing"`) {
+				return fmt.Errorf("no worker is failing: %s", out)
+			}
+			return nil
 		})
 		f.awaitOwners(set, current, map[string]int{earlier: 4, current: 2})
 		stop() // each of its trials can hold up the moves of a worker of 0.4.0 for 20 s
@@ -125,7 +127,7 @@ func testMixedWorkers(t *testing.T) {
 func (f *fleet) awaitOwners(set, agent string, want map[string]int) {
 	f.t.Helper()
 
-	wait.NoError(f.t, func() error {
+	poll(f.t, func() error {
 		out := f.await("shards", set, "--json", "--api", f.address(agent))
 		got := decode[struct{ Owners map[string][]int }](f.t, out).Owners
 		if !maps.EqualFunc(got, want, func(shards []int, n int) bool { return len(shards) == n }) {
@@ -206,7 +208,7 @@ func (f *fleet) awaitBalance(workers int) {
 	f.t.Helper()
 	type worker struct{ Owned int }
 
-	wait.NoError(f.t, func() error {
+	poll(f.t, func() error {
 		out := f.await("shards", "tenants", "--json")
 		got := decode[struct{ Workers []worker }](f.t, out).Workers
 		if !slices.Equal(got, slices.Repeat([]worker{{2}}, workers)) {
@@ -227,7 +229,7 @@ func (f *fleet) checkPublications(names []string) {
 	}
 
 	for _, from := range names {
-		wait.NoError(f.t, func() error {
+		poll(f.t, func() error {
 			f.kith("publish", "--api", f.address(from), "news/"+from, "text")
 			for to, output := range received {
 				if !output.Contains("news/" + from) {

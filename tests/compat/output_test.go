@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
-	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestJSONOutput runs commands with --json and compares the top-level fields of their output with
@@ -26,8 +25,8 @@ func TestJSONOutput(t *testing.T) {
 	s.start("join", "workers")
 	s.start("serve", "echo", "cat")
 	s.await("call", "echo", "text")
-	wait.NoError(t, func() error { return s.checkQueued("owners", "held") })
-	wait.NoError(t, func() error { return s.checkQueued("members", "workers") })
+	poll(t, func() error { return s.checkQueued("owners", "held") })
+	poll(t, func() error { return s.checkQueued("members", "workers") })
 
 	var lines []string
 	for _, command := range []string{

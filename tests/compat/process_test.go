@@ -117,10 +117,23 @@ func (s *shell) kith(args ...string) string {
 	return out
 }
 
+// poll is wait.NoError for attempts that start processes. It pauses longer, so that waiting does not
+// occupy a processor.
+func poll(t *testing.T, try func() error) {
+	t.Helper()
+	wait.NoError(t, func() error {
+		err := try()
+		if err != nil {
+			time.Sleep(200 * time.Millisecond)
+		}
+		return err
+	})
+}
+
 // await runs kith until it succeeds, and returns its output.
 func (s *shell) await(args ...string) (out string) {
 	s.t.Helper()
-	wait.NoError(s.t, func() (err error) {
+	poll(s.t, func() (err error) {
 		out, err = s.try("kith", args...)
 		return err
 	})
