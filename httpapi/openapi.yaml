@@ -905,7 +905,10 @@ paths:
       description: |
         The call waits while the shard moves, and runs at most once. The status is 404 if the set has no workers, and 503 if the shard gets no owner in time.
       parameters:
-        - $ref: '#/components/parameters/ShardKey'
+        - {name: key, in: query, allowEmptyValue: true, description: The key whose hash selects the shard. Required without `index`., schema: {type: string}, example: acme}
+        - {name: index, in: query, description: 'The shard to call, whatever the key is', schema: {type: integer, minimum: 0}}
+        - {name: request-id, in: query, description: 'The body is an event for the journal of the shard. A repeated ID gets the first result. An owner that cannot ensure that refuses the call.', schema: {type: string, minLength: 1, maxLength: 128}}
+        - {name: age, in: query, description: 'With `request-id`: the time since an attempt with an unknown outcome began. If the ID may be forgotten, the status is 409.', schema: {$ref: '#/components/schemas/Duration'}}
         - $ref: '#/components/parameters/CallTimeout'
       requestBody: {$ref: '#/components/requestBodies/Message'}
       responses: *reply
@@ -994,6 +997,7 @@ paths:
         - {name: max-loads, in: query, description: 'The most shards that load at a time. It implies `loads`.', schema: {type: integer, minimum: 1}}
         - {name: max-shards, in: query, description: The most shards that this worker takes, schema: {type: integer, minimum: 1}}
         - {name: min-workers, in: query, description: The set starts only with so many workers, schema: {type: integer, minimum: 1, default: 1}}
+        - {name: machines, in: query, description: The client applies each `request_id` once. Implies `calls` and `loads`., schema: {type: boolean}}
         - {name: calls, in: query, description: The client answers calls by key. Otherwise they fail., schema: {type: boolean}}
       responses:
         '200':
@@ -1182,7 +1186,7 @@ components:
         | 404 | no such path, no such peer, no handler, no workers |
         | 405 | the path does not support this method |
         | 408 | timeout, timed out |
-        | 409 | taken, limit, revoked, not held, handled, count |
+        | 409 | taken, limit, revoked, not held, handled, count, forgotten |
         | 412 | conflict, fenced |
         | 413 | too large |
         | 423 | held |
@@ -1995,6 +1999,8 @@ components:
         origin: {type: integer, format: int64, description: 'In `call`: give it to the calls to shards that you make for this one, as the message header `shard-origin`. Shards then answer them while they drain.'}
         cause: {type: string, description: Why the work must stop}
         key: {type: string, description: The key of a call}
+        request_id: {type: string, description: 'With the parameter `machines`: the ID of a call that may be repeated'}
+        age_ms: {type: integer, description: The time since an earlier attempt of that call with an unknown outcome}
         peer: {type: string, description: The calling node}
         header: {$ref: '#/components/schemas/MessageHeader'}
         body: {$ref: '#/components/schemas/Value'}

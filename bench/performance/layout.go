@@ -29,6 +29,7 @@ var rivalNames = map[string]string{
 	"limit":      "the machine's limit",
 	"memberlist": "memberlist",
 	"nats":       "NATS",
+	"plain":      "plain appends",
 	"puts":       "fenced puts",
 	"request":    "`Request`",
 	"ring":       "ring",
@@ -208,6 +209,9 @@ var tables = []table{
 		{label: "appends to one journal", figure: "appends", callers: []int{64}},
 		{label: "appends, a journal for each caller", figure: "appends on many shards", callers: []int{64}},
 	}},
+	{"requests with IDs", "state", []string{"plain"}, []row{
+		{label: "appends with results and request IDs", figure: "appends with results and request IDs", callers: []int{64}},
+	}},
 	{"start", "start", nil, []row{
 		{label: "start of a standalone node, p50", figure: "start of a node of one, p50"},
 		{label: "resident memory of examples/replica", figure: "resident memory of examples/replica, a node of one"},
@@ -268,6 +272,8 @@ var targets = []target{
 	{"request", "calls by key", []int{1, 64}, []float64{0.8, 0.8}},
 	{"etcd", "takeover with state", nil, []float64{10}},
 	{"puts", "appends", []int{64}, []float64{0.8}},
+	{"puts", "appends on many shards", []int{64}, []float64{0.8}},
+	{"plain", "appends with results and request IDs", []int{64}, []float64{0.7}},
 	{"celery", "calls through Redis", callCallers, []float64{5, 5, 5}},
 }
 

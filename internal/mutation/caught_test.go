@@ -56,6 +56,7 @@ var detections = []struct {
 	{PromoteUntested, "./tests/cluster", "^TestVotesFollowWork$/^stuck_learner$", nil},
 	{LoadIsFault, "./tests/cluster", "^TestOverloadLeavesNodesReady$", nil},
 	{RenewWithoutWriting, "./tests/cluster", "^TestHalfFailures$/^large_packets_from/^follower", nil},
+	{JournalForgetsRequests, "./tests/cluster", "^TestRandomFaultsWithRequests$", untilCaught},
 	{JournalUnfenced, "./shard", "^TestFormerOwnerCannotAppend$", nil},
 	{HideStall, "./tests/cluster", "^TestStalledLeaderSaysSo$", nil},
 	{WaitForLog, "./tests/cluster", "^TestBlockedLog$", nil},
