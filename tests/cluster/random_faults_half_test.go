@@ -184,7 +184,11 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster) {
 	t.Helper()
 	lossy := nodeByRole(t, c, "follower")
 	t.Logf("%s (follower): it loses packets", lossy.Name())
-	sound := outlastingElection(t, awaitLeader(t, c), otherNodes(c, lossy))
+	may := tolerance{sound: outlastingElection(t, awaitLeader(t, c), otherNodes(c, lossy)), elections: 4, votes: 4}
+	if lossy.Status().Zone != "" && len(c.Peers().Peers) == sizeWithSpare {
+		// Its zone gets the vote back after a probation. As that doubles, there is time for five returns.
+		may.votes *= 5
+	}
 	harm := watchHarm(t, c)
 
 	setPathsOf(c, lossy, memnet.Conditions{Delay: 50 * time.Millisecond, Loss: 0.4})
@@ -192,7 +196,7 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster) {
 	defer writeInTurns(t, c, nil)()
 
 	time.Sleep(2 * time.Minute)
-	harm.check(t, tolerance{sound: sound, elections: 4, votes: 4})
+	harm.check(t, may)
 }
 
 func checkRandomHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
@@ -248,10 +252,8 @@ func (f halfFailure) hits(n *kith.Node) bool { return n == f.node || f.link && n
 func (f halfFailure) tolerance(t *testing.T, c *kithtest.Cluster, leader *kith.Node) tolerance {
 	may := tolerance{sound: f.sound(c, leader)}
 	if !f.link && f.harmless {
-		if f.uncallable { // it hands its shards over
-			for _, s := range shardsOwnedBy(f.node) {
-				may.shards = append(may.shards, s.index)
-			}
+		if f.uncallable {
+			may.uncallable = f.node.Name()
 		}
 		return may
 	}
@@ -260,7 +262,7 @@ func (f halfFailure) tolerance(t *testing.T, c *kithtest.Cluster, leader *kith.N
 		may.votes = 2 // a spare takes its place
 	}
 	if f.hits(leader) && (!f.link || votes(f.node) && votes(f.other)) {
-		may.elections = 1
+		may.elections = 2 // the former leader can win once more, with the longer log
 		may.sound = outlastingElection(t, leader, may.sound)
 	}
 	return may

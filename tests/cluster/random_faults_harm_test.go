@@ -32,24 +32,19 @@ type harmWatch struct {
 
 // tolerance is what a fault may cost.
 type tolerance struct {
-	sound     []*kith.Node // they lose nothing
-	shards    []int        // these may move anyway
-	elections int          // new leaders
-	votes     int          // votes that are given or taken
+	sound      []*kith.Node // they lose nothing
+	shards     []int        // these may move anyway
+	uncallable string       // this node hands its shards over
+	elections  int          // new leaders
+	votes      int          // votes that are given or taken
 }
 
 // duties are what one node holds.
 type duties struct {
-	node   *kith.Node
-	held   *lock.Held
-	slot   *group.Member
-	shards []ownedShard
-}
-
-type ownedShard struct {
-	set   string
-	index int
-	token uint64
+	node *kith.Node
+	held *lock.Held
+	slot *group.Member
+	sets []shard.Status
 }
 
 // watchHarm gives each node a lock and a slot, and begins to count. Call it while all is well.
@@ -93,24 +88,12 @@ func takeDuties(ctx context.Context, n *kith.Node) (*duties, error) {
 
 	// In a shared group, the end of another node would be a grant to this one.
 	slot, err := n.Group("harm/group/" + n.Name()).Join(ctx)
-	return &duties{n, held, slot, shardsOwnedBy(n)}, err
-}
-
-// shardsOwnedBy returns the shards that a node has and is planned to keep. It leaves out the sets
-// in which it works for a client, which has a session of its own.
-func shardsOwnedBy(n *kith.Node) (owned []ownedShard) {
-	sets, _ := n.ShardSets() // a node without state has none
-	for _, set := range sets {
-		if slices.ContainsFunc(set.Workers, func(w shard.Worker) bool { return w.Node == n.Name() && w.Client != "" }) {
-			continue
-		}
-		for _, s := range set.Shards {
-			if s.Owner == n.Name() && !s.Moving {
-				owned = append(owned, ownedShard{set.Name, s.Index, s.Token})
-			}
-		}
+	if err != nil {
+		return nil, err
 	}
-	return owned
+
+	sets, err := n.ShardSets()
+	return &duties{n, held, slot, sets}, err
 }
 
 // sample notes changes of the leader and of its voters.
@@ -153,7 +136,7 @@ func (w *harmWatch) check(t *testing.T, may tolerance) {
 	var releases sync.WaitGroup
 	defer releases.Wait()
 	for _, d := range w.duties {
-		if err := d.lost(may.shards); err != nil && slices.Contains(may.sound, d.node) {
+		if err := d.lost(may); err != nil && slices.Contains(may.sound, d.node) {
 			t.Errorf("No harm: %s (%s) is sound, and has lost %v; new leaders: %q",
 				d.node.Name(), d.node.Status().Consensus.State, err, w.elections)
 		}
@@ -165,7 +148,7 @@ func (w *harmWatch) check(t *testing.T, may tolerance) {
 }
 
 // lost returns the first duty that the node no longer has.
-func (d *duties) lost(excused []int) error {
+func (d *duties) lost(may tolerance) error {
 	if err := context.Cause(d.held.Context()); err != nil {
 		return fmt.Errorf("its lock: %w", err)
 	}
@@ -173,13 +156,42 @@ func (d *duties) lost(excused []int) error {
 		return fmt.Errorf("its slot: %w", err)
 	}
 
-	owned := shardsOwnedBy(d.node)
-	for _, s := range d.shards {
-		if !slices.Contains(owned, s) && !slices.Contains(excused, s.index) {
-			return fmt.Errorf("shard %d of %s", s.index, s.set)
+	sets, _ := d.node.ShardSets() // a node without state has none
+	for _, before := range d.sets {
+		i := slices.IndexFunc(sets, func(s shard.Status) bool { return s.Name == before.Name })
+		if i < 0 {
+			return fmt.Errorf("the set %s", before.Name)
+		}
+		if lost := lostShards(d.node.Name(), before, sets[i], may); len(lost) > 0 {
+			return fmt.Errorf("the shards %v of %s", lost, before.Name)
 		}
 	}
 	return nil
+}
+
+// lostShards returns the shards that a node's worker should have kept. When other workers come or
+// go, the planner restores the balance, and the node need only keep its share.
+func lostShards(node string, before, now shard.Status, may tolerance) (lost []int) {
+	if slices.ContainsFunc(before.Workers, func(w shard.Worker) bool { return w.Node == node && w.Client != "" }) {
+		return nil // a client has a session of its own
+	}
+
+	if node == may.uncallable {
+		return nil
+	}
+
+	sameWorkers := slices.EqualFunc(before.Workers, now.Workers, func(a, b shard.Worker) bool { return a.Token == b.Token })
+	hasShare := func(w shard.Worker) bool { return w.Node == node && w.Planned >= now.Count/len(before.Workers) }
+	if (may.uncallable != "" || !sameWorkers) && slices.ContainsFunc(now.Workers, hasShare) {
+		return nil
+	}
+
+	for i, s := range before.Shards {
+		if s.Owner == node && !s.Moving && now.Shards[i].Token != s.Token && !slices.Contains(may.shards, i) {
+			lost = append(lost, i)
+		}
+	}
+	return lost
 }
 
 // hasShortSession reports whether a node's session is too short to outlast a slow round or a
