@@ -93,8 +93,8 @@ func TestStrains(t *testing.T) {
 func (s strain) tolerance(t *testing.T, c *kithtest.Cluster, node *kith.Node) tolerance {
 	may := tolerance{sound: c.Nodes()}
 	switch {
-	case s.slow && slices.ContainsFunc(may.sound, hasShortSession): // and so a short time-out
-		may.sound, may.elections = slices.DeleteFunc(may.sound, hasShortSession), 3
+	case s.slow && slices.ContainsFunc(may.sound, hasShortSession): // with short time-outs, each voter may have a turn
+		may.sound, may.elections = slices.DeleteFunc(may.sound, hasShortSession), len(voterNames(node))
 	case s.syncs && (s.shared || node == awaitLeader(t, c)):
 		may.elections = 1
 	}
