@@ -135,7 +135,7 @@ func (g *Group) read() (e Explanation, changed uint64, err error) {
 // and waits while the node returns as a new member. It ends when ctx ends; if the node ends, or the watch cannot begin, an error is the last element.
 func (g *Group) Watch(ctx context.Context) iter.Seq2[View, error] {
 	return func(yield func(View, error) bool) {
-		changed, cancel := g.replica.Subscribe(g.name)
+		changed, cancel := replica.SubscribeName(g.replica, g.name)
 		defer cancel()
 		err := g.barrier(ctx)
 		for last, first := uint64(0), true; err == nil; first = false {

@@ -92,7 +92,7 @@ func (q *Queue) Local(f Filter) (all client.Queue, err error) {
 // Watch returns the slots that f asks for, and again after each change.
 func (q *Queue) Watch(ctx context.Context, f Filter) iter.Seq2[client.Queue, error] {
 	return func(yield func(client.Queue, error) bool) {
-		changed, cancel := q.replica.Subscribe(q.name.Name)
+		changed, cancel := replica.SubscribeName(q.replica, q.name.Name)
 		defer cancel()
 		all, err := q.Read(ctx, f)
 		for yield(all, err) && err == nil {
