@@ -15,6 +15,8 @@ const (
 	DefaultInterval = time.Second
 	// DefaultTimeout is Config.Timeout when that is 0.
 	DefaultTimeout = 3 * time.Second
+	// DefaultFailures is Config.Failures when that is 0.
+	DefaultFailures = 3
 )
 
 // Config describes an instance of a service. Only Address is required.
@@ -27,17 +29,17 @@ type Config struct {
 	Labels map[string]string
 
 	// Health returns nil if the instance can take requests; without it, it always can. The instance
-	// withdraws as soon as a call returns an error, panics or exceeds Timeout. All who may read the
-	// cluster's state can see the text of the error.
-	//
-	// It returns with the next success. If it fails again within a minute, the calls must succeed
-	// for two intervals first, and for twice as long each further time, up to a minute.
+	// serves after one success, and withdraws when Failures calls in a row return an error, panic or
+	// exceed Timeout; see also [ErrMaintenance]. All who may read the cluster's state can see the
+	// text of the error, which is updated once a minute.
 	//
 	// Health is called in a goroutine of its own, and never twice at the same time. Its context ends
 	// after Timeout, and with Close, which does not wait for it.
 	Health func(context.Context) error
 	// Interval is the pause between calls of Health, and Timeout the limit of one call.
 	Interval, Timeout time.Duration
+	// Failures is how many calls of Health must fail in a row before the instance withdraws.
+	Failures int
 
 	// TTL is how long an instance of a client stays listed after its program has died or was cut
 	// off; 0 is five seconds. An instance of a node ends with the node's session instead.
@@ -52,8 +54,8 @@ func (c Config) record(name string) (registration.Record, error) {
 	if err := registration.CheckName(name); err != nil {
 		return registration.Record{}, err
 	}
-	if c.Interval < 0 || c.Timeout < 0 || c.TTL < 0 {
-		return registration.Record{}, errors.New("the interval, the timeout or the TTL is negative")
+	if c.Interval < 0 || c.Timeout < 0 || c.TTL < 0 || c.Failures < 0 {
+		return registration.Record{}, errors.New("the interval, the timeout, the TTL or the number of failures is negative")
 	}
 	return registration.New(c.Address, c.Labels)
 }

@@ -9,13 +9,8 @@ import (
 	"github.com/kith-go/kith/internal/registration"
 )
 
-const (
-	// maxProbation bounds how long checks must pass before an instance returns. An instance that
-	// has served for as long needs no probation after its next failure.
-	maxProbation = time.Minute
-	// reasonInterval is the least time between two reasons of one withdrawal. Each is a write.
-	reasonInterval = time.Minute
-)
+// reasonInterval is the least time between two reasons of one withdrawal. Each is a write.
+const reasonInterval = time.Minute
 
 // checker calls a health function, one call at a time. It is not safe for concurrent use.
 type checker struct {
@@ -50,7 +45,9 @@ func (c *checker) check(ctx context.Context) error {
 			}
 		}()
 
-		if err := c.health(ctx); err != nil {
+		if err := c.health(ctx); errors.Is(err, ErrMaintenance) {
+			result = ErrMaintenance
+		} else if err != nil {
 			result = errors.New(err.Error()) // the method Error may panic, too
 		} else {
 			result = nil
@@ -67,40 +64,37 @@ func (c *checker) check(ctx context.Context) error {
 	return result
 }
 
-// verdict decides from the results of checks whether an instance serves. It withdraws at once, and
-// returns later each time, so that an unsteady instance causes few writes. The zero value precedes
-// the first check.
+// verdict decides from the results of checks whether an instance serves. The zero value precedes the
+// first check.
 type verdict struct {
-	reason string    // why the instance is withdrawn, "" if it serves
-	since  time.Time // when it began to serve, or withdrew
+	reason   string    // why the instance is withdrawn, "" if it serves
+	since    time.Time // when it began to serve, or withdrew
+	fallback bool      // it has served, and has not withdrawn on purpose
 
-	reasonSince time.Time     // when reason was set
-	passing     time.Time     // the first of the checks that have passed since the last failure
-	hasFailed   bool          // it has withdrawn before, after serving
-	probation   time.Duration // how long checks must pass before it returns
+	reasonSince time.Time // when reason was set
+	failures    int       // checks in a row
 }
 
-// next returns the verdict after a check that has ended now, with the error failure or nil.
-func (v verdict) next(now time.Time, failure error, interval time.Duration) verdict {
-	first := v.since.IsZero()
+// next returns the verdict after a check that has ended now, with the error failure or nil. An
+// instance that serves withdraws after limit failures in a row.
+func (v verdict) next(now time.Time, failure error, limit int) verdict {
+	serves := v.reason == "" && !v.since.IsZero()
+	if failure == nil && serves {
+		return verdict{since: v.since}
+	}
 	if failure == nil {
-		if v.passing.IsZero() {
-			v.passing = now
-		}
-		if first || v.reason != "" && now.Sub(v.passing) >= v.probation {
-			v.reason, v.since = "", now
-		}
-		return v
+		return verdict{since: now}
 	}
 
-	v.passing = time.Time{}
+	v.failures++
+	onPurpose := errors.Is(failure, ErrMaintenance)
 	switch {
-	case first:
-		v.since = now
-	case v.reason == "" && v.hasFailed && now.Sub(v.since) < maxProbation:
-		v.since, v.probation = now, min(2*max(v.probation, interval), maxProbation)
+	case serves && !onPurpose && v.failures < limit:
+		return v
 	case v.reason == "":
-		v.since, v.probation, v.hasFailed = now, 0, true
+		v.since, v.fallback = now, serves && !onPurpose
+	case v.fallback && onPurpose:
+		v.fallback = false
 	case now.Sub(v.reasonSince) < reasonInterval:
 		return v
 	}

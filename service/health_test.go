@@ -8,15 +8,15 @@ import (
 )
 
 // TestVerdict has one check per second. "." passes or serves; a letter is an error or a reason.
+// "m" is ErrMaintenance, and a fallback has a capital.
 func TestVerdict(t *testing.T) {
-	minute := strings.Repeat(".", 60)
 	for _, tt := range []struct{ name, checks, want string }{
 		{"healthy", "...", "..."},
-		{"one failure", ".a..", ".a.."},
-		{"a slow start is no relapse", "aa.b.", "aa.b."},
-		{"relapses", ".a.b...c.....", ".a.bbb.ccccc."},
-		{"a failure restarts the probation", ".a.b..c...", ".a.bbbbbb."},
-		{"a good minute forgives", ".a.b..." + minute + "c.", ".a.bbb." + minute + "c."},
+		{"single failures", ".a.aa.aa.", "........."},
+		{"three in a row", ".abcd.aaa.", "...CC...A."},
+		{"never healthy", "aaaa.", "aaaa."},
+		{"maintenance", ".ma.", ".mm."},
+		{"maintenance during an outage", ".aaama.", "...Amm."},
 		{"the reason changes once a minute", "a" + strings.Repeat("b", 60) + "c", strings.Repeat("a", 60) + "bb"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -27,26 +27,22 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-func TestProbationIsBounded(t *testing.T) {
-	relapses := ""
-	for _, passes := range []int{1, 3, 5, 9, 17, 33, 61, 61} {
-		relapses += "a" + strings.Repeat(".", passes)
-	}
-	if got := verdicts("." + relapses); !strings.HasSuffix(got, "."+strings.Repeat("a", 61)+".") {
-		t.Errorf("it ends with %s", got[len(got)-70:])
-	}
-}
-
 func verdicts(checks string) (result string) {
 	var v verdict
 	for i, check := range checks {
 		var failure error
-		if check != '.' {
+		if check == 'm' {
+			failure = ErrMaintenance
+		} else if check != '.' {
 			failure = errors.New(string(check))
 		}
 
-		v = v.next(time.Unix(int64(i), 0), failure, time.Second)
-		result += (v.reason + ".")[:1]
+		v = v.next(time.Unix(int64(i), 0), failure, DefaultFailures)
+		letter := (v.reason + ".")[:1]
+		if v.fallback {
+			letter = strings.ToUpper(letter)
+		}
+		result += letter
 	}
 	return result
 }

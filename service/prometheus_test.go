@@ -140,7 +140,7 @@ func TestPrometheus(t *testing.T) {
 	first, second := exporter(t), exporter(t)
 	_, port, _ := strings.Cut(second, ":")
 	register(t, alpha, service.Config{Address: "127.0.0.1:1", Labels: map[string]string{"metrics_port": port}})
-	register(t, alpha, service.Config{Address: first, Labels: map[string]string{"city": `"Köln"`}, Health: func(context.Context) error {
+	register(t, alpha, service.Config{Address: first, Labels: map[string]string{"city": `"Köln"`, "job": "x", "__address__": "127.0.0.1:1"}, Health: func(context.Context) error {
 		if sick.Load() {
 			return errors.New("sick")
 		}
@@ -152,8 +152,8 @@ func TestPrometheus(t *testing.T) {
 
 	p := startPrometheus(t, agent.URL, "look")
 	defer http.DefaultClient.CloseIdleConnections()
-	unsteady := `up map[city:"Köln" instance:` + first + " job:api node:alpha]"
-	steady := "up map[instance:" + second + " job:api metrics_port:" + port + " node:alpha]"
+	unsteady := "up map[instance:" + first + ` job:api label___address__:127.0.0.1:1 label_city:"Köln" label_job:x node:alpha]`
+	steady := "up map[instance:" + second + " job:api label_metrics_port:" + port + " node:alpha]"
 	wait.NoError(t, func() error { return p.checkTargets(unsteady, steady) })
 
 	// Prometheus applies new lists every five seconds, and sessions last as long.

@@ -177,7 +177,8 @@ func (r *Registration) checkAll(ctx context.Context, record registration.Record,
 		}
 
 		before := v
-		if v = v.next(time.Now(), failure, r.cfg.Interval); v.reason == before.reason && !before.since.IsZero() {
+		v = v.next(time.Now(), failure, cmp.Or(r.cfg.Failures, DefaultFailures))
+		if v.reason == before.reason && v.fallback == before.fallback && !before.since.IsZero() {
 			continue
 		}
 
@@ -188,6 +189,7 @@ func (r *Registration) checkAll(ctx context.Context, record registration.Record,
 		}
 
 		record.Withdrawn, record.Since = v.reason, v.since.UTC().Truncate(time.Millisecond)
+		record.Fallback = v.fallback
 		current, cancel := context.WithCancel(ctx)
 		r.wanted.Store(&state{record, current})
 		replaced()

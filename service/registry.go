@@ -17,6 +17,9 @@ var (
 	ErrInvalid = outcome.ErrInvalid
 	// ErrWithdrawn is returned by [Registration.Err] while the health function fails.
 	ErrWithdrawn = errors.New("withdrawn")
+	// ErrMaintenance is for Config.Health to return. The instance withdraws at once, and is not in
+	// [View.Fallback].
+	ErrMaintenance = errors.New("maintenance")
 	// ErrNotRegistered is returned by [Registration.Err] while the cluster may not list the
 	// instance, and after Close.
 	ErrNotRegistered = errors.New("not registered")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/node/services"
 	"github.com/kith-go/kith/internal/testutil/leak"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/service"
@@ -240,7 +241,7 @@ func TestWithdrawsWhileUnhealthy(t *testing.T) {
 			var calls atomic.Int32
 			var log logBuffer
 			over := make(chan struct{})
-			r := register(t, node, service.Config{Address: "a:1", Logger: log.logger(), Health: func(ctx context.Context) error {
+			r := register(t, node, service.Config{Address: "a:1", Failures: 1, Logger: log.logger(), Health: func(ctx context.Context) error {
 				defer calls.Add(-1)
 				if calls.Add(1) > 1 {
 					t.Errorf("%s: two calls at a time", reason)
@@ -300,8 +301,7 @@ func TestUnhealthyFromTheStart(t *testing.T) {
 	})
 }
 
-// TestFlapping: a check that fails every few calls, with a new text each time, causes few writes
-// and log records.
+// TestFlapping: a check that fails every few calls changes nothing.
 func TestFlapping(t *testing.T) {
 	virtual(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		node := c.Node("alpha")
@@ -318,8 +318,49 @@ func TestFlapping(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		v, err := node.Services().Get(t.Context(), "api")
 		r.Close()
-		if writes := v.Revision - before; err != nil || len(v.Instances) > 0 || writes > 8 || log.count("\n") > 8 {
+		if writes := v.Revision - before; err != nil || len(v.Instances) != 1 || writes > 0 || log.count("\n") > 0 {
 			t.Errorf("%d checks caused %d writes and %d records; the list is %q, %v", calls, writes, log.count("\n"), summary(v), err)
+		}
+	})
+}
+
+func TestFallback(t *testing.T) {
+	virtual(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+		node, down := c.Node("alpha"), errors.New("down")
+		add := func(address string, next, later error) *service.Registration {
+			return register(t, node, service.Config{Address: address, Health: func(context.Context) (err error) {
+				err, next = next, later
+				return err
+			}})
+		}
+		add("a:1", nil, down)
+		add("b:1", down, down)
+		add("c:1", nil, fmt.Errorf("upgrade: %w", service.ErrMaintenance))
+		closed := add("d:1", nil, down)
+
+		time.Sleep(5 * time.Second)
+		closed.Close()
+		if v := expect(t, node, "(a:1 down) (b:1 down) (c:1 maintenance)"); len(v.Fallback) != 1 || v.Fallback[0].Address != "a:1" {
+			t.Errorf("the fallback is %+v", v.Fallback)
+		}
+	})
+}
+
+func TestSimilarNameWakesNoWatch(t *testing.T) {
+	virtual(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+		node := c.Node("alpha")
+		var views atomic.Int32
+		go func() {
+			for range (services.Reader{Replica: node.Sys()}).Watch(t.Context(), "ap", nil) {
+				views.Add(1)
+			}
+		}()
+
+		time.Sleep(5 * time.Second)
+		register(t, node, service.Config{Address: "a:1"})
+		time.Sleep(time.Second)
+		if n := views.Load(); n != 1 {
+			t.Errorf("the watch has read %d views, want 1", n)
 		}
 	})
 }

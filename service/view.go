@@ -16,6 +16,9 @@ type View struct {
 	// Withdrawn take no requests; each has a reason. Members of the service's group that are not
 	// valid registrations are here, too, without an address.
 	Withdrawn []Instance `json:"withdrawn"`
+	// Fallback are those of Withdrawn that have served, and have not withdrawn on purpose. Try them
+	// if no instance serves: a shared dependency can fail all checks while most requests still work.
+	Fallback []Instance `json:"fallback,omitempty"`
 	// Revision is that of the cluster's state when the view was read.
 	Revision uint64 `json:"revision"`
 	// Stale means that no majority confirms the view, so it may be out of date.
@@ -49,6 +52,7 @@ func (v View) Addresses() []string {
 func (v View) Equal(other View) bool {
 	return v.Name == other.Name && v.Stale == other.Stale &&
 		slices.EqualFunc(v.Instances, other.Instances, Instance.equal) &&
+		slices.EqualFunc(v.Fallback, other.Fallback, Instance.equal) &&
 		slices.EqualFunc(v.Withdrawn, other.Withdrawn, Instance.equal)
 }
 

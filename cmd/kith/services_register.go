@@ -54,10 +54,10 @@ func (a *app) servicesRegisterCommand() *cobra.Command {
 It stays until COMMAND ends or kith is interrupted. If the agent or the session is lost,
 COMMAND continues, and kith registers again as soon as it can.
 
---check is a shell command that succeeds if the instance can take requests. While it
-fails or takes longer than --timeout, the instance is withdrawn, and "kith services"
-shows the last line of its output. Without it the instance is listed at once, perhaps
-before COMMAND listens.
+--check is a shell command that succeeds if the instance can take requests. When it fails
+or exceeds --timeout --failures times in a row, the instance withdraws until the next
+success, and "kith services" shows the last line of its output. Without a check the
+instance is listed at once, perhaps before COMMAND listens.
 
 When kith is interrupted, it removes the instance, waits for --delay so that callers
 notice, and sends SIGTERM to the process group of COMMAND, and SIGKILL after --drain. The
@@ -90,6 +90,7 @@ no standard input, and end if kith is killed.`,
 	f := cmd.Flags()
 	pairsFlag(f, &r.config.Labels, "label", "a label of the instance, `name=value`; may be repeated")
 	f.StringVar(&r.check, "check", "", "the instance is healthy while this shell `command` succeeds")
+	f.IntVar(&r.config.Failures, "failures", service.DefaultFailures, "the instance withdraws after this `number` of failed checks in a row")
 	timeFlag(f, &r.config.Interval, "interval", "the `time` between checks (default "+r.config.Interval.String()+")")
 	timeFlag(f, &r.config.Timeout, "timeout", "a check fails after this `time` (default "+r.config.Timeout.String()+")")
 	timeFlag(f, &r.config.TTL, "ttl", "how long the cluster lists an instance that does not answer, a `time` (default "+r.config.TTL.String()+")")
@@ -104,6 +105,10 @@ func (r *servicesRegister) checkFlags(given func(flag string) bool) error {
 	switch {
 	case r.config.Interval == 0 || r.config.Timeout == 0 || r.config.TTL == 0 || r.drain == 0:
 		return errors.New("--interval, --timeout, --ttl and --drain must be longer than 0")
+	case r.config.Failures < 1:
+		return errors.New("--failures must be 1 or more")
+	case r.check == "" && given("failures"):
+		return errors.New("--failures needs --check")
 	case given("check") && strings.TrimSpace(r.check) == "":
 		return errors.New("--check is empty")
 	case r.check == "" && (given("interval") || given("timeout")):

@@ -45,6 +45,8 @@ type Record struct {
 	Labels  map[string]string `json:"labels,omitempty"`
 	// Withdrawn is why the instance takes no requests, "" if it does.
 	Withdrawn string `json:"withdrawn,omitempty"`
+	// Fallback lets callers try a withdrawn instance if no other serves.
+	Fallback bool `json:"fallback,omitempty"`
 	// Since is when it began to serve, or withdrew, by its own clock. It is optional.
 	Since time.Time `json:"since,omitzero"`
 }
@@ -82,7 +84,7 @@ func Decode(data []byte) (Record, error) {
 
 	r, err := New(stored.Address, stored.Labels)
 	if stored.Withdrawn != "" {
-		r.Withdrawn = Reason(stored.Withdrawn)
+		r.Withdrawn, r.Fallback = Reason(stored.Withdrawn), stored.Fallback
 	}
 	if year := stored.Since.UTC().Year(); year > 0 && year < 10000 { // others do not encode
 		r.Since = stored.Since.UTC()

@@ -76,7 +76,7 @@ func TestNames(t *testing.T) {
 // TestFormat: other releases and other languages read and write this.
 func TestFormat(t *testing.T) {
 	const data = `{"address":"web:80","labels":{"zone":"a"},"withdrawn":"busy","since":"2026-01-02T03:04:05Z"}`
-	want := Record{"web:80", map[string]string{"zone": "a"}, "busy", time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
+	want := Record{"web:80", map[string]string{"zone": "a"}, "busy", false, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
 	if got := string(want.Encode()); got != data {
 		t.Errorf("encoded as %s", got)
 	}

@@ -31,7 +31,7 @@ func (r Reader) Get(ctx context.Context, name string, stale bool) (service.View,
 	if err != nil {
 		return service.View{}, err
 	}
-	return g.view(stale), nil
+	return g.view(stale, new(records)), nil
 }
 
 // List returns all services, sorted by name. It blocks as Get does.
@@ -53,7 +53,7 @@ func (r Reader) List(ctx context.Context, stale bool) ([]service.View, error) {
 	views := []service.View{}
 	for _, g := range groups {
 		if registration.CheckName(g.name) == nil {
-			views = append(views, g.view(stale))
+			views = append(views, g.view(stale, new(records)))
 		}
 	}
 	return views, nil
@@ -64,9 +64,10 @@ func (r Reader) List(ctx context.Context, stale bool) ([]service.View, error) {
 // the cause of ctx if that ends.
 func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) iter.Seq2[service.View, error] {
 	return func(yield func(service.View, error) bool) {
-		changed, cancel := r.Replica.Subscribe(registration.Prefix + name)
+		changed, cancel := replica.SubscribeName(r.Replica, registration.Prefix+name)
 		defer cancel()
 
+		var known records
 		view, err := r.Get(ctx, name, false)
 		for stale := false; yield(view, err) && err == nil; {
 			select {
@@ -79,7 +80,7 @@ func (r Reader) Watch(ctx context.Context, name string, staleness <-chan bool) i
 			}
 
 			if g, err := r.read(name); err == nil {
-				view = g.view(stale)
+				view = g.view(stale, &known)
 			} else {
 				view.Stale = true // the node has no state until it has returned as a new member
 			}
@@ -117,9 +118,20 @@ func newSnapshot(m *state.Machine, name string, q state.Queue) snapshot {
 	return g
 }
 
+// records are decoded members by their data. With them, a watch decodes only what has changed.
+type records map[string]registration.Record
+
+func (r records) decode(data []byte) (registration.Record, error) {
+	if record, ok := r[string(data)]; ok {
+		return record, nil
+	}
+	return registration.Decode(data)
+}
+
 // view decodes the members. An address can have several, for example until the session of a former
-// process has expired. Then the latest one that serves counts, or else the latest.
-func (g snapshot) view(stale bool) service.View {
+// process has expired. Then the latest one that serves counts, or else the latest. view replaces
+// known by the records of g.
+func (g snapshot) view(stale bool, known *records) service.View {
 	view := service.View{
 		Name:      g.name,
 		Instances: []service.Instance{},
@@ -128,16 +140,21 @@ func (g snapshot) view(stale bool) service.View {
 		Stale:     stale,
 	}
 
-	byAddress := make(map[string]service.Instance)
+	former := *known
+	*known = make(records, len(g.members))
+
+	byAddress, fallback := make(map[string]service.Instance), make(map[string]bool)
 	for _, member := range g.members {
-		record, err := registration.Decode(member.Data)
+		record, err := former.decode(member.Data)
 		if err != nil {
 			reason := fmt.Sprintf("the member %.60q is not a registration: %v", member.Name, err)
 			view.Withdrawn = append(view.Withdrawn, service.Instance{Node: member.Node, Reason: reason})
 			continue
 		}
 
+		(*known)[string(member.Data)] = record
 		if earlier, ok := byAddress[record.Address]; !ok || earlier.Reason != "" || record.Withdrawn == "" {
+			fallback[record.Address] = record.Fallback
 			byAddress[record.Address] = service.Instance{
 				Address: record.Address,
 				Labels:  record.Labels,
@@ -159,5 +176,10 @@ func (g snapshot) view(stale bool) service.View {
 	order := func(a, b service.Instance) int { return cmp.Compare(a.Address, b.Address) }
 	slices.SortFunc(view.Instances, order)
 	slices.SortStableFunc(view.Withdrawn, order)
+	for _, instance := range view.Withdrawn {
+		if fallback[instance.Address] {
+			view.Fallback = append(view.Fallback, instance)
+		}
+	}
 	return view
 }
