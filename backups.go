@@ -18,12 +18,13 @@ const (
 
 // Backups configures scheduled backups. The zero value makes none on this node.
 //
-// Among the nodes that have a Dir, one makes a backup whenever the last one of the cluster is Every
+// Among the nodes that share a Dir, one makes a backup whenever the last one in it is Every
 // old. If it fails, another one tries. [Status].Backup describes the last backup, and `kith doctor`
 // warns when that is two intervals old.
 type Backups struct {
 	// Dir is the directory for the backups; it is created if necessary. It should be on other
-	// hardware than the state. If it is not shared, each node has the backups that it made. A
+	// hardware than the state. On the same disk, a backup fails unless it leaves space for the log
+	// and two snapshots. A node that shares its directory with no other makes its own backups. A
 	// directory that cannot be written is a warning, and does not make [Start] fail.
 	Dir string
 	// Every is the interval, a second at least. 0 means [DefaultBackupEvery].
@@ -52,6 +53,7 @@ func (n *Node) newBackups() *autobackup.Scheduler {
 		Every:     cmp.Or(b.Every, DefaultBackupEvery),
 		Keep:      cmp.Or(b.Keep, DefaultBackupKeep),
 		Node:      n.Name(),
+		StateDir:  n.dir,
 		Replica:   n.raft,
 		Lock:      n.Lock(autobackup.Key),
 		ClusterID: n.raft.ClusterID,

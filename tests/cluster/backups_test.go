@@ -89,6 +89,22 @@ func TestScheduledBackups(t *testing.T) {
 	})
 }
 
+// An off-site directory gets each backup, too, and a shared one gets it once.
+func TestEachDirectoryGetsBackups(t *testing.T) {
+	long.Test(t)
+	shared := t.TempDir()
+	dirs := map[string]string{"alpha": shared, "bravo": shared, "charlie": t.TempDir()}
+	withBackups(t, 100, func(node string) string { return dirs[node] }, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		time.Sleep(3*backupEvery + backupEvery/2)
+		for node, dir := range dirs {
+			if n := len(backupsIn(t, dir)); n != 4 {
+				t.Errorf("%s has %d backups, want 4", node, n)
+			}
+		}
+	})
+}
+
 // Backups continue, and doctor names the node, if a directory is broken or a clock is far ahead.
 func TestBackupsGoRoundBadNodes(t *testing.T) {
 	long.Test(t)

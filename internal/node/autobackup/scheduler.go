@@ -1,8 +1,8 @@
-// Package autobackup makes scheduled backups: one for the whole cluster in each interval.
+// Package autobackup makes scheduled backups: one for each directory in each interval.
 //
-// A key records the latest backup. When the next one is due, the nodes that have a directory
-// compete for a lock. The holder reads the key again, and makes a backup if it is still due. A node
-// that fails releases the lock, so the next one tries at once.
+// A key records the latest backup of the cluster. When the next one is due, the nodes that have a
+// directory take a lock in turn. The holder makes a backup unless both the key and its directory
+// have a recent one. So nodes that share a directory share the work, and stand in for each other.
 package autobackup
 
 import (
@@ -39,6 +39,7 @@ type Config struct {
 	Keep  int
 
 	Node      string
+	StateDir  string // "" if the node has none
 	Replica   replica.Replica
 	Lock      *lock.Lock // named Key
 	ClusterID func() string
@@ -52,6 +53,7 @@ type Scheduler struct {
 	cfg     Config
 	monitor monitor
 	disk    diskWorker
+	due     time.Time // when the directory needs a backup, by the monotonic clock; only Run uses it
 }
 
 // New returns a Scheduler. Run makes the backups.
@@ -123,7 +125,7 @@ func (s *Scheduler) remaining() time.Duration {
 	if status.Time.IsZero() {
 		return 0
 	}
-	return status.Every - status.Age
+	return min(status.Every-status.Age, time.Until(s.due))
 }
 
 // awaitDue looks at least once a minute, so that it notices a record that was deleted or restored.
@@ -145,6 +147,9 @@ func (s *Scheduler) attempt(ctx context.Context) error {
 	}
 	defer held.Release(ctx) // it fails only with the session, which releases the lock too
 
+	if err := s.readDirectory(ctx); err != nil {
+		return err
+	}
 	if s.remaining() > 0 { // holding the lock implies the record of the former holder
 		return nil
 	}
@@ -152,22 +157,52 @@ func (s *Scheduler) attempt(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(held.Context(), cancel)()
-	return s.take(ctx)
+	return errors.Join(s.take(ctx), s.readDirectory(ctx))
 }
 
-// take makes a backup, and records it.
-func (s *Scheduler) take(ctx context.Context) error {
+// readDirectory sets s.due from the backups in the directory.
+func (s *Scheduler) readDirectory(ctx context.Context) error {
+	var all []backups.Backup
+	err := s.disk.do(ctx, probeLimit, func(ctx context.Context) (err error) {
+		all, err = s.series().List(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	latest, now, least := s.Status(), s.cfg.Now(), s.cfg.Every
+	for _, b := range all {
+		if b.Time.Equal(latest.Time) {
+			least = min(least, latest.Age) // which is right even if its clock was ahead
+		} else if !b.Time.After(now) {
+			least = min(least, now.Sub(b.Time))
+		}
+	}
+	s.due = time.Now().Add(s.cfg.Every - least)
+	return nil
+}
+
+// series returns the backups of this cluster in the directory.
+func (s *Scheduler) series() backups.Series {
 	// With the ID in the names, a cluster that has started empty by mistake deletes no backup of
 	// the former one.
-	series := backups.Series{
+	return backups.Series{
 		Store:  directory(s.cfg.Dir),
 		Prefix: fmt.Sprintf("%s%.8s-", namePrefix, s.cfg.ClusterID()),
 		Suffix: ".backup",
 		Keep:   s.cfg.Keep,
 	}
+}
 
+// take makes a backup, and records it.
+func (s *Scheduler) take(ctx context.Context) error {
 	return s.disk.do(ctx, max(s.cfg.Every/2, minBackupLimit), func(ctx context.Context) error {
-		b, err := series.Take(ctx, s.cfg.Now(), func(w io.Writer) error { return s.cfg.Backup(ctx, w) })
+		if err := s.checkSpace(); err != nil {
+			return err
+		}
+
+		b, err := s.series().Take(ctx, s.cfg.Now(), func(w io.Writer) error { return s.cfg.Backup(ctx, w) })
 		if b.Name == "" {
 			return err
 		}
