@@ -32,6 +32,20 @@ type Node interface {
 	KV() *kv.Store
 }
 
+// fullNode has the methods of a *kith.Node that other implementations of Node may lack.
+type fullNode interface {
+	Now() time.Time
+	AddProblems(check func() []string) (remove func())
+}
+
+// withClockOf returns the options of jobs that follow the node's clock.
+func withClockOf(node Node, options []Option) []Option {
+	if n, ok := node.(fullNode); ok {
+		return append([]Option{func(j *job) { j.now = n.Now }}, options...)
+	}
+	return options
+}
+
 // Schedule is one job of [Add], or those of a crontab.
 type Schedule struct {
 	node     Node
@@ -55,6 +69,9 @@ func newSchedule(ctx context.Context, node Node) *Schedule {
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	s.scheduling, s.stopScheduling = context.WithCancel(s.ctx)
 	s.release = context.AfterFunc(node.Context(), s.cancel)
+	if n, ok := node.(fullNode); ok {
+		context.AfterFunc(s.ctx, n.AddProblems(s.Problems))
+	}
 	return s
 }
 
@@ -87,7 +104,7 @@ func Add(ctx context.Context, node Node, schedule, function string, args any, op
 	if err != nil {
 		return nil, fmt.Errorf("cron: arguments of %s: %w", function, err)
 	}
-	j, err := newJob(schedule, function, body, options)
+	j, err := newJob(schedule, function, body, withClockOf(node, options))
 	if err != nil {
 		return nil, fmt.Errorf("cron: %w", err)
 	}

@@ -52,7 +52,7 @@ func AddFile(ctx context.Context, node Node, path string, options ...Option) (*S
 	c := &crontab{
 		Schedule: newSchedule(ctx, node),
 		path:     path,
-		options:  options,
+		options:  withClockOf(node, options),
 		entries:  make(map[string]*entry),
 	}
 	c.log = c.logger()

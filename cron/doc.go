@@ -50,7 +50,8 @@
 // If a call is still in progress at the next fire time, that one is skipped, unless [Overlap] is
 // given. This holds across nodes: the next leader waits for the call, unless its context has ended.
 //
-// Clocks of nodes may differ, and may be set back, by up to the time of CatchUp. After a greater
+// Clocks of nodes may differ, and may be set back, by up to the time of CatchUp. A job then waits
+// for the first fire time that was not claimed, and [Schedule.Problems] says so. After a greater
 // correction the new time applies, and fire times may be repeated or missed.
 //
 // # Limits of the cluster

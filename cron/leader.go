@@ -43,6 +43,7 @@ type leader struct {
 	active   []time.Time // fire times of the calls in progress
 	finished chan callEnd
 	previous *Run // record.Last before the last claim
+	paused   bool // see reportPause
 }
 
 // newLeader returns a leader whose term ends with held. Call close after use.
@@ -171,6 +172,7 @@ func (l *leader) takeOver(ctx context.Context) error {
 		return err
 	}
 	r.Name, r.Schedule, r.Function, r.Leader = l.name, l.schedule, l.function, l.owner.node.Name()
+	r.Delay = l.delay
 	_, r.Next = l.due(l.since)
 	if l.isStandIn() && !changed && !restored && !interrupted {
 		return nil // stand-ins look at the job often, and write only what is new
@@ -235,6 +237,8 @@ func (l *leader) fireDue() (pause time.Duration, err error) {
 		err = l.fire(due, next, busy)
 	}
 
+	l.reportPause(next)
+
 	pause = maxSleep
 	if err != nil {
 		pause = retryDelay
@@ -243,6 +247,20 @@ func (l *leader) fireDue() (pause time.Duration, err error) {
 		pause = min(pause, next.Sub(l.clock()))
 	}
 	return pause, err
+}
+
+// reportPause reports a job that omits the fire times before next, because a clock that was ahead
+// has claimed them. Calling them could repeat a call.
+func (l *leader) reportPause(next time.Time) {
+	now, was := l.clock(), l.paused
+	l.paused = l.record.Claimed.Sub(now) > maxSleep && l.times.next(now).Before(next)
+
+	if l.paused {
+		l.owner.problems.set(l.job, "job %s makes no call until %s, because a clock was ahead or this one is behind: "+
+			"check the clocks; to run the job sooner, give it another name", l.name, next.Add(l.delay).UTC().Format(time.RFC3339))
+	} else if was {
+		l.owner.problems.clear(l.job)
+	}
 }
 
 // fire claims a fire time, and begins the call unless skip is set.

@@ -11,11 +11,10 @@ import (
 const maxProblems = 10
 
 // Problems describes what this node cannot schedule: invalid lines of the crontab, a crontab that
-// cannot be read, and jobs that the limits of the cluster hinder. It returns the first ten problems
-// and the number of the others. Failed calls are not among them: see [Status].
+// cannot be read, and jobs that a clock or the limits of the cluster hinder. It returns the first ten
+// problems and the number of the others. Failed calls are not among them: see [Status].
 //
-// Pass it as kith's Config.Problems to see them in the node's status. It does not block, and is safe
-// for concurrent use.
+// The node's status has them, too. Problems does not block, and is safe for concurrent use.
 func (s *Schedule) Problems() []string {
 	all := s.problems.all()
 	if more := len(all) - maxProblems; more > 0 {

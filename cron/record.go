@@ -15,6 +15,9 @@ const reserved = 1 << 10
 type record struct {
 	Status
 	recordExtra
+
+	// Delay lets every node tell whether the job is overdue. Nodes before 0.6.0 omit it.
+	Delay time.Duration `json:"delay_ns"`
 }
 
 // recordExtra is the part of a record that only leaders need.

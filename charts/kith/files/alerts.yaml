@@ -101,7 +101,7 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value }} open files, more than 80 % of its limit"
           description: "Raise LimitNOFILE in the unit, or find the program that opens so many connections."
       - alert: KithShardsUnserved
-        expr: max by (job, set) (label_replace(kith_findings{code=~"shard-unowned|shard-loading|shard-draining"}, "set", "$1", "subject", "(.+)"))
+        expr: max by (job, set) (label_replace(kith_findings{code=~"shard-unowned|shard-loading|shard-draining|shard-quarantined"}, "set", "$1", "subject", "(.+)"))
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: "The last scheduled backup is more than two intervals old"
           description: "Run kith doctor: it shows why each node fails to make one."
+      - alert: KithWorkOverdue
+        expr: max by (job, code, subject) (kith_findings{code=~"job-overdue|backup-fails"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled work of {{ $labels.subject }} is not done ({{ $labels.code }})"
+          description: "Run kith doctor: it names the cause."
       - alert: KithProblems
         expr: kith_problems > 0
         for: 15m

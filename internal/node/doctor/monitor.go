@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -67,10 +68,15 @@ type Monitor struct {
 
 	files       Guard[fileCheckup]
 	stuckWrites stuckWrites
+	jobs        atomic.Pointer[[]health.Job] // nil before the first reading
 }
 
 // Run keeps the facts up to date that outlast the call which found them, until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { m.watchJobs(ctx) })
+
 	for wakeup.Sleep(ctx, watchPause) {
 		raft := m.Raft.Status()
 		m.stuckWrites.update(&raft, func(name string) Port { return m.prober(&raft).TryLarge(ctx, name) })

@@ -44,6 +44,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.consensus(n)
 	d.reported(n)
 	d.backups(n)
+	d.jobs(n.Jobs)
 	d.readiness(n)
 
 	d.missingPeers(n)

@@ -27,6 +27,7 @@ type Node struct {
 	Live         []LivePeer
 	StuckTo      string // the leader that large packets have not reached since writes were stuck
 	MakesBackups bool
+	Jobs         []Job
 	Shards       []shard.Status // at least the sets that have a finding
 	Unmet        []string       // the conditions for readiness that failed when they were last checked
 

@@ -1,0 +1,58 @@
+package health
+
+import "time"
+
+var (
+	// A scheduled call is two minutes late, or was skipped.
+	jobOverdue = kind{"job-overdue", warning, aboutNodes, 0}
+	// The last call of a scheduled job has failed.
+	jobFails = kind{"job-fails", warning, aboutNodes, 0}
+)
+
+const (
+	// maxJobLateness allows for a takeover, and for a leader that has yet to notice a new time.
+	maxJobLateness = 2 * time.Minute
+	// maxJobFindings keeps the status small when thousands of jobs share a fault.
+	maxJobFindings = 10
+)
+
+// Job is a job of package cron.
+type Job struct {
+	Name, Function string
+	HasLeader      bool
+	Due            time.Time     // the next fire time
+	Late           time.Duration // since its call should have begun; negative before
+	Skipped        bool          // the last fire time had no call
+	Error          string        // of the last call
+}
+
+// jobs adds the scheduled calls that were not made, or have failed.
+func (d *diagnosis) jobs(jobs []Job) {
+	called := make(map[string]bool)
+	for _, j := range jobs {
+		called[j.Function] = called[j.Function] || j.HasLeader
+	}
+
+	overdue, failed := 0, 0
+	for _, j := range jobs {
+		switch {
+		case !j.HasLeader && called[j.Function]: // a new schedule or new arguments have replaced it
+		case j.Late > maxJobLateness && overdue < maxJobFindings:
+			overdue++
+			f := d.add(jobOverdue, j.Name, "job %s has not made its call of %s", j.Name, j.Due.Format(time.RFC3339))
+			if j.HasLeader {
+				f.remedy("; `kith cron` names its leader: check the clock and the log of that node")
+			} else {
+				f.remedy("; start a node that has the job or, if you have removed it, run: kith rm cron/%s", j.Name)
+			}
+		case j.Skipped && overdue < maxJobFindings:
+			overdue++
+			d.add(jobOverdue, j.Name, "job %s has skipped a call, because an earlier one was still running", j.Name).
+				remedy("; give it a longer interval or a shorter time limit, or let its calls overlap")
+		case j.Error != "" && failed < maxJobFindings:
+			failed++
+			d.add(jobFails, j.Name, "the last call of job %s has failed: %.200q", j.Name, j.Error).
+				remedy("; `kith cron` lists all jobs")
+		}
+	}
+}
