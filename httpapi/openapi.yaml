@@ -1840,6 +1840,7 @@ components:
         name: {type: string}
         instances: {type: array, items: {$ref: '#/components/schemas/ServiceInstance'}, description: 'Those that take requests, sorted by address'}
         withdrawn: {type: array, items: {$ref: '#/components/schemas/ServiceInstance'}, description: 'Those that take none, and members of the group that are not valid registrations'}
+        fallback: {type: array, items: {$ref: '#/components/schemas/ServiceInstance'}, description: 'Withdrawn instances to try if none serves; missing if empty'}
         revision: {type: integer, format: int64, description: The revision of the state that was read}
         stale: {type: boolean, description: No majority has confirmed this state.}
     ServiceInstance:
