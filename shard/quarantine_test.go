@@ -59,7 +59,7 @@ func (s *service) awaitQuarantine(witness *kith.Node, want ...int) shard.Status 
 		}
 		return i.Age == 0 || i.Quarantine != ""
 	}
-	for deadline := time.Now().Add(6 * time.Minute); ; time.Sleep(time.Second) {
+	for deadline := time.Now().Add(8 * time.Minute); ; time.Sleep(time.Second) {
 		status, err := witness.Shards(setName, s.count).Status()
 		if err == nil && !slices.ContainsFunc(status.Shards, differs) {
 			return status
@@ -78,10 +78,10 @@ func TestShardThatKillsIsQuarantined(t *testing.T) {
 		after          time.Duration // Handle; 0 for while it loads
 		deaths         int64         // at most
 	}{
-		"at once":         {3, 24, []int{5}, 0, 16},
-		"later":           {3, 24, []int{5}, 15 * time.Second, 14},
-		"two of them":     {3, 24, []int{5, 18}, time.Second, 30},
-		"both workers":    {2, 8, []int{5}, 0, 20},
+		"at once":         {3, 24, []int{5}, 0, 20},
+		"later":           {3, 24, []int{5}, 15 * time.Second, 20},
+		"two of them":     {3, 24, []int{5, 18}, time.Second, 45},
+		"both workers":    {2, 8, []int{5}, 0, 30},
 		"the only worker": {1, 8, []int{5}, time.Second, 12},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -49,7 +49,7 @@ type death struct {
 	Lasted time.Duration `json:"lasted,omitempty"` // at most, since they had started
 
 	Suspects int  `json:"suspects,omitempty"` // how many of them were suspects afterwards
-	Proven   bool `json:"proven,omitempty"`   // one was the only suspect before
+	Proven   bool `json:"proven,omitempty"`   // one was the only suspect, before and afterwards
 }
 
 // trouble is a shard that has failed or is in quarantine, until it runs well.
@@ -139,8 +139,10 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 			continue
 		}
 
-		if r.deaths++; r.deaths > 1 { // before the first one it may have run for months
-			r.clearing = min(max(r.clearing, 2*d.Lasted, minClearing), memory)
+		if r.deaths++; r.deaths == 1 { // before that it may have run for months
+			d.Lasted = 0
+		} else {
+			r.clearing = min(max(2*d.Lasted, 2*r.last.Lasted, minClearing), memory)
 		}
 		if d.Proven {
 			r.proven++
@@ -172,37 +174,41 @@ func (j *shardJudge) countDeaths() {
 	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return lives(d.Run) })
 
 	// Without a new plan, a shard can kill only its owner and its successor.
-	if shared := len(j.losses) == j.planned && j.planned > 2; shared {
-		return
-	}
-	for _, l := range j.losses {
-		if !lives(l.run()) {
+	dead := slices.DeleteFunc(slices.Clone(j.losses), func(l loss) bool { return lives(l.run()) })
+	if shared := len(dead) == j.planned && j.planned > 2; !shared {
+		for _, l := range dead {
 			j.addDeath(l)
 		}
 	}
 }
 
-// addDeath counts a death against the suspects of the worker or, without any, against all its shards.
+// addDeath counts a death against the shards of a worker. If it had suspects, it spares those without
+// an earlier death, so that the search narrows. A trial in quarantine takes all the blame.
 func (j *shardJudge) addDeath(l loss) {
-	shards, started := j.suspectsAmong(l.shards), l.Suspected
-	d := death{Run: l.run(), Node: l.Node, At: j.now, Proven: len(shards) == 1}
-	if len(shards) == 0 {
-		shards, started = l.shards, 0
-	}
+	suspects := j.suspectsAmong(l.shards)
+	trial := len(suspects) == 1 && j.ledger.isQuarantined(suspects[0])
 
-	for _, index := range shards {
-		d.Shards, started = d.Shards.with(index), max(started, j.deathsOf(index).last.At)
+	d := death{Run: l.run(), Node: l.Node, At: j.now}
+	var started instant
+	for _, index := range l.shards {
+		if r := j.deathsOf(index); len(suspects) == 0 || r.deaths > 0 && !trial || j.ledger.isQuarantined(index) {
+			d.Shards, started = d.Shards.with(index), max(started, r.last.At)
+		}
+	}
+	if len(suspects) > 0 {
+		started = max(started, l.Suspected)
 	}
 	d.Lasted = min(j.now.since(started), memory)
 
 	j.ledger.Deaths = append(j.ledger.Deaths, d)
-	j.ledger.Deaths[len(j.ledger.Deaths)-1].Suspects = len(j.suspectsAmong(shards))
-	if !d.Proven {
+	added := &j.ledger.Deaths[len(j.ledger.Deaths)-1]
+	added.Suspects = len(j.suspectsAmong(l.shards))
+	if added.Proven = len(suspects) == 1 && added.Suspects == 1; !added.Proven {
 		return
 	}
 
-	index := shards[0]
-	if r := j.deathsOf(index); r.proven >= provenDeaths || j.ledger.isQuarantined(index) {
+	index := suspects[0]
+	if r := j.deathsOf(index); r.proven >= provenDeaths || trial {
 		t := j.open(index, j.now)
 		if r.deaths > 1 {
 			t.Lasted = r.clearing / 2
@@ -213,6 +219,9 @@ func (j *shardJudge) addDeath(l loss) {
 		pause := retry.Backoff{Min: minDeathPause, Max: maxQuarantinePause}.After(2*kills - 1)
 		cause := fmt.Sprintf("its owners keep dying, the last on %s", l.Node)
 		t.Quarantine = quarantine{Cause: cause, Kills: kills, Revision: j.revision, Due: j.now.add(pause)}
+
+		// It explains its deaths, so they count against no other shard.
+		j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return d.Shards.has(index) })
 	}
 }
 
