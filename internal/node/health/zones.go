@@ -33,6 +33,8 @@ type zoneLayout struct {
 // zones adds the zones whose loss would stop writes. It adds nothing for a cluster without zones,
 // or without a leader.
 func (d *diagnosis) zones() {
+	d.letterCase()
+
 	c := d.bestInformed().Consensus
 	l := d.zoneLayout()
 	if len(l.zones) == 0 || c.Leader == "" || len(c.Members) < 2 {

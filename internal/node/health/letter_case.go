@@ -1,0 +1,33 @@
+package health
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+)
+
+var (
+	// The names of two zones or members differ only in letter case.
+	namesAlike = kind{"names-alike", warning, aboutZones, 0}
+)
+
+// letterCase adds the zones and members whose names are probably misspelled. Two spellings of one
+// zone hide that its loss stops writes.
+func (d *diagnosis) letterCase() {
+	check := func(what string, names iter.Seq[string]) {
+		seen := make(map[string]string)
+		for _, name := range slices.Compact(slices.Sorted(names)) {
+			lower := strings.ToLower(name)
+			if other, ok := seen[lower]; ok {
+				d.add(namesAlike, name, "the %s %s and %s differ only in letter case, and count as two", what, other, name).
+					remedy(": if they are the same, use one spelling")
+			}
+			seen[lower] = name
+		}
+	}
+
+	zones := d.zonesByName()
+	check("zones", maps.Values(zones))
+	check("members", maps.Keys(zones))
+}
