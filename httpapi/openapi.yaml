@@ -1223,7 +1223,7 @@ components:
     Duration:
       description: A number of milliseconds, or a number with a unit
       type: string
-      pattern: '^([0-9]+|([0-9.]+(ns|us|µs|ms|s|m|h))+)$'
+      pattern: '^([0-9]+|([0-9.]+(ns|us|µs|ms|s|m|h|d))+)$'
       example: 1.5s
     Fence:
       description: |
@@ -1820,6 +1820,7 @@ components:
         client: {type: string, description: 'The ID of the client, missing for slots of the node itself'}
         token: {type: integer, format: int64, description: 'The fencing token, which identifies the slot'}
         session: {type: integer, format: int64, description: The session that the slot ends with}
+        attempt: {type: string, description: The parameter `attempt` of the request that took the slot}
         data: {$ref: '#/components/schemas/Value'}
         data_omitted: {type: boolean, description: 'The data was left out, because the request did not ask for it or the reply would be too large. A request with `token` returns it.'}
         age_ms: {type: number, format: double, description: The milliseconds since the slot was taken}

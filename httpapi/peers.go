@@ -39,7 +39,10 @@ func (h *Handler) editPeer(w http.ResponseWriter, r *http.Request) error {
 	err = h.node.EditPeers(ctx, func(list *peers.Peers) error {
 		edited = list
 		if r.Method == http.MethodPut {
-			return setPeer(list, name, p)
+			if err := setPeer(list, name, p); err != nil {
+				return invalid("%w", err)
+			}
+			return nil
 		}
 
 		if _, removed := list.Get(name); removed != nil {

@@ -3,7 +3,6 @@ package consensus
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -298,6 +297,10 @@ func (all *sessions) proposeSession(ctx context.Context, client string, ttl time
 		return result.GetRevision(), nil
 	case statepb.Result_TOO_MANY_SESSIONS, statepb.Result_QUOTA:
 		err = fmt.Errorf("%w: the cluster opens no more sessions: %s", outcome.ErrOverloaded, result.GetDetail())
+	case statepb.Result_INVALID:
+		err = fmt.Errorf("%w: %s", outcome.ErrInvalid, result.GetDetail())
+	case statepb.Result_TOO_LARGE:
+		err = fmt.Errorf("%w: %s", outcome.ErrTooLarge, result.GetDetail())
 	default:
 		err = fmt.Errorf("the cluster refuses to open a session: %v %s", result.GetCode(), result.GetDetail())
 	}
@@ -345,7 +348,7 @@ func (all *sessions) keepSession(s *Session) {
 // or TTL.
 func (all *sessions) ClientSession(ctx context.Context, client string, ttl time.Duration) (*Session, error) {
 	if client == "" {
-		return nil, all.host.failed(errors.New("a remote client needs an ID"), outcome.NotDone)
+		return nil, all.host.failed(fmt.Errorf("%w: a remote client needs an ID", outcome.ErrInvalid), outcome.NotDone)
 	}
 	var found state.Session
 	var ok bool
