@@ -34,7 +34,7 @@ can repeat the command and get the first result.`,
 	}
 
 	f := cmd.Flags()
-	timeFlag(f, &c.options.Timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: eight seconds")
+	timeFlag(f, &c.options.Timeout, "timeout", "wait at most this `time`; 0: eight seconds")
 	headerFlag(f, &c.options.Header)
 	index := f.Int("index", 0, "call the shard with this `number`, whatever KEY is")
 	id := f.String("request-id", "", "apply the event once for this `ID`")
