@@ -34,10 +34,7 @@ func (h *Handler) checkFit(r *http.Request) error {
 		return nil
 	}
 
-	s := h.node.Status().Consensus
-	if s == nil {
-		return nil
-	}
+	s := h.node.Sys().Status() // the status of the node also examines all shards
 	if err := commitError(s.WriteWait, s.DiskFull); err != nil && changesState(r) {
 		return err
 	}

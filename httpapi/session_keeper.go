@@ -33,6 +33,7 @@ const (
 // as their connections are open. [Serve] runs it.
 type sessionKeeper struct {
 	node Node
+	name string // of the node; its status costs too much for each request
 	log  *slog.Logger
 	ttl  time.Duration
 
@@ -157,6 +158,7 @@ func newConn(c net.Conn, k *sessionKeeper) *conn {
 func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger) *sessionKeeper {
 	return &sessionKeeper{
 		node:     node,
+		name:     node.Status().Name,
 		log:      log,
 		ttl:      ttl,
 		holders:  backend.New(node.Sys()).Holders(),
@@ -251,7 +253,7 @@ func keepSession(r *http.Request) (done func()) {
 
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
-	s := c.keeper.sessions[backend.Owner{Name: id, Node: c.keeper.node.Status().Name}]
+	s := c.keeper.sessions[backend.Owner{Name: id, Node: c.keeper.name}]
 	if s == nil || !s.kept {
 		return func() {}
 	}

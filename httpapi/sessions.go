@@ -73,7 +73,7 @@ func (h *Handler) useSession(ctx context.Context, req requester) (s *session, do
 	}
 
 	keeper := req.conn.keeper
-	kept := backend.Owner{Name: req.id, Node: h.node.Status().Name}
+	kept := backend.Owner{Name: req.id, Node: keeper.name}
 	if req.id == "" {
 		kept.Name, kept.Connection = req.addr, req.conn.id
 		return keeper.use(kept, req.conn)
