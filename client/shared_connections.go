@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
 // Many watches of keys share one connection with HTTP/2. Nothing else does: sessions belong to
@@ -14,6 +16,9 @@ import (
 const (
 	// ownConnections is how many watches at one agent have a connection each.
 	ownConnections = 8
+	// streamWindow is how many bytes a watch on a shared connection may leave unread. Package http
+	// allows less than 4 MiB for the whole connection.
+	streamWindow = 40 << 10
 	// http2Timeout limits the check whether an agent speaks HTTP/2, and http2ResultAge how long its
 	// result is used.
 	http2Timeout   = 2 * time.Second
@@ -30,8 +35,8 @@ func (c *Client) newSharedClient() (*http.Client, error) {
 		// Not earlier: watches must report a silent agent as silent, not as a lost connection.
 		SendPingTimeout: c.silence,
 		// Watches that are not read must not use up the buffer of the connection.
-		MaxReceiveBufferPerStream:     128 << 10,
-		MaxReceiveBufferPerConnection: 1 << 30,
+		MaxReceiveBufferPerStream:     streamWindow,
+		MaxReceiveBufferPerConnection: streamWindow * httpwire.SharedStreams,
 	}
 
 	onlyHTTP2 := c.setup

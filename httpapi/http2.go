@@ -14,9 +14,19 @@ func (h *Handler) acceptHTTP2(srv *http.Server) {
 	srv.Protocols.SetHTTP1(true)
 	srv.Protocols.SetHTTP2(true)
 	srv.Protocols.SetUnencryptedHTTP2(true)
-	srv.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams, WriteByteTimeout: h.writeTimeout}
+	srv.HTTP2 = &http.HTTP2Config{
+		MaxConcurrentStreams: httpwire.SharedStreams,
+		WriteByteTimeout:     h.writeTimeout,
+		// The least that package http allows: these requests have no body.
+		MaxReadFrameSize:              16 << 10,
+		MaxReceiveBufferPerConnection: 64 << 10,
+	}
 
 	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor > 1 && h.auth.check(r, h.auth.pages) != nil {
+			// Each request stays in memory until its reply is read, so accept no further ones.
+			w.Header().Set("Connection", "close")
+		}
 		if r.ProtoMajor > 1 && !isShareable(r) {
 			h.fail(w, r, refuse(http.StatusHTTPVersionNotSupported,
 				"HTTP/2 serves only GET of /watches and /livez, without %s: use HTTP/1.1", httpwire.ClientHeader))

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
+	"strings"
 	"sync"
 	"testing"
 
@@ -16,7 +17,7 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-const manyWatches = 30
+const manyWatches = 120 // more than fit on one shared connection
 
 // watchMany lets many watches of one client see a change. It returns how many connections they use.
 func watchMany(t *testing.T, p *program, address string, options ...client.Option) int {
@@ -69,9 +70,9 @@ func TestWatchesShareConnection(t *testing.T) {
 	defer former.Close()
 
 	for name, test := range map[string]struct{ got, want int }{
-		"TCP":         {watchMany(t, p, plain.URL()), 9},
-		"a socket":    {watchMany(t, p, "unix:"+plain.Socket()), 9},
-		"TLS":         {watchMany(t, p, secure.URL(), client.WithCAFile(cfg.CertFile)), 9},
+		"TCP":         {watchMany(t, p, plain.URL()), 10},
+		"a socket":    {watchMany(t, p, "unix:"+plain.Socket()), 10},
+		"TLS":         {watchMany(t, p, secure.URL(), client.WithCAFile(cfg.CertFile)), 10},
 		"HTTP/1 only": {watchMany(t, p, former.URL), manyWatches},
 	} {
 		if test.got != test.want {
@@ -104,5 +105,30 @@ func TestHTTP2ServesOnlyWatches(t *testing.T) {
 		if resp.Body.Close(); resp.StatusCode != test.want {
 			t.Errorf("%+v: got %s", test, resp.Status)
 		}
+	}
+}
+
+// A client without a token cannot pile up requests on one connection.
+func TestHTTP2WithoutTokenEndsConnection(t *testing.T) {
+	api := newProgram(t, kith.Config{}).start(t, httpapi.Config{})
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+
+	for path, want := range map[string]int{"/watches": 401, "/livez": 200, "/status": 505} {
+		conn, err := transport.NewClientConn(t.Context(), "http", strings.TrimPrefix(api.URL(), "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, api.URL()+path, nil)
+		resp, err := conn.RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != want {
+			t.Errorf("%s: %s", path, resp.Status)
+		}
+		wait.Until(t, "the connection takes no requests", func() bool { return conn.Available() == 0 })
 	}
 }

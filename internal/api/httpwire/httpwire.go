@@ -55,3 +55,7 @@ const (
 type Published struct {
 	Reached int `json:"reached"`
 }
+
+// SharedStreams is how many requests an agent accepts at a time on one connection with HTTP/2.
+// Clients assume this number until they have the agent's settings, so it must not be lower.
+const SharedStreams = 100
