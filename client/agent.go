@@ -57,6 +57,9 @@ func (c *Client) only(a *agent) *Client {
 	return &single
 }
 
+// pinned returns a copy of c that uses only the present agent. Its failures do not move c.
+func (c *Client) pinned() *Client { return c.only(c.agents[c.current.Load()]) }
+
 // ask sends a request of the client's own to one agent. It names no session, which the connection
 // would keep alive.
 func (c *Client) ask(ctx context.Context, a *agent, r request) error {

@@ -43,7 +43,8 @@ const (
 // two seconds.
 //
 // Such a client also checks the agent of each watch or wait every five seconds. If that agent is
-// silent or stale and another one is not, the request continues there.
+// silent or stale and another one is not, the request continues there. Every client gives up a TCP
+// connection on which the other machine has acknowledged nothing for ten seconds.
 type Client struct {
 	agents  []*agent
 	current *atomic.Int32 // index of the agent in use

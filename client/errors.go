@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
@@ -102,6 +104,15 @@ type silence struct {
 
 func (e silence) Error() string { return fmt.Sprint(e.missing, " ", e.time.Round(time.Millisecond)) }
 
+// isSilent reports whether err means that nothing has arrived, as opposed to a refusal.
+func isSilent(err error) bool {
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		return e.Timeout() || errors.Is(e, syscall.EHOSTUNREACH) || errors.Is(e, syscall.ENETUNREACH)
+	}
+	_, silent := errors.AsType[silence](err)
+	return silent
+}
+
 // OutcomeOf returns the outcome of a call from the error that it returned: [kithtype.Done] for nil,
 // [kithtype.Unknown] for errors that contain none.
 func OutcomeOf(err error) kithtype.Outcome { return outcome.Of(err) }
@@ -150,9 +161,16 @@ type ReplyError struct {
 	foreign bool   // the reply is not of this API
 }
 
-// Error returns the address, the status and the text of the reply.
+// Error returns the text of the reply. The status and the address follow, unless every agent would
+// give the same reply.
 func (e *ReplyError) Error() string {
-	return fmt.Sprintf("kith: %s replied %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), e.Message)
+	switch {
+	case e.foreign: // the text may mean nothing without the status
+		return fmt.Sprintf("kith: %d %s: %s (from %s)", e.Code, http.StatusText(e.Code), e.Message, e.URL)
+	case e.reason == "", e.Code == http.StatusServiceUnavailable:
+		return fmt.Sprintf("kith: %s (status %d from %s)", e.Message, e.Code, e.URL)
+	}
+	return "kith: " + e.Message
 }
 
 // Unwrap returns e.Err.

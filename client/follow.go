@@ -135,7 +135,7 @@ func (c *Client) newAttempts() *attempts {
 // Agents that run without a majority, or are silent, are worth waiting for. If all refuse
 // connections, the request ends.
 func (a *attempts) failed(err error, accepted bool, lasted time.Duration) (stale, final error) {
-	_, silent := errors.AsType[silence](err)
+	silent := isSilent(err)
 	switch {
 	case !a.patient, !otherAgentMayHelp(err) && !errors.Is(err, ErrStreamEnded):
 		return nil, err

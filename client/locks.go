@@ -1,10 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -165,7 +167,7 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 			r.query.Set("instead", strings.Join(lost, ","))
 		}
 
-		header, _, err := s.c.do(waitCtx, r)
+		header, err := s.await(waitCtx, r)
 		if err == nil {
 			return s.newSlot(ctx, r, header)
 		}
@@ -188,6 +190,28 @@ func (s *Session) enter(ctx context.Context, r request, name string) (*heldSlot,
 		}
 		return nil, err
 	}
+}
+
+// await sends one attempt to take a slot, and returns the header of the reply. It fails if the slot
+// holds and the reply does not arrive, which would block all others.
+func (s *Session) await(ctx context.Context, r request) (http.Header, error) {
+	ctx, stop := untilOverdue(ctx, guardInterval, func(ctx context.Context) bool { return s.granted(ctx, r) })
+	defer stop()
+
+	header, _, err := s.c.do(ctx, r)
+	return header, err
+}
+
+// granted reports whether the agent lists the slot of the attempt r as holding.
+func (s *Session) granted(ctx context.Context, r request) bool {
+	query := url.Values{"explain": {"true"}, "limit": {cmp.Or(r.query.Get("limit"), "0")}}
+	anonymous := s.c.pinned().As("") // or the reply would also have all waiters of the session
+
+	var q Queue
+	_, err := anonymous.decode(ctx, request{op: r.op, name: r.name, path: r.path, query: query}, &q)
+	return err == nil && slices.ContainsFunc(q.Slots, func(slot Slot) bool {
+		return slot.Holds && slot.Session == s.c.session && slot.Attempt == r.query.Get("attempt")
+	})
 }
 
 // newSlot returns the slot that a reply describes.

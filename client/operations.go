@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/kith-go/kith/kithtype"
 )
@@ -35,20 +36,33 @@ func (c *Client) SetLimits(ctx context.Context, changes map[string]uint64) (limi
 }
 
 // Backup writes a copy of the replicated state to w, as kith.Node.Backup does. It blocks until the
-// copy is complete or ctx ends.
+// copy is complete, ctx ends, or the agent is silent for the time of [WithStreamTimeout].
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	resp, err := c.open(ctx, request{op: "back up", path: "/backup"})
 	if err != nil {
 		return err
 	}
 	defer resp.close()
 
-	if _, err := io.Copy(w, resp.Body); err != nil {
+	if _, err := io.Copy(w, timedReader{resp.Body, c.silence, cancel}); err != nil {
 		return fmt.Errorf("kith: the backup from %s is incomplete: %w", resp.from.base, causeOr(ctx, err))
 	}
 	return nil
+}
+
+// timedReader cancels a request if one read of its reply exceeds a limit.
+type timedReader struct {
+	body   io.Reader
+	limit  time.Duration
+	cancel context.CancelCauseFunc
+}
+
+func (r timedReader) Read(p []byte) (int, error) {
+	timer := time.AfterFunc(r.limit, func() { r.cancel(silence{"no data for", r.limit}) })
+	defer timer.Stop()
+	return r.body.Read(p)
 }
 
 // Leader is the reply to POST /leader.

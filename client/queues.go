@@ -47,6 +47,9 @@ type Slot struct {
 	Token uint64 `json:"token"`
 	// Session is the session that the slot ends with.
 	Session uint64 `json:"session"`
+	// Attempt is the parameter attempt of the client's request for the slot. It is "" without one,
+	// and from agents older than 0.6.0.
+	Attempt string `json:"attempt,omitempty"`
 	// Data is the data that it has published.
 	Data Value `json:"data,omitempty"`
 	// DataOmitted: the slot has data, which was left out because the request did not ask for it, or

@@ -8,10 +8,7 @@ import (
 	"fmt"
 	"maps"
 	mathrand "math/rand/v2"
-	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -157,9 +154,13 @@ func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error
 	s.firstAttempt = s.attempts.Load() + 1
 
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	if err := s.renew(ctx, op); err != nil {
-		return nil, err
+	opened := s.requestRenewal(ctx, s.c, op)
+	if opened.err != nil {
+		return nil, opened.err
 	}
+
+	s.c.session, s.ttl = opened.Session, time.Duration(opened.TTL)
+	s.extend(opened)
 	if s.Left() <= 0 {
 		s.end(ErrSessionEnded)
 		return nil, &outcome.Error{
@@ -170,7 +171,7 @@ func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error
 		}
 	}
 
-	s.wg.Go(s.renewAll)
+	s.wg.Go(func() { s.renewAll(opened) })
 	s.wg.Go(s.watchDeadline)
 	return s, nil
 }
@@ -200,66 +201,6 @@ func (s *Session) Left() time.Duration { return s.Deadline() - s.c.clock() }
 // Renewed returns a channel that is closed at the next renewal. To miss no renewal, call it before
 // you read Deadline. The end of the session does not close the channel; wait for Context, too.
 func (s *Session) Renewed() <-chan struct{} { return *s.renewed.Load() }
-
-// renew opens the session, or renews it, and moves the deadline.
-func (s *Session) renew(ctx context.Context, op string) error {
-	r := request{
-		op:         op,
-		name:       s.c.id,
-		method:     http.MethodPost,
-		path:       namePath("/sessions/", s.c.id),
-		repeatable: true,
-		query:      url.Values{"ttl": {strconv.FormatInt(s.ttl.Milliseconds(), 10)}},
-	}
-
-	sent := s.c.clock()
-	var info Renewal
-	if _, err := s.c.decode(ctx, r, &info); err != nil {
-		return err
-	}
-	if info.Session == 0 || info.TTL <= 0 {
-		return r.invalidReply(s.c, "it has no session")
-	}
-	if s.c.session == 0 {
-		s.c.session, s.ttl = info.Session, time.Duration(info.TTL)
-	}
-
-	if info.Session != s.c.session {
-		return r.fail(fmt.Errorf("%w: the client has opened another", ErrSessionEnded), outcome.NotDone)
-	}
-
-	for _, revoked := range info.Revoked {
-		s.revoke(revoked.Token)
-	}
-
-	// The cluster counts from when it received the renewal, by a clock that may be 1 % faster
-	// (S11).
-	s.deadline.Store(int64(sent + s.ttl - s.ttl/100 - s.grace))
-
-	close(*s.renewed.Swap(new(make(chan struct{}))))
-	if s.onRenewed != nil {
-		s.onRenewed(s.Deadline())
-	}
-	return nil
-}
-
-// renewAll renews the session until it ends.
-func (s *Session) renewAll() {
-	interval := s.ttl / 5
-	for delay := interval; wakeup.Sleep(s.ctx, delay); {
-		ctx, cancel := context.WithTimeout(s.ctx, 2*interval)
-		err := s.renew(ctx, "renew session")
-		cancel()
-		if errors.Is(err, ErrSessionEnded) {
-			s.end(err)
-		}
-
-		delay = interval
-		if err != nil {
-			delay = interval / 4
-		}
-	}
-}
 
 // watchDeadline ends the session's context at the deadline. Timers are late after a suspend, so it
 // looks at the clock every 250 ms.

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/kith-go/kith/internal/net/keepalive"
 )
 
 const (
@@ -33,7 +35,10 @@ func dialSocket(ctx context.Context, d *net.Dialer, network, addr string) (net.C
 			network, addr = "unix", string(path)
 		}
 	}
-	return d.DialContext(ctx, network, addr)
+
+	conn, err := d.DialContext(ctx, network, addr)
+	keepalive.Set(conn)
+	return conn, err
 }
 
 // proxyFor is [http.ProxyFromEnvironment], but not for unix sockets.

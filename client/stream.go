@@ -82,7 +82,12 @@ func (c *Client) streamError(r request, resp *response, err error) error {
 	if err = causeOr(resp.ctx, err); errors.Is(err, ErrStale) {
 		return err
 	}
-	return &UnreachableError{URL: resp.from.base, Err: fmt.Errorf("the connection was lost: %w", err)}
+
+	err = &UnreachableError{URL: resp.from.base, Err: fmt.Errorf("the connection was lost: %w", err)}
+	if isSilent(err) && r.outage != nil && len(c.agents) > 1 {
+		return asStale(err) // as if the guard had noticed it first
+	}
+	return err
 }
 
 // noticeError returns why an agent says that it is stale, nil if it says that it is current.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/certfile"
+	"github.com/kith-go/kith/internal/net/keepalive"
 )
 
 // handshakeTimeout limits the TLS handshake.
@@ -69,7 +70,12 @@ func (s setup) configureTLS(t *http.Transport) error {
 		if roots, err := files.Roots(s.caFile); err == nil { // else those of the start stay
 			dialer.Config.RootCAs = roots
 		}
-		return dialer.DialContext(ctx, network, addr)
+
+		conn, err := dialer.DialContext(ctx, network, addr)
+		if secure, ok := conn.(*tls.Conn); ok {
+			keepalive.Set(secure.NetConn())
+		}
+		return conn, err
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 )
@@ -73,13 +74,13 @@ type changeWait struct {
 // attempt blocks until there is a change, or until no agent continues the wait at once.
 func (w *changeWait) attempt(ctx context.Context) (kv.Revision, error) {
 	if w.at != 0 || !w.attempts.patient {
-		return w.c.revision(ctx, w.request())
+		return w.await(ctx, w.request(), w.at)
 	}
 	if w.before != nil {
 		return w.resume(ctx)
 	}
 
-	before, err := w.lastChange(ctx)
+	before, err := w.c.lastChange(ctx, w.name)
 	if err != nil {
 		return 0, err
 	}
@@ -87,9 +88,30 @@ func (w *changeWait) attempt(ctx context.Context) (kv.Revision, error) {
 
 	r := w.request()
 	r.once = true
-	revision, err := w.c.revision(ctx, r)
+	revision, err := w.await(ctx, r, before)
 	if len(w.c.agents) > 1 && ctx.Err() == nil && otherAgentMayHelp(err) {
 		return w.resume(ctx)
+	}
+	return revision, err
+}
+
+// await sends r. If the name changes after the revision since and no reply arrives, it returns the
+// revision of that change.
+func (w *changeWait) await(ctx context.Context, r request, since kv.Revision) (kv.Revision, error) {
+	known := since != 0 || w.before != nil
+	var last kv.Revision
+	ctx, stop := untilOverdue(ctx, httpwire.HeartbeatInterval, func(ctx context.Context) bool {
+		var err error
+		if last, err = w.c.pinned().lastChange(ctx, w.name); err == nil && !known {
+			since, known = last, true
+		}
+		return last > since
+	})
+
+	revision, err := w.c.revision(ctx, r)
+	stop()
+	if errors.Is(err, errOverdue) {
+		return last, nil
 	}
 	return revision, err
 }
@@ -101,7 +123,7 @@ func (w *changeWait) resume(ctx context.Context) (kv.Revision, error) {
 	r.timeout, r.wait = recheckInterval, false
 
 	for {
-		if revision, err := w.lastChange(ctx); err != nil || revision != *w.before {
+		if revision, err := w.c.lastChange(ctx, w.name); err != nil || revision != *w.before {
 			return revision, err
 		}
 		w.attempts.outage.set(nil)
@@ -126,7 +148,6 @@ func (w *changeWait) request() request {
 
 // lastChange returns the revision of the last change of anything with the name, 0 if there is none.
 // The list of a lock's holders has it, also if there is no such lock.
-func (w *changeWait) lastChange(ctx context.Context) (kv.Revision, error) {
-	r := request{op: "wait", name: w.name, path: namePath("/locks/", w.name), query: limitQuery(1)}
-	return w.c.revision(ctx, r)
+func (c *Client) lastChange(ctx context.Context, name string) (kv.Revision, error) {
+	return c.revision(ctx, request{op: "wait", name: name, path: namePath("/locks/", name), query: limitQuery(1)})
 }

@@ -82,8 +82,8 @@ func TestCall(t *testing.T) {
 		outcome       outcome.Outcome
 		wantText      string
 	}{
-		{"zulu", "s", ctx, nil, transport.ErrNoPeer, outcome.NotDone, "404"},
-		{"bravo", "s", ctx, nil, transport.ErrNoHandler, outcome.NotDone, "404"},
+		{"zulu", "s", ctx, nil, transport.ErrNoPeer, outcome.NotDone, "zulu"},
+		{"bravo", "s", ctx, nil, transport.ErrNoHandler, outcome.NotDone, "no handler"},
 		{"bravo", "fails", ctx, nil, nil, outcome.Done, "no-money: insufficient funds"},
 		{"bravo", "panics", ctx, nil, nil, outcome.Unknown, "ouch"},
 		{"bravo", "hangs", short(), nil, transport.ErrTimedOut, outcome.Unknown, "timed out"},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/net/keepalive"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 )
@@ -72,6 +73,10 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 		}
 		// The stream goes on until its calls have ended.
 		closing, r = offering.Done(), r.WithContext(context.WithValue(r.Context(), openKey{}, nil))
+	}
+
+	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+		keepalive.Set(c.Conn) // a dead connection would keep the name, and lose its calls
 	}
 
 	f := &servedFunction{

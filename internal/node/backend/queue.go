@@ -175,12 +175,18 @@ func newSlot(m *state.Machine, s *state.Slot) (slot client.Slot, owner string) {
 	bare.Data = nil
 	i := queue.Describe(m, &bare)
 	session, _ := m.Session(s.Session)
+
+	attempt := ""
+	if i.Client != "" {
+		attempt = attemptOf(s)
+	}
 	return client.Slot{
 		Name:    i.Name,
 		Node:    i.Node,
 		Client:  DecodeOwner(i.Client).Name,
 		Token:   i.Token,
 		Session: s.Session,
+		Attempt: attempt,
 		Data:    s.Data,
 		Age:     client.Millis(i.Age),
 		TTL:     client.Millis(time.Duration(session.TTL) * time.Millisecond),

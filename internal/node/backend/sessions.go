@@ -85,9 +85,13 @@ type AttemptRange struct{ First, Last uint64 }
 
 // took reports whether one of the attempts has taken the slot.
 func (a AttemptRange) took(s *state.Slot) bool {
-	suffix := strings.TrimPrefix(s.Member, queue.Name(s.Member)+"#")
-	n, err := strconv.ParseUint(suffix, 10, 64)
-	return suffix != s.Member && err == nil && a.First <= n && n <= a.Last
+	n, err := strconv.ParseUint(attemptOf(s), 10, 64)
+	return err == nil && a.First <= n && n <= a.Last
+}
+
+// attemptOf returns the number of the attempt that has taken a slot, "" if it had none.
+func attemptOf(s *state.Slot) string {
+	return strings.TrimPrefix(strings.TrimPrefix(s.Member, queue.Name(s.Member)), "#")
 }
 
 // RevokeOthers returns nil if all slots of the client's session were taken by the caller's own

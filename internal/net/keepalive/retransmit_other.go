@@ -1,0 +1,7 @@
+//go:build !linux
+
+package keepalive
+
+import "net"
+
+func limitRetransmission(*net.TCPConn) {}
