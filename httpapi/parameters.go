@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/quantity"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -91,9 +92,9 @@ func parameter[T any](p *parameters, name, want string, parse func(string) (T, e
 }
 
 // ParseDuration reads a duration as the API does: a number of milliseconds, or a number with a
-// unit, such as "1.5s".
+// unit, such as "1.5s" or "7d".
 func ParseDuration(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
+	d, err := quantity.Duration(text)
 	if ms, notMS := strconv.ParseUint(text, 10, 64); notMS == nil {
 		d, err = time.Duration(ms)*time.Millisecond, nil
 		if ms > math.MaxInt64/uint64(time.Millisecond) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/node/backend"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -158,6 +160,9 @@ func (h *Handler) renewSession(w http.ResponseWriter, r *http.Request) error {
 		info.Session, info.TTL = s.ID, Millis(s.TTL)
 		return s.TTL, nil
 	})
+	if e, ok := errors.AsType[*outcome.Error](err); ok && errors.Is(err, kv.ErrInvalid) && ttl < time.Second {
+		return &outcome.Error{Err: e.Err, Hint: fmt.Sprintf("the TTL is %v; for seconds, write %ds", ttl, max(ttl.Milliseconds(), 1))}
+	}
 	if err != nil {
 		return err
 	}

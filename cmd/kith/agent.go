@@ -39,6 +39,7 @@ type agentOptions struct {
 	redis     redisOptions
 	sockets   socketOptions
 	retire    bool
+	warnings  []string // about the flags
 }
 
 func (a *app) agentCommand() *cobra.Command {
@@ -80,9 +81,10 @@ its name, the agent fails with the reason.`,
   kith agent --zone eu-west-1a --tag rack=7 --log-format json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if reason := a.getenv(maintenanceVariable); reason != "" {
+			if reason := a.getenv(maintenanceVariable); !isOff(reason) {
 				return a.waitInMaintenance(cmd.Context(), o, reason)
 			}
+			o.warnings = flagWarnings(cmd.Flags())
 			return a.runAgent(cmd.Context(), o)
 		},
 	}
@@ -151,6 +153,9 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		a.stderr = impatientWriter{a.stderr}
 	}()
 	o.config.Logger = log
+	for _, warning := range o.warnings {
+		log.Warn("check the command line", "warning", a.withoutSecrets(warning))
+	}
 	a.limitMemory(log)
 	var keyWarnings func() []string // the node knows only the key files that it reads itself
 	if o.keyFile != "" {
@@ -184,7 +189,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 		if ctx.Err() != nil {
 			return errInterrupted
 		}
-		return err
+		return withConfigFlags(err)
 	}
 	defer node.Close()
 	if keyWarnings != nil {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -15,6 +17,11 @@ const maintenanceVariable = "KITH_MAINTENANCE"
 
 // maintenanceTimeout limits a connection to the health port during maintenance.
 const maintenanceTimeout = 5 * time.Second
+
+// isOff reports whether the value of a variable turns its feature off.
+func isOff(value string) bool {
+	return slices.Contains([]string{"", "0", "f", "false", "n", "no", "off", "disabled"}, strings.ToLower(strings.TrimSpace(value)))
+}
 
 // waitInMaintenance blocks until ctx ends. It reads no file, so it also works where the node cannot
 // start. With --health it is alive and not ready.

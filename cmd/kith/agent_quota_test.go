@@ -9,7 +9,7 @@ import (
 
 func TestAgentQuota(t *testing.T) {
 	t.Parallel()
-	for _, size := range []string{"", "0", "default", "1023", "2TiB", "96M"} {
+	for _, size := range []string{"", "0", "default", "1023", "2TiB", "96m"} {
 		cli(t, "agent", "--standalone", "--quota", size).want(t, exitUsage, "1KiB to 1TiB")
 	}
 

@@ -19,17 +19,17 @@ import (
 
 // headerFlag adds --header. Names ignore case, and the last value of a name counts.
 func headerFlag(f *pflag.FlagSet, header *transport.Header) {
-	f.Func("header", "add a header to the message, `key=value`; may be repeated", func(text string) error {
+	warningFlag(f, "header", "add a header to the message, `key=value`; may be repeated", func(text string) (string, error) {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
-			return errors.New("give key=value")
+			return "", errors.New("give key=value")
 		}
 
 		if *header == nil {
 			*header = make(transport.Header)
 		}
 		(*header)[strings.ToLower(name)] = value
-		return nil
+		return pairListWarning(name, value), nil
 	})
 }
 
@@ -104,7 +104,7 @@ info".`,
 	f.BoolVar(&o.Nearest, "nearest", false, "prefer the node with the shortest round trip from the agent")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "fail at once if no node is connected")
 	f.BoolVar(&o.OneWay, "one-way", false, "with --peer, expect no reply: succeed when a live connection has accepted the message")
-	timeFlag(f, &o.Timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: eight seconds")
+	timeFlag(f, &o.Timeout, "timeout", "wait at most this `time`; 0: eight seconds")
 	headerFlag(f, &o.Header)
 	return a.asksAgent(cmd, c.run)
 }

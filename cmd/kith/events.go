@@ -40,9 +40,12 @@ it is interrupted, which is exit code 0, or until the agent ends (code 4).`,
 		Args: cobra.NoArgs,
 	}
 	f := cmd.Flags()
-	f.Func("since", "show only what happened after this `time`: 03:10, 2026-11-21T03:10:00Z, or how long ago, such as 10m", func(text string) (err error) {
-		since, err = parseMoment(text, time.Now())
-		return err
+	const sinceUsage = "show only what happened after this `time`: 03:10, 2026-11-21T03:10:00Z, or how long ago"
+	warningFlag(f, "since", sinceUsage+timeUnits, func(text string) (_ string, err error) {
+		if since, err = parseMoment(text, time.Now()); err != nil {
+			return "", err
+		}
+		return usualRule.check(text)
 	})
 	f.BoolVar(&follow, "follow", false, "continue, and show each new event")
 	f.BoolVar(&a.allNodes, "all", false, "ask every node of a large cluster")

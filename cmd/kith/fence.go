@@ -28,6 +28,7 @@ the first N) or shard:SET/INDEX:TOKEN.`
 type keyWriter interface {
 	Set(ctx context.Context, key string, value []byte, o client.WriteOptions) (kv.Revision, error)
 	Delete(ctx context.Context, key string, o client.WriteOptions) (kv.Revision, error)
+	DeletePrefix(ctx context.Context, prefix string) (int, kv.Revision, error)
 	Commit(ctx context.Context, t client.Txn) (client.TxnResult, error)
 }
 

@@ -1,17 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math/bits"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/kith-go/kith/httpapi"
 )
 
 // numberFlag adds a flag for a whole number, always decimal: pflag reads 0600 as octal.
@@ -23,14 +22,6 @@ func numberFlag[T ~uint16 | ~uint32 | ~uint64](f *pflag.FlagSet, p *T, name, usa
 		}
 		*p = T(n)
 		return nil
-	})
-}
-
-// timeFlag adds a flag for a duration: milliseconds as in the API, or a number with a unit.
-func timeFlag(f *pflag.FlagSet, p *time.Duration, name, usage string) {
-	f.Func(name, usage, func(text string) (err error) {
-		*p, err = httpapi.ParseDuration(text)
-		return err
 	})
 }
 
@@ -46,20 +37,91 @@ func modeFlag(f *pflag.FlagSet, p *fs.FileMode, name, usage string) {
 	})
 }
 
+// warningFlag adds a flag whose function may accept a value with a warning, because the value
+// probably does not mean what the user thinks. The warning continues a sentence after the flag's name.
+func warningFlag(f *pflag.FlagSet, name, usage string, set func(text string) (warning string, err error)) {
+	f.Var(&warningValue{set: set}, name, usage)
+}
+
+// warningValue is the [pflag.Value] of [warningFlag].
+type warningValue struct {
+	set      func(text string) (warning string, err error)
+	warnings []string
+}
+
+func (v *warningValue) Set(text string) error {
+	warning, err := v.set(text)
+	if warning != "" {
+		v.warnings = append(v.warnings, warning)
+	}
+	return err
+}
+
+func (*warningValue) String() string { return "" }
+
+func (*warningValue) Type() string { return "func" }
+
+// flagWarnings returns the warnings about the flags that were set.
+func flagWarnings(f *pflag.FlagSet) (all []string) {
+	f.Visit(func(flag *pflag.Flag) {
+		if v, ok := flag.Value.(*warningValue); ok {
+			for _, warning := range v.warnings {
+				all = append(all, "--"+flag.Name+" "+warning)
+			}
+		}
+	})
+	return all
+}
+
 // pairsFlag adds a flag for key=value that may be repeated, with another key each time.
 func pairsFlag(f *pflag.FlagSet, p *map[string]string, name, usage string) {
-	f.Func(name, usage, func(text string) error {
+	warningFlag(f, name, usage, func(text string) (warning string, err error) {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok || key == "" {
-			return errors.New("give key=value")
+			return "", errors.New("give key=value")
 		}
 		if _, found := (*p)[key]; found {
-			return fmt.Errorf("%s is given twice", key)
+			return "", fmt.Errorf("%s is given twice", key)
+		}
+
+		for other := range *p {
+			if strings.EqualFold(key, other) {
+				warning = fmt.Sprintf("%s and %s differ only in letter case, and are two keys", other, key)
+			}
 		}
 		if *p == nil {
 			*p = make(map[string]string)
 		}
 		(*p)[key] = value
-		return nil
+		return cmp.Or(pairListWarning(key, value), warning), nil
 	})
+}
+
+// pairListWarning returns a warning if the value of a pair seems to contain further pairs. It omits
+// the value, which may be a secret.
+func pairListWarning(key, value string) string {
+	if _, rest, _ := strings.Cut(value, ","); !strings.Contains(rest, "=") {
+		return ""
+	}
+	return key + "=… is one pair with a comma in its value; for several pairs, repeat the flag"
+}
+
+// prefixFlag lets a command take its argument PREFIX as --prefix, too, like kith clear and
+// kith watch. The command gets the value as its argument.
+func prefixFlag(cmd *cobra.Command) *cobra.Command {
+	prefix := cmd.Flags().String("prefix", "", "the same as the argument PREFIX, a `text`")
+	withPrefix := func(next func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+		return func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("prefix") {
+				return next(cmd, args)
+			}
+			if len(args) > 0 {
+				return errors.New("give either PREFIX or --prefix")
+			}
+			return next(cmd, []string{*prefix})
+		}
+	}
+
+	cmd.Args, cmd.RunE = withPrefix(cmd.Args), withPrefix(cmd.RunE)
+	return cmd
 }

@@ -49,7 +49,11 @@ func flagsTopic() *cobra.Command {
   * "--" ends the flags; what follows are arguments.
   * Everything after the name of a command that "lock", "run" or "serve" starts belongs to
     that command.
-  * "-" as a file name is standard input, or standard output for --output.`}
+  * "-" as a file name is standard input, or standard output for --output.
+  * Times take a unit: 500ms, 30s, 10m, 1h, 7d. A number alone is in milliseconds.
+  * Sizes are in bytes, or take a unit: K, M, G and T are powers of 1000; Ki, Mi, Gi and
+    Ti are powers of 1024. A "B" may follow.
+  * --tag, --label and --header take one key=value. Repeat the flag for more.`}
 }
 
 func environmentTopic() *cobra.Command {
@@ -60,7 +64,8 @@ func environmentTopic() *cobra.Command {
   PEERS_SYNC_APIKEY  the key for that server, sent as X-Api-Key
   KITH_KEY_FILE      the file with the cluster key, instead of "key" beside the peers file
   KITH_MAINTENANCE   if set, an agent starts no node and only waits, so that "restore",
-                     "recover" and "reset" can run in its container
+                     "recover" and "reset" can run in its container; false, no, off and 0
+                     count as not set
   KITH_API           the agent that commands ask, host:port, a URL or unix:PATH; several
                      with commas: if one cannot be reached, the next one is asked.
                      Default: this user's node on this machine, else 127.0.0.1:2033

@@ -116,7 +116,7 @@ begins with a dash follows "--".
 	only.add(f)
 	fence.add(f)
 	f.BoolVar(&only.absent, "if-absent", false, "only if there is no such key")
-	timeFlag(f, &ttl, "ttl", "delete the key after this `time`, milliseconds or such as 30s, unless it is written again")
+	timeFunc(f, usualRule, "ttl", "delete the key after this `time`, unless it is written again", func(d time.Duration) { ttl = d })
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		writer, err := fence.writer(a, c)
 		if err != nil {
@@ -189,19 +189,28 @@ such key; then it prints the current revision of the cluster.
 func (a *app) clearCommand() *cobra.Command {
 	var prefix string
 	var yes bool
+	var fence fenceFlags
 	cmd := &cobra.Command{
 		Use:     "clear",
 		GroupID: groupKeys,
 		Short:   "delete all keys",
 		Long: `Deletes all keys of the cluster, or those with a prefix, in one step, and prints how
-many. They cannot be restored, so it needs --yes.`,
+many. They cannot be restored, so it needs --yes.
+
+` + fenceHelp,
 		Example: `  kith clear --yes
   kith clear --prefix tmp/ --yes`,
-		Args: cobra.NoArgs,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 { // as an argument, an empty variable of a script would mean all keys
+				return fmt.Errorf("give the prefix as a flag: --prefix %q", args[0])
+			}
+			return nil
+		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&prefix, "prefix", "", "only keys that begin with this `text`")
 	f.BoolVar(&yes, "yes", false, "confirm")
+	fence.add(f)
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
 		if f.Changed("prefix") && prefix == "" { // an empty variable of a script
 			return usageError(errors.New("the prefix is empty: to delete all keys, leave out --prefix"))
@@ -210,7 +219,12 @@ many. They cannot be restored, so it needs --yes.`,
 			return usageError(fmt.Errorf("this deletes %s: confirm with --yes",
 				either(prefix == "", "all keys", "all keys that begin with "+prefix)))
 		}
-		deleted, revision, err := c.DeletePrefix(ctx, prefix)
+
+		writer, err := fence.writer(a, c)
+		if err != nil {
+			return err
+		}
+		deleted, revision, err := writer.DeletePrefix(ctx, prefix)
 		if err != nil {
 			return err
 		}

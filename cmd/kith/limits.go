@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/quantity"
 	"github.com/kith-go/kith/kithtype"
 )
 
@@ -36,7 +36,7 @@ func (a *app) limitsCommand() *cobra.Command {
 		Long: `Changes the given limits of the cluster, and shows all of them. They are the same on all
 nodes and take effect at once. Existing data stays, even beyond a lower limit.
 
-Values are numbers, for bytes also with a unit: KiB, MiB, GiB or TiB. "default" restores
+Values are numbers, for bytes also with a unit, such as 512MiB or 1G. "default" restores
 the default. Every node has all keys and values in memory: raise state_bytes only if
 there is enough of it.
 
@@ -101,17 +101,13 @@ func parseLimit(text string, bytes bool) (uint64, error) {
 	if text == "default" {
 		return 0, nil
 	}
-	digits, shift := text, 0
 	if bytes {
-		for i, unit := range []string{"KiB", "MiB", "GiB", "TiB"} {
-			if rest, found := strings.CutSuffix(text, unit); found {
-				digits, shift = strings.TrimSpace(rest), 10*(i+1)
-			}
-		}
+		return quantity.Size(text)
 	}
-	n, err := strconv.ParseUint(digits, 10, 64)
-	if err != nil || n == 0 || n > math.MaxInt64>>shift {
-		return 0, fmt.Errorf("%q is not a positive number%s", text, either(bytes, " of bytes, such as 512MiB", ""))
+
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil || n == 0 {
+		return 0, fmt.Errorf("%q is not a positive number", text)
 	}
-	return n << shift, nil
+	return n, nil
 }

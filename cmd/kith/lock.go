@@ -66,7 +66,8 @@ hold it, whatever limits others use.`,
 	}
 	f := cmd.Flags()
 	numberFlag(f, &l.limit, "limit", "how many may hold the lock at a time, a `number` (default 1)")
-	timeFlag(f, &l.timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: no limit")
+	numberFlag(f, &l.limit, "count", "the same as --limit, a `number`")
+	timeFlag(f, &l.timeout, "timeout", "wait at most this `time`; 0: no limit")
 	f.BoolVar(&l.try, "try", false, "do not wait")
 	l.session.add(a, f)
 	return cmd

@@ -94,6 +94,18 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	return e.code
 }
 
+// begin runs before each command whose command line was accepted.
+func (a *app) begin(cmd *cobra.Command, _ []string) {
+	a.running = true
+	if a.holder != nil || cmd.Name() == "agent" { // the watchdog has printed the warnings; an agent logs them
+		return
+	}
+
+	for _, warning := range flagWarnings(cmd.Flags()) {
+		a.note("warning: %s", warning)
+	}
+}
+
 // Groups of commands in the help of kith.
 const (
 	groupFile     = "file"
@@ -123,7 +135,7 @@ keys, call functions on any node, and run other programs on as many replicas as 
 		SilenceUsage:  true,
 		Version:       kith.Version,
 
-		PersistentPreRun: func(*cobra.Command, []string) { a.running = true },
+		PersistentPreRun: a.begin,
 	}
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
@@ -141,12 +153,12 @@ keys, call functions on any node, and run other programs on as many replicas as 
 		a.peersCommand(), a.keygenCommand(),
 		a.agentCommand(), a.nodesCommand(), a.statusCommand(), a.limitsCommand(),
 		a.transferLeaderCommand(), a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.resetCommand(),
-		a.getCommand(), a.setCommand(), a.rmCommand(), a.lsCommand(), a.clearCommand(),
+		a.getCommand(), a.setCommand(), a.rmCommand(), prefixFlag(a.lsCommand()), a.clearCommand(),
 		a.watchCommand(), a.fireCommand(), a.txnCommand(), a.syncCommand(),
 		a.lockCommand(), a.runCommand(), a.joinCommand(), a.shardsCommand(), a.servicesCommand(),
-		a.locksCommand(), a.groupsCommand(),
+		prefixFlag(a.locksCommand()), prefixFlag(a.groupsCommand()),
 		a.ownersCommand(), a.membersCommand(), a.explainCommand(), a.revokeCommand(),
-		a.callCommand(), a.functionsCommand(), a.serveCommand(), a.publishCommand(), a.subscribeCommand(), a.pingCommand(), a.rttCommand(), a.infoCommand(),
+		a.callCommand(), a.functionsCommand(), a.serveCommand(), a.publishCommand(), prefixFlag(a.subscribeCommand()), a.pingCommand(), a.rttCommand(), a.infoCommand(),
 		a.doctorCommand(), a.eventsCommand(), a.uiCommand(),
 		a.versionCommand(),
 		a.cronCommand(),

@@ -33,7 +33,7 @@ answered.`,
 	}
 	f := cmd.Flags()
 	numberFlag(f, &rounds, "count", "end after this `number` of rounds")
-	timeFlag(f, &interval, "interval", "`time` between rounds, milliseconds or such as 500ms (default 1s)")
+	timeFlag(f, &interval, "interval", "`time` between rounds (default 1s)")
 	timeFlag(f, &timeout, "timeout", "wait at most this `time` for an answer (default 2s)")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, names []string) error {
 		if interval <= 0 || timeout <= 0 {

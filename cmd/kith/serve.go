@@ -13,7 +13,6 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/supervise"
 	"github.com/kith-go/kith/transport"
@@ -89,11 +88,7 @@ $KITH_CALLER. In a scheduled call, $KITH_FIRE_TIME is the fire time.`,
 // is no time.
 func graceFlag(f *pflag.FlagSet, timeout *time.Duration, work string) {
 	usage := fmt.Sprintf("`time` that %s in progress have to finish after a signal (default %v)", work, kith.DefaultDrainTimeout)
-	f.Func("grace", usage, func(text string) error {
-		grace, err := httpapi.ParseDuration(text)
-		*timeout = cmp.Or(grace, -1)
-		return err
-	})
+	timeFunc(f, usualRule, "grace", usage, func(grace time.Duration) { *timeout = cmp.Or(grace, -1) })
 }
 
 // serve offers the function until ctx ends or an error is permanent.

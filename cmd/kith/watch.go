@@ -40,7 +40,7 @@ and misses nothing. If there is none, it says so on standard error, and waits.`,
 	}
 	f := cmd.Flags()
 	numberFlag(f, &rev, "rev", "wait only while the name is at revision `N`; 0: wait for the next change")
-	timeFlag(f, &timeout, "timeout", "wait at most this `time`, milliseconds or such as 30s; 0: no limit")
+	timeFlag(f, &timeout, "timeout", "wait at most this `time`; 0: no limit")
 	f.StringVar(&prefix, "prefix", "", "follow all keys that begin with this `text`; \"\" is all keys")
 	numberFlag(f, &after, "after", "begin with the first change after revision `N` instead of the present keys")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {

@@ -38,7 +38,7 @@ func List(names []string) string {
 // Error returns the text of err without the names of kith's packages.
 func Error(err error) string {
 	text := err.Error()
-	for _, name := range []string{"kith: ", "kv: ", "httpapi: ", "peers: ", "secret: ", "clusterkey: ", "link: "} {
+	for _, name := range []string{"kith: ", "kv: ", "httpapi: ", "peers: ", "secret: ", "clusterkey: ", "link: ", "invalid: "} {
 		text = strings.ReplaceAll(strings.TrimPrefix(text, name), ": "+name, ": ")
 	}
 	return text
