@@ -16,7 +16,8 @@ import (
 // TestDecide runs the scripts in testdata/decide. Lists are in the notation of listOf.
 //
 //	cluster voters=(NAME,...)    begins with the list below; all its nodes run
-//	agreed                       the cluster gets the list below from elsewhere
+//	agreed [after=D]             the cluster gets the list below from elsewhere, D after the server
+//	                             has repeated its list, which wakes no node
 //	node NAME [failed] [silent] [server] [omits=(NAME,...)]
 //	                             what gossip says about a node, and its opinion
 //	file                         edits lead to the list below
@@ -45,7 +46,12 @@ func (s *decideScript) run(t *testing.T, d *datadriven.TestData) string {
 		}
 	case "agreed":
 		s.agreed = list
-		return s.answer(s.compared.latest)
+		latest := s.compared.latest
+		if d.HasArg("after") {
+			latest.at = s.now.Add(time.Minute)
+			s.now = latest.at.Add(duration(t, d, "after"))
+		}
+		return s.answer(latest)
 	case "node":
 		name, opinion := d.CmdArgs[0].Key, &Opinion{FromServer: d.HasArg("server"), Omits: values(d, "omits")}
 		if d.HasArg("silent") {
@@ -63,16 +69,12 @@ func (s *decideScript) run(t *testing.T, d *datadriven.TestData) string {
 }
 
 func (s *decideScript) answers(t *testing.T, d *datadriven.TestData, list *peers.Peers) (result string) {
-	times, every := 1, "15s"
+	times, pause := 1, recheckPause
 	if d.HasArg("times") {
 		d.ScanArgs(t, "times", &times)
 	}
 	if d.HasArg("every") {
-		d.ScanArgs(t, "every", &every)
-	}
-	pause, err := time.ParseDuration(every)
-	if err != nil {
-		t.Fatal(err)
+		pause = duration(t, d, "every")
 	}
 
 	for range times {
@@ -118,6 +120,14 @@ func (s *decideScript) decide(wanted *peers.Peers) string {
 		text += "\nblocked: " + cause
 	}
 	return text
+}
+
+func duration(t *testing.T, d *datadriven.TestData, key string) time.Duration {
+	value, err := time.ParseDuration(values(d, key)[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return value
 }
 
 func values(d *datadriven.TestData, key string) []string {

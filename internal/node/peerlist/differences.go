@@ -73,10 +73,12 @@ func (c comparison) next(agreed *peers.Peers, a answer) comparison {
 		repeated := c.latest.list != nil && samePlace(wanted[name], want[name]) && (!cosmetic || formerValues[name] == values[name])
 
 		d, known := c.differences[name]
-		if !known || !repeated || d.cosmetic != cosmetic {
-			d = difference{undoes: repeated, cosmetic: cosmetic}
-		}
-		if a.at.After(c.latest.at) {
+		switch {
+		case !repeated:
+			d = difference{answers: 1, first: a.at, last: a.at, cosmetic: cosmetic}
+		case !known || d.cosmetic != cosmetic: // the answer may be a minute older than the change
+			d = difference{undoes: true, cosmetic: cosmetic}
+		case a.at.After(c.latest.at):
 			d.answers, d.first, d.last = d.answers+1, cmp.Or(d.first, a.at), a.at
 		}
 		next.differences[name] = d
