@@ -50,6 +50,15 @@ func TestPeersFileArrivesLate(t *testing.T) {
 	}
 }
 
+// A link to itself stands for a directory without permission, which would not stop root.
+func TestLatePeersFileIsOutOfReach(t *testing.T) {
+	path := filepath.Join(isolatedEnv(t), "peers.json")
+	node := startNode(t, kith.Config{})
+
+	must(t, os.Symlink(path, path))
+	awaitReportOfFile(t, node, path)
+}
+
 func TestHiddenPeersFile(t *testing.T) {
 	isolatedEnv(t)
 	paths, list := peers.SearchPaths(), loopbackPeers(t, "alpha", "bravo")

@@ -2,7 +2,9 @@ package peerlist
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
@@ -84,6 +86,9 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 	if used != nil && s.Source.Syncer == nil {
 		found = checkMount(s.Source.Path)
 	}
+	if s.Source.Standalone && slices.Equal(s.Paths, peers.SearchPaths()) {
+		found = checkReach()
+	}
 
 	for _, path := range s.Paths {
 		info, err := os.Stat(path)
@@ -125,6 +130,15 @@ func (s *FileSearch) hidden(path string, newer bool) UnusedFile {
 		return UnusedFile{Text: text + "this node has joined without a file: restart it, or remove the file"}
 	}
 	return UnusedFile{text + "this node follows " + s.Source.Path + ": remove the wrong one of the two, and restart the node", newer}
+}
+
+// checkReach reports a place where a standalone node can no longer look for a file, such as a new
+// directory that only root may enter.
+func checkReach() []UnusedFile {
+	if _, err := peers.Find(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return []UnusedFile{{fmt.Sprintf("this node is standalone, and may have missed its peers file: %v", err), true}}
+	}
+	return nil
 }
 
 // checkMount reports a file that is mounted alone, as with subPath or docker -v FILE. Such a mount
