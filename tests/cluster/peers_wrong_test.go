@@ -76,6 +76,36 @@ func TestWrongAnswersCostNothing(t *testing.T) {
 	}
 }
 
+// One answer has all nodes, with wrong entries.
+func TestWrongEntriesCostNoLock(t *testing.T) {
+	long.Test(t)
+	for name, spoil := range map[string]func(*peers.Peer){
+		"names":     func(p *peers.Peer) { p.Name += ".example.org" },
+		"PIDs":      func(p *peers.Peer) { p.PID = p.PID%3 + 1 },
+		"addresses": func(p *peers.Peer) { p.IPAddr = fmt.Sprint("10.9.9.", p.PID) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withServedCluster(t, func(t *testing.T, c *kithtest.Cluster, serve func(answers)) {
+				lost, right, wrong := holdLocks(t, c), c.Peers(), c.Peers().Clone()
+				for _, p := range wrong.Peers {
+					spoil(p)
+				}
+				serve(func(n int64) *peers.Peers {
+					if n == 0 {
+						return wrong
+					}
+					return right
+				})
+
+				if time.Sleep(2 * time.Minute); len(lost()) > 0 {
+					t.Errorf("%v have lost their locks", lost())
+				}
+				awaitAllHealthy(c)
+			})
+		})
+	}
+}
+
 func TestClusterConvergesToServer(t *testing.T) {
 	long.Test(t)
 	withServedCluster(t, func(t *testing.T, c *kithtest.Cluster, serve func(answers)) {
