@@ -82,7 +82,8 @@ func (d *diagnosis) unapplied(n *Node) {
 		d.add(peersUnconfirmed, self, "the server's list differs in %s, which applies if further answers confirm it", phrase.Some(names))
 	}
 	for _, name := range n.List.Unlisted {
-		d.add(nodeUnlisted, name, "%s runs and asks to be admitted, but is not in the peers list", name).remedy(": stop it, or add it")
+		d.add(nodeUnlisted, name, "%s runs and asks to be admitted, but is not in the cluster's peers list", name).
+			remedy(": stop it, or add it; if the peers files have it already, run `kith peers add` with --api of a member")
 	}
 }
 
