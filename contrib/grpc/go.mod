@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261227072606-12d6c9ce6dc0
+	github.com/kith-go/kith v0.0.0-20261228055949-5c9b38fc3263
 	google.golang.org/grpc v1.85.0
 )
 

@@ -13,6 +13,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/resolver"
@@ -26,6 +27,9 @@ const Scheme = "kith"
 // retryPause is the time after which a watch that has failed begins again.
 const retryPause = time.Second
 
+// firstViewTimeout is how long a connection waits for current addresses before it uses old ones.
+const firstViewTimeout = time.Second
+
 // NewResolver returns a resolver for grpc.WithResolvers, which any number of connections may share.
 // The registry is that of a node or of a client, and must not be nil.
 //
@@ -33,18 +37,27 @@ const retryPause = time.Second
 // "kith:///NAME?zone=a&version=2" for those with all these labels. The calls of a connection with
 // a malformed target fail, and the error says why.
 //
+// If all these instances fail their checks, the connection uses [service.View.Fallback], unless the
+// target has the parameter "kith.fallback=false".
+//
 // A connection keeps its addresses while the cluster has no majority, or no agent answers. If the
 // last instances disappear without having withdrawn, it keeps them for ten more seconds: after an
 // outage, they need a moment to register again.
-func NewResolver(registry *service.Registry) resolver.Builder { return builder{registry} }
+func NewResolver(registry *service.Registry) resolver.Builder { return &builder{registry: registry} }
 
-type builder struct{ registry *service.Registry }
+type builder struct {
+	registry *service.Registry
+
+	// last has the latest addresses of each target, as a *atomic.Pointer[[]string]. They must outlast
+	// the watcher, which gRPC closes when the connection is idle.
+	last sync.Map
+}
 
 // Scheme implements [resolver.Builder].
-func (builder) Scheme() string { return Scheme }
+func (*builder) Scheme() string { return Scheme }
 
 // Build implements [resolver.Builder]. It does not block.
-func (b builder) Build(target resolver.Target, conn resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
+func (b *builder) Build(target resolver.Target, conn resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
 	wanted, err := parseTarget(target)
 	if err != nil {
 		return nil, fmt.Errorf("kith: resolve %s: %w", &target.URL, err)
@@ -54,17 +67,27 @@ func (b builder) Build(target resolver.Target, conn resolver.ClientConn, _ resol
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watcher{conn: conn, wanted: wanted, cancel: cancel}
+	last, _ := b.last.LoadOrStore(target.URL.String(), new(atomic.Pointer[[]string]))
+	w := &watcher{
+		registry: b.registry,
+		conn:     conn,
+		wanted:   wanted,
+		last:     last.(*atomic.Pointer[[]string]),
+		cancel:   cancel,
+	}
+
 	events := make(chan event)
-	w.running.Go(func() { w.follow(ctx, b.registry, events) })
+	w.running.Go(func() { w.follow(ctx, events) })
 	w.running.Go(func() { w.update(ctx, events) })
 	return w, nil
 }
 
 // watcher is the resolver of one connection.
 type watcher struct {
-	conn   resolver.ClientConn
-	wanted selector
+	conn     resolver.ClientConn
+	wanted   selector
+	registry *service.Registry
+	last     *atomic.Pointer[[]string]
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -86,9 +109,9 @@ func (w *watcher) Close() {
 }
 
 // follow sends the events of one watch after the other, until ctx ends.
-func (w *watcher) follow(ctx context.Context, registry *service.Registry, events chan<- event) {
+func (w *watcher) follow(ctx context.Context, events chan<- event) {
 	for {
-		for view, err := range registry.Watch(ctx, w.wanted.name) {
+		for view, err := range w.registry.Watch(ctx, w.wanted.name) {
 			select {
 			case events <- event{view, err}:
 			case <-ctx.Done():
@@ -108,13 +131,19 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 	var view service.View
 	var used choice
 	var expired <-chan time.Time
+	late := time.After(firstViewTimeout) // nil after the first event
 
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-expired:
+		case <-late:
+			used, view.Stale = w.resume(ctx), true
 		case e := <-events:
+			if late != nil && (e.err != nil || e.view.Stale) {
+				used = w.resume(ctx)
+			}
 			if e.err != nil && len(used.addresses) == 0 {
 				w.conn.ReportError(e.err)
 			}
@@ -122,7 +151,7 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 			view.Stale = view.Stale || e.err != nil
 		}
 
-		expired = nil
+		expired, late = nil, nil
 		if view.Stale {
 			used.until = time.Time{} // the instances cannot register meanwhile
 			continue
@@ -130,6 +159,7 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 
 		had := used.addresses
 		used = used.next(w.wanted.filter(view), time.Now())
+		w.last.Store(new(used.addresses))
 		if !used.until.IsZero() {
 			expired = time.After(time.Until(used.until))
 		}
@@ -143,6 +173,25 @@ func (w *watcher) update(ctx context.Context, events <-chan event) {
 			w.conn.ReportError(w.wanted.explain(view))
 		}
 	}
+}
+
+// resume gives a connection without a current view the addresses in the copy of the node or agent,
+// or else those that its target had last.
+func (w *watcher) resume(ctx context.Context) (c choice) {
+	ctx, cancel := context.WithTimeout(ctx, firstViewTimeout)
+	defer cancel()
+
+	if last := w.last.Load(); last != nil {
+		c.addresses = *last
+	}
+	if view, err := w.registry.Stale().Get(ctx, w.wanted.name); err == nil {
+		c = c.next(w.wanted.filter(view), time.Now())
+	}
+
+	if len(c.addresses) > 0 {
+		w.apply(c.addresses)
+	}
+	return c
 }
 
 // apply passes addresses to the connection.

@@ -166,12 +166,12 @@ func (n *network) serve(t *testing.T, node *kith.Node, cfg service.Config) *serv
 	return serve(t, node.Services(), ln, cfg)
 }
 
-func (n *network) connect(t *testing.T, node *kith.Node, target, config string) (call func() error) {
-	return connect(t, node.Services(), target, grpc.WithDefaultServiceConfig(config),
+func (n *network) connect(t *testing.T, node *kith.Node, target, config string, options ...grpc.DialOption) (call func() error) {
+	return connect(t, node.Services(), target, append(options, grpc.WithDefaultServiceConfig(config),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			ln, _ := n.listeners.Load(address)
 			return ln.(*bufconn.Listener).DialContext(ctx)
-		}))
+		}))...)
 }
 
 // TestWithoutMajority: no call fails during an outage that ends all sessions, or after it.
@@ -236,7 +236,7 @@ func TestLabelsAndHealth(t *testing.T) {
 		var sick atomic.Bool
 		s := n.serve(t, node, service.Config{Address: "a:1", Labels: map[string]string{"zone": "a"}, Health: func(context.Context) error {
 			if sick.Load() {
-				return errors.New("no database")
+				return service.ErrMaintenance
 			}
 			return nil
 		}})
@@ -245,7 +245,7 @@ func TestLabelsAndHealth(t *testing.T) {
 		}
 
 		sick.Store(true)
-		wantUnavailable(t, settle(2*time.Second), "a:1 has withdrawn: no database")
+		wantUnavailable(t, settle(2*time.Second), "a:1 has withdrawn: maintenance")
 		sick.Store(false)
 		if err := settle(2 * time.Second); err != nil {
 			t.Error(err)
@@ -280,11 +280,12 @@ func TestErrors(t *testing.T) {
 	defer node.Close()
 
 	for target, want := range map[string]string{
-		"kith://api":          "three slashes",
-		"kith:///":            "three slashes",
-		"kith:///api:443":     "the name of a service",
-		"kith:///api?a=1&a=2": "given twice",
-		"kith:///api?a=%zz":   "malformed labels",
+		"kith://api":                "three slashes",
+		"kith:///":                  "three slashes",
+		"kith:///api:443":           "the name of a service",
+		"kith:///api?a=1&a=2":       "given twice",
+		"kith:///a?kith.fallback=x": "true or false",
+		"kith:///api?a=%zz":         "malformed labels",
 	} {
 		wantUnavailable(t, connect(t, node.Services(), target)(), want)
 	}
@@ -305,5 +306,48 @@ func TestFirstCallHasTheReason(t *testing.T) {
 		for range 300 {
 			wantUnavailable(t, n.connect(t, c.Node("alpha"), "kith:///api", "{}")(), "the service api has no instance")
 		}
+	})
+}
+
+// TestIdleConnection: gRPC closes the resolver of an idle connection, and builds another one.
+func TestIdleConnection(t *testing.T) {
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		var n network
+		n.serve(t, c.Node("alpha"), service.Config{Address: "a:1"})
+		call := n.connect(t, c.Node("bravo"), "kith:///api", roundRobin, grpc.WithIdleTimeout(time.Second))
+		check := func(when string) {
+			time.Sleep(5 * time.Second)
+			if err := call(); err != nil {
+				t.Errorf("%s: %v", when, err)
+			}
+		}
+
+		check("at first")
+		c.Partition([]string{"bravo"})
+		check("without a majority")
+		c.Kill("bravo")
+		check("without a node")
+	})
+}
+
+func TestFallback(t *testing.T) {
+	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		var n network
+		var next error
+		node := c.Node("alpha")
+		n.serve(t, node, service.Config{Address: "b:1"})
+		s := n.serve(t, node, service.Config{Address: "a:1", Labels: map[string]string{"zone": "a"}, Health: func(context.Context) (err error) {
+			err, next = next, errors.New("no database")
+			return err
+		}})
+		time.Sleep(5 * time.Second)
+
+		if err := n.connect(t, node, "kith:///api", "{}")(); err != nil || s.calls.Load() != 0 {
+			t.Errorf("while another instance serves: %v, and %d calls", err, s.calls.Load())
+		}
+		if err := n.connect(t, node, "kith:///api?zone=a", "{}")(); err != nil || s.calls.Load() != 1 {
+			t.Errorf("while none serves: %v, and %d calls", err, s.calls.Load())
+		}
+		wantUnavailable(t, n.connect(t, node, "kith:///api?zone=a&kith.fallback=false", "{}")(), "a:1 has withdrawn: no database")
 	})
 }

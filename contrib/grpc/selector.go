@@ -1,20 +1,26 @@
 package kithgrpc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 
 	"google.golang.org/grpc/resolver"
 
 	"github.com/kith-go/kith/service"
 )
 
+// fallbackOption is a parameter of targets. No label has a dot in its name.
+const fallbackOption = "kith.fallback"
+
 // selector says which instances a target stands for.
 type selector struct {
-	name   string
-	labels url.Values // each has one value
+	name     string
+	labels   url.Values // each has one value
+	fallback bool       // use View.Fallback if no instance serves
 }
 
 // parseTarget returns the selector of a target. The watch checks the name of the service.
@@ -32,11 +38,18 @@ func parseTarget(target resolver.Target) (selector, error) {
 			return selector{}, fmt.Errorf("the label %s is given twice", name)
 		}
 	}
-	return selector{target.Endpoint(), labels}, nil
+
+	fallback, err := strconv.ParseBool(cmp.Or(labels.Get(fallbackOption), "true"))
+	if err != nil {
+		return selector{}, errors.New(fallbackOption + " must be true or false")
+	}
+	labels.Del(fallbackOption)
+	return selector{target.Endpoint(), labels, fallback}, nil
 }
 
 // filter returns the view without the instances that serve and lack a label. They are among the
-// withdrawn ones instead, so that a connection stops using them at once.
+// withdrawn ones instead, so that a connection stops using them at once. If no instance is left,
+// those of the fallback with the labels take their place.
 func (s selector) filter(view service.View) service.View {
 	filtered := service.View{Withdrawn: slices.Clone(view.Withdrawn)}
 	for _, instance := range view.Instances {
@@ -45,6 +58,10 @@ func (s selector) filter(view service.View) service.View {
 		} else {
 			filtered.Withdrawn = append(filtered.Withdrawn, instance)
 		}
+	}
+
+	if s.fallback && len(filtered.Instances) == 0 {
+		filtered.Instances = slices.DeleteFunc(slices.Clone(view.Fallback), func(i service.Instance) bool { return !s.matches(i) })
 	}
 	return filtered
 }
