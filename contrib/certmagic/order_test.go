@@ -7,7 +7,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"math/big"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -126,5 +128,51 @@ func TestReplicasThatCannotReadOrderNothing(t *testing.T) {
 		if orders := ca.orders.Load(); orders != 1 {
 			t.Errorf("%d orders, want 1", orders)
 		}
+	})
+}
+
+// For a certificate that is due for renewal, the handshake itself reads the storage.
+func TestHandshakeWithoutMajority(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *kithtest.Cluster, alpha, _ *kithcertmagic.Storage) {
+		ca := &slowCA{begun: make(chan struct{}), finish: make(chan struct{})}
+		close(ca.finish)
+		magic := newMagic(t, alpha, ca)
+		must(t, magic.ManageSync(t.Context(), []string{"a.test"}))
+		magic.RenewalWindowRatio = 1
+		magic.OnDemand = &certmagic.OnDemandConfig{DecisionFunc: func(context.Context, string) error { return nil }}
+
+		c.Partition([]string{"alpha"})
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		conn, _ := net.Pipe()
+		if _, err := magic.GetCertificateWithContext(ctx, &tls.ClientHelloInfo{ServerName: "a.test", Conn: conn}); err != nil || ctx.Err() != nil {
+			t.Errorf("the handshake has ended with %v, and its context with %v", err, ctx.Err())
+		}
+		if _, err := alpha.Load(ctx, siteKey); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := alpha.Load(t.Context(), "missing"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a file that the node lacks: %v", err)
+		}
+
+		c.Heal()
+		c.Await("the renewal", func() bool { return ca.orders.Load() > 1 })
+		time.Sleep(time.Second)
+	})
+}
+
+// certmagic closes the listener of a challenge only if the deletion of its token succeeds.
+func TestChallengeEndsAfterLostLock(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *kithtest.Cluster, alpha, bravo *kithcertmagic.Storage) {
+		ctx, token := t.Context(), "acme/ca/challenge_tokens/a.test.json"
+		must(t, alpha.Lock(ctx, orderLock))
+		c.Partition([]string{"alpha"})
+		must(t, bravo.Lock(ctx, orderLock))
+		must(t, bravo.Store(ctx, token, []byte("bravo")))
+		c.Heal()
+
+		must(t, alpha.Delete(ctx, token))
+		wantContent(t, bravo, token, "bravo")
 	})
 }

@@ -35,10 +35,15 @@ const DefaultPrefix = "certmagic/"
 // Its methods block until a majority of the voters has answered, or until ctx or the node ends. A
 // read returns every write that was acknowledged before it, on any node. A directory exists while
 // it contains a file.
+//
+// Load and Exists are exceptions, because TLS handshakes wait for them: if no majority answers
+// within a second, they read the node's own copy.
 type Storage struct {
 	node   *kith.Node
 	prefix string
 	codec  kv.Codec[file]
+
+	reads reader
 
 	mu    sync.Mutex
 	holds map[string]*hold // by certmagic's name of the lock
@@ -68,6 +73,7 @@ func Prefix(prefix string) Option { return func(s *Storage) { s.prefix = prefix 
 func New(node *kith.Node, keyring *kv.Keyring, options ...Option) (*Storage, error) {
 	s := &Storage{
 		node:   node,
+		reads:  reader{node: node},
 		prefix: DefaultPrefix,
 		codec:  kv.Encrypted[file](keyring, nil),
 		holds:  make(map[string]*hold),
@@ -106,15 +112,21 @@ func (s *Storage) Store(ctx context.Context, name string, content []byte) error 
 }
 
 // Delete deletes a file, or a directory with all its files, in one change. It is no error if there
-// is none. It fails as Store does.
+// is none. It fails as Store does, except for the token of a challenge: after an error, certmagic
+// would leave the challenge's listener open. A token that stays is replaced by the next order.
 func (s *Storage) Delete(ctx context.Context, name string) error {
-	return pathError("delete", name, s.commit(ctx, name, kv.OpDelete(s.key(name)), kv.OpDeletePrefix(s.directory(name))))
+	err := s.commit(ctx, name, kv.OpDelete(s.key(name)), kv.OpDeletePrefix(s.directory(name)))
+	if path.Base(path.Dir(name)) == "challenge_tokens" {
+		return nil
+	}
+	return pathError("delete", name, err)
 }
 
 // Load returns the content of a file, or an error that matches [fs.ErrNotExist]. A file that the
-// keyring cannot decrypt yields an error of [kv.Encrypted], so certmagic does not replace it.
+// keyring cannot decrypt yields an error of [kv.Encrypted], so certmagic does not replace it. Only a
+// majority can say that a file does not exist.
 func (s *Storage) Load(ctx context.Context, name string) ([]byte, error) {
-	entry, err := s.node.KV().Get(ctx, s.key(name))
+	entry, err := s.reads.get(ctx, s.key(name))
 	if err != nil {
 		return nil, pathError("load", name, err)
 	}
@@ -126,7 +138,7 @@ func (s *Storage) Load(ctx context.Context, name string) ([]byte, error) {
 // Exists reports whether there is a file or a directory with this name. It returns false after an
 // error.
 func (s *Storage) Exists(ctx context.Context, name string) bool {
-	snapshot, err := s.node.KV().Snapshot(ctx)
+	snapshot, _, err := s.reads.snapshot(ctx)
 	if err != nil {
 		return false
 	}
