@@ -3,6 +3,7 @@ package kithotel
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"strings"
 
@@ -61,6 +62,10 @@ func (m *middleware) caller(next transport.Caller) transport.Caller {
 		// A shard can have moved to another node meanwhile.
 		if server := cmp.Or(reply.Peer, peer); server != "" {
 			span.SetAttributes(semconv.ServerAddress(validText(server)))
+		}
+		if errors.Is(err, transport.ErrNoHandler) && kith.OutcomeOf(err) == kith.NotDone {
+			// Clients of the HTTP API can name any subject, and rpc.method must have few values.
+			span.SetAttributes(semconv.RPCMethod("_OTHER"), semconv.RPCMethodOriginal(validText(request.Subject)))
 		}
 		if err != nil {
 			span.SetAttributes(outcomeKey.String(kith.OutcomeOf(err).String()))

@@ -190,6 +190,9 @@ func TestErrors(t *testing.T) {
 			}
 			cancel()
 
+			if tt.errorType == "no_handler" {
+				wantAttributes(t, c.span(client, tt.name), "rpc.method=_OTHER", "rpc.method_original=absent")
+			}
 			wantFailure(t, c.span(client, tt.name), tt.errorType)
 			wantAttributes(t, c.span(client, tt.name), "kith.outcome="+tt.outcome)
 			if tt.serverFails {
