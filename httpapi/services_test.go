@@ -169,7 +169,7 @@ func TestServicesAtCutOffAgent(t *testing.T) {
 	inBubble(t, 3, func(t *testing.T, b *bubble) {
 		only, several, others := b.client("charlie"), b.client("charlie", "alpha"), b.client("bravo")
 		var sick atomic.Bool
-		defer registerAPI(t, only.Services(), service.Config{Address: "c:1", Health: failsWhile(&sick)}).Close()
+		defer registerAPI(t, only.Services(), service.Config{Address: "c:1", Failures: 1, Health: failsWhile(&sick)}).Close()
 
 		r := newRecorder(b)
 		defer r.stop()
