@@ -5,7 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
+
+	"github.com/kith-go/kith/internal/quantity"
 )
 
 // field describes one of the five fields of a schedule.
@@ -92,10 +93,11 @@ func shortenFields(fields []string) (short []string, err error) {
 	text := strings.Join(fields, " ")
 	switch {
 	case len(fields) == 2 && fields[0] == "@every":
-		if _, err := time.ParseDuration(fields[1]); err != nil {
+		every, err := quantity.Duration(fields[1])
+		if err != nil {
 			return nil, fmt.Errorf("%.20q is not a duration such as 90s, 10m or 24h", fields[1])
 		}
-		return fields, nil
+		return []string{fields[0], every.String()}, nil
 	case strings.HasPrefix(text, "@"):
 		return fields, nil
 	case len(fields) != len(scheduleFields):

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/kith-go/kith/internal/quantity"
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
@@ -36,7 +37,7 @@ type duration time.Duration
 
 // UnmarshalText implements [encoding.TextUnmarshaler].
 func (d *duration) UnmarshalText(text []byte) error {
-	parsed, err := time.ParseDuration(string(text))
+	parsed, err := quantity.Duration(string(text))
 	if err != nil {
 		return fmt.Errorf(`%.40q is not a duration such as "90s", "10m" or "24h"`, text)
 	}

@@ -114,7 +114,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 		"*/ * * * *":                    "not a value",
 		"-5 * * * *":                    "not a value",
 		"0 9 * * MON, FRI":              "write lists without spaces",
-		"@every 1d":                     "not a duration",
+		"@every 1w":                     "not a duration",
 		"CRON_TZ=Local 0 9 * * *":       "may differ between nodes",
 		`CRON_TZ="Local" 0 9 * * *`:     "may differ between nodes",
 		"TZ=Local @daily":               "may differ between nodes",
