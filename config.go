@@ -41,6 +41,7 @@ type Config struct {
 	// gets the host's name, and keeps that as long as it has its state directory. Later starts need
 	// no answer from there, nor Join: the node remembers the list. A node that was removed from the
 	// cluster is added again when it starts. A list grows to [MaxPeers] nodes in this way.
+	// A start with another Name or Advertise changes the node's entry.
 	//
 	// A node that has a list, and no state, also looks for its cluster at these addresses: a
 	// cluster that it finds there wins over the list. If none answers, the list applies.
@@ -157,6 +158,7 @@ type Config struct {
 	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for handlers that are running.
 	// The HTTP server and the gateways of this node give their calls at least as long when they
 	// stop. 0 means [DefaultDrainTimeout], and a negative value that Leave does not wait.
+	// HTTP requests get at least 3 s, and calls through Redis and unix sockets 5 s.
 	DrainTimeout time.Duration
 
 	// ElectionTimeout is how long the Raft leader may be silent before the voters replace it, and

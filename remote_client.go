@@ -27,6 +27,10 @@ import (
 // through another one, they end although the session lasts, and the slots stay until they are
 // released.
 //
+// After a move to another node, call [Client.Close] on the old handle, not Release, which would
+// release a named lock for all handles. Calls of Acquire and Lead that still run on the old handle
+// keep the slot until their contexts end.
+//
 // A program in another process must keep its own deadline: the TTL after it has sent the last
 // renewal that succeeded, minus 1 %, minus the time that it needs to stop.
 type Client struct {

@@ -7,5 +7,6 @@
 // again with a new socket. One goroutine uses all sockets; others give it functions to run.
 //
 // libzmq limits neither the number of connections nor what a client sends before it has authenticated, and a
-// ROUTER does not see the end of a connection. Otherwise this engine behaves like zmtp.
+// ROUTER does not see the end of a connection. So in a fleet, a node needs up to 2.5 seconds to
+// notice that a caller has crashed. Otherwise this engine behaves like zmtp, and a cluster can mix both.
 package zmq
