@@ -216,6 +216,7 @@ func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
 		Contacts:         n.contacts,
 		Alive:            n.alive,
 		Opinion:          func() peerlist.Opinion { return n.edits.Opinion() },
+		Restored:         func() *peers.Peer { return n.edits.Restored() },
 		JoinAddrs:        n.cfg.joinAddrs(),
 		Advertise:        n.cfg.Advertise,
 		Observer:         n.cfg.Observer,

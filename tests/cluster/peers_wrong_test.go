@@ -215,3 +215,27 @@ func TestListWithoutMostVoters(t *testing.T) {
 		})
 	}
 }
+
+// A node that its own list has removed returns when that list is corrected, although no other changes.
+func TestCorrectedListBringsItsNodeBack(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+			checkCluster(t, c)
+			must(t, c.Node("charlie").SetPeers(t.Context(), sublist(c.Peers(), "alpha", "bravo")))
+			awaitProblem(t, c, c.Node("alpha"), "charlie", "asks to be admitted")
+
+			if restart {
+				c.Kill("charlie")
+				c.Restart("charlie")
+			} else {
+				must(t, c.Node("charlie").SetPeers(t.Context(), c.Peers()))
+			}
+			awaitAllHealthy(c)
+
+			must(t, c.Node("alpha").EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove("charlie") }))
+			if time.Sleep(20 * time.Second); isListed(c.Node("alpha"), "charlie") {
+				t.Error("the correction has applied twice")
+			}
+		})
+	}
+}

@@ -178,6 +178,19 @@ func (r *Reconciler) LastAgreed() *peers.Peers {
 	return cmp.Or(r.agreed, r.saved)
 }
 
+// Restored returns this node's entry if an edit of its file has put that back, else nil. A removed
+// node cannot propose this edit, and asks a member to make it.
+func (r *Reconciler) Restored() *peers.Peer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if _, err := cmp.Or(r.proposed, r.base).Get(r.name); err == nil || r.server != nil {
+		return nil
+	}
+	entry, _ := r.edited.Get(r.name)
+	return entry
+}
+
 // Conflicts returns the edits that were not applied.
 func (r *Reconciler) Conflicts() []Conflict {
 	r.mu.Lock()

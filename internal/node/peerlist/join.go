@@ -30,6 +30,8 @@ type JoinRequest struct {
 	ControlPort uint16 `json:"control_port,omitempty"`
 	// Zone is that of a new entry. Earlier releases ignore it.
 	Zone string `json:"zone,omitempty"`
+	// Entry is the whole new entry, from the node's own file. Releases before 0.6.0 ignore it.
+	Entry *peers.Peer `json:"entry,omitempty"`
 	// Addresses are those of the node's machine.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Advertise is the IP address or host name for the entry; "" means the address from which the
@@ -121,6 +123,10 @@ func (r JoinRequest) Join(list *peers.Peers, via *peers.Peer, name string, from 
 
 // entry returns the entry of a new node.
 func (r JoinRequest) entry(list *peers.Peers, via *peers.Peer, name string, from netip.Addr) *peers.Peer {
+	if r.Entry != nil && r.Entry.Name == name {
+		return r.Entry
+	}
+
 	p := &peers.Peer{Name: name, PID: r.PID, Port: r.Port, ControlPort: r.ControlPort, Zone: r.Zone}
 	if p.PID == 0 {
 		for _, other := range list.Peers {

@@ -98,15 +98,22 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 	return peerlist.JoinReply{Peers: list}
 }
 
-// enlist asks a member to add this node to the agreed list, if it has addresses to join. A node that
-// is removed while it runs stays removed.
+// enlist asks a member to add this node to the agreed list, if its own file has got its entry back,
+// or if it has addresses to join and was not removed while it ran.
 func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, err error) {
-	if len(n.cfg.JoinAddrs) == 0 || n.served {
-		return false, nil
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
+
+	if p := n.cfg.Restored(); p != nil {
+		request := peerlist.JoinRequest{Entry: p, PID: p.PID, Port: p.Port, ControlPort: p.ControlPort, Advertise: p.Host()}
+		if err = n.askToJoin(ctx, via, request); err == nil {
+			return true, nil
+		}
+	}
+	if len(n.cfg.JoinAddrs) == 0 || n.served {
+		return err != nil, err
+	}
+
 	for _, pid := range []uint32{n.cfg.PID, 0} { // another peer may have the PID by now
 		request := peerlist.JoinRequest{
 			PID:         pid,

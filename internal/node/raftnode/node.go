@@ -48,6 +48,8 @@ type Config struct {
 	Alive func(name string) bool
 	// Opinion returns what this node's own peers list says about the agreed one.
 	Opinion func() peerlist.Opinion
+	// Restored: see peerlist.Reconciler.
+	Restored func() *peers.Peer
 	// JoinAddrs are control addresses of possible members. A node that has them asks to be added if it is not listed.
 	JoinAddrs []string
 	// Advertise is the address that it then asks for, "" for the one from which it connects.

@@ -71,6 +71,7 @@ func start(t *testing.T, network *memnet.Network, list *peers.Peers, name string
 		Incarnation: uint64(began.UnixNano()),
 		Peers:       list.Clone,
 		Self:        self,
+		Restored:    func() *peers.Peer { return nil },
 		Locate: func(name string) (string, error) {
 			p, err := list.Get(name)
 			return p.ControlEndpoint(), err
