@@ -1,6 +1,6 @@
 // Command performance runs all benchmarks, one after another, and writes their results into
-// docs/performance.md and README.md. It needs Linux and an otherwise idle machine. Run it in the
-// bench directory, or with "make performance ARGS=…":
+// docs/performance.md, bench/README.md and README.md. It needs Linux and an otherwise idle machine.
+// Run it in the bench directory, or with "make performance ARGS=…":
 //
 //	go run ./performance            (all suites, half an hour)
 //	go run ./performance kv lock    (only these suites; the others keep their results)

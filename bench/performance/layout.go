@@ -46,7 +46,7 @@ var (
 	largeCallers = []int{1, 8}
 )
 
-// tables lists the tables of docs/performance.md.
+// tables lists the tables of the documents.
 var tables = []table{
 	{"keys", "kv", []string{"etcd", "nats"}, []row{
 		{label: "puts at the leader", figure: "puts leader", callers: keyCallers},

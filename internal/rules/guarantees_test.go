@@ -9,37 +9,64 @@ import (
 	"testing"
 )
 
-// TestGuaranteesNameTests: every test that docs/guarantees.md names exists.
-func TestGuaranteesNameTests(t *testing.T) {
-	text, err := os.ReadFile("../../docs/guarantees.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	named := regexp.MustCompile("`([a-z0-9/]+)\\s+((?:Test|Fuzz)\\w+)`").FindAllStringSubmatch(string(text), -1)
-	if len(named) < 50 {
-		t.Fatalf("docs/guarantees.md names only %d tests", len(named))
-	}
-	for _, m := range named {
-		if m[2] == "TestName" { // a placeholder in the introduction
-			continue
+// promiseTable has each promise on a line, followed by its tests on lines that begin with a tab.
+const promiseTable = "testdata/guarantees.txt"
+
+// TestPromisesHaveTests: docs/guarantees.md and promiseTable have the same promises, each with tests
+// that exist. A promise is the bold text with which a paragraph begins.
+func TestPromisesHaveTests(t *testing.T) {
+	promises := submatches(t, "../../docs/guarantees.md", `(?m)^\*\*([^*]+?)\.?\*\*`)
+	tests := testsByPromise(t)
+
+	for _, promise := range promises {
+		if len(tests[promise]) == 0 {
+			t.Errorf("%s has no test for %q", promiseTable, promise)
 		}
-		dir := filepath.Join("../..", m[1])
-		if m[1] == "kith" {
-			dir = "../.."
+	}
+	for promise, names := range tests {
+		if !slices.Contains(promises, promise) {
+			t.Errorf("docs/guarantees.md does not promise %q", promise)
 		}
-		if !declares(t, dir, "func "+m[2]+"(") {
-			t.Errorf("docs/guarantees.md names %s, which does not exist in %s", m[2], m[1])
+		for _, name := range names {
+			dir, test, _ := strings.Cut(name, " ")
+			if !declares(t, filepath.Join("../..", dir), "func "+test+"(") {
+				t.Errorf("%s names %s, which does not exist in %s", promiseTable, test, dir)
+			}
 		}
 	}
 }
 
-// TestGuaranteesListMutations: docs/guarantees.md lists each deliberate bug, and no others.
-func TestGuaranteesListMutations(t *testing.T) {
-	declared := submatches(t, "../mutation/*.go", `Kind = "(.+)"`)
-	listed := submatches(t, "../../docs/guarantees.md", "(?m)^\\| `([a-z-]+)`: ")
+// testsByPromise reads promiseTable.
+func testsByPromise(t *testing.T) map[string][]string {
+	t.Helper()
+	text, err := os.ReadFile(promiseTable)
+	if err != nil {
+		t.Fatal(err)
+	}
 
-	if len(declared) == 0 || !slices.Equal(listed, declared) {
-		t.Errorf("docs/guarantees.md lists\n%v\ninternal/mutation has\n%v", listed, declared)
+	tests := make(map[string][]string)
+	var promise string
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if name, ok := strings.CutPrefix(line, "\t"); ok {
+			tests[promise] = append(tests[promise], name)
+		} else if line != "" && !strings.HasPrefix(line, "#") {
+			promise = line
+			if _, ok := tests[promise]; ok {
+				t.Errorf("%s has %q twice", promiseTable, promise)
+			}
+			tests[promise] = nil
+		}
+	}
+	return tests
+}
+
+// TestMutationsHaveTests: internal/mutation names a test that catches each deliberate bug.
+func TestMutationsHaveTests(t *testing.T) {
+	declared := submatches(t, "../mutation/*.go", `(\w+) +Kind = "`)
+	caught := slices.Compact(submatches(t, "../mutation/caught_test.go", `(?m)^\t\{(?:bug: )?(\w+),`))
+
+	if len(declared) == 0 || !slices.Equal(caught, declared) {
+		t.Errorf("internal/mutation declares\n%v\nand has tests for\n%v", declared, caught)
 	}
 }
 

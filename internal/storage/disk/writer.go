@@ -5,7 +5,7 @@ package disk
 // On Linux, a thread outside of Go's scheduler does small writes that are synced. A goroutine in a
 // system call occupies one of Go's few processors, so the goroutines that it has just woken wait. It
 // also wakes the runtime's monitor, which then polls every 20 µs. A goroutine that waits for the thread
-// does neither; docs/performance.md has the gain.
+// does neither; bench/README.md has the gain.
 //
 // All other writes, and those to files that [System] did not open, run on the goroutine of the caller.
 type Writer struct {
