@@ -24,7 +24,7 @@ const (
 type Backups struct {
 	// Dir is the directory for the backups; it is created if necessary. It should be on other
 	// hardware than the state. On the same disk, a backup fails unless it leaves space for the log
-	// and two snapshots. A node that shares its directory with no other makes its own backups. A
+	// and the snapshots. A node that shares its directory with no other makes its own backups. A
 	// directory that cannot be written is a warning, and does not make [Start] fail.
 	Dir string
 	// Every is the interval, a second at least. 0 means [DefaultBackupEvery].
@@ -57,6 +57,7 @@ func (n *Node) newBackups() *autobackup.Scheduler {
 		Replica:   n.raft,
 		Lock:      n.Lock(autobackup.Key),
 		ClusterID: n.raft.ClusterID,
+		Consensus: n.raft.Status,
 		Backup:    n.backup,
 		Now:       n.host.Now,
 		Log:       n.log,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/node/autobackup"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/recovery"
 	"github.com/kith-go/kith/internal/storage/safefile"
@@ -29,7 +31,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Long: `Copies all keys, and everything else that the nodes share, to a file as of one revision.
 The cluster continues meanwhile. The file is replaced only when the copy is complete. It
 is readable by its owner only: it has all values, and is not encrypted. "-" is standard
-output. A terminal shows the progress.
+output. A terminal shows the progress. On the disk of the agent's state, kith refuses a
+FILE that would take the space of the log; "-" is not checked.
 
 With --verify it reads an existing file instead, "-" for standard input, and says what is
 in it. No agent is needed for that. "kith restore" begins a new cluster with the file.`,
@@ -59,6 +62,10 @@ in it. No agent is needed for that. "kith restore" begins a new cluster with the
 			return a.pipeBackup(cmd.Context(), c, path)
 		}
 
+		if err := checkBackupSpace(cmd.Context(), c, path); err != nil {
+			return fmt.Errorf("%w: free some space, or use another disk", err)
+		}
+
 		info, err := a.saveBackup(cmd.Context(), c, path)
 		if err != nil {
 			return err
@@ -70,7 +77,7 @@ in it. No agent is needed for that. "kith restore" begins a new cluster with the
 
 // backupFlags adds the flags of an agent's scheduled backups.
 func backupFlags(f *pflag.FlagSet, b *kith.Backups) {
-	f.StringVar(&b.Dir, "backup-dir", "", "`directory` for scheduled backups; one of the nodes that have one makes each backup")
+	f.StringVar(&b.Dir, "backup-dir", "", "`directory` for scheduled backups; of the nodes that share it, one makes each backup")
 	timeFlag(f, &b.Every, "backup-every", "`time` between scheduled backups (default 1h)")
 
 	usage := fmt.Sprintf("`number` of scheduled backups that stay in the directory (default %d)", kith.DefaultBackupKeep)
@@ -97,6 +104,15 @@ func (a *app) pipeBackup(ctx context.Context, c *client.Client, path string) err
 		return err
 	}
 	return errors.Join(a.copyBackup(ctx, c, pipe), pipe.Close())
+}
+
+// checkBackupSpace returns an error if a backup at path would take space that the agent needs.
+func checkBackupSpace(ctx context.Context, c *client.Client, path string) error {
+	status, err := c.Status(ctx)
+	if err != nil || status.Consensus == nil {
+		return nil // the backup may still work, or has the better error
+	}
+	return autobackup.CheckSpace(filepath.Dir(path), status.Dir, status.Consensus.ConsensusStatus)
 }
 
 // saveBackup replaces the file at path by a backup that was verified.

@@ -43,6 +43,7 @@ type Config struct {
 	Replica   replica.Replica
 	Lock      *lock.Lock // named Key
 	ClusterID func() string
+	Consensus func() kithtype.ConsensusStatus
 	Backup    func(context.Context, io.Writer) error
 	Now       func() time.Time
 	Log       *slog.Logger
@@ -198,8 +199,8 @@ func (s *Scheduler) series() backups.Series {
 // take makes a backup, and records it.
 func (s *Scheduler) take(ctx context.Context) error {
 	return s.disk.do(ctx, max(s.cfg.Every/2, minBackupLimit), func(ctx context.Context) error {
-		if err := s.checkSpace(); err != nil {
-			return err
+		if err := CheckSpace(s.cfg.Dir, s.cfg.StateDir, s.cfg.Consensus()); err != nil {
+			return fmt.Errorf("%w: delete old backups and lower --backup-keep, or use another disk", err)
 		}
 
 		b, err := s.series().Take(ctx, s.cfg.Now(), func(w io.Writer) error { return s.cfg.Backup(ctx, w) })

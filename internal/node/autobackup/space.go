@@ -4,40 +4,47 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/node/host"
-	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kithtype"
 )
 
+// These follow the defaults of packages state, consensus and wal.
 const (
-	// logSpace is for the log until the next snapshot, as in the finding disk-low.
-	logSpace = 256 << 20
-	// sameDiskTolerance is how much the free space of a disk may change between two readings.
-	sameDiskTolerance = 32 << 20
+	// historyBytes is what a snapshot or a backup has besides the state.
+	historyBytes = 8 << 20
+	// maxLogGrowth bounds the growth of the log between snapshots, which is otherwise the size of one.
+	maxLogGrowth = 64 << 20
+	// logSlack is the unused part of the log's first and last files, and a prepared file.
+	logSlack = 40 << 20
+	// peakSnapshots are on disk at once: two stay while the next is written.
+	peakSnapshots = 3
 )
 
-// checkSpace returns an error if a backup would take space that the node needs for its state.
-func (s *Scheduler) checkSpace() error {
-	var size int64
-	if err := s.cfg.Replica.View(func(m *state.Machine) { size = m.Size() }); err != nil {
-		return err
-	}
+// sameDiskTolerance is how much the free space of a disk may change between two readings.
+const sameDiskTolerance = 32 << 20
 
-	free, known := host.FreeSpace(s.cfg.Dir)
-	stateFree, stateKnown := host.FreeSpace(s.cfg.StateDir)
-	if lack := missingSpace(size, free, stateFree); known && stateKnown && lack > 0 {
-		return fmt.Errorf("%s is on the disk of the state, and a backup would take %d MiB that the log needs: "+
-			"delete old backups and lower --backup-keep, or use another disk", s.cfg.Dir, lack>>20+1)
+// CheckSpace returns an error if a backup in dir would take space that a node with this status needs
+// in stateDir. It returns nil if it cannot measure both directories, and blocks as their disks do.
+func CheckSpace(dir, stateDir string, status kithtype.ConsensusStatus) error {
+	free, known := host.FreeSpace(dir)
+	stateFree, stateKnown := host.FreeSpace(stateDir)
+	if lack := missingSpace(status, free, stateFree); known && stateKnown && lack > 0 {
+		return fmt.Errorf("a backup in %s would leave the log and snapshots in %s short of %d MiB", dir, stateDir, lack>>20+1)
 	}
 	return nil
 }
 
-// missingSpace returns how many bytes the log and two snapshots would lack after a backup of a state
-// of this size. Directories with the same free space count as one disk: the volumes of a btrfs or
-// ZFS pool share their space, but no device number.
-func missingSpace(size, free, stateFree int64) int64 {
+// missingSpace returns how many bytes the log and the snapshots would lack at their largest, after a
+// backup. Directories with the same free space count as one disk: the volumes of a btrfs or ZFS pool
+// share their space, but no device number.
+func missingSpace(s kithtype.ConsensusStatus, free, stateFree int64) int64 {
 	if max(free-stateFree, stateFree-free) > sameDiskTolerance {
 		return 0
 	}
 
-	reserve := logSpace + 2*size
-	return max(0, reserve-(stateFree-size))
+	size := max(s.StateBytes+historyBytes, s.SnapshotBytes) // of a snapshot, and of the backup
+	growth := min(size, maxLogGrowth)
+	peakLog := growth + growth/4 + logSlack // a quarter stays after a snapshot
+
+	reserve := max(0, peakLog-s.LogBytes) + peakSnapshots*size - s.SnapshotBytes
+	return max(0, size+reserve-stateFree)
 }
