@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -173,8 +172,9 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	if err != nil {
 		return err
 	}
-	var crontab agentCrontab
-	o.config.Problems = func() []string { return slices.Concat(crontab.problems(), redisProblems(gateway)) }
+	if gateway != nil {
+		o.config.Problems = gateway.Problems
+	}
 
 	// Listen first: a node should not join only to leave because the port is in use.
 	if err := listenForAPI(ctx, &o.api); err != nil {
@@ -195,7 +195,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 	if keyWarnings != nil {
 		node.AddWarnings(keyWarnings)
 	}
-	stopCrontab, err := crontab.follow(ctx, node, o.crontab, log)
+	stopCrontab, err := followCrontab(ctx, node, o.crontab, log)
 	if err != nil {
 		return err
 	}

@@ -103,11 +103,3 @@ func (o redisTLS) certificate(files *certfile.Reader) (*tls.Certificate, error) 
 	}
 	return pair, nil
 }
-
-// redisProblems returns the problems of the gateway, if there is one.
-func redisProblems(g *redis.Gateway) []string {
-	if g == nil {
-		return nil
-	}
-	return g.Problems()
-}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"strings"
-	"sync/atomic"
 	"time"
 	_ "time/tzdata" // for CRON_TZ= on systems without time zones
 
@@ -35,14 +34,9 @@ func crontabFlag(f *pflag.FlagSet, path *string) {
 	})
 }
 
-// agentCrontab is the crontab of an agent. The zero value has no jobs.
-type agentCrontab struct {
-	schedule atomic.Pointer[cron.Schedule] // the node may ask for problems before it is set
-}
-
-// follow schedules the calls of a crontab, if there is one. When ctx ends, those that this node runs
-// have its drain timeout to finish. stop cancels them and waits for their end.
-func (c *agentCrontab) follow(ctx context.Context, node *kith.Node, path string, log *slog.Logger) (stop func(), err error) {
+// followCrontab schedules the calls of a crontab, if there is one. When ctx ends, those that this
+// node runs have its drain timeout to finish. stop cancels them and waits for their end.
+func followCrontab(ctx context.Context, node *kith.Node, path string, log *slog.Logger) (stop func(), err error) {
 	if path == "" {
 		return func() {}, nil
 	}
@@ -51,7 +45,6 @@ func (c *agentCrontab) follow(ctx context.Context, node *kith.Node, path string,
 	if err != nil {
 		return nil, err
 	}
-	c.schedule.Store(schedule)
 
 	drained := make(chan struct{})
 	forget := context.AfterFunc(ctx, func() {
@@ -67,14 +60,6 @@ func (c *agentCrontab) follow(ctx context.Context, node *kith.Node, path string,
 			<-drained
 		}
 	}, nil
-}
-
-// problems returns what the agent cannot schedule.
-func (c *agentCrontab) problems() []string {
-	if schedule := c.schedule.Load(); schedule != nil {
-		return schedule.Problems()
-	}
-	return nil
 }
 
 func (a *app) cronCommand() *cobra.Command {
