@@ -203,7 +203,7 @@ func (c *Client) readQueue(name QueueName) (q Queue, changed uint64, err error) 
 func (c *Client) Follow(ctx context.Context, name QueueName) iter.Seq2[Queue, error] {
 	return func(yield func(Queue, error) bool) {
 		r := c.remote.Queues().Replica()
-		changed, cancel := r.Subscribe(name.Name)
+		changed, cancel := replica.SubscribeName(r, name.Name)
 		defer cancel()
 
 		err := r.Barrier(ctx)

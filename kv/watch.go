@@ -102,6 +102,7 @@ var errStopped = errors.New("kv: the reader stopped")
 
 // run returns why the stream ends.
 func (w *watcher) run() error {
+	// Also for one key: only Subscribe gives the revision, which spares a quiet key a Resync.
 	changed, cancel := w.replica.Subscribe(w.name)
 	defer cancel()
 	w.changed = changed

@@ -419,3 +419,25 @@ func TestRoutesEndWithTheirSet(t *testing.T) {
 		}
 	})
 }
+
+func TestRoutesIgnoreSimilarNames(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		set := s.set("alpha")
+		s.run("alpha", echo)
+		for range 2 {
+			if _, err := set.Call(t.Context(), "acme", nil); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+
+		// Keys and locks share their notifications.
+		if _, err := s.Node("alpha").KV().Set(t.Context(), "kith/shards/"+set.Name()+"-v2/0", nil); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if shard.RoutesAreOutdated(set) {
+			t.Error("a change of another set has dropped the routes")
+		}
+	})
+}

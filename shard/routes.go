@@ -11,7 +11,7 @@ import (
 )
 
 // routes caches the owners of a set for calls, so that a call takes no lock and allocates nothing to
-// find its owner. Any change of the set invalidates all of them. Its subscription also makes a node
+// find its owner. A change of any lock invalidates all of them. Its subscription also makes a node
 // without a vote learn of new owners at once, not with the next batch. It lasts until the set has no
 // workers.
 type routes struct {
@@ -48,7 +48,7 @@ func (s *Set) follow() {
 	r := m.routes[key]
 	if r == nil {
 		r = &routes{owners: make([]atomic.Pointer[route], s.count), shared: make(map[route]*route)}
-		changed, unsubscribe := m.replica.Subscribe(group)
+		changed, unsubscribe := m.replica.Subscribe(group + "/") // the locks of its shards
 		stopListening := m.replica.Listen(group, func() { m.forgetRoutes(key, group) })
 		r.changed, r.unsubscribe = changed, []func(){unsubscribe, stopListening}
 		m.routes[key] = r

@@ -7,3 +7,6 @@ func CachedSets(s *Set) int {
 
 	return len(s.manager.routes)
 }
+
+// RoutesAreOutdated reports whether the next call of s drops its cached routes.
+func RoutesAreOutdated(s *Set) bool { return len(s.currentRoutes().changed) > 0 }

@@ -96,7 +96,7 @@ func endAfterHandles(ctx context.Context, r Replica, s *consensus.Session) error
 // awaitNoLeases blocks until the leases of a session have left its queue of handles.
 func awaitNoLeases(ctx context.Context, r Replica, session uint64) error {
 	name := handlesQueue(session)
-	changed, cancel := r.Subscribe(name.Name)
+	changed, cancel := replica.SubscribeName(r, name.Name)
 	defer cancel()
 
 	for {
