@@ -1,6 +1,9 @@
 package health
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 var (
 	// A scheduled call is two minutes late, or was skipped.
@@ -26,6 +29,12 @@ type Job struct {
 	Error          string        // of the last call
 }
 
+// hasDefaultName reports whether the name is the function and a hash, which changes with the job.
+func (j Job) hasDefaultName() bool {
+	hash, ok := strings.CutPrefix(j.Name, j.Function+"-")
+	return ok && len(hash) == 8 && strings.Trim(hash, "0123456789abcdef") == ""
+}
+
 // jobs adds the scheduled calls that were not made, or have failed.
 func (d *diagnosis) jobs(jobs []Job) {
 	called := make(map[string]bool)
@@ -36,7 +45,7 @@ func (d *diagnosis) jobs(jobs []Job) {
 	overdue, failed := 0, 0
 	for _, j := range jobs {
 		switch {
-		case !j.HasLeader && called[j.Function]: // a new schedule or new arguments have replaced it
+		case !j.HasLeader && called[j.Function] && j.hasDefaultName(): // a new schedule or new arguments have replaced it
 		case j.Late > maxJobLateness && overdue < maxJobFindings:
 			overdue++
 			f := d.add(jobOverdue, j.Name, "job %s has not made its call of %s", j.Name, j.Due.Format(time.RFC3339))
