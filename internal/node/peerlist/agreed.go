@@ -184,11 +184,11 @@ func (r *Reconciler) Restored() *peers.Peer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if _, err := cmp.Or(r.proposed, r.base).Get(r.name); err == nil || r.server != nil {
-		return nil
+	lacks := func(list *peers.Peers) bool { return list != nil && ByName(list)[r.name] == nil }
+	if r.server == nil && (lacks(r.base) || lacks(r.proposed)) {
+		return ByName(r.edited)[r.name]
 	}
-	entry, _ := r.edited.Get(r.name)
-	return entry
+	return nil
 }
 
 // Conflicts returns the edits that were not applied.

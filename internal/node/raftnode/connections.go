@@ -186,6 +186,7 @@ func (n *Node) Met(id link.Identity) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	delete(n.asking, id.Name) // it was admitted
 	if n.names[id.RaftID] == id.Name {
 		return
 	}
