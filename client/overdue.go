@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 const replyDelay = httpwire.StaleAfter
 
 // errOverdue ends a request whose reply is lost.
-var errOverdue = &staleError{text: "kith: the wait is over, and the agent's reply has not arrived"}
+var errOverdue = fmt.Errorf("%w: the wait is over, and its reply has not arrived", ErrStale)
 
 // untilOverdue returns the context for a request that waits without heartbeats. A proxy may keep
 // its connection open and lose the reply. So due is called at each interval, and reports whether
