@@ -70,17 +70,16 @@ func TestReshardOnAllReplicas(t *testing.T) {
 	})
 }
 
-// interruptedSet commits only so many transactions.
-type interruptedSet struct {
-	*shard.Set
-	t       *testing.T
-	allowed int
-}
+// faultyJournals are shard.Journals whose parts a test replaces.
+type faultyJournals journal.Admin
 
-func (s interruptedSet) JournalAdmin() journal.Admin {
-	admin := s.Set.JournalAdmin()
-	admin.Store = interceptedStore{admin.Store, &heldShard{t: s.t, intercept: failAfter(s.allowed)}}
-	return admin
+func (f faultyJournals) JournalAdmin() journal.Admin { return journal.Admin(f) }
+
+// intercepted returns the journals of a set with a heldShard.intercept.
+func intercepted(t *testing.T, set *shard.Set, intercept func(journal.Txn, func() (kv.TxnResult, error)) (kv.TxnResult, error)) faultyJournals {
+	f := faultyJournals(set.JournalAdmin())
+	f.Store = interceptedStore{f.Store, &heldShard{t: t, intercept: intercept}}
+	return f
 }
 
 // TestCrashInAReshard: after each crash the old count continues, and the new one cannot begin.
@@ -92,7 +91,7 @@ func TestCrashInAReshard(t *testing.T) {
 		round := 1
 		for ; ; round++ {
 			s.visitKeys(round)
-			err := reshard(t, interruptedSet{next, t, round})
+			err := reshard(t, intercepted(t, next, failAfter(round)))
 			if err == nil {
 				break
 			}
@@ -113,6 +112,59 @@ func TestCrashInAReshard(t *testing.T) {
 		}
 		s.wantOnlyCount()
 		s.visitKeys(round + 1)
+	})
+}
+
+// TestReshardThatLosesItsLock: one call has seen unfinished journals, and another finishes them.
+func TestReshardThatLosesItsLock(t *testing.T) {
+	withService(t, 1, 4, func(t *testing.T, s *service) {
+		s.setJournalLimits(smallTxns)
+		s.visitKeys(1)
+		s.count = 3
+		next := s.set("alpha")
+		wantNotDone(t, reshard(t, intercepted(t, next, failAfter(2))), errNoReply, "")
+
+		paused := faultyJournals(next.JournalAdmin())
+		paused.Lock = func(context.Context, string) (func(), error) { return func() {}, nil }
+		paused.StopWorkers = func(ctx context.Context) (kv.Holder, func(), error) {
+			if err := reshard(t, next); err != nil {
+				return nil, nil, err
+			}
+			return next.JournalAdmin().StopWorkers(ctx)
+		}
+		if err := reshard(t, paused); err != nil {
+			t.Fatal(err)
+		}
+		s.visitKeys(2)
+	})
+}
+
+// TestReshardWithALateTransaction: a part of the new journals arrives after the cleanup.
+func TestReshardWithALateTransaction(t *testing.T) {
+	withService(t, 1, 4, func(t *testing.T, s *service) {
+		s.setJournalLimits(smallTxns)
+		s.visitKeys(1)
+		s.count = 3
+
+		var late func() (kv.TxnResult, error)
+		sent := 0
+		delayThird := func(_ journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+			if sent++; sent == 3 {
+				late = send
+				return kv.TxnResult{}, errNoReply
+			}
+			if late != nil {
+				defer late()
+			}
+			return send()
+		}
+		wantNotDone(t, reshard(t, intercepted(t, s.set("alpha"), delayThird)), errNoReply, "")
+
+		if err := reshard(t, s.set("alpha")); err != nil {
+			t.Fatal(err)
+		}
+		s.wantOnlyCount()
+		s.visitKeys(2)
 	})
 }
 

@@ -56,11 +56,14 @@ func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, 
 	}
 	defer release()
 
-	// This also proves that the fence holds before the journals are read.
-	if err := commitAll(ctx, a.Store, fence, append(undo, Op{Kind: OpGet, Key: reshardKey(a.Set, old)})); err != nil {
+	// The lock may have passed to another call meanwhile. So prove that the fence holds, and look again.
+	if err := commitAll(ctx, a.Store, fence, []Op{{Kind: OpGet, Key: reshardKey(a.Set, old)}}); err != nil {
 		return refused(err)
 	}
-	if old, err = StoredCount(ctx, a.Store, a.Set); err != nil || old == 0 || old == a.Count {
+	if old, undo, err = a.inspect(ctx); undo != nil {
+		err = commitAll(ctx, a.Store, fence, undo)
+	}
+	if err != nil || old == 0 || old == a.Count {
 		return refused(err)
 	}
 
@@ -181,7 +184,7 @@ func replaceAll[State any](ctx context.Context, a Admin, fence kv.Holder, old in
 		return refused(err)
 	}
 
-	ops := []Op{{Kind: OpSet, Key: reshardKey(a.Set, old), Value: []byte(strconv.Itoa(a.Count))}}
+	var ops []Op
 	for index, p := range parts {
 		snapshot, err := p.snapshot()
 		if err != nil {
@@ -193,7 +196,12 @@ func replaceAll[State any](ctx context.Context, a Admin, fence kv.Holder, old in
 		}
 	}
 
+	// Each transaction has the mark, because one without a reply can take effect after the cleanup.
+	mark := Op{Kind: OpSet, Key: reshardKey(a.Set, old), Value: []byte(strconv.Itoa(a.Count))}
 	txns := pack(ops, limits)
+	for i := range len(txns) - 1 {
+		txns[i] = append(txns[i], mark)
+	}
 	txns[len(txns)-1] = append(txns[len(txns)-1], a.finish(old, old)...)
 	err = commitAll(ctx, a.Store, fence, txns...)
 	if outcome.Of(err) == outcome.NotDone {
