@@ -166,6 +166,7 @@ faults: tools
 	@mkdir -p bin
 	$(SIMULATE) ./tests/cluster -run 'TestRandomFaults$$' -faults.from 9 -faults.seeds 92
 	$(SIMULATE) ./tests/cluster -run TestRandomFaultsWithShards -faults.from 9 -faults.seeds 22
+	$(SIMULATE) ./tests/cluster -run TestRandomFaultsWithRequests -faults.from 3 -faults.seeds 24
 	$(SIMULATE) ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 	$(SIMULATE) ./tests/operator -run 'TestOperator$$' -operator.from 9 -operator.seeds 92
 
@@ -179,6 +180,7 @@ soak: tools
 	@mkdir -p bin
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run 'TestRandomFaults$$' -faults.seeds $(SEEDS) -faults.from $(FROM)
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run TestRandomFaultsWithShards -faults.seeds $(SEEDS) -faults.from $(FROM)
+	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run TestRandomFaultsWithRequests -faults.seeds $(SEEDS) -faults.from $(FROM)
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 4h -run 'TestOperator$$' -operator.seeds $(SEEDS) -operator.from $(FROM)
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +19,12 @@ import (
 	"github.com/kith-go/kith/transport"
 )
 
-const requestShards = 4
+const (
+	requestShards = 4
+
+	// Rounds of faults go on until minAnswers calls were answered during them, and one was sent again.
+	minAnswers, maxFaultRounds = 50, 20
+)
 
 // TestRandomFaultsWithRequests checks that each request of shard.Do has exactly one effect and one
 // result, under the faults of TestRandomFaults and while workers stop and start. One worker and one
@@ -45,15 +51,19 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 
 		var wg sync.WaitGroup
 		defer wg.Wait()
-		faults, endFaults := context.WithTimeout(t.Context(), 25*time.Second)
+		faults, endFaults := context.WithCancel(t.Context())
 		defer endFaults()
 
-		// repeat calls fn during the faults, each time with a random time limit.
-		repeat := func(fn func(context.Context, *rand.Rand)) {
+		// A worker needs many writes until it serves, so on a slow cluster it must live longer.
+		const callTime = 15 * time.Second
+		workTime := callTime + 200*(slowDisk+opts.Conditions.Delay)
+
+		// repeat calls fn during the faults, each time with a random time limit up to longest.
+		repeat := func(longest time.Duration, fn func(context.Context, *rand.Rand)) {
 			chance := rand.New(rand.NewPCG(seed, chance.Uint64()))
 			wg.Go(func() {
 				for ; faults.Err() == nil; pause(faults) {
-					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(chance.Int64N(int64(15*time.Second))))
+					ctx, cancel := context.WithTimeout(t.Context(), time.Duration(chance.Int64N(int64(longest))))
 					fn(ctx, chance)
 					cancel()
 				}
@@ -63,24 +73,37 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 		var history requestHistory
 		onNode := func(ctx context.Context, s *shard.Shard) error { return serveLedger(ctx, s) }
 		for _, name := range names {
-			repeat(func(ctx context.Context, _ *rand.Rand) {
+			repeat(workTime, func(ctx context.Context, _ *rand.Rand) {
 				if node := runningNode(c, name); node != nil {
 					_ = node.Shards("ledger", requestShards).Run(ctx, onNode)
 				}
 			})
 			for range 3 {
-				repeat(func(ctx context.Context, chance *rand.Rand) {
+				repeat(callTime, func(ctx context.Context, chance *rand.Rand) {
 					if node := runningNode(c, name); node != nil {
 						history.call(ctx, node.Shards("ledger", requestShards), chance)
 					}
 				})
 			}
 		}
-		repeat(func(ctx context.Context, _ *rand.Rand) { _ = runClientLedger(ctx, api, requestShards) })
-		repeat(func(ctx context.Context, chance *rand.Rand) { history.call(ctx, api.ShardCaller("ledger"), chance) })
+		repeat(workTime, func(ctx context.Context, _ *rand.Rand) { _ = runClientLedger(ctx, api, requestShards) })
+		repeat(callTime, func(ctx context.Context, chance *rand.Rand) { history.call(ctx, api.ShardCaller("ledger"), chance) })
 
-		(&nemesis{c: c, names: names, chance: chance}).run(faults)
-		healAll(t, c, names)
+		for round, answers := 0, int64(0); answers < minAnswers || history.retries.Load() == 0; round++ {
+			if round == maxFaultRounds {
+				t.Fatalf("the history proves too little: %d answers during faults, %d retries", answers, history.retries.Load())
+			}
+			if healed := history.answers.Load(); round > 0 {
+				c.Await("an answer after the faults", func() bool { return history.answers.Load() > healed })
+			}
+
+			before := history.answers.Load()
+			(&nemesis{c: c, names: names, chance: chance}).run(withTimeout(t, 25*time.Second))
+			answers += history.answers.Load() - before
+			t.Logf("%d answers during faults", answers)
+			healAll(t, c, names)
+		}
+		endFaults()
 		wg.Wait()
 
 		ctx, stop := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -134,9 +157,11 @@ func (f frequentSnapshots) JournalHost() journal.Host {
 
 // requestHistory records calls of shard.Do. The zero value is ready.
 type requestHistory struct {
+	answers atomic.Int64 // calls without an error
+	retries atomic.Int64 // attempts after an unknown outcome
+
 	mu       sync.Mutex // guards the fields below
 	requests int
-	retries  int // attempts after an unknown outcome
 	calls    []requestCall
 }
 
@@ -157,6 +182,9 @@ func (h *requestHistory) call(ctx context.Context, to shard.Sender, chance *rand
 	}
 	key := fmt.Sprint(call.id)
 	call.position, call.err = shard.Do[int](ctx, countedSender{to, h}, key, call.id, shard.RequestID(key))
+	if call.err == nil {
+		h.answers.Add(1)
+	}
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -170,9 +198,7 @@ type countedSender struct {
 
 func (s countedSender) Send(ctx context.Context, r shard.Request) (transport.Message, error) {
 	if !r.First.IsZero() {
-		s.history.mu.Lock()
-		s.history.retries++
-		s.history.mu.Unlock()
+		s.history.retries.Add(1)
 	}
 	return s.Sender.Send(ctx, r)
 }
@@ -196,5 +222,5 @@ func (h *requestHistory) check(t *testing.T, final [requestShards]ledger) {
 		}
 		possible[id] = false
 	}
-	t.Logf("calls: %v, with %d retries", outcomes, h.retries)
+	t.Logf("calls: %v, with %d retries", outcomes, h.retries.Load())
 }
