@@ -186,8 +186,7 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster) {
 	t.Logf("%s (follower): it loses packets", lossy.Name())
 	may := tolerance{sound: outlastingElection(t, awaitLeader(t, c), otherNodes(c, lossy)), elections: 4, votes: 4}
 	if lossy.Status().Zone != "" && len(c.Peers().Peers) == sizeWithSpare {
-		// Its zone gets the vote back after a probation. As that doubles, there is time for five returns.
-		may.votes *= 5
+		may.votes += 2 // it loses its vote, gets it back once for its zone, and loses it again
 	}
 	harm := watchHarm(t, c)
 

@@ -11,6 +11,9 @@ const (
 	briefProbation = 4 * time.Second
 	// hiccup is the longest interruption that starts the probation again without being a relapse.
 	hiccup = 2 * time.Second
+	// unsteadyRelapses, a probation of 64 s, is the least for a member that has recovered twice
+	// without a restart. That is no rollout: its link or its disk comes and goes.
+	unsteadyRelapses = 6
 )
 
 // History is how steadily a member has worked. It keeps a zone that flaps from taking votes again
@@ -22,13 +25,15 @@ type History struct {
 	incarnation uint64
 	passed      bool // the probation, and has not relapsed since
 	relapses    int
+	down        bool // it has not worked since its last relapse
+	recoveries  int  // from a relapse, without a restart
 }
 
 // Observe records whether the given incarnation of the member works at the time now.
 func (h *History) Observe(now time.Duration, works bool, incarnation uint64) {
 	restarted := works && incarnation != h.incarnation
 	if h.passed && (restarted || !h.works && now-h.since > hiccup) {
-		h.passed = false
+		h.passed, h.down = false, true
 		h.relapses++
 	}
 
@@ -39,10 +44,16 @@ func (h *History) Observe(now time.Duration, works bool, incarnation uint64) {
 		return
 	}
 
-	h.incarnation = incarnation
+	if h.down && !restarted {
+		if h.recoveries++; h.recoveries > 1 {
+			h.relapses = max(h.relapses, unsteadyRelapses)
+		}
+	}
+
+	h.incarnation, h.down = incarnation, false
 	h.passed = h.passed || h.Probation(now) == 0
 	if now-h.since >= maxProbation {
-		h.relapses = 0
+		h.relapses, h.recoveries = 0, 0
 	}
 }
 

@@ -42,6 +42,9 @@ func TestProbation(t *testing.T) {
 		{what: "restarted unnoticed", works: true, restart: true, time: time.Second, want: 3 * time.Second},
 		{what: "steady", works: true, time: maxProbation},
 		{what: "the first relapse again", time: time.Minute, want: 2 * time.Second},
+		{what: "recovered", works: true, time: 3 * time.Second},
+		{what: "failed once more", time: 3 * time.Second, want: 4 * time.Second},
+		{what: "recovered twice", works: true, time: 4 * time.Second, want: time.Minute},
 	} {
 		if step.restart {
 			w.incarnation++

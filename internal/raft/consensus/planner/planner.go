@@ -355,7 +355,7 @@ func (p *planner) lostQuorum(next *state.Reconfiguration) string {
 	}
 
 	var failing []string
-	for _, m := range after {
+	for _, m := range before { // new voters work
 		if !m.advances() {
 			failing = append(failing, m.Name)
 		}

@@ -89,7 +89,7 @@ func (p *planner) mostNeeded(learners, voters []Member, n int) int {
 }
 
 // leastNeeded returns the index of the voter to demote, which is never the leader: a failing one,
-// else one of the zone with most votes, else the one with the highest PID.
+// else one of the zone with most votes, else one that lags, else the one with the highest PID.
 func (p *planner) leastNeeded(voters []Member) int {
 	zones := p.hasZones()
 	others := filter(voters, func(m Member) bool { return m.ID != p.Self })
@@ -99,7 +99,7 @@ func (p *planner) leastNeeded(voters []Member) int {
 		return cmp.Or(
 			falseFirst(a.advances(), b.advances()),
 			cmp.Compare(max(1, votesBeside(b, voters)), max(1, votesBeside(a, voters))),
-			falseFirst(zones && a.works(), zones && b.works()),
+			falseFirst(a.works(), b.works()),
 			falseFirst(zones && a.isProven(), zones && b.isProven()),
 		)
 	})
