@@ -169,6 +169,10 @@ func checkHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
 	switch kind := chance.IntN(20); {
 	case kind == 0: // it takes longest
 		checkLossyFollower(t, c)
+		// The simulation keeps the delays of segments that are under way, and doctor rightly
+		// reports a member that must work steadily for a minute or two before it votes again.
+		awaitCleanDoctorWithin(t, c, node, 3*time.Minute)
+		return
 	case kind < 8:
 		strains[chance.IntN(len(strains))].check(t, c, node)
 	default:
@@ -250,7 +254,9 @@ func (f halfFailure) hits(n *kith.Node) bool { return n == f.node || f.link && n
 // tolerance returns what the fault may cost.
 func (f halfFailure) tolerance(t *testing.T, c *kithtest.Cluster, leader *kith.Node) tolerance {
 	may := tolerance{sound: f.sound(c, leader)}
-	if !f.link && f.harmless {
+	// Without DNS a dial takes 250 ms, so the leader is gone for longer than the shortest time-out.
+	missed := f.dns && f.hits(leader) && slices.ContainsFunc(c.Nodes(), hasShortSession)
+	if !f.link && f.harmless && !missed {
 		if f.uncallable {
 			may.uncallable = f.node.Name()
 		}
@@ -353,7 +359,12 @@ func findFaults(t *testing.T, c *kithtest.Cluster, on *kith.Node) []kithtype.Fin
 // awaitCleanDoctor fails the test unless doctor finds nothing soon.
 func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, on *kith.Node) {
 	t.Helper()
-	deadline := time.Now().Add(2 * recoveryTime)
+	awaitCleanDoctorWithin(t, c, on, 2*recoveryTime)
+}
+
+func awaitCleanDoctorWithin(t *testing.T, c *kithtest.Cluster, on *kith.Node, limit time.Duration) {
+	t.Helper()
+	deadline := time.Now().Add(limit)
 	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
 		time.Sleep(pause)
 		faults := faultsText(findFaults(t, c, on))
