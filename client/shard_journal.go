@@ -26,18 +26,20 @@ func (s *Shard) JournalHost() journal.Host {
 		return journal.Host{}
 	}
 
+	store := s.client.journalStore()
 	return journal.Host{
-		Set:     s.set,
-		Count:   s.count,
-		Index:   s.index,
-		Fence:   s,
-		Store:   s.client.journalStore(),
-		Log:     slog.Default(),
-		Context: s.ctx,
-		GiveUp:  s.cancel,
-		Guard:   &s.journal,
-		Hangs:   &s.worker.hangs,
-		Serve:   s.serveMachine,
+		Set:       s.set,
+		Count:     s.count,
+		Index:     s.index,
+		Fence:     s,
+		Store:     store,
+		Untouched: store.Untouched,
+		Log:       slog.Default(),
+		Context:   s.ctx,
+		GiveUp:    s.cancel,
+		Guard:     &s.journal,
+		Hangs:     &s.worker.hangs,
+		Serve:     s.serveMachine,
 	}
 }
 

@@ -29,16 +29,17 @@ func (s *Shard) JournalHost() journal.Host {
 	}
 
 	return journal.Host{
-		Set:     s.set.name,
-		Count:   s.set.count,
-		Index:   s.index,
-		Fence:   s,
-		Store:   store,
-		Log:     s.set.manager.log,
-		Context: s.ctx,
-		GiveUp:  s.cancel,
-		Guard:   &s.journal,
-		Hangs:   &server.hangs,
+		Set:       s.set.name,
+		Count:     s.set.count,
+		Index:     s.index,
+		Fence:     s,
+		Store:     store,
+		Untouched: store.Untouched,
+		Log:       s.set.manager.log,
+		Context:   s.ctx,
+		GiveUp:    s.cancel,
+		Guard:     &s.journal,
+		Hangs:     &server.hangs,
 		Serve: func(requests journal.Handler, others transport.Handler) error {
 			s.journal.SetHandler(requests)
 			s.Handle(others)

@@ -20,6 +20,11 @@ type Host struct {
 	Store        Store
 	Log          *slog.Logger
 
+	// Untouched follows the Store's Commit of t at a revision. It reports whether the keys under
+	// t.Prefix are certainly as they were at t.Since, except for the changes of t. If so, there are
+	// n of them. It does not block.
+	Untouched func(t Txn, at kv.Revision, n int) bool
+
 	// Context is that of the shard. GiveUp ends it, so that the shard passes on.
 	Context context.Context
 	GiveUp  context.CancelCauseFunc
@@ -42,10 +47,6 @@ type Store interface {
 	List(ctx context.Context, prefix string, limit int) ([]kv.Entry, error)
 	// Commit is kv.Store.Commit.
 	Commit(ctx context.Context, t Txn) (kv.TxnResult, error)
-	// Untouched follows the Commit of t at a revision. It reports whether the keys under t.Prefix
-	// are certainly as they were at t.Since, except for the changes of t. If so, there are n of
-	// them. It does not block.
-	Untouched(t Txn, at kv.Revision, n int) bool
 	// Limits returns the current limits of the cluster.
 	Limits(ctx context.Context) (Limits, error)
 }
@@ -60,7 +61,7 @@ type Txn struct {
 	Key      string // must be at Revision, unless it is empty
 	Revision kv.Revision
 
-	// Prefix, if not empty, announces a call of Untouched. It is not a condition.
+	// Prefix, if not empty, announces a call of Host.Untouched. It is not a condition.
 	Prefix string
 	Since  kv.Revision
 

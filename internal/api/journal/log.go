@@ -126,7 +126,7 @@ func (l *log) verify() error {
 
 // isIntact reports whether the keys are known to have the log's contents after a transaction.
 func (l *log) isIntact() bool {
-	if l.committed != 0 && l.host.Store.Untouched(l.watched(Txn{}), l.committed, 1+l.chunks+len(l.records)) {
+	if l.committed != 0 && l.host.Untouched(l.watched(Txn{}), l.committed, 1+l.chunks+len(l.records)) {
 		l.checked = l.committed
 		return true
 	}
@@ -145,7 +145,7 @@ func (l *log) isIntact() bool {
 	return true
 }
 
-// watched returns t with what Store.Untouched needs.
+// watched returns t with what Host.Untouched needs.
 func (l *log) watched(t Txn) Txn {
 	t.Prefix, t.Since = string(l.keys), l.checked
 	return t
