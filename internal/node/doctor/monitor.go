@@ -40,8 +40,10 @@ type Node struct {
 	List     *peerlist.List
 	Search   *peerlist.FileSearch
 	Edits    *peerlist.Reconciler
-	Shards   *shard.Manager
-	Backups  *autobackup.Scheduler
+	Shards   interface {
+		TroubledSets() ([]shard.Status, error)
+	}
+	Backups *autobackup.Scheduler
 
 	Ended      func() error // returns nil until the node begins to close
 	PeersLists func() (own, agreed, inForce *peers.Peers)
