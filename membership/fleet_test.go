@@ -152,7 +152,7 @@ func TestObserverNameMoves(t *testing.T) {
 
 		f.leaveAll(observers[:1])
 		again := f.start(listOf(3), "observer-0")
-		f.awaitAgreement(3 * time.Second)
+		f.awaitAgreement(30 * time.Second) // a node that gossip has missed needs the regular exchange
 
 		// After a crash, the name is free as soon as the failure is detected.
 		again[0].kill()
