@@ -91,7 +91,8 @@ func MaxShards(n int) Option {
 // MinWorkers keeps a set from starting until it has n workers, so that the first one does not get
 // all shards. A set that runs continues with fewer. After a crash of all workers it waits only for as
 // many as it had, and workers that have only lost their sessions wait five seconds at most. If the
-// workers differ, the highest number counts. The default is 1.
+// workers differ, the highest number counts. Workers on drained nodes count, so that a drain cannot
+// keep the set down. The default is 1.
 func MinWorkers(n int) Option {
 	return func(s *Set) {
 		s.minWorkers = n

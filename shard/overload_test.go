@@ -77,6 +77,18 @@ func TestMinWorkers(t *testing.T) {
 	})
 }
 
+func TestMinWorkersBesideADrain(t *testing.T) {
+	withService(t, 3, 12, func(t *testing.T, s *service) {
+		if err := s.Node("alpha").DrainShards(t.Context(), "charlie"); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range s.Nodes() {
+			s.runOn(n, echo, shard.MinWorkers(3))
+		}
+		s.Await("all shards start", func() bool { return s.started() >= s.count })
+	})
+}
+
 // After a loss of power, the first worker returns while the old plan is still there.
 func TestMinWorkersAfterOutage(t *testing.T) {
 	withService(t, 3, 12, func(t *testing.T, s *service) {

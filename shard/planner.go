@@ -117,12 +117,9 @@ func (m *localMember) eligible(planned map[uint64]bool) (workers []member, compl
 
 // awaitsWorkers reports whether a set that starts has fewer workers than MinWorkers asks for.
 func (m *localMember) awaitsWorkers(workers []member) bool {
-	wanted, present := 0, 0
+	wanted, present := 0, len(workers)
 	for _, w := range workers {
 		wanted = max(wanted, w.Min)
-		if !m.drained[w.Node] {
-			present++
-		}
 	}
 
 	if last := m.lastPlan(); last != nil {
