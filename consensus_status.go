@@ -79,6 +79,8 @@ type ConsensusStatus struct {
 	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
 	// than a majority stores them. That is no fault of this node, and WriteWait is 0 meanwhile.
 	Overloaded bool `json:"overloaded,omitempty"`
+	// Queue describes the writes that wait on this node.
+	Queue kithtype.WriteQueue `json:"-"`
 	// Stranded names the learners and observers that reach this voter and not the leader, sorted.
 	Stranded []string `json:"stranded,omitempty"`
 	// DiskFull reports whether the node waits for space on its disk, or for another resource that
@@ -209,6 +211,7 @@ func newConsensusStatus(s *kithtype.ConsensusStatus) *ConsensusStatus {
 		Behind:         s.Behind,
 		WriteWait:      s.WriteWait,
 		Overloaded:     s.Overloaded,
+		Queue:          s.Queue,
 		Stranded:       slices.Clone(s.Stranded),
 		DiskFull:       s.DiskFull,
 		AgreedTime:     s.AgreedTime,

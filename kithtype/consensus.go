@@ -74,6 +74,8 @@ type ConsensusStatus struct {
 	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
 	// than a majority stores them. That is no fault of this node, and WriteWait is 0 meanwhile.
 	Overloaded bool `json:"overloaded,omitempty"`
+	// Queue describes the writes that wait on this node.
+	Queue WriteQueue `json:"-"`
 	// Stranded names the learners and observers that reach this voter and not the leader, sorted.
 	Stranded []string `json:"stranded,omitempty"`
 	// DiskFull reports whether the node waits for space on its disk, or for another resource that
@@ -159,4 +161,24 @@ type ConsensusMember struct {
 	SnapshotSent int64 `json:"snapshot_sent,omitzero"`
 	// SnapshotTotal is the size of that snapshot, 0 if the member is not receiving one.
 	SnapshotTotal int64 `json:"snapshot_total,omitzero"`
+}
+
+// WriteQueue describes the commands that a node has accepted and not yet sent to the leader. The
+// totals begin anew when the node starts, or returns as a new member.
+type WriteQueue struct {
+	// Waiting is the number of commands in the queue.
+	Waiting int
+	// WaitingBytes is their size.
+	WaitingBytes int
+	// Delay is how long the oldest of them has waited.
+	Delay time.Duration
+
+	// Sent is the total number of commands that have left the queue for the leader.
+	Sent uint64
+	// WaitTime is the total time that those have waited.
+	WaitTime time.Duration
+	// Dropped is the total number of commands whose callers gave up before they were sent.
+	Dropped uint64
+	// Refused is the total number of commands that failed with ErrOverloaded.
+	Refused uint64
 }
