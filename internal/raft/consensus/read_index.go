@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3"
 
@@ -20,17 +21,22 @@ const (
 	readRetryTicks    = 2
 	maxReadRetryTicks = 20
 	// maxRounds is how many may be in progress before those that no caller needs are removed.
-	maxRounds = 16
+	maxRounds = 256
+
+	// Rounds that overlap begin minRoundGap apart on average, and at most roundBurst at once. Where
+	// answers take long, the gap grows so that about overlappingRounds are in progress.
+	minRoundGap       = 500 * time.Microsecond
+	roundBurst        = 8
+	overlappingRounds = 16
 )
 
 // reads are linearizable reads that wait for a read index (S10): an index that the leader had
-// committed after the read arrived, confirmed by a majority. Reads that arrive within a tick, or
-// during the only round in progress, share a round. Rounds overlap, so a distant majority makes
-// reads slower and does not stop them. The answer to a round also confirms all earlier ones, so a
-// lost answer does no harm.
+// committed after the read arrived, confirmed by a majority. A read does not wait for the rounds in
+// progress, but the rate of overlapping rounds is limited, so under load many reads share one. The
+// answer to a round also confirms all earlier ones, so a lost answer does no harm.
 type reads struct {
 	mu     sync.Mutex // guards the two fields below
-	queue  []*read
+	next   *readRound // not sent yet, nil without reads
 	closed error
 
 	// The fields below belong to the Raft loop.
@@ -39,52 +45,83 @@ type reads struct {
 	retries int          // rounds since the last answer that only repeat others
 	urgent  bool         // the leader has changed: begin a round at once
 	ready   []*readRound // confirmed, until the index is applied
+	cleaned uint64       // the tick of the last removeUnneeded
+
+	// overlapAt is when a round may begin although others are in progress. timer wakes the loop for
+	// it, at timerAt.
+	overlapAt, timerAt time.Time
+	timer              *time.Timer
 }
 
+// read is a read of the replica itself.
 type read struct {
 	// done is called in the Raft loop, with the confirmed index or an error.
 	done func(index uint64, err error)
-	// canceled: the caller has gone.
-	canceled atomic.Bool
 }
 
+// readRound is one request for a read index. It only counts the callers of Barrier, so those that
+// give up leave nothing behind.
 type readRound struct {
-	key     string // its context, which is never used twice
 	reads   []*read
+	callers atomic.Int64
+	done    chan struct{} // closed after err is set
+	err     error
+
+	key     string // its context, which is never used twice
 	started uint64 // tick
+	sent    time.Time
 	applied uint64 // by this node when the round began
 	index   uint64
 }
 
-func (q *reads) add(r *read) error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.closed == nil {
-		q.queue = append(q.queue, r)
+func newReadRound() *readRound { return &readRound{done: make(chan struct{})} }
+
+func (r *readRound) isUnneeded() bool { return len(r.reads) == 0 && r.callers.Load() == 0 }
+
+func (r *readRound) finish(err error) {
+	r.err = err
+	close(r.done)
+	for _, one := range r.reads {
+		one.done(r.index, err)
 	}
-	return q.closed
 }
 
-// take removes the reads that wait for a round.
-func (q *reads) take() []*read {
+// join lets enter add a read to the next round, and returns that round.
+func (q *reads) join(enter func(*readRound)) (*readRound, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	taken := q.queue
-	q.queue = nil
-	return slices.DeleteFunc(taken, func(r *read) bool { return r.canceled.Load() })
+	if q.closed != nil {
+		return nil, q.closed
+	}
+
+	if q.next == nil {
+		q.next = newReadRound()
+	}
+	enter(q.next)
+	return q.next, nil
 }
 
-func (q *reads) cancel(r *read) {
-	r.canceled.Store(true)
+func (q *reads) add(one *read) error {
+	_, err := q.join(func(r *readRound) { r.reads = append(r.reads, one) })
+	return err
+}
+
+// take returns the next round, which no read can join afterwards.
+func (q *reads) take() *readRound {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.queue = slices.DeleteFunc(q.queue, func(o *read) bool { return o == r })
+	taken := q.next
+	q.next = nil
+	if taken == nil {
+		return newReadRound()
+	}
+	return taken
 }
 
 func (q *reads) waiting() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.queue) > 0
+	return q.next != nil && !q.next.isUnneeded()
 }
 
 // close fails all reads, and all later ones.
@@ -92,13 +129,14 @@ func (q *reads) close(err error) {
 	q.mu.Lock()
 	q.closed = err
 	q.mu.Unlock()
-	left := q.take()
-	for _, round := range slices.Concat(q.rounds, q.ready) {
-		left = append(left, round.reads...)
-	}
+
+	left := append(slices.Concat(q.ready, q.rounds), q.take())
 	q.rounds, q.ready = nil, nil
-	for _, r := range left {
-		r.done(0, err)
+	for _, round := range left {
+		round.finish(err)
+	}
+	if q.timer != nil {
+		q.timer.Stop()
 	}
 }
 
@@ -134,10 +172,20 @@ func (c *core) nextRound() (key []byte) {
 	case q.urgent, age >= min(uint64(readRetryTicks)<<min(q.retries, 8), maxReadRetryTicks):
 		q.retries++
 		return c.startRound()
-	case age > 0 && q.waiting():
+	case q.waiting() && c.mayOverlap():
 		return c.startRound()
 	}
 	return nil
+}
+
+// mayOverlap reports whether another round may begin now. If not, the loop is woken in time.
+func (c *core) mayOverlap() bool {
+	q, now := &c.reads, time.Now()
+	wait := q.overlapAt.Sub(now)
+	if wait > 0 && !q.timerAt.After(now) {
+		q.timer, q.timerAt = time.AfterFunc(wait, c.inbox.wake), q.overlapAt
+	}
+	return wait <= 0
 }
 
 func (c *core) startRound() []byte {
@@ -145,12 +193,19 @@ func (c *core) startRound() []byte {
 	if !mutation.Bug(mutation.ReuseReadContext) {
 		q.counter++
 	}
-	key := c.readKey(q.counter)
 	q.urgent = false
-	if len(q.rounds) >= maxRounds {
+	if q.cleaned != c.tick {
+		q.cleaned = c.tick
 		q.removeUnneeded()
 	}
-	q.rounds = append(q.rounds, &readRound{key: string(key), reads: q.take(), started: c.tick, applied: c.applied})
+
+	key, round, now := c.readKey(q.counter), q.take(), time.Now()
+	round.key, round.started, round.sent, round.applied = string(key), c.tick, now, c.applied
+	q.rounds = append(q.rounds, round)
+
+	gap := min(max(minRoundGap, now.Sub(q.rounds[0].sent)/overlappingRounds), tickInterval)
+	unused := min(max(0, now.Sub(q.overlapAt)), (roundBurst-1)*minRoundGap)
+	q.overlapAt = now.Add(gap - unused)
 	return key
 }
 
@@ -161,16 +216,13 @@ func (c *core) readKey(round uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, round)
 }
 
-// removeUnneeded removes canceled reads, and the rounds before the first that is needed.
+// removeUnneeded removes rounds whose callers have gone. Of those in progress it removes only the
+// oldest, because the answer to a later one may confirm a round that is needed.
 func (q *reads) removeUnneeded() {
-	for _, round := range q.rounds {
-		round.reads = slices.DeleteFunc(round.reads, func(r *read) bool { return r.canceled.Load() })
+	q.ready = slices.DeleteFunc(q.ready, (*readRound).isUnneeded)
+	for len(q.rounds) >= maxRounds && q.rounds[0].isUnneeded() {
+		q.rounds = q.rounds[1:]
 	}
-	needed := slices.IndexFunc(q.rounds, func(round *readRound) bool { return len(round.reads) > 0 })
-	if needed < 0 {
-		needed = len(q.rounds)
-	}
-	q.rounds = slices.Delete(q.rounds, 0, needed)
 }
 
 // confirmReads takes raft's answers to rounds.
@@ -228,9 +280,7 @@ func (c *core) finishReads() {
 	for len(q.ready) > 0 && q.ready[0].index <= c.applied {
 		round := q.ready[0]
 		q.ready = q.ready[1:]
-		for _, one := range round.reads {
-			one.done(round.index, nil)
-		}
+		round.finish(nil)
 	}
 }
 
@@ -248,15 +298,14 @@ func (c *core) Barrier(ctx context.Context) error {
 		return nil
 	}
 
-	done := make(chan error, 1)
-	one := &read{done: func(_ uint64, err error) { done <- err }}
-	err := c.reads.add(one)
+	round, err := c.reads.join(func(r *readRound) { r.callers.Add(1) })
 	if err == nil {
 		c.inbox.wake()
 		select {
-		case err = <-done:
+		case <-round.done:
+			err = round.err
 		case <-ctx.Done():
-			c.reads.cancel(one)
+			round.callers.Add(-1)
 			err = c.timedOut(ctx)
 		}
 	}

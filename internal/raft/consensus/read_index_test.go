@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,32 +12,60 @@ import (
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
-// Reads that arrive during a round begin another one when it ends, not a tick later.
-func TestReadsDuringRound(t *testing.T) {
+// No read of a burst waits for an answer or a tick, and most of them share a round.
+func TestBurstOfReads(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startMember(t, memdisk.New())
 		inLoop(t, r, func() { r.step(message(pb.MsgHeartbeat, 2, 1)) })
-		one, two := make(chan error, 1), make(chan error, 1)
-		go func() { one <- r.Barrier(t.Context()) }()
-		synctest.Wait()
-		go func() { two <- r.Barrier(t.Context()) }()
-		synctest.Wait()
-		if len(r.reads.rounds) == 0 {
-			t.Fatal("no round")
+		for range 100 {
+			go r.Barrier(t.Context())
+			synctest.Wait()
 		}
-		m := message(pb.MsgReadIndexResp, 2, 1)
-		m.Index = new(uint64(1))
-		m.Entries = []*pb.Entry{{Data: []byte(lastRound(r))}}
-		r.inbox.put(nil, 1, func(w *work) { w.messages = append(w.messages, m) })
+
+		time.Sleep(minRoundGap)
 		synctest.Wait()
-		if err := <-one; err != nil {
-			t.Fatal(err)
+		if r.reads.waiting() {
+			t.Error("reads still wait for a round")
 		}
-		synctest.Wait()
-		if len(r.reads.rounds) == 0 {
-			t.Error("no round has begun for the second read")
-		}
+		inLoop(t, r, func() {
+			if n := len(r.reads.rounds); n > roundBurst+1 {
+				t.Errorf("100 reads have begun %d rounds", n)
+			}
+		})
 	})
+}
+
+// Callers that give up and retry neither flood a leader that is late, nor pile up on a node that lags.
+func TestRetriesOfReads(t *testing.T) {
+	for name, answers := range map[string]bool{"the leader is late": false, "this node lags": true} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				r := startMember(t, memdisk.New())
+				inLoop(t, r, func() { r.step(message(pb.MsgHeartbeat, 2, 1)) })
+				go r.Barrier(t.Context()) // this caller stays
+
+				for range 1000 {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+					if r.Barrier(ctx) == nil {
+						t.Error("a read has ended before its index was applied")
+					}
+					cancel()
+					inLoop(t, r, func() {
+						r.step(message(pb.MsgHeartbeat, 2, 1))
+						if answers {
+							r.reads.confirm(r.readKey(r.reads.counter), r.applied+1)
+						}
+					})
+				}
+
+				inLoop(t, r, func() {
+					if n := len(r.reads.rounds) + len(r.reads.ready); n > 120 {
+						t.Errorf("1000 attempts have left %d rounds", n)
+					}
+				})
+			})
+		})
+	}
 }
 
 // A late answer to a round of reads does not end reads that arrived after that round (S10).
@@ -49,7 +78,7 @@ func lateAnswer(t *testing.T) {
 		for key == "" || key == not {
 			time.Sleep(tickInterval)
 			inLoop(t, r, func() {
-				if n := len(r.reads.rounds); n > 0 && len(r.reads.rounds[n-1].reads) > 0 {
+				if n := len(r.reads.rounds); n > 0 && r.reads.rounds[n-1].callers.Load() > 0 {
 					key = lastRound(r)
 				} else {
 					r.step(message(pb.MsgHeartbeat, 2, 1)) // it still leads
