@@ -40,6 +40,7 @@ type Supervisor struct {
 	mu       sync.Mutex // guards the fields below
 	children map[*Child]bool
 	started  int
+	relays   []func() // each stops one
 }
 
 // NewSupervisor returns a supervisor that writes the logs of its children to dir.
@@ -150,9 +151,23 @@ func (s *Supervisor) Stop(c *Child, limit time.Duration) {
 	s.Kill(c)
 }
 
-// KillAll kills all running children.
+// relay starts a relay that runs until KillAll, and returns its address.
+func (s *Supervisor) relay(target string, roundTrip time.Duration) (string, error) {
+	addr, stop, err := startRelay(target, roundTrip)
+	if err != nil {
+		return "", err
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.relays = append(s.relays, stop)
+	return addr, nil
+}
+
+// KillAll kills all running children, and stops the relays between them.
 func (s *Supervisor) KillAll() {
 	s.mu.Lock()
+	relays := s.relays
 	var all []*Child
 	for c := range s.children {
 		all = append(all, c)
@@ -160,6 +175,9 @@ func (s *Supervisor) KillAll() {
 	s.mu.Unlock()
 	for _, c := range all {
 		s.Kill(c)
+	}
+	for _, stop := range relays {
+		stop()
 	}
 }
 

@@ -33,6 +33,8 @@ type ClusterConfig struct {
 	Embedded      bool // jobs run in the servers' processes
 	LoadGenerator bool // start a process that runs jobs as a client
 	Fast          bool // see Spec
+	// RoundTrip, unless it is 0, is added by a relay to the connections between the servers.
+	RoundTrip time.Duration
 	// Program is another build of the benchmark, which runs the servers and load generators; "" is
 	// this one.
 	Program string
@@ -73,6 +75,11 @@ func StartCluster(s *Supervisor, cfg ClusterConfig) (*Cluster, error) {
 		}
 		c.spec.Members = append(c.spec.Members, Member{Name: name, Dir: dir,
 			Client: ports[3*i], Peer: ports[3*i+1], Extra: ports[3*i+2]})
+		if m := &c.spec.Members[i]; cfg.RoundTrip > 0 {
+			if m.Relay, err = s.relay(m.PeerAddr(), cfg.RoundTrip); err != nil {
+				return nil, err
+			}
+		}
 	}
 	for i := range c.Servers {
 		if err := c.launch(i); err != nil {

@@ -35,7 +35,7 @@ func (l Limit) String() string {
 
 // PrintLimit measures the limit with a file in dir, and prints it.
 func PrintLimit(w io.Writer, dir string) (Limit, error) {
-	l, err := MeasureLimit(dir)
+	l, err := MeasureLimit(dir, 0)
 	if err != nil {
 		return l, fmt.Errorf("measure the limit for one caller: %w", err)
 	}
@@ -44,11 +44,12 @@ func PrintLimit(w io.Writer, dir string) (Limit, error) {
 }
 
 // MeasureLimit returns the medians of some hundred measurements. It uses a temporary file in dir.
-func MeasureLimit(dir string) (l Limit, err error) {
+// Unless distance is 0, a relay adds it to the round trip.
+func MeasureLimit(dir string, distance time.Duration) (l Limit, err error) {
 	if l.Sync, err = syncTime(dir); err != nil {
 		return l, err
 	}
-	l.RoundTrip, err = roundTripTime()
+	l.RoundTrip, err = roundTripTime(distance)
 	return l, err
 }
 
@@ -83,7 +84,7 @@ func syncTime(dir string) (time.Duration, error) {
 	})
 }
 
-func roundTripTime() (time.Duration, error) {
+func roundTripTime(distance time.Duration) (time.Duration, error) {
 	ln, err := net.Listen("tcp", loopback(0))
 	if err != nil {
 		return 0, err
@@ -107,7 +108,15 @@ func roundTripTime() (time.Duration, error) {
 		}
 	})
 
-	conn, err := net.Dial("tcp", ln.Addr().String())
+	addr := ln.Addr().String()
+	if distance > 0 {
+		var stop func()
+		if addr, stop, err = startRelay(addr, distance); err != nil {
+			return 0, err
+		}
+		defer stop()
+	}
+	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return 0, err
 	}

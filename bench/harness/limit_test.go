@@ -8,7 +8,7 @@ import (
 
 func TestLimit(t *testing.T) {
 	dir := t.TempDir()
-	l, err := MeasureLimit(dir)
+	l, err := MeasureLimit(dir, 0)
 	if err != nil || l.Sync <= 0 || l.RoundTrip <= 0 {
 		t.Errorf("got %+v, %v", l, err)
 	}

@@ -84,8 +84,8 @@ func Parse(flags *flag.FlagSet, d Defaults, args []string) (*Options, error) {
 	return &o, nil
 }
 
-// IdleWindow returns how long to measure the CPU time of idle processes. The kernel counts it in
-// ticks of 10 ms, so a short window would show only zero or one of them.
+// IdleWindow returns how long to measure the CPU time of idle processes. A short window would
+// miss periodic work.
 func (o *Options) IdleWindow() time.Duration {
 	if o.Quick {
 		return 2 * o.Window

@@ -3,67 +3,22 @@ package harness
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// clockTick is the unit of CPU times in /proc (USER_HZ).
-const clockTick = time.Second / 100
-
-// CPUTime returns the user and system time that the processes have used.
+// CPUTime returns the user and system time that the processes have used. It needs Linux.
 func CPUTime(pids []int) (sum time.Duration, err error) {
 	for _, pid := range pids {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			return 0, fmt.Errorf("CPU times need Linux's /proc: %w", err)
+		// This is the clock of clock_getcpuclockid(3). /proc counts only in ticks of 10 ms.
+		var used unix.Timespec
+		if err := unix.ClockGettime(int32(^pid<<3|2), &used); err != nil {
+			return 0, fmt.Errorf("CPU time of process %d: %w", pid, err)
 		}
-		used, err := parseStat(string(stat))
-		if err != nil {
-			return 0, err
-		}
-		sum += used
-	}
-	return sum, nil
-}
-
-// parseStat returns the sum of utime and stime, the 14th and 15th field of /proc/pid/stat. The second
-// field is the program's name in parentheses, which may contain any character.
-func parseStat(stat string) (time.Duration, error) {
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 13 {
-		return 0, fmt.Errorf("/proc/pid/stat: too short: %q", stat)
-	}
-	var used time.Duration
-	for _, field := range fields[11:13] {
-		ticks, err := strconv.ParseUint(field, 10, 63)
-		if err != nil {
-			return 0, fmt.Errorf("/proc/pid/stat: %w", err)
-		}
-		used += time.Duration(ticks) * clockTick
-	}
-	return used, nil
-}
-
-// ThreadTime returns the CPU time of the present threads of a process. It is exact, whereas CPUTime
-// counts in ticks.
-func ThreadTime(pid int) (sum time.Duration, err error) {
-	names, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
-	if len(names) == 0 {
-		return 0, fmt.Errorf("exact CPU times need Linux's /proc/%d/schedstat", pid)
-	}
-
-	for _, name := range names {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			return 0, err
-		}
-		var used time.Duration
-		if _, err := fmt.Sscanf(string(text), "%d", &used); err != nil {
-			return 0, fmt.Errorf("%s: %w", name, err)
-		}
-		sum += used
+		sum += time.Duration(used.Nano())
 	}
 	return sum, nil
 }

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -44,6 +45,8 @@ type Member struct {
 	Client int    // port for clients; kith's message port
 	Peer   int    // port for other members, TCP and UDP
 	Extra  int    // kith's HTTP API; ZooKeeper's leader election
+	// Relay is the address of a relay to the port Peer, "" if there is none.
+	Relay string `json:",omitempty"`
 }
 
 // ClientAddr returns the address for clients.
@@ -51,6 +54,9 @@ func (m Member) ClientAddr() string { return loopback(m.Client) }
 
 // PeerAddr returns the address for other members.
 func (m Member) PeerAddr() string { return loopback(m.Peer) }
+
+// AdvertisedAddr returns the address that other members dial.
+func (m Member) AdvertisedAddr() string { return cmp.Or(m.Relay, m.PeerAddr()) }
 
 // ExtraAddr returns the address of the extra port.
 func (m Member) ExtraAddr() string { return loopback(m.Extra) }

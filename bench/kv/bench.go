@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/kith-go/kith/bench/harness"
 )
@@ -56,7 +57,10 @@ func (b *bench) compareWithLimit(w io.Writer, limit harness.Limit) {
 }
 
 func (b *bench) measure() error {
-	for _, step := range []func() error{b.startAll, b.measureGrid, b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra} {
+	for _, step := range []func() error{
+		b.startAll, b.measureIdle, b.measureGrid, b.measureZones,
+		b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra,
+	} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -71,8 +75,13 @@ func (b *bench) startAll() error {
 		names = slices.Insert(slices.Clone(names), 1, harness.Baseline)
 	}
 	for _, name := range names {
-		if err := b.start(name); err != nil {
+		sys, err := b.start(name, b.dir, 0)
+		if err != nil {
 			return err
+		}
+		b.systems = append(b.systems, sys)
+		if sys.Cluster.System == "kith" {
+			b.systems = append(b.systems, &harness.System{Name: name, Path: " over HTTP", Cluster: sys.Cluster})
 		}
 	}
 
@@ -86,11 +95,12 @@ func (b *bench) startAll() error {
 }
 
 // start starts one system, writes the keys, and pauses it.
-func (b *bench) start(name string) error {
+func (b *bench) start(name, dir string, roundTrip time.Duration) (*harness.System, error) {
 	harness.Progress("starting %s", name)
 	cfg := harness.ClusterConfig{
 		System:        name,
-		Dir:           filepath.Join(b.dir, name),
+		Dir:           filepath.Join(dir, name),
+		RoundTrip:     roundTrip,
 		Profile:       b.Profile,
 		Conns:         b.Conns,
 		LoadGenerator: !isLibrary(name),
@@ -102,18 +112,35 @@ func (b *bench) start(name string) error {
 
 	c, err := harness.StartCluster(b.supervisor, cfg)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sys := &harness.System{Name: name, Embedded: cfg.Embedded, Cluster: c}
-	b.systems = append(b.systems, sys)
-	if cfg.System == "kith" {
-		b.systems = append(b.systems, &harness.System{Name: name, Path: " over HTTP", Cluster: c})
-	}
-
 	if err := b.fill(sys, keyCount); err != nil {
-		return err
+		return nil, err
 	}
-	return c.Pause()
+	return sys, c.Pause()
+}
+
+// systemsNamed returns the running systems with these names, one for each cluster.
+func (b *bench) systemsNamed(names ...string) []*harness.System {
+	return slices.DeleteFunc(slices.Clone(b.systems), func(sys *harness.System) bool {
+		return sys.Path != "" || !slices.Contains(names, sys.Name)
+	})
+}
+
+// inTurns calls measure for each system in each round. Only that system runs meanwhile.
+func (b *bench) inTurns(systems []*harness.System, measure func(sys *harness.System, round int) error) error {
+	for round := range b.Rounds {
+		for _, sys := range harness.InTurns(round, systems) {
+			if err := sys.Cluster.Resume(); err != nil {
+				return err
+			}
+			if err := errors.Join(measure(sys, round), sys.Cluster.Pause()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // fill writes the first n keys.

@@ -152,7 +152,7 @@ func (c crowd) handoverCost(lock string, waiters int) (time.Duration, error) {
 		return 0, err
 	}
 
-	before, err := harness.ThreadTime(c.server.PID())
+	before, err := harness.CPUTime([]int{c.server.PID()})
 	if err != nil {
 		return 0, err
 	}
@@ -161,7 +161,7 @@ func (c crowd) handoverCost(lock string, waiters int) (time.Duration, error) {
 		holder.conn.Close()
 		holder = <-granted
 	}
-	after, err := harness.ThreadTime(c.server.PID())
+	after, err := harness.CPUTime([]int{c.server.PID()})
 	return (after - before) / handovers, errors.Join(holder.err, err)
 }
 

@@ -21,7 +21,7 @@
 // linearizable reads. Its local reads are the client's direct gets.
 //
 // dragonboat and hashicorp/raft are libraries. Their state is a map, their callers run in the leader's
-// process, and only puts are measured. The system dragonboat-tan, which -systems must name, has
+// process, and closed loops only put. The system dragonboat-tan, which -systems must name, has
 // dragonboat's experimental log store.
 //
 // With -against, another build of this benchmark runs kith as the system "baseline". That shows what
@@ -49,10 +49,16 @@
 // For "paused watchers", 200 HTTP clients watch a key and do not read for a second after it has received
 // 1 MB. The result is the growth of the leader's anonymous resident memory.
 //
+// For "zones", further clusters of kith, etcd and dragonboat connect their servers through a relay
+// that adds 2 ms to a round trip. Callers are beside their server. They arrive at random times, -rate
+// per second, and latency counts from the planned start. The limit is the median round trip through
+// the relay, twice that at a follower, plus one fsync for a put. A baseline must be built with the
+// relay; copy this directory's module into the tree of an older release.
+//
 // The "limit for one caller" is the median time of a write of 512 bytes with fdatasync, plus that of a
 // round trip over loopback within one process. No system that replicates durably can be faster.
 //
-// -extra also measures the CPU usage of idle servers; the memory of a million keys (anonymous resident
+// -extra also measures the memory of a million keys (anonymous resident
 // pages after a garbage collection, without etcd's mapped database); the time from the start of a killed
 // server until it has caught up; and for kith the slowest put while the leader makes a snapshot.
 //

@@ -32,7 +32,12 @@ type dragonboatClient struct {
 
 func dragonboatServer(_ context.Context, s harness.Spec) (client, func(), error) {
 	self := s.Members[s.Node]
-	cfg := config.NodeHostConfig{NodeHostDir: self.Dir, RaftAddress: self.PeerAddr(), RTTMillisecond: 100}
+	cfg := config.NodeHostConfig{
+		NodeHostDir:    self.Dir,
+		RaftAddress:    self.AdvertisedAddr(),
+		ListenAddress:  self.PeerAddr(),
+		RTTMillisecond: 100,
+	}
 	if s.Kind == tanName {
 		cfg.Expert.LogDBFactory = tan.Factory
 	}
@@ -43,7 +48,7 @@ func dragonboatServer(_ context.Context, s harness.Spec) (client, func(), error)
 
 	members := make(map[uint64]dragonboat.Target)
 	for i, m := range s.Members {
-		members[uint64(i+1)] = m.PeerAddr()
+		members[uint64(i+1)] = m.AdvertisedAddr()
 	}
 	create := func(_, _ uint64) statemachine.IStateMachine { return dragonboatMachine{newMapStore()} }
 	err = host.StartReplica(members, false, create, config.Config{
@@ -93,6 +98,13 @@ func (c *dragonboatClient) put(_ context.Context, key string, value []byte) erro
 	return nil
 }
 
+func (c *dragonboatClient) read(ctx context.Context, key string) error {
+	ctx, cancel := context.WithTimeout(ctx, harness.CallTimeout)
+	defer cancel()
+	_, err := c.host.SyncRead(ctx, dragonboatShard, key)
+	return err
+}
+
 // dragonboatMachine implements [statemachine.IStateMachine].
 type dragonboatMachine struct{ *mapStore }
 
@@ -109,5 +121,5 @@ func (m dragonboatMachine) RecoverFromSnapshot(r io.Reader, _ []statemachine.Sna
 	return m.load(r)
 }
 
-func (dragonboatMachine) Lookup(any) (any, error) { return nil, errors.ErrUnsupported }
-func (dragonboatMachine) Close() error            { return nil }
+func (m dragonboatMachine) Lookup(key any) (any, error) { return m.get(key.(string)), nil }
+func (dragonboatMachine) Close() error                  { return nil }

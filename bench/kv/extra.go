@@ -8,7 +8,6 @@ import (
 
 // The metrics of -extra.
 const (
-	idleName    = "idle CPU of the three servers"
 	memoryName  = "memory per million keys in one server"
 	restartName = "restart of a killed server with a million keys"
 	// These exist for kith only.
@@ -17,13 +16,10 @@ const (
 	baselineName = "worst put before and after it"
 )
 
-const (
-	idleSettle = 3 * time.Second // wait before idle CPU is measured
-	// snapshotLimit limits how long puts continue until the log is long enough for a snapshot.
-	snapshotLimit = 2 * time.Minute
-)
+// snapshotLimit limits how long puts continue until the log is long enough for a snapshot.
+const snapshotLimit = 2 * time.Minute
 
-// measureExtra measures idle systems and the costs of a million keys.
+// measureExtra measures the costs of a million keys.
 func (b *bench) measureExtra() error {
 	if !b.extra {
 		return nil
@@ -35,11 +31,6 @@ func (b *bench) measureExtra() error {
 		if err := sys.Cluster.Resume(); err != nil {
 			return err
 		}
-		if b.filter.MatchAny(idleName) {
-			if err := b.idle(sys); err != nil {
-				return err
-			}
-		}
 		if b.filter.MatchAny(memoryName, restartName) || sys.IsKith() && b.filter.MatchAny(snapshotName, stallName, baselineName) {
 			if err := b.manyKeys(sys); err != nil {
 				return err
@@ -49,18 +40,6 @@ func (b *bench) measureExtra() error {
 			return err
 		}
 	}
-	return nil
-}
-
-// idle measures the CPU usage of the servers without load.
-func (b *bench) idle(sys *harness.System) error {
-	harness.Progress("idle: %s", sys.Name)
-	time.Sleep(idleSettle)
-	percent, err := harness.IdleCPU(sys.Cluster.PIDs(), b.IdleWindow())
-	if err != nil {
-		return err
-	}
-	b.report.AddMetric(idleName, "%", sys, percent)
 	return nil
 }
 

@@ -36,6 +36,12 @@ func (s *mapStore) apply(command []byte) {
 	s.values[string(key)] = bytes.Clone(value)
 }
 
+func (s *mapStore) get(key string) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.values[key]
+}
+
 func (s *mapStore) clone() *mapStore {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,14 +18,16 @@ type options struct {
 	extra   bool
 	million int
 	against string
+	rate    float64
 }
 
 func parse(args []string) (*options, error) {
 	var o options
 	flags := flag.NewFlagSet("kv", flag.ContinueOnError)
-	flags.BoolVar(&o.extra, "extra", false, "also measure idle CPU, and memory, snapshots and restarts with a million keys")
+	flags.BoolVar(&o.extra, "extra", false, "also measure memory, snapshots and restarts with a million keys")
 	flags.IntVar(&o.million, "million", 1_000_000, "number of keys for -extra")
 	flags.StringVar(&o.against, "against", "", "also measure kith in another build of this benchmark, at this `path`")
+	flags.Float64Var(&o.rate, "rate", 500, "operations per second across zones")
 	var err error
 	if o.Options, err = harness.Parse(flags, harness.Defaults{
 		Systems:    allSystems,
@@ -37,8 +39,8 @@ func parse(args []string) (*options, error) {
 	}, args); err != nil {
 		return nil, err
 	}
-	if o.million < 1 {
-		return nil, errors.New("-million must be positive")
+	if o.million < 1 || !(o.rate > 0) {
+		return nil, errors.New("-million and -rate must be positive")
 	}
 	o.callers = []int{1, 16, 64, 256}
 	if o.Quick {

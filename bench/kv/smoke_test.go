@@ -35,6 +35,12 @@ func TestSmoke(t *testing.T) {
 			`puts leader c=1: kith \d+/s hashicorp \d+/s ratio \d+\.\d`,
 			`puts of one caller: kith \d+/s limit \d+/s ratio \S+`,
 		}},
+		{"kith,etcd,dragonboat", `zones: read p99 at a follower|idle`, []string{
+			`zones: read p99 at a follower: kith \S+ ms etcd \S+ ms ratio \S+`,
+			`zones: read p99 at a follower: kith \S+ ms dragonboat \S+ ms ratio \S+`,
+			`zones: read p99 at a follower: kith \S+ ms limit \S+ ms ratio \S+`,
+			`idle CPU of three nodes: kith \S+ % etcd \S+ % ratio \S+`,
+		}},
 		{"kith,nats", `puts leader c=1$|local reads .*c=1$`, []string{
 			`puts leader c=1: kith \d+/s nats \d+/s ratio \d+\.\d`,
 			`local reads follower c=1: kith \d+/s nats \d+/s ratio \d+\.\d`,

@@ -23,10 +23,10 @@ func StartEtcd(ctx context.Context, s harness.Spec) (stop func(), err error) {
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir = self.Name, self.Dir
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = clients, clients
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = peers, peers
+	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = peers, []url.URL{{Scheme: "http", Host: self.AdvertisedAddr()}}
 	var initial []string
 	for _, m := range s.Members {
-		initial = append(initial, fmt.Sprintf("%s=http://%s", m.Name, m.PeerAddr()))
+		initial = append(initial, fmt.Sprintf("%s=http://%s", m.Name, m.AdvertisedAddr()))
 	}
 	cfg.InitialCluster = strings.Join(initial, ",")
 	if s.Replaces {

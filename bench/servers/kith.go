@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -61,7 +63,26 @@ func KithConfig(s harness.Spec) kith.Config {
 	if s.Fast {
 		cfg.ElectionTimeout = kith.MinElectionTimeout
 	}
+	if self.Relay != "" {
+		cfg.Network = relayedNetwork{members: s.Members}
+	}
 	return cfg
+}
+
+// relayedNetwork dials the control ports through their relays. The datagrams of gossip go directly.
+type relayedNetwork struct {
+	link.System
+	members []harness.Member
+}
+
+// Dial implements [kith.Network].
+func (n relayedNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	for _, m := range n.members {
+		if address == m.PeerAddr() {
+			address = m.Relay
+		}
+	}
+	return n.System.Dial(ctx, address)
 }
 
 // StartKithWith starts a node with cfg in the cluster of s.Members.
