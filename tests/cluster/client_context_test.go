@@ -277,3 +277,24 @@ func TestClientWorkerEndsOnRemovedNode(t *testing.T) {
 		}
 	})
 }
+
+// The member is in the group, and its node does not learn that before the session ends.
+func TestJoinOfHandleEndsWithItsLease(t *testing.T) {
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		follower, leader, other := followerAndOthers(t, c)
+		handle := c.Node(follower).Client("app", clientTTL)
+		defer handle.Close()
+		noError(handle.Lock("l").Acquire(t.Context()))
+
+		c.Cut(leader, follower)
+		c.Cut(other, follower)
+		time.AfterFunc(2*clientTTL, c.Heal)
+		began := time.Now()
+
+		_, err := handle.Group("g").Join(t.Context())
+		if took := time.Since(began); !errors.Is(err, kith.ErrSessionEnded) || took >= clientTTL {
+			t.Errorf("Join returned %v after %v; want ErrSessionEnded before others can take its position", err, took)
+		}
+	})
+}

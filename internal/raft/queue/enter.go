@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -96,12 +97,17 @@ func (m *Manager) enter(ctx context.Context, r *Request) (*Slot, error) {
 	}
 	slot.background(func() { slot.enter(cmd) })
 
+	var lost <-chan struct{} // the commands of a private slot outlast its lease
+	if m.isPrivate(ctx, r) {
+		lost = lease.Done()
+	}
+
 	select {
 	case <-slot.entered:
 		return slot, slot.err
-	case <-slot.closed:
+	case <-lost:
 		slot.Abandon()
-		return nil, context.Cause(m.replica.Context())
+		return nil, cmp.Or(context.Cause(m.replica.Context()), context.Cause(lease))
 	case <-ctx.Done():
 		slot.Abandon()
 		return nil, m.explain(ctx)
