@@ -122,6 +122,7 @@ func (l *leader) candidates(c *statepb.Cluster) []planner.Member {
 		if f := l.follower(candidate.ID); f != nil {
 			candidate.Role, candidate.Verdict, candidate.Failing = f.role, f.Verdict, f.Failing
 			candidate.Stopping, candidate.Probation = l.member.settling.isStopping(f.peer), f.history.Probation(l.links.now)
+			candidate.Unsteady = f.history.Unsteady(l.links.now)
 		} else if candidate.ID == l.id {
 			candidate.Role, candidate.Verdict, candidate.Stopping = planner.Voter, verdict.Works, l.member.settling.stopping
 		}

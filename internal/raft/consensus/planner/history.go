@@ -66,3 +66,7 @@ func (h *History) Probation(now time.Duration) time.Duration {
 	}
 	return max(0, whole-(now-h.since))
 }
+
+// Unsteady reports whether the member keeps failing without restarts, and has not passed its
+// probation since.
+func (h *History) Unsteady(now time.Duration) bool { return h.recoveries > 1 && h.Probation(now) > 0 }

@@ -54,11 +54,13 @@ type Member struct {
 	ZoneUnknown bool   // the leader has not heard yet whether it has one
 	// Probation is how much longer it must work before it may displace a voter; see [History].
 	Probation time.Duration
+	Unsteady  bool // see [History.Unsteady]
 }
 
 func (m Member) answers() bool  { return m.Verdict != verdict.Silent }
 func (m Member) advances() bool { return m.Verdict >= verdict.Lags }
 func (m Member) works() bool    { return m.Verdict == verdict.Works }
+func (m Member) isSteady() bool { return !m.Unsteady }
 
 // Plan is what the leader does next. At most one of its fields is set, apart from the reasons.
 type Plan struct {
@@ -242,7 +244,7 @@ func (p *planner) countVoters() int {
 }
 
 // targetVoters returns how many members should vote (S6). The number grows only with members that
-// work. Five voters become three if one of them has no successor.
+// work steadily. Five voters become three if one of them has no successor.
 func (p *planner) targetVoters(r roster) int {
 	present := p.countVoters()
 	available := len(r.voters) + len(r.ready)
@@ -258,7 +260,7 @@ func (p *planner) targetVoters(r roster) int {
 		keep = minVoters
 	}
 
-	live := len(r.ready) + count(r.voters, Member.works)
+	live := count(r.ready, Member.isSteady) + count(r.voters, Member.works)
 	return max(min(keep, p.votersFor(len(p.Peers))), p.votersFor(live))
 }
 
@@ -271,7 +273,7 @@ func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member
 
 	// Silent voters that prevent the growth to five make room for learners, so that the cluster
 	// tolerates as many failures as with five.
-	if p.votersFor(len(r.voters)+len(r.ready)) > target && len(r.voters) <= target {
+	if p.votersFor(len(r.voters)+count(r.ready, Member.isSteady)) > target && len(r.voters) <= target {
 		r.voters = slices.DeleteFunc(r.voters, func(m Member) bool {
 			if !m.answers() {
 				r.absent = append(r.absent, m)

@@ -63,6 +63,8 @@ func parseCandidate(t *testing.T, words []string) Member {
 			m.Verdict, m.Failing = verdict.Stuck, time.Minute
 		case "long-stuck":
 			m.Verdict, m.Failing = verdict.Stuck, time.Hour
+		case "unsteady":
+			m.Unsteady = true
 		case "stopping":
 			m.Stopping = true
 		case "gone":
