@@ -188,10 +188,8 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster) {
 	t.Helper()
 	lossy := nodeByRole(t, c, "follower")
 	t.Logf("%s (follower): it loses packets", lossy.Name())
-	may := tolerance{sound: outlastingElection(t, awaitLeader(t, c), otherNodes(c, lossy)), elections: 4, votes: 4}
-	if lossy.Status().Zone != "" && len(c.Peers().Peers) == sizeWithSpare {
-		may.votes += 2 // it loses its vote, gets it back once for its zone, and loses it again
-	}
+	// It loses its vote, gets it back once, and loses it again (S6). Each change moves two votes.
+	may := tolerance{sound: outlastingElection(t, awaitLeader(t, c), otherNodes(c, lossy)), elections: 4, votes: 6}
 	harm := watchHarm(t, c)
 
 	setPathsOf(c, lossy, memnet.Conditions{Delay: 50 * time.Millisecond, Loss: 0.4})
@@ -254,9 +252,7 @@ func (f halfFailure) hits(n *kith.Node) bool { return n == f.node || f.link && n
 // tolerance returns what the fault may cost.
 func (f halfFailure) tolerance(t *testing.T, c *kithtest.Cluster, leader *kith.Node) tolerance {
 	may := tolerance{sound: f.sound(c, leader)}
-	// Without DNS a dial takes 250 ms, so the leader is gone for longer than the shortest time-out.
-	missed := f.dns && f.hits(leader) && slices.ContainsFunc(c.Nodes(), hasShortSession)
-	if !f.link && f.harmless && !missed {
+	if !f.link && f.harmless {
 		if f.uncallable {
 			may.uncallable = f.node.Name()
 		}

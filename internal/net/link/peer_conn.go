@@ -33,6 +33,7 @@ type PeerConfig struct {
 	// longer than a handshake may. Calls overlap.
 	Dial func(ctx context.Context, addr string) (net.Conn, Identity, error)
 	// LastAddr returns the address at which the peer was reached last, or "". It must not block.
+	// Without it, the address of a lasting connection is dialled once, as soon as that has ended.
 	LastAddr func() string
 	// OnDown is called with the error of each failed dial and each lost connection, except for one
 	// that was replaced. The goroutine of Run calls it, without locks held.
@@ -86,13 +87,13 @@ func (p *PeerConn) Nudge() { wakeup.Signal(p.nudge) }
 // connections are closed. Call it once.
 func (p *PeerConn) Run(ctx context.Context, user PeerUser) {
 	backoff := retry.Backoff{Min: minBackoff, Max: redialInterval}
-	for pause := time.Duration(0); ; {
-		current := p.connect(ctx, pause, &backoff)
+	for pause, lost := time.Duration(0), ""; ; {
+		current := p.connect(ctx, pause, lost, &backoff)
 
 		var began time.Time
 		var err error
 		for current != nil {
-			began = time.Now()
+			began, lost = time.Now(), current.conn.RemoteAddr().String()
 			current, err = p.serve(ctx, current, user)
 		}
 		if ctx.Err() != nil {
@@ -104,7 +105,10 @@ func (p *PeerConn) Run(ctx context.Context, user PeerUser) {
 			backoff.Reset()
 			pause = 0 // a refusal proves a crash (S12, S15)
 		} else {
-			pause = retry.Jitter(backoff.Next())
+			pause, lost = retry.Jitter(backoff.Next()), ""
+		}
+		if TimedOut(err) || errors.Is(err, errRestarted) { // the peer may have left that address
+			lost = ""
 		}
 	}
 }
@@ -146,13 +150,14 @@ func (p *PeerConn) serve(ctx context.Context, d *dialled, user PeerUser) (next *
 	return next, err
 }
 
-// connect dials, after a pause, until there is a connection. It returns nil when ctx ends.
+// connect dials, after a pause, until there is a connection. It returns nil when ctx ends. lost is
+// the last address of the first round, if there is no LastAddr.
 //
 // Each round dials the last address, and the name as soon as that has failed or is slow. The next
 // round begins a back-off after the name has failed, and after redialInterval at the latest.
 // Earlier dials continue meanwhile: they may be on a slow link, or go to an address that the peer
 // has left.
-func (p *PeerConn) connect(ctx context.Context, pause time.Duration, backoff *retry.Backoff) *dialled {
+func (p *PeerConn) connect(ctx context.Context, pause time.Duration, lost string, backoff *retry.Backoff) *dialled {
 	dials := newDials(ctx, p.cfg.Dial)
 	defer dials.close()
 
@@ -174,12 +179,13 @@ func (p *PeerConn) connect(ctx context.Context, pause time.Duration, backoff *re
 		case <-round.C:
 			began, nudge = time.Now(), nil
 			round.Reset(redialInterval)
-			if addr := p.lastAddr(); addr != "" && !dials.inProgress(addr) {
+			if addr := cmp.Or(p.lastAddr(), lost); addr != "" && !dials.inProgress(addr) {
 				dials.start(addr)
 				byName = time.After(addrHeadStart)
 			} else {
 				dials.start("")
 			}
+			lost = ""
 
 		case <-byName:
 			byName = nil

@@ -114,6 +114,9 @@ func (d *crashDetector) connectionLost(id uint64, err error) {
 	if p == nil || p.pipes.Load() == nil && p.contact.addr == "" {
 		return // this node keeps no connection to it
 	}
+	if !link.TimedOut(err) {
+		d.member.timing.redials = true
+	}
 	if c := &p.contact; !c.connected && c.addr != "" && !link.TimedOut(err) {
 		c.lost = true
 	}

@@ -106,6 +106,7 @@ func (m *member) checkPipes() {
 //
 // It has no LastAddr: a member's dial recruits an empty node of that name, and a former address may
 // belong to another cluster by now. The link tries such addresses, and first checks who runs there.
+// Only the address of a connection that has just ended is dialled at once, as crash detection does.
 func (m *member) newPipe(to *peer, owner *pipes, up func(addr string, other link.Identity), down func(error)) *link.Pipe {
 	inLoop := func(fn func()) {
 		m.inbox.do(func() {

@@ -27,6 +27,9 @@ type timing struct {
 	// response is how long a majority takes to answer the leader, sync how long the last synced
 	// writes took here.
 	response, sync time.Duration
+	// redials: a connection was lost, and no heartbeat has been measured since. The next one takes
+	// up to three round trips longer.
+	redials bool
 	// since is the tick at which the leader was lost, or at which a member has reconnected since.
 	since uint64
 	// parts is the progress towards raft's next tick, which is due at tickParts. stepped is the time
@@ -68,7 +71,12 @@ func (t *timing) tickIsDue(now time.Time) bool {
 // stretch returns what becomes of an election timeout. It grows by itself when answers take almost
 // half of it, and while there is no leader, since elections fail if votes take longer.
 func (t *timing) stretch(timeout time.Duration, now uint64, noLeader bool) time.Duration {
-	n := 1 + t.round()/(timeout*2/5)
+	round := t.round()
+	if t.redials && !noLeader {
+		round += t.response
+	}
+
+	n := 1 + round/(timeout*2/5)
 	if noLeader {
 		n += time.Duration(now-t.since) * tickInterval / (2 * timeout)
 	}
@@ -131,6 +139,7 @@ func (m *member) measure(msg *pb.Message) {
 		if t.leader != msg.GetFrom() || t.heartbeat == 0 {
 			t.leader, t.heartbeat = msg.GetFrom(), msg.GetIndex()
 		}
+		t.redials = false
 		t.response = min(time.Duration(msg.GetRejectHint())*time.Microsecond, maxElectionTimeout*2/5)
 		if micros := msg.GetVote(); micros != 0 && micros < uint64(DefaultElectionTimeout/time.Microsecond) {
 			t.leaders, t.leadersTerm = time.Duration(micros)*time.Microsecond, msg.GetTerm()
@@ -139,7 +148,7 @@ func (m *member) measure(msg *pb.Message) {
 		if took := m.clock() - time.Duration(msg.GetIndex()-1)*time.Microsecond; took >= 0 {
 			from := m.peer(msg.GetFrom())
 			from.response = slowest(from.response, took)
-			t.response = m.majorityResponse()
+			t.response, t.redials = m.majorityResponse(), false
 		}
 	}
 }
