@@ -292,20 +292,34 @@ type conn struct {
 	lastRead atomic.Int64 // time from opened until data last arrived
 	member   string       // see attribute; guarded by link.mu
 
-	reads    *atomic.Uint64        // counts successful reads; may be nil
+	reads    *atomic.Uint64        // counts the bytes that are read; may be nil
 	writeErr atomic.Pointer[error] // of a write that has failed
 }
 
 // HungUp returns a channel that is closed when this side closes c, for handlers that do not
 // read from c at the moment; nil if c is not a connection of a link.
 func HungUp(c net.Conn) <-chan struct{} {
-	if secured, ok := c.(*tls.Conn); ok {
-		c = secured.NetConn()
-	}
-	if tracked, ok := c.(*conn); ok {
+	if tracked, ok := trackedOf(c); ok {
 		return tracked.hungUp
 	}
 	return nil
+}
+
+// CountArrivals adds the bytes that arrive on c to count from now on; nil ends that. It counts
+// beneath TLS, which yields nothing of a record before its end. Only the goroutine that reads c may
+// call it. It does nothing if c is not a connection of a link.
+func CountArrivals(c net.Conn, count *atomic.Uint64) {
+	if tracked, ok := trackedOf(c); ok {
+		tracked.reads = count
+	}
+}
+
+func trackedOf(c net.Conn) (*conn, bool) {
+	if secured, ok := c.(*tls.Conn); ok {
+		c = secured.NetConn()
+	}
+	tracked, ok := c.(*conn)
+	return tracked, ok
 }
 
 // peek waits for the first byte without consuming it.
@@ -330,7 +344,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		c.lastRead.Store(int64(time.Since(c.opened)))
 	}
 	if c.reads != nil && n > 0 {
-		c.reads.Add(1)
+		c.reads.Add(uint64(n))
 	}
 	return n, err
 }

@@ -48,7 +48,7 @@ func (s *links) probe(p *peer) {
 		return
 	}
 
-	l.probing = true
+	l.probing, l.competed = true, false
 	addr, timeout := p.contact.addr, largeProbeTimeout+5*max(s.timing.response, p.response)
 	s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, timeout)
@@ -63,7 +63,7 @@ func (s *links) probed(p *peer, err error) {
 	l := &p.link
 	was := l.blocked
 	switch l.probing = false; {
-	case link.FailureOf(err) != link.FailureSilent, !s.hears(p), s.flowsTo(p):
+	case link.FailureOf(err) != link.FailureSilent, !s.hears(p), s.flowsTo(p), l.competed:
 		l.blocked = false
 	case s.flowsFrom(p) && s.host.lags(): // the answers have waited behind the entries for this node
 	default:
@@ -90,6 +90,15 @@ func (s *links) probed(p *peer, err error) {
 // isUnsure reports whether a probe is under way that does not just repeat a recent one.
 func (s *links) isUnsure(p *peer) bool {
 	return p.link.probing && (p.link.nextProbe == 0 || s.now-p.link.nextProbe > passedPause)
+}
+
+// probeLead returns how much earlier than the other voters this node may have found a blocked link.
+// They probe their own links when its report has arrived.
+func (s *links) probeLead() time.Duration {
+	if len(s.blockedVoters()) == 0 {
+		return 0
+	}
+	return s.timing.round()
 }
 
 // flowsFrom reports whether much has just arrived from a member.

@@ -63,7 +63,7 @@ func (l *leader) compareReach(f *follower, steady bool) {
 	switch better := l.links.now - f.betterSince; {
 	case !l.links.isMajority(own) && better >= moveDelays[0]: // it cannot commit
 		l.moveTo(f, false)
-	case better >= l.member.moves.delay(l.clock()):
+	case better >= l.member.moves.delay(l.clock())+l.links.probeLead():
 		l.member.moves.spend(l.clock())
 		l.moveTo(f, true)
 	}

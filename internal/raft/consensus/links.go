@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// linkSilence is how long a member may be silent before its link counts as broken. It grows
-	// with Raft's ticks where a majority is slow.
+	// linkSilence is how long a member may be silent before its link counts as broken. Two rounds
+	// of a majority are added to it.
 	linkSilence = 1250 * time.Millisecond
 	// freshReport is the age up to which a report proves a link. It is less than linkSilence and
 	// does not grow, so no voter seems to reach a dead member that the leader has given up.
@@ -27,7 +27,7 @@ const (
 	complaintAge = 1500 * time.Millisecond
 	// busyBytes is more than the beats of an idle connection add up to between two reports.
 	busyBytes = 1 << 10
-	// flowingBytes is more than arrives between two reports while large packets are lost.
+	// flowingBytes is more than arrives within three reports while large packets are lost.
 	flowingBytes = 4 << 10
 )
 
@@ -84,10 +84,12 @@ type peerLink struct {
 	flowed    time.Duration // flowingBytes, 0 if they never have
 	// bytes and lastMark are those of arrivals at the last look.
 	bytes, lastMark uint64
+	recent          uint64 // the bytes of about the last three looks
 	marksSent       uint64
 
 	// blocked: a large probe has failed, although the member is heard; see large_packets.go.
 	blocked, probing bool
+	competed         bool // the member has reported Flowing during the probe
 	nextProbe        time.Duration
 }
 
@@ -95,9 +97,7 @@ type peerLink struct {
 func (p *peer) sendsReports() bool { return p.link.incarnation != 0 && p.link.incarnation == p.newest }
 
 // patience returns how long a member may be silent.
-func (s *links) patience() time.Duration {
-	return linkSilence * time.Duration(s.timing.ratio(0, false))
-}
+func (s *links) patience() time.Duration { return linkSilence + 2*s.timing.round() }
 
 func (s *links) silence(p *peer) time.Duration { return s.now - p.link.heard }
 
@@ -213,11 +213,13 @@ func (s *links) sendReports() {
 
 func (s *links) lookAtArrivals(l *peerLink) {
 	bytes, lastMark := l.arrivals.bytes.Load(), l.arrivals.lastMark.Load()
-	if bytes-l.bytes >= busyBytes {
+	arrived := bytes - l.bytes
+	l.recent = l.recent*2/3 + arrived
+	if arrived >= busyBytes {
 		l.heard, l.bulkHeard = s.now, s.now
-	}
-	if bytes-l.bytes >= flowingBytes {
-		l.flowed = s.now
+		if l.recent >= flowingBytes {
+			l.flowed = s.now
+		}
 	}
 	if lastMark != l.lastMark {
 		l.bulkHeard = s.now
@@ -267,6 +269,7 @@ func (s *links) takeReport(p *peer, r report) {
 
 func (l *peerLink) record(r report, incarnation uint64, now time.Duration) {
 	l.report, l.incarnation, l.reportedAt, l.heard = r, incarnation, now, now
+	l.competed = l.competed || r.Flowing
 	if l.unlinked++; r.Linked {
 		l.unlinked = 0
 	}

@@ -24,12 +24,13 @@ func (m *member) serve(conn net.Conn, hello link.Hello) {
 		return
 	}
 
+	link.CountArrivals(conn, &p.link.arrivals.bytes) // a large frame on a slow link is no silence
 	if hello.Purpose == link.Snapshot {
-		m.transfers.receiveSnapshot(conn, hello, &p.link.arrivals)
+		m.transfers.receiveSnapshot(conn, hello)
 		return
 	}
 	done := make(chan struct{})
-	if !m.spawn(func() { defer close(done); m.receive(conn, hello, &p.link.arrivals) }) {
+	if !m.spawn(func() { defer close(done); m.receive(conn, hello) }) {
 		return
 	}
 
@@ -42,7 +43,7 @@ func (m *member) serve(conn net.Conn, hello link.Hello) {
 
 // receive reads frames until the connection ends. An invalid one ends it (S2); those before it
 // count.
-func (m *member) receive(conn net.Conn, hello link.Hello, arrived *arrivals) {
+func (m *member) receive(conn net.Conn, hello link.Hello) {
 	from := hello.RaftID
 	m.inbox.do(func() {
 		if p := m.peer(from); p != nil {
@@ -53,12 +54,13 @@ func (m *member) receive(conn net.Conn, hello link.Hello, arrived *arrivals) {
 		}
 	})
 
-	counter := &countingReader{conn, arrived}
-	frames := link.NewFrameReader(counter, hello.Route())
+	frames := link.NewFrameReader(conn, hello.Route())
 	for {
 		kind, body, err := frames.Read()
 		if err == nil {
-			counter.saw(kind)
+			if kind == link.KindReport { // this is the fast connection
+				link.CountArrivals(conn, nil)
+			}
 			if err = m.accept(kind, body, from); err != nil {
 				m.log.Warn("invalid frame from a member", "from", m.name(from), "error", err)
 			}

@@ -2,11 +2,8 @@ package consensus
 
 import (
 	"encoding/binary"
-	"io"
 	"sync/atomic"
 	"time"
-
-	"github.com/kith-go/kith/internal/net/link"
 )
 
 // Raft's heartbeats show only that small packets pass between the leader and a follower. So the Raft
@@ -143,27 +140,5 @@ type arrivals struct {
 func (a *arrivals) mark(number uint64) {
 	if last := a.lastMark.Swap(number); last != 0 && number > last+1 {
 		a.skipped.Store(true)
-	}
-}
-
-// countingReader counts the bytes of a connection as they arrive, so that a large frame on a slow
-// link is not taken for silence.
-type countingReader struct {
-	io.Reader
-	into *arrivals // nil after the connection has turned out to be the fast one
-}
-
-func (r *countingReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	if r.into != nil {
-		r.into.bytes.Add(uint64(n))
-	}
-	return n, err
-}
-
-// saw is called with the kind of each frame.
-func (r *countingReader) saw(kind link.Kind) {
-	if kind == link.KindReport {
-		r.into = nil
 	}
 }

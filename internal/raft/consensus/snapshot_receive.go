@@ -20,12 +20,12 @@ import (
 )
 
 // receiveSnapshot receives and restores a snapshot of the leader before raft hears of it.
-func (s *transfers) receiveSnapshot(conn net.Conn, hello link.Hello, arrived *arrivals) {
+func (s *transfers) receiveSnapshot(conn net.Conn, hello link.Hello) {
 	err := errors.New("this node keeps no snapshots")
 	if s.member.store.snaps != nil {
 		select {
 		case <-s.receiving:
-			err = s.tryReceiveSnapshot(conn, hello, arrived)
+			err = s.tryReceiveSnapshot(conn, hello)
 			s.receiving <- struct{}{}
 		default:
 			err = errors.New("another snapshot is being received")
@@ -46,8 +46,8 @@ func (s *transfers) receiveSnapshot(conn net.Conn, hello link.Hello, arrived *ar
 	_, _ = conn.Write(link.AppendFrame(nil, hello.Route().Back(), link.KindInstalled, result))
 }
 
-func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello, arrived *arrivals) error {
-	frames := link.NewFrameReader(&countingReader{conn, arrived}, hello.Route())
+func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
+	frames := link.NewFrameReader(conn, hello.Route())
 	conn.SetDeadline(time.Now().Add(chunkTimeout))
 	kind, body, err := frames.Read()
 	if err != nil {

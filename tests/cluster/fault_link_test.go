@@ -1,0 +1,86 @@
+package cluster_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
+)
+
+// withSlowVoters runs fn with three voters that use TLS, and whose time-outs have adapted to a delay
+// of packets and to the time of an fsync.
+func withSlowVoters(t *testing.T, delay, sync time.Duration, fn func(t *testing.T, c *kithtest.Cluster)) {
+	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: delay}, HostNames: true, Logger: faultsLogger()}
+	t.Run(fmt.Sprintf("delay=%v,sync=%v", delay, sync), func(t *testing.T) {
+		kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+			awaitReady(t, c)
+			slowSyncs(c, kithtest.Names(3), sync)
+			defer writeInTurns(t, c, nil)()
+			time.Sleep(5 * time.Second)
+			fn(t, c)
+		})
+	})
+}
+
+// A new connection takes three round trips, which can be more than an election time-out.
+func TestResetWithoutDNSCostsNothing(t *testing.T) {
+	long.Test(t)
+	for _, delay := range []time.Duration{60 * time.Millisecond, 95 * time.Millisecond, farDelay} {
+		withSlowVoters(t, delay, 0, func(t *testing.T, c *kithtest.Cluster) {
+			harm := watchHarm(t, c)
+			c.SilenceDNS(kithtest.Names(3)...)
+			for range 3 {
+				c.ResetConnections(awaitLeader(t, c).Name())
+				time.Sleep(5 * time.Second)
+			}
+			harm.check(t, tolerance{sound: c.Nodes()})
+		})
+	}
+}
+
+// A record of TLS takes more than a second on this link, and yields no byte before its end.
+func TestSlowLinkIsNoWrongMTU(t *testing.T) {
+	long.Test(t)
+	withSlowVoters(t, 100*time.Millisecond, 0, func(t *testing.T, c *kithtest.Cluster) {
+		harm, slow := watchHarm(t, c), nodeByRole(t, c, "follower")
+		slowLinksTo(c, slow.Name(), 10<<10)
+		defer writeOnAllNodes(t, c)()
+
+		time.Sleep(time.Minute)
+		harm.check(t, tolerance{sound: otherNodes(c, slow)})
+	})
+}
+
+// The third voter finds out late that its large packets are lost too, and is no better leader.
+func TestLateReportsMoveNoLeader(t *testing.T) {
+	long.Test(t)
+	for _, sync := range []time.Duration{370 * time.Millisecond, 480 * time.Millisecond} {
+		withSlowVoters(t, 40*time.Millisecond, sync, func(t *testing.T, c *kithtest.Cluster) {
+			harm, deaf := watchHarm(t, c), nodeByRole(t, c, "follower")
+			for _, n := range c.Nodes() {
+				c.DropLargePackets(n.Name(), deaf.Name())
+			}
+			defer writeOnAllNodes(t, c)()
+
+			time.Sleep(20 * time.Second)
+			harm.check(t, tolerance{sound: otherNodes(c, deaf)})
+		})
+	}
+}
+
+func TestCutLinkOnSlowDisksCostsNoSession(t *testing.T) {
+	long.Test(t)
+	for phase := range 4 { // of the renewals
+		withSlowVoters(t, time.Millisecond, 100*time.Millisecond, func(t *testing.T, c *kithtest.Cluster) {
+			harm := watchHarm(t, c)
+			time.Sleep(time.Duration(phase) * 250 * time.Millisecond)
+			c.CutBoth(awaitLeader(t, c).Name(), nodeByRole(t, c, "follower").Name())
+
+			time.Sleep(10 * time.Second)
+			harm.check(t, tolerance{sound: c.Nodes(), elections: 1})
+		})
+	}
+}
