@@ -60,7 +60,7 @@ var detections = []struct {
 	{JournalUnfenced, "./shard", "^TestFormerOwnerCannotAppend$", nil},
 	{HideStall, "./tests/cluster", "^TestStalledLeaderSaysSo$", nil},
 	{WaitForLog, "./tests/cluster", "^TestBlockedLog$", nil},
-	{DialNameOnly, "./tests/cluster", "^TestDNSDownAndConnectionsReset$", nil},
+	{DialNameOnly, "./tests/cluster", "^TestRestartsWhileDNSIsDown$", nil},
 	{HideStaleness, "./httpapi", "^TestStaleAgentSaysSo$", nil},
 	{HandlesShareNames, "./tests/cluster", "^TestHandlesAreSeparateHolders$", nil},
 	{ClientWithoutDeadline, "./tests/cluster", "^TestClientContextsEndFirst$/^paused$", nil},
