@@ -1,6 +1,25 @@
-// Package peering implements what the ZeroMQ engines share: the protocol between nodes that
-// docs/wire.md describes. An engine provides connections that carry ZeroMQ messages of one or two
-// frames; a [Node] dials the peers again and again, and a [Session] turns packets into messages and back.
+// Package peering implements what the ZeroMQ engines share: the protocol between nodes. An engine
+// provides connections that carry ZeroMQ messages of one or two frames; a [Node] dials the peers
+// again and again, and a [Session] turns packets into messages and back.
+//
+// # Format
+//
+// A node connects to a peer like a DEALER to a ROUTER, for its own requests and their replies. So
+// two nodes have up to two connections. They exchange the packets of docs/wire.md, and in a fleet
+// the further kinds of transport/wire.go, in these messages. Sizes are in bytes, integers are
+// big-endian, and each name or cluster ID follows its length (1).
+//
+//	128 bundle     for each packet: length of the head (2), of the body (4), head, body
+//	129 single     size of the body (4), head; a second frame has the body or its first part
+//	130 hello      version (1), incarnation (8), heartbeat in ms (4), name, receiver, [cluster ID]
+//	131 welcome    version (1), incarnation (8), heartbeat in ms (4), name
+//	132 refusal    Reason (1), text; ends the connection
+//	133 heartbeat
+//	134 ack        bytes received on this connection so far (8), after each quarter of the window
+//	135 part       a second frame has the next part of a body
+//
+// Only heartbeats and acks may come between the parts of a body. A connection ends after a packet
+// above the size limit, or two and a half heartbeat intervals of silence.
 //
 // # Sending
 //
@@ -12,4 +31,7 @@
 // The first message on a connection is a hello, with the name and incarnation of the sender and the name
 // of the intended receiver. The answer is a welcome or a refusal. With a cluster key, the name must match
 // the connection's key. Programs that are not peers need no hello: they send plain messages.
+//
+// Each run of a node has a higher incarnation. A newer run closes the connections of an older run,
+// which is refused while the newer run is connected.
 package peering

@@ -12,7 +12,7 @@ import (
 )
 
 // The first byte of a message says what it is. Below 128 it is the head of a packet in the plain form,
-// which clients use; the other values are listed here and in docs/wire.md.
+// which clients use; the other values are listed here and in the package comment.
 const (
 	FrameBundle  = 128 + iota // packets, as transport.AppendPacket writes them
 	FrameSingle               // size of the body, head; the body, or its first part, is a second frame
@@ -35,11 +35,11 @@ const (
 // Reason says why a connection was refused. It is for programs; people read the text beside it.
 type Reason byte
 
-// The reasons that docs/wire.md lists.
+// The reasons of a refusal.
 const (
 	RefusedVersion   Reason = 1 + iota // hello malformed or of another version
 	RefusedReceiver                    // hello for another node
-	RefusedUnlisted                    // not in the peers list
+	RefusedUnlisted                    // neither a peer nor an observer, or of another cluster
 	RefusedIdentity                    // name and key do not match
 	RefusedStale                       // a newer incarnation is connected
 	RefusedNoHello                     // the first message was not a hello
