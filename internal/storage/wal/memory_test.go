@@ -37,3 +37,13 @@ func TestMemoryOfSmallEntries(t *testing.T) {
 	}
 	must(t, l.Close())
 }
+
+// A follower that catches up writes one large batch. Growing its buffer step by step would allocate
+// five times its size.
+func TestSealAllocatesAhead(t *testing.T) {
+	batch := make([]byte, 1<<20)
+	// With the race detector, slices.Grow allocates twice.
+	if n := testing.AllocsPerRun(5, func() { seal(nil, batch, 1, 1, 0) }); n > 2 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -3,6 +3,7 @@ package wal
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 )
 
 // A disk writes a sector atomically. Each begins with
@@ -63,6 +64,8 @@ func sectorsFor(n int) int { return (n + sectorRoom - 1) / sectorRoom }
 // seal appends a batch to dst as sectors, the first of which will have that number in its segment. It
 // returns dst and the new chain.
 func seal(dst, batch []byte, number int, generation, chain uint32) ([]byte, uint32) {
+	dst = slices.Grow(dst, sectorsFor(len(batch))*sectorSize)
+
 	var padding [sectorRoom]byte
 	mark := uint32(len(batch)) | firstOfMany
 	for len(batch) > 0 {
