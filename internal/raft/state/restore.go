@@ -3,6 +3,7 @@ package state
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -53,6 +54,12 @@ type restorer struct {
 	stage    int // of the last part
 	complete bool
 
+	// Memory for decoding, so that a key which former has leaves almost no garbage.
+	part     statepb.Snapshot
+	itemPart statepb.Snapshot_Item
+	item     statepb.Item
+	spare    []byte // a decoded value that was not needed; nil until there is one
+
 	// The last ones restored, to check the order.
 	lastKey, lastEvent string
 	queue              *queue
@@ -62,24 +69,43 @@ type restorer struct {
 	lastChange         uint64
 }
 
+// decode returns a part. If that is an item, it is valid until the next call.
+func (s *restorer) decode(data []byte) (*statepb.Snapshot, error) {
+	if len(data) == 0 {
+		return nil, errors.New("empty part")
+	}
+
+	// UnmarshalVT fills this item, or replaces it by a part of another kind.
+	s.item = statepb.Item{Value: s.spare[:0]}
+	s.itemPart.Item = &s.item
+	s.part.Part = &s.itemPart
+	err := s.part.UnmarshalVT(data)
+	if err != nil {
+		return nil, err
+	}
+
+	if item := s.part.GetItem(); item != nil { // items are many, and contain no messages or enums
+		err = cmp.Or(checkFields(&s.part), checkFields(item))
+	} else {
+		err = checkKnown(s.part.ProtoReflect())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNewer, err)
+	}
+	return &s.part, nil
+}
+
 // next restores one part.
 func (s *restorer) next() error {
 	data, err := s.parts.next()
 	if err != nil {
 		return err
 	}
-	part := new(statepb.Snapshot)
-	if err := part.UnmarshalVT(data); err != nil {
+	part, err := s.decode(data)
+	if err != nil {
 		return err
 	}
-	if part.GetItem() == nil { // items are many, and contain no messages or enums
-		err = checkKnown(part.ProtoReflect())
-	} else {
-		err = checkFields(part.GetItem())
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrNewer, err)
-	}
+
 	var stage int
 	switch p := part.Part.(type) {
 	case *statepb.Snapshot_Header:
@@ -106,8 +132,6 @@ func (s *restorer) next() error {
 		stage, err = 8, s.restoreChange(p.Change)
 	case *statepb.Snapshot_Trailer:
 		stage, err = 9, s.restoreTrailer(p.Trailer)
-	default:
-		return errors.New("empty part")
 	}
 	// The header and the cluster come first and once.
 	if err == nil && (stage < s.stage || stage > s.stage+1 && s.stage < 2 || stage == s.stage && stage <= 2) {
@@ -137,9 +161,9 @@ func (s *restorer) restoreCluster(c *statepb.Cluster) error {
 }
 
 // checkRevision checks the revision of something in the state.
-func (s *restorer) checkRevision(what any, revision uint64) error {
+func (s *restorer) checkRevision(what string, revision uint64) error {
 	if revision == 0 || revision > s.revision {
-		return fmt.Errorf("%v: revision %d is not between 1 and %d", what, revision, s.revision)
+		return fmt.Errorf("%s: revision %d is not between 1 and %d", what, revision, s.revision)
 	}
 	return nil
 }
@@ -171,20 +195,27 @@ func (s *restorer) restoreItem(p *statepb.Item) error {
 		return fmt.Errorf("key %q is out of order, or has an invalid session or revision", p.Key)
 	}
 	s.lastKey = p.Key
-	s.replaceItem(nil, shareItem(s.former.items, &Item{
+
+	item, shared := shareItem(s.former.items, Item{
 		Key: p.Key, Value: p.Value, Revision: p.Revision, Created: p.Created, Expires: p.Expires, Session: p.Session,
-	}))
+	})
+	if shared {
+		s.spare = p.Value
+	} else if s.spare != nil { // the next item overwrites it
+		item.Value = append([]byte(nil), p.Value...)
+	}
+	s.replaceItem(nil, item)
 	return s.checkRevision(p.Key, p.Revision)
 }
 
 // shareItem returns the item in items that equals i, so that its value is in memory once, or else i.
-func shareItem(items *btree.Map[string, *Item], i *Item) *Item {
+func shareItem(items *btree.Map[string, *Item], i Item) (item *Item, shared bool) {
 	other, ok := items.Get(i.Key)
 	if ok && other.Revision == i.Revision && other.Created == i.Created && other.Expires == i.Expires &&
 		other.Session == i.Session && bytes.Equal(other.Value, i.Value) {
-		return other
+		return other, true
 	}
-	return i
+	return new(i), false
 }
 
 func (s *restorer) restoreQueue(p *statepb.Queue) error {
@@ -272,7 +303,7 @@ func (s *restorer) restoreChange(p *statepb.Change) error {
 	}
 	c := Change{Revision: p.Revision, Kind: p.Kind, Queue: p.Queue, Name: p.Name, Previous: p.Previous}
 	if p.Kind == statepb.Change_SET {
-		c.Item = shareItem(&s.items, &Item{
+		c.Item, _ = shareItem(&s.items, Item{
 			Key: p.Name, Value: p.Value, Revision: p.Revision, Created: p.Created, Expires: p.Expires, Session: p.Session,
 		})
 	}

@@ -360,3 +360,31 @@ func TestRestoreSharing(t *testing.T) {
 		}
 	}
 }
+
+// A node that catches up holds two states, so the garbage collector waits longest then: garbage
+// adds to the peak of its memory.
+func TestRestoreAllocatesNoSharedValues(t *testing.T) {
+	f := newFeed(t)
+	for i := range 200 {
+		f.ok(txn(opPut(fmt.Sprint("large/", i), strings.Repeat("v", 16<<10))))
+	}
+	former := f.m.Keys()
+	f.ok(txn(opPut("large/5", "small"), opPut("large/6", "")))
+	f.m.history.trim(&statepb.Limits{})
+	data := f.bytes()
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	m, err := RestoreSharing(bytes.NewReader(data), former)
+	runtime.ReadMemStats(&after)
+	if err != nil || !bytes.Equal(snapshotBytes(t, m.Snapshot()), data) {
+		t.Fatalf("the restored machine differs: %v", err)
+	}
+
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > uint64(len(data)/2) {
+		t.Errorf("allocated %d bytes for a snapshot of %d", allocated, len(data))
+	}
+	if small, _ := m.Get("large/5"); cap(small.Value) > 64 {
+		t.Errorf("a small value holds %d bytes", cap(small.Value))
+	}
+}
