@@ -42,8 +42,8 @@ func (b *bench) load(c *harness.Cluster) (took time.Duration, err error) {
 	return time.Since(start), errors.Join(err, stopListing())
 }
 
-// catchUp stops a follower during writes, and waits until it has caught up.
-func (b *bench) catchUp(c *harness.Cluster) error {
+// catchUp stops a follower during writes and for the time longer, and waits until it has caught up.
+func (b *bench) catchUp(c *harness.Cluster, longer time.Duration) error {
 	leader, err := c.Leader()
 	if err != nil {
 		return err
@@ -56,11 +56,17 @@ func (b *bench) catchUp(c *harness.Cluster) error {
 
 	time.Sleep(awayTime)
 	err = b.write(c, leader, writeJob{Writes: b.keys() / 8, Random: true})
+	time.Sleep(longer)
 	return errors.Join(err, syscall.Kill(pid, syscall.SIGCONT), c.CaughtUp(follower, leader))
 }
 
-// awayTime is the time after which a leader keeps no entries for a silent follower.
-const awayTime = 4 * time.Second
+const (
+	// awayTime is the time after which a leader's log keeps no entries for a silent follower.
+	awayTime = 4 * time.Second
+	// dropTime is the time after which the leader has dropped a connection that is not read, with the
+	// entries in its queue. Only then does the follower need a snapshot.
+	dropTime = 11 * time.Second
+)
 
 // list reads all pages of keys again and again, until stop is called. It does not decode them.
 func (b *bench) list(api string) (stop func() error) {

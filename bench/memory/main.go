@@ -89,8 +89,13 @@ func (b *bench) measure(dir, suffix string, limitMiB int) error {
 		return err
 	}
 
-	if err := b.catchUp(c); err != nil {
+	if err := b.catchUp(c, 0); err != nil {
 		return err
+	}
+	if !b.Quick { // the log of a small state is never too short
+		if err := b.catchUp(c, dropTime); err != nil {
+			return err
+		}
 	}
 	return b.addPeak(c, "peak memory after a catch-up", suffix)
 }
