@@ -26,6 +26,8 @@ var detections = []struct {
 	{ReadLocally, "./tests/cluster", "^TestNoStaleReadsFromDeposedLeader$", nil},
 	{LeaseRead, "./tests/cluster", "^TestNoStaleReadsFromDeposedLeader$", nil},
 	{ApplyTwice, "./tests/cluster", "^TestRandomFaults$", untilCaught},
+	{SendWithdrawn, "./tests/cluster", "^TestWithdrawnWritesAreNotDone$", nil},
+	{OvertakeOwnWrite, "./internal/raft/consensus", "^TestLeaderKeepsOrderOfEachNode$", nil},
 	{ForgetVote, "./internal/raft/consensus", "^TestOneVotePerTerm$", nil},
 	{ReuseReadContext, "./internal/raft/consensus", "^TestLateReadIndexAnswer$", nil},
 	{TrustFeed, "./internal/raft/consensus", "^TestObserverHaltsAtFork$", nil},

@@ -10,6 +10,10 @@ const (
 	LeaseRead Kind = "lease-read"
 	// ApplyTwice applies a repeated proposal again.
 	ApplyTwice Kind = "apply-twice"
+	// SendWithdrawn sends a command although its caller was told that it is not done.
+	SendWithdrawn Kind = "send-withdrawn"
+	// OvertakeOwnWrite lets a small batch pass earlier ones of its node at the leader.
+	OvertakeOwnWrite Kind = "overtake-own-write"
 	// ForgetVote loses the vote at a restart.
 	ForgetVote Kind = "forget-vote"
 	// ReuseReadContext uses the context of a read round for another one.

@@ -94,9 +94,7 @@ func TestCountCommands(t *testing.T) {
 	p := proposal.NewPending(1)
 	p.ReplaceRegistration(5, 0)
 	for range 5 {
-		if _, err := p.Add([]byte("not decoded")); err != nil {
-			t.Fatal(err)
-		}
+		p.Add([]byte("not decoded"), proposal.Data, "")
 	}
 	batch := p.NextBatch(1)
 	if n := countCommands(batch); n != 5 {

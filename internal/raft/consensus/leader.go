@@ -30,9 +30,8 @@ type leader struct {
 	proposed     backlog // when they were in the log
 
 	queue       batchQueue
-	refused     bool // raft accepts no proposals until the next tick
-	inFlight    int  // entries that are proposed and not applied
-	uncommitted int64
+	refused     bool          // raft accepts no proposals until the next tick
+	inFlight    int           // entries that are proposed and not applied
 	proposedAt  time.Duration // the latest of them
 	ownEntry    bool          // the latest entry has no commands of other nodes
 	batchDelay  batchDelay

@@ -280,6 +280,7 @@ func (m *member) write(entries []*pb.Entry, sync bool) error {
 		m.timing.since = m.tick
 	case sync && m.store.wal != nil:
 		m.timing.synced(m.clock() - began)
+		m.adaptWindows(entries, m.clock()-began)
 	}
 	return err
 }

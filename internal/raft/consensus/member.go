@@ -23,7 +23,7 @@ const (
 	electionTicks  = 10
 
 	maxAppendBytes      = 1 << 20  // of entries in one MsgApp
-	maxUncommittedBytes = 32 << 20 // of entries that are proposed and not committed
+	maxUncommittedBytes = 64 << 20 // of entries that are proposed and not committed
 	maxInflightAppends  = 256      // to one follower, not acknowledged
 )
 
@@ -130,7 +130,7 @@ func (m *member) startRaft() (err error) {
 		Applied:                   m.applied,
 		MaxSizePerMsg:             maxAppendBytes,
 		MaxCommittedSizePerReady:  4 << 20,
-		MaxUncommittedEntriesSize: 2 * maxUncommittedBytes, // the replica stops earlier
+		MaxUncommittedEntriesSize: maxUncommittedBytes, // the window stops earlier
 		MaxInflightMsgs:           maxInflightAppends,
 		MaxInflightBytes:          64 << 20,
 		CheckQuorum:               true,

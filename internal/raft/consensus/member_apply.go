@@ -92,4 +92,7 @@ func (m *member) answerCallers(answers []state.Answer) {
 		m.proposals.Unregister()
 		m.inbox.wake()
 	}
+	if m.leader == nil && m.proposals.Queued() > 0 { // the window has room again
+		m.inbox.wake()
+	}
 }

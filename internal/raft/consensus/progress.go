@@ -112,6 +112,7 @@ func (c *core) checkWrites(commitWait time.Duration) {
 		wait = 0
 	}
 	c.writeWait.Store(int64(wait))
+	c.noteReport(report{Overloaded: c.proposals.IsOverloaded(staleAfter)})
 }
 
 func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
@@ -133,7 +134,8 @@ func (m *member) checkCommits() time.Duration {
 	wait := now - l.waitingSince
 
 	l.proposed.add(notice{last, now}, m.applied)
-	long := l.proposed.age(m.applied, now)-wait >= staleAfter || l.uncommitted >= maxUncommittedBytes
+	oldest := max(l.queue.batches.Delay(time.Now()), l.proposed.age(m.applied, now))
+	long := oldest-wait >= staleAfter || m.proposals.IsOverloaded(staleAfter)
 	m.queued.Store(long && wait < staleAfter)
 	m.noteReport(report{Overloaded: m.queued.Load()})
 	return wait

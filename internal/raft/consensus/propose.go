@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kith-go/kith/internal/fair"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
@@ -12,7 +13,7 @@ import (
 
 // Propose proposes a command and returns its result when this node has applied it. It is sent again
 // when the leader changes, and applied once (S8). Propose blocks until there is a result, ctx ends,
-// or the replica does. It keeps nothing of cmd.
+// or the replica does. It keeps nothing of cmd. Under load it waits in the share of fair.Client(ctx).
 //
 // Errors are *outcome.Error with ErrTooLarge, ErrOverloaded, ErrNoQuorum while there is no leader,
 // the cause of ctx, ErrClosed or ErrStateLost. Their outcome is Unknown if the command was sent to
@@ -40,15 +41,11 @@ func (c *core) propose(ctx context.Context, cmd *statepb.Command) (*statepb.Resu
 	}
 
 	command := make([]byte, size, size+1+10)
-	_, err := cmd.MarshalToSizedBufferVT(command)
-	var call *proposal.Call
-	if err == nil {
-		call, err = c.proposals.Add(command)
-	}
-	if err != nil {
+	if _, err := cmd.MarshalToSizedBufferVT(command); err != nil {
 		return nil, c.failed(err, outcome.NotDone)
 	}
 
+	call := c.proposals.Add(command, proposal.ClassOf(cmd), fair.Client(ctx))
 	c.inbox.wake()
 	select {
 	case result, ok := <-call.Done():

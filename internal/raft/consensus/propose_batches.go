@@ -11,34 +11,13 @@ import (
 )
 
 const (
-	// maxEntryBytes is the size at which an entry takes no further batch.
+	// maxEntryBytes limits an entry of several batches.
 	maxEntryBytes = 1 << 20
 	// maxEntryDelay is how long batches wait for the entry in flight. One entry with everything
 	// that has arrived meanwhile is better than many small ones, which cost every voter a sync
 	// each. If the majority is farther away, entries overlap.
 	maxEntryDelay = 5 * time.Millisecond
 )
-
-// batchQueue contains the encoded batches of other nodes that the leader has not proposed yet.
-type batchQueue struct {
-	batches  [][]byte
-	bytes    int
-	commands int
-}
-
-func (q *batchQueue) push(batch []byte) {
-	q.batches = append(q.batches, batch)
-	q.bytes += len(batch)
-	q.commands += countCommands(batch)
-}
-
-func (q *batchQueue) pop() []byte {
-	batch := q.batches[0]
-	q.batches[0], q.batches = nil, q.batches[1:]
-	q.bytes -= len(batch)
-	q.commands -= countCommands(batch)
-	return batch
-}
 
 // proposeBatches proposes queued commands. Batches that other nodes have sent to a former leader
 // are dropped: they send them again to the next one.
@@ -55,7 +34,7 @@ func (m *member) proposeBatches(received [][]byte) {
 // and proposes the entries that are due.
 func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 	for _, b := range received {
-		if l.queue.bytes+len(b) <= maxUncommittedBytes { // otherwise its node sends it again
+		if l.queue.hasRoom(b) { // otherwise its node sends it again
 			l.queue.push(b)
 		}
 	}
@@ -64,7 +43,7 @@ func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 	}
 
 	for delay, ok := l.proposeDelay(); ok && delay == 0; delay, ok = l.proposeDelay() {
-		if !l.proposeEntry(l.nextEntry()) {
+		if batches := l.nextEntry(); len(batches) == 0 || !l.proposeEntry(batches) {
 			return
 		}
 	}
@@ -73,12 +52,14 @@ func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 // proposeDelay returns how long the leader waits before it proposes the next entry, and false if
 // there is none or raft accepts none.
 func (l *leader) proposeDelay() (time.Duration, bool) {
-	commands := l.queue.commands + l.proposals.Queued()
+	q, own := &l.queue, l.proposals.Queued()
 	switch {
-	case l.refused || l.uncommitted >= maxUncommittedBytes || len(l.queue.batches) == 0 && commands == 0:
+	case l.refused || own == 0 && q.next() == nil:
 		return 0, false
+	case q.batches.Bytes() >= q.entryBytes():
+		return 0, true
 	case l.inFlight == 0:
-		return l.batchDelay.remaining(l.clock(), commands), true
+		return l.batchDelay.remaining(l.clock(), q.commands+own), true
 	}
 	return max(0, maxEntryDelay-(l.clock()-l.proposedAt)), true
 }
@@ -106,24 +87,21 @@ func (m *member) registration() []byte {
 	return encoded
 }
 
-// nextEntry returns the batches of the next entry: of this node and of others, so that neither has
-// to wait for long. A registration has an entry of its own (S8).
-func (l *leader) nextEntry() (batches [][]byte) {
+// nextEntry returns the batches of the next entry, of this node and of others. There are none if the
+// window is full.
+func (l *leader) nextEntry() [][]byte {
 	q := &l.queue
-	l.ownEntry = len(q.batches) == 0
-	if len(q.batches) > 0 && isRegistration(q.batches[0]) {
-		return [][]byte{q.pop()}
-	}
-	if own := l.proposals.NextBatch(l.tick); own != nil {
-		// Last, because locks are granted in this order and the others were requested earlier.
+	l.ownEntry = q.batches.Len() == 0
+	// Last, because locks are granted in this order and the others were requested earlier.
+	for own := l.proposals.NextBatch(l.tick); own != nil; own = l.proposals.NextBatch(l.tick) {
 		q.push(own)
 	}
-	size, commands := 0, q.commands
-	for len(q.batches) > 0 && size < maxEntryBytes && !isRegistration(q.batches[0]) {
-		size += len(q.batches[0])
-		batches = append(batches, q.pop())
+
+	commands := q.commands
+	batches := q.take()
+	if len(batches) > 0 {
+		l.batchDelay.proposed(commands - q.commands)
 	}
-	l.batchDelay.proposed(commands - q.commands)
 	return batches
 }
 
@@ -152,15 +130,26 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	if err := l.member.node.Propose(data); err != nil {
 		l.log.Debug("raft refused a proposal", "error", err)
 		l.proposals.Retry(l.tick) // other nodes send theirs to the next leader
+		l.queue.refused()
 		l.refused = true
 		return false
 	}
 
 	l.leases.ending = nil
-	l.uncommitted += int64(len(data))
+	l.queue.proposed()
 	l.inFlight++
 	l.proposedAt = l.clock()
 	return true
+}
+
+// adaptWindows is called after this node has synced entries.
+func (m *member) adaptWindows(entries []*pb.Entry, took time.Duration) {
+	var bytes int64
+	for _, e := range entries {
+		bytes += entrySize(e)
+	}
+	m.proposals.Synced(bytes, took)
+	m.ifLeading(func(l *leader) { l.queue.window.Synced(bytes, took) })
 }
 
 // entryApplied accounts for an entry with commands, and notes the nodes that wait for it.
@@ -172,7 +161,9 @@ func (l *leader) entryApplied(e *pb.Entry, answers []state.Answer) {
 		return
 	}
 
-	l.uncommitted = max(0, l.uncommitted-int64(len(e.GetData())))
+	if len(e.GetData()) > 0 { // raft adds empty entries of its own
+		l.queue.applied()
+	}
 	if l.inFlight = max(0, l.inFlight-1); l.inFlight == 0 {
 		l.batchDelay.applied(l.clock(), l.queue.commands+l.proposals.Queued())
 	}

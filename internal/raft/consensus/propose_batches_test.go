@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/proposal"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtest/memdisk"
@@ -34,28 +35,53 @@ func checkNoStarvation(t *testing.T, clients, commandBytes int, theirs ...*state
 	const proposer = 5
 	r := &leader{core: newCore(Config{})}
 	r.proposals.ReplaceRegistration(proposer, 0)
+	var last []byte
 	for _, b := range theirs {
-		encoded, _ := b.MarshalVT()
-		r.queue.push(encoded)
+		last, _ = b.MarshalVT()
+		r.queue.push(last)
 	}
-	last := r.queue.batches[len(theirs)-1]
 
 	var answered uint64
 	for range 1000 {
-		for r.proposals.Queued() < clients {
-			if _, err := r.proposals.Add(make([]byte, commandBytes)); err != nil {
-				t.Fatal(err)
-			}
+		for r.proposals.Stats().Waiting < clients {
+			r.proposals.Add(make([]byte, commandBytes), proposal.Data, "")
 		}
 		if slices.ContainsFunc(r.nextEntry(), func(b []byte) bool { return bytes.Equal(b, last) }) {
 			return
 		}
-		for range clients - r.proposals.Queued() {
+		r.queue.proposed()
+		r.queue.applied()
+		for ; answered < r.proposals.Stats().Sent; answered++ {
 			r.proposals.Answer([]state.Answer{{Proposer: proposer, Seq: answered}})
-			answered++
 		}
 	}
 	t.Error("none of 1000 entries contains the other node's batch")
+}
+
+// A release passes the writes of other nodes, and never one that its own caller may have given up.
+func TestLeaderKeepsOrderOfEachNode(t *testing.T) {
+	var q batchQueue
+	for i, b := range []struct{ node, size uint64 }{{1, 100_000}, {1, 100_000}, {1, 10}, {2, 10}} {
+		fire := &statepb.Command_Fire{Fire: &statepb.Fire{Name: string(make([]byte, b.size))}}
+		encoded, _ := (&statepb.Batch{Proposer: b.node, Commands: []*statepb.Command{{Seq: uint64(i), Op: fire}}}).MarshalVT()
+		q.push(encoded)
+	}
+
+	var order []uint64
+	for range 4 {
+		for _, encoded := range q.take() {
+			var b statepb.Batch
+			if err := b.UnmarshalVT(encoded); err != nil {
+				t.Fatal(err)
+			}
+			order = append(order, b.Commands[0].Seq)
+		}
+		q.proposed()
+		q.applied()
+	}
+	if want := []uint64{3, 0, 1, 2}; !slices.Equal(order, want) {
+		t.Errorf("proposed %v, want %v", order, want)
+	}
 }
 
 type counter struct {

@@ -22,6 +22,7 @@ type MemberStatus = kithtype.ConsensusMember
 func (r *Replica) Status() Status {
 	s := r.currentStatus()
 	s.Members, s.Observers = slices.Clone(s.Members), r.Observers()
+	s.Queue = r.proposals.Stats()
 	r.role.completeStatus(&s)
 	return s
 }

@@ -23,7 +23,7 @@ func (p *Pending) Overdue(now uint64) uint64 {
 
 	s := &p.silence
 	switch {
-	case len(p.calls) > 0:
+	case len(p.calls)+p.waiting.len() > 0:
 		if s.pending = now; s.since == 0 {
 			s.since = max(now, 1)
 		}

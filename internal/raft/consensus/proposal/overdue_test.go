@@ -4,7 +4,7 @@ import "testing"
 
 // firstOverdue returns the tick at which calls become overdue if each is abandoned after the given
 // ticks, and repeated after a pause. It returns 0 if they do not.
-func firstOverdue(t *testing.T, size int, timeout, pause uint64) uint64 {
+func firstOverdue(size int, timeout, pause uint64) uint64 {
 	p := NewPending(1)
 	p.proposer = 1
 
@@ -15,10 +15,7 @@ func firstOverdue(t *testing.T, size int, timeout, pause uint64) uint64 {
 			if call != nil {
 				p.Abandon(call)
 			}
-			var err error
-			if call, err = p.Add(make([]byte, size)); err != nil {
-				t.Fatal(err)
-			}
+			call = p.Add(make([]byte, size), Data, "")
 			p.NextBatch(tick)
 		case timeout:
 			p.Abandon(call)
@@ -42,7 +39,7 @@ func TestOverdue(t *testing.T) {
 		{"calls that are repeated", 10, 10, 10, overdueTicks + 2},
 		{"rare calls", 10, 10, 2 * overdueTicks, 0},
 	} {
-		if got := firstOverdue(t, test.size, test.timeout, test.pause); got != test.want {
+		if got := firstOverdue(test.size, test.timeout, test.pause); got != test.want {
 			t.Errorf("%s: overdue at tick %d, want %d", test.name, got, test.want)
 		}
 	}

@@ -1,32 +1,31 @@
 // Package proposal keeps the commands that a node has proposed until it has their results. It
-// numbers them, encodes them in batches, and decides when they are sent again (S8). Time is counted
-// in ticks of the Raft loop.
+// chooses which to send next, numbers them, encodes them in batches, and decides when they are sent
+// again (S8). Retries count in ticks of the Raft loop.
+//
+// Only a [Window] of commands is in flight. The others wait on their node, where clients get equal
+// shares, locks pass keys, and a caller that gives up costs the cluster nothing.
 package proposal
 
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 const (
-	// maxCalls and maxCallBytes limit the pending proposals of a node; beyond them calls fail with
-	// ErrOverloaded. The window in which the state machine recognises repeated commands (S8) is not
-	// smaller.
-	maxCalls     = 8192
-	maxCallBytes = 64 << 20
 	// MaxCommandBytes is the size of the largest command. An entry, a frame and a raft message
 	// contain several.
 	MaxCommandBytes = 16 << 20
-	// MaxBatchBytes is the size at which a batch takes no further command.
+	// MaxBatchBytes limits a batch of several commands.
 	MaxBatchBytes = 512 << 10
 	// minRetryTicks is the shortest time before something without a result is sent again: one
 	// second.
@@ -35,7 +34,11 @@ const (
 
 // Call is a pending proposal.
 type Call struct {
-	seq     uint64
+	item   fair.Item[share, *Call]
+	urgent bool
+	flight Flight
+
+	seq     uint64 // valid once it was sent
 	command []byte // encoded
 	// done receives the result, or is closed after err was set.
 	done chan *statepb.Result
@@ -57,14 +60,20 @@ type Pending struct {
 	incarnation uint64
 	registering uint64 // tick of the last attempt to register, 0 if the next one is due
 
-	calls  map[uint64]*Call // by sequence number
-	low    uint64           // the lowest sequence number without a result
-	next   uint64           // that of the next call
-	queue  []*Call          // calls to send, by sequence number
-	bytes  int
-	closed error
+	waiting waiting
+	window  Window
+	calls   map[uint64]*Call // those that were sent, by sequence number
+	// abandoned calls were sent, and are never sent again. They fill the window until they have a
+	// result or count as lost.
+	abandoned map[uint64]*Call
+	low       uint64  // the lowest sequence number in calls
+	next      uint64  // that of the next call
+	queue     []*Call // calls to send again, by sequence number
+	batch     []*Call // reused by NextBatch
+	closed    error
 
-	tick uint64 // the latest that is known
+	answered time.Time // of the last result
+	tick     uint64    // the latest that is known
 	// latency is the recent time until a result, in ticks; follows slow ones at once and fast ones
 	// slowly.
 	latency uint64
@@ -72,7 +81,9 @@ type Pending struct {
 }
 
 // NewPending returns the proposals of a process that is not registered yet.
-func NewPending(incarnation uint64) *Pending { return &Pending{incarnation: incarnation} }
+func NewPending(incarnation uint64) *Pending {
+	return &Pending{incarnation: incarnation, calls: make(map[uint64]*Call), abandoned: make(map[uint64]*Call)}
+}
 
 // Done delivers the result. If the call fails instead, it is closed.
 func (c *Call) Done() <-chan *statepb.Result { return c.done }
@@ -83,54 +94,54 @@ func (c *Call) Err() error { return c.err }
 // Tries returns how often the command was sent. It is valid after Done has delivered or was closed.
 func (c *Call) Tries() int { return c.tries }
 
-// Add queues a command. It fails with outcome.ErrOverloaded, or with the error of Close. Its slice
-// must have room for the sequence number at the end.
-func (p *Pending) Add(command []byte) (*Call, error) {
-	c := &Call{done: make(chan *statepb.Result, 1), queued: true}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case p.closed != nil:
-		return nil, p.closed
-	case p.next-p.low >= maxCalls:
-		return nil, fmt.Errorf("%w: %d proposals are pending on this node", outcome.ErrOverloaded, maxCalls)
-	case p.bytes+len(command) > maxCallBytes:
-		return nil, fmt.Errorf("%w: proposals with %d bytes are pending on this node", outcome.ErrOverloaded, p.bytes)
+func (c *Call) fail(err error) {
+	c.err = err
+	close(c.done)
+}
+
+// number takes a call out of the waiting ones, to be sent. mu is held.
+func (p *Pending) number(c *Call, now time.Time) {
+	p.waiting.queueOf(c).Take(&c.item)
+	p.waiting.totals.Sent++
+	p.waiting.totals.WaitTime += now.Sub(c.item.Arrived)
+	if !c.urgent {
+		c.flight = p.window.Send(c.item.Size, now)
 	}
 
-	if p.calls == nil {
-		p.calls = make(map[uint64]*Call)
-	}
 	c.seq = p.next
 	p.next++
 	// Protobuf fields can have any order.
-	command = protowire.AppendTag(command, 1, protowire.VarintType)
-	c.command = protowire.AppendVarint(command, c.seq)
-	p.bytes += len(c.command)
+	c.command = protowire.AppendTag(c.command, 1, protowire.VarintType)
+	c.command = protowire.AppendVarint(c.command, c.seq)
 	p.calls[c.seq] = c
-	p.queue = append(p.queue, c)
-	return c, nil
 }
 
-// remove forgets a call, if it is pending. mu is held.
-func (p *Pending) remove(c *Call) bool {
-	if p.calls[c.seq] != c {
-		return false
-	}
+// remove forgets a call that was sent. mu is held.
+func (p *Pending) remove(c *Call) {
 	delete(p.calls, c.seq)
-	p.bytes -= len(c.command)
+	delete(p.abandoned, c.seq)
 	c.command = nil
 	for p.low < p.next && p.calls[p.low] == nil {
 		p.low++
 	}
-	return true
 }
 
-// Abandon forgets a canceled call, and returns whether it was ever sent.
+// Abandon forgets a canceled call, and returns whether it was ever sent. If not, it never will be.
 func (p *Pending) Abandon(c *Call) (sent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.remove(c)
+
+	if !c.urgent {
+		p.waiting.shared.GaveUp(&c.item, time.Now())
+	}
+	switch {
+	case c.item.Waits() && !mutation.Bug(mutation.SendWithdrawn):
+		p.waiting.queueOf(c).Remove(&c.item)
+		p.waiting.totals.Dropped++
+	case p.calls[c.seq] == c:
+		p.remove(c)
+		p.abandoned[c.seq] = c
+	}
 	return c.tries > 0
 }
 
@@ -140,14 +151,16 @@ func (p *Pending) Answer(answers []state.Answer) (known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known = true
+	now := time.Now()
 	for _, a := range answers {
 		if a.Registration != nil || a.Proposer != p.proposer {
 			continue
 		}
-		p.silence.since = 0
+		p.silence.since, p.answered = 0, now
 		known = known && a.Result.GetCode() != statepb.Result_UNKNOWN_PROPOSER
-		if c := p.calls[a.Seq]; c != nil {
+		if c := cmp.Or(p.calls[a.Seq], p.abandoned[a.Seq]); c != nil {
 			p.latency = max(p.tick-min(c.firstSent, p.tick), p.latency-p.latency/4)
+			p.window.Done(c.flight, now)
 			p.remove(c)
 			c.done <- a.Result
 		}
@@ -158,23 +171,35 @@ func (p *Pending) Answer(answers []state.Answer) (known bool) {
 	return known
 }
 
-// NextBatch returns queued commands as an encoded Batch of about maxBatchBytes, or nil.
+// NextBatch returns commands that may be sent now as an encoded Batch, or nil.
 func (p *Pending) NextBatch(tick uint64) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.queue = slices.DeleteFunc(p.queue, func(c *Call) bool { return p.calls[c.seq] != c })
-	if p.proposer == 0 || len(p.queue) == 0 {
+	if p.proposer == 0 || len(p.queue)+p.waiting.len() == 0 {
 		return nil
 	}
 
-	n, size := 0, 2*(1+binary.MaxVarintLen64)
-	for n < len(p.queue) && (n == 0 || size < MaxBatchBytes) {
-		size += len(p.queue[n].command) + 1 + binary.MaxVarintLen32
-		n++
+	calls, size, now := p.batch, 2*(1+binary.MaxVarintLen64), time.Now()
+	fits := func(c *Call) bool {
+		return c != nil && (len(calls) == 0 || size+len(c.command) <= min(p.window.Portion(), MaxBatchBytes))
+	}
+	add := func(c *Call) { calls, size = append(calls, c), size+len(c.command)+1+binary.MaxVarintLen32 }
+
+	for len(calls) < len(p.queue) && fits(p.queue[len(calls)]) {
+		add(p.queue[len(calls)])
+	}
+	p.queue = slices.Delete(p.queue, 0, len(calls))
+	for c := p.nextWaiting(now); len(p.queue) == 0 && fits(c); c = p.nextWaiting(now) {
+		p.number(c, now)
+		add(c)
+	}
+	if len(calls) == 0 {
+		return nil
 	}
 
 	batch := appendBatchHeader(make([]byte, 0, size), p.proposer, p.low)
-	for _, c := range p.queue[:n] {
+	for _, c := range calls {
 		batch = protowire.AppendTag(batch, 3, protowire.BytesType)
 		batch = protowire.AppendBytes(batch, c.command)
 		c.queued, c.lastSent = false, tick
@@ -182,7 +207,7 @@ func (p *Pending) NextBatch(tick uint64) []byte {
 			c.firstSent = tick
 		}
 	}
-	p.queue = slices.Delete(p.queue, 0, n)
+	p.batch = slices.Delete(calls, 0, len(calls))
 	p.silence.largest = max(p.silence.largest, len(batch))
 	return batch
 }
@@ -194,12 +219,15 @@ func appendBatchHeader(dst []byte, proposer, low uint64) []byte {
 	return protowire.AppendVarint(dst, low)
 }
 
-// Queued returns the number of commands to send, 0 if this node is not registered.
+// Queued returns the number of commands to send, 0 if none may be sent now.
 func (p *Pending) Queued() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.proposer == 0 {
 		return 0
+	}
+	if p.waiting.len() > 0 && p.nextWaiting(time.Now()) != nil {
+		return len(p.queue) + p.waiting.len()
 	}
 	return len(p.queue)
 }
@@ -217,12 +245,24 @@ func (p *Pending) RetryOverdue(now uint64) {
 	p.tick = now
 	wait := minRetryTicks + 2*p.latency
 	p.mu.Unlock()
-	p.requeue(func(c *Call) bool { return now-c.lastSent >= wait<<min(c.tries-1, 5) })
+	p.requeue(func(c *Call) bool {
+		if p.abandoned[c.seq] == c {
+			return now-c.lastSent >= wait
+		}
+		return now-c.lastSent >= wait<<min(c.tries-1, 5)
+	})
 }
 
 func (p *Pending) requeue(due func(*Call) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for _, c := range p.abandoned {
+		if due(c) {
+			p.window.Forget(c.flight)
+			p.remove(c)
+		}
+	}
+
 	before := len(p.queue)
 	for _, c := range p.calls {
 		if !c.queued && due(c) {
@@ -239,7 +279,7 @@ func (p *Pending) requeue(due func(*Call) bool) {
 func (p *Pending) IsWaiting() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.proposer == 0 || len(p.calls) > 0
+	return p.proposer == 0 || len(p.calls)+p.waiting.len() > 0
 }
 
 // Close fails all calls, and all later ones.
@@ -248,17 +288,18 @@ func (p *Pending) Close(err error) {
 	defer p.mu.Unlock()
 	if p.closed == nil {
 		p.closed = err
+		p.waiting.failAll(err)
 		p.fail(err, func(*Call) bool { return true })
 	}
 }
 
-// fail ends the calls that match. mu is held.
+// fail ends the calls that were sent and match. mu is held.
 func (p *Pending) fail(err error, match func(*Call) bool) {
 	for _, c := range p.calls {
 		if match(c) {
 			p.remove(c)
-			c.err = err
-			close(c.done)
+			p.window.Forget(c.flight)
+			c.fail(err)
 		}
 	}
 }

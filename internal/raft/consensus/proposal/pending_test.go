@@ -28,7 +28,7 @@ func decoded(t *testing.T, batch []byte) *statepb.Batch {
 }
 
 func registered() *Pending {
-	p := &Pending{incarnation: 7}
+	p := NewPending(7)
 	p.SetRegistration(&statepb.Registration{Member: 1, Incarnation: 7}, &statepb.Result{Revision: 42})
 	return p
 }
@@ -44,9 +44,7 @@ func answers(p *Pending, seqs ...uint64) []state.Answer {
 func TestNextBatch(t *testing.T) {
 	p := registered()
 	for _, k := range []string{"a", "b", "c"} {
-		if _, err := p.Add(encoded(t, k)); err != nil {
-			t.Fatal(err)
-		}
+		p.Add(encoded(t, k), Data, "")
 	}
 	b := decoded(t, p.NextBatch(1))
 	if b.GetProposer() != 42 || b.GetLow() != 0 || len(b.GetCommands()) != 3 {
@@ -67,7 +65,7 @@ func TestLowWaterMark(t *testing.T) {
 	p := registered()
 	var calls []*Call
 	for range 5 {
-		c, _ := p.Add(encoded(t, "x"))
+		c := p.Add(encoded(t, "x"), Data, "")
 		calls = append(calls, c)
 	}
 	p.NextBatch(1)
@@ -85,14 +83,11 @@ func TestLowWaterMark(t *testing.T) {
 	p.Answer(answers(p, 0, 1, 2)) // repeated results are ignored
 	p.Abandon(calls[3])
 	p.Abandon(calls[4])
-	if p.low != 5 || p.bytes != 0 {
-		t.Errorf("low is %d with %d bytes, want 5 with none", p.low, p.bytes)
+	if p.Answer(answers(p, 3, 4)); p.low != 5 || p.window.bytes != 0 {
+		t.Errorf("low is %d with %d bytes, want 5 with none", p.low, p.window.bytes)
 	}
-	c, _ := p.Add(encoded(t, "y"))
-	if c.seq != 5 {
-		t.Errorf("the next number is %d", c.seq)
-	}
-	if b := decoded(t, p.NextBatch(2)); b.GetLow() != 5 || len(b.GetCommands()) != 1 {
+	c := p.Add(encoded(t, "y"), Data, "")
+	if b := decoded(t, p.NextBatch(2)); b.GetLow() != 5 || c.seq != 5 || len(b.GetCommands()) != 1 {
 		t.Errorf("%v", b)
 	}
 }
@@ -101,10 +96,10 @@ func TestLowWaterMark(t *testing.T) {
 func TestRetryProposals(t *testing.T) {
 	p := registered()
 	for range 3 {
-		p.Add(encoded(t, "x"))
+		p.Add(encoded(t, "x"), Data, "")
 	}
 	p.NextBatch(5)
-	p.Add(encoded(t, "late"))
+	p.Add(encoded(t, "late"), Data, "")
 	p.Answer(answers(p, 1))
 	p.Retry(4)
 	if b := decoded(t, p.NextBatch(6)); len(b.GetCommands()) != 1 || b.GetCommands()[0].GetSeq() != 3 {
@@ -123,60 +118,31 @@ func TestRetryProposals(t *testing.T) {
 // abandon reports whether the command was ever sent.
 func TestAbandon(t *testing.T) {
 	p := registered()
-	before, _ := p.Add(encoded(t, "x"))
+	before := p.Add(encoded(t, "x"), Data, "")
 	if p.Abandon(before) {
 		t.Error("it was never sent")
 	}
-	if p.NextBatch(1) != nil && len(decoded(t, p.NextBatch(1)).GetCommands()) > 0 {
+	if p.NextBatch(1) != nil {
 		t.Error("an abandoned call was sent")
 	}
-	after, _ := p.Add(encoded(t, "y"))
+	after := p.Add(encoded(t, "y"), Data, "")
 	p.NextBatch(1)
 	if !p.Abandon(after) {
 		t.Error("it was sent")
 	}
 }
 
-func TestBounds(t *testing.T) {
-	p := registered()
-	for range maxCalls {
-		if _, err := p.Add(encoded(t, "x")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := p.Add(encoded(t, "x")); !errors.Is(err, outcome.ErrOverloaded) {
-		t.Errorf("one too many: %v", err)
-	}
-	big := registered()
-	for range maxCallBytes >> 20 {
-		big.Add(make([]byte, 1<<20, 1<<20+20))
-	}
-	if _, err := big.Add(make([]byte, 1<<20)); !errors.Is(err, outcome.ErrOverloaded) {
-		t.Errorf("too many bytes: %v", err)
-	}
-	n := 0
-	for batch := big.NextBatch(1); batch != nil; batch = big.NextBatch(1) {
-		n++
-		if len(batch) > 1<<20+64 {
-			t.Fatalf("a batch of %d bytes", len(batch))
-		}
-	}
-	if n < maxCallBytes>>20-1 {
-		t.Errorf("%d batches", n)
-	}
-}
-
 // If the cluster knows a later incarnation the node registers with a higher one, and ignores the
 // results of earlier registrations.
 func TestRegistration(t *testing.T) {
-	p := &Pending{incarnation: 7}
+	p := NewPending(7)
 	if incarnation, due := p.RegistrationDue(1); incarnation != 7 || !due {
 		t.Errorf("registers as %d: %v", incarnation, due)
 	}
 	if _, due := p.RegistrationDue(minRetryTicks); due {
 		t.Error("registers twice in a second")
 	}
-	if p.Add(encoded(t, "x")); p.NextBatch(1) != nil {
+	if p.Add(encoded(t, "x"), Data, ""); p.NextBatch(1) != nil {
 		t.Error("sends before it is registered")
 	}
 	p.SetRegistration(&statepb.Registration{Member: 3, Incarnation: 7}, &statepb.Result{Code: statepb.Result_STALE, Revision: 90})
@@ -199,9 +165,9 @@ func TestRegistration(t *testing.T) {
 // registration.
 func TestUnregister(t *testing.T) {
 	p := registered()
-	sentCall, _ := p.Add(encoded(t, "x"))
+	sentCall := p.Add(encoded(t, "x"), Data, "")
 	p.NextBatch(1)
-	queued, _ := p.Add(encoded(t, "y"))
+	queued := p.Add(encoded(t, "y"), Data, "")
 	p.Unregister()
 	if _, ok := <-sentCall.done; ok || !errors.Is(sentCall.err, outcome.ErrUnknown) {
 		t.Errorf("%v", sentCall.err)
@@ -214,7 +180,7 @@ func TestUnregister(t *testing.T) {
 	if _, ok := <-queued.done; ok || !errors.Is(queued.err, outcome.ErrClosed) {
 		t.Errorf("%v", queued.err)
 	}
-	if _, err := p.Add(nil); !errors.Is(err, outcome.ErrClosed) {
+	if err := p.Add(nil, Data, "").Err(); !errors.Is(err, outcome.ErrClosed) {
 		t.Error(err)
 	}
 }
@@ -232,13 +198,13 @@ func TestRetryOverdueProposals(t *testing.T) {
 		return n
 	}
 	p := registered()
-	p.Add(encoded(t, "x"))
+	p.Add(encoded(t, "x"), Data, "")
 	if n := count(p, 1, 20*minRetryTicks); n < 3 || n > 6 {
 		t.Errorf("sent %d times in 20 seconds", n)
 	}
 	p = registered()
-	p.Add(encoded(t, "slow"))
-	p.Add(encoded(t, "x"))
+	p.Add(encoded(t, "slow"), Data, "")
+	p.Add(encoded(t, "x"), Data, "")
 	p.RetryOverdue(1)
 	p.NextBatch(1)
 	p.RetryOverdue(1 + minRetryTicks - 1)

@@ -2,6 +2,7 @@ package proposal
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -56,12 +57,14 @@ func (p *Pending) SetRegistration(r *statepb.Registration, result *statepb.Resul
 // Unregister is called if the state machine does not know this node's registration any more. Calls
 // that were sent fail with ErrUnknown, the others wait for the next registration.
 func (p *Pending) Unregister() {
+	p.Retry(math.MaxUint64) // abandoned calls get no result any more
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.proposer = 0
 	p.incarnation++
 	p.fail(fmt.Errorf("%w: another process has registered as this node",
-		outcome.ErrUnknown), func(c *Call) bool { return c.tries > 0 })
+		outcome.ErrUnknown), func(*Call) bool { return true })
 }
 
 // MarkSkipped is called when an observer installs a snapshot.
@@ -69,7 +72,7 @@ func (p *Pending) MarkSkipped() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.calls {
-		c.skipped = c.tries > 0
+		c.skipped = true
 	}
 }
 

@@ -1,0 +1,140 @@
+package proposal
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	// SmallBytes is the size up to which a command or a batch counts as small.
+	SmallBytes = 4 << 10
+
+	minWindow     = 16 << 10
+	initialWindow = 64 << 10
+	maxWindow     = 32 << 20
+	// maxGrowth is how many times a window can be larger than what it has ever carried.
+	maxGrowth = 4
+	// After drainRounds rounds with a full window, one uses a quarter of it. That shows whether the
+	// latency without a queue has fallen.
+	drainRounds = 32
+	// slack is the queueing that is always allowed. It hides the jitter of a fast cluster.
+	slack = 25 * time.Millisecond
+	// syncsInLine is for how many fsyncs of others a command may wait in a busy cluster, however little
+	// is in flight. Up to plainSyncBytes, the time of an fsync hardly depends on its size.
+	syncsInLine    = 3
+	plainSyncBytes = 128 << 10
+)
+
+// Window limits the bytes in flight to those that are committed within a target time: one and a half
+// times the latency without a queue, plus a few fsyncs and slack. That keeps links and disks busy at
+// any distance, and a command that passes the waiting ones finds little in front of it.
+//
+// Each result shows a rate, and the window grows at once to what that rate carries in the target
+// time. It shrinks only after a whole round trip in which every result was late. If the cluster itself
+// has become slower, the window shrinks to its minimum, measures the new latency there, and grows again.
+//
+// The zero value is ready for use. It is not safe for concurrent use.
+type Window struct {
+	limit        int              // 0 means initialWindow
+	bytes, small int              // in flight: all, and those of small items
+	base         time.Duration    // the latency without a queue, 0 if it is unknown
+	syncs        [2]time.Duration // the last ones of this node
+	round        round
+	fullRounds   int
+}
+
+// round lasts until something that was sent during it has its result.
+type round struct {
+	number  uint64
+	fastest time.Duration // 0 before the first result
+	carried int           // the largest window that a result has justified
+	loaded  bool          // the window was used beyond its minimum
+	full    bool          // all of it was used
+}
+
+// Flight is an item that counts against a Window. The zero value counts nothing.
+type Flight struct {
+	size, ahead int
+	sent        time.Time
+	round       uint64
+	loaded      bool
+}
+
+func (w *Window) size() int { return cmp.Or(w.limit, initialWindow) }
+
+// hasRoom rounds the window to whole items. An item of any size fits beside few bytes.
+func (w *Window) hasRoom(size int) bool {
+	limit := w.size()
+	if w.fullRounds == drainRounds {
+		limit = max(limit/4, minWindow)
+	}
+	return w.bytes+min(size, w.bytes)/2 < limit
+}
+
+// Admits reports whether an item may be sent now. Small ones have a reserve.
+func (w *Window) Admits(size int) bool {
+	return w.hasRoom(size) || size <= SmallBytes && w.small < minWindow
+}
+
+// Portion returns how many bytes to send in one piece. If the whole window were one, only one link
+// or disk on its way would work at a time.
+func (w *Window) Portion() int { return max(w.size()/4, minWindow) }
+
+// Send counts an item until Done or Forget is called for it.
+func (w *Window) Send(size int, now time.Time) Flight {
+	loaded := minWindow <= w.bytes && w.hasRoom(size)
+	f := Flight{size: size, ahead: w.bytes, sent: now, round: w.round.number, loaded: loaded}
+	w.round.loaded = w.round.loaded || loaded
+	if w.bytes += size; size <= SmallBytes {
+		w.small += size
+	}
+	w.round.full = w.round.full || !w.hasRoom(size)
+	return f
+}
+
+// Forget ends a flight that gets no result.
+func (w *Window) Forget(f Flight) {
+	if w.bytes -= f.size; f.size <= SmallBytes {
+		w.small -= f.size
+	}
+}
+
+// Synced takes the time in which this node has stored so many bytes. Large writes cannot raise the
+// target, or a large window would justify itself.
+func (w *Window) Synced(bytes int64, took time.Duration) {
+	if bytes <= plainSyncBytes || took < w.syncs[1] {
+		w.syncs = [2]time.Duration{w.syncs[1], took}
+	}
+}
+
+// Done ends a flight that has its result, and adapts the window.
+func (w *Window) Done(f Flight, now time.Time) {
+	if f.size == 0 {
+		return
+	}
+	w.Forget(f)
+
+	r, took := &w.round, max(now.Sub(f.sent), 1)
+	r.fastest, r.loaded = min(cmp.Or(r.fastest, took), took), r.loaded || f.loaded
+	ends := f.round == r.number
+	if w.base == 0 || took < w.base || ends && !r.loaded {
+		w.base = r.fastest
+	}
+
+	target := w.base + w.base/2 + syncsInLine*min(w.syncs[0], w.syncs[1]) + slack
+	gain := float64(target) / float64(took)
+	if took < target { // without any queue, the window at least doubles
+		gain = max(gain, 1+float64(target-took)/float64(target-w.base))
+	}
+	carried := float64(f.ahead+f.size) * min(gain, maxGrowth)
+	r.carried = max(r.carried, int(min(carried, maxWindow)), minWindow)
+	if r.carried > w.size() || ends && r.fastest > target {
+		w.limit = r.carried
+	}
+	if ends {
+		if r.full || w.fullRounds == drainRounds {
+			w.fullRounds = (w.fullRounds + 1) % (drainRounds + 1)
+		}
+		*r = round{number: r.number + 1}
+	}
+}

@@ -1,0 +1,201 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
+)
+
+// bulkBytes take a tenth of a second on the links of withNarrowLinks.
+const bulkBytes = 20_000
+
+func withNarrowLinks(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster)) {
+	long.Test(t)
+	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+		c.Network().SetDefault(memnet.Conditions{Delay: time.Millisecond, Bandwidth: 10 * bulkBytes})
+		fn(t, c)
+	})
+}
+
+// startCallers repeats a call in 100 goroutines. They cancel it after timeout, without announcing a
+// deadline. stop returns the number of successes.
+func startCallers(t *testing.T, timeout time.Duration, call func(context.Context) error) (stop func() int64) {
+	load, end := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	var successes atomic.Int64
+	for i := range time.Duration(100) {
+		wg.Go(func() {
+			for time.Sleep(i * 10 * time.Millisecond); load.Err() == nil; time.Sleep(time.Millisecond) {
+				ctx, cancel := context.WithCancel(load)
+				timer := time.AfterFunc(timeout, cancel)
+				if call(ctx) == nil {
+					successes.Add(1)
+				}
+				timer.Stop()
+				cancel()
+			}
+		})
+	}
+
+	return func() int64 {
+		end()
+		wg.Wait()
+		return successes.Load()
+	}
+}
+
+func bulkWrite(n *kith.Node) func(context.Context) error {
+	value := randomBytes(bulkBytes)
+	return func(ctx context.Context) error {
+		_, err := n.KV().Set(ctx, "bulk", value)
+		return err
+	}
+}
+
+func TestBulkWriterSlowsOnlyItself(t *testing.T) {
+	for _, role := range []string{"leader", "follower", "observer"} {
+		t.Run(role, func(t *testing.T) {
+			withNarrowLinks(t, func(t *testing.T, c *kithtest.Cluster) {
+				writer := nodeByRole(t, c, role)
+				stop := startCallers(t, time.Minute, bulkWrite(writer))
+				time.Sleep(3 * time.Second)
+
+				var wg sync.WaitGroup
+				for _, n := range c.Nodes() {
+					wg.Go(func() {
+						ctx := withTimeout(t, 4*time.Second) // for five round trips, beside a queue of 10 s
+						_, setErr := n.KV().Set(ctx, "small", nil)
+						_, getErr := n.KV().Get(ctx, "small")
+						held, err := n.Lock(n.Name()).Acquire(ctx)
+						if err == nil {
+							err = held.Release(ctx)
+						}
+						if err := errors.Join(setErr, getErr, err); err != nil {
+							t.Errorf("%s: %v", n.Name(), err)
+						}
+					})
+				}
+				time.Sleep(4 * time.Second)
+				wg.Wait()
+
+				if s := writer.Status().Consensus; !s.Overloaded || s.Queue.Waiting < 80 || s.Queue.Delay < 5*time.Second {
+					t.Errorf("overloaded: %v, %+v", s.Overloaded, s.Queue)
+				}
+				if written := stop(); written < 50 {
+					t.Errorf("%d writes, where the links carry 70", written)
+				}
+			})
+		})
+	}
+}
+
+func TestShardMovesBesideBulkWriter(t *testing.T) {
+	withNarrowLinks(t, func(t *testing.T, c *kithtest.Cluster) {
+		from, to := nodeByRole(t, c, "follower"), awaitLeader(t, c)
+		started := make(chan error, 2)
+		own := func(ctx context.Context, s *shard.Shard) error {
+			j, err := shard.OpenJournal(ctx, s, func(last *string, event string) { *last = event })
+			if err == nil {
+				err = j.Append(ctx, strings.Repeat("x", bulkBytes))
+			}
+			started <- err
+			<-s.Draining()
+			return nil
+		}
+
+		first, stopFirst := context.WithCancel(t.Context())
+		go from.Shards("set", 1).Run(first, own)
+		<-started
+		go to.Shards("set", 1).Run(t.Context(), own)
+		defer startCallers(t, time.Minute, bulkWrite(to))()
+		time.Sleep(2 * time.Second)
+
+		began := time.Now()
+		stopFirst()
+		if err := <-started; err != nil || time.Since(began) > 4*time.Second {
+			t.Errorf("the move took %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+// Each kind of work has a capacity of ten calls per second, and gets 100.
+func TestRetriesKeepThroughput(t *testing.T) {
+	for _, kind := range []string{"writes", "functions"} {
+		t.Run(kind, func(t *testing.T) {
+			withNarrowLinks(t, func(t *testing.T, c *kithtest.Cluster) {
+				caller := nodeByRole(t, c, "follower")
+				call := bulkWrite(caller)
+				if kind == "functions" {
+					call = slowFunction(t, caller, awaitLeader(t, c))
+				}
+
+				stop := startCallers(t, time.Second, call)
+				time.Sleep(5 * time.Second)
+				patient := make(chan error)
+				go func() { patient <- call(withTimeout(t, 4*time.Second)) }()
+				time.Sleep(5 * time.Second)
+
+				if successes, err := stop(), <-patient; successes < 75 || err != nil {
+					t.Errorf("%d of 100 possible calls succeed; a patient one: %v", successes, err)
+				}
+				if err := call(withTimeout(t, time.Second)); err != nil {
+					t.Errorf("after the load: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func slowFunction(t *testing.T, caller, server *kith.Node) func(context.Context) error {
+	err := server.Handle("slow", func(context.Context, transport.Message) (transport.Message, error) {
+		time.Sleep(100 * time.Millisecond)
+		return transport.Message{}, nil
+	}, transport.Concurrency(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return func(ctx context.Context) error {
+		_, err := caller.Request(ctx, server.Name(), "slow", nil)
+		return err
+	}
+}
+
+func TestWithdrawnWritesAreNotDone(t *testing.T) {
+	withNarrowLinks(t, func(t *testing.T, c *kithtest.Cluster) {
+		n, errs := nodeByRole(t, c, "follower"), make([]error, 30)
+		var wg sync.WaitGroup
+		for i := range errs {
+			wg.Go(func() { _, errs[i] = n.KV().Set(withTimeout(t, time.Second), fmt.Sprint(i), randomBytes(bulkBytes)) })
+		}
+		wg.Wait()
+		time.Sleep(3 * time.Second)
+
+		var withdrawn uint64
+		for i, err := range errs {
+			if err != nil && outcome.Of(err) == outcome.NotDone {
+				withdrawn++
+				if _, err := n.KV().Get(t.Context(), fmt.Sprint(i)); !errors.Is(err, kv.ErrNotFound) {
+					t.Errorf("write %d is not done, and its key gives %v", i, err)
+				}
+			}
+		}
+		if dropped := n.Status().Consensus.Queue.Dropped; withdrawn < 10 || dropped != withdrawn {
+			t.Errorf("%d writes are not done, and %d count as dropped", withdrawn, dropped)
+		}
+	})
+}
