@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/fair"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -144,7 +145,8 @@ func (s journalStore) commit(ctx context.Context, all ...journal.Txn) (kv.TxnRes
 	for _, t := range all {
 		addTxn(txn, t)
 	}
-	return s.keys.Commit(ctx, txn)
+	// Each journal has its own share, so that a move waits neither for the program's keys nor for a busy shard.
+	return s.keys.Commit(fair.WithClient(ctx, all[0].Key), txn)
 }
 
 func addTxn(txn *kv.Transaction, t journal.Txn) {

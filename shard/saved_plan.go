@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/fair"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kv"
@@ -66,6 +67,7 @@ func (p *plan) onlyErrorsSince(earlier *plan) bool {
 // the key, so errors are only logged.
 func (m *localMember) save(ctx context.Context, p *plan) {
 	keys, key := kv.NewStore(m.set.manager.replica), savedPrefix+m.set.name
+	ctx = fair.WithClient(ctx, key) // it does not wait behind the program's keys
 
 	var err error
 	switch saved, exists := m.readSaved(); {

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/kith-go/kith/internal/fair"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 )
@@ -25,9 +27,10 @@ type Journal[State, Event any] struct {
 	stateMu sync.RWMutex
 	state   *State
 
-	mu      sync.Mutex // guards the next two fields
-	queue   []*pending[Event]
-	writing bool // the writer runs
+	mu       sync.Mutex // guards the next three fields
+	queue    []*pending[Event]
+	patience fair.Patience
+	writing  bool // the writer runs
 
 	// These belong to the writer.
 	log      *log
@@ -38,6 +41,7 @@ type Journal[State, Event any] struct {
 
 // pending is an event whose caller waits.
 type pending[Event any] struct {
+	queued  time.Time
 	data    []byte
 	event   Event // decoded from data
 	request Request
@@ -135,7 +139,7 @@ func (j *Journal[State, Event]) Do(ctx context.Context, event Event, r Request) 
 // Append is shard.Journal.Append. It returns the result of the event, or that of the first one with
 // the same request ID. The result is read-only.
 func (j *Journal[State, Event]) Append(ctx context.Context, event Event, r Request) ([]byte, error) {
-	p := &pending[Event]{request: r, done: make(chan error, 1)}
+	p := &pending[Event]{request: r, queued: time.Now(), done: make(chan error, 1)}
 	err := j.submit(ctx, p, event)
 	if err == nil {
 		return p.result, nil
@@ -196,6 +200,7 @@ func (j *Journal[State, Event]) withdraw(p *pending[Event]) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
+	j.patience.GaveUp(p.queued, time.Now())
 	i := slices.Index(j.queue, p)
 	if i >= 0 {
 		j.queue = slices.Delete(j.queue, i, i+1)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"runtime"
 	"slices"
 	"time"
@@ -89,16 +90,29 @@ func (j *Journal[State, Event]) take() []*pending[Event] {
 		return nil
 	}
 
-	n, size := 1, j.queue[0].size()
-	for ; n < len(j.queue); n++ {
-		if size += 1 + j.queue[n].size(); size > j.log.recordLimit {
-			break
-		}
+	if j.patience.NewestFirst(j.queue[0].queued, time.Now()) {
+		rest := len(j.queue) - j.fitting(slices.Backward(j.queue))
+		batch := slices.Clone(j.queue[rest:])
+		j.queue = slices.Delete(j.queue, rest, len(j.queue))
+		return batch
 	}
 
+	n := j.fitting(slices.All(j.queue))
 	batch := j.queue[:n:n]
 	j.queue = j.queue[n:]
 	return batch
+}
+
+// fitting returns how many of the events fit into a record. The first always does.
+func (j *Journal[State, Event]) fitting(events iter.Seq2[int, *pending[Event]]) (n int) {
+	size := 0
+	for _, p := range events {
+		if size += p.size(); n > 0 && size+n > j.log.recordLimit { // with a newline between any two
+			break
+		}
+		n++
+	}
+	return n
 }
 
 // process answers the callers of a batch. It returns the number of callers that are answered or wait.
