@@ -31,5 +31,13 @@ func (q *fifo[T]) pop() (v T, ok bool) {
 	return v, true
 }
 
+// popLast removes the last element of a queue that is not empty.
+func (q *fifo[T]) popLast() (v T) {
+	q.n--
+	last := &q.ring[(q.first+q.n)%len(q.ring)]
+	v, *last = *last, v
+	return v
+}
+
 // peek returns the first element of a queue that is not empty.
 func (q *fifo[T]) peek() T { return q.ring[q.first] }

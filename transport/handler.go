@@ -34,7 +34,8 @@ const (
 func Concurrency(n int) HandleOption { return func(o *handleOptions) { o.concurrency = n } }
 
 // Queue limits how many requests wait while Concurrency is reached; further ones fail with
-// ErrOverloaded. The default is 16,384. Streams are never queued.
+// ErrOverloaded. The default is 16,384. Streams are never queued. While callers give up waiting, the
+// newest request runs first, but never before an earlier message from Send.
 func Queue(n int) HandleOption { return func(o *handleOptions) { o.queue = n } }
 
 // Priority determines which handler Messenger.Call chooses: that with the lowest value. The default is 50.

@@ -1,10 +1,16 @@
 package transport
 
+import (
+	"time"
+
+	"github.com/kith-go/kith/internal/fair"
+)
+
 // scheduler decides which calls of a handler run, wait or are refused. It is not safe for concurrent
 // use.
 //
-// Calls are divided into lanes, and keep their order within one. With several lanes, none can take
-// all handlers or the whole queue; see [scheduler.hasRoom].
+// Calls are divided into lanes, and keep their order within one unless callers give up. With several
+// lanes, none can take all handlers or the whole queue; see [scheduler.hasRoom].
 type scheduler struct {
 	concurrency, queue int
 	running, waiting   int // calls of all lanes
@@ -17,6 +23,24 @@ type scheduler struct {
 type lane struct {
 	running int // calls that have begun and are not finished, including their answers
 	waiting fifo[*call]
+
+	patience fair.Patience
+	// ordered is how many calls at the front must leave before the last one-way message has. Nothing
+	// passes those, because their senders do not wait before they send more.
+	ordered int
+}
+
+// take removes the waiting call whose turn it is. One whose caller has gone is only refused, so it is
+// never passed.
+func (l *lane) take() *call {
+	oldest := l.waiting.peek()
+	if l.ordered == 0 && l.patience.NewestFirst(oldest.queued, time.Now()) && oldest.Err() == nil {
+		return l.waiting.popLast()
+	}
+
+	l.ordered = max(l.ordered-1, 0)
+	l.waiting.pop()
+	return oldest
 }
 
 // laneShare is how many times the free places one lane may use.
@@ -55,7 +79,10 @@ func (s *scheduler) enqueue(c *call) bool {
 	if c.lane.waiting.len() == 0 {
 		s.turns.push(c.lane)
 	}
-	c.lane.waiting.push(c)
+	c.queued = time.Now()
+	if c.lane.waiting.push(c); c.id == 0 {
+		c.lane.ordered = c.lane.waiting.len()
+	}
 	s.waiting++
 	return true
 }
@@ -64,6 +91,9 @@ func (s *scheduler) enqueue(c *call) bool {
 func (s *scheduler) finish(c *call) {
 	s.running--
 	c.lane.running--
+	if c.tooLate {
+		c.lane.patience.GaveUp(c.queued, time.Now())
+	}
 }
 
 // next returns a waiting call that runs now, nil if there is none. The lanes take turns.
@@ -80,7 +110,7 @@ func (s *scheduler) next() *call {
 			continue
 		}
 
-		c, _ := l.waiting.pop()
+		c := l.take()
 		if l.waiting.len() > 0 {
 			s.turns.push(l)
 		}

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestSchedulerShares(t *testing.T) {
@@ -71,6 +72,21 @@ func TestSchedulerRunsEveryCall(t *testing.T) {
 
 		if ended != accepted || s.waiting != 0 || s.running != 0 || s.turns.len() != 0 {
 			t.Fatalf("seed %d: %d of %d calls have ended: %+v", seed, ended, accepted, s)
+		}
+	}
+}
+
+// After a caller has given up the newest request is next, but it passes no one-way message.
+func TestSchedulerAfterCallerGaveUp(t *testing.T) {
+	s := scheduler{concurrency: 9, queue: 9, lanes: make([]lane, 1)}
+	s.lanes[0].patience.GaveUp(time.Now().Add(-time.Hour), time.Now())
+	for _, id := range []uint64{1, 0, 2, 3} {
+		s.enqueue(&call{id: id, lane: &s.lanes[0], callContext: callContext{parent: t.Context()}})
+	}
+
+	for _, want := range []uint64{1, 0, 3, 2} {
+		if got := s.next().id; got != want {
+			t.Fatalf("call %d runs, want %d", got, want)
 		}
 	}
 }

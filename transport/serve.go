@@ -21,6 +21,9 @@ type call struct {
 	request Message
 	size    int64   // of the body, while it is counted in Messenger.inbound
 	stream  *Stream // nil for requests
+
+	queued  time.Time // zero if it did not wait
+	tooLate bool      // it waited, and its caller left before the answer
 }
 
 // callKey finds the call that a context belongs to.
@@ -89,6 +92,7 @@ func (c *call) refuse(s status, text string) {
 // release frees what the call occupies. That comes before the answer, after which the peer
 // may send the next request, even with the same ID.
 func (c *call) release() {
+	c.tooLate = !c.queued.IsZero() && c.Err() != nil
 	if c.id != 0 {
 		c.conn.serving.remove(c.id)
 	}
