@@ -1,5 +1,26 @@
 // Package journal keeps the state of a shard in the cluster's keys, as a snapshot and the events
-// since. shard.OpenJournal is its public form, and docs/files.md describes the keys.
+// since. shard.OpenJournal is its public form.
+//
+// # Stored format
+//
+// Later releases read this layout. The keys of a shard begin with kith/journals/NAME/COUNT/INDEX/,
+// with NAME escaped like a segment of a URL. G and N have ten digits, and N counts from 0.
+//
+//	head          format=1 generation=G bytes=0000000020 crc32c=…: length and checksum of the snapshot
+//	G/snapshot/N  the state as JSON, in chunks of up to 256 KiB; generation 0 has no snapshot
+//	G/events/N    the events of one write, a JSON value on each line; empty lines are ignored
+//
+// A snapshot begins the next generation: one transaction writes its last chunks and the head, and
+// deletes the former generation. Keys of the generation after G belong to an unfinished snapshot or
+// import. A gap, any other key, a wrong checksum or a later format makes a journal unreadable.
+//
+// An event with a request ID is the line "#TIME HASH ID JSON", with tabs between the fields. TIME is
+// the journal's own time in milliseconds, and HASH the key's hash in hexadecimal. In a snapshot such
+// lines follow the state, with results in place of events. A line without an ID has the time of the
+// last forgotten request.
+//
+// While the count changes, kith/journals/NAME/0COUNT/reshard names the new count, whose journals are
+// incomplete.
 //
 // # Writes
 //
