@@ -37,6 +37,7 @@ type leader struct {
 	batchDelay  batchDelay
 	commitDelay commitDelay
 
+	reach   int // the voters that it reached at the last tick
 	leases  leases
 	crashes crashReports
 
@@ -126,6 +127,7 @@ func (l *leader) onTick() {
 	l.renewDeferred()
 	l.expireSessions()
 	l.judge()
+	l.watchReach()
 	l.controlMembers()
 	l.removeGoneObservers()
 	l.sendPaced()

@@ -50,6 +50,21 @@ func (b *moveBudget) delay(now time.Duration) time.Duration {
 	return moveDelays[min(moves, len(moveDelays)-1)]
 }
 
+// watchReach begins the comparison as soon as this node loses a voter, whose session is running out.
+// A later report decides. It is called on each tick.
+func (l *leader) watchReach() {
+	before := l.reach
+	if l.reach = l.links.count(l.links.mayReach); l.reach >= before {
+		return
+	}
+
+	for _, f := range l.followers {
+		if int(f.link.report.Reach) > l.reach {
+			f.betterSince = cmp.Or(f.betterSince, l.links.now)
+		}
+	}
+}
+
 // compareReach is called with each report of a member. steady is false if it follows a silence.
 func (l *leader) compareReach(f *follower, steady bool) {
 	own, committed := l.links.count(l.links.mayReach), f.committedAtReport

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// linkSilence is how long a member may be silent before its link counts as broken. Two rounds
-	// of a majority are added to it.
+	// linkSilence is how long a member may be silent before its link counts as broken. It is more
+	// where a majority is slow.
 	linkSilence = 1250 * time.Millisecond
 	// freshReport is the age up to which a report proves a link. It is less than linkSilence and
 	// does not grow, so no voter seems to reach a dead member that the leader has given up.
@@ -97,7 +97,7 @@ type peerLink struct {
 func (p *peer) sendsReports() bool { return p.link.incarnation != 0 && p.link.incarnation == p.newest }
 
 // patience returns how long a member may be silent.
-func (s *links) patience() time.Duration { return linkSilence + 2*s.timing.round() }
+func (s *links) patience() time.Duration { return max(linkSilence, freshReport+2*s.timing.round()) }
 
 func (s *links) silence(p *peer) time.Duration { return s.now - p.link.heard }
 
