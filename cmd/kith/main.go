@@ -156,7 +156,7 @@ keys, call functions on any node, and run other programs on as many replicas as 
 		a.getCommand(), a.setCommand(), a.rmCommand(), prefixFlag(a.lsCommand()), a.clearCommand(),
 		a.watchCommand(), a.fireCommand(), a.txnCommand(), a.syncCommand(),
 		a.lockCommand(), a.runCommand(), a.joinCommand(), a.shardsCommand(), a.servicesCommand(),
-		prefixFlag(a.locksCommand()), prefixFlag(a.groupsCommand()),
+		prefixFlag(a.locksCommand()), prefixFlag(a.groupsCommand()), prefixFlag(a.sessionsCommand()),
 		a.ownersCommand(), a.membersCommand(), a.explainCommand(), a.revokeCommand(),
 		a.callCommand(), a.functionsCommand(), a.serveCommand(), a.publishCommand(), prefixFlag(a.subscribeCommand()), a.pingCommand(), a.rttCommand(), a.infoCommand(),
 		a.doctorCommand(), a.eventsCommand(), a.uiCommand(),
