@@ -30,6 +30,8 @@ type Checkup struct {
 	// take. Their quota, LockLimit, is on top of StateLimit. Both are 0 if the node does not know them.
 	LockBytes uint64 `json:"lock_bytes,omitempty"`
 	LockLimit uint64 `json:"lock_limit,omitempty"`
+	// EventBytes is the part of LockBytes that gives way to locks: the events, from feature level 4 on.
+	EventBytes uint64 `json:"event_bytes,omitempty"`
 	// DiskFree is how many bytes the node can still write to the file system of its state
 	// directory, -1 if that is unknown.
 	DiskFree int64 `json:"disk_free"`
@@ -109,6 +111,7 @@ func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
 		StateLimit:      c.StateLimit,
 		LockBytes:       c.LockBytes,
 		LockLimit:       c.LockLimit,
+		EventBytes:      c.EventBytes,
 		DiskFree:        c.DiskFree,
 		OpenFiles:       c.OpenFiles,
 		MaxFiles:        c.MaxFiles,

@@ -44,6 +44,7 @@ func (n *Node) ShardStats() []shard.Stats { return n.shards.Stats() }
 // DrainShards makes the workers of all sets on a node hand their shards over, and keeps them from
 // getting others until [Node.UndrainShards], also after restarts. It works from any node, and needs
 // no message to the drained one. Shards stay where they run while the other workers are full or fail.
+// The mark ends when no peer, member or observer has had the name for 45 minutes.
 //
 // It blocks until the cluster has recorded that, or until ctx or the node ends. It does not wait for
 // the moves, which [Node.ShardSets] shows. Errors are [shard.ErrInvalid] if the cluster has no such

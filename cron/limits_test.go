@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/cron"
+	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
@@ -39,15 +40,15 @@ func (s *site) useUpSessions() {
 func (s *site) useUpSlots() {
 	s.t.Helper()
 	s.setLimits(kith.Limits{StateBytes: 1 << 20})
-	s.fillWithEvents()
+	s.fillWithSlots()
 }
 
-// fillWithEvents fills the quota of sessions, slots and events.
-func (s *site) fillWithEvents() {
+// fillWithSlots fills the quota of sessions and slots. It takes a node to fill the part of nodes.
+func (s *site) fillWithSlots() {
 	s.t.Helper()
-	for i, size := 0, 1000; size > 0; i++ {
-		name := fmt.Sprintf("%x%d%s", time.Now().Unix(), i, strings.Repeat("e", size-1))
-		if _, err := s.Nodes()[0].KV().Event(name).Fire(s.t.Context()); errors.Is(err, kv.ErrQuota) {
+	for i, size := 0, 1<<18; size > 0; i++ {
+		ballast := s.Nodes()[len(s.Nodes())-1].Group(fmt.Sprint("b", i))
+		if _, err := ballast.Join(s.t.Context(), group.Data(make([]byte, size))); errors.Is(err, kv.ErrQuota) {
 			size /= 4
 		} else {
 			must(s.t, err)

@@ -1593,6 +1593,7 @@ components:
         state_limit: {type: integer, format: int64, description: 'The quota of the state in bytes, 0 if the node does not know it'}
         lock_bytes: {type: integer, format: int64, description: 'The bytes of the state that locks, groups, shards, sessions and events take'}
         lock_limit: {type: integer, format: int64, description: 'Their quota, which is on top of `state_limit`'}
+        event_bytes: {type: integer, format: int64, description: The part of `lock_bytes` that gives way to locks.}
         disk_free: {type: integer, format: int64, description: 'How many bytes the node can still write to its disk, -1 if that is unknown'}
         open_files: {type: integer, description: 'How many file descriptors the process uses, 0 if that is unknown'}
         max_files: {type: integer, description: 'How many it may use, 0 if that is unknown'}

@@ -2,9 +2,12 @@ package kithtype
 
 // Limits bound what the cluster stores. They are part of the replicated state, so they are the same
 // on all nodes and survive restarts. When you set them, a zero field means the default.
+//
+// Clients cannot lock nodes out: however much they hold, nodes can take half of Sessions, of
+// QueueSlots and of the quota of locks in addition.
 type Limits struct {
 	// StateBytes is the quota of all keys and values, with 160 bytes on top for each key; the
-	// default is 1 GiB. Locks, groups, sessions and events may use an eighth of it in addition, so
+	// default is 1 GiB. Locks, groups and sessions may use an eighth of it in addition, so
 	// they work when the keys are at their quota. All of it is in the memory of every node.
 	StateBytes uint64 `json:"state_bytes"`
 	// KeyBytes bounds the name of a key. The default is 1 KiB, the maximum 16 KiB.
@@ -24,6 +27,7 @@ type Limits struct {
 	QueueSlots uint64 `json:"queue_slots"`
 	// Sessions bounds the open sessions. The default is 65536.
 	Sessions uint64 `json:"sessions"`
-	// Events bounds the events that are remembered. The default is 65536.
+	// Events bounds the events that are remembered. The default is 65536. The oldest ones are also
+	// forgotten when the quota of locks has no room for them.
 	Events uint64 `json:"events"`
 }

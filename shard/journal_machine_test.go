@@ -246,20 +246,27 @@ func TestCallByIndex(t *testing.T) {
 	})
 }
 
-// TestDeletionsPassAFullQuota: each shares its write with events that do not fit.
+// TestDeletionsPassAFullQuota: each shares its write with events that do not fit, and frees less
+// than its request ID takes.
 func TestDeletionsPassAFullQuota(t *testing.T) {
 	withService(t, 2, 1, func(t *testing.T, s *service) {
 		apply := func(n *notes, note string) int { n.add(note); return len(*n) }
 		held := s.hold("alpha")
 		m, err := shard.OpenMachine(t.Context(), held, apply)
 		for i := 0; i < 30 && err == nil; i++ {
-			_, err = m.Do(t.Context(), manyNotes(1)[0])
+			_, err = m.Do(t.Context(), "n")
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		m.Serve(nil)
+		if _, err := s.Node("alpha").KV().Set(t.Context(), "ballast", make([]byte, 2000)); err != nil {
+			t.Fatal(err)
+		}
 		s.setJournalLimits(kith.Limits{StateBytes: 1024})
+		if _, err := m.Do(t.Context(), "-"); err != nil { // replaces the records, which would make room
+			t.Fatal(err)
+		}
 
 		var wg sync.WaitGroup
 		for i := range 20 {
@@ -277,7 +284,7 @@ func TestDeletionsPassAFullQuota(t *testing.T) {
 
 		held.release()
 		s.setJournalLimits(kith.Limits{StateBytes: 1 << 20})
-		if n := len(notesOf(s.hold("alpha").open())); n != 25 {
+		if n := len(notesOf(s.hold("alpha").open())); n != 24 {
 			t.Errorf("%d notes are left", n)
 		}
 	})

@@ -81,7 +81,7 @@ func (s *Set) checkLimits(m *state.Machine, id uint64) error {
 		return nil
 	}
 
-	usage, needed := m.Usage(), setBytes(s.name, s.count, workers, node)
+	usage, needed := m.UsageFor(s.client), setBytes(s.name, s.count, workers, node)
 	others := usage.Other - group.Size() + s.manager.promisedBytes(m, group)
 	if free := usage.OtherQuota - reserve(usage) - others; needed > free {
 		const mebibyte = 1 << 20
@@ -149,7 +149,7 @@ func (m *localMember) watchQuota() {
 	}
 
 	var usage state.Usage
-	if m.replica.View(func(machine *state.Machine) { usage = machine.Usage() }) == nil {
+	if m.replica.View(func(machine *state.Machine) { usage = machine.UsageFor(m.set.client) }) == nil {
 		m.checkQuota(usage)
 	}
 	m.quotaChecked = time.Now()

@@ -116,7 +116,7 @@ func (m *localMember) run() {
 	defer context.AfterFunc(m.worker.ctx, m.mailbox.signal)()
 	defer context.AfterFunc(m.slot.Context(), m.mailbox.signal)()
 
-	drainedChanged, unsubscribe := m.replica.Subscribe(drainedPrefix)
+	drainedChanged, unsubscribe := m.replica.Subscribe(state.DrainedPrefix)
 	defer unsubscribe()
 	m.readDrained()
 

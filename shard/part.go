@@ -194,7 +194,7 @@ func (m *localMember) viewLock(p *part) (v lockView, ok bool) {
 			}
 			v = lockView{self: none, owner: find(owner), successor: find(successor), length: len(q.Slots), time: machine.Time()}
 			v.holderStarted = v.length > 0 && len(q.Slots[0].Data) > 0
-			v.usage = machine.Usage()
+			v.usage = machine.UsageFor(m.set.client)
 
 			if p.slot != nil {
 				v.self, _ = q.Find(p.slot.Token())

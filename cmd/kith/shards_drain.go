@@ -25,7 +25,7 @@ func (a *app) shardsDrainCommand() *cobra.Command {
 		Short: "move all shards away from a node",
 		Long: `Makes the workers of all sets on NODE hand their shards over, and waits until they have.
 It works through any agent. NODE gets no shards until "kith shards undrain", also after
-a restart.
+a restart. That ends 45 minutes after a peer was removed or an observer has stopped.
 
 A shard that no other worker can take stays where it runs. The exit code is 1 if
 NODE still has shards after --wait. It is drained all the same.`,

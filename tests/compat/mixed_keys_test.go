@@ -58,3 +58,19 @@ func (f *fleet) checkKeysAtLevel3(names []string) {
 		}
 	}
 }
+
+// checkReserve checks whether a drain mark passes a full quota, which takes feature level 4.
+func (f *fleet) checkReserve(want bool) {
+	f.t.Helper()
+	f.kith("set", "ballast", strings.Repeat("x", 1024))
+	f.kith("limits", "state_bytes=1KiB")
+	defer f.kith("limits", "state_bytes=1GiB")
+
+	poll(f.t, func() error { // a former observer is registered until its session ends
+		_, err := f.try("kith", "set", "kith/drained/gone", "", "--api", f.address("alpha"))
+		if want && err != nil || !want && !strings.Contains(fmt.Sprint(err), "quota") {
+			return fmt.Errorf("a drain mark at the quota: %v; want success: %v", err, want)
+		}
+		return nil
+	})
+}

@@ -25,8 +25,10 @@ const (
 )
 
 // previousIncludes reports whether the earlier release is this commit or a later one.
-func previousIncludes(commit string) bool {
-	return exec.Command("git", "merge-base", "--is-ancestor", commit, *previous).Run() == nil
+func previousIncludes(commit string) bool { return isAncestor(commit, *previous) }
+
+func isAncestor(commit, of string) bool {
+	return exec.Command("git", "merge-base", "--is-ancestor", commit, of).Run() == nil
 }
 
 // TestMixedFleet runs this release together with an earlier one.
@@ -68,6 +70,9 @@ func testFleetUpgrade(t *testing.T) {
 		if !previousIncludes(firstWithLevel3) {
 			f.checkKeysAtLevel2(order)
 		}
+		if isAncestor(*previous, firstWithLevel3) {
+			f.checkReserve(false)
+		}
 		f.stop[name]()
 		f.startNode("kith", name)
 		f.await("limits", "--api", f.address(name))
@@ -75,6 +80,7 @@ func testFleetUpgrade(t *testing.T) {
 		f.check(order)
 	}
 	f.checkKeysAtLevel3(order)
+	f.checkReserve(true)
 }
 
 // testMixedWorkers has workers of both releases share sets, with each release as the planner.

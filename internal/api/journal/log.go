@@ -97,9 +97,9 @@ func (l *log) amend(record []byte) error {
 	return l.verify()
 }
 
-// replace replaces the snapshot and all records by a new snapshot.
-func (l *log) replace(snapshot []byte) error {
-	if err := l.writeGeneration(snapshot, nil); err != nil {
+// replace replaces the snapshot and all records by a new snapshot. extra is as for writeGeneration.
+func (l *log) replace(snapshot []byte, extra ...Op) error {
+	if err := l.writeGeneration(snapshot, nil, extra...); err != nil {
 		return err
 	}
 
@@ -151,8 +151,9 @@ func (l *log) watched(t Txn) Txn {
 	return t
 }
 
-// writeGeneration replaces all keys by those of the next generation.
-func (l *log) writeGeneration(snapshot []byte, records [][]byte) error {
+// writeGeneration replaces all keys by those of the next generation. Its last transaction also has
+// the extra operations.
+func (l *log) writeGeneration(snapshot []byte, records [][]byte, extra ...Op) error {
 	if err := l.create(); err != nil {
 		return err
 	}
@@ -161,6 +162,7 @@ func (l *log) writeGeneration(snapshot []byte, records [][]byte) error {
 		return refused(err)
 	}
 	l.recordLimit = limits.chunk()
+	limits.TxnOps -= len(extra)
 
 	txns := l.keys.planGeneration(l.head.generation, snapshot, records, limits)
 	for _, ops := range txns[:len(txns)-1] {
@@ -171,7 +173,7 @@ func (l *log) writeGeneration(snapshot []byte, records [][]byte) error {
 	}
 
 	next := headOf(l.head.generation+1, snapshot)
-	if err := l.commit(append(txns[len(txns)-1], l.keys.setHead(next))...); err != nil {
+	if err := l.commit(slices.Concat(extra, txns[len(txns)-1], []Op{l.keys.setHead(next)})...); err != nil {
 		return err
 	}
 

@@ -23,6 +23,9 @@ const (
 	maxYields = 3
 )
 
+// borrow lets its transaction exceed the quota a little. Package state knows the key.
+var borrow = Op{Kind: OpGet, Key: "kith/reserve"}
+
 // run is the writer. It returns when there is nothing to do.
 func (j *Journal[State, Event]) run() {
 	var batch []*pending[Event]
@@ -314,9 +317,9 @@ func (j *Journal[State, Event]) rejectGrowth(batch []*pending[Event], refusal er
 	size, grows := sizeOf(state), make([]bool, len(batch))
 	_, err = watch(len(batch), func(i int) error {
 		p, room := batch[i], size
-		result, err := j.apply.encoded(state, p.data)
+		_, err := j.apply.encoded(state, p.data)
 		if p.label.id != "" {
-			room -= len(appendReceipts(nil, &receipt{p.label, result}))
+			room-- // only a deletion may borrow the room for its ID
 		}
 
 		size = sizeOf(state)
@@ -372,7 +375,11 @@ func (j *Journal[State, Event]) compact() {
 // While a snapshot is due and does not fit, the journal is crowded: more records would take the room
 // that the snapshot waits for.
 func (j *Journal[State, Event]) replace(state []byte, decoded *State, added []*receipt) error {
-	err := j.log.replace(appendReceipts(j.requests.appendTo(state), added...))
+	snapshot := appendReceipts(j.requests.appendTo(state), added...)
+	err := j.log.replace(snapshot)
+	if errors.Is(err, outcome.ErrQuota) && len(added) > 0 && len(state) < sizeOf(j.state) {
+		err = j.log.replace(snapshot, borrow) // the ID of a deletion may take more than that frees
+	}
 	j.log.clean()
 
 	j.crowded = errors.Is(err, outcome.ErrQuota) && j.log.isSnapshotDue()

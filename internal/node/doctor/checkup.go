@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
@@ -38,6 +39,9 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 	probes.Go(func() { diskFree = m.probeFiles(ctx, &found) })
 	probes.Go(func() { found.ReadWait = m.probeReadiness(ctx, &raft) })
 	probes.Go(func() { found.Join = m.Raft.CheckJoinAddrs(ctx) })
+	if raft.State == "leader" {
+		_ = m.Raft.View(func(machine *state.Machine) { found.Counts = countsOf(machine) }) // a leader has a state
+	}
 	f := m.settledFacts(ctx)
 	probes.Wait()
 

@@ -45,7 +45,9 @@ func (m *Monitor) facts() *health.Node {
 	f.Shards, _ = m.Shards.TroubledSets()
 	_ = m.Raft.View(func(machine *state.Machine) {
 		usage := machine.Usage()
-		f.StateLimit, f.LockBytes, f.LockLimit = uint64(usage.KeysQuota), uint64(usage.Other), uint64(usage.OtherQuota)
+		f.StateLimit, f.LockLimit = uint64(usage.KeysQuota), uint64(usage.OtherQuota)
+		f.LockBytes = uint64(machine.Size() - usage.Keys)
+		f.EventBytes = f.LockBytes - uint64(usage.Other)
 	})
 	return f
 }

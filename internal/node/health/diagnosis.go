@@ -57,6 +57,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.shards(n.Shards)
 	d.disks()
 	d.quota()
+	d.counts(n.Probes.Counts)
 
 	d.findings = d.findings.where(Finding.wrong) // one node cannot say that all is well
 }

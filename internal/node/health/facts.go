@@ -41,6 +41,7 @@ type Node struct {
 type Probes struct {
 	ReadWait   time.Duration // how long a read has waited in vain
 	FilesError string        // why the files could not be examined
+	Counts     Counts        // only the leader states them
 
 	// Sentences about Config.Join, the cluster key and its file, and those of Node.AddWarnings.
 	Join, Key, Warnings []string

@@ -128,7 +128,8 @@ func (d *diagnosis) quota() {
 			continue
 		}
 
-		d.lockQuota(n.LockBytes, n.LockLimit)
+		held := n.LockBytes - n.EventBytes
+		d.lockQuota(held, n.LockLimit)
 		if used -= min(n.LockBytes, used); used > limit/5*4 {
 			d.add(quotaLow, "", "the keys take %d of %d MiB, and writes fail at the limit", used>>20, limit>>20).
 				remedy(": delete some, or raise it with `kith limits state_bytes=%dMiB` if all nodes have the memory", limit>>19)
@@ -136,7 +137,7 @@ func (d *diagnosis) quota() {
 
 		locks := ""
 		if n.LockLimit > 0 { // older releases do not report it
-			locks = fmt.Sprintf(", locks and shards %d of %d MiB", n.LockBytes>>20, n.LockLimit>>20)
+			locks = fmt.Sprintf(", locks and shards %d of %d MiB", held>>20, n.LockLimit>>20)
 		}
 		d.fine(aboutQuota, "the keys take %d of %d MiB%s", used>>20, limit>>20, locks)
 		return
@@ -155,7 +156,8 @@ func (d *diagnosis) lockQuota(used, limit uint64) {
 	}
 	d.add(k, "", "locks, shards and sessions take %s of %s, an eighth of state_bytes, and new ones fail at the limit",
 		phrase.Size(int64(used)), phrase.Size(int64(limit))).
-		remedy(": raise it with `kith limits state_bytes=%dMiB`", 16*max(used, limit)>>20)
+		remedy(": look for a leak with `kith locks` and `kith sessions`, or raise it with `kith limits state_bytes=%dMiB`",
+			16*max(used, limit)>>20)
 }
 
 // baseMiB is what a node needs for the tail of its log, its history and its buffers.

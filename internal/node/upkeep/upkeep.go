@@ -1,6 +1,6 @@
 // Package upkeep keeps the parts of a running node in step: it passes on what gossip reports, keeps
-// the node's address correct, saves those of its peers, watches DNS, and finds observers that have
-// died.
+// the node's address correct, saves those of its peers, watches DNS, finds observers that have died,
+// and deletes the drain marks of nodes that are gone.
 package upkeep
 
 import (
@@ -49,5 +49,6 @@ func (n Node) Run(ctx context.Context) {
 	wg.Go(func() { n.greetObservers(ctx) })
 	wg.Go(func() { n.verifyObservers(ctx) })
 	wg.Go(func() { n.maintainAddress(ctx) })
+	wg.Go(func() { n.expireDrainMarks(ctx) })
 	n.watchGossip(ctx)
 }

@@ -18,7 +18,7 @@ import (
 // releases ignore it. The leader raises the level of the cluster when all members and observers have
 // supported a higher one for raiseAfter. Until then any node can return to the former release (S9).
 // The first observer, shard or command that needs a level ends the wait for that one: its program
-// cannot return to an earlier release anyway.
+// cannot return to an earlier release anyway. So does a command that fails without the reserves.
 const raiseAfter = 10 * time.Minute
 
 // supportedFeature returns the highest level that all members are known to support. One without a

@@ -76,7 +76,30 @@ func (m *member) obstacleTo(level uint64) (unknown *obstacle) {
 // does, and with ErrInvalid if a node is in the way.
 func (c *core) awaitFeature(ctx context.Context, cmd *statepb.Command) error {
 	level, what := state.RequiredFeature(cmd)
-	if level == 0 || c.Feature() >= level {
+	return c.awaitLevel(ctx, level, what)
+}
+
+// proposeWithReserves is propose. If a limit refuses the command for want of the reserves, it has
+// the feature level raised and proposes the command again. If a node is in the way, the refusal stands.
+func (c *core) proposeWithReserves(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
+	hadReserves := c.Feature() >= state.ReserveFeature
+	result, err := c.propose(ctx, cmd)
+
+	helps := false
+	switch code := result.GetCode(); code {
+	case statepb.Result_QUOTA, statepb.Result_TOO_MANY_SESSIONS, statepb.Result_QUEUE_FULL:
+		c.View(func(m *state.Machine) { helps = !hadReserves && m.ReservesMayAdmit(cmd, code) })
+	}
+
+	if helps && c.awaitLevel(ctx, state.ReserveFeature, "reserves") == nil {
+		return c.propose(ctx, cmd)
+	}
+	return result, err
+}
+
+// awaitLevel is awaitFeature for a level. what needs it, in the plural.
+func (c *core) awaitLevel(ctx context.Context, level uint64, what string) error {
+	if c.Feature() >= level {
 		return nil
 	}
 

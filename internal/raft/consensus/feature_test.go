@@ -130,3 +130,28 @@ func TestOldObserverKeepsFeature(t *testing.T) {
 		e.wantLevel(state.Feature)
 	})
 }
+
+// Beside an earlier release a limit refuses as it does there. Afterwards the refusal raises the level.
+func TestRefusalRaisesFeature(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		e := startAtLevel2(t, "c")
+		want := func(code statepb.Result_Code, cmd *statepb.Command, level uint64) {
+			t.Helper()
+			if result, err := e.running("o").Propose(t.Context(), cmd); err != nil || result.Code != code {
+				t.Errorf("got %v, %v; want %v", result, err, code)
+			}
+			e.wantLevel(level)
+		}
+
+		limits := &statepb.SetLimits{Limits: &statepb.Limits{StateBytes: 1024}}
+		want(statepb.Result_OK, &statepb.Command{Op: &statepb.Command_SetLimits{SetLimits: limits}}, 2)
+		want(statepb.Result_OK, put("data", strings.Repeat("x", 850)), 2)
+		want(statepb.Result_QUOTA, put(state.DrainedPrefix+"a", ""), 2)
+
+		e.run("crash c")
+		delete(e.supports, "c")
+		e.runAll("restart c", "wait 5s")
+		want(statepb.Result_QUOTA, put("more", ""), 2)
+		want(statepb.Result_OK, put(state.DrainedPrefix+"a", ""), state.ReserveFeature)
+	})
+}

@@ -30,7 +30,7 @@ func (c *core) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Resu
 	if err := c.awaitFeature(ctx, cmd); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, cmd)
+	return c.proposeWithReserves(ctx, cmd)
 }
 
 func (c *core) propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {

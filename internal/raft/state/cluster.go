@@ -90,6 +90,15 @@ func FindMember(c *statepb.Cluster, raftID uint64) *statepb.Member {
 
 func (m *Machine) member(raftID uint64) *statepb.Member { return FindMember(m.cluster, raftID) }
 
+// KnowsNode reports whether a peer, a member or an observer has this name.
+func (m *Machine) KnowsNode(name string) bool {
+	return hasName(m.cluster.Peers, name) || hasName(m.cluster.Members, name) || hasName(m.observers, name)
+}
+
+func hasName[T interface{ GetName() string }](list []T, name string) bool {
+	return slices.ContainsFunc(list, func(t T) bool { return t.GetName() == name })
+}
+
 // SessionOwner returns the name of the node that owns a session or opened it for a remote client, and the client's
 // ID, "" for the node's own. Both are "" if the session has ended, and the name is if the node is no longer a member.
 func (m *Machine) SessionOwner(session uint64) (node, client string) {
@@ -110,7 +119,7 @@ func (m *Machine) admit(a *statepb.Admit) *statepb.Result {
 			return &statepb.Result{Revision: m.revision, Member: member.RaftId}
 		}
 	}
-	if !slices.ContainsFunc(m.cluster.Peers, func(p *statepb.Peer) bool { return p.Name == a.Name }) {
+	if !hasName(m.cluster.Peers, a.Name) {
 		return m.refuse(statepb.Result_NOT_LISTED, "the cluster's peers list does not have %s", a.Name)
 	}
 	if len(m.cluster.Members) >= maxMembers {

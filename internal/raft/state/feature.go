@@ -9,13 +9,17 @@ import (
 // Feature is the newest feature level that this release can apply (S9). A release that adds a
 // command, a field or a rule to the log or to snapshots raises it, and uses the addition only in
 // clusters that have reached that level.
-const Feature = 3
+const Feature = 4
 
 // ObserverFeature is the feature level from which a cluster can have observers.
 const ObserverFeature = 2
 
 // PrefixFeature is the feature level from which transactions can have conditions on prefixes.
 const PrefixFeature = 3
+
+// ReserveFeature is the feature level from which nodes have a reserve of each limit, and old events
+// give way. It changes no format.
+const ReserveFeature = 4
 
 // RequiredFeature returns the feature level that a command needs, and what needs it, in the plural.
 // Below that level it must not be proposed, since it would halt nodes of earlier releases. It returns

@@ -96,7 +96,7 @@ func (m *Machine) Event(name string) uint64 {
 }
 
 // fire sets an event's revision. There is no command to delete events: when there are too
-// many, the one fired longest ago is forgotten.
+// many, the one fired longest ago is forgotten. See also trimEvents.
 func (m *Machine) fire(f *statepb.Fire) *statepb.Result {
 	if refused := m.checkName("event", f.Name); refused != nil {
 		return refused
@@ -107,13 +107,14 @@ func (m *Machine) fire(f *statepb.Fire) *statepb.Result {
 	}
 	if exists {
 		m.deleteEvent(f.Name)
-	} else if refused := m.checkOtherQuota(eventSize(f.Name)); refused != nil {
-		return refused
+	} else if !m.hasReserves() {
+		if refused := m.checkOtherQuota(eventSize(f.Name), true); refused != nil {
+			return refused
+		}
 	}
 	m.addEvent(f.Name, m.nextRevision())
 	for uint64(m.events.Len()) > m.limits.Events {
-		_, oldest, _ := m.eventsByRevision.Min()
-		m.deleteEvent(oldest)
+		m.forgetOldestEvent()
 	}
 	m.record(Change{Revision: m.revision, Kind: statepb.Change_FIRE, Name: f.Name, Previous: previous})
 	return m.ok()
@@ -122,13 +123,18 @@ func (m *Machine) fire(f *statepb.Fire) *statepb.Result {
 func (m *Machine) addEvent(name string, revision uint64) {
 	m.events.Set(name, revision)
 	m.eventsByRevision.Set(revision, name)
-	m.otherBytes += eventSize(name)
+	m.eventBytes += eventSize(name)
 }
 
 func (m *Machine) deleteEvent(name string) {
 	revision, _ := m.events.Delete(name)
 	m.eventsByRevision.Delete(revision)
-	m.otherBytes -= eventSize(name)
+	m.eventBytes -= eventSize(name)
+}
+
+func (m *Machine) forgetOldestEvent() {
+	_, oldest, _ := m.eventsByRevision.Min()
+	m.deleteEvent(oldest)
 }
 
 func eventSize(name string) int64 { return int64(len(name)) + eventOverhead }

@@ -17,10 +17,6 @@ const (
 	maxUnacknowledged  = 32 << 20 // bytes of such values stored for one proposer
 	maxMembers         = 1024
 
-	// Sessions, queues and events may take this part of state_bytes on top of it, and at least minOtherQuota.
-	otherQuotaShare = 8
-	minOtherQuota   = 1 << 20
-
 	// Charged for each in addition to its name and content: about its size in memory.
 	itemOverhead    = 160
 	slotOverhead    = 320
@@ -106,24 +102,6 @@ func (m *Machine) checkData(what string, data []byte) *statepb.Result {
 		return m.refuse(statepb.Result_TOO_LARGE, "%s: %d bytes, the limit value_bytes is %d", what, len(data), m.limits.ValueBytes)
 	}
 	return nil
-}
-
-// checkKeyQuota checks whether the keys may grow by so many bytes.
-func (m *Machine) checkKeyQuota(growth int64) *statepb.Result {
-	quota := int64(m.limits.StateBytes)
-	if growth <= 0 || m.keyBytes+growth <= quota {
-		return nil
-	}
-	return m.refuse(statepb.Result_QUOTA, "keys use %d bytes; %d more would exceed state_bytes, %d", m.keyBytes, growth, quota)
-}
-
-// checkOtherQuota checks whether sessions, queues and events may grow by so many bytes.
-func (m *Machine) checkOtherQuota(growth int64) *statepb.Result {
-	quota := max(int64(m.limits.StateBytes)/otherQuotaShare, minOtherQuota)
-	if growth <= 0 || m.otherBytes+growth <= quota {
-		return nil
-	}
-	return m.refuse(statepb.Result_QUOTA, "locks, groups, sessions and events use %d bytes; %d more would exceed their part of state_bytes, %d", m.otherBytes, growth, quota)
 }
 
 // nameError is checkName for restored and bootstrapped state, without a limit.

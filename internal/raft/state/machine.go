@@ -21,8 +21,10 @@ type Machine struct {
 	revision, time uint64
 
 	// keyBytes and otherBytes are charged against separate quotas: locks and elections
-	// work while the keys are at theirs. otherBytes is that of sessions, queues and events.
+	// work while the keys are at theirs. otherBytes is that of sessions and queues.
 	keyBytes, otherBytes int64
+	nodeBytes            int64 // the part of otherBytes that is not of clients
+	eventBytes           int64
 
 	cluster *statepb.Cluster // replaced, never modified: snapshots share it
 	limits  *statepb.Limits  // with defaults filled in
@@ -154,6 +156,7 @@ func (m *Machine) applyEntry(e *statepb.Entry) {
 			m.register(b.Registration)
 		}
 	}
+	m.trimEvents()
 	m.history.trim(m.limits)
 }
 
@@ -227,7 +230,7 @@ func (m *Machine) Revision() uint64 { return m.revision }
 func (m *Machine) Time() uint64 { return m.time }
 
 // Size returns the size of the state in bytes, as charged against the quotas.
-func (m *Machine) Size() int64 { return m.keyBytes + m.otherBytes }
+func (m *Machine) Size() int64 { return m.keyBytes + m.otherBytes + m.eventBytes }
 
 // Counts are numbers of things in the state.
 type Counts struct {

@@ -103,9 +103,10 @@ func (q Queue) insertPosition(precedence uint64) int {
 // queue is a queue in the state. It has at least one slot: empty queues are deleted.
 type queue struct {
 	Queue
-	epoch   uint64 // the machine's when the queue was created or copied
-	waiting int    // slots that do not hold, as counted in Machine.waiting
-	granted int    // slots at the head that noteGrants has seen
+	epoch     uint64 // the machine's when the queue was created or copied
+	waiting   int    // slots that do not hold, as counted in Machine.waiting
+	granted   int    // slots at the head that noteGrants has seen
+	nodeSlots int    // slots that are not of clients
 
 	withdrawals withdrawals // snapshots do not read them
 }
@@ -148,8 +149,8 @@ func (m *Machine) mutableQueue(kind statepb.QueueName_Kind, name string) *queue 
 		return q
 	}
 	if exists {
-		q = &queue{Queue: q.Queue, epoch: m.epoch, waiting: q.waiting, granted: q.granted, withdrawals: q.withdrawals}
-		q.Slots = slices.Clone(q.Slots)
+		q = new(*q)
+		q.epoch, q.Slots = m.epoch, slices.Clone(q.Slots)
 	} else {
 		q = &queue{Queue: Queue{Kind: kind, Name: name}, epoch: m.epoch}
 		m.otherBytes += queueSize(name)
@@ -167,7 +168,7 @@ func (m *Machine) insertSlot(q *queue, i int, s *Slot) {
 	q.Slots = slices.Insert(q.Slots, i, s)
 	owner, _ := m.sessions.Get(s.Session)
 	owner.addSlot(slotKey{q.Kind, q.Name, s.Member}, s.Token)
-	m.otherBytes += s.size()
+	m.chargeSlot(q, owner.Session, s, 1)
 }
 
 // removeSlots removes the first count slots in q[from:] that match, and the queue if it is empty
@@ -186,10 +187,9 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 		if len(kept) < q.granted {
 			q.granted--
 		}
-		m.otherBytes -= s.size()
-		if owner, ok := m.sessions.Get(s.Session); ok {
-			delete(owner.slots, slotKey{q.Kind, q.Name, s.Member})
-		}
+		owner, _ := m.sessions.Get(s.Session)
+		delete(owner.slots, slotKey{q.Kind, q.Name, s.Member})
+		m.chargeSlot(q, owner.Session, s, -1)
 		if !last {
 			q.withdrawals.add(Withdrawal{Revision: m.revision, Token: s.Token, Removed: true})
 		}
@@ -276,10 +276,10 @@ func (m *Machine) enter(e *statepb.Enter) *statepb.Result {
 			return m.notHeld(q)
 		}
 	}
-	if uint64(len(q.Slots)) >= m.limits.QueueSlots {
+	if m.isFull(m.slotGauge(e.Queue), s.isClient()) {
 		return m.refuse(statepb.Result_QUEUE_FULL, "the queue has %d slots", len(q.Slots))
 	}
-	if refused := m.checkOtherQuota(size); refused != nil {
+	if refused := m.checkOtherQuota(size, s.isClient()); refused != nil {
 		return refused
 	}
 	if mutation.Bug(mutation.TokenReused) && i == 0 {
@@ -381,16 +381,18 @@ func (m *Machine) updateSlot(u *statepb.UpdateSlot) *statepb.Result {
 		return refused
 	}
 	s := *q.Slots[i]
-	if refused := m.checkOtherQuota(int64(len(u.Data) - len(s.Data))); refused != nil {
+	owner, _ := m.Session(s.Session)
+	growth := int64(len(u.Data) - len(s.Data))
+	if refused := m.checkOtherQuota(growth, owner.isClient()); refused != nil {
 		return refused
 	}
 	s.Data = u.Data
+	m.charge(owner, growth)
 	return m.replaceSlot(q, i, &s)
 }
 
 func (m *Machine) replaceSlot(q Queue, i int, s *Slot) *statepb.Result {
 	s.Revision = m.nextRevision()
-	m.otherBytes += s.size() - q.Slots[i].size()
 	changed := m.mutableQueue(q.Kind, q.Name)
 	if s.Revoked && !changed.Slots[i].Revoked {
 		changed.withdrawals.add(Withdrawal{Revision: s.Revision, Token: s.Token})

@@ -20,6 +20,8 @@ type Session struct {
 
 func (s *Session) size() int64 { return int64(len(s.Client)) + sessionOverhead }
 
+func (s *Session) isClient() bool { return s.Client != "" }
+
 // session is a session with the names of what it owns. Snapshots share it and read only
 // Session, which is never modified.
 type session struct {
@@ -142,11 +144,11 @@ func (m *Machine) openSession(o *statepb.OpenSession) *statepb.Result {
 	if o.TtlMs < l.MinTtlMs || o.TtlMs > l.MaxTtlMs {
 		return m.refuse(statepb.Result_INVALID, "ttl_ms: %d is not between %d and %d", o.TtlMs, l.MinTtlMs, l.MaxTtlMs)
 	}
-	if uint64(m.sessions.Len()) >= l.Sessions {
+	s := Session{Member: o.Member, Client: o.Client, TTL: o.TtlMs}
+	if m.isFull(m.sessionGauge(), s.isClient()) {
 		return m.refuse(statepb.Result_TOO_MANY_SESSIONS, "%d are open", m.sessions.Len())
 	}
-	s := Session{Member: o.Member, Client: o.Client, TTL: o.TtlMs}
-	if refused := m.checkOtherQuota(s.size()); refused != nil {
+	if refused := m.checkOtherQuota(s.size(), s.isClient()); refused != nil {
 		return refused
 	}
 	s.ID = m.nextRevision()
@@ -156,7 +158,7 @@ func (m *Machine) openSession(o *statepb.OpenSession) *statepb.Result {
 
 func (m *Machine) addSession(s Session) {
 	m.sessions.Set(s.ID, &session{Session: s})
-	m.otherBytes += s.size()
+	m.charge(s, s.size())
 	if s.Client == "" {
 		m.nodeSessions[s.Member] = append(m.nodeSessions[s.Member], s.ID) // the highest so far
 	} else {
@@ -196,7 +198,7 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 		}
 	}
 	m.sessions.Delete(id)
-	m.otherBytes -= s.size()
+	m.charge(s.Session, -s.size())
 	if s.Client != "" {
 		m.clientSessions.Delete(s.Client)
 	} else {

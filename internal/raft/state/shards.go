@@ -10,6 +10,10 @@ import (
 // Package remote hides the queues of handles under it, too.
 const ShardPrefix = "kith/shards/"
 
+// DrainedPrefix and the name of a node are the key that marks the node as drained. The value is
+// empty. A key outlasts the workers of the node, and needs no help from it.
+const DrainedPrefix = "kith/drained/"
+
 // shardHistoryFeature is the feature level from which the history leaves them out (S9).
 const shardHistoryFeature = 2
 
@@ -32,27 +36,6 @@ func ShardOfLock(name string) (set string, index int, ok bool) {
 }
 
 func isShardQueue(name string) bool { return strings.HasPrefix(name, ShardPrefix) }
-
-// Usage is what the state takes of its two quotas, in bytes.
-type Usage struct {
-	Keys, KeysQuota int64
-	// Other is the size of sessions, queues and events.
-	Other, OtherQuota int64
-}
-
-// Usage returns what the state takes of its quotas.
-func (m *Machine) Usage() Usage {
-	quota := int64(m.limits.StateBytes)
-	return Usage{
-		Keys:       m.keyBytes,
-		KeysQuota:  quota,
-		Other:      m.otherBytes,
-		OtherQuota: max(quota/otherQuotaShare, minOtherQuota),
-	}
-}
-
-// StateBytesFor returns the value of state_bytes that gives sessions, queues and events this quota.
-func StateBytesFor(otherQuota int64) int64 { return otherQuota * otherQuotaShare }
 
 // QueueBytes returns what a queue takes of the quota, from the length of its name, the number of its
 // slots, and the length of their member names and data together.

@@ -37,9 +37,10 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int) *statepb.Result {
 		run.rollBack()
 		return m.refuse(statepb.Result_TOO_LARGE, "it would return values of %d bytes, and may return %d", run.read, maxRead)
 	}
-	if growth := m.keyBytes - before; growth > 0 && m.keyBytes > int64(m.limits.StateBytes) {
+	if growth := m.keyBytes - before; growth > 0 && !m.keysFit(ops) {
 		run.rollBack()
-		return m.checkKeyQuota(growth)
+		return m.refuse(statepb.Result_QUOTA, "keys use %d bytes; %d more would exceed state_bytes, %d",
+			m.keyBytes, growth, m.limits.StateBytes)
 	}
 	run.commit()
 	result.Revision = m.revision

@@ -214,7 +214,7 @@ func TestQuota(t *testing.T) {
 	s := f.session(1, "")
 	token := f.ok(enter(&statepb.Enter{Queue: groupNamed("g"), Session: s, Member: "m", Data: []byte(big)})).Token
 	f.ok(fireIf("e", 0))
-	full := strings.Repeat("v", int(minOtherQuota-f.m.otherBytes)-slotOverhead-1)
+	full := strings.Repeat("v", int(minOtherQuota-f.m.Usage().Other)-slotOverhead-1)
 	f.ok(enter(&statepb.Enter{Queue: groupNamed("g"), Session: s, Member: "1", Data: []byte(full)}))
 	before := f.bytes()
 	for _, c := range []*statepb.Command{

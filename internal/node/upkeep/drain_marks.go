@@ -1,0 +1,69 @@
+package upkeep
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kv"
+)
+
+const (
+	// markLife is how long a drain mark outlasts its node. The cluster cannot tell an observer that
+	// restarts from one that is gone.
+	markLife = 45 * time.Minute
+	// markRound is the time between two looks at the marks.
+	markRound = 15 * time.Second
+)
+
+// drainMark is one version of the key that marks a node as drained.
+type drainMark struct {
+	node     string
+	revision kv.Revision
+}
+
+// expireDrainMarks deletes the marks of nodes that have been gone for markLife. Every node counts,
+// so that a change of leader costs no time. Time without a leader does not count, because no node
+// can return then.
+func (n Node) expireDrainMarks(ctx context.Context) {
+	var gone map[drainMark]time.Duration
+	for wakeup.Sleep(ctx, markRound) {
+		status := n.Raft.Status()
+		if status.Leader == "" {
+			continue
+		}
+
+		before := gone
+		gone = make(map[drainMark]time.Duration)
+		for _, mark := range n.orphanedMarks() {
+			gone[mark] = before[mark] + markRound
+			if gone[mark] > markLife && status.State == "leader" {
+				n.deleteMark(ctx, mark)
+			}
+		}
+	}
+}
+
+// orphanedMarks returns the marks whose nodes the local state does not have.
+func (n Node) orphanedMarks() (marks []drainMark) {
+	_ = n.Raft.View(func(m *state.Machine) { // without a state there are none
+		for item := range m.Range(state.DrainedPrefix, "") {
+			if node := strings.TrimPrefix(item.Key, state.DrainedPrefix); !m.KnowsNode(node) {
+				marks = append(marks, drainMark{node, kv.Revision(item.Revision)})
+			}
+		}
+	})
+	return marks
+}
+
+// deleteMark deletes a mark unless it was set again. After an error, the next round tries again.
+func (n Node) deleteMark(ctx context.Context, mark drainMark) {
+	ctx, cancel := context.WithTimeout(ctx, markRound)
+	defer cancel()
+
+	if _, err := kv.NewStore(n.Raft).Delete(ctx, state.DrainedPrefix+mark.node, kv.IfRevision(mark.revision)); err == nil {
+		n.Log.Info("deleted the drain mark of a node that is gone", "drained", mark.node)
+	}
+}

@@ -1,0 +1,185 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// From ReserveFeature on, nothing that a program leaves behind locks the nodes out:
+//
+//   - Clients can fill the limits on sessions, on the slots of a queue and on their bytes, but no
+//     more than half of each limit counts against nodes.
+//   - Events use the room that sessions and queues leave, and the oldest ones give way.
+//   - The keys with which kith steers itself have room beyond the quota of keys.
+//
+// The reserves are on top of the limits, so they also help a cluster that was full before.
+
+// These constants decide what a command does: changing one takes a new feature level (S9).
+const (
+	// Sessions and queues may take this part of state_bytes on top of it, and at least minOtherQuota.
+	otherQuotaShare = 8
+	minOtherQuota   = 1 << 20
+	// Events keep this part of that quota when sessions and queues have filled it.
+	eventShare = 8
+
+	// keyReserve is how many bytes control keys may exceed state_bytes.
+	keyReserve = 1 << 20
+	// A transaction that reads borrowKey may use half of keyReserve. Journals do that for the
+	// request IDs of events that make their state smaller.
+	borrowKey = "kith/reserve"
+)
+
+// isControlKey reports whether a key is a drain mark, a retry or a plan of shards, or the status
+// of backups.
+func isControlKey(key string) bool {
+	under := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
+	return under(DrainedPrefix) || under("kith/retries/") || under("kith/plans/") || key == "kith/backup"
+}
+
+// reserveOf returns how many bytes the operations of a transaction may exceed state_bytes.
+func reserveOf(ops []*statepb.Op) int64 {
+	setsData := func(op *statepb.Op) bool { return op.Kind == statepb.Op_SET && !isControlKey(op.Key) }
+	borrows := func(op *statepb.Op) bool { return op.Kind == statepb.Op_GET && op.Key == borrowKey }
+
+	switch {
+	case !slices.ContainsFunc(ops, setsData):
+		return keyReserve
+	case slices.ContainsFunc(ops, borrows):
+		return keyReserve / 2
+	}
+	return 0
+}
+
+func (m *Machine) hasReserves() bool { return m.cluster.Feature >= ReserveFeature }
+
+// keysFit reports whether the keys may be as large as these operations have made them.
+func (m *Machine) keysFit(ops []*statepb.Op) bool {
+	excess := m.keyBytes - int64(m.limits.StateBytes)
+	return excess <= 0 || m.hasReserves() && excess <= reserveOf(ops)
+}
+
+// gauge is the use of a limit that nodes and clients share.
+type gauge struct{ all, nodes, limit int64 }
+
+// against returns how much counts against a client or a node, from ReserveFeature on.
+func (g gauge) against(client bool) int64 {
+	if client {
+		return g.all
+	}
+	return min(g.all, g.nodes+(g.limit+1)/2)
+}
+
+func (m *Machine) sessionGauge() gauge {
+	all := int64(m.sessions.Len())
+	return gauge{all: all, nodes: all - int64(m.clientSessions.Len()), limit: int64(m.limits.Sessions)}
+}
+
+func (m *Machine) slotGauge(name *statepb.QueueName) gauge {
+	g := gauge{limit: int64(m.limits.QueueSlots)}
+	if q, ok := m.queues[name.GetKind()].Get(name.GetName()); ok {
+		g.all, g.nodes = int64(len(q.Slots)), int64(q.nodeSlots)
+	}
+	return g
+}
+
+func (m *Machine) byteGauge() gauge {
+	quota := max(int64(m.limits.StateBytes)/otherQuotaShare, minOtherQuota)
+	return gauge{all: m.otherBytes, nodes: m.nodeBytes, limit: quota}
+}
+
+// isFull reports whether a limit on a number has no room for one more of a client or a node.
+func (m *Machine) isFull(g gauge, client bool) bool {
+	return g.all >= g.limit && (!m.hasReserves() || g.against(client) >= g.limit)
+}
+
+// checkOtherQuota checks whether the sessions and queues of a client or a node may grow by so many bytes.
+func (m *Machine) checkOtherQuota(growth int64, client bool) *statepb.Result {
+	u, what := m.Usage(), "locks, groups, sessions and events"
+	if m.hasReserves() {
+		u, what = m.UsageFor(client), "locks, groups and sessions"
+	}
+
+	if growth <= 0 || u.Other+growth <= u.OtherQuota {
+		return nil
+	}
+	return m.refuse(statepb.Result_QUOTA, "%s use %d bytes; %d more would exceed their part of state_bytes, %d",
+		what, u.Other, growth, u.OtherQuota)
+}
+
+// charge adds the bytes of a session or of one of its slots. They may be negative.
+func (m *Machine) charge(s Session, bytes int64) {
+	m.otherBytes += bytes
+	if !s.isClient() {
+		m.nodeBytes += bytes
+	}
+}
+
+// chargeSlot counts a slot that is added, with n = 1, or removed, with n = -1. The queue itself
+// counts for the nodes while one of them has a slot in it.
+func (m *Machine) chargeSlot(q *queue, owner Session, s *Slot, n int) {
+	m.charge(owner, int64(n)*s.size())
+	if owner.isClient() {
+		return
+	}
+
+	if q.nodeSlots == 0 || q.nodeSlots+n == 0 {
+		m.nodeBytes += int64(n) * queueSize(q.Name)
+	}
+	q.nodeSlots += n
+}
+
+// trimEvents forgets the oldest events until the others fit beside the sessions and queues.
+func (m *Machine) trimEvents() {
+	g := m.byteGauge()
+	for m.hasReserves() && m.eventBytes > max(g.limit-g.all, g.limit/eventShare) {
+		m.forgetOldestEvent()
+	}
+}
+
+// ReservesMayAdmit reports whether a command that a limit has refused below ReserveFeature has
+// more room at that level.
+func (m *Machine) ReservesMayAdmit(cmd *statepb.Command, refusal statepb.Result_Code) bool {
+	if t := cmd.GetTxn(); t != nil {
+		return reserveOf(slices.Concat(t.Then, t.Otherwise)) > 0
+	}
+
+	owner, _ := m.Session(cmd.GetEnter().GetSession())
+	client := owner.isClient() || cmd.GetOpenSession().GetClient() != ""
+	relieved := func(g gauge) bool { return g.against(client) < g.all }
+
+	switch refusal {
+	case statepb.Result_TOO_MANY_SESSIONS:
+		return relieved(m.sessionGauge())
+	case statepb.Result_QUEUE_FULL:
+		return relieved(m.slotGauge(cmd.GetEnter().GetQueue()))
+	}
+	return cmd.GetFire() != nil || m.eventBytes > 0 || relieved(m.byteGauge())
+}
+
+// Usage is what the state takes of its two quotas, in bytes.
+type Usage struct {
+	Keys, KeysQuota int64
+	// Other is the size of sessions and queues, and below ReserveFeature also of events.
+	Other, OtherQuota int64
+}
+
+// Usage returns what the state takes of its quotas.
+func (m *Machine) Usage() Usage {
+	u := m.UsageFor(true)
+	if !m.hasReserves() {
+		u.Other += m.eventBytes
+	}
+	return u
+}
+
+// UsageFor returns the usage that counts against a client or a node at ReserveFeature, to which a
+// refusal raises the cluster.
+func (m *Machine) UsageFor(client bool) Usage {
+	g := m.byteGauge()
+	return Usage{Keys: m.keyBytes, KeysQuota: int64(m.limits.StateBytes), Other: g.against(client), OtherQuota: g.limit}
+}
+
+// StateBytesFor returns the value of state_bytes that gives sessions and queues this quota.
+func StateBytesFor(otherQuota int64) int64 { return otherQuota * otherQuotaShare }
