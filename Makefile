@@ -183,6 +183,7 @@ soak: tools
 	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run TestRandomFaultsWithRequests -faults.seeds $(SEEDS) -faults.from $(FROM)
 	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 4h -run 'TestOperator$$' -operator.seeds $(SEEDS) -operator.from $(FROM)
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
+	$(GO) test ./tests/cluster -count=1 -timeout 4h -run TestNothingPilesUp -piles.time 168h
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50
 	$(GO) test -count=1 -timeout 1h -v ./tests/models -models.large -run LargeBounds
 	$(GO) test -count=1 -timeout 1h ./internal/storage/wal -seeds 500

@@ -172,11 +172,17 @@ func prepare(dir string) (string, error) {
 	return dir, err
 }
 
+// maxLogged bounds the paths whose problems are remembered. Functions come and go.
+const maxLogged = 1 << 14
+
 // logOnce logs the problem of a path unless it is the last one that was logged for it.
 func (g *gateway) logOnce(path string, problem error) {
 	text := problem.Error()
 	g.mu.Lock()
 	known := g.logged[path] == text
+	if !known && len(g.logged) >= maxLogged {
+		clear(g.logged)
+	}
 	g.logged[path] = text
 	g.mu.Unlock()
 	if !known {

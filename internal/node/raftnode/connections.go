@@ -190,7 +190,9 @@ func (n *Node) Met(id link.Identity) {
 	if n.names[id.RaftID] == id.Name {
 		return
 	}
-	maps.DeleteFunc(n.names, func(_ uint64, name string) bool { return name == id.Name })
+	maps.DeleteFunc(n.names, func(other uint64, name string) bool {
+		return name == id.Name || n.replica != nil && n.replica.IsRemoved(other)
+	})
 	n.names[id.RaftID] = id.Name
 }
 
