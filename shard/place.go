@@ -174,7 +174,9 @@ func (p placement) beginTrials(owners []int, failed bitmap) {
 	}
 
 	for w, c := range p.workers {
-		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) {
+		// A worker may need no trial once it learns that its shard is in quarantine.
+		excused := slices.ContainsFunc(slices.Collect(c.failed.all()), p.verdict.withheld.has)
+		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) || excused {
 			continue
 		}
 

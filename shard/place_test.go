@@ -103,3 +103,38 @@ func TestPlansRespectTheWorkers(t *testing.T) {
 		}
 	})
 }
+
+// heldBy returns a lock for each of the workers with these IDs, or a free one for 0.
+func heldBy(ids ...uint64) content {
+	c := content{locks: make([][]*state.Slot, len(ids))}
+	for i, id := range ids {
+		if id != 0 {
+			c.locks[i] = []*state.Slot{{Member: queue.MemberName("node", id)}}
+		}
+	}
+	return c
+}
+
+func TestMoveOfAFailedShardIsNotCalledOff(t *testing.T) {
+	for _, failed := range []bitmap{nil, bitmap{}.with(0)} {
+		input := placement{
+			workers: []candidate{{id: 1, weight: 1}, {id: 2, weight: 1}, {id: 3, weight: 1, failed: failed}},
+			verdict: shardVerdict{ledger: ledger{Troubles: []trouble{{Index: 0}}}},
+		}
+		before := makePlan("tenants", heldBy(2), input, nil)
+		if owner, _ := makePlan("tenants", heldBy(1), input, before).of(0); owner != 2 {
+			t.Errorf("failed %v: the shard is on its way to worker 2, and the plan names %d", failed, owner)
+		}
+	}
+}
+
+func TestQuarantineCostsNoRunningShard(t *testing.T) {
+	bad := bitmap{}.with(0)
+	input := placement{
+		workers: []candidate{{id: 1, weight: 1}, {id: 2, weight: 1, standing: failing, trial: 1, failed: bad}},
+		verdict: shardVerdict{withheld: bad},
+	}
+	if owner, _ := makePlan("tenants", heldBy(0, 1), input, nil).of(1); owner != 1 {
+		t.Errorf("the sound shard moves to worker %d", owner)
+	}
+}

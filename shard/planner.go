@@ -227,6 +227,14 @@ func locate(c content, p placement, before *plan) (holders []int, current assign
 			}
 		}
 		ids = append(ids, owner, successor)
+
+		// A shard in the ledger stays with its holder, but its move is not called off. The news could
+		// come too late, and then plan and shard would keep changing places.
+		if w, ok := indexOf[owner]; ok && w != holders[i] && p.verdict.ledger.find(i) != nil {
+			if planned := p.workers[w]; planned.standing == good && !planned.failed.has(i) {
+				holders[i], ids = none, slices.Insert(ids, 0, owner)
+			}
+		}
 		current.owners[i] = firstWorker(ids, takerIndexOf, none)
 
 		// A move that has begun should continue.

@@ -232,6 +232,9 @@ func (m *localMember) facts(set *setFacts) facts {
 		set:           set,
 	}
 
+	if m.plan != nil {
+		f.ledger = m.plan.Ledger
+	}
 	if m.finishesLoads() {
 		f.slow = make(map[int]time.Duration)
 		for index, p := range g.late {

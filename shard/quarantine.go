@@ -85,11 +85,19 @@ func (m *localMember) setFacts(c content, before *plan) *setFacts {
 		return f
 	}
 
+	running := make(map[uint64]int)
 	for index, slots := range c.locks {
 		if len(slots) > 0 {
 			f.shards[index] = m.factsOf(slots[0])
+			running[workerOf(slots[0])] += oneIf(f.shards[index].loaded)
 		}
 	}
+	for _, w := range m.members {
+		if m.wantsShards(w) && m.standingOf(w) == good && (w.Max == 0 || running[w.id] < w.Max) {
+			f.vacant = append(f.vacant, w.run())
+		}
+	}
+
 	m.replica.View(func(machine *state.Machine) {
 		for _, t := range f.ledger.Troubles {
 			item, _ := machine.Get(m.set.retryKey(t.Index))

@@ -190,6 +190,37 @@ func TestRetryEndsThePause(t *testing.T) {
 	})
 }
 
+func TestQuarantineWithOneShardPerWorker(t *testing.T) {
+	long.Test(t)
+	withService(t, 3, 2, func(t *testing.T, s *service) {
+		poisoned, poison := context.WithCancel(t.Context())
+		s.runAll(func(ctx context.Context, owned *shard.Shard) error {
+			if owned.Index() == 1 {
+				return echo(ctx, owned)
+			}
+			if poisoned.Err() == nil {
+				select {
+				case <-owned.Draining():
+					return nil
+				case <-poisoned.Done():
+				}
+			}
+			return errNoDatabase
+		}, shard.MaxShards(1))
+		time.Sleep(time.Minute)
+
+		before := s.status().Shards[1]
+		poison()
+		s.awaitQuarantine(s.Node("alpha"), 0)
+		time.Sleep(70 * time.Second) // includes a trial
+
+		now := s.status()
+		if now.Shards[1].Token != before.Token || slices.ContainsFunc(now.Workers, func(w shard.Worker) bool { return w.Failing }) {
+			t.Errorf("shard 1 was %+v; now: %+v", before, now)
+		}
+	})
+}
+
 func TestPoisonedJournalIsQuarantined(t *testing.T) {
 	long.Test(t)
 	for _, effect := range []string{"kills", "hangs"} {

@@ -61,6 +61,7 @@ type failureReport struct {
 	Failed  bitmap `json:"failed,omitempty"` // shards that avoid it
 	Error   string `json:"error,omitempty"`  // the last one
 	Hung    bool   `json:"hung,omitempty"`   // that was a shard that has not loaded in time
+	Worked  bool   `json:"worked,omitempty"` // it is failing, but has run a shard well before
 
 	Recent []failedAttempt       `json:"recent,omitempty"` // the last ones among Failed
 	Slow   bitmap                `json:"slow,omitempty"`   // shards whose load is slow

@@ -26,6 +26,7 @@ type facts struct {
 	runs          bool                  // it has a shard that runs well
 	runsElsewhere bool                  // a shard among its strikes runs well on a good worker
 	others        []peer                // the other workers that want shards
+	ledger        ledger                // of the plan that it follows
 
 	set *setFacts // nil unless it is making a plan
 }
@@ -57,6 +58,7 @@ type setFacts struct {
 
 	shards  []shardFacts   // by index
 	workers []workerRecord // each with its Run
+	vacant  []uint64       // the Run of each good worker that runs fewer shards than it may
 	losses  []loss         // since the last plan
 	planned int            // the number of workers in the last plan
 	retries map[int]uint64 // the revisions of the calls of Retry, by index

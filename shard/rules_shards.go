@@ -295,7 +295,7 @@ func (j *shardJudge) strike(t *trouble, a failedAttempt, w workerRecord) {
 		}
 	} else {
 		shared := len(j.ledger.Troubles) >= maxTroubles || 2*len(j.ledger.Troubles) > len(j.shards)
-		if shared || w.Failing || t.Compared == 0 {
+		if shared || !j.isCredible(w) || t.Compared == 0 {
 			return
 		}
 
@@ -312,6 +312,19 @@ func (j *shardJudge) strike(t *trouble, a failedAttempt, w workerRecord) {
 	}
 	pause := min(max(j.now.since(t.Began)/10, minErrorPause), maxQuarantinePause)
 	t.Last, t.Quarantine = a.Began, quarantine{Cause: cause, Revision: j.revision, Due: j.now.add(pause)}
+}
+
+// isCredible reports whether a failure on w says something about the shard. A worker is failing as
+// soon as its only shard fails, so while the good ones are full, one that has worked must do.
+func (j *shardJudge) isCredible(w workerRecord) bool {
+	return !w.Failing || w.Worked && len(j.vacant) == 0
+}
+
+// mayBeShared reports whether the failure of a shard may mean that none can start: it has failed on
+// two workers, or a second one has yet to try it.
+func (j *shardJudge) mayBeShared(t trouble) bool {
+	pending := slices.ContainsFunc(j.vacant, func(run uint64) bool { return !slices.Contains(t.Runs, run) })
+	return (len(t.Runs) > 1 || pending) && !j.othersStart(t) && !j.hasRun(t.Index, 2*t.Lasted)
 }
 
 // hasRun reports whether a shard has loaded, and has had its owner for d.
@@ -387,7 +400,7 @@ func (j *shardJudge) verdict() (v shardVerdict) {
 			v.suspects = append(v.suspects, suspect{index: t.Index, limit: 1, waits: true, trial: true})
 		case t.isQuarantined():
 			v.withheld = v.withheld.with(t.Index)
-		case len(t.Runs) > 1 && !j.othersStart(t) && !j.hasRun(t.Index, 2*t.Lasted):
+		case j.mayBeShared(t):
 			v.hold = v.hold || j.now.since(t.Began) < holdTime || len(j.ledger.Troubles) >= maxTroubles
 		}
 	}

@@ -25,11 +25,12 @@ import (
 //	succeed shards=1
 //	slow shards=1
 //	elsewhere
+//	quarantined shards=1
 //
-//	set count=8 workers=(a,b)
+//	set count=8 workers=(a,b) [full]
 //	run shards=(1,2)
 //	die name=a shards=(1,2) [returns]
-//	error name=a shards=1 [failing]
+//	error name=a shards=1 [failing] [worked]
 //	retry shards=1
 func TestRules(t *testing.T) {
 	datadriven.Walk(t, "testdata/rules", func(t *testing.T, path string) {
@@ -146,6 +147,8 @@ func (s *script) addWorkerFact(l line) bool {
 		s.slow[l.numbers("shards")[0]] = (&Set{loadTimeout: s.loadTimeout}).slowAfter()
 	case "elsewhere":
 		s.runsElsewhere = true
+	case "quarantined":
+		s.ledger.Troubles = []trouble{{Index: l.numbers("shards")[0], Quarantine: quarantine{Cause: "errors"}}}
 	default:
 		return false
 	}
@@ -170,6 +173,9 @@ func (s *script) addSetFact(l line) {
 		s.set = &setFacts{shards: make([]shardFacts, l.numbers("count")[0]), planned: len(l.texts("workers"))}
 		for _, node := range l.texts("workers") {
 			s.set.workers = append(s.set.workers, join(node))
+			if !l.HasArg("full") {
+				s.set.vacant = append(s.set.vacant, s.lastRun)
+			}
 		}
 	case "run":
 		for _, index := range shards {
@@ -184,6 +190,7 @@ func (s *script) addSetFact(l line) {
 	case "error":
 		w := stop()
 		w.Failing, w.Error, w.Recent = l.HasArg("failing"), failurePrefix(shards[0])+"no database", nil
+		w.Worked = l.HasArg("worked")
 		for _, index := range shards {
 			w.Recent = append(w.Recent, failedAttempt{Index: index, Began: now})
 		}

@@ -104,9 +104,10 @@ func (f facts) hasGoodWorker() bool {
 	return slices.ContainsFunc(f.others, func(w peer) bool { return w.good })
 }
 
-// failsElsewhere reports whether a shard has failed on a worker that runs others well.
+// failsElsewhere reports whether a shard is in quarantine, or has failed on a worker that runs
+// others well.
 func (f facts) failsElsewhere(index int) bool {
-	return slices.ContainsFunc(f.others, func(w peer) bool { return w.Serves && w.Failed.has(index) })
+	return f.ledger.isQuarantined(index) || slices.ContainsFunc(f.others, func(w peer) bool { return w.Serves && w.Failed.has(index) })
 }
 
 // mostFail reports whether more than half of the workers are failing, if this one is.
@@ -243,7 +244,8 @@ func (h *history) report(f facts) (r failureReport, changes time.Time) {
 		}
 	}
 
-	if r.Failing = h.failing; h.failing && f.hasGoodWorker() && len(f.slow) == 0 && !pending(h.trialAt) {
+	r.Failing, r.Worked = h.failing, h.failing && h.worked
+	if h.failing && f.hasGoodWorker() && len(f.slow) == 0 && !pending(h.trialAt) {
 		r.Trial = h.trial
 	}
 	if r.Failing || r.Failed != nil {

@@ -290,7 +290,10 @@ func (s *shardService) awaitBalance(workers int, prefix string) {
 	s.t.Helper()
 
 	unbalanced := func(w shard.Worker) bool { return w.Owned < s.count/workers || w.Owned > (s.count+workers-1)/workers }
-	unsettled := func(i shard.Info) bool { return i.Owner != i.Planned || i.Successor == "" }
+	unsettled := func(i shard.Info) bool {
+		recovers := i.Failed > 0 && i.Age < 6*time.Second // a plan that moves it may be on its way
+		return i.Owner != i.Planned || i.Successor == "" || recovers
+	}
 
 	set := s.set(s.c.Nodes()[0])
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
