@@ -48,9 +48,10 @@ type reads struct {
 	cleaned uint64       // the tick of the last removeUnneeded
 
 	// overlapAt is when a round may begin although others are in progress. timer wakes the loop for
-	// it, at timerAt.
+	// it, at timerAt, unless answers are prompt: those come sooner than a timer, which is not free.
 	overlapAt, timerAt time.Time
 	timer              *time.Timer
+	prompt             bool
 }
 
 // read is a read of the replica itself.
@@ -182,7 +183,7 @@ func (c *core) nextRound() (key []byte) {
 func (c *core) mayOverlap() bool {
 	q, now := &c.reads, time.Now()
 	wait := q.overlapAt.Sub(now)
-	if wait > 0 && !q.timerAt.After(now) {
+	if wait > 0 && !q.prompt && !q.timerAt.After(now) {
 		q.timer, q.timerAt = time.AfterFunc(wait, c.inbox.wake), q.overlapAt
 	}
 	return wait <= 0
@@ -259,6 +260,7 @@ func (q *reads) confirm(key []byte, index uint64) {
 		return
 	}
 
+	q.prompt = time.Since(q.rounds[i].sent) < 2*minRoundGap
 	for _, round := range q.rounds[:i+1] {
 		round.index = index
 		q.ready = append(q.ready, round)
