@@ -30,9 +30,7 @@ func TestCallsOverlap(t *testing.T) {
 					}
 				}
 				check("read", func() error { _, err := n.KV().Get(t.Context(), "key"); return err })
-				if roundTrip > 40*time.Millisecond { // writes wait some milliseconds to share an entry
-					check("write", func() error { _, err := n.KV().Set(t.Context(), "key", nil); return err })
-				}
+				check("write", func() error { _, err := n.KV().Set(t.Context(), "key", nil); return err })
 			}
 		})
 	}

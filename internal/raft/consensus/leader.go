@@ -36,6 +36,7 @@ type leader struct {
 	ownEntry    bool          // the latest entry has no commands of other nodes
 	batchDelay  batchDelay
 	commitDelay commitDelay
+	distance    time.Duration // the shortest round trip to a majority; see measureDistance
 
 	reach   int // the voters that it reached at the last tick
 	leases  leases
@@ -62,6 +63,7 @@ type follower struct {
 	pace       pace
 	interests  interests
 	history    planner.History
+	distance   time.Duration // the shortest round trip to it, 0 before the first
 
 	// These are of the last call of judge.
 	verdict.Judgement

@@ -15,8 +15,12 @@ const (
 	maxEntryBytes = 1 << 20
 	// maxEntryDelay is how long batches wait for the entry in flight. One entry with everything
 	// that has arrived meanwhile is better than many small ones, which cost every voter a sync
-	// each. If the majority is farther away, entries overlap.
+	// each.
 	maxEntryDelay = 5 * time.Millisecond
+	// From a round trip of minDistance to the majority, that wait costs more than it saves. Then up
+	// to entriesPerRoundTrip entries overlap.
+	minDistance         = 500 * time.Microsecond
+	entriesPerRoundTrip = 16
 )
 
 // proposeBatches proposes queued commands. Batches that other nodes have sent to a former leader
@@ -58,6 +62,8 @@ func (l *leader) proposeDelay() (time.Duration, bool) {
 		return 0, false
 	case q.batches.Bytes() >= q.entryBytes():
 		return 0, true
+	case l.distance >= minDistance:
+		return max(0, min(l.distance/entriesPerRoundTrip, maxEntryDelay)-(l.clock()-l.proposedAt)), true
 	case l.inFlight == 0:
 		return l.batchDelay.remaining(l.clock(), q.commands+own), true
 	}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -148,19 +149,32 @@ func (m *member) measure(msg *pb.Message) {
 		if took := m.clock() - time.Duration(msg.GetIndex()-1)*time.Microsecond; took >= 0 {
 			from := m.peer(msg.GetFrom())
 			from.response = slowest(from.response, took)
-			t.response, t.redials = m.majorityResponse(), false
+			t.redials = false
+			t.response = m.majorityTime(func(p *peer) time.Duration { return p.response })
+			m.ifLeading(func(l *leader) { l.measureDistance(msg.GetFrom(), took) })
 		}
 	}
 }
 
-// majorityResponse returns how long the fastest majority takes to answer. It includes this node,
+// measureDistance takes the round trip of a heartbeat. The shortest one is the network's, without
+// the queues of a load.
+func (l *leader) measureDistance(from uint64, took time.Duration) {
+	if f := l.follower(from); f.distance == 0 || took < f.distance {
+		f.distance = max(took, 1)
+	}
+	l.distance = l.member.majorityTime(func(p *peer) time.Duration {
+		return cmp.Or(l.follower(p.GetRaftId()).distance, maxElectionTimeout)
+	})
+}
+
+// majorityTime returns how long the fastest majority takes to answer. It includes this node,
 // which takes no time.
-func (m *member) majorityResponse() time.Duration {
+func (m *member) majorityTime(of func(*peer) time.Duration) time.Duration {
 	voters := m.conf.GetVoters()
 	times := make([]time.Duration, len(voters))
 	for i, id := range voters {
 		if p := m.peer(id); p != nil {
-			times[i] = p.response
+			times[i] = of(p)
 		}
 	}
 	slices.Sort(times)
