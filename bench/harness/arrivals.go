@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/ticker"
 )
 
 // Arrivals is an open loop: operations start at random times, whether or not earlier ones have ended.
@@ -18,10 +20,7 @@ type Arrivals struct {
 // Run calls do concurrently, with the number of the operation, and blocks until all have ended.
 // Latency counts from the planned start. Run fails if an operation does.
 func (a Arrivals) Run(ctx context.Context, do func(ctx context.Context, i int) error) (*Sample, error) {
-	timer, err := newExactTimer()
-	if err != nil {
-		return nil, err
-	}
+	timer := ticker.NewTimer(ctx)
 	defer timer.Close()
 	ctx, cancel := context.WithTimeout(ctx, a.Warmup+a.Window+DrainTimeout)
 	defer cancel()
@@ -33,10 +32,9 @@ func (a Arrivals) Run(ctx context.Context, do func(ctx context.Context, i int) e
 		failed error
 	)
 	random, began := rand.New(rand.NewPCG(a.Seed, 0)), time.Now()
-	for i, at := 0, time.Duration(0); at < a.Warmup+a.Window && err == nil; i++ {
+	for i, at := 0, time.Duration(0); at < a.Warmup+a.Window && timer.SleepUntil(began.Add(at)); i++ {
 		planned, counts := began.Add(at), at >= a.Warmup
 		at += time.Duration(random.ExpFloat64() / a.Rate * float64(time.Second))
-		err = timer.sleepUntil(planned)
 
 		calls.Go(func() {
 			err := do(ctx, i)
@@ -50,5 +48,5 @@ func (a Arrivals) Run(ctx context.Context, do func(ctx context.Context, i int) e
 		})
 	}
 	calls.Wait()
-	return sample, cmp.Or(err, failed)
+	return sample, cmp.Or(failed, ctx.Err())
 }

@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/ticker"
 )
 
 // startRelay forwards TCP connections to target, and delays each direction by half of roundTrip. It
@@ -41,11 +43,7 @@ func startRelay(target string, roundTrip time.Duration) (addr string, stop func(
 // copyDelayed copies until from ends, and closes to. It keeps reading while earlier data waits.
 func copyDelayed(to, from net.Conn, delay time.Duration) {
 	defer to.Close()
-	timer, err := newExactTimer()
-	if err != nil {
-		Progress("relay: %v", err)
-		return
-	}
+	timer := ticker.NewTimer(context.Background())
 	defer timer.Close()
 
 	type segment struct {
@@ -65,10 +63,8 @@ func copyDelayed(to, from net.Conn, delay time.Duration) {
 	}()
 
 	for s := range segments {
-		if err = timer.sleepUntil(s.due); err == nil {
-			_, err = to.Write(s.data)
-		}
-		if err != nil {
+		timer.SleepUntil(s.due)
+		if _, err := to.Write(s.data); err != nil {
 			from.Close()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/ticker"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
 )
@@ -48,7 +49,9 @@ func (n *Node) announce() {
 
 	const ticksPerPause = int(announcePause / silenceTick)
 	dialled := make(map[string]int) // the tick, by name
-	for tick := 1; wakeup.Sleep(n.running, silenceTick); tick++ {
+	timer := ticker.NewTimer(n.running)
+	defer timer.Close()
+	for tick := 1; timer.SleepUntil(time.Now().Add(silenceTick)); tick++ {
 		replica := n.current()
 		if replica == nil || n.cfg.Dir == "" {
 			continue

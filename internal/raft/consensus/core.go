@@ -132,16 +132,23 @@ func newCore(cfg Config) *core {
 // is locked it leaves the work to the loop. Compared with waking the loop each time, that makes a
 // third more linearizable reads per second, and up to a quarter more lock operations.
 func (c *core) tryProcess() {
+	if !c.processIfFree(false) {
+		c.inbox.wake()
+	}
+}
+
+// processIfFree does everything that is due, or returns false if raftMu is locked.
+func (c *core) processIfFree(tick bool) bool {
 	select {
 	case c.raftMu <- struct{}{}:
 	default:
-		c.inbox.wake()
-		return
+		return false
 	}
 	if c.ctx.Err() == nil {
-		c.process(false)
+		c.process(tick)
 	}
 	<-c.raftMu
+	return true
 }
 
 // process does everything that is due. raftMu is held.

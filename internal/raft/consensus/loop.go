@@ -12,6 +12,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/ticker"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // retryTicks is the shortest time before most things without an answer are sent again: one second.
@@ -19,15 +21,22 @@ const retryTicks = 20
 
 // loop processes the inbox whenever there is work.
 func (m *member) loop() {
-	ticker := time.NewTicker(m.timing.step())
-	defer ticker.Stop()
+	ticks, step := make(chan struct{}, 1), m.timing.step()
+	m.wg.Go(func() {
+		ticker.Run(m.ctx, step, func() {
+			if !m.processIfFree(true) { // on an idle node, no second goroutine wakes
+				wakeup.Signal(ticks)
+			}
+		})
+	})
+
 	defer m.proposeNext.Stop()
 	defer m.stop()
 	for {
 		tick := false
 		select {
 		case <-m.ctx.Done():
-		case <-ticker.C:
+		case <-ticks:
 			tick = true
 		case <-m.proposeNext.C:
 		case <-m.inbox.ready:
@@ -41,7 +50,7 @@ func (m *member) loop() {
 		// Select chooses at random. With a slow disk, ticks would lose against work for seconds, and
 		// paced nodes get their entries and renewals only then.
 		select {
-		case <-ticker.C:
+		case <-ticks:
 			tick = true
 		default:
 		}

@@ -1,0 +1,57 @@
+// Package ticker runs frequent periodic work at little cost to an idle process.
+//
+// A timer of Go wakes such a process several times: the poller sleeps in whole milliseconds, the
+// runtime's monitor polls until the timer has run, and a second thread looks for work. A timer of
+// the kernel wakes one thread once, as a packet does.
+package ticker
+
+import (
+	"context"
+	"time"
+
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// Run calls tick in each interval, which must be positive, and blocks until ctx ends. As with a
+// [time.Ticker], one call follows a slow one at once, and further missed ones are dropped.
+//
+// On Linux it uses a file descriptor. Without one, and in virtual time, it uses Go's timers.
+func Run(ctx context.Context, interval time.Duration, tick func()) {
+	timer := NewTimer(ctx)
+	defer timer.Close()
+
+	for next := time.Now().Add(interval); timer.SleepUntil(next); {
+		next = next.Add(time.Since(next).Truncate(interval) + interval)
+		tick()
+	}
+}
+
+// Timer sleeps with a timer of the kernel where there is one, which is also more punctual than Go's.
+// It is not safe for concurrent use.
+type Timer struct {
+	ctx    context.Context
+	kernel *kernelTimer // nil if there is none
+}
+
+// NewTimer returns a timer whose sleeps end with ctx. Close it.
+func NewTimer(ctx context.Context) Timer {
+	if wakeup.InVirtualTime() {
+		return Timer{ctx: ctx}
+	}
+	return Timer{ctx, newKernelTimer(ctx)}
+}
+
+// SleepUntil blocks until that time. It returns false as soon as the context ends.
+func (t Timer) SleepUntil(at time.Time) bool {
+	if t.kernel == nil || t.kernel.sleepUntil(at) != nil {
+		wakeup.Sleep(t.ctx, time.Until(at))
+	}
+	return t.ctx.Err() == nil
+}
+
+// Close releases the timer.
+func (t Timer) Close() {
+	if t.kernel != nil {
+		t.kernel.close()
+	}
+}
