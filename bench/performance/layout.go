@@ -20,6 +20,8 @@ type row struct {
 
 // rivalNames maps the names in the output of the suites to those in the documents.
 var rivalNames = map[string]string{
+	"alone":      "kith alone",
+	"capacity":   "kith at its capacity",
 	"celery":     "Celery",
 	"dragonboat": "dragonboat",
 	"etcd":       "etcd",
@@ -55,7 +57,7 @@ var tables = []table{
 		{label: "linearizable reads at the leader", figure: "linearizable reads leader", callers: keyCallers, without: "nats"},
 		{label: "linearizable reads at a follower", figure: "linearizable reads follower", callers: keyCallers, without: "nats"},
 		{label: "linearizable reads over HTTP", figure: "linearizable reads leader over HTTP", callers: keyCallers, without: "nats"},
-		{label: "local reads", figure: "local reads follower", callers: keyCallers},
+		{label: "local reads", figure: "local reads follower", callers: []int{64}},
 	}},
 	{"libraries", "kv", []string{"dragonboat", "hashicorp"}, []row{
 		{label: "puts at the leader", figure: "puts leader", callers: keyCallers},
@@ -64,13 +66,15 @@ var tables = []table{
 		{label: "puts of one caller", figure: "puts of one caller"},
 	}},
 	{"key costs", "kv", []string{"etcd", "nats"}, []row{
+		{label: "leader killed to first write", figure: "leader killed to first write"},
+		{label: "leader killed to first write over HTTP", figure: "leader killed to first write over HTTP"},
+		{label: "change to 99 % of 1,000 watchers over HTTP", figure: watchersP99, without: "nats"},
+	}},
+	{"key CPU", "kv", []string{"etcd", "nats"}, []row{
 		{label: "CPU time of 10,000 puts at the leader", figure: "CPU per 10k puts leader c=64"},
 		{label: "CPU time of 10,000 puts at a follower", figure: "CPU per 10k puts follower c=64"},
 		{label: "CPU time of 10,000 linearizable reads at the leader", figure: "CPU per 10k linearizable reads leader c=64", without: "nats"},
 		{label: "CPU time of 10,000 linearizable reads at a follower", figure: "CPU per 10k linearizable reads follower c=64", without: "nats"},
-		{label: "leader killed to first write", figure: "leader killed to first write"},
-		{label: "leader killed to first write over HTTP", figure: "leader killed to first write over HTTP"},
-		{label: "change to 99 % of 1,000 watchers over HTTP", figure: watchersP99, without: "nats"},
 	}},
 	{"many clients", "kv", nil, []row{
 		{label: "CPU time of a handover with 200 waiters", figure: "CPU of a handover with 200 waiters over HTTP"},
@@ -78,18 +82,54 @@ var tables = []table{
 		{label: "CPU time of a handover, 2,000 waiters to 200", figure: handoverGrowth},
 		{label: "memory for a write of 1 MB with 200 paused watchers", figure: watchersMemory},
 	}},
+	{"zones", "zones", []string{"etcd", "dragonboat", "limit"}, []row{
+		{label: "put at the leader, p50", figure: "zones: put p50 at the leader"},
+		{label: "put at the leader, p99", figure: "zones: put p99 at the leader"},
+		{label: "put at a follower, p50", figure: "zones: put p50 at a follower"},
+		{label: "put at a follower, p99", figure: "zones: put p99 at a follower"},
+		{label: "read at the leader, p50", figure: "zones: read p50 at the leader"},
+		{label: "read at the leader, p99", figure: "zones: read p99 at the leader"},
+		{label: "read at a follower, p50", figure: "zones: read p50 at a follower"},
+		{label: "read at a follower, p99", figure: "zones: read p99 at a follower"},
+	}},
+	{"idle", "zones", []string{"etcd"}, []row{
+		{label: "idle CPU of three nodes", figure: "idle CPU of three nodes"},
+	}},
+	{"overloaded locks", "overload", []string{"etcd"}, []row{
+		{label: "lock p99 beside bulk writes", figure: overloadedLock},
+		{label: "the same over HTTP", figure: overloadedLock + overHTTP},
+	}},
+	{"bulk writes", "overload", []string{"etcd"}, []row{
+		{label: "bulk writes meanwhile", figure: "bulk writes beside locks"},
+		{label: "the same over HTTP", figure: "bulk writes beside locks over HTTP"},
+	}},
+	{"goodput", "overload", []string{"capacity"}, []row{
+		{label: "goodput with retries at 5 times the capacity", figure: goodput},
+		{label: "the same over HTTP", figure: goodput + overHTTP},
+	}},
+	{"listers", "overload", []string{"alone"}, []row{
+		{label: "puts beside four listers", figure: listedPuts},
+		{label: "the same over HTTP", figure: listedPuts + overHTTP},
+		{label: "listings beside puts", figure: "listings beside puts"},
+	}},
+	{"overload memory", "overload", nil, []row{
+		{label: "peak memory under overload", figure: "peak memory under overload"},
+		{label: "the same over HTTP", figure: "peak memory under overload over HTTP"},
+	}},
 	{"locks", "lock", []string{"etcd", "zookeeper"}, []row{
 		{label: "acquire and release, a lock for each caller", figure: "acquire+release own lock", callers: lockCallers},
 		{label: "handovers of one lock", figure: "handovers of one lock", callers: []int{2, 16}},
 	}},
 	{"lock costs", "lock", []string{"etcd", "zookeeper"}, []row{
-		{label: "grants, most to least, of 2 callers", figure: "grants per contender, most/least, c=2"},
-		{label: "grants, most to least, of 16 callers", figure: "grants per contender, most/least, c=16"},
 		{label: "holder killed to next grant", figure: "holder killed to next grant"},
 		{label: "leader and holder killed to next grant", figure: "leader and holder killed to next grant"},
 		{label: "idle CPU of three servers with 1,000 groups of 10", figure: "idle CPU of the three servers with 1000 groups of 10"},
 		{label: "memory of these groups in one server", figure: "memory of 1000 groups of 10 in one server", without: "zookeeper"},
 		{label: "one member leaves one of these groups", figure: "one leave with 1000 groups of 10"},
+	}},
+	{"fairness", "lock", []string{"etcd", "zookeeper"}, []row{
+		{label: "grants, most to least, of 2 callers", figure: "grants per contender, most/least, c=2"},
+		{label: "grants, most to least, of 16 callers", figure: "grants per contender, most/least, c=16"},
 	}},
 	{"silent failures", "lock", []string{"etcd"}, []row{
 		{label: "holder silent to next grant", figure: holderSilent},
@@ -106,10 +146,12 @@ var tables = []table{
 	{"messages", "msg", []string{"libzmq", "nats", "grpc", "tcp"}, []row{
 		{label: "requests", figure: "requests", callers: smallCallers},
 		{label: "encrypted requests", figure: "encrypted requests", callers: smallCallers},
-		{label: "requests of 64 KiB", figure: "requests of 64 KiB", callers: largeCallers},
-		{label: "encrypted requests of 64 KiB", figure: "encrypted requests of 64 KiB", callers: largeCallers},
 		{label: "requests of 1 MiB", figure: "requests of 1 MiB", callers: largeCallers},
 		{label: "encrypted requests of 1 MiB", figure: "encrypted requests of 1 MiB", callers: largeCallers},
+	}},
+	{"medium messages", "msg", []string{"libzmq", "nats", "grpc", "tcp"}, []row{
+		{label: "requests of 64 KiB", figure: "requests of 64 KiB", callers: largeCallers},
+		{label: "encrypted requests of 64 KiB", figure: "encrypted requests of 64 KiB", callers: largeCallers},
 	}},
 	{"publications", "msg", []string{"nats"}, []row{
 		{label: "publications to 8 subscribers", figure: "publications 1 to 8"},
@@ -165,14 +207,19 @@ var tables = []table{
 	}},
 	{"shards", "shard", []string{"etcd", "ring"}, []row{
 		{label: "owner killed until all its shards serve again", figure: "owner killed"},
-		{label: "kill: time with two owners", figure: "kill, time with two owners"},
-		{label: "kill: time with no owner", figure: "kill, time with no owner"},
 		{label: "kill: failed calls", figure: "kill, failed calls"},
-		{label: "kill: moves", figure: "kill, moves"},
-		{label: "kill: spread", figure: "kill, spread"},
 		{label: "pause: time with two owners", figure: "pause, time with two owners"},
 		{label: "pause: time with no owner", figure: "pause, time with no owner"},
 		{label: "pause: failed calls", figure: "pause, failed calls"},
+		{label: "rolling restart: time with two owners", figure: "rolling restart, time with two owners"},
+		{label: "rolling restart: time with no owner", figure: "rolling restart, time with no owner"},
+		{label: "rolling restart: failed calls", figure: "rolling restart, failed calls"},
+	}},
+	{"shard moves", "shard", []string{"etcd", "ring"}, []row{
+		{label: "kill: time with two owners", figure: "kill, time with two owners"},
+		{label: "kill: time with no owner", figure: "kill, time with no owner"},
+		{label: "kill: moves", figure: "kill, moves"},
+		{label: "kill: spread", figure: "kill, spread"},
 		{label: "pause: moves", figure: "pause, moves"},
 		{label: "pause: spread", figure: "pause, spread"},
 		{label: "join: time with two owners", figure: "join, time with two owners"},
@@ -180,9 +227,6 @@ var tables = []table{
 		{label: "join: failed calls", figure: "join, failed calls"},
 		{label: "join: moves", figure: "join, moves"},
 		{label: "join: spread", figure: "join, spread"},
-		{label: "rolling restart: time with two owners", figure: "rolling restart, time with two owners"},
-		{label: "rolling restart: time with no owner", figure: "rolling restart, time with no owner"},
-		{label: "rolling restart: failed calls", figure: "rolling restart, failed calls"},
 		{label: "rolling restart: moves", figure: "rolling restart, moves"},
 		{label: "rolling restart: spread", figure: "rolling restart, spread"},
 	}},
@@ -224,6 +268,11 @@ const (
 	editP50 = "edit of the peers list applied on all nodes, p50"
 	editP99 = "edit of the peers list applied on all nodes, p99"
 
+	overHTTP       = " over HTTP"
+	overloadedLock = "lock p99 beside bulk writes"
+	goodput        = "goodput with retries at 5 times the capacity"
+	listedPuts     = "puts beside four listers"
+
 	lateFailures = "bad release, failed calls after 10 s"
 
 	holderSilent = "holder silent to next grant"
@@ -255,6 +304,13 @@ var targets = []target{
 	{"etcd", "linearizable reads leader", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads follower", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads leader over HTTP", []int{64}, []float64{1.6}},
+	{"etcd", "zones: put p99 at the leader", nil, []float64{1.1}},
+	{"etcd", "zones: read p99 at the leader", nil, []float64{1.3}},
+	{"etcd", "zones: read p99 at a follower", nil, []float64{1.3}},
+	{"etcd", "idle CPU of three nodes", nil, []float64{1}},
+	{"etcd", overloadedLock, nil, []float64{5}},
+	{"capacity", goodput, nil, []float64{0.8}},
+	{"alone", listedPuts, nil, []float64{0.4}},
 	{"etcd", "acquire+release own lock", lockCallers, []float64{2, 4, 7}},
 	{"etcd", watchersP99, nil, []float64{0.8}},
 	{"etcd", editP50, nil, []float64{0.2}},
@@ -282,6 +338,10 @@ var goals = []target{
 	{"etcd", holderSilent, nil, []float64{1.2}},
 	{"etcd", bothSilent, nil, []float64{1.5}},
 	{"dragonboat", "puts leader", keyCallers, []float64{3, 3, 2.5, 2}},
+	{"limit", "zones: put p99 at the leader", nil, []float64{0.8}},
+	{"limit", "zones: read p99 at the leader", nil, []float64{0.8}},
+	{"etcd", "zones: read p99 at a follower", nil, []float64{2.5}},
+	{"etcd", "idle CPU of three nodes", nil, []float64{2}},
 	{"limit", "puts of one caller", nil, []float64{0.3}},
 	{"etcd", watchersP99, nil, []float64{1}},
 }

@@ -248,13 +248,16 @@ func (all results) headline() string {
 		{"writes per second, 1 caller", "kv", "puts leader c=1"},
 		{"writes per second, 64 callers", "kv", "puts leader c=64"},
 		{"writes per second, 256 callers", "kv", "puts leader c=256"},
+		{"write, p99, with 2 ms between zones", "zones", "zones: put p99 at the leader"},
+		{"linearizable read, p99, with 2 ms between zones", "zones", "zones: read p99 at the leader"},
+		{"lock, p99, while bulk writes overload the cluster", "overload", overloadedLock},
 		{"leader killed to first write, default settings", "kv", "leader killed to first write"},
 		{"lock holder killed to next grant, default settings", "lock", "holder killed to next grant"},
 		{"lock holder silent to next grant, both tuned to sessions of 1 s", "lock", holderSilent},
 	} {
 		r := all[row.suite]
-		library := "" // only its puts are measured
-		if strings.HasPrefix(row.figure, "puts") {
+		library := "" // it has no locks, and is not killed
+		if strings.HasPrefix(row.figure, "puts") || row.suite == "zones" {
 			library = r.cell(row.figure, "dragonboat")
 		}
 		lines = append(lines, []string{row.label, r.cell(row.figure, kith), library, r.cell(row.figure, "etcd")})

@@ -26,16 +26,32 @@ const longLimit = time.Hour
 var suites = []suite{
 	{
 		name:      "kv",
-		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=|killed|watchers|handover`},
-		short:     "-time 300ms -rounds 8 -kills 5",
+		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=64|killed|watchers|handover`},
+		short:     "-time 250ms -rounds 8 -kills 5",
 		long:      "-time 1s -rounds 21 -kills 11",
 		smoke:     "-time 50ms -rounds 1 -kills 1",
 		limit:     12 * time.Minute,
 	},
 	{
+		name:      "zones",
+		dir:       "kv",
+		selection: []string{"-systems", "kith,etcd,dragonboat", "-only", `^zones|^idle`},
+		short:     "-rate 500 -time 1500ms -rounds 5",
+		long:      "-rate 500 -time 4s -rounds 11",
+		smoke:     "-time 100ms -rounds 1",
+		limit:     6 * time.Minute,
+	},
+	{
+		name:  "overload",
+		short: "-value 500000 -time 3s -rounds 3",
+		long:  "-value 500000 -time 10s -rounds 5",
+		smoke: "-quick",
+		limit: 6 * time.Minute,
+	},
+	{
 		name:      "lock",
 		selection: []string{"-only", `own lock c=|one lock|grants|killed|silent|groups`},
-		short:     "-time 500ms -rounds 8 -kills 3 -stops 8",
+		short:     "-time 400ms -rounds 8 -kills 3 -stops 5",
 		long:      "-time 1s -rounds 21 -kills 21 -stops 21",
 		smoke:     "-time 500ms -rounds 1 -kills 1 -stops 1",
 		limit:     12 * time.Minute,
@@ -73,7 +89,7 @@ var suites = []suite{
 	{
 		name:      "shard",
 		selection: []string{"-only", `kill|join|pause|restart|calls by key|memory|idle`},
-		short:     "-shards 1024 -rate 200 -kills 3 -time 1s -rounds 9",
+		short:     "-shards 1024 -rate 200 -kills 3 -time 500ms -rounds 8",
 		long:      "-shards 1024 -rate 200 -kills 5 -time 5s -rounds 3",
 		smoke:     "-shards 96 -rate 20 -kills 1 -time 100ms -rounds 1",
 		limit:     6 * time.Minute,
@@ -101,7 +117,7 @@ var suites = []suite{
 	{
 		name:  "gossip",
 		test:  true,
-		short: "-quiet 2m -settle 5s",
+		short: "-quiet 1m -settle 5s",
 		long:  "-quiet 1h -settle 1m",
 		smoke: "-quiet 1s -settle 1s",
 		limit: 5 * time.Minute,
