@@ -158,14 +158,17 @@ func NewSmallFrameReader(r io.Reader, route Route) *FrameReader {
 //
 // At the end between two frames the error is io.EOF, within a frame
 // io.ErrUnexpectedEOF. After any error the connection must be closed.
-func (r *FrameReader) Read() (kind Kind, body []byte, err error) {
+func (r *FrameReader) Read() (kind Kind, body []byte, err error) { return r.ReadInto(nil) }
+
+// ReadInto is Read that overwrites the memory of buf with the body, if its capacity is enough.
+func (r *FrameReader) ReadInto(buf []byte) (kind Kind, body []byte, err error) {
 	for kind = KindBeat; kind == KindBeat && err == nil; {
-		kind, body, err = r.next()
+		kind, body, err = r.next(buf)
 	}
 	return kind, body, err
 }
 
-func (r *FrameReader) next() (kind Kind, body []byte, err error) {
+func (r *FrameReader) next(buf []byte) (kind Kind, body []byte, err error) {
 	head, err := r.buf.Peek(lengthSize)
 	if err != nil {
 		if len(head) > 0 {
@@ -189,19 +192,22 @@ func (r *FrameReader) next() (kind Kind, body []byte, err error) {
 		return 0, nil, fmt.Errorf("%w: its route is %x, the connection's %x", ErrMisdirected, route, r.route)
 	}
 	r.buf.Discard(len(head))
-	body, err = r.body(int(n) - 1 - len(r.route))
+	body, err = r.body(buf, int(n)-1-len(r.route))
 	return kind, body, err
 }
 
 // More reports whether more data has arrived already, perhaps part of a frame.
 func (r *FrameReader) More() bool { return r.buf.Buffered() > 0 }
 
-// body reads n bytes. Memory for a large body is allocated as it arrives.
-func (r *FrameReader) body(n int) ([]byte, error) {
+// body reads n bytes, into buf if they fit. Memory for a large body is allocated as it arrives.
+func (r *FrameReader) body(buf []byte, n int) ([]byte, error) {
 	if n > MaxBody {
 		return nil, fmt.Errorf("%w: its body has %d bytes", ErrFrame, n)
 	}
-	body := make([]byte, min(n, maxTrusted))
+	body := buf[:min(n, cap(buf))]
+	if body == nil || len(body) < n {
+		body = make([]byte, min(n, maxTrusted))
+	}
 	for have := 0; ; {
 		if _, err := io.ReadFull(r.buf, body[have:]); err != nil {
 			return nil, noEOF(err)

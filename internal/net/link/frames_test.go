@@ -29,6 +29,22 @@ func TestTagOf(t *testing.T) {
 	}
 }
 
+func TestReadInto(t *testing.T) {
+	buf := make([]byte, 1, 2*maxTrusted)
+	for _, size := range []int{1, cap(buf), cap(buf) + 1} {
+		want := bytes.Repeat([]byte{byte(size)}, size)
+		wire := AppendFrame(AppendFrame(nil, testRoute, KindBeat, nil), testRoute, KindSnapshot, want)
+
+		_, body, err := NewFrameReader(bytes.NewReader(wire), testRoute).ReadInto(buf)
+		if err != nil || !bytes.Equal(body, want) {
+			t.Fatalf("%d bytes: the body differs: %v", size, err)
+		}
+		if reused := &body[0] == &buf[0]; reused != (size <= cap(buf)) {
+			t.Errorf("%d bytes: reused is %v", size, reused)
+		}
+	}
+}
+
 // TestFrames: frames are read as they were written, however the bytes arrive.
 func TestFrames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

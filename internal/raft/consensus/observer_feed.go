@@ -184,6 +184,7 @@ func (o *observer) installSnapshot(machine *state.Machine) {
 // chunkReader reads a snapshot from frames, up to an empty one.
 type chunkReader struct {
 	frames *link.FrameReader
+	chunk  []byte // the last one; the next one reuses its memory
 	rest   []byte
 	ended  bool
 }
@@ -194,7 +195,7 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 			return 0, io.EOF
 		}
 
-		kind, chunk, err := c.frames.Read()
+		kind, chunk, err := c.frames.ReadInto(c.chunk)
 		switch {
 		case errors.Is(err, io.EOF):
 			return 0, io.ErrUnexpectedEOF
@@ -203,7 +204,7 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 		case kind != link.KindSnapshot:
 			return 0, errFrame
 		}
-		c.rest, c.ended = chunk, len(chunk) == 0
+		c.chunk, c.rest, c.ended = chunk, chunk, len(chunk) == 0
 	}
 
 	n := copy(p, c.rest)

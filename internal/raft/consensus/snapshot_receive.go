@@ -156,9 +156,10 @@ func (s *store) receiveChunks(conn net.Conn, frames *link.FrameReader, from uint
 
 // receiveFile writes the chunks of a snapshot to w.
 func (s *store) receiveFile(conn net.Conn, frames *link.FrameReader, w io.Writer, size int64) error {
+	buf := make([]byte, min(size, chunkBytes))
 	for left := size; left > 0; {
 		conn.SetDeadline(time.Now().Add(chunkTimeout))
-		kind, chunk, err := frames.Read()
+		kind, chunk, err := frames.ReadInto(buf)
 		if err == nil && kind != link.KindSnapshot {
 			err = fmt.Errorf("a frame of kind %d in a snapshot", kind)
 		}
