@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/boottime"
 )
@@ -36,6 +37,11 @@ const (
 // agent replied, and a [*ReplyError] that it refused the request. Without a deadline in the
 // context, the agent waits eight seconds for the cluster.
 //
+// A client and its copies have up to 256 reads of keys in progress, and 256 writes or 8 MiB. Further
+// ones wait for half of their time, and then fail with [ErrOverloaded]. A request that an overloaded
+// agent has refused is sent again after one to two times its Retry-After, if the context leaves time
+// for that.
+//
 // A client with several addresses uses the agent that replied last. If that cannot be reached, is
 // closing or has no majority, it sends the request to the next one. A change that may have been
 // made is never sent again; its outcome is unknown. So before a change, the client makes sure that
@@ -58,6 +64,9 @@ type Client struct {
 	clock   func() time.Duration // measures the deadlines of sessions
 	silence time.Duration        // after which a stream without events or heartbeats is considered dead
 	setup   setup
+
+	userAgent     string
+	reads, writes *admit.Gate // of keys
 }
 
 // Option configures a [Client].
@@ -99,6 +108,10 @@ func New(addresses, token string, options ...Option) (*Client, error) {
 			// The API never redirects, and the token must not go to another server.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
+
+		userAgent: newUserAgent(),
+		reads:     newGate(),
+		writes:    newGate(),
 	}
 	for _, option := range options {
 		option(c)
@@ -160,7 +173,7 @@ func newTransport() *http.Transport {
 		ForceAttemptHTTP2:   true,
 		TLSHandshakeTimeout: handshakeTimeout,
 		IdleConnTimeout:     90 * time.Second,
-		MaxIdleConnsPerHost: 64,
+		MaxIdleConnsPerHost: maxRequests,
 	}
 }
 

@@ -28,7 +28,8 @@ var (
 	ErrStateLost = outcome.ErrStateLost
 	// ErrRemoved means that the agent's node was removed from the cluster.
 	ErrRemoved = outcome.ErrRemoved
-	// ErrOverloaded means that the agent has too many calls in progress. Nothing was changed.
+	// ErrOverloaded means that the agent, or this client, has had too many calls in progress for
+	// as long as the call could wait. Nothing was changed.
 	ErrOverloaded = outcome.ErrOverloaded
 	// ErrSessionEnded means that the session that the call belongs to has ended.
 	ErrSessionEnded = outcome.ErrSessionEnded
@@ -159,6 +160,8 @@ type ReplyError struct {
 
 	reason  string // "" if the reply has none
 	foreign bool   // the reply is not of this API
+
+	retryAfter time.Duration // 0 unless the status is 429
 }
 
 // Error returns the text of the reply. The status and the address follow, unless every agent would

@@ -88,9 +88,15 @@ func (r *request) invalidReply(c *Client, why any) error {
 
 // do sends a request and returns the header and the body of the reply. Errors are *outcome.Error.
 func (c *Client) do(ctx context.Context, r request) (http.Header, []byte, error) {
+	leave, err := c.admit(ctx, &r)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer leave()
+
 	replyCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	resp, err := c.open(replyCtx, r)
+	resp, err := c.openPatiently(replyCtx, r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -313,6 +319,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, to *agent, r request, t req
 		query.Set("timeout", strconv.FormatInt(t.agent.Milliseconds(), 10))
 	}
 
+	header.Set("User-Agent", c.userAgent)
 	if token := c.token.get(); token != "" {
 		header.Set("Authorization", "Bearer "+token)
 	}
@@ -415,6 +422,8 @@ func (r *request) refused(address string, resp *http.Response) *outcome.Error {
 			Err:     httpwire.DecodeError(p.Reason),
 			reason:  p.Reason,
 			foreign: foreign,
+
+			retryAfter: retryAfter(resp),
 		}
 	}
 	return failed

@@ -122,8 +122,9 @@ func (m *bodyMemory) finish(u *upload) (counted int64, err error) {
 }
 
 // read reads size bytes, or with -1 all, and counts them as they arrive. So a client that announces
-// a large body and sends nothing takes no memory, and no part of maxBodies.
-func (m *bodyMemory) read(u *upload, body io.Reader, size int64) ([]byte, error) {
+// a large body and sends nothing takes no memory, and no part of maxBodies. It calls admit before
+// it reads more than firstRead.
+func (m *bodyMemory) read(u *upload, body io.Reader, size int64, admit func() error) ([]byte, error) {
 	next := func(n int64) int64 {
 		if size >= 0 {
 			return min(n, size)
@@ -134,6 +135,11 @@ func (m *bodyMemory) read(u *upload, body io.Reader, size int64) ([]byte, error)
 	data := make([]byte, 0, next(firstRead))
 	for int64(len(data)) != size {
 		if len(data) == cap(data) {
+			if len(data) == firstRead {
+				if err := admit(); err != nil {
+					return nil, err
+				}
+			}
 			data = append(make([]byte, 0, next(2*int64(cap(data)))), data...)
 		}
 
@@ -174,7 +180,16 @@ func (h *Handler) readInto(memory *bodyMemory, w http.ResponseWriter, r *http.Re
 		client:    connlimit.Host(r.RemoteAddr),
 		interrupt: func() { http.NewResponseController(w).SetReadDeadline(time.Now()) },
 	}
-	data, err = memory.read(u, http.MaxBytesReader(w, r.Body, limit), r.ContentLength)
+	var slow *time.Timer
+	data, err = memory.read(u, http.MaxBytesReader(w, r.Body, limit), r.ContentLength, func() (err error) {
+		if httpwire.IsKeyRequest(r.Method, r.URL.Path) {
+			slow, err = h.admitUpload(r, p)
+		}
+		return err
+	})
+	if slow != nil {
+		slow.Stop()
+	}
 
 	counted, evicted := memory.finish(u)
 	if evicted != nil {

@@ -14,7 +14,7 @@ import (
 func TestSlowUploads(t *testing.T) {
 	for path, memory := range map[string]func(*Handler) *bodyMemory{
 		"/data/k":   func(h *Handler) *bodyMemory { return &h.bodies },
-		"/groups/g": func(h *Handler) *bodyMemory { return &h.waitingBodies },
+		"/groups/g": func(h *Handler) *bodyMemory { return &h.slotBodies },
 	} {
 		t.Run(path, func(t *testing.T) {
 			const size, uploads = 32 << 10, 4

@@ -236,6 +236,14 @@
 // directory. If its node has a cluster key, other programs of this machine need a token: the agent writes a new one to http.token there
 // when it starts. A client for the socket is NewClient("unix:/var/lib/kith/http.sock", "").
 //
+// # Overload
+//
+// Requests about keys are divided among the clients; those about locks, groups and sessions do not
+// wait behind them. A client is an address with an X-Client-Id, or else with a User-Agent. Bodies
+// above 4 KiB and listings above 8 KiB take turns. A request gets the status 429 with Retry-After if
+// it has had no turn after half of its timeout or eight seconds, or if its client has as many in
+// progress as connections are left.
+//
 // The bodies of all requests in progress may have 64 MiB. Beyond that, the oldest unfinished upload of
 // the address that uses most gets the status 429, so slow uploads do not keep other clients from writing.
 //

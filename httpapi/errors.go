@@ -42,8 +42,8 @@ func invalid(format string, args ...any) error {
 
 func notDone(err error) error { return &outcome.Error{Outcome: outcome.NotDone, Err: err} }
 
-// fail answers r with err.
-func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
+// fail answers r with err, and returns the status.
+func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) int {
 	protect(w)
 	code, p := encodeError(err)
 	if conflict, ok := errors.AsType[*kv.ConflictError](err); ok {
@@ -59,6 +59,7 @@ func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 
 	h.log.Debug("http request failed", "remote", r.RemoteAddr, "method", r.Method, "path", r.URL.Path, "code", code, "error", err)
 	writeJSON(w, code, p)
+	return code
 }
 
 // encodeError returns the status and the body of the reply for err.

@@ -18,9 +18,11 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/node/backend"
+	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/metrics"
@@ -93,14 +95,19 @@ type Handler struct {
 	routes []route
 	// errorLog receives the errors of package http at debug level.
 	errorLog *log.Logger
-	// conns, streams, polls, waits and sessionPlaces bound the connections, the event streams, the
-	// long polls, the waits for a lock or a reply, and the sessions of clients.
-	conns, streams, polls, waits, sessionPlaces *places
-	// bodies counts the bytes of request bodies in memory, waitingBodies those of requests that
-	// wait for others.
-	bodies, waitingBodies bodyMemory
-	events                eventCache
-	monitor               staleMonitor
+	// conns, streams, polls, waits, calls and sessionPlaces bound the connections, the event streams,
+	// the long polls, the waits for a lock, those for a reply, and the sessions of clients.
+	conns, streams, polls, waits, calls, sessionPlaces *places
+	// shares, uploads and listings divide the requests about keys among the clients.
+	shares   *admit.Shares
+	uploads  *admit.Gate
+	listings *listingPacer
+	meter    *usage.Meter
+	// bodies counts the bytes of request bodies in memory, waitingBodies those of calls, which wait
+	// for others, and slotBodies those of locks and groups.
+	bodies, waitingBodies, slotBodies bodyMemory
+	events                            eventCache
+	monitor                           staleMonitor
 	// results has a chan functionResult for each call that a client serves, by its ID. served is
 	// their number.
 	results sync.Map
@@ -150,6 +157,7 @@ func New(node Node, opts Options) *Handler {
 
 func newHandler(node Node, opts Options) *Handler {
 	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
+	meter := usage.Of(node.Sys())
 	h := &Handler{
 		node:     node,
 		monitor:  staleMonitor{node: node},
@@ -161,6 +169,11 @@ func newHandler(node Node, opts Options) *Handler {
 		streams:  newPlaces(node, maxStreams),
 		polls:    newPlaces(node, maxPolls),
 		waits:    newPlaces(node, maxWaits),
+		calls:    newPlaces(node, maxWaits),
+		shares:   admit.NewShares(connlimit.Budget(), &meter.Requests),
+		uploads:  admit.NewGate(httpwire.UploadWindow, &meter.Uploads),
+		listings: newListingPacer(&meter.Listings),
+		meter:    meter,
 
 		sessionPlaces: newPlaces(node, maxSessions),
 		heartbeat:     httpwire.HeartbeatInterval,
@@ -260,13 +273,19 @@ func keyOf(r *http.Request) string {
 
 // ServeHTTP implements [http.Handler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	serve := h.serve
 	if segment, _ := cutPath(r.URL.Path); h.proxies[segment] != nil {
-		serve = h.proxies[segment].serve
+		if err := h.proxies[segment].serve(w, r); err != nil {
+			h.fail(w, r, err)
+		}
+		return
 	}
-	if err := serve(w, r); err != nil {
-		h.fail(w, r, err)
+
+	began, status := time.Now(), http.StatusOK
+	rt, _ := h.find(r.URL.Path)
+	if err := h.serve(rt, w, r); err != nil {
+		status = h.fail(w, r, err)
 	}
+	h.count(rt, r, status, time.Since(began))
 }
 
 // protect makes browsers neither guess the type of a reply nor store it.
@@ -275,14 +294,13 @@ func protect(w http.ResponseWriter) {
 	w.Header().Set("Cache-Control", "no-store")
 }
 
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
+func (h *Handler) serve(rt route, w http.ResponseWriter, r *http.Request) error {
 	protect(w)
 	if err := h.auth.check(r, h.auth.pages); err != nil && !isOpen(r) {
 		return err
 	}
 
-	rt, ok := h.find(r.URL.Path)
-	if !ok {
+	if rt.serve == nil {
 		known := make([]string, len(h.routes))
 		for i, rt := range h.routes {
 			known[i] = rt.Methods[0] + " " + rt.Path
@@ -309,7 +327,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if !h.auth.onlyReads(r) {
 		defer keepSession(r)()
 	}
-	return rt.serve(h, w, r)
+	return h.serveClient(rt, w, r)
 }
 
 // checkOpen returns an error if the node has ended or the server is shutting down.

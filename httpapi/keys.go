@@ -1,24 +1,17 @@
 package httpapi
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"net/http"
 	"strconv"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
-	"github.com/kith-go/kith/internal/jsonarray"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 )
-
-// maxNames bounds the names in one reply, in bytes.
-const maxNames = 32 << 20
 
 // keys serves /data.
 func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
@@ -38,69 +31,27 @@ func (h *Handler) keys(w http.ResponseWriter, r *http.Request) error {
 		options = append(options, kv.Limit(int(min(limit, math.MaxInt))))
 	}
 
-	if !values {
-		return replyNames(ctx, w, store, prefix, options)
-	}
-
-	page, err := store.List(ctx, prefix, options...)
-	if err != nil {
-		return err
-	}
-
-	setRevision(w, page.Revision)
-	writePage(w, page)
-	return nil
-}
-
-// writePage answers with a [Listing]. It encodes one entry at a time, so that a reply takes no more
-// memory than its largest value.
-func writePage(w http.ResponseWriter, page kv.Page) {
-	w.Header().Set("Content-Type", "application/json; charset=utf-8")
-	out := bufio.NewWriterSize(w, 32<<10)
-	defer out.Flush()
-
-	fmt.Fprintf(out, "{\n  \"revision\": %d,\n  \"entries\": ", page.Revision)
-	entries := jsonarray.NewWriter(out, "  ")
-	for _, e := range page.Entries {
-		if entries.Add(NewEntry(e)) != nil {
-			return // the client is gone
-		}
-	}
-	entries.Close()
-
-	if page.Next != "" {
-		next, _ := json.Marshal(page.Next) // strings always encode
-		fmt.Fprintf(out, ",\n  \"next\": %s", next)
-	}
-	out.WriteString("\n}\n")
-}
-
-// replyNames answers with the names of the keys at one revision, as a JSON array.
-func replyNames(ctx context.Context, w http.ResponseWriter, store *kv.Store, prefix string, options []kv.ListOption) error {
 	snapshot, err := store.Snapshot(ctx)
 	if err != nil {
 		return outcome.With("list", prefix, err, outcome.NotDone)
 	}
 
-	list := []byte{'['}
-	for e, err := range snapshot.All(prefix, append(options, kv.KeysOnly())...) {
-		if err != nil {
-			return err
-		}
-		if len(list) > maxNames {
-			return notDone(fmt.Errorf("%w: the names have more than %d bytes: list them in parts, with limit and after, or with prefix", kv.ErrTooLarge, maxNames))
-		}
-
-		if len(list) > 1 {
-			list = append(list, ',')
-		}
-		name, _ := json.Marshal(e.Key) // strings always encode
-		list = append(list, name...)
+	l := &listing{h: h, w: w, ctx: r.Context(), patience: p.patience(), room: shortListing}
+	defer func() {
+		l.endTurn()
+		name, _ := clientOf(r)
+		h.meter.Clients.AddBytes(name, l.sent) // a page states no length
+		h.meter.AddKey(prefix, l.sent+l.text.Len())
+	}()
+	if !values {
+		return l.names(snapshot, prefix, options)
 	}
 
-	setRevision(w, snapshot.Revision())
-	writeBody(w, http.StatusOK, append(list, ']'))
-	return nil
+	page, err := snapshot.List(prefix, options...)
+	if err != nil {
+		return err
+	}
+	return l.page(page)
 }
 
 func (h *Handler) deleteKeys(w http.ResponseWriter, r *http.Request) error {
@@ -152,6 +103,7 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	entry, err := store.Get(ctx, keyOf(r))
+	h.meter.AddKey(keyOf(r), len(entry.Value))
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return err
 	}

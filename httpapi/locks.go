@@ -35,7 +35,7 @@ func (q *queueRequest) enter(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	var err error
-	if request.Data, err = q.readValue(&q.waitingBodies, w, r, p); err != nil {
+	if request.Data, err = q.readValue(&q.slotBodies, w, r, p); err != nil {
 		return err
 	}
 
@@ -160,7 +160,7 @@ func (q *queueRequest) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	data, err := q.readValue(&q.bodies, w, r, p)
+	data, err := q.readValue(&q.slotBodies, w, r, p)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func (h *Handler) exchange(w http.ResponseWriter, r *http.Request, p *parameters
 		return err
 	}
 
-	release, err := h.waits.takeFor(r, "calls")
+	release, err := h.calls.takeFor(r, "calls")
 	if err != nil {
 		return err
 	}

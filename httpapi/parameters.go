@@ -26,6 +26,7 @@ const maxTimeout = 25 * time.Second
 type parameters struct {
 	values url.Values
 	err    error
+	waited time.Duration // the part of the timeout that has passed in a queue
 }
 
 // parse returns the parameters of r, of which only the known ones are allowed.
@@ -131,11 +132,19 @@ func (p *parameters) conditions() (all []kv.Condition) {
 // ends with the request at the latest. It is called after all parameters were read, and fails if
 // one has a fault.
 func (p *parameters) context(r *http.Request) (context.Context, error) {
-	timeout := cmp.Or(p.duration("timeout"), httpwire.ClusterTimeout)
+	timeout := p.timeout()
 	if p.err != nil {
 		return nil, p.err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), min(timeout, maxTimeout))
+	ctx, cancel := context.WithTimeout(r.Context(), timeout-p.waited)
 	context.AfterFunc(r.Context(), cancel)
 	return ctx, nil
 }
+
+func (p *parameters) timeout() time.Duration {
+	return min(cmp.Or(p.duration("timeout"), httpwire.ClusterTimeout), maxTimeout)
+}
+
+// patience returns how long a request may wait for its turn. It leaves half of the time for the
+// work. Package client gives up a connection that is not read for ten seconds.
+func (p *parameters) patience() time.Duration { return min(p.timeout()/2, httpwire.ClusterTimeout) }

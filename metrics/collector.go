@@ -43,6 +43,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	out.consensus(s.Consensus, named)
 	out.zones(s)
 	out.state(s.Consensus)
+	out.load(c.node, s.Consensus.Queue)
 	out.backups(s.Backup)
 	out.shards(c.node)
 

@@ -2,7 +2,11 @@
 // must agree on: headers, limits, the encoding of errors, and server-sent events.
 package httpwire
 
-import "time"
+import (
+	"net/http"
+	"strings"
+	"time"
+)
 
 // Headers of requests.
 const (
@@ -59,3 +63,14 @@ type Published struct {
 // SharedStreams is how many requests an agent accepts at a time on one connection with HTTP/2.
 // Clients assume this number until they have the agent's settings, so it must not be lower.
 const SharedStreams = 100
+
+// UploadWindow bounds the large values that an agent has in memory and has not yet committed, in
+// bytes. Further ones wait unread in their connections.
+const UploadWindow = 8 << 20
+
+// IsKeyRequest reports whether a request reads or writes keys, or fires an event. Under overload
+// these wait for their client's share, and locks, groups and sessions do not.
+func IsKeyRequest(method, path string) bool {
+	segment, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	return segment == "data" || segment == "txn" || segment == "watches" && method == http.MethodPost
+}

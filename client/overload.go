@@ -1,0 +1,89 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/kith-go/kith/internal/api/admit"
+	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/internal/usage"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// maxRequests bounds the reads of keys that a client has in progress, and its writes. Each takes a
+// connection. Further ones wait in the client, where giving up costs the agent nothing.
+const maxRequests = 256
+
+func newGate() *admit.Gate { return admit.NewGate(httpwire.UploadWindow, new(usage.Queue)) }
+
+// newUserAgent returns the header by which agents name this program, and tell its clients apart.
+func newUserAgent() string {
+	path, _ := os.Executable()
+	return fmt.Sprintf("%s kith-client (%.8s)", url.PathEscape(filepath.Base(path)), rand.Text())
+}
+
+// admit blocks until r may be sent. It leaves half of the time of ctx for the request: one that is
+// sent at the last moment is work for nothing.
+func (c *Client) admit(ctx context.Context, r *request) (leave func(), err error) {
+	if !httpwire.IsKeyRequest(r.method, r.path) || r.method == "" && c.stale { // those work during an outage
+		return func() {}, nil
+	}
+
+	gate, size := c.writes, int64(max(len(r.body), httpwire.UploadWindow/maxRequests))
+	if r.method == "" {
+		gate = c.reads
+	}
+	if size == int64(len(r.body)) {
+		ctx = fair.WithClient(ctx, "large") // these take turns with the small ones
+	}
+
+	if err := gate.Enter(ctx, size, patience(ctx)/2); err != nil {
+		return nil, r.fail(err, outcome.NotDone)
+	}
+	return func() { gate.Leave(size) }, nil
+}
+
+// openPatiently is open that repeats a request when an overloaded agent asks for that, while ctx
+// leaves time for it.
+func (c *Client) openPatiently(ctx context.Context, r request) (*response, error) {
+	limit := patience(ctx)
+	if r.timeout > 0 {
+		limit = min(limit, r.timeout)
+	}
+
+	for began := time.Now(); ; {
+		resp, err := c.open(ctx, r)
+		refusal, ok := errors.AsType[*ReplyError](err)
+		if !ok || refusal.retryAfter == 0 || !errors.Is(err, ErrOverloaded) || outcome.Of(err) != outcome.NotDone || r.once {
+			return resp, err
+		}
+
+		pause := retry.Jitter(2 * refusal.retryAfter)
+		if time.Since(began)+pause+leastShare > limit {
+			return nil, err
+		}
+		if !wakeup.Sleep(ctx, pause) {
+			return nil, r.fail(context.Cause(ctx), outcome.NotDone)
+		}
+	}
+}
+
+// retryAfter returns the pause that a reply with the status 429 asks for, and otherwise 0.
+func retryAfter(resp *http.Response) time.Duration {
+	seconds, err := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16)
+	if err != nil || resp.StatusCode != http.StatusTooManyRequests {
+		return 0
+	}
+	return time.Duration(seconds) * time.Second
+}

@@ -1,0 +1,150 @@
+// Package admit divides what an agent has among its HTTP clients. A [Gate] makes them take turns,
+// and [Shares] bounds the requests that each has in progress. Both read the client from the context;
+// see package fair.
+package admit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/usage"
+)
+
+var errNoTurn = fmt.Errorf("%w: too many earlier requests are still in progress", outcome.ErrOverloaded)
+
+// Gate admits work while less than its capacity is in use. The clients that wait take turns. It is
+// safe for concurrent use.
+type Gate struct {
+	counts *usage.Queue
+
+	mu    sync.Mutex
+	free  int64   // negative after work that was larger than the rest
+	turns []*line // the next one first; none is empty
+}
+
+// line has the waiters of one client, the oldest first.
+type line struct {
+	client  string
+	waiters []*waiter
+}
+
+type waiter struct {
+	size     int64
+	admitted chan struct{}
+}
+
+// NewGate returns a gate that reports to counts.
+func NewGate(capacity int64, counts *usage.Queue) *Gate { return &Gate{counts: counts, free: capacity} }
+
+// Enter blocks until work of this size is admitted; the caller must then call Leave. It fails with
+// the cause of ctx, or after patience with ErrOverloaded.
+func (g *Gate) Enter(ctx context.Context, size int64, patience time.Duration) error {
+	g.mu.Lock()
+	if g.free > 0 { // then none waits
+		g.free -= size
+		g.mu.Unlock()
+		g.counts.Admitted.Add(1)
+		return nil
+	}
+
+	w, client := &waiter{size, make(chan struct{})}, fair.Client(ctx)
+	i := slices.IndexFunc(g.turns, func(l *line) bool { return l.client == client })
+	if i < 0 {
+		i, g.turns = len(g.turns), append(g.turns, &line{client: client})
+	}
+	l := g.turns[i]
+	l.waiters = append(l.waiters, w)
+	g.mu.Unlock()
+
+	err := g.await(ctx, l, w, time.After(patience))
+	if err == nil {
+		g.counts.Admitted.Add(1)
+	}
+	return err
+}
+
+// resumed is the client of the lines of Resume. No header can contain it.
+const resumed = "\x00"
+
+// Resume is Enter for the next part of work that was admitted before. It goes ahead of new work, so
+// that some finishes in time however much arrives.
+func (g *Gate) Resume(ctx context.Context, size int64) error {
+	w := &waiter{size, make(chan struct{})}
+	l := &line{resumed, []*waiter{w}}
+
+	g.mu.Lock()
+	i := 0
+	for i < len(g.turns) && g.turns[i].client == resumed {
+		i++
+	}
+	g.turns = slices.Insert(g.turns, i, l)
+	g.admit()
+	g.mu.Unlock()
+
+	return g.await(ctx, l, w, nil)
+}
+
+// Leave ends work of this size.
+func (g *Gate) Leave(size int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.free += size
+	g.admit()
+}
+
+// admit admits waiters while there is room. The caller holds mu.
+func (g *Gate) admit() {
+	for g.free > 0 && len(g.turns) > 0 {
+		l := g.turns[0]
+		g.free -= l.waiters[0].size
+		close(l.waiters[0].admitted)
+
+		g.turns, l.waiters = g.turns[1:], l.waiters[1:]
+		if len(l.waiters) > 0 {
+			g.turns = append(g.turns, l)
+		}
+	}
+}
+
+func (g *Gate) await(ctx context.Context, l *line, w *waiter, timeout <-chan time.Time) error {
+	began := time.Now()
+	g.counts.Waiting.Add(1)
+	defer g.counts.Waiting.Add(-1)
+
+	select {
+	case <-w.admitted:
+	case <-ctx.Done():
+		if g.withdraw(l, w) {
+			g.counts.Dropped.Add(1)
+			return context.Cause(ctx)
+		}
+	case <-timeout:
+		if g.withdraw(l, w) {
+			g.counts.Refused.Add(1)
+			return errNoTurn
+		}
+	}
+
+	g.counts.WaitTime.Add(int64(time.Since(began)))
+	return nil
+}
+
+// withdraw removes w from its line. It returns false if w was admitted meanwhile.
+func (g *Gate) withdraw(l *line, w *waiter) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	i := slices.Index(l.waiters, w)
+	if i < 0 {
+		return false
+	}
+
+	if l.waiters = slices.Delete(l.waiters, i, i+1); len(l.waiters) == 0 {
+		g.turns = slices.DeleteFunc(g.turns, func(other *line) bool { return other == l })
+	}
+	return true
+}

@@ -1,0 +1,56 @@
+package admit
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/usage"
+)
+
+// Shares bounds the requests in progress. A client gets another place only while it has fewer than
+// are free. So one client takes half of them at most, and n busy clients leave one part in n+1 to
+// the others. It is safe for concurrent use.
+type Shares struct {
+	counts *usage.Queue
+
+	mu   sync.Mutex
+	free int
+	used map[string]int // by client; never 0
+}
+
+// NewShares returns shares of this many places, which report to counts.
+func NewShares(places int, counts *usage.Queue) *Shares {
+	return &Shares{counts: counts, free: places, used: make(map[string]int)}
+}
+
+// Enter takes a place, or fails with ErrOverloaded. It does not block.
+func (s *Shares) Enter(ctx context.Context) error {
+	client := fair.Client(ctx)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if used := s.used[client]; used >= s.free {
+		s.counts.Refused.Add(1)
+		return fmt.Errorf("%w: this client has its share of the requests in progress (%d)", outcome.ErrOverloaded, used)
+	}
+
+	s.used[client]++
+	s.free--
+	s.counts.Admitted.Add(1)
+	return nil
+}
+
+// Leave returns the place that Enter has taken with ctx.
+func (s *Shares) Leave(ctx context.Context) {
+	client := fair.Client(ctx)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.free++
+	if s.used[client]--; s.used[client] == 0 {
+		delete(s.used, client)
+	}
+}
