@@ -262,6 +262,11 @@ bench-fleet:
 bench-shard: tools
 	cd bench && CGO_ENABLED=0 $(GO) run ./shard $(or $(ARGS),-time 1s -rounds 9)
 
+# Measures locks beside bulk writes, retries and listers, in three minutes. ARGS=-quick is a smoke test.
+.PHONY: bench-overload
+bench-overload:
+	cd bench && CGO_ENABLED=0 $(GO) run ./overload $(or $(ARGS),-time 3s)
+
 # Measures the peak memory of nodes with 256 MiB of state, in two minutes.
 bench-memory:
 	cd bench && CGO_ENABLED=0 $(GO) run ./memory -rounds 1 $(ARGS)

@@ -47,6 +47,9 @@ type Checkup struct {
 	// ElectionTimeout and SessionTTL are the node's settings, 0 before release 0.5.0.
 	ElectionTimeout time.Duration `json:"election_timeout_ns,omitzero"`
 	SessionTTL      time.Duration `json:"session_ttl_ns,omitzero"`
+	// Load says how busy the node is, and with whose work. It contains the names of clients and
+	// the beginnings of keys.
+	Load kithtype.Load `json:"load,omitzero"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
 	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a
@@ -119,6 +122,7 @@ func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
 		MemoryCollected: c.MemoryCollected,
 		ElectionTimeout: c.ElectionTimeout,
 		SessionTTL:      c.SessionTTL,
+		Load:            c.Load,
 		Peers:           newPeerCheckups(c.Peers),
 		Time:            c.Time,
 	}

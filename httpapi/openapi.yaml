@@ -1601,8 +1601,32 @@ components:
         memory_collected: {type: boolean, description: Whether the garbage collector keeps to that limit}
         election_timeout_ns: {type: integer, format: int64, description: 'The election timeout of the node, in nanoseconds'}
         session_ttl_ns: {type: integer, format: int64, description: 'The TTL of its sessions, in nanoseconds'}
+        load: {$ref: '#/components/schemas/Load'}
         peers: {type: array, items: {$ref: '#/components/schemas/PeerCheckup'}}
         time: {type: string, format: date-time, description: The clock of the node}
+    Load:
+      description: How busy a node has been in the last ten seconds
+      type: object
+      properties:
+        processors: {type: number, description: The share of its processors that the process has used}
+        disk: {type: number, description: The share of the time in which it has waited for fsyncs}
+        queues: {type: array, items: {type: string}, description: 'The queues that were long: `writes`, `uploads`, `listings`, `requests`, `calls`'}
+        usage: {$ref: '#/components/schemas/Usage'}
+    Usage:
+      description: The heaviest users of a node in the last minute, the heaviest first
+      type: object
+      properties:
+        nodes: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
+        clients: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
+        prefixes: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
+        shards: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
+    Consumer:
+      type: object
+      required: [name, calls, bytes]
+      properties:
+        name: {type: string}
+        calls: {type: integer, format: int64}
+        bytes: {type: integer, format: int64, description: The size of their values or bodies}
     PeerCheckup:
       description: How a node reaches a peer
       type: object

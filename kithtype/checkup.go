@@ -43,6 +43,8 @@ type Checkup struct {
 	// ElectionTimeout and SessionTTL are the node's settings, 0 before release 0.5.0.
 	ElectionTimeout time.Duration `json:"election_timeout_ns,omitzero"`
 	SessionTTL      time.Duration `json:"session_ttl_ns,omitzero"`
+	// Load says how busy the node is, and with whose work.
+	Load Load `json:"load,omitzero"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
 	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a

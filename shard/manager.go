@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -173,7 +174,7 @@ func (m *Manager) add(w *worker) error {
 
 	s := m.servers[w.set.name]
 	if s == nil {
-		s = new(server)
+		s = &server{meter: usage.Of(m.replica)}
 	}
 	if s.workers == 0 {
 		err := s.register(w.set)

@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -35,6 +38,7 @@ type server struct {
 
 	hangs   journal.Hangs
 	batcher batcher
+	meter   *usage.Meter
 }
 
 // table has the shards that run on this node, by index.
@@ -86,6 +90,8 @@ func (s *server) admit(ctx context.Context, request transport.Message, next tran
 	if shard == nil {
 		return transport.Message{}, errNotOwned
 	}
+
+	s.meter.Shards.Sample(strings.TrimPrefix(shard.lock, state.ShardPrefix), len(body))
 
 	stamp, header := origin.Take(request.Header)
 	handler, err := shard.beginCall(stamp)

@@ -128,6 +128,13 @@ groups:
         annotations:
           summary: "Scheduled work of {{ $labels.subject }} is not done ({{ $labels.code }})"
           description: "Run kith doctor: it names the cause."
+      - alert: KithOverloaded
+        expr: max by (job, code) (max_over_time(kith_findings{code=~"cluster-overloaded|node-overloaded"}[1m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Work arrives faster than kith does it ({{ $labels.code }})"
+          description: "Run kith doctor --all: it names the resource that is short, and its heaviest users."
       - alert: KithProblems
         expr: kith_problems > 0
         for: 15m

@@ -166,3 +166,16 @@ tests:
             exp_annotations:
               summary: "Prometheus finds no node of kith"
               description: "Check its service discovery. On Kubernetes, look for pods that are pending."
+  - name: an overload with short gaps
+    interval: 30s
+    input_series:
+      - {series: 'kith_findings{job="kith", instance="a", code="cluster-overloaded"}', values: "1x5 stale 1x10"}
+    alert_rule_test:
+      - {alertname: KithOverloaded, eval_time: 4m, exp_alerts: []}
+      - alertname: KithOverloaded
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kith, code: cluster-overloaded}
+            exp_annotations:
+              summary: "Work arrives faster than kith does it (cluster-overloaded)"
+              description: "Run kith doctor --all: it names the resource that is short, and its heaviest users."

@@ -70,6 +70,7 @@ type Monitor struct {
 
 	files       Guard[fileCheckup]
 	stuckWrites stuckWrites
+	load        loadWatch
 	jobs        atomic.Pointer[[]health.Job] // nil before the first reading
 }
 
@@ -81,6 +82,7 @@ func (m *Monitor) Run(ctx context.Context) {
 
 	for wakeup.Sleep(ctx, watchPause) {
 		raft := m.Raft.Status()
+		m.watchLoad(&raft)
 		m.stuckWrites.update(&raft, func(name string) Port { return m.prober(&raft).TryLarge(ctx, name) })
 		m.Conditions.recheck(ctx)
 	}

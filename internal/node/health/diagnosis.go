@@ -54,6 +54,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	if n.Consensus.State == "leader" { // only the leader knows which members work
 		d.zones()
 	}
+	d.ownLoad()
 	d.shards(n.Shards)
 	d.disks()
 	d.quota()
@@ -71,6 +72,7 @@ func (d *diagnosis) ofCluster(c *Cluster) {
 	d.untried(c.Silent)
 	d.connected()
 	d.quorum()
+	d.clusterLoad()
 	d.versions()
 	d.clocks()
 	d.disks()

@@ -39,6 +39,7 @@ const (
 	aboutFiles       = "files"
 	aboutFleet       = "fleet"
 	aboutKey         = "key"
+	aboutLoad        = "load"
 	aboutMembers     = "members"
 	aboutMemory      = "memory"
 	aboutQuorum      = "quorum"

@@ -13,8 +13,6 @@ var (
 	changeWaits = kind{"change-waits", warning, aboutQuorum, 0}
 	// Crash detection is off, because a firewall has refused connections to a live node.
 	refusalsForged = kind{"refusals-forged", warning, aboutQuorum, 0}
-	// Writes arrive faster than a majority stores them.
-	clusterOverloaded = kind{"cluster-overloaded", warning, aboutMembers, 0}
 	// A member answers the leader, and stores nothing.
 	memberStuck = kind{"member-stuck", problem, aboutMembers, unhealthy}
 	// A member stores writes seconds after the majority.
@@ -40,11 +38,6 @@ func (d *diagnosis) members() {
 			"the locks of crashed nodes are free only after a time-out, because something has refused "+
 				"connections in the name of a live node").
 			remedy(": look for firewall rules that reject with TCP resets (`nft list ruleset`)")
-	}
-
-	if c.Overloaded {
-		d.add(clusterOverloaded, "", "writes arrive faster than a majority of the voters stores them").
-			remedy("; write less, or give the voters faster disks and links")
 	}
 
 	d.verdicts(c)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"syscall"
+	"time"
 )
 
 // FreeSpace returns how many bytes this process can still write to the file system of a directory, and false if that is unknown.
@@ -27,4 +28,13 @@ func Descriptors() (open, limit int) {
 		open = len(entries) - 1 // without that of the directory
 	}
 	return open, limit
+}
+
+// ProcessorTime returns the user and system time of this process; 0 means unknown.
+func ProcessorTime() time.Duration {
+	var u syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
+		return 0
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/usage"
 )
 
 // Propose commits a command and returns its result. Like all calls, it waits for the bootstrap first, until ctx ends.
@@ -27,6 +28,7 @@ func (n *Node) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Resu
 	if err != nil {
 		return nil, err
 	}
+	n.meter.AddCommand(cmd)
 	return r.Propose(ctx, cmd)
 }
 
@@ -40,8 +42,12 @@ func (n *Node) Barrier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.meter.Reads.Add(1)
 	return r.Barrier(ctx)
 }
+
+// Meter returns the counters of this node's work.
+func (n *Node) Meter() *usage.Meter { return &n.meter }
 
 // Ready is Barrier, and also waits until this node has the vote that it is due. From then on another node may stop.
 func (n *Node) Ready(ctx context.Context) error {

@@ -27,6 +27,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -92,6 +93,7 @@ type Node struct {
 	notifier consensus.Notifier
 	calls    callGate
 	joins    joinBatch
+	meter    usage.Meter
 
 	observerQueue observerQueue
 	firstMet      chan link.Identity // the first member that an observer has met

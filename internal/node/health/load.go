@@ -1,0 +1,108 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/usage"
+	"github.com/kith-go/kith/kithtype"
+)
+
+var (
+	// Writes arrive faster than a majority stores them.
+	clusterOverloaded = kind{"cluster-overloaded", warning, aboutLoad, 0}
+	// Listings, HTTP requests or calls arrive faster than a node serves them.
+	nodeOverloaded = kind{"node-overloaded", warning, aboutLoad, 0}
+)
+
+const (
+	// busyShare is the share of the time above which processors or a disk count as short.
+	busyShare = 0.7
+	// namedUsers is how many users of each kind a finding names.
+	namedUsers = 3
+)
+
+// ownLoad adds the overload of one node. It names no clients or keys, because a status also reaches
+// logs and probes.
+func (d *diagnosis) ownLoad() { d.load("", "`kith doctor` names the heaviest users") }
+
+// clusterLoad adds the overload of all nodes, with its causes.
+func (d *diagnosis) clusterLoad() { d.load(", and "+d.shortResource(), d.heaviestUsers()) }
+
+func (d *diagnosis) load(short, users string) {
+	writesWait := func(n Report) bool {
+		commits := n.Consensus.Leader != "" && n.Consensus.WriteWait == 0 // an outage fills the queues, too
+		return n.Consensus.Overloaded || commits && (n.waitsFor(usage.QueueWrites) || n.waitsFor(usage.QueueUploads))
+	}
+	if slices.ContainsFunc(d.nodes, writesWait) {
+		d.add(clusterOverloaded, "", "the cluster is overloaded: writes arrive faster than the voters store them%s", short).
+			remedy("; %s", users)
+	}
+
+	for _, q := range []struct{ name, cause string }{
+		{usage.QueueListings, "listings wait for their share of the processors"},
+		{usage.QueueRequests, "HTTP clients have more requests in progress than their share of the connections"},
+		{usage.QueueCalls, "calls wait for handlers (`kith functions`)"},
+	} {
+		if names := d.namesOf(func(n Report) bool { return n.waitsFor(q.name) }); len(names) > 0 {
+			d.add(nodeOverloaded, only(names), "overloaded on %s: %s", phrase.Some(names), q.cause).remedy("; %s", users)
+		}
+	}
+}
+
+func (n Report) waitsFor(queue string) bool { return slices.Contains(n.Load.Queues, queue) }
+
+func (d *diagnosis) namesOf(match func(Report) bool) (names []string) {
+	for _, n := range d.nodes {
+		if match(n) {
+			names = append(names, n.Status.Name)
+		}
+	}
+	return names
+}
+
+// shortResource says what limits the writes. Processors come first: without them, fsyncs return late.
+func (d *diagnosis) shortResource() string {
+	votes := func(n Report) bool { return slices.Contains(Voters(n.Consensus), n.Status.Name) }
+	if names := d.namesOf(func(n Report) bool { return votes(n) && n.Load.Processors > busyShare }); len(names) > 0 {
+		return "the processors are busy on " + phrase.Some(names)
+	}
+	if names := d.namesOf(func(n Report) bool { return votes(n) && n.Load.Disk > busyShare }); len(names) > 0 {
+		return "the disk is busy on " + phrase.Some(names)
+	}
+	return "the limit is the network, unless other programs keep their machines busy"
+}
+
+// heaviestUsers returns the remedy of an overload.
+func (d *diagnosis) heaviestUsers() string {
+	var all []kithtype.Usage
+	for _, n := range d.nodes {
+		all = append(all, n.Load.Usage)
+	}
+	sum := usage.Sum(all)
+
+	parts := slices.Concat(
+		describeUsers("nodes", "write", sum.Nodes),
+		describeUsers("clients", "request", sum.Clients),
+		describeUsers("key prefixes", "call", sum.Prefixes),
+		describeUsers("shards", "call", sum.Shards))
+	if len(parts) == 0 {
+		return "`kith doctor --all` asks every node for its heaviest users"
+	}
+	return "slow down the heaviest users of the last minute: " + strings.Join(parts, "; ")
+}
+
+// describeUsers returns one phrase, or none without users. Clients choose the names, so it quotes them.
+func describeUsers(what, unit string, users []kithtype.Consumer) []string {
+	if len(users) == 0 {
+		return nil
+	}
+
+	var each []string
+	for _, u := range users[:min(len(users), namedUsers)] {
+		each = append(each, fmt.Sprintf("%q (%s, %s)", u.Name, phrase.Count(int(u.Calls), unit), phrase.Size(u.Bytes)))
+	}
+	return []string{what + " " + strings.Join(each, ", ")}
+}
