@@ -56,6 +56,8 @@ var detections = []struct {
 	{StuckKeepsVote, "./internal/raft/consensus/planner", "^TestController$", nil},
 	{SlowIsStuck, "./tests/cluster", "^TestVotesFollowWork$/^slow_voter$", nil},
 	{PromoteUntested, "./tests/cluster", "^TestVotesFollowWork$/^stuck_learner$", nil},
+	{GrowForUnsteady, "./internal/raft/consensus/planner", "^TestController$", nil},
+	{StayImpatient, "./tests/cluster", "^TestShortTimeoutsSettleOnNarrowLinks$", nil},
 	{LoadIsFault, "./tests/cluster", "^TestOverloadLeavesNodesReady$", nil},
 	{RenewWithoutWriting, "./tests/cluster", "^TestHalfFailures$/^large_packets_from/^follower", nil},
 	{JournalForgetsRequests, "./tests/cluster", "^TestRandomFaultsWithRequests$", untilCaught},

@@ -52,6 +52,10 @@ const (
 	SlowIsStuck Kind = "slow-is-stuck"
 	// PromoteUntested gives a learner a vote without fresh evidence that it works.
 	PromoteUntested Kind = "promote-untested"
+	// GrowForUnsteady adds voters for a learner that keeps failing.
+	GrowForUnsteady Kind = "grow-for-unsteady"
+	// StayImpatient keeps a short election timeout although heartbeats take longer.
+	StayImpatient Kind = "stay-impatient"
 	// LoadIsFault reports writes that wait in the leader's queue as a problem of their node.
 	LoadIsFault Kind = "load-is-fault"
 	// RenewWithoutApplying renews the sessions of a node that does not apply the log.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
@@ -83,4 +84,24 @@ func TestCutLinkOnSlowDisksCostsNoSession(t *testing.T) {
 			harm.check(t, tolerance{sound: c.Nodes(), elections: 1})
 		})
 	}
+}
+
+// Each value delays the heartbeats behind it for longer than the election time-out.
+func TestShortTimeoutsSettleOnNarrowLinks(t *testing.T) {
+	opts := kithtest.Options{Conditions: lan, Logger: faultsLogger(), Configure: func(_ string, cfg *kith.Config) {
+		cfg.ElectionTimeout = kith.MinElectionTimeout
+	}}
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		harm := watchHarm(t, c)
+		for _, n := range c.Nodes() {
+			slowLinksTo(c, n.Name(), narrowLink)
+		}
+
+		for range 20 {
+			mustSet(t, c.Nodes()[0], "large", string(randomBytes(narrowLink/4)))
+			time.Sleep(time.Second)
+		}
+		harm.check(t, tolerance{elections: 2})
+	})
 }

@@ -146,6 +146,7 @@ func (m *member) step(msg *pb.Message) {
 	m.checkDiscarded(msg)
 	switch msg.GetType() {
 	case pb.MsgHeartbeat:
+		m.noteHeartbeat(from)
 		if msg.GetTerm() >= m.term {
 			if msg.GetCommit() > m.store.lastIndex() {
 				return // the log was truncated since the message was checked

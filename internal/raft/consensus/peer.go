@@ -31,8 +31,9 @@ type peer struct {
 	feature uint64
 	greeted bool // there was such a handshake
 
-	response time.Duration // how long it takes to answer heartbeats
-	measured uint64        // tick of the last heartbeat that was timed
+	response  time.Duration // how long it takes to answer heartbeats
+	heartbeat time.Duration // when its last one has arrived
+	measured  uint64        // tick of the last heartbeat that was timed
 
 	// A transfer of a snapshot can outlast the term in which it began.
 	transfer         *transfer // nil if there is none

@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/mutation"
 )
 
 // timing decides when raft's ticks happen. Raft counts them: a follower that hears nothing for its
@@ -31,6 +33,8 @@ type timing struct {
 	// redials: a connection was lost, and no heartbeat has been measured since. The next one takes
 	// up to three round trips longer.
 	redials bool
+	// patientUntil is the tick until which the default timeout replaces a shorter one.
+	patientUntil uint64
 	// since is the tick at which the leader was lost, or at which a member has reconnected since.
 	since uint64
 	// parts is the progress towards raft's next tick, which is due at tickParts. stepped is the time
@@ -98,7 +102,7 @@ func (m *member) electionTimeout() time.Duration {
 	switch {
 	case m.lead == raft.None:
 		return t.stretch(t.own, m.tick, true)
-	case t.leadersTerm == m.term:
+	case t.leadersTerm == m.term && m.tick >= t.patientUntil:
 		return t.stretch(max(t.own, t.leaders), m.tick, false)
 	}
 	return t.stretch(DefaultElectionTimeout, m.tick, false)
@@ -154,6 +158,16 @@ func (m *member) measure(msg *pb.Message) {
 			m.ifLeading(func(l *leader) { l.measureDistance(msg.GetFrom(), took) })
 		}
 	}
+}
+
+// noteHeartbeat suspends a short election timeout for ten seconds if a heartbeat was too late for it,
+// and in time for the default. Otherwise each leader is deposed before it has measured such delays.
+func (m *member) noteHeartbeat(from *peer) {
+	now := m.clock()
+	if gap := now - from.heartbeat; gap > m.timing.own && gap < DefaultElectionTimeout && !mutation.Bug(mutation.StayImpatient) {
+		m.timing.patientUntil = m.tick + 10*retryTicks
+	}
+	from.heartbeat = now
 }
 
 // measureDistance takes the round trip of a heartbeat. The shortest one is the network's, without

@@ -60,7 +60,7 @@ type Member struct {
 func (m Member) answers() bool  { return m.Verdict != verdict.Silent }
 func (m Member) advances() bool { return m.Verdict >= verdict.Lags }
 func (m Member) works() bool    { return m.Verdict == verdict.Works }
-func (m Member) isSteady() bool { return !m.Unsteady }
+func (m Member) isSteady() bool { return !m.Unsteady || mutation.Bug(mutation.GrowForUnsteady) }
 
 // Plan is what the leader does next. At most one of its fields is set, apart from the reasons.
 type Plan struct {
