@@ -58,6 +58,7 @@ var detections = []struct {
 	{PromoteUntested, "./tests/cluster", "^TestVotesFollowWork$/^stuck_learner$", nil},
 	{GrowForUnsteady, "./internal/raft/consensus/planner", "^TestController$", nil},
 	{StayImpatient, "./tests/cluster", "^TestShortTimeoutsSettleOnNarrowLinks$", nil},
+	{ForgetFailures, "./tests/cluster", "^TestProbationOutlastsLeaders$", nil},
 	{LoadIsFault, "./tests/cluster", "^TestOverloadLeavesNodesReady$", nil},
 	{RenewWithoutWriting, "./tests/cluster", "^TestHalfFailures$/^large_packets_from/^follower", nil},
 	{JournalForgetsRequests, "./tests/cluster", "^TestRandomFaultsWithRequests$", untilCaught},

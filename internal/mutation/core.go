@@ -56,6 +56,8 @@ const (
 	GrowForUnsteady Kind = "grow-for-unsteady"
 	// StayImpatient keeps a short election timeout although heartbeats take longer.
 	StayImpatient Kind = "stay-impatient"
+	// ForgetFailures lets each new leader begin without the members' histories.
+	ForgetFailures Kind = "forget-failures"
 	// LoadIsFault reports writes that wait in the leader's queue as a problem of their node.
 	LoadIsFault Kind = "load-is-fault"
 	// RenewWithoutApplying renews the sessions of a node that does not apply the log.

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -103,5 +104,37 @@ func TestShortTimeoutsSettleOnNarrowLinks(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		harm.check(t, tolerance{elections: 2})
+	})
+}
+
+// The only node of a zone comes and goes, and another voter leads each time.
+func TestProbationOutlastsLeaders(t *testing.T) {
+	long.Test(t)
+	opts := kithtest.Options{Conditions: lan, Logger: faultsLogger(), Configure: func(name string, cfg *kith.Config) {
+		cfg.Zone, cfg.ReplaceAfter = zoneOf(name, sizeWithSpare), 10*time.Second
+	}}
+	kithtest.Virtual(t, sizeWithSpare, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		steady := c.Node("charlie")
+		transfer := func(to string) {
+			if err := steady.TransferLeader(withTimeout(t, time.Minute), to); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.Await("a vote for each zone", func() bool { return slices.Contains(voterNames(steady), "delta") })
+		transfer("charlie")
+		time.Sleep(5 * time.Second)
+
+		for round, wantVote := range []bool{true, false, false} {
+			c.Partition([]string{"delta"})
+			time.Sleep(15 * time.Second)
+			transfer("")
+			c.Heal()
+			time.Sleep(15 * time.Second)
+
+			if got := slices.Contains(voterNames(steady), "delta"); got != wantVote {
+				t.Fatalf("after failure %d, delta votes: %v", round+1, got)
+			}
+		}
 	})
 }

@@ -110,9 +110,23 @@ func (l *leader) follower(id uint64) *follower {
 
 	if p := l.member.peer(id); p != nil {
 		f = &follower{peer: p}
+		if l.links.now-p.recordedAt < time.Minute { // else the former leader had forgiven it
+			f.history = p.record.Resume(l.links.now)
+		}
 		l.followers[id] = f
 	}
 	return f
+}
+
+// anyRecord returns one of the members that have failed, at random, or 0. The voters learn of all in
+// time, so that an election does not end a probation (S6).
+func (l *leader) anyRecord() (uint64, planner.Record) {
+	for id, f := range l.followers {
+		if record, ok := f.history.Record(); ok {
+			return id, record
+		}
+	}
+	return 0, planner.Record{}
 }
 
 // forget drops a member that has left the cluster.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -34,6 +35,10 @@ type peer struct {
 	response  time.Duration // how long it takes to answer heartbeats
 	heartbeat time.Duration // when its last one has arrived
 	measured  uint64        // tick of the last heartbeat that was timed
+
+	// record is what a leader has reported of its failures, at the time recordedAt of the links.
+	record     planner.Record
+	recordedAt time.Duration
 
 	// A transfer of a snapshot can outlast the term in which it began.
 	transfer         *transfer // nil if there is none

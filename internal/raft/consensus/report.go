@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/planner"
 )
 
 // Raft's heartbeats show only that small packets pass between the leader and a follower. So the Raft
@@ -40,6 +43,9 @@ type report struct {
 	Overloaded bool
 	// MoveDebt is what the sender knows of the cluster's moveBudget.
 	MoveDebt time.Duration
+	// Failed is a member that has failed under this leader or an earlier one, or 0.
+	Failed uint64
+	Record planner.Record
 }
 
 // minReportBytes is the size of a report of release 0.5.0, which ends with Blocked.
@@ -68,6 +74,7 @@ func (m *member) newReport() report {
 	if !m.votes(m.id) && (m.isStranded() || m.links.isUnheard()) {
 		r.Stranded = 1
 	}
+	m.ifLeading(func(l *leader) { r.Failed, r.Record = l.anyRecord() })
 	return r
 }
 
@@ -97,6 +104,10 @@ func (m *member) takeReport(from uint64, r report) {
 		m.links.takeComplaint(&a.peer, r)
 	} else if p := m.peer(from); p != nil {
 		m.moves.adopt(r.MoveDebt, m.clock())
+		if failed := m.peer(r.Failed); failed != nil && !mutation.Bug(mutation.ForgetFailures) {
+			failed.record, failed.recordedAt = r.Record, m.links.now
+		}
+
 		steady := m.links.hears(p)
 		m.links.takeReport(p, r)
 		m.ifLeading(func(l *leader) { l.compareReach(l.follower(from), steady) })

@@ -1,6 +1,9 @@
 package planner
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 const (
 	// firstProbation is how long a member must work before it displaces a voter. That doubles with
@@ -70,3 +73,28 @@ func (h *History) Probation(now time.Duration) time.Duration {
 // Unsteady reports whether the member keeps failing without restarts, and has not passed its
 // probation since.
 func (h *History) Unsteady(now time.Duration) bool { return h.recoveries > 1 && h.Probation(now) > 0 }
+
+// Record is the part of a History that passes to the next leader. It is sent in reports.
+type Record struct {
+	Incarnation          uint64
+	Relapses, Recoveries uint8
+	Passed, Down         bool
+}
+
+// Record returns false if the member has only ever failed by restarts, so that nothing need pass on.
+func (h *History) Record() (Record, bool) {
+	small := func(n int) uint8 { return uint8(min(n, math.MaxUint8)) }
+	return Record{h.incarnation, small(h.relapses), small(h.recoveries), h.passed, h.down}, h.down || h.recoveries > 0
+}
+
+// Resume returns a History that continues r from the time now. A probation begins again.
+func (r Record) Resume(now time.Duration) History {
+	return History{
+		since:       now,
+		incarnation: r.Incarnation,
+		passed:      r.Passed,
+		relapses:    int(r.Relapses),
+		down:        r.Down,
+		recoveries:  int(r.Recoveries),
+	}
+}
