@@ -138,3 +138,24 @@ func TestProbationOutlastsLeaders(t *testing.T) {
 		}
 	})
 }
+
+// The first append after a gap takes ten seconds. It must not be sent again meanwhile.
+func TestCatchUpSendsEntriesOnce(t *testing.T) {
+	long.Test(t)
+	withSlowVoters(t, time.Millisecond, 0, func(t *testing.T, c *kithtest.Cluster) {
+		leader, late := awaitLeader(t, c), nodeByRole(t, c, "follower")
+		c.Partition([]string{late.Name()})
+		c.ResetConnections(late.Name())
+		for range 10 {
+			mustSet(t, leader, "large", string(randomBytes(narrowLink)))
+		}
+		time.Sleep(5 * time.Second)
+
+		c.Heal()
+		slowLinksTo(c, late.Name(), narrowLink)
+		takesAtMost(t, 15*time.Second, "the follower catches up", func() {
+			time.Sleep(5 * time.Second)
+			mustSet(t, late, "small", "x")
+		})
+	})
+}

@@ -90,7 +90,7 @@ func (l *leader) send(msg *pb.Message) {
 }
 
 func (l *leader) sendAppend(to *follower, msg *pb.Message) {
-	if !to.unanswered.isRepeated(msg, l.tick) && !l.member.sendMessage(msg) {
+	if to.unanswered.filter(msg, l.tick) && !l.member.sendMessage(msg) {
 		to.unanswered = unanswered{}
 	}
 }
@@ -107,24 +107,23 @@ func (l *leader) allowResend(id uint64) {
 type unanswered struct {
 	index uint64 // of the entry before it
 	sent  uint64 // tick, 0 if there is no such append
-	wait  uint64 // ticks before it is sent again
 }
 
-// isRepeated reports whether an append was sent already and may still arrive. After a lost
-// connection raft sends the next entries again with each answer to a heartbeat until they are
-// acknowledged (raft.go, MsgHeartbeatResp): many times what a slow link carries, or what a member
-// needs that returns with many heartbeats to answer.
-func (u *unanswered) isRepeated(app *pb.Message, now uint64) bool {
+// filter reports whether to send an append. After a lost connection raft repeats the next entries
+// with each answer to a heartbeat until they are acknowledged (raft.go, MsgHeartbeatResp): many times
+// what a slow link carries. So one repetition passes each second, and filter removes its entries.
+// The answer shows whether they have arrived.
+func (u *unanswered) filter(app *pb.Message, now uint64) bool {
 	if len(app.GetEntries()) == 0 {
-		return false
-	}
-	if u.index != app.GetIndex() || u.sent == 0 {
-		*u = unanswered{app.GetIndex(), max(now, 1), retryTicks}
-		return false
-	}
-	if now-u.sent < u.wait {
 		return true
 	}
-	u.sent, u.wait = now, min(2*u.wait, 8*retryTicks)
-	return false
+
+	if u.index == app.GetIndex() && u.sent != 0 {
+		if now < u.sent+retryTicks {
+			return false
+		}
+		app.Entries = nil
+	}
+	*u = unanswered{app.GetIndex(), max(now, 1)}
+	return true
 }

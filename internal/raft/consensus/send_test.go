@@ -12,19 +12,17 @@ func TestUnansweredAppend(t *testing.T) {
 		return &pb.Message{Type: pb.MsgApp.Enum(), Index: &index, Entries: make([]*pb.Entry, entries)}
 	}
 	u := new(unanswered)
+	entries := 0
 	sent := func(a *pb.Message, from, to uint64) (n int) {
 		for tick := from; tick < to; tick++ {
-			if !u.isRepeated(a, tick) {
-				n++
+			if again := app(a.GetIndex(), len(a.Entries)); u.filter(again, tick) {
+				n, entries = n+1, entries+len(again.Entries)
 			}
 		}
 		return n
 	}
-	if n := sent(app(7, 2), 0, retryTicks); n != 1 {
-		t.Errorf("within a second it was sent %d times", n)
-	}
-	if n := sent(app(7, 2), retryTicks, 20*retryTicks); n < 2 || n > 5 {
-		t.Errorf("in the next 19 seconds it was sent %d times", n)
+	if n := sent(app(7, 2), 0, 20*retryTicks); n != 20 || entries != 2 {
+		t.Errorf("within 20 seconds it was sent %d times, with %d entries in all", n, entries)
 	}
 	if n := sent(app(9, 1), 0, 1) + sent(app(11, 1), 0, 1); n != 2 {
 		t.Error("an append with other entries was delayed")
