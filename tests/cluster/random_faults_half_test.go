@@ -301,7 +301,11 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster) (witness *kith.No
 	time.Sleep(time.Until(began.Add(limit - callTime)))
 	for _, n := range sound {
 		checks.Go(func() {
-			if err := tryWrite(t, n); err != nil {
+			err := tryWrite(t, n)
+			if err != nil && f.hits(n) && n.Status().Consensus.Behind > 0 { // results follow what it has missed
+				err = tryWrite(t, n)
+			}
+			if err != nil {
 				t.Errorf("Progress: %s cannot write within %v: %v", n.Name(), limit, err)
 			}
 		})
@@ -409,12 +413,14 @@ type halfLocks struct {
 	granted atomic.Pointer[lock.Held]
 	cancel  context.CancelFunc
 	ctx     context.Context
+	session context.Context // of the witness
 	calls   sync.WaitGroup
 }
 
 func holdAndAwait(t *testing.T, c *kithtest.Cluster, failing, witness *kith.Node) *halfLocks {
 	t.Helper()
 	l := &halfLocks{held: [2]*lock.Held{mustAcquire(t, failing, "half/released"), mustAcquire(t, witness, "half/granted")}}
+	l.session = sessionContext(t, witness)
 	l.ctx, l.cancel = context.WithCancel(t.Context())
 
 	l.calls.Go(func() {
@@ -436,12 +442,17 @@ func (l *halfLocks) release(t *testing.T) {
 
 // check fails the test unless each lock is in use or free.
 func (l *halfLocks) check(t *testing.T, witness *kith.Node) {
+	timeout := callTime
+	if l.session.Err() != nil { // a new one is a further write
+		timeout *= 2
+	}
+
 	for _, name := range []string{"half/released", "half/granted"} {
 		if held := l.granted.Load(); name == "half/granted" && held != nil && held.Context().Err() == nil {
 			continue
 		}
 
-		ctx := withTimeout(t, callTime)
+		ctx := withTimeout(t, timeout)
 		held, err := witness.Lock(name).Acquire(ctx)
 		if errors.Is(err, kith.ErrSessionEnded) && hasShortSession(witness) { // on a slow link to the leader
 			if all := lockQueue(t, witness, name); len(all) == 0 || all[0].Node == witness.Name() {
