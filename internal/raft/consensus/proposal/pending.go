@@ -138,7 +138,11 @@ func (p *Pending) Abandon(c *Call) (sent bool) {
 	case c.item.Waits() && !mutation.Bug(mutation.SendWithdrawn):
 		p.waiting.queueOf(c).Remove(&c.item)
 		p.waiting.totals.Dropped++
-	case p.calls[c.seq] == c:
+	case p.calls[c.seq] != c: // it has ended
+	case c.queued: // its last attempt counts as lost
+		p.remove(c)
+		p.window.Forget(c.flight)
+	default:
 		p.remove(c)
 		p.abandoned[c.seq] = c
 	}

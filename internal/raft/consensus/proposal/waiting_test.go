@@ -82,3 +82,18 @@ func TestAbandonedCallFillsWindow(t *testing.T) {
 		}
 	}
 }
+
+// A leader retries nothing by time, so such a call would fill its window for the rest of the term.
+func TestCallAbandonedBeforeItsRetryLeavesWindow(t *testing.T) {
+	p := registered()
+	first, second := p.Add(make([]byte, initialWindow), Data, ""), p.Add(make([]byte, initialWindow), Data, "")
+	sendAll(p)
+	p.Retry(1)
+	if !p.Abandon(first) {
+		t.Error("the call counts as never sent")
+	}
+
+	if sendAll(p); first.Tries() != 1 || second.Tries() != 1 {
+		t.Errorf("sent %d and %d times", first.Tries(), second.Tries())
+	}
+}
