@@ -18,6 +18,7 @@ type HandleOption func(*handleOptions)
 
 type handleOptions struct {
 	concurrency, queue, priority int
+	inOrder                      bool // see Inline
 
 	timeLimit, cacheFor time.Duration
 
@@ -199,7 +200,7 @@ func newService(m *Messenger, subject string, h Handler, stream StreamHandler, o
 	if s.shards != nil {
 		lanes = max(s.shards.Count, 1)
 	}
-	s.calls = scheduler{concurrency: s.concurrency, queue: s.queue, lanes: make([]lane, lanes)}
+	s.calls = scheduler{concurrency: s.concurrency, queue: s.queue, inOrder: s.inOrder, lanes: make([]lane, lanes)}
 	return s
 }
 

@@ -13,7 +13,8 @@ import (
 // lanes, none can take all handlers or the whole queue; see [scheduler.hasRoom].
 type scheduler struct {
 	concurrency, queue int
-	running, waiting   int // calls of all lanes
+	running, waiting   int  // calls of all lanes
+	inOrder            bool // even if callers give up
 
 	lanes []lane
 	turns fifo[*lane] // the lanes in which calls wait
@@ -91,7 +92,7 @@ func (s *scheduler) enqueue(c *call) bool {
 func (s *scheduler) finish(c *call) {
 	s.running--
 	c.lane.running--
-	if c.tooLate {
+	if c.tooLate && !s.inOrder {
 		c.lane.patience.GaveUp(c.queued, time.Now())
 	}
 }
@@ -126,11 +127,12 @@ func (s *scheduler) next() *call {
 func (s *scheduler) remove(match func(*call) bool) (removed []*call) {
 	for range s.turns.len() {
 		l, _ := s.turns.pop()
-		for range l.waiting.len() {
-			if c, _ := l.waiting.pop(); match(c) {
-				removed = append(removed, c)
-			} else {
+		ordered := l.ordered
+		for i := range l.waiting.len() {
+			if c, _ := l.waiting.pop(); !match(c) {
 				l.waiting.push(c)
+			} else if removed = append(removed, c); i < ordered {
+				l.ordered--
 			}
 		}
 

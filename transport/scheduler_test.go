@@ -90,3 +90,29 @@ func TestSchedulerAfterCallerGaveUp(t *testing.T) {
 		}
 	}
 }
+
+// Removed calls do not delay the change to newest first, and an Inline handler never makes it.
+func TestOrderAfterCallsWereRemoved(t *testing.T) {
+	for name, tt := range map[string]struct {
+		option HandleOption
+		want   []uint64
+	}{
+		"one at a time": {Concurrency(1), []uint64{0, 2, 1}},
+		"inline":        {Inline(), []uint64{0, 1, 2}},
+	} {
+		s := &newService(nil, "", nil, nil, []HandleOption{tt.option}).calls
+		running := &call{lane: &s.lanes[0], queued: time.Now().Add(-time.Hour), tooLate: true}
+		s.begin(running)
+		for _, id := range []uint64{9, 9, 9, 9, 0, 1, 2} {
+			s.enqueue(&call{id: id, lane: &s.lanes[0], callContext: callContext{parent: t.Context()}})
+		}
+		s.remove(func(c *call) bool { return c.id == 9 })
+
+		for _, want := range tt.want {
+			s.finish(running)
+			if running = s.next(); running.id != want {
+				t.Errorf("%s: call %d runs, want %d", name, running.id, want)
+			}
+		}
+	}
+}
