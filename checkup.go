@@ -153,7 +153,7 @@ func newPeerCheckups(all []kithtype.PeerCheckup) []PeerCheckup {
 }
 
 // handleCheckup serves the checkup to other nodes.
-func (n *Node) handleCheckup(ctx context.Context, _ transport.Message) (transport.Message, error) {
+func (n *Node) handleCheckup(ctx context.Context, request transport.Message) (transport.Message, error) {
 	// Requests of other nodes can arrive before Start has returned.
 	select {
 	case <-n.started:
@@ -161,5 +161,9 @@ func (n *Node) handleCheckup(ctx context.Context, _ transport.Message) (transpor
 		return transport.Message{}, context.Cause(ctx)
 	}
 
-	return jsonMessage(n.Checkup(ctx))
+	c := n.Checkup(ctx)
+	if request.Peer == "" { // clients of the message port may not read keys
+		c.Load.Usage = kithtype.Usage{}
+	}
+	return jsonMessage(c)
 }

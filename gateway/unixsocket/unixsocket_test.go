@@ -180,6 +180,9 @@ func TestFunctionsAtSockets(t *testing.T) {
 		}
 		stream.Close()
 	}
+	if got, err := m.call(t, "coordinator/alpha.sock", transport.SubjectCheckup, `{}`); err == nil {
+		t.Errorf("a client gets the checkup, which names keys: %.100s %s", got.Result, got.Error)
+	}
 	node.Unhandle("echo")
 	m.await(t, "echo/40-alpha.sock", false)
 	if err := m.stop(); err != nil {
