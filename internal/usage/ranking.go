@@ -111,6 +111,9 @@ func (r *Ranking) top() []kithtype.Consumer {
 	return top(all)
 }
 
+// Weight returns the cost by which users are ranked, in bytes.
+func Weight(c kithtype.Consumer) int64 { return c.Bytes + c.Calls*callBytes }
+
 // top adds up the counts of each name, and returns the heaviest.
 func top(all []kithtype.Consumer) []kithtype.Consumer {
 	sums := make(map[string]kithtype.Consumer)
@@ -120,7 +123,7 @@ func top(all []kithtype.Consumer) []kithtype.Consumer {
 	}
 
 	sorted := slices.SortedFunc(maps.Values(sums), func(a, b kithtype.Consumer) int {
-		return cmp.Or(cmp.Compare(b.Bytes+b.Calls*callBytes, a.Bytes+a.Calls*callBytes), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(Weight(b), Weight(a)), cmp.Compare(a.Name, b.Name))
 	})
 	return sorted[:min(len(sorted), topNames)]
 }

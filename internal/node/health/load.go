@@ -22,6 +22,8 @@ const (
 	busyShare = 0.7
 	// namedUsers is how many users of each kind a finding names.
 	namedUsers = 3
+	// bystander is the factor by which a user must be lighter than the heaviest to be left out.
+	bystander = 100
 )
 
 // ownLoad adds the overload of one node. It names no clients or keys, because a status also reaches
@@ -102,6 +104,9 @@ func describeUsers(what, unit string, users []kithtype.Consumer) []string {
 
 	var each []string
 	for _, u := range users[:min(len(users), namedUsers)] {
+		if usage.Weight(u) < usage.Weight(users[0])/bystander {
+			break
+		}
 		each = append(each, fmt.Sprintf("%q (%s, %s)", u.Name, phrase.Count(int(u.Calls), unit), phrase.Size(u.Bytes)))
 	}
 	return []string{what + " " + strings.Join(each, ", ")}
