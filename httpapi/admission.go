@@ -74,7 +74,8 @@ func (h *Handler) count(rt route, r *http.Request, status int, took time.Duratio
 func discardBody(r *http.Request) { io.CopyN(io.Discard, r.Body, httpwire.MaxRaisedValue) }
 
 // admitUpload blocks until the large body of r may be read, and takes that time from the timeout in
-// p. The caller stops slow when the body is complete. Its turn then lasts until the request ends.
+// p. The caller stops slow when the body is complete. Its turn then lasts until the request ends,
+// or until p.endTurn, which must precede a large reply.
 func (h *Handler) admitUpload(r *http.Request, p *parameters) (slow *time.Timer, err error) {
 	size := r.ContentLength
 	if size < 0 {
@@ -88,7 +89,7 @@ func (h *Handler) admitUpload(r *http.Request, p *parameters) (slow *time.Timer,
 	}
 	p.waited = time.Since(began)
 
-	leave := sync.OnceFunc(func() { h.uploads.Leave(size) })
-	context.AfterFunc(r.Context(), leave)
-	return time.AfterFunc(slowUpload, leave), nil
+	p.endTurn = sync.OnceFunc(func() { h.uploads.Leave(size) })
+	context.AfterFunc(r.Context(), p.endTurn)
+	return time.AfterFunc(slowUpload, p.endTurn), nil
 }

@@ -102,3 +102,20 @@ func TestSlowReaderHoldsNoTurn(t *testing.T) {
 		t.Errorf("%d parts, %v", parts, err)
 	}
 }
+
+func TestSlowReaderOfTxnHoldsNoTurn(t *testing.T) {
+	_, node, _ := oneNode(t)
+	h := New(node, Options{})
+	h.uploads = admit.NewGate(1, new(usage.Queue))
+
+	w := stallingReader{httptest.NewRecorder(), func() {
+		if err := h.uploads.Enter(t.Context(), 0, 0); err != nil {
+			t.Error(err)
+		}
+	}}
+
+	body := strings.NewReader(`{"then": [{"get": "k"}]}` + strings.Repeat(" ", firstRead))
+	if err := h.txn(w, httptest.NewRequestWithContext(t.Context(), "POST", "/txn", body)); err != nil {
+		t.Error(err)
+	}
+}

@@ -27,6 +27,8 @@ type parameters struct {
 	values url.Values
 	err    error
 	waited time.Duration // the part of the timeout that has passed in a queue
+
+	endTurn func() // ends the turn of a large body; nil without one
 }
 
 // parse returns the parameters of r, of which only the known ones are allowed.

@@ -81,6 +81,10 @@ func (h *Handler) txn(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
+	if p.endTurn != nil {
+		p.endTurn() // the client may read slowly
+	}
+
 	answer := TxnResult{
 		Succeeded: result.Succeeded,
 		Revision:  result.Revision,
