@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith"
 	kithclient "github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/service"
 )
@@ -156,6 +157,10 @@ var documentedTypes = map[string][]any{
 	"Service":         {service.View{}},
 	"ServiceInstance": {service.Instance{}},
 	"Services":        {kithclient.Services{}},
+
+	"Consumer": {kithtype.Consumer{}},
+	"Load":     {kithtype.Load{}},
+	"Usage":    {kithtype.Usage{}},
 
 	"Checkup":           {kith.Checkup{}},
 	"Consensus":         {httpapi.ConsensusStatus{}, kith.ConsensusStatus{}},
