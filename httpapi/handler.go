@@ -157,7 +157,11 @@ func New(node Node, opts Options) *Handler {
 
 func newHandler(node Node, opts Options) *Handler {
 	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	meter := usage.Of(node.Sys())
+	meter := new(usage.Meter)
+	if n, ok := node.(*kith.Node); ok { // a program's stand-in need not have a replica
+		meter = usage.Of(n.Sys())
+	}
+
 	h := &Handler{
 		node:     node,
 		monitor:  staleMonitor{node: node},
