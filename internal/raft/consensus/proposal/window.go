@@ -12,6 +12,9 @@ const (
 	minWindow     = 16 << 10
 	initialWindow = 64 << 10
 	maxWindow     = 32 << 20
+	// Beyond nearWindow, a window is at most what maxRate, in bytes per second, needs for the latency
+	// without a queue. Where the processors are the limit, the target would allow much more.
+	nearWindow, maxRate = 2 << 20, 192 << 20
 	// maxGrowth is how many times a window can be larger than what it has ever carried.
 	maxGrowth = 4
 	// After drainRounds rounds with a full window, one uses a quarter of it. That shows whether the
@@ -127,10 +130,12 @@ func (w *Window) Done(f Flight, now time.Time) {
 		gain = max(gain, 1+float64(target-took)/float64(target-w.base))
 	}
 	carried := float64(f.ahead+f.size) * min(gain, maxGrowth)
-	r.carried = max(r.carried, int(min(carried, maxWindow)), minWindow)
+	ceiling := min(max(w.base.Seconds()*maxRate, nearWindow), maxWindow)
+	r.carried = max(r.carried, int(min(carried, ceiling)), minWindow)
 	if r.carried > w.size() || ends && r.fastest > target {
 		w.limit = r.carried
 	}
+	w.limit = min(w.limit, int(ceiling))
 	if ends {
 		if r.full || w.fullRounds == drainRounds {
 			w.fullRounds = (w.fullRounds + 1) % (drainRounds + 1)
