@@ -40,12 +40,17 @@ func (c *core) propose(ctx context.Context, cmd *statepb.Command) (*statepb.Resu
 			outcome.ErrTooLarge, size, proposal.MaxCommandBytes), outcome.NotDone)
 	}
 
+	class, client := proposal.ClassOf(cmd), fair.Client(ctx)
+	if err := c.proposals.CheckRoom(size, class, client); err != nil {
+		return nil, c.failed(err, outcome.NotDone)
+	}
+
 	command := make([]byte, size, size+1+10)
 	if _, err := cmd.MarshalToSizedBufferVT(command); err != nil {
 		return nil, c.failed(err, outcome.NotDone)
 	}
 
-	call := c.proposals.Add(command, proposal.ClassOf(cmd), fair.Client(ctx))
+	call := c.proposals.Add(command, class, client)
 	c.inbox.wake()
 	select {
 	case result, ok := <-call.Done():

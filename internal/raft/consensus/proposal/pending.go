@@ -9,6 +9,7 @@ package proposal
 import (
 	"cmp"
 	"encoding/binary"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -82,7 +83,12 @@ type Pending struct {
 
 // NewPending returns the proposals of a process that is not registered yet.
 func NewPending(incarnation uint64) *Pending {
-	return &Pending{incarnation: incarnation, calls: make(map[uint64]*Call), abandoned: make(map[uint64]*Call)}
+	return &Pending{
+		incarnation: incarnation,
+		waiting:     waiting{maxBytes: callBytes(debug.SetMemoryLimit(-1))},
+		calls:       make(map[uint64]*Call),
+		abandoned:   make(map[uint64]*Call),
+	}
 }
 
 // Done delivers the result. If the call fails instead, it is closed.

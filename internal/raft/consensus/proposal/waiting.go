@@ -57,6 +57,7 @@ type share struct {
 type waiting struct {
 	urgent, shared fair.Queue[share, *Call]
 	since          time.Time // when shared was last empty
+	maxBytes       int       // see callBytes
 	totals         kithtype.WriteQueue
 }
 
@@ -69,8 +70,31 @@ func (w *waiting) queueOf(c *Call) *fair.Queue[share, *Call] {
 	return &w.shared
 }
 
-var errFull = fmt.Errorf("%w: too many writes wait on this node (limit %d, or %d MiB)",
+var errFull = fmt.Errorf("%w: too many writes wait on this node (limits: %d, %d MiB, an eighth of GOMEMLIMIT)",
 	outcome.ErrOverloaded, maxWaiting, maxCallBytes>>20)
+
+// callBytes returns what becomes of maxCallBytes under a limit of the process's memory. A queue near
+// that limit would leave the processors to the garbage collector.
+func callBytes(memoryLimit int64) int {
+	return int(min(max(memoryLimit/8, MaxCommandBytes), maxCallBytes))
+}
+
+// CheckRoom returns the error with which Add would refuse a large command. That spares a storm of
+// retries the encoding.
+func (p *Pending) CheckRoom(size int, class Class, client string) error {
+	if size <= SmallBytes || class == Release {
+		return nil
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := &p.waiting
+	if it := w.shared.Excess(maxWaiting, w.maxBytes-p.window.bytes-size); it != nil && it.Lane == (share{client, class, true}) {
+		w.totals.Refused++
+		return errFull
+	}
+	return nil
+}
 
 // Add queues a command for a client. Its slice must have room for the sequence number at the end.
 // The call fails with the error of Close, or with outcome.ErrOverloaded if the queue is or becomes
@@ -103,7 +127,7 @@ func (p *Pending) Add(command []byte, class Class, client string) *Call {
 		}
 		return c
 	}
-	room := maxCallBytes - p.window.bytes
+	room := w.maxBytes - p.window.bytes
 	for it := q.Excess(maxWaiting, room); it != nil; it = q.Excess(maxWaiting, room) {
 		w.refuse(it.Value)
 	}

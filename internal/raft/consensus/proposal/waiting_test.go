@@ -2,6 +2,7 @@ package proposal
 
 import (
 	"errors"
+	"runtime/debug"
 	"testing"
 
 	"github.com/kith-go/kith/internal/outcome"
@@ -95,5 +96,19 @@ func TestCallAbandonedBeforeItsRetryLeavesWindow(t *testing.T) {
 
 	if sendAll(p); first.Tries() != 1 || second.Tries() != 1 {
 		t.Errorf("sent %d and %d times", first.Tries(), second.Tries())
+	}
+}
+
+func TestQueueFollowsMemoryLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(256 << 20))
+	p, command := NewPending(1), make([]byte, 1<<20)
+	for range 40 {
+		p.Add(command, Data, "")
+	}
+	if s := p.Stats(); s.Waiting != 32 || s.Refused != 8 {
+		t.Errorf("%+v, want 32 MiB to wait", s)
+	}
+	if own, other := p.CheckRoom(1<<20, Data, ""), p.CheckRoom(1<<20, Data, "other"); own == nil || other != nil {
+		t.Errorf("the client that fills the queue gets %v, another one %v", own, other)
 	}
 }
