@@ -164,7 +164,8 @@ func (m *member) measure(msg *pb.Message) {
 // and in time for the default. Otherwise each leader is deposed before it has measured such delays.
 func (m *member) noteHeartbeat(from *peer) {
 	now := m.clock()
-	if gap := now - from.heartbeat; gap > m.timing.own && gap < DefaultElectionTimeout && !mutation.Bug(mutation.StayImpatient) {
+	gap := now - cmp.Or(from.heartbeat, now)
+	if gap > m.timing.own && gap < DefaultElectionTimeout && !mutation.Bug(mutation.StayImpatient) {
 		m.timing.patientUntil = m.tick + 10*retryTicks
 	}
 	from.heartbeat = now
