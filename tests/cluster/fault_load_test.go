@@ -9,7 +9,6 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
-	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 // behindSlowLinks runs fn with a node of each role whose links carry 200 kB/s. burst writes what
@@ -74,18 +73,18 @@ func TestGrantInBacklogPassesOn(t *testing.T) {
 	})
 }
 
-// Writes wait for ten seconds behind those of one node. That is reported, and is no node's fault.
+// Writes wait for ten seconds behind one large value. That is reported, and is no node's fault.
 func TestOverloadLeavesNodesReady(t *testing.T) {
 	long.Test(t)
 	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
 		leader, lost := awaitLeader(t, c), holdLocks(t, c)
-		before, value := term(leader), randomBytes(250_000)
-		c.Network().SetDefault(memnet.Conditions{Delay: time.Millisecond, Bandwidth: 600_000})
+		before, value := term(leader), randomBytes(10*narrowLink)
+		for _, n := range c.Nodes() {
+			slowLinksTo(c, n.Name(), narrowLink)
+		}
 
 		var writers sync.WaitGroup
-		for range 24 {
-			writers.Go(func() { leader.KV().Set(t.Context(), "bulk", value) })
-		}
+		writers.Go(func() { leader.KV().Set(t.Context(), "bulk", value) })
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes() {
 			writers.Go(func() { n.KV().Set(t.Context(), "small", nil) })
