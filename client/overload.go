@@ -27,7 +27,7 @@ const maxRequests = 256
 
 func newGate() *admit.Gate { return admit.NewGate(httpwire.UploadWindow, new(usage.Queue)) }
 
-// newUserAgent returns the header by which agents name this program, and tell its clients apart.
+// newUserAgent returns the header that names this program. A random part distinguishes its clients.
 func newUserAgent() string {
 	path, _ := os.Executable()
 	return fmt.Sprintf("%s kith-client (%.8s)", url.PathEscape(filepath.Base(path)), rand.Text())

@@ -38,7 +38,7 @@ func (h *Handler) serveClient(rt route, w http.ResponseWriter, r *http.Request) 
 }
 
 // clientOf returns the name under which operators see the client of r, and the one under which it
-// gets its share. The second also tells the instances of a program apart.
+// gets its share. Each instance of a program has its own share.
 func clientOf(r *http.Request) (name, share string) {
 	at := " at the unix socket"
 	if host := connlimit.Host(r.RemoteAddr); host.IsValid() {

@@ -40,7 +40,8 @@ func (o output) load(node Node, writes kithtype.WriteQueue) {
 	for route, durations := range m.Routes.All() {
 		d := distribution{sum: durations.Seconds, buckets: make(map[float64]uint64)}
 		for i, n := range durations.Buckets {
-			if d.count += n; i < len(usage.Bounds) {
+			d.count += n
+			if i < len(usage.Bounds) {
 				d.buckets[usage.Bounds[i].Seconds()] = d.count
 			}
 		}

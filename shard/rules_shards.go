@@ -315,7 +315,7 @@ func (j *shardJudge) strike(t *trouble, a failedAttempt, w workerRecord) {
 }
 
 // isCredible reports whether a failure on w says something about the shard. A worker is failing as
-// soon as its only shard fails, so while the good ones are full, one that has worked must do.
+// soon as its only shard fails, so it also counts if it has worked and the good workers are full.
 func (j *shardJudge) isCredible(w workerRecord) bool {
 	return !w.Failing || w.Worked && len(j.vacant) == 0
 }

@@ -26,13 +26,13 @@ type lane struct {
 	waiting fifo[*call]
 
 	patience fair.Patience
-	// ordered is how many calls at the front must leave before the last one-way message has. Nothing
-	// passes those, because their senders do not wait before they send more.
+	// ordered is the number of waiting calls up to the last one-way message. These keep their order,
+	// because the sender of such a message does not wait before it sends the next.
 	ordered int
 }
 
-// take removes the waiting call whose turn it is. One whose caller has gone is only refused, so it is
-// never passed.
+// take removes and returns the next call. A canceled call at the front is never skipped, because
+// refusing it takes no time.
 func (l *lane) take() *call {
 	oldest := l.waiting.peek()
 	if l.ordered == 0 && l.patience.NewestFirst(oldest.queued, time.Now()) && oldest.Err() == nil {
@@ -81,7 +81,8 @@ func (s *scheduler) enqueue(c *call) bool {
 		s.turns.push(c.lane)
 	}
 	c.queued = time.Now()
-	if c.lane.waiting.push(c); c.id == 0 {
+	c.lane.waiting.push(c)
+	if c.id == 0 {
 		c.lane.ordered = c.lane.waiting.len()
 	}
 	s.waiting++
@@ -129,9 +130,14 @@ func (s *scheduler) remove(match func(*call) bool) (removed []*call) {
 		l, _ := s.turns.pop()
 		ordered := l.ordered
 		for i := range l.waiting.len() {
-			if c, _ := l.waiting.pop(); !match(c) {
+			c, _ := l.waiting.pop()
+			if !match(c) {
 				l.waiting.push(c)
-			} else if removed = append(removed, c); i < ordered {
+				continue
+			}
+
+			removed = append(removed, c)
+			if i < ordered {
 				l.ordered--
 			}
 		}

@@ -1,5 +1,5 @@
-// Package fair divides a scarce resource among those who wait for it. A context says for whom a
-// call is made.
+// Package fair divides a scarce resource among the clients that wait for it. The context of a call
+// names its client.
 package fair
 
 import "context"

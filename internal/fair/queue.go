@@ -70,7 +70,7 @@ func (q *Queue[K, V]) Push(it *Item[K, V]) {
 	q.len, q.bytes = q.len+1, q.bytes+it.Size
 }
 
-// Next returns the item whose turn it is, nil if there is none.
+// Next returns the item to serve next without removing it, or nil if the queue is empty.
 func (q *Queue[K, V]) Next(now time.Time) *Item[K, V] {
 	if q.len == 0 {
 		return nil
@@ -124,7 +124,7 @@ func (q *Queue[K, V]) GaveUp(it *Item[K, V], now time.Time) {
 }
 
 // Excess returns nil if the queue is within the limits. Otherwise it returns the item to refuse: the
-// newest of the lane that has most of what is short.
+// newest of the lane that uses most of the exceeded limit.
 func (q *Queue[K, V]) Excess(maxLen, maxBytes int) *Item[K, V] {
 	if q.len == 0 || q.len <= maxLen && q.bytes <= maxBytes {
 		return nil

@@ -1,5 +1,5 @@
-// Package usage counts the work of one node: who has asked for it in the last minute, and how long
-// it has waited. Its memory is bounded, whatever names occur.
+// Package usage counts a node's work of the last minute by client, key prefix and shard, and
+// measures its queues. Its memory is bounded, whatever names occur.
 package usage
 
 import (

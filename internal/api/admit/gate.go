@@ -24,11 +24,11 @@ type Gate struct {
 
 	mu    sync.Mutex
 	free  int64   // negative after work that was larger than the rest
-	turns []*line // the next one first; none is empty
+	turns []*lane // the next one first; none is empty
 }
 
-// line has the waiters of one client, the oldest first.
-type line struct {
+// lane has the waiters of one client, the oldest first.
+type lane struct {
 	client  string
 	waiters []*waiter
 }
@@ -53,9 +53,9 @@ func (g *Gate) Enter(ctx context.Context, size int64, patience time.Duration) er
 	}
 
 	w, client := &waiter{size, make(chan struct{})}, fair.Client(ctx)
-	i := slices.IndexFunc(g.turns, func(l *line) bool { return l.client == client })
+	i := slices.IndexFunc(g.turns, func(l *lane) bool { return l.client == client })
 	if i < 0 {
-		i, g.turns = len(g.turns), append(g.turns, &line{client: client})
+		i, g.turns = len(g.turns), append(g.turns, &lane{client: client})
 	}
 	l := g.turns[i]
 	l.waiters = append(l.waiters, w)
@@ -68,14 +68,14 @@ func (g *Gate) Enter(ctx context.Context, size int64, patience time.Duration) er
 	return err
 }
 
-// resumed is the client of the lines of Resume. No header can contain it.
+// resumed is the client of the lanes of Resume. No header can contain it.
 const resumed = "\x00"
 
 // Resume is Enter for the next part of work that was admitted before. It goes ahead of new work, so
 // that some finishes in time however much arrives.
 func (g *Gate) Resume(ctx context.Context, size int64) error {
 	w := &waiter{size, make(chan struct{})}
-	l := &line{resumed, []*waiter{w}}
+	l := &lane{resumed, []*waiter{w}}
 
 	g.mu.Lock()
 	i := 0
@@ -111,7 +111,7 @@ func (g *Gate) admit() {
 	}
 }
 
-func (g *Gate) await(ctx context.Context, l *line, w *waiter, timeout <-chan time.Time) error {
+func (g *Gate) await(ctx context.Context, l *lane, w *waiter, timeout <-chan time.Time) error {
 	began := time.Now()
 	g.counts.Waiting.Add(1)
 	defer g.counts.Waiting.Add(-1)
@@ -134,8 +134,8 @@ func (g *Gate) await(ctx context.Context, l *line, w *waiter, timeout <-chan tim
 	return nil
 }
 
-// withdraw removes w from its line. It returns false if w was admitted meanwhile.
-func (g *Gate) withdraw(l *line, w *waiter) bool {
+// withdraw removes w from its lane. It returns false if w was admitted meanwhile.
+func (g *Gate) withdraw(l *lane, w *waiter) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := slices.Index(l.waiters, w)
@@ -144,7 +144,7 @@ func (g *Gate) withdraw(l *line, w *waiter) bool {
 	}
 
 	if l.waiters = slices.Delete(l.waiters, i, i+1); len(l.waiters) == 0 {
-		g.turns = slices.DeleteFunc(g.turns, func(other *line) bool { return other == l })
+		g.turns = slices.DeleteFunc(g.turns, func(other *lane) bool { return other == l })
 	}
 	return true
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
+// recordLife is how long a reported planner.Record is valid. A leader repeats it while it applies.
+const recordLife = time.Minute
+
 // leader is the state of a member while it leads. Each election creates a new one, and the loss of
 // leadership drops it, so nothing is carried from one term into another. It belongs to the Raft
 // loop.
@@ -110,7 +113,7 @@ func (l *leader) follower(id uint64) *follower {
 
 	if p := l.member.peer(id); p != nil {
 		f = &follower{peer: p}
-		if l.links.now-p.recordedAt < time.Minute { // else the former leader had forgiven it
+		if l.links.now-p.recordedAt < recordLife {
 			f.history = p.record.Resume(l.links.now)
 		}
 		l.followers[id] = f
@@ -118,8 +121,8 @@ func (l *leader) follower(id uint64) *follower {
 	return f
 }
 
-// anyRecord returns one of the members that have failed, at random, or 0. The voters learn of all in
-// time, so that an election does not end a probation (S6).
+// anyRecord returns a random member that has failed, or 0. Over several reports the voters learn of
+// all such members, so that an election does not end a probation (S6).
 func (l *leader) anyRecord() (uint64, planner.Record) {
 	for id, f := range l.followers {
 		if record, ok := f.history.Record(); ok {

@@ -33,10 +33,10 @@ type peer struct {
 	greeted bool // there was such a handshake
 
 	response  time.Duration // how long it takes to answer heartbeats
-	heartbeat time.Duration // when its last one has arrived
+	heartbeat time.Duration // when its last heartbeat arrived
 	measured  uint64        // tick of the last heartbeat that was timed
 
-	// record is what a leader has reported of its failures, at the time recordedAt of the links.
+	// record is its history of failures as a leader last reported it. recordedAt is in links.now.
 	record     planner.Record
 	recordedAt time.Duration
 

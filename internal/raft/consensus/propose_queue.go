@@ -52,7 +52,7 @@ func (q *batchQueue) push(batch []byte) {
 	q.commands += b.commands
 }
 
-// next returns the batch whose turn it is, nil unless the window has room for it.
+// next returns the next batch to propose, or nil if there is none or the window is full.
 func (q *batchQueue) next() *fair.Item[uint64, queuedBatch] {
 	if q.batches.Len() > 0 {
 		if it := q.batches.Next(time.Now()); q.window.Admits(it.Size) {

@@ -52,6 +52,8 @@ const (
 	DefaultElectionTimeout = electionTicks * tickInterval
 	// maxElectionTimeout limits its growth: elections then begin after 4 to 8 seconds of silence.
 	maxElectionTimeout = 8 * DefaultElectionTimeout
+	// patientTicks is how long a late heartbeat suspends a short timeout.
+	patientTicks = uint64(10 * time.Second / tickInterval)
 	// tickParts is one tick of raft. All numbers up to 8 divide it.
 	tickParts = 840
 )
@@ -160,13 +162,13 @@ func (m *member) measure(msg *pb.Message) {
 	}
 }
 
-// noteHeartbeat suspends a short election timeout for ten seconds if a heartbeat was too late for it,
+// noteHeartbeat suspends a short election timeout if a heartbeat was too late for it,
 // and in time for the default. Otherwise each leader is deposed before it has measured such delays.
 func (m *member) noteHeartbeat(from *peer) {
 	now := m.clock()
 	gap := now - cmp.Or(from.heartbeat, now)
 	if gap > m.timing.own && gap < DefaultElectionTimeout && !mutation.Bug(mutation.StayImpatient) {
-		m.timing.patientUntil = m.tick + 10*retryTicks
+		m.timing.patientUntil = m.tick + patientTicks
 	}
 	from.heartbeat = now
 }

@@ -12,7 +12,7 @@ import (
 //   - Clients can fill the limits on sessions, on the slots of a queue and on their bytes, but no
 //     more than half of each limit counts against nodes.
 //   - Events use the room that sessions and queues leave, and the oldest ones give way.
-//   - The keys with which kith steers itself have room beyond the quota of keys.
+//   - kith's own control keys have room beyond the quota of keys.
 //
 // The reserves are on top of the limits, so they also help a cluster that was full before.
 

@@ -81,10 +81,16 @@ type Record struct {
 	Passed, Down         bool
 }
 
-// Record returns false if the member has only ever failed by restarts, so that nothing need pass on.
+// Record returns the record for the next leader, and false if the member has failed only by restarts.
 func (h *History) Record() (Record, bool) {
-	small := func(n int) uint8 { return uint8(min(n, math.MaxUint8)) }
-	return Record{h.incarnation, small(h.relapses), small(h.recoveries), h.passed, h.down}, h.down || h.recoveries > 0
+	r := Record{
+		Incarnation: h.incarnation,
+		Relapses:    uint8(min(h.relapses, math.MaxUint8)),
+		Recoveries:  uint8(min(h.recoveries, math.MaxUint8)),
+		Passed:      h.passed,
+		Down:        h.down,
+	}
+	return r, h.down || h.recoveries > 0
 }
 
 // Resume returns a History that continues r from the time now. A probation begins again.

@@ -73,7 +73,7 @@ func (w *waiting) queueOf(c *Call) *fair.Queue[share, *Call] {
 var errFull = fmt.Errorf("%w: too many writes wait on this node (limits: %d, %d MiB, an eighth of GOMEMLIMIT)",
 	outcome.ErrOverloaded, maxWaiting, maxCallBytes>>20)
 
-// callBytes returns what becomes of maxCallBytes under a limit of the process's memory. A queue near
+// callBytes returns maxCallBytes, reduced for a limit of the process's memory. A queue near
 // that limit would leave the processors to the garbage collector.
 func callBytes(memoryLimit int64) int {
 	return int(min(max(memoryLimit/8, MaxCommandBytes), maxCallBytes))
@@ -150,7 +150,7 @@ func (w *waiting) failAll(err error) {
 	}
 }
 
-// nextWaiting returns the call whose turn it is, nil unless it may be sent now. mu is held.
+// nextWaiting returns the next call to send, or nil if none may be sent now. mu is held.
 func (p *Pending) nextWaiting(now time.Time) *Call {
 	free := maxNumbers - (p.next - p.low)
 	if it := p.waiting.urgent.Next(now); it != nil && free > 0 {

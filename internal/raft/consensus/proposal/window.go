@@ -12,9 +12,10 @@ const (
 	minWindow     = 16 << 10
 	initialWindow = 64 << 10
 	maxWindow     = 32 << 20
-	// Beyond nearWindow, a window is at most what maxRate, in bytes per second, needs for the latency
-	// without a queue. Where the processors are the limit, the target would allow much more.
-	nearWindow, maxRate = 2 << 20, 192 << 20
+	// A window can always grow to nearWindow, and beyond that to maxRate times the latency without a
+	// queue. Where the processors are the limit, the target time alone would allow much more.
+	nearWindow = 2 << 20
+	maxRate    = 192 << 20 // bytes per second
 	// maxGrowth is how many times a window can be larger than what it has ever carried.
 	maxGrowth = 4
 	// After drainRounds rounds with a full window, one uses a quarter of it. That shows whether the
