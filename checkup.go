@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/transport"
 )
@@ -162,7 +163,7 @@ func (n *Node) handleCheckup(ctx context.Context, request transport.Message) (tr
 	}
 
 	c := n.Checkup(ctx)
-	if request.Peer == "" { // clients of the message port may not read keys
+	if request.Header[usage.Header] == "" || request.Peer == "" { // clients of the message port may not read keys
 		c.Load.Usage = kithtype.Usage{}
 	}
 	return jsonMessage(c)

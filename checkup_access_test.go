@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -17,13 +18,18 @@ func TestCheckupNamesKeysOnlyToNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	reply, err := node.Request(t.Context(), node.Name(), transport.SubjectCheckup, nil)
-	if err != nil || !strings.Contains(string(reply.Body), `"private/"`) {
-		t.Errorf("a node gets %s, %v", reply.Body, err)
-	}
-
-	reply, err = node.handleCheckup(t.Context(), transport.Message{Peer: ""})
-	if err != nil || strings.Contains(string(reply.Body), `"private/"`) {
-		t.Errorf("a client of the message port gets %s, %v", reply.Body, err)
+	asks := transport.Header{usage.Header: "1"}
+	for name, tt := range map[string]struct {
+		request transport.Message
+		named   bool
+	}{
+		"a node that asks":             {transport.Message{Peer: "bravo", Header: asks}, true},
+		"a client of a gateway":        {transport.Message{Peer: "bravo"}, false},
+		"a client of the message port": {transport.Message{Header: asks}, false},
+	} {
+		reply, err := node.handleCheckup(t.Context(), tt.request)
+		if err != nil || strings.Contains(string(reply.Body), `"private/"`) != tt.named {
+			t.Errorf("%s gets %s, %v", name, reply.Body, err)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -117,7 +118,8 @@ func (e examined) report() health.Report {
 // checkups asks nodes to examine themselves. silent are those that have not answered.
 func (h *Handler) checkups(ctx context.Context, asked []string) (nodes []examined, silent []string) {
 	own := h.node.Status().Name
-	for m, err := range h.node.RequestAll(ctx, transport.SubjectCheckup, nil, transport.To(asked...)) {
+	withUsage := transport.WithHeader(transport.Header{usage.Header: "1"})
+	for m, err := range h.node.RequestAll(ctx, transport.SubjectCheckup, nil, transport.To(asked...), withUsage) {
 		var c kith.Checkup
 		switch {
 		case err == nil && json.Unmarshal(m.Body, &c) == nil && c.Consensus != nil:

@@ -15,7 +15,7 @@ const (
 	// SubjectTimeline replies with the events of kith.Node.Timeline as JSON. The body is the time after which they have
 	// happened, as RFC 3339 has it, or empty. Package kith handles it, and the next one.
 	SubjectTimeline = "kith.timeline"
-	// SubjectCheckup replies with a kith.Checkup as JSON.
+	// SubjectCheckup replies with a kith.Checkup as JSON, without the names in Load.Usage.
 	SubjectCheckup = "kith.checkup"
 )
 

@@ -60,7 +60,7 @@ func (g *gateway) route(r acomm.Request) (run func(), err error) {
 	if tracked {
 		g.responses.Forget(r.ID)
 	}
-	if !errors.Is(refused, acomm.ErrNoAck) && r.Task != transport.SubjectCheckup { // a checkup names keys
+	if !errors.Is(refused, acomm.ErrNoAck) {
 		run = g.callCluster(r)
 	}
 	if run == nil {

@@ -180,8 +180,12 @@ func TestFunctionsAtSockets(t *testing.T) {
 		}
 		stream.Close()
 	}
-	if got, err := m.call(t, "coordinator/alpha.sock", transport.SubjectCheckup, `{}`); err == nil {
-		t.Errorf("a client gets the checkup, which names keys: %.100s %s", got.Result, got.Error)
+	if _, err := node.KV().Set(t.Context(), "private/key", nil); err != nil {
+		t.Fatal(err)
+	}
+	checkup, err := m.call(t, "coordinator/alpha.sock", transport.SubjectCheckup, `{}`)
+	if text := string(checkup.Result); err != nil || !strings.Contains(text, `"faults"`) || strings.Contains(text, "private/") {
+		t.Errorf("want a checkup that names no keys, got %s, %s, %v", text, checkup.Error, err)
 	}
 	node.Unhandle("echo")
 	m.await(t, "echo/40-alpha.sock", false)

@@ -10,6 +10,10 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
+// Header, with any value, asks for a checkup that names the heaviest users. Gateways pass on no headers,
+// so their clients, which may not read keys, cannot ask.
+const Header = "kith-usage"
+
 // Meter has the counters of a node. The zero value is ready to use, and safe for concurrent use.
 type Meter struct {
 	// Clients has the HTTP requests by client, and Shards the calls and journal writes by "set/index".
