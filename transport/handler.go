@@ -18,7 +18,7 @@ type HandleOption func(*handleOptions)
 
 type handleOptions struct {
 	concurrency, queue, priority int
-	inOrder                      bool // see Inline
+	inOrder                      bool
 
 	timeLimit, cacheFor time.Duration
 
@@ -36,8 +36,12 @@ func Concurrency(n int) HandleOption { return func(o *handleOptions) { o.concurr
 
 // Queue limits how many requests wait while Concurrency is reached; further ones fail with
 // ErrOverloaded. The default is 16,384. Streams are never queued. While callers give up waiting, the
-// newest request runs first, but never before an earlier message from Send.
+// newest request runs first, but never before an earlier message from Send; see InOrder.
 func Queue(n int) HandleOption { return func(o *handleOptions) { o.queue = n } }
+
+// InOrder starts waiting requests in their order of arrival, also while callers give up. Under
+// overload, the handler may then work only for callers that are about to leave.
+func InOrder() HandleOption { return func(o *handleOptions) { o.inOrder = true } }
 
 // Priority determines which handler Messenger.Call chooses: that with the lowest value. The default is 50.
 func Priority(n int) HandleOption { return func(o *handleOptions) { o.priority = n } }

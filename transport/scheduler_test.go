@@ -91,16 +91,17 @@ func TestSchedulerAfterCallerGaveUp(t *testing.T) {
 	}
 }
 
-// Removed calls do not delay the change to newest first, and an Inline handler never makes it.
+// Removed calls do not delay the change to newest first, and a handler with InOrder never makes it.
 func TestOrderAfterCallsWereRemoved(t *testing.T) {
 	for name, tt := range map[string]struct {
 		option HandleOption
 		want   []uint64
 	}{
 		"one at a time": {Concurrency(1), []uint64{0, 2, 1}},
+		"in order":      {InOrder(), []uint64{0, 1, 2}},
 		"inline":        {Inline(), []uint64{0, 1, 2}},
 	} {
-		s := &newService(nil, "", nil, nil, []HandleOption{tt.option}).calls
+		s := &newService(nil, "", nil, nil, []HandleOption{Concurrency(1), tt.option}).calls
 		running := &call{lane: &s.lanes[0], queued: time.Now().Add(-time.Hour), tooLate: true}
 		s.begin(running)
 		for _, id := range []uint64{9, 9, 9, 9, 0, 1, 2} {
