@@ -149,6 +149,8 @@ const (
 // If the node has a cluster key and opts has no token, every user of the machine who reaches the
 // handler has all rights. Then New logs a warning, and `kith doctor` shows it unless the handler is
 // served only on a socket of [ListenSocket].
+//
+// Doctor and the metrics count the handler's requests only if node is a *kith.Node, not a wrapper.
 func New(node Node, opts Options) *Handler {
 	h := newHandler(node, opts)
 	h.unprotected = warnIfUnprotected(node, opts)
