@@ -63,7 +63,9 @@ func (n Node) deleteMark(ctx context.Context, mark drainMark) {
 	ctx, cancel := context.WithTimeout(ctx, markRound)
 	defer cancel()
 
-	if _, err := kv.NewStore(n.Raft).Delete(ctx, state.DrainedPrefix+mark.node, kv.IfRevision(mark.revision)); err == nil {
-		n.Log.Info("deleted the drain mark of a node that is gone", "drained", mark.node)
+	if _, err := kv.NewStore(n.Raft).Delete(ctx, state.DrainedPrefix+mark.node, kv.IfRevision(mark.revision)); err != nil {
+		n.Log.Debug("cannot delete a drain mark", "drained", mark.node, "err", err)
+		return
 	}
+	n.Log.Info("deleted the drain mark of a node that is gone", "drained", mark.node)
 }
