@@ -64,7 +64,7 @@ func (t memberlistTransport) DialTimeout(addr string, timeout time.Duration) (ne
 }
 
 func (t memberlistTransport) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeoutCause(t.ctx, timeout, errors.New("no answer in time"))
+	ctx, cancel := context.WithTimeoutCause(t.ctx, timeout, errors.New("timed out"))
 	defer cancel()
 	conn, err := t.transport.Dial(ctx, addr.Name, addr.Addr)
 	if t.ctx.Err() == nil { // otherwise this node was closed
