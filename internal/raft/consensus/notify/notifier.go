@@ -112,8 +112,8 @@ func (n *Notifier) Notify(changes []state.Change) {
 	var revisions []uint64
 	n.mu.Lock()
 	n.calls++
-	for _, c := range changes {
-		for length := range n.lengths {
+	for length := range n.lengths {
+		for _, c := range changes {
 			if length > len(c.Name) {
 				continue
 			}
