@@ -55,8 +55,13 @@ func (m *member) receive(conn net.Conn, hello link.Hello) {
 	})
 
 	frames := link.NewFrameReader(conn, hello.Route())
+	var spare []byte // the body of the last Raft message, which decoding has copied
 	for {
-		kind, body, err := frames.Read()
+		kind, body, err := frames.ReadInto(spare)
+		if spare = nil; kind == link.KindRaft && cap(body) <= 2*maxAppendBytes {
+			spare = body
+		}
+
 		if err == nil {
 			if kind == link.KindReport { // this is the fast connection
 				link.CountArrivals(conn, nil)
