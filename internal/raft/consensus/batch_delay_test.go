@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 func TestBatchDelay(t *testing.T) {
@@ -94,7 +95,7 @@ func TestCountCommands(t *testing.T) {
 	p := proposal.NewPending(1)
 	p.ReplaceRegistration(5, 0)
 	for range 5 {
-		p.Add([]byte("not decoded"), proposal.Data, "")
+		p.Add(new(statepb.Command), proposal.Data, "")
 	}
 	batch := p.NextBatch(1)
 	if n := countCommands(batch); n != 5 {

@@ -34,23 +34,7 @@ func (c *core) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Resu
 }
 
 func (c *core) propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
-	size := cmd.SizeVT()
-	if size > proposal.MaxCommandBytes {
-		return nil, c.failed(fmt.Errorf("%w: the command has %d bytes, the limit is %d",
-			outcome.ErrTooLarge, size, proposal.MaxCommandBytes), outcome.NotDone)
-	}
-
-	class, client := proposal.ClassOf(cmd), fair.Client(ctx)
-	if err := c.proposals.CheckRoom(size, class, client); err != nil {
-		return nil, c.failed(err, outcome.NotDone)
-	}
-
-	command := make([]byte, size, size+1+10)
-	if _, err := cmd.MarshalToSizedBufferVT(command); err != nil {
-		return nil, c.failed(err, outcome.NotDone)
-	}
-
-	call := c.proposals.Add(command, class, client)
+	call := c.proposals.Add(cmd, proposal.ClassOf(cmd), fair.Client(ctx))
 	c.inbox.wake()
 	select {
 	case result, ok := <-call.Done():

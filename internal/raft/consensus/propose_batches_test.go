@@ -41,10 +41,11 @@ func checkNoStarvation(t *testing.T, clients, commandBytes int, theirs ...*state
 		r.queue.push(last)
 	}
 
+	command := &statepb.Command{Op: &statepb.Command_Fire{Fire: &statepb.Fire{Name: string(make([]byte, commandBytes))}}}
 	var answered uint64
 	for range 1000 {
 		for r.proposals.Stats().Waiting < clients {
-			r.proposals.Add(make([]byte, commandBytes), proposal.Data, "")
+			r.proposals.Add(command, proposal.Data, "")
 		}
 		if slices.ContainsFunc(r.nextEntry(), func(b []byte) bool { return bytes.Equal(b, last) }) {
 			return

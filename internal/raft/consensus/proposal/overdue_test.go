@@ -15,7 +15,7 @@ func firstOverdue(size int, timeout, pause uint64) uint64 {
 			if call != nil {
 				p.Abandon(call)
 			}
-			call = p.Add(make([]byte, size), Data, "")
+			call = p.Add(sized(size), Data, "")
 			p.NextBatch(tick)
 		case timeout:
 			p.Abandon(call)

@@ -8,13 +8,10 @@ package proposal
 
 import (
 	"cmp"
-	"encoding/binary"
 	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/kith-go/kith/internal/fair"
 	"github.com/kith-go/kith/internal/mutation"
@@ -40,7 +37,7 @@ type Call struct {
 	flight Flight
 
 	seq     uint64 // valid once it was sent
-	command []byte // encoded
+	command Command
 	// done receives the result, or is closed after err was set.
 	done chan *statepb.Result
 	err  error
@@ -116,9 +113,6 @@ func (p *Pending) number(c *Call, now time.Time) {
 
 	c.seq = p.next
 	p.next++
-	// Protobuf fields can have any order.
-	c.command = protowire.AppendTag(c.command, 1, protowire.VarintType)
-	c.command = protowire.AppendVarint(c.command, c.seq)
 	p.calls[c.seq] = c
 }
 
@@ -190,11 +184,11 @@ func (p *Pending) NextBatch(tick uint64) []byte {
 		return nil
 	}
 
-	calls, size, now := p.batch, 2*(1+binary.MaxVarintLen64), time.Now()
+	calls, size, now := p.batch, batchOverhead, time.Now()
 	fits := func(c *Call) bool {
-		return c != nil && (len(calls) == 0 || size+len(c.command) <= min(p.window.Portion(), MaxBatchBytes))
+		return c != nil && (len(calls) == 0 || size+c.item.Size <= min(p.window.Portion(), MaxBatchBytes))
 	}
-	add := func(c *Call) { calls, size = append(calls, c), size+len(c.command)+1+binary.MaxVarintLen32 }
+	add := func(c *Call) { calls, size = append(calls, c), size+c.item.Size+commandOverhead }
 
 	for len(calls) < len(p.queue) && fits(p.queue[len(calls)]) {
 		add(p.queue[len(calls)])
@@ -210,8 +204,7 @@ func (p *Pending) NextBatch(tick uint64) []byte {
 
 	batch := appendBatchHeader(make([]byte, 0, size), p.proposer, p.low)
 	for _, c := range calls {
-		batch = protowire.AppendTag(batch, 3, protowire.BytesType)
-		batch = protowire.AppendBytes(batch, c.command)
+		batch = c.appendTo(batch)
 		c.queued, c.lastSent = false, tick
 		if c.tries++; c.tries == 1 {
 			c.firstSent = tick
@@ -220,13 +213,6 @@ func (p *Pending) NextBatch(tick uint64) []byte {
 	p.batch = slices.Delete(calls, 0, len(calls))
 	p.silence.largest = max(p.silence.largest, len(batch))
 	return batch
-}
-
-func appendBatchHeader(dst []byte, proposer, low uint64) []byte {
-	dst = protowire.AppendTag(dst, 1, protowire.VarintType)
-	dst = protowire.AppendVarint(dst, proposer)
-	dst = protowire.AppendTag(dst, 2, protowire.VarintType)
-	return protowire.AppendVarint(dst, low)
 }
 
 // Queued returns the number of commands to send, 0 if none may be sent now.

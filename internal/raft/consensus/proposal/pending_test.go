@@ -9,14 +9,16 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-func encoded(t *testing.T, key string) []byte {
-	t.Helper()
-	b, err := (&statepb.Command{Op: &statepb.Command_Fire{Fire: &statepb.Fire{Name: key}}}).MarshalVT()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
+func fire(name string) Command {
+	return &statepb.Command{Op: &statepb.Command_Fire{Fire: &statepb.Fire{Name: name}}}
 }
+
+// sized is a command of so many bytes.
+type sized int
+
+func (s sized) SizeVT() int { return int(s) }
+
+func (s sized) MarshalToSizedBufferVT([]byte) (int, error) { return int(s), nil }
 
 func decoded(t *testing.T, batch []byte) *statepb.Batch {
 	t.Helper()
@@ -44,7 +46,7 @@ func answers(p *Pending, seqs ...uint64) []state.Answer {
 func TestNextBatch(t *testing.T) {
 	p := registered()
 	for _, k := range []string{"a", "b", "c"} {
-		p.Add(encoded(t, k), Data, "")
+		p.Add(fire(k), Data, "")
 	}
 	b := decoded(t, p.NextBatch(1))
 	if b.GetProposer() != 42 || b.GetLow() != 0 || len(b.GetCommands()) != 3 {
@@ -65,7 +67,7 @@ func TestLowWaterMark(t *testing.T) {
 	p := registered()
 	var calls []*Call
 	for range 5 {
-		c := p.Add(encoded(t, "x"), Data, "")
+		c := p.Add(fire("x"), Data, "")
 		calls = append(calls, c)
 	}
 	p.NextBatch(1)
@@ -86,7 +88,7 @@ func TestLowWaterMark(t *testing.T) {
 	if p.Answer(answers(p, 3, 4)); p.low != 5 || p.window.bytes != 0 {
 		t.Errorf("low is %d with %d bytes, want 5 with none", p.low, p.window.bytes)
 	}
-	c := p.Add(encoded(t, "y"), Data, "")
+	c := p.Add(fire("y"), Data, "")
 	if b := decoded(t, p.NextBatch(2)); b.GetLow() != 5 || c.seq != 5 || len(b.GetCommands()) != 1 {
 		t.Errorf("%v", b)
 	}
@@ -96,10 +98,10 @@ func TestLowWaterMark(t *testing.T) {
 func TestRetryProposals(t *testing.T) {
 	p := registered()
 	for range 3 {
-		p.Add(encoded(t, "x"), Data, "")
+		p.Add(fire("x"), Data, "")
 	}
 	p.NextBatch(5)
-	p.Add(encoded(t, "late"), Data, "")
+	p.Add(fire("late"), Data, "")
 	p.Answer(answers(p, 1))
 	p.Retry(4)
 	if b := decoded(t, p.NextBatch(6)); len(b.GetCommands()) != 1 || b.GetCommands()[0].GetSeq() != 3 {
@@ -118,14 +120,14 @@ func TestRetryProposals(t *testing.T) {
 // abandon reports whether the command was ever sent.
 func TestAbandon(t *testing.T) {
 	p := registered()
-	before := p.Add(encoded(t, "x"), Data, "")
+	before := p.Add(fire("x"), Data, "")
 	if p.Abandon(before) {
 		t.Error("it was never sent")
 	}
 	if p.NextBatch(1) != nil {
 		t.Error("an abandoned call was sent")
 	}
-	after := p.Add(encoded(t, "y"), Data, "")
+	after := p.Add(fire("y"), Data, "")
 	p.NextBatch(1)
 	if !p.Abandon(after) {
 		t.Error("it was sent")
@@ -142,7 +144,7 @@ func TestRegistration(t *testing.T) {
 	if _, due := p.RegistrationDue(minRetryTicks); due {
 		t.Error("registers twice in a second")
 	}
-	if p.Add(encoded(t, "x"), Data, ""); p.NextBatch(1) != nil {
+	if p.Add(fire("x"), Data, ""); p.NextBatch(1) != nil {
 		t.Error("sends before it is registered")
 	}
 	p.SetRegistration(&statepb.Registration{Member: 3, Incarnation: 7}, &statepb.Result{Code: statepb.Result_STALE, Revision: 90})
@@ -165,9 +167,9 @@ func TestRegistration(t *testing.T) {
 // registration.
 func TestUnregister(t *testing.T) {
 	p := registered()
-	sentCall := p.Add(encoded(t, "x"), Data, "")
+	sentCall := p.Add(fire("x"), Data, "")
 	p.NextBatch(1)
-	queued := p.Add(encoded(t, "y"), Data, "")
+	queued := p.Add(fire("y"), Data, "")
 	p.Unregister()
 	if _, ok := <-sentCall.done; ok || !errors.Is(sentCall.err, outcome.ErrUnknown) {
 		t.Errorf("%v", sentCall.err)
@@ -180,7 +182,7 @@ func TestUnregister(t *testing.T) {
 	if _, ok := <-queued.done; ok || !errors.Is(queued.err, outcome.ErrClosed) {
 		t.Errorf("%v", queued.err)
 	}
-	if err := p.Add(nil, Data, "").Err(); !errors.Is(err, outcome.ErrClosed) {
+	if err := p.Add(sized(0), Data, "").Err(); !errors.Is(err, outcome.ErrClosed) {
 		t.Error(err)
 	}
 }
@@ -198,18 +200,34 @@ func TestRetryOverdueProposals(t *testing.T) {
 		return n
 	}
 	p := registered()
-	p.Add(encoded(t, "x"), Data, "")
+	p.Add(fire("x"), Data, "")
 	if n := count(p, 1, 20*minRetryTicks); n < 3 || n > 6 {
 		t.Errorf("sent %d times in 20 seconds", n)
 	}
 	p = registered()
-	p.Add(encoded(t, "slow"), Data, "")
-	p.Add(encoded(t, "x"), Data, "")
+	p.Add(fire("slow"), Data, "")
+	p.Add(fire("x"), Data, "")
 	p.RetryOverdue(1)
 	p.NextBatch(1)
 	p.RetryOverdue(1 + minRetryTicks - 1)
 	p.Answer(answers(p, 0))
 	if n := count(p, minRetryTicks, 2*minRetryTicks); n != 0 {
 		t.Errorf("results take a second; sent %d times within two", n)
+	}
+}
+
+// A command is its caller's memory, which the caller may change once the call has ended.
+func TestEndedCallsAreNotRead(t *testing.T) {
+	for name, end := range map[string]func(*Pending, *Call){
+		"withdrawn": func(p *Pending, c *Call) { p.Abandon(c) },
+		"abandoned": func(p *Pending, c *Call) { p.NextBatch(1); p.Retry(1); p.Abandon(c) },
+		"answered":  func(p *Pending, _ *Call) { p.NextBatch(1); p.Retry(1); p.Answer(answers(p, 0)) },
+		"closed":    func(p *Pending, _ *Call) { p.NextBatch(1); p.Retry(1); p.Close(outcome.ErrClosed) },
+	} {
+		p := registered()
+		end(p, p.Add(fire("x"), Data, ""))
+		if p.Retry(2); p.NextBatch(2) != nil {
+			t.Errorf("a call is sent after it was %s", name)
+		}
 	}
 }

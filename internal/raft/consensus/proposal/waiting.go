@@ -79,30 +79,19 @@ func callBytes(memoryLimit int64) int {
 	return int(min(max(memoryLimit/8, MaxCommandBytes), maxCallBytes))
 }
 
-// CheckRoom returns the error with which Add would refuse a large command. That spares a storm of
-// retries the encoding.
-func (p *Pending) CheckRoom(size int, class Class, client string) error {
-	if size <= SmallBytes || class == Release {
-		return nil
-	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	w := &p.waiting
-	if it := w.shared.Excess(maxWaiting, w.maxBytes-p.window.bytes-size); it != nil && it.Lane == (share{client, class, true}) {
-		w.totals.Refused++
-		return errFull
-	}
-	return nil
-}
-
-// Add queues a command for a client. Its slice must have room for the sequence number at the end.
-// The call fails with the error of Close, or with outcome.ErrOverloaded if the queue is or becomes
-// full while its client has most in it.
-func (p *Pending) Add(command []byte, class Class, client string) *Call {
-	large := len(command) > SmallBytes
+// Add queues a command for a client. It makes no copy: the command is read until the call is done or
+// abandoned. The call fails with outcome.ErrTooLarge, with the error of Close, or with
+// outcome.ErrOverloaded if the queue is or becomes full while its client has most in it.
+func (p *Pending) Add(command Command, class Class, client string) *Call {
+	size := command.SizeVT()
+	large := size > SmallBytes
 	c := &Call{command: command, done: make(chan *statepb.Result, 1), urgent: class == Release || class == Control && !large}
-	c.item = fair.Item[share, *Call]{Value: c, Size: len(command), Arrived: time.Now()}
+	if size > MaxCommandBytes {
+		c.fail(fmt.Errorf("%w: the command has %d bytes, the limit is %d", outcome.ErrTooLarge, size, MaxCommandBytes))
+		return c
+	}
+
+	c.item = fair.Item[share, *Call]{Value: c, Size: size, Arrived: time.Now()}
 	if !c.urgent {
 		c.item.Lane = share{client, class, large}
 	}

@@ -17,7 +17,7 @@ func sendAll(p *Pending) {
 
 func TestFullQueueRefusesItsHeaviestClient(t *testing.T) {
 	for size, room := range map[int]int{10: maxWaiting, 1 << 20: maxCallBytes >> 20} {
-		p, command := registered(), make([]byte, size)
+		p, command := registered(), sized(size)
 		var last *Call
 		for range room {
 			last = p.Add(command, Data, "heavy")
@@ -25,7 +25,7 @@ func TestFullQueueRefusesItsHeaviestClient(t *testing.T) {
 		if isRefused(last) || !isRefused(p.Add(command, Data, "heavy")) {
 			t.Errorf("the limit is not %d commands of %d bytes", room, size)
 		}
-		if isRefused(p.Add(command, Data, "light")) || !isRefused(last) || isRefused(p.Add(nil, Control, "heavy")) {
+		if isRefused(p.Add(command, Data, "light")) || !isRefused(last) || isRefused(p.Add(sized(0), Control, "heavy")) {
 			t.Errorf("%d bytes: the wrong call is refused", size)
 		}
 		if s := p.Stats(); s.Refused != 2 || s.Waiting != room+1 || s.WaitingBytes != room*size {
@@ -37,9 +37,9 @@ func TestFullQueueRefusesItsHeaviestClient(t *testing.T) {
 func TestReleaseIsNeverRefused(t *testing.T) {
 	p := registered()
 	for range maxWaiting {
-		p.Add(nil, Control, "")
+		p.Add(sized(0), Control, "")
 	}
-	if !isRefused(p.Add(nil, Control, "")) || isRefused(p.Add(nil, Release, "")) {
+	if !isRefused(p.Add(sized(0), Control, "")) || isRefused(p.Add(sized(0), Release, "")) {
 		t.Error("a full queue must refuse all but releases")
 	}
 	if sendAll(p); p.Stats().Sent != maxNumbers {
@@ -52,11 +52,11 @@ func TestUrgentCallsHaveReserve(t *testing.T) {
 	for _, size := range []int{1, 100} {
 		p := registered()
 		for range maxWaiting {
-			p.Add(make([]byte, size), Data, "")
+			p.Add(sized(size), Data, "")
 		}
 		sendAll(p)
 
-		lock := p.Add(make([]byte, 100), Control, "")
+		lock := p.Add(sized(100), Control, "")
 		if sendAll(p); lock.Tries() != 1 || p.Stats().Waiting == 0 {
 			t.Errorf("%d bytes: the lock was sent %d times; %+v", size, lock.Tries(), p.Stats())
 		}
@@ -71,7 +71,7 @@ func TestAbandonedCallFillsWindow(t *testing.T) {
 		"new leader": func(p *Pending) { p.Retry(1) },
 	} {
 		p := registered()
-		first, second := p.Add(make([]byte, initialWindow), Data, ""), p.Add(make([]byte, initialWindow), Data, "")
+		first, second := p.Add(sized(initialWindow), Data, ""), p.Add(sized(initialWindow), Data, "")
 		sendAll(p)
 		if p.Abandon(first); p.Queued() != 0 {
 			t.Errorf("%s: the window has room", name)
@@ -87,7 +87,7 @@ func TestAbandonedCallFillsWindow(t *testing.T) {
 // A leader retries nothing by time, so such a call would fill its window for the rest of the term.
 func TestCallAbandonedBeforeItsRetryLeavesWindow(t *testing.T) {
 	p := registered()
-	first, second := p.Add(make([]byte, initialWindow), Data, ""), p.Add(make([]byte, initialWindow), Data, "")
+	first, second := p.Add(sized(initialWindow), Data, ""), p.Add(sized(initialWindow), Data, "")
 	sendAll(p)
 	p.Retry(1)
 	if !p.Abandon(first) {
@@ -101,14 +101,11 @@ func TestCallAbandonedBeforeItsRetryLeavesWindow(t *testing.T) {
 
 func TestQueueFollowsMemoryLimit(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(256 << 20))
-	p, command := NewPending(1), make([]byte, 1<<20)
+	p, command := NewPending(1), sized(1<<20)
 	for range 40 {
 		p.Add(command, Data, "")
 	}
 	if s := p.Stats(); s.Waiting != 32 || s.Refused != 8 {
 		t.Errorf("%+v, want 32 MiB to wait", s)
-	}
-	if own, other := p.CheckRoom(1<<20, Data, ""), p.CheckRoom(1<<20, Data, "other"); own == nil || other != nil {
-		t.Errorf("the client that fills the queue gets %v, another one %v", own, other)
 	}
 }
