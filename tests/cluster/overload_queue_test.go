@@ -134,13 +134,16 @@ func TestShardMovesBesideBulkWriter(t *testing.T) {
 
 // Each kind of work has a capacity of ten calls per second, and gets 100.
 func TestRetriesKeepThroughput(t *testing.T) {
-	for _, kind := range []string{"writes", "functions"} {
+	for _, kind := range []string{"writes", "functions", "calls by key"} {
 		t.Run(kind, func(t *testing.T) {
 			withNarrowLinks(t, func(t *testing.T, c *kithtest.Cluster) {
 				caller := nodeByRole(t, c, "follower")
 				call := bulkWrite(caller)
-				if kind == "functions" {
+				switch kind {
+				case "functions":
 					call = slowFunction(t, caller, awaitLeader(t, c))
+				case "calls by key":
+					call = slowShard(t, caller, awaitLeader(t, c))
 				}
 
 				stop := startCallers(t, time.Second, call)
@@ -160,12 +163,31 @@ func TestRetriesKeepThroughput(t *testing.T) {
 	}
 }
 
+func slowHandler(context.Context, transport.Message) (transport.Message, error) {
+	time.Sleep(100 * time.Millisecond)
+	return transport.Message{}, nil
+}
+
+func slowShard(t *testing.T, caller, owner *kith.Node) func(context.Context) error {
+	serving := make(chan struct{})
+	owned := owner.Shards("slow", 1, shard.HandlerOptions(transport.Concurrency(1)))
+	go owned.Run(t.Context(), func(_ context.Context, s *shard.Shard) error {
+		s.Handle(slowHandler)
+		close(serving)
+		<-s.Draining()
+		return nil
+	})
+	<-serving
+
+	set := caller.Shards("slow", 1)
+	return func(ctx context.Context) error {
+		_, err := set.Call(ctx, "key", nil)
+		return err
+	}
+}
+
 func slowFunction(t *testing.T, caller, server *kith.Node) func(context.Context) error {
-	err := server.Handle("slow", func(context.Context, transport.Message) (transport.Message, error) {
-		time.Sleep(100 * time.Millisecond)
-		return transport.Message{}, nil
-	}, transport.Concurrency(1))
-	if err != nil {
+	if err := server.Handle("slow", slowHandler, transport.Concurrency(1)); err != nil {
 		t.Fatal(err)
 	}
 
