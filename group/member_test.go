@@ -483,3 +483,29 @@ func TestByPIDNumberRolledOut(t *testing.T) {
 		}
 	})
 }
+
+func TestCanceledJoinKeepsNoDataOfItsCaller(t *testing.T) {
+	withCluster(t, 1, func(t *testing.T, w *testCluster) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		reused, proposed := make(chan struct{}), make(chan string, 1)
+		w.nodes[0].BeforePropose = func(_ context.Context, cmd *statepb.Command) error {
+			if enter := cmd.GetEnter(); enter != nil {
+				cancel()
+				<-reused
+				proposed <- string(enter.Data)
+			}
+			return nil
+		}
+
+		data := []byte("mine")
+		if _, err := w.nodes[0].Group("g").Join(ctx, group.Data(data)); err == nil {
+			t.Error("a canceled Join has succeeded")
+		}
+		clear(data)
+		close(reused)
+		if got := <-proposed; got != "mine" {
+			t.Errorf("%q is proposed", got)
+		}
+	})
+}

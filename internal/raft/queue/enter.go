@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -90,7 +91,7 @@ func (m *Manager) enter(ctx context.Context, r *Request) (*Slot, error) {
 		Queue:      slot.queue(),
 		Session:    session.ID,
 		Member:     slot.name.member,
-		Data:       r.Data,
+		Data:       bytes.Clone(r.Data), // the proposal can outlast the call
 		Limit:      r.Limit,
 		OnlyIfHeld: r.OnlyIfHeld,
 		Precedence: r.Precedence,
