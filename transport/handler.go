@@ -40,7 +40,8 @@ func Concurrency(n int) HandleOption { return func(o *handleOptions) { o.concurr
 func Queue(n int) HandleOption { return func(o *handleOptions) { o.queue = n } }
 
 // InOrder starts waiting requests in their order of arrival, also while callers give up. Under
-// overload, the handler may then work only for callers that are about to leave.
+// overload, the handler may then work only for callers that are about to leave. Add Concurrency(1) to
+// run one after the other. Each shard has its own order.
 func InOrder() HandleOption { return func(o *handleOptions) { o.inOrder = true } }
 
 // Priority determines which handler Messenger.Call chooses: that with the lowest value. The default is 50.

@@ -9,8 +9,8 @@ import (
 // scheduler decides which calls of a handler run, wait or are refused. It is not safe for concurrent
 // use.
 //
-// Calls are divided into lanes, and keep their order within one unless callers give up. With several
-// lanes, none can take all handlers or the whole queue; see [scheduler.hasRoom].
+// Calls are divided into lanes, and keep their order within one; see [lane.take] for callers that
+// give up. With several lanes, none can take all handlers or the whole queue; see [scheduler.hasRoom].
 type scheduler struct {
 	concurrency, queue int
 	running, waiting   int  // calls of all lanes

@@ -13,7 +13,8 @@ import (
 
 // Propose proposes a command and returns its result when this node has applied it. It is sent again
 // when the leader changes, and applied once (S8). Propose blocks until there is a result, ctx ends,
-// or the replica does. It keeps nothing of cmd. Under load it waits in the share of fair.Client(ctx).
+// or the replica does. It reads cmd until it returns, and keeps nothing of it. Under load it waits in
+// the share of fair.Client(ctx).
 //
 // Errors are *outcome.Error with ErrTooLarge, ErrOverloaded, ErrNoQuorum while there is no leader,
 // the cause of ctx, ErrClosed or ErrStateLost. Their outcome is Unknown if the command was sent to
