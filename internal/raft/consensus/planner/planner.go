@@ -85,9 +85,9 @@ type Cluster struct {
 func Next(c Cluster) Plan { return newPlanner(c).plan() }
 
 // IsSettled reports whether a member need not wait for a change of the voters. A member that runs
-// waits if it gets a vote once it has caught up and a brief probation is over. A voter that stops
-// waits for every change of the voters that is possible once the others have caught up, because
-// that change may need its vote.
+// waits if it can get a vote once it has caught up, its zone is known, and a brief probation is
+// over. A voter that stops waits for every change of the voters that is possible once the others
+// have caught up, because that change may need its vote.
 func IsSettled(c Cluster, id uint64) bool { return newPlanner(c).isSettled(id) }
 
 // planner makes one plan.
@@ -375,6 +375,10 @@ func (p *planner) isSettled(id uint64) bool {
 	asker := p.Members[i]
 	if asker.Stopping && asker.Role != Voter {
 		return true
+	}
+
+	if asker.ZoneUnknown && p.hasZones() && !asker.Stopping {
+		p.Members[i].Zone, p.Members[i].ZoneUnknown = zoneOfItsOwn, false
 	}
 
 	voters := make(map[uint64]bool)

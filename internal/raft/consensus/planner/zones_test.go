@@ -153,6 +153,23 @@ func TestSettledWithZones(t *testing.T) {
 	}
 }
 
+// A node can ask before gossip has told the leader its zone. It waits only if the zone can matter.
+func TestSettledBeforeTheZoneIsKnown(t *testing.T) {
+	for members, want := range map[string]bool{
+		"A1 A2 A3 C1 C2 b1:unknown":        false,
+		"A1 A2 A3 C1 C2 b1:unknown b2:new": false,
+		"A1 A2 A3 A4 A5 b1:unknown c1":     false,
+		"A1 B1 C1 a2 a3 b2:unknown":        false,
+		"A1 A2 B1 B2 C1 c2:unknown":        true,
+		"A1 A2 A3 A4 A5 b1:unknown":        true,
+		"X1 X2 X3 X4 X5 x6:unknown":        true,
+	} {
+		if got := IsSettled(parseZones(t, members), 6); got != want {
+			t.Errorf("%s: settled is %v", members, got)
+		}
+	}
+}
+
 // Neither node alone would take the majority of the votes from zone a.
 func TestSettledWhenTwoZonesReturn(t *testing.T) {
 	for _, id := range []uint64{6, 7} {
