@@ -270,6 +270,30 @@ func TestSharedFaultLeavesNodesReady(t *testing.T) {
 	})
 }
 
+// A shard that left a worker before a shared fault still runs, which says nothing about the worker.
+func TestSharedFaultAfterASingleFailure(t *testing.T) {
+	withService(t, 3, 9, func(t *testing.T, s *service) {
+		var up atomic.Bool
+		up.Store(true)
+		failures := make(chan struct{})
+		s.run("alpha", failOnce(failures, until(&up, failAtOnce)))
+		s.run("bravo", until(&up, failAtOnce))
+		s.run("charlie", until(&up, failAtOnce))
+		s.awaitBalanced(3)
+		time.Sleep(time.Second)
+
+		failures <- struct{}{}
+		time.Sleep(2 * time.Second)
+
+		up.Store(false)
+		close(failures)
+		for range 40 {
+			time.Sleep(250 * time.Millisecond)
+			s.wantAllReady()
+		}
+	})
+}
+
 func TestShardThatDoesNotLoadMoves(t *testing.T) {
 	long.Test(t)
 	withService(t, 3, 12, func(t *testing.T, s *service) {

@@ -24,7 +24,7 @@ type facts struct {
 	results       []result              // since the last call, oldest first
 	slow          map[int]time.Duration // how long its slow loads have taken, by index
 	runs          bool                  // it has a shard that runs well
-	runsElsewhere bool                  // a shard among its strikes runs well on a good worker
+	runsElsewhere bool                  // a compared shard of its strikes runs well on a good worker
 	others        []peer                // the other workers that want shards
 	ledger        ledger                // of the plan that it follows
 

@@ -45,9 +45,11 @@ const (
 // worker that runs other shards well. The worker is failing after maxStrikes, or after one if it has
 // no other shard. While there is a good worker, it is then tried with one shard after each pause.
 type history struct {
-	strikes map[int]bool // by index
+	// strikes says for each index whether the worker was failing after that strike. Only such a shard
+	// is compared: an earlier one may have loaded elsewhere before a fault that all workers share.
+	strikes map[int]bool
 	failing bool
-	outdone bool // a shard among the strikes has run well elsewhere
+	outdone bool // a compared shard has run well elsewhere
 
 	pauses  int       // in a row, while there was a good worker
 	trial   int       // numbers the trials
@@ -140,10 +142,11 @@ func (h *history) strike(r result, f facts) {
 	h.last, h.lastTime, h.longest = r, f.now, max(h.longest, r.served)
 
 	if !f.failsElsewhere(r.index) {
-		h.strikes[r.index] = true
+		h.strikes[r.index] = false
 		if !h.failing && (r.alone && r.served < maxProof || len(h.strikes) >= maxStrikes) {
 			h.failing, h.trialAt = true, f.now
 		}
+		h.strikes[r.index] = h.failing
 	}
 	if !h.failing {
 		return
