@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -110,7 +111,7 @@ func (c Filter) PathsOf(sys *System) []string {
 }
 
 // WithStableLeader calls do with a node that has the role, and repeats that if the leader has
-// changed meanwhile. The cluster must not be paused.
+// changed meanwhile, even if do has failed. The cluster must not be paused.
 func (c *System) WithStableLeader(role Variant, do func(node int) error) error {
 	for range 3 {
 		leader, err := c.Cluster.Leader()
@@ -121,17 +122,12 @@ func (c *System) WithStableLeader(role Variant, do func(node int) error) error {
 		if role == Follower {
 			node = c.Cluster.Follower(leader)
 		}
-		if err := do(node); err != nil {
-			return err
-		}
+		failure := do(node)
 		now, err := c.Cluster.Leader()
-		if err != nil {
-			return err
+		if err != nil || now == leader {
+			return errors.Join(failure, err)
 		}
-		if now == leader {
-			return nil
-		}
-		Progress("  %s: the leader changed from %d to %d, repeating", c.Name, leader, now)
+		Progress("  %s: the leader changed from %d to %d, repeating (error: %v)", c.Name, leader, now, failure)
 	}
 	return fmt.Errorf("%s: the leader changed during each of three measurements", c.Name)
 }
