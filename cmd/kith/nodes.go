@@ -60,7 +60,7 @@ var statusStyles = map[string]style{
 	client.StatusAbsent:               bad,
 }
 
-const invalidPeersFile = "the peers file is invalid, the last valid list stays in effect: see kith status"
+const invalidPeersFile = "the newest peers list is invalid or unavailable, the last valid one stays in effect: see kith status"
 
 // nodesTable returns a table of the nodes; since formats the time of their last change of state.
 func (a *app) nodesTable(nodes client.Nodes, since func(time.Time) string) string {
@@ -199,7 +199,7 @@ func (l *nodeLines) next(event client.NodesEvent, now time.Time) string {
 	case event.PeersError != "":
 		fmt.Fprintf(&out, "%s  %s\n", timeOfDay(now), invalidPeersFile)
 	default:
-		fmt.Fprintf(&out, "%s  the peers file is valid again\n", timeOfDay(now))
+		fmt.Fprintf(&out, "%s  the peers list is current again\n", timeOfDay(now))
 	}
 	l.begun, l.peersError = true, event.PeersError
 	return out.String()

@@ -139,7 +139,7 @@ func TestNodes(t *testing.T) {
 		t.Errorf("the peers file is reported as invalid:\n%s", r.out)
 	}
 	f.status.PeersError = "peers: the list has 2 faults:\none\nanother"
-	cli(t, "nodes", "--api", api).want(t, exitOK, "\n\nthe peers file is invalid, the last valid list stays in effect: see kith status\n")
+	cli(t, "nodes", "--api", api).want(t, exitOK, "\n\nthe newest peers list is invalid or unavailable, the last valid one stays in effect: see kith status\n")
 }
 
 func TestStatus(t *testing.T) {
@@ -153,7 +153,7 @@ func TestStatus(t *testing.T) {
 	f.status.Sync = &peers.SyncState{URL: "https://config.example/", LastError: "503"}
 	f.status.Missing = []kith.MissingPeer{{Name: "charlie", PID: 3, Addr: "10.0.0.3:7000", Attempts: 4, LastError: "refused", LastTry: time.Now(), NextTry: time.Now().Add(time.Hour)}}
 	cli(t, "status", "--api", api).want(t, exitUnhealthy, "not healthy", "- charlie is missing: start it",
-		"its latest content is invalid, see below\n",
+		"it may be outdated, see below\n",
 		"  - the newest list of peers was rejected: the list has 2 faults:\n    line 3 is invalid\n    line 4 is invalid\n",
 		"/var/lib/kith/alpha", "1 failed", "config.example", "never yet", "503", "charlie (pid 3)", "4×", "refused")
 	s := decode[httpapi.Status](t, cli(t, "status", "--api", api, "--json").want(t, exitUnhealthy).out)
@@ -203,7 +203,7 @@ func TestNodeLines(t *testing.T) {
 		{event("", httpapi.NodeChange{Kind: "updated", Name: "bravo"}), "10:09:00  bravo updated\n"},
 		{event("line 3"), "10:09:00  " + invalidPeersFile + "\n"},
 		{event("line 3"), ""},
-		{event(""), "10:09:00  the peers file is valid again\n"},
+		{event(""), "10:09:00  the peers list is current again\n"},
 	} {
 		if got := lines.next(step.event, at(9)); got != step.want {
 			t.Errorf("got %q, want %q", got, step.want)

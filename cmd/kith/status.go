@@ -133,7 +133,7 @@ func peersFileState(s client.Status, now time.Time) string {
 	if !s.PeersLoaded.IsZero() {
 		text += ", read " + ago(s.PeersLoaded, now) + " ago"
 	}
-	return text + either(s.PeersError != "", "; its latest content is invalid, see below", "")
+	return text + either(s.PeersError != "", "; it may be outdated, see below", "")
 }
 
 func backupState(b *kithtype.BackupStatus) string {

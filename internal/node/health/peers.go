@@ -50,7 +50,7 @@ type PeersList struct {
 // peersList adds what is wrong with the node's peers list, or with its own entry.
 func (d *diagnosis) peersList(n *Node) {
 	s, list := &n.Status, &n.List
-	if s.PeersError != "" {
+	if s.PeersError != "" && s.PeersError != list.Sync.LastError {
 		d.add(peersInvalid, s.Name, "the newest peers list was not applied: %s", s.PeersError)
 	}
 	if list.Sync.LastError != "" {
