@@ -1620,6 +1620,7 @@ components:
         clients: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
         prefixes: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
         shards: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
+        handlers: {type: array, items: {$ref: '#/components/schemas/Consumer'}, description: 'The handlers with a backlog, and the calls that wait for them now'}
     Consumer:
       type: object
       required: [name, calls, bytes]

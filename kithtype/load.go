@@ -25,11 +25,13 @@ type Usage struct {
 	Prefixes []Consumer `json:"prefixes,omitempty"`
 	// Shards, named "set/index", have an estimate of their calls by key, and their journals' writes.
 	Shards []Consumer `json:"shards,omitempty"`
+	// Handlers have the calls that wait for them now, if those are more than the calls that run.
+	Handlers []Consumer `json:"handlers,omitempty"`
 }
 
 // Consumer is one entry of a [Usage]. Among very many names, the counts of light ones can be too low.
 type Consumer struct {
-	// Name has 200 bytes at most.
+	// Name is cut after 200 bytes, except that of a handler.
 	Name string `json:"name"`
 	// Calls is the number of calls.
 	Calls int64 `json:"calls"`

@@ -120,6 +120,9 @@ func Sum(nodes []kithtype.Usage) (sum kithtype.Usage) {
 		sum.Clients = append(sum.Clients, u.Clients...)
 		sum.Prefixes = append(sum.Prefixes, u.Prefixes...)
 		sum.Shards = append(sum.Shards, u.Shards...)
+		sum.Handlers = append(sum.Handlers, u.Handlers...)
 	}
-	return kithtype.Usage{Nodes: top(sum.Nodes), Clients: top(sum.Clients), Prefixes: top(sum.Prefixes), Shards: top(sum.Shards)}
+	return kithtype.Usage{
+		Nodes: top(sum.Nodes), Clients: top(sum.Clients), Prefixes: top(sum.Prefixes), Shards: top(sum.Shards), Handlers: top(sum.Handlers),
+	}
 }

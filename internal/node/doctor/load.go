@@ -66,7 +66,6 @@ func (m *Monitor) watchLoad(raft *kithtype.ConsensusStatus) {
 		load.Disk = max(0, float64(now.disk-first.disk)/elapsed) // a node that rejoins counts anew
 	}
 
-	backlog := func(s transport.SubjectStats) bool { return s.Waiting > s.Running }
 	for i, q := range [len(w.queues)]struct {
 		name    string
 		long    bool
@@ -76,13 +75,26 @@ func (m *Monitor) watchLoad(raft *kithtype.ConsensusStatus) {
 		{usage.QueueUploads, meter.Uploads.Waiting.Load() > 0, meter.Uploads.Refused.Load()},
 		{usage.QueueListings, meter.Listings.Waiting.Load() > 1, meter.Listings.Refused.Load()}, // one waits for its own pause
 		{usage.QueueRequests, false, meter.Requests.Refused.Load()},
-		{usage.QueueCalls, slices.ContainsFunc(m.Messages.Stats().Subjects, backlog), 0},
+		{usage.QueueCalls, slices.ContainsFunc(m.Messages.Stats().Subjects, hasBacklog), 0},
 	} {
 		if w.queues[i].update(q.long, q.refused) {
 			load.Queues = append(load.Queues, q.name)
 		}
 	}
 	w.latest.Store(&load)
+}
+
+func hasBacklog(s transport.SubjectStats) bool { return s.Waiting > s.Running }
+
+// heaviestUsers returns the users of this node, whose name is self.
+func (m *Monitor) heaviestUsers(self string) kithtype.Usage {
+	var calls kithtype.Usage
+	for _, s := range m.Messages.Stats().Subjects {
+		if hasBacklog(s) {
+			calls.Handlers = append(calls.Handlers, kithtype.Consumer{Name: s.Subject, Calls: int64(s.Waiting)})
+		}
+	}
+	return usage.Sum([]kithtype.Usage{m.Raft.Meter().Usage(self), calls})
 }
 
 // get returns the latest load, without names.

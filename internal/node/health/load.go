@@ -22,18 +22,35 @@ const (
 	busyShare = 0.7
 	// namedUsers is how many users of each kind a finding names.
 	namedUsers = 3
-	// bystander is the factor by which a user must be lighter than the heaviest to be left out.
-	bystander = 100
+	// A user is left out if the heaviest is bystander times as heavy, or if it weighs less than
+	// fewCalls: the work of an idle node, or of doctor itself.
+	bystander, fewCalls = 100, 20
 )
 
 // ownLoad adds the overload of one node. It names no clients or keys, because a status also reaches
 // logs and probes.
-func (d *diagnosis) ownLoad() { d.load("", "`kith doctor` names the heaviest users") }
+func (d *diagnosis) ownLoad() {
+	const remedy = "`kith doctor` names the heaviest users"
+	d.load("", remedy, remedy)
+}
 
 // clusterLoad adds the overload of all nodes, with its causes.
-func (d *diagnosis) clusterLoad() { d.load(", and "+d.shortResource(), d.heaviestUsers()) }
+func (d *diagnosis) clusterLoad() {
+	var all []kithtype.Usage
+	for _, n := range d.nodes {
+		all = append(all, n.Load.Usage)
+	}
+	sum := usage.Sum(all)
 
-func (d *diagnosis) load(short, users string) {
+	nodes, clients := describeUsers("nodes", "write", sum.Nodes), describeUsers("clients", "request", sum.Clients)
+	prefixes, shards := describeUsers("key prefixes", "call", sum.Prefixes), describeUsers("shards", "call", sum.Shards)
+	d.load(", and "+d.shortResource(),
+		slowDown(nodes, clients, prefixes, shards),
+		slowDown(describeHandlers(sum.Handlers), clients, shards))
+}
+
+// load adds the overloads. callers is the remedy if calls wait, and users that of the other queues.
+func (d *diagnosis) load(short, users, callers string) {
 	writesWait := func(n Report) bool {
 		commits := n.Consensus.Leader != "" && n.Consensus.WriteWait == 0 // an outage fills the queues, too
 		return n.Consensus.Overloaded || commits && (n.waitsFor(usage.QueueWrites) || n.waitsFor(usage.QueueUploads))
@@ -43,13 +60,13 @@ func (d *diagnosis) load(short, users string) {
 			remedy("; %s", users)
 	}
 
-	for _, q := range []struct{ name, cause string }{
-		{usage.QueueListings, "listings wait for their share of the processors"},
-		{usage.QueueRequests, "HTTP clients have more requests in progress than their share of the connections"},
-		{usage.QueueCalls, "calls wait for handlers (`kith functions`)"},
+	for _, q := range []struct{ name, cause, remedy string }{
+		{usage.QueueListings, "listings wait for their share of the processors", users},
+		{usage.QueueRequests, "HTTP clients have more requests in progress than their share of the connections", users},
+		{usage.QueueCalls, "calls wait for handlers (`kith functions`)", callers},
 	} {
 		if names := d.namesOf(func(n Report) bool { return n.waitsFor(q.name) }); len(names) > 0 {
-			d.add(nodeOverloaded, only(names), "overloaded on %s: %s", phrase.Some(names), q.cause).remedy("; %s", users)
+			d.add(nodeOverloaded, only(names), "overloaded on %s: %s", phrase.Some(names), q.cause).remedy("; %s", q.remedy)
 		}
 	}
 }
@@ -77,19 +94,9 @@ func (d *diagnosis) shortResource() string {
 	return "the limit is the network, unless other programs keep their machines busy"
 }
 
-// heaviestUsers returns the remedy of an overload.
-func (d *diagnosis) heaviestUsers() string {
-	var all []kithtype.Usage
-	for _, n := range d.nodes {
-		all = append(all, n.Load.Usage)
-	}
-	sum := usage.Sum(all)
-
-	parts := slices.Concat(
-		describeUsers("nodes", "write", sum.Nodes),
-		describeUsers("clients", "request", sum.Clients),
-		describeUsers("key prefixes", "call", sum.Prefixes),
-		describeUsers("shards", "call", sum.Shards))
+// slowDown returns the remedy of an overload.
+func slowDown(users ...[]string) string {
+	parts := slices.Concat(users...)
 	if len(parts) == 0 {
 		return "`kith doctor --all` asks every node for its heaviest users"
 	}
@@ -98,16 +105,27 @@ func (d *diagnosis) heaviestUsers() string {
 
 // describeUsers returns one phrase, or none without users. Clients choose the names, so it quotes them.
 func describeUsers(what, unit string, users []kithtype.Consumer) []string {
-	if len(users) == 0 {
-		return nil
-	}
-
 	var each []string
 	for _, u := range users[:min(len(users), namedUsers)] {
-		if usage.Weight(u) < usage.Weight(users[0])/bystander {
+		if usage.Weight(u) < max(usage.Weight(users[0])/bystander, usage.Weight(kithtype.Consumer{Calls: fewCalls})) {
 			break
 		}
 		each = append(each, fmt.Sprintf("%q (%s, %s)", u.Name, phrase.Count(int(u.Calls), unit), phrase.Size(u.Bytes)))
+	}
+	return labeled(what, each)
+}
+
+func describeHandlers(handlers []kithtype.Consumer) []string {
+	var each []string
+	for _, h := range handlers[:min(len(handlers), namedUsers)] {
+		each = append(each, fmt.Sprintf("%q (%d waiting)", h.Name, h.Calls))
+	}
+	return labeled("callers of", each)
+}
+
+func labeled(what string, each []string) []string {
+	if len(each) == 0 {
+		return nil
 	}
 	return []string{what + " " + strings.Join(each, ", ")}
 }
