@@ -95,15 +95,22 @@ type FunctionOptions struct {
 	DrainTimeout time.Duration
 	// Ready, if not nil, is called when the agent's node offers the function.
 	Ready func()
+	// InOrder keeps the order of waiting calls under overload, see [transport.InOrder]. Agents before
+	// release 0.6.0 always keep the order, and refuse the option.
+	InOrder bool
 }
 
 func (o FunctionOptions) query() url.Values {
-	return url.Values{
+	query := url.Values{
 		"concurrency": {strconv.Itoa(max(o.Concurrency, 0))},
 		"priority":    {strconv.Itoa(max(o.Priority, 0))},
 		"timeout":     {max(o.TimeLimit, 0).String()},
 		"cache":       {max(o.CacheFor, 0).String()},
 	}
+	if o.InOrder {
+		query.Set("in-order", "true")
+	}
+	return query
 }
 
 // ServeFunction makes the agent's node handle a subject with fn, like kith.Node.Handle, until ctx

@@ -89,7 +89,7 @@
 //	POST /functions/{name}       calls one on any node that offers it; the bodies of request and reply
 //	                             are raw; parameters: timeout, fail-fast, idempotent, nearest, leader-of (a group)
 //	GET  /serve/{name}           offers a function, and streams its calls: [FunctionEvent]; parameters:
-//	                             concurrency, timeout, priority, cache
+//	                             concurrency, in-order, timeout, priority, cache
 //	POST /serve/{name}           the reply to a call; parameters: id, error
 //	POST /call/{peer}/{subject}  sends a request to a peer; the bodies of request and reply are
 //	                             raw; parameters: timeout, fail-fast, one-way

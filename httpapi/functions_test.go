@@ -160,6 +160,37 @@ func offer(t *testing.T, c *Client, name string, fn transport.Handler, o Functio
 
 var errStopped = errors.New("test: stopped")
 
+// Callers that have waited give up, after which the newest call would run first.
+func TestServeFunctionInOrder(t *testing.T) {
+	alpha, _, c, _ := startMessaging(t)
+	const calls = 5
+	started := make(chan int, calls)
+	offer(t, c, "ordered", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+		started <- int(m.Body[0])
+		<-ctx.Done()
+		return transport.Message{}, ctx.Err()
+	}, FunctionOptions{Concurrency: 1, InOrder: true})
+
+	var callers sync.WaitGroup
+	t.Cleanup(callers.Wait)
+	var giveUps []context.CancelFunc
+	for i := range calls {
+		ctx, giveUp := context.WithCancel(t.Context())
+		giveUps = append(giveUps, giveUp)
+		callers.Go(func() { alpha.Call(ctx, "ordered", []byte{byte(i)}) })
+
+		arrived := func(s transport.SubjectStats) bool { return s.Subject == "ordered" && s.Running+s.Waiting > i }
+		wait.Until(t, "the call has arrived", func() bool { return slices.ContainsFunc(alpha.MessageStats().Subjects, arrived) })
+	}
+
+	for want, giveUp := range giveUps {
+		if got := <-started; got != want {
+			t.Fatalf("call %d has started, want %d", got, want)
+		}
+		giveUp()
+	}
+}
+
 func TestServeFunction(t *testing.T) {
 	alpha, _, c, _ := startMessaging(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -837,6 +837,7 @@ paths:
         ID. To stop without losing calls, reply to the first event, `ready`: the stream ends when the calls in progress have their replies.
       parameters:
         - {name: concurrency, in: query, description: How many calls run at the same time, schema: {type: integer, minimum: 1, default: 256}}
+        - {name: in-order, in: query, description: 'Start waiting calls in their order of arrival, also under overload', schema: {type: boolean}}
         - {name: timeout, in: query, description: 'How long a call may run. Default: as long as its caller waits', schema: {$ref: '#/components/schemas/Duration'}}
         - {name: priority, in: query, description: Calls go to the nodes with the lowest value., schema: {type: integer, minimum: 1, default: 50}}
         - {name: cache, in: query, description: How long replies are kept for calls with the same body, schema: {$ref: '#/components/schemas/Duration'}}

@@ -51,7 +51,7 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 	if err := requireEvents(r); err != nil {
 		return err
 	}
-	p := parse(r, "concurrency", "timeout", "priority", "cache")
+	p := parse(r, "concurrency", "in-order", "timeout", "priority", "cache")
 	options := []transport.HandleOption{transport.TimeLimit(p.duration("timeout")), transport.CacheFor(p.duration("cache"))}
 	for name, option := range map[string]func(int) transport.HandleOption{"concurrency": transport.Concurrency, "priority": transport.Priority} {
 		if n := p.number(name); n > 1<<30 {
@@ -59,6 +59,9 @@ func (h *Handler) serveFunction(w http.ResponseWriter, r *http.Request) error {
 		} else if n > 0 {
 			options = append(options, option(int(n)))
 		}
+	}
+	if p.flag("in-order") {
+		options = append(options, transport.InOrder())
 	}
 
 	if p.err != nil {

@@ -75,6 +75,7 @@ $KITH_CALLER. In a scheduled call, $KITH_FIRE_TIME is the fire time.`,
 	}
 	flags := cmd.Flags()
 	numberFlag(flags, &concurrency, "concurrency", "how many calls run at a time, a `number` (default: that of processors)")
+	flags.BoolVar(&f.options.InOrder, "in-order", false, "start waiting calls in their order of arrival, also under overload")
 	f.options.TimeLimit = functionTimeout
 	timeFlag(flags, &f.options.TimeLimit, "timeout", "end a call after this `time` (default "+functionTimeout.String()+"); 0: only the caller limits it")
 	graceFlag(flags, &f.options.DrainTimeout, "calls")
