@@ -294,6 +294,38 @@ func TestSharedFaultAfterASingleFailure(t *testing.T) {
 	})
 }
 
+// A release fails three shards, of which the last then runs nowhere. The others show that it is bad.
+func TestBadReleaseIsUnreadyBesideABadShard(t *testing.T) {
+	withService(t, 3, 9, func(t *testing.T, s *service) {
+		const load = 3 * time.Second
+		var poisoned [9]atomic.Bool
+		good := func(ctx context.Context, owned *shard.Shard) error {
+			if poisoned[owned.Index()].Load() {
+				return errNoDatabase
+			}
+			time.Sleep(load)
+			return echo(ctx, owned)
+		}
+		s.run("alpha", good)
+		s.run("bravo", good)
+		s.awaitBalanced(2)
+		time.Sleep(10 * time.Second)
+
+		var loads atomic.Int64
+		s.run("charlie", func(ctx context.Context, owned *shard.Shard) error {
+			time.Sleep(load)
+			n := loads.Add(1)
+			poisoned[owned.Index()].CompareAndSwap(false, n == 3)
+			return failAfterHandle(4*time.Second+time.Duration(n)*10*time.Millisecond)(ctx, owned)
+		})
+
+		time.Sleep(10 * load)
+		if s.checkReady("charlie") == nil {
+			t.Errorf("charlie is ready: %+v", s.worker("charlie"))
+		}
+	})
+}
+
 func TestShardThatDoesNotLoadMoves(t *testing.T) {
 	long.Test(t)
 	withService(t, 3, 12, func(t *testing.T, s *service) {

@@ -254,8 +254,8 @@ func (m *localMember) facts(set *setFacts) facts {
 func (m *localMember) runsElsewhere() bool {
 	holders := make(map[int]*state.Slot)
 	m.replica.View(func(machine *state.Machine) {
-		for index, compared := range m.history.strikes {
-			if holder := head(machine, statepb.QueueName_LOCK, m.set.lock(index)); compared && holder != nil {
+		for index, struck := range m.history.strikes {
+			if holder := head(machine, statepb.QueueName_LOCK, m.set.lock(index)); holder != nil && struck.After(m.history.onset) {
 				holders[index] = holder
 			}
 		}

@@ -45,10 +45,11 @@ const (
 // worker that runs other shards well. The worker is failing after maxStrikes, or after one if it has
 // no other shard. While there is a good worker, it is then tried with one shard after each pause.
 type history struct {
-	// strikes says for each index whether the worker was failing after that strike. Only such a shard
-	// is compared: an earlier one may have loaded elsewhere before a fault that all workers share.
-	strikes map[int]bool
+	strikes map[int]time.Time // by index
 	failing bool
+	// onset is one load before the worker became failing. Only later strikes are compared: the shard
+	// of an earlier one may have loaded elsewhere before a fault that all workers share.
+	onset   time.Time
 	outdone bool // a compared shard has run well elsewhere
 
 	pauses  int       // in a row, while there was a good worker
@@ -75,7 +76,7 @@ type failedShard struct {
 // judgeWorker is the part of judge that concerns the worker itself.
 func (h *history) judgeWorker(f facts) (v workerVerdict) {
 	if h.failed == nil {
-		h.strikes, h.struck = make(map[int]bool), make(map[int]bool)
+		h.strikes, h.struck = make(map[int]time.Time), make(map[int]bool)
 		h.failed, h.took = make(map[int]failedShard), make(map[int]time.Duration)
 	}
 
@@ -89,7 +90,7 @@ func (h *history) judgeWorker(f facts) (v workerVerdict) {
 	}
 	v.cancel = h.judgeLoads(f)
 
-	maps.DeleteFunc(h.strikes, func(index int, _ bool) bool { return f.failsElsewhere(index) })
+	maps.DeleteFunc(h.strikes, func(index int, _ time.Time) bool { return f.failsElsewhere(index) })
 	h.failing = h.failing && len(h.strikes) > 0
 	if !f.hasGoodWorker() { // the fault is shared, and says nothing about this worker
 		h.pauses, h.trialAt = 0, time.Time{}
@@ -142,11 +143,10 @@ func (h *history) strike(r result, f facts) {
 	h.last, h.lastTime, h.longest = r, f.now, max(h.longest, r.served)
 
 	if !f.failsElsewhere(r.index) {
-		h.strikes[r.index] = false
+		h.strikes[r.index] = f.now
 		if !h.failing && (r.alone && r.served < maxProof || len(h.strikes) >= maxStrikes) {
-			h.failing, h.trialAt = true, f.now
+			h.failing, h.trialAt, h.onset = true, f.now, f.now.Add(-r.loading-minProof)
 		}
-		h.strikes[r.index] = h.failing
 	}
 	if !h.failing {
 		return
