@@ -85,9 +85,9 @@ type Cluster struct {
 func Next(c Cluster) Plan { return newPlanner(c).plan() }
 
 // IsSettled reports whether a member need not wait for a change of the voters. A member that runs
-// waits if it can get a vote once it has caught up, its zone is known, and a brief probation is
-// over. A voter that stops waits for every change of the voters that is possible once the others
-// have caught up, because that change may need its vote.
+// waits if it can get a vote once it has caught up and a brief probation is over. A voter that stops
+// waits for every change of the voters that is possible once the others have caught up, because
+// that change may need its vote.
 func IsSettled(c Cluster, id uint64) bool { return newPlanner(c).isSettled(id) }
 
 // planner makes one plan.
@@ -377,10 +377,6 @@ func (p *planner) isSettled(id uint64) bool {
 		return true
 	}
 
-	if asker.ZoneUnknown && p.hasZones() && !asker.Stopping {
-		p.Members[i].Zone, p.Members[i].ZoneUnknown = zoneOfItsOwn, false
-	}
-
 	voters := make(map[uint64]bool)
 	for i := range p.Members {
 		m := &p.Members[i]
@@ -389,6 +385,9 @@ func (p *planner) isSettled(id uint64) bool {
 			m.Role, m.Verdict, m.Failing = max(m.Role, Learner), verdict.Works, 0
 		}
 		if (m.ID == id || !asker.Stopping) && m.Probation <= briefProbation { // they may be needed together
+			if m.ZoneUnknown && m.Probation > 0 && p.hasZones() { // gossip has that long to deliver it
+				m.Zone, m.ZoneUnknown = "the zone of "+m.Name, false
+			}
 			m.Probation = 0
 		}
 	}

@@ -19,9 +19,6 @@ import (
 // restart takes less.
 const briefSilence = 10 * time.Second
 
-// zoneOfItsOwn is no valid name. It stands for the zone in which a member would be needed most.
-const zoneOfItsOwn = "?"
-
 // hasZones reports whether any member has a zone.
 func (c Cluster) hasZones() bool {
 	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Zone != "" })

@@ -39,6 +39,8 @@ func parseZones(t *testing.T, members string) Cluster {
 			m.Stopping = true
 		case "unknown":
 			m.Zone, m.ZoneUnknown = "", true
+		case "new,unknown":
+			m.Probation, m.Zone, m.ZoneUnknown = time.Second, "", true
 		case "restarting":
 			m.Verdict, m.Failing = verdict.Silent, time.Second
 		case "silent":
@@ -153,16 +155,19 @@ func TestSettledWithZones(t *testing.T) {
 	}
 }
 
-// A node can ask before gossip has told the leader its zone. It waits only if the zone can matter.
+// A node can ask before gossip has told the leader its zone. It waits if the zone can matter, but
+// not beyond its probation: gossip may be broken.
 func TestSettledBeforeTheZoneIsKnown(t *testing.T) {
 	for members, want := range map[string]bool{
-		"A1 A2 A3 C1 C2 b1:unknown":        false,
-		"A1 A2 A3 C1 C2 b1:unknown b2:new": false,
-		"A1 A2 A3 A4 A5 b1:unknown c1":     false,
-		"A1 B1 C1 a2 a3 b2:unknown":        false,
-		"A1 A2 B1 B2 C1 c2:unknown":        true,
-		"A1 A2 A3 A4 A5 b1:unknown":        true,
-		"X1 X2 X3 X4 X5 x6:unknown":        true,
+		"A1 A2 A3 C1 C2 b1:new,unknown":                false,
+		"A1 A2 A3 C1 C2 b1:new,unknown b2:new":         false,
+		"A1 A2 A3 A4 A5 b1:new,unknown c1:new,unknown": false,
+		"A1 A2 A3 A4 A5 b1 c1:new,unknown":             false,
+		"A1 B1 C1 a2 a3 b2:new,unknown":                false,
+		"A1 A2 B1 B2 C1 c2:new,unknown":                true,
+		"A1 A2 A3 A4 A5 b1:new,unknown":                true,
+		"X1 X2 X3 X4 X5 x6:new,unknown":                true,
+		"A1 A2 A3 B1 B2 a4:unknown":                    true,
 	} {
 		if got := IsSettled(parseZones(t, members), 6); got != want {
 			t.Errorf("%s: settled is %v", members, got)
