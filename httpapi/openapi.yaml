@@ -1621,7 +1621,7 @@ components:
         clients: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
         prefixes: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
         shards: {type: array, items: {$ref: '#/components/schemas/Consumer'}}
-        handlers: {type: array, items: {$ref: '#/components/schemas/Consumer'}, description: 'The handlers with a backlog, and the calls that wait for them now'}
+        handlers: {type: array, items: {$ref: '#/components/schemas/Consumer'}, description: 'The handlers with a backlog, and the calls that last waited for them'}
     Consumer:
       type: object
       required: [name, calls, bytes]

@@ -25,7 +25,7 @@ type Usage struct {
 	Prefixes []Consumer `json:"prefixes,omitempty"`
 	// Shards, named "set/index", have an estimate of their calls by key, and their journals' writes.
 	Shards []Consumer `json:"shards,omitempty"`
-	// Handlers have the calls that wait for them now, if those are more than the calls that run.
+	// Handlers have the calls that last waited for them, while [Load].Queues has "calls".
 	Handlers []Consumer `json:"handlers,omitempty"`
 }
 

@@ -47,7 +47,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 
 	f.Probes, f.Peers, f.DiskFree, f.Unmet = found, peers, diskFree, m.Conditions.failures()
 	f.List.Own = m.bootstrapNames()
-	f.Load.Usage = m.heaviestUsers(f.Status.Name)
+	f.Load.Usage = m.heaviestUsers(f.Status.Name, f.Load)
 	f.OpenFiles, f.MaxFiles = host.Descriptors()
 	if !m.Host.Simulated {
 		f.MemoryLimit, f.MemoryCollected = MemoryLimit()

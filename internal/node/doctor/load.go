@@ -16,9 +16,11 @@ import (
 // loadRounds is how many rounds of [Monitor.Run] a kithtype.Load covers.
 const loadRounds = int(usage.Period / watchPause)
 
-// loadWatch turns the counters of a node into its recent load. Only latest is safe for concurrent use.
+// loadWatch turns the counters of a node into its recent load. Only its atomic fields are safe for
+// concurrent use.
 type loadWatch struct {
-	latest  atomic.Pointer[kithtype.Load] // nil before the first round
+	latest  atomic.Pointer[kithtype.Load]  // nil before the first round
+	backlog atomic.Pointer[kithtype.Usage] // of the last round in which calls waited
 	rounds  int
 	samples []loadSample // the oldest first
 	queues  [5]queueWatch
@@ -75,7 +77,7 @@ func (m *Monitor) watchLoad(raft *kithtype.ConsensusStatus) {
 		{usage.QueueUploads, meter.Uploads.Waiting.Load() > 0, meter.Uploads.Refused.Load()},
 		{usage.QueueListings, meter.Listings.Waiting.Load() > 1, meter.Listings.Refused.Load()}, // one waits for its own pause
 		{usage.QueueRequests, false, meter.Requests.Refused.Load()},
-		{usage.QueueCalls, slices.ContainsFunc(m.Messages.Stats().Subjects, hasBacklog), 0},
+		{usage.QueueCalls, w.noteBacklog(m.Messages.Stats().Subjects), 0},
 	} {
 		if w.queues[i].update(q.long, q.refused) {
 			load.Queues = append(load.Queues, q.name)
@@ -84,17 +86,27 @@ func (m *Monitor) watchLoad(raft *kithtype.ConsensusStatus) {
 	w.latest.Store(&load)
 }
 
-func hasBacklog(s transport.SubjectStats) bool { return s.Waiting > s.Running }
-
-// heaviestUsers returns the users of this node, whose name is self.
-func (m *Monitor) heaviestUsers(self string) kithtype.Usage {
-	var calls kithtype.Usage
-	for _, s := range m.Messages.Stats().Subjects {
-		if hasBacklog(s) {
-			calls.Handlers = append(calls.Handlers, kithtype.Consumer{Name: s.Subject, Calls: int64(s.Waiting)})
+// noteBacklog records the handlers for which more calls wait than run, and reports whether there are any.
+func (w *loadWatch) noteBacklog(subjects []transport.SubjectStats) bool {
+	var found kithtype.Usage
+	for _, s := range subjects {
+		if s.Waiting > s.Running {
+			found.Handlers = append(found.Handlers, kithtype.Consumer{Name: s.Subject, Calls: int64(s.Waiting)})
 		}
 	}
-	return usage.Sum([]kithtype.Usage{m.Raft.Meter().Usage(self), calls})
+	if found.Handlers != nil {
+		w.backlog.Store(&found)
+	}
+	return found.Handlers != nil
+}
+
+// heaviestUsers returns the users of this node, whose name is self.
+func (m *Monitor) heaviestUsers(self string, load kithtype.Load) kithtype.Usage {
+	users := m.Raft.Meter().Usage(self)
+	if !slices.Contains(load.Queues, usage.QueueCalls) {
+		return users
+	}
+	return usage.Sum([]kithtype.Usage{users, *m.load.backlog.Load()})
 }
 
 // get returns the latest load, without names.

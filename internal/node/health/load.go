@@ -23,8 +23,8 @@ const (
 	// namedUsers is how many users of each kind a finding names.
 	namedUsers = 3
 	// A user is left out if the heaviest is bystander times as heavy, or if it weighs less than
-	// fewCalls: the work of an idle node, or of doctor itself.
-	bystander, fewCalls = 100, 20
+	// fewCalls: doctor makes requests, too.
+	bystander, fewCalls = 100, 5
 )
 
 // ownLoad adds the overload of one node. It names no clients or keys, because a status also reaches

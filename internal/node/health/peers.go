@@ -12,7 +12,7 @@ import (
 var (
 	// The newest peers list has an error.
 	peersInvalid = kind{"peers-invalid", problem, aboutNodes, unhealthy}
-	// The server of the peers list does not deliver it.
+	// The server of the peers list delivers no valid list.
 	peersServerFails = kind{"peers-server-fails", problem, aboutNodes, unhealthy}
 	// An edit of the peers file was not applied.
 	peersConflict = kind{"peers-conflict", problem, aboutNodes, unhealthy}
