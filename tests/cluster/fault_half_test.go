@@ -380,3 +380,22 @@ func TestVotesFollowWork(t *testing.T) {
 		})
 	}
 }
+
+// A follower that gets no entries stops renewing after 3 s. A session of MinSessionTTL can end 2.7 s
+// later, so leadership must have moved by then.
+func TestLeaderMovesBeforeShortestSessionEnds(t *testing.T) {
+	long.Test(t)
+	for seed := range uint64(6) {
+		opts := kithtest.Options{Seed: seed + 1, Conditions: memnet.Conditions{Delay: time.Millisecond, Jitter: 3 * time.Millisecond}}
+		kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+			awaitReady(t, c)
+			leader := awaitLeader(t, c)
+			c.DropLargePackets(leader.Name(), nodeByRole(t, c, "follower").Name())
+			defer writeOnAllNodes(t, c)()
+
+			if time.Sleep(5700 * time.Millisecond); leader.Status().Consensus.State == "leader" {
+				t.Errorf("seed %d: %s still leads", opts.Seed, leader.Name())
+			}
+		})
+	}
+}

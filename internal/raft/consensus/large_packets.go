@@ -61,7 +61,7 @@ func (s *links) probe(p *peer) {
 
 func (s *links) probed(p *peer, err error) {
 	l := &p.link
-	was := l.blocked
+	was, unsure := l.blocked, s.isUnsure(p)
 	switch l.probing = false; {
 	case link.FailureOf(err) != link.FailureSilent, !s.hears(p), s.flowsTo(p), l.competed:
 		l.blocked = false
@@ -84,6 +84,8 @@ func (s *links) probed(p *peer, err error) {
 		s.log.Info("large packets arrive again", "to", p.GetName())
 	case err == nil && l.gaps > 1 && pipes != nil: // the path works, and this connection does not
 		pipes.bulk.Renew()
+	case unsure: // until it hears so, the member does not count this link, and the leader stays
+		s.sendReport(p)
 	}
 }
 
