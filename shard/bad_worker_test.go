@@ -426,6 +426,26 @@ func TestOwnerThatCannotBeCalledLosesItsShards(t *testing.T) {
 	}
 }
 
+func TestOwnerKeepsItsShardsAfterShortOutage(t *testing.T) {
+	long.Test(t)
+	for outage := 6 * time.Second; outage <= 9*time.Second; outage += time.Second {
+		withService(t, 3, 6, func(t *testing.T, s *service) {
+			s.runAll(echo)
+			time.Sleep(3 * time.Second)
+			s.BlockMessagePort("bravo")
+			time.Sleep(outage)
+			s.Heal()
+
+			s.Await("calls succeed", func() bool { return s.callAll("alpha", time.Second)+s.callAll("charlie", time.Second) == 0 })
+			time.Sleep(100 * time.Millisecond)
+			kept := s.started() == 6
+			if time.Sleep(10 * time.Second); kept && s.started() != 6 {
+				t.Errorf("shards have moved when an outage of %v was over", outage)
+			}
+		})
+	}
+}
+
 func TestNothingMovesIfNoOwnerCanBeCalled(t *testing.T) {
 	withService(t, 2, 4, func(t *testing.T, s *service) {
 		s.runAll(echo)

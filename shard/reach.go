@@ -20,8 +20,10 @@ import (
 const (
 	probeInterval, probeTimeout = 2 * time.Second, 2 * time.Second
 
-	// A node is reported after so many failed checks in a row, until so many have succeeded.
-	probesToReport, probesToClear = 2, 4
+	// A node is reported after probesToReport failed checks in a row. One success withdraws the report,
+	// so that an outage moves no shards when it is over. After probesToKeep failures shards have moved,
+	// or the node flaps, and that takes probesToClear successes in a row.
+	probesToReport, probesToKeep, probesToClear = 2, 4, 4
 
 	// reportsSettle is how long the reports must agree before shards move. The reports of two nodes
 	// that have lost each other arrive one after the other, and the first must not decide.
@@ -44,19 +46,23 @@ type prober struct {
 
 // probed is a node whose last checks have not all succeeded.
 type probed struct {
-	reported bool
-	streak   int // of results that contradict reported
+	failures  int
+	successes int // since the last failure
 }
 
 // after returns the state after another check.
 func (p probed) after(reached bool) probed {
-	switch p.streak++; {
-	case reached != p.reported:
-		return probed{reported: p.reported}
-	case p.reported && p.streak >= probesToClear, !p.reported && p.streak >= probesToReport:
-		return probed{reported: !p.reported}
+	switch {
+	case !reached:
+		return probed{failures: p.failures + 1}
+	case p.failures < probesToReport, p.successes+1 == probesToClear:
+		return probed{}
 	}
-	return p
+	return probed{p.failures, p.successes + 1}
+}
+
+func (p probed) isReported() bool {
+	return p.failures >= probesToKeep || p.failures >= probesToReport && p.successes == 0
 }
 
 // record takes the results of a round of checks.
@@ -75,7 +81,7 @@ func (p *prober) record(targets []string, reached map[string]bool) {
 // report returns the nodes that this worker cannot call, sorted, and whether it can call none.
 func (p *prober) report() (unreached []string, isolated bool) {
 	for node, state := range p.nodes {
-		if state.reported {
+		if state.isReported() {
 			unreached = append(unreached, node)
 		}
 	}
