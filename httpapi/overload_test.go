@@ -69,10 +69,10 @@ func (a slowAgent) client() *client.Client {
 	return c
 }
 
-// flood writes values of 200 kB with 64 callers that ignore Retry-After, until stop is called.
-func (a slowAgent) flood(timeout time.Duration) (written *atomic.Int64, stop func()) {
+// flood writes values of a size with 64 callers that ignore Retry-After, until stop is called.
+func (a slowAgent) flood(size int, timeout time.Duration) (written *atomic.Int64, stop func()) {
 	ctx, cancel := context.WithCancel(a.Context())
-	written, value := new(atomic.Int64), strings.Repeat("v", 200_000)
+	written, value := new(atomic.Int64), strings.Repeat("v", size)
 
 	var callers sync.WaitGroup
 	for i := range 64 {
@@ -123,7 +123,7 @@ func TestBulkClientSlowsOnlyItself(t *testing.T) {
 		a.check(err)
 		defer session.Close(ctx)
 
-		_, stop := a.flood(20 * time.Second)
+		_, stop := a.flood(200_000, 20*time.Second)
 		defer stop()
 		time.Sleep(7 * time.Second)
 
@@ -163,8 +163,8 @@ func TestBulkClientSlowsOnlyItself(t *testing.T) {
 func TestRetriesKeepThroughput(t *testing.T) {
 	withSlowAgent(t, func(a slowAgent) {
 		var counts []int64
-		for _, timeout := range []time.Duration{20 * time.Second, 2 * time.Second} {
-			written, stop := a.flood(timeout)
+		for _, timeout := range []time.Duration{20 * time.Second, time.Second} {
+			written, stop := a.flood(100_000, timeout)
 			time.Sleep(3 * time.Second)
 			written.Store(0)
 			time.Sleep(6 * time.Second)
