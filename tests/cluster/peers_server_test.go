@@ -71,12 +71,12 @@ func TestServerWhoseListAlwaysDiffers(t *testing.T) {
 	long.Test(t)
 	for name, tt := range map[string]struct {
 		change func(list *peers.Peers, request int64)
-		limit  int64 // of requests in the third minute
+		limit  int64 // of requests in the third minute: up to two regular ones for each node, and four rechecks
 	}{
 		"metadata": {func(l *peers.Peers, n int64) { l.Info = map[string]any{"updated": fmt.Sprint(n)} }, 6},
 		"a peer": {func(l *peers.Peers, n int64) {
 			l.Peers = append(l.Peers, &peers.Peer{PID: 9, Name: "spare", IPAddr: "10.0.0.9", Port: uint16(2000 + n)})
-		}, 15},
+		}, 18},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var served atomic.Pointer[peers.Peers]
