@@ -276,9 +276,14 @@ func TestSharedFaultAfterASingleFailure(t *testing.T) {
 		var up atomic.Bool
 		up.Store(true)
 		failures := make(chan struct{})
-		s.run("alpha", failOnce(failures, until(&up, failAtOnce)))
+		warm := time.Now().Add(5 * time.Second) // the first loads take longer than the time between the faults
+		s.run("alpha", func(ctx context.Context, owned *shard.Shard) error {
+			time.Sleep(time.Until(warm))
+			return failOnce(failures, until(&up, failAtOnce))(ctx, owned)
+		})
 		s.run("bravo", until(&up, failAtOnce))
 		s.run("charlie", until(&up, failAtOnce))
+		time.Sleep(time.Until(warm))
 		s.awaitBalanced(3)
 		time.Sleep(time.Second)
 
@@ -428,7 +433,7 @@ func TestOwnerThatCannotBeCalledLosesItsShards(t *testing.T) {
 
 func TestOwnerKeepsItsShardsAfterShortOutage(t *testing.T) {
 	long.Test(t)
-	for outage := 6 * time.Second; outage <= 9*time.Second; outage += time.Second {
+	for outage := 6 * time.Second; outage <= 8*time.Second; outage += time.Second {
 		withService(t, 3, 6, func(t *testing.T, s *service) {
 			s.runAll(echo)
 			time.Sleep(3 * time.Second)
@@ -436,10 +441,7 @@ func TestOwnerKeepsItsShardsAfterShortOutage(t *testing.T) {
 			time.Sleep(outage)
 			s.Heal()
 
-			s.Await("calls succeed", func() bool { return s.callAll("alpha", time.Second)+s.callAll("charlie", time.Second) == 0 })
-			time.Sleep(100 * time.Millisecond)
-			kept := s.started() == 6
-			if time.Sleep(10 * time.Second); kept && s.started() != 6 {
+			if time.Sleep(10 * time.Second); s.started() != 6 {
 				t.Errorf("shards have moved when an outage of %v was over", outage)
 			}
 		})

@@ -47,7 +47,7 @@ const (
 type history struct {
 	strikes map[int]time.Time // by index
 	failing bool
-	// onset is one load before the worker became failing. Only later strikes are compared: the shard
+	// onset is minProof before the worker became failing. Only later strikes are compared: the shard
 	// of an earlier one may have loaded elsewhere before a fault that all workers share.
 	onset   time.Time
 	outdone bool // a compared shard has run well elsewhere
@@ -145,7 +145,7 @@ func (h *history) strike(r result, f facts) {
 	if !f.failsElsewhere(r.index) {
 		h.strikes[r.index] = f.now
 		if !h.failing && (r.alone && r.served < maxProof || len(h.strikes) >= maxStrikes) {
-			h.failing, h.trialAt, h.onset = true, f.now, f.now.Add(-r.loading-minProof)
+			h.failing, h.trialAt, h.onset = true, f.now, f.now.Add(-minProof)
 		}
 	}
 	if !h.failing {
