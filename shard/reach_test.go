@@ -41,6 +41,25 @@ func TestUnreachableNodes(t *testing.T) {
 	}
 }
 
+func TestReportsFollowChecks(t *testing.T) {
+	// x is a failed check, and R a report after that check.
+	for name, tt := range map[string]struct{ checks, want string }{
+		"single failures": {"x.x.x.x.", "........"},
+		"short outage":    {"xxx.", ".RR."},
+		"long outage":     {"xxxx....", ".RRRRRR."},
+		"flapping":        {"xx..xx..xx", ".R..RRRRRR"},
+		"rare outages":    {"xx....xx.", ".R.....R."},
+	} {
+		var node probed
+		for i, check := range tt.checks {
+			node = node.after(check != 'x')
+			if got := node.isReported(); got != (tt.want[i] == 'R') {
+				t.Errorf("%s: after %q, reported is %v", name, tt.checks[:i+1], got)
+			}
+		}
+	}
+}
+
 func TestProbeTargets(t *testing.T) {
 	for text, want := range map[string]string{
 		"b:":              "",
