@@ -69,7 +69,7 @@ func (a slowAgent) client() *client.Client {
 	return c
 }
 
-// flood writes values of a size with 64 callers that ignore Retry-After, until stop is called.
+// flood writes values of size bytes with 64 callers that ignore Retry-After, until stop is called.
 func (a slowAgent) flood(size int, timeout time.Duration) (written *atomic.Int64, stop func()) {
 	ctx, cancel := context.WithCancel(a.Context())
 	written, value := new(atomic.Int64), strings.Repeat("v", size)

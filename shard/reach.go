@@ -20,10 +20,13 @@ import (
 const (
 	probeInterval, probeTimeout = 2 * time.Second, 2 * time.Second
 
-	// A node is reported after probesToReport failed checks in a row. One success withdraws the report,
-	// so that an outage moves no shards when it is over. After probesToKeep failures shards have moved,
-	// or the node flaps, and that takes probesToClear successes in a row.
-	probesToReport, probesToKeep, probesToClear = 2, 4, 4
+	// probesToReport is how many checks must fail in a row before a node is reported.
+	probesToReport = 2
+	// probesToKeep is how many failures show that a node is down for long, or flaps. With fewer, one
+	// success withdraws the report, so that no shards move after a short outage.
+	probesToKeep = 4
+	// probesToClear is how many checks must succeed in a row before the failures are forgotten.
+	probesToClear = 4
 
 	// reportsSettle is how long the reports must agree before shards move. The reports of two nodes
 	// that have lost each other arrive one after the other, and the first must not decide.

@@ -56,7 +56,7 @@ func TestMostShards(t *testing.T) {
 		t.Error("ten times the shards cost more than twelve times as much")
 	}
 
-	// A shard takes 14 to 16 kB at both counts. What earlier tests leave behind distorts the smaller one.
+	// A shard takes 14 to 16 kB at both counts. The memory of the small run is too noisy for a ratio.
 	if each := most.bytes / shard.MaxCount; each > 18_000 {
 		t.Errorf("each shard takes %.0f bytes", each)
 	}

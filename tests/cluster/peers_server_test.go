@@ -71,7 +71,7 @@ func TestServerWhoseListAlwaysDiffers(t *testing.T) {
 	long.Test(t)
 	for name, tt := range map[string]struct {
 		change func(list *peers.Peers, request int64)
-		limit  int64 // of requests in the third minute: up to two regular ones for each node, and four rechecks
+		limit  int64 // of requests in the third minute; each node makes up to two regular ones and four rechecks
 	}{
 		"metadata": {func(l *peers.Peers, n int64) { l.Info = map[string]any{"updated": fmt.Sprint(n)} }, 6},
 		"a peer": {func(l *peers.Peers, n int64) {

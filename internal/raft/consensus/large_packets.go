@@ -84,7 +84,7 @@ func (s *links) probed(p *peer, err error) {
 		s.log.Info("large packets arrive again", "to", p.GetName())
 	case err == nil && l.gaps > 1 && pipes != nil: // the path works, and this connection does not
 		pipes.bulk.Renew()
-	case unsure: // until it hears so, the member does not count this link, and the leader stays
+	case unsure: // the member counts this link again only after a report without Unsure
 		s.sendReport(p)
 	}
 }
