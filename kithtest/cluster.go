@@ -283,13 +283,18 @@ func (c *Cluster) Disk(name string) *memdisk.Disk {
 	return c.disks[name]
 }
 
-// TryStart starts the node called name, which must not be running, and returns an error instead of failing the test.
+// TryStart is [Cluster.Restart] that returns an error instead of failing the test.
 func (c *Cluster) TryStart(name string) (*kith.Node, error) {
 	c.mu.Lock()
 	old := c.nodes[name]
 	c.mu.Unlock()
 	if old != nil && old.Context().Err() != nil {
 		old.Close()
+	}
+	if c.network != nil {
+		host := c.network.Host(c.Addr(name))
+		host.PowerOn()
+		host.Start()
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), max(c.patience, time.Minute)) // an observer waits for its cluster
@@ -309,11 +314,6 @@ func (c *Cluster) Restart(name string) *kith.Node {
 	c.t.Helper()
 	if c.node(name) != nil {
 		c.t.Fatalf("kithtest: %s is already running", name)
-	}
-	if c.network != nil {
-		host := c.network.Host(c.Addr(name))
-		host.PowerOn()
-		host.Start()
 	}
 	node, err := c.TryStart(name)
 	if err != nil {
