@@ -124,6 +124,7 @@ type Receiver interface {
 }
 
 // Conn is the sending side of one connection. Its methods do not block and may be called by any number of goroutines.
+// It should also implement [ClassConn].
 type Conn interface {
 	// Send sends packets in order, all or none. The heads may be reused when it returns; the bodies must not be
 	// modified any more. It returns ErrUnreachable, ErrFull or ErrTooLarge, and nothing was sent then.

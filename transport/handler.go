@@ -109,7 +109,7 @@ func (m *Messenger) Unhandle(subject string) {
 	m.services.changedLocked()
 	m.services.mu.Unlock()
 	if s != nil {
-		s.close(statusNoHandler)
+		s.close(statusNoHandler, refuseAll)
 	}
 }
 
@@ -128,7 +128,7 @@ func (s *services) add(v *service) error {
 	err := cmp.Or(v.m.checkEnabled(), checkSubject(v.subject, false))
 	switch {
 	case err != nil:
-	case strings.HasPrefix(v.subject, "kith."):
+	case v.isBuiltin():
 		err = fmt.Errorf("%w: the prefix kith. is reserved", ErrSubject)
 	case v.concurrency < 1 || v.queue < 0:
 		err = fmt.Errorf("kith: invalid concurrency %d or queue %d", v.concurrency, v.queue)
@@ -157,14 +157,14 @@ func (s *services) all() []*service {
 	return slices.SortedFunc(maps.Values(s.bySubject), func(a, b *service) int { return cmp.Compare(a.subject, b.subject) })
 }
 
-// close refuses all calls that have not begun.
-func (s *services) close() {
+// close refuses calls because the messenger stops.
+func (s *services) close(which refused) {
 	s.mu.Lock()
 	s.closed = true
 	s.changedLocked()
 	s.mu.Unlock()
 	for _, v := range s.all() {
-		v.close(statusClosing)
+		v.close(statusClosing, which)
 	}
 }
 
@@ -189,9 +189,10 @@ type service struct {
 	failed, refused atomic.Uint64
 	latency         histogram
 
-	mu     sync.Mutex
-	closed status // not 0: new calls are refused with this status
-	calls  scheduler
+	mu      sync.Mutex
+	refuses refused
+	refusal status // the answer to those calls
+	calls   scheduler
 }
 
 func newService(m *Messenger, subject string, h Handler, stream StreamHandler, opts []HandleOption) *service {
@@ -209,6 +210,8 @@ func newService(m *Messenger, subject string, h Handler, stream StreamHandler, o
 	return s
 }
 
+func (s *service) isBuiltin() bool { return strings.HasPrefix(s.subject, "kith.") }
+
 // start runs a call now, queues it, or refuses it.
 func (s *service) start(c *call) {
 	c.lane = &s.calls.lanes[0]
@@ -221,9 +224,10 @@ func (s *service) start(c *call) {
 	if !s.calls.mayWait(c.lane) {
 		ended = s.calls.remove(func(c *call) bool { return c.Err() != nil })
 	}
-	refusal := s.closed
+	var refusal status
 	switch {
-	case refusal != 0:
+	case s.refuses >= refuseNew, s.refuses == refuseRequests && !c.isOneWay():
+		refusal = s.refusal
 	case s.calls.begin(c):
 		s.m.workers.run(c)
 	case c.stream != nil || !s.calls.enqueue(c):
@@ -267,11 +271,21 @@ func (s *service) next(finished *call) *call {
 	return c
 }
 
-// close refuses queued and future calls with the given status.
-func (s *service) close(refusal status) {
+// refused says which calls a service refuses. Each value includes the previous ones. One-way messages
+// come last, because their senders do not learn of a refusal.
+type refused uint8
+
+const (
+	refuseRequests refused = 1 + iota // streams and requests, new or queued
+	refuseNew                         // also new one-way messages
+	refuseAll                         // also queued ones
+)
+
+// close refuses calls with the given status.
+func (s *service) close(refusal status, which refused) {
 	s.mu.Lock()
-	s.closed = refusal
-	waiting := s.calls.remove(func(*call) bool { return true })
+	s.refusal, s.refuses = refusal, max(s.refuses, which)
+	waiting := s.calls.remove(func(c *call) bool { return which == refuseAll || !c.isOneWay() })
 	s.mu.Unlock()
 
 	for _, c := range waiting {

@@ -15,7 +15,10 @@ func (c *loopbackConn) Send(packets ...Packet) error {
 	return nil
 }
 
-func (c *loopbackConn) Backlog() int { return 0 }
+func (c *loopbackConn) SendClass(_ Class, p Packet) error { return c.Send(p) }
+func (c *loopbackConn) Backlog() int                      { return 0 }
+func (c *loopbackConn) ClassBacklog(Class) int            { return 0 }
+func (c *loopbackConn) Flush() <-chan struct{}            { return flushed() }
 
 // connectToSelf makes this node a peer of itself, with the usual two ends of a connection.
 func (m *Messenger) connectToSelf() {

@@ -17,7 +17,8 @@ type Message struct {
 	// Header may be nil. Do not modify the header of a message that you received.
 	Header Header
 	// Body belongs to the receiver, except that all subscriptions of a node share the body
-	// of a publication. Do not modify a body after you have sent it.
+	// of a publication. A caller may reuse its body as soon as the call has returned. A handler must
+	// not modify the body of a reply that it has returned, except in its next call with Concurrency(1).
 	Body []byte
 }
 

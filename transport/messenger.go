@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -56,10 +57,11 @@ type Limits struct {
 	// Message is the maximum size of a body in bytes: 64 MiB.
 	Message int
 	// Backlog is roughly how many bytes may wait to be sent in one connection before calls fail with ErrOverloaded:
-	// 64 MiB. Set it to several times Message if large messages are sent concurrently.
+	// 64 MiB. Set it to several times Message if large messages are sent concurrently. Replies of
+	// 256 KiB or more have a backlog of the same size to themselves.
 	Backlog int
-	// PublishBacklog is the part of Backlog that publications may fill. Publications beyond
-	// it are dropped, and the subscribers receive a LagError: 8 MiB.
+	// PublishBacklog is how many bytes of publications may wait in one connection, Backlog at most.
+	// Publications beyond it are dropped, and the subscribers receive a LagError: 8 MiB.
 	PublishBacklog int
 	// InFlight is how many requests to one peer may wait for replies: 65,536.
 	InFlight int
@@ -129,14 +131,17 @@ type Messenger struct {
 
 	followsHandlers atomic.Bool // see followHandlers; set while mu is held
 
-	packets        sync.Pool       // of *[1]Packet
+	heads          sync.Pool       // of *[]byte
 	answers        sync.Pool       // of chan answer, empty
 	handlers       context.Context // parent of all handlers' contexts
 	cancelHandlers context.CancelFunc
 
-	closing chan struct{} // closed when Close begins
-	closed  chan struct{} // closed when Close has ended
-	err     error         // result of Close; valid once closed
+	engineRuns bool        // it has started, and must be closed
+	draining   atomic.Bool // Drain has begun
+	closeOnce  sync.Once
+	closing    chan struct{} // closed when Close begins
+	closed     chan struct{} // closed when all goroutines and handlers have ended
+	err        error         // result of Close; valid after closeOnce
 
 	work      sync.WaitGroup // all goroutines of the messenger
 	listMu    sync.Mutex     // serializes SetRoutes and other calls of the engine
@@ -176,7 +181,7 @@ func newMessenger(c Config) (*Messenger, error) {
 		self:    Identity{c.Name, cmp.Or(c.Incarnation, uint64(time.Now().UnixNano()))},
 		log:     cmp.Or(c.Log, slog.New(slog.DiscardHandler)),
 		started: time.Now(),
-		packets: sync.Pool{New: func() any { return new([1]Packet) }},
+		heads:   sync.Pool{New: func() any { return new([]byte) }},
 		answers: sync.Pool{New: func() any { return make(chan answer, 1) }},
 		closing: make(chan struct{}),
 		closed:  make(chan struct{}),
@@ -208,9 +213,10 @@ func newMessenger(c Config) (*Messenger, error) {
 		Events:      messengerEvents{m},
 	})
 	if err != nil {
-		_ = m.close(false)
+		_ = m.Close()
 		return nil, err
 	}
+	m.engineRuns = true
 
 	if engine, ok := c.Engine.(OnDemandEngine); ok {
 		engine.DialOnDemand()
@@ -279,55 +285,6 @@ func (m *Messenger) Peers() []*Peer {
 	})
 }
 
-// Drain refuses new requests and streams: their callers get ErrUnreachable with the outcome NotDone and can ask
-// another peer. It waits until no request handler runs or ctx ends. Calls by this node continue to work until Close.
-func (m *Messenger) Drain(ctx context.Context) {
-	m.services.close()
-	poll := time.NewTicker(2 * time.Millisecond)
-	defer poll.Stop()
-	for m.services.busy() {
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// Close makes calls in flight, streams and subscriptions fail with ErrClosed, cancels the
-// contexts of handlers, and waits for the handlers, all goroutines and the engine. A
-// handler must not call it. Further calls wait for the first one and return its result.
-func (m *Messenger) Close() error { return m.close(m.config.Disabled == nil) }
-
-func (m *Messenger) close(closeEngine bool) error {
-	m.mu.Lock()
-	if m.isClosing {
-		m.mu.Unlock()
-		<-m.closed
-		return m.err
-	}
-	m.isClosing = true
-	conns := m.connsLocked(func(*peerConn) bool { return true })
-	m.mu.Unlock()
-	close(m.closing)
-	m.services.close()
-	m.workers.close()
-	for _, p := range m.allPeers() {
-		p.notify()
-	}
-	m.subs.close()
-	for _, c := range conns {
-		c.Closed(ErrClosed)
-	}
-	m.cancelHandlers() // after the connections, so that no caller receives the handlers' errors
-	if closeEngine {
-		m.err = m.config.Engine.Close()
-	}
-	m.work.Wait()
-	close(m.closed)
-	return m.err
-}
-
 func (m *Messenger) isShut() bool { return isClosed(m.closing) }
 
 func isClosed(c <-chan struct{}) bool {
@@ -347,6 +304,12 @@ func (m *Messenger) spawn(f func()) bool {
 		m.work.Go(f)
 	}
 	return !m.isClosing
+}
+
+func (m *Messenger) allConns() []*peerConn {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Keys(m.conns))
 }
 
 // connsLocked returns the connections that match.

@@ -258,9 +258,9 @@ func (s PeerStatus) unreachable(err error) error {
 	return notDone(err, "%s", hint)
 }
 
-// call runs try on a connection to the peer. If that connection ended before anything was sent (ErrUnreachable with
-// sent false), it waits for the next one and tries again, unless failFast is set.
-func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try func(*peerConn) (sent bool, err error)) error {
+// call runs try on a connection to the peer. After ErrUnreachable it waits for the next connection and
+// tries again, unless failFast is set or the error is final, as it is once something was sent.
+func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try func(*peerConn) (final bool, err error)) error {
 	p := m.findPeer(peer)
 	if p == nil {
 		if m.isShut() {
@@ -277,9 +277,9 @@ func (m *Messenger) call(ctx context.Context, peer string, failFast bool, try fu
 			<-c.closed
 			continue
 		}
-		sent, err := try(c)
+		final, err := try(c)
 		c.uses.end()
-		if sent || failFast || !errors.Is(err, ErrUnreachable) {
+		if final || failFast || !errors.Is(err, ErrUnreachable) {
 			return err
 		}
 		select {

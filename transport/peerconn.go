@@ -13,7 +13,7 @@ import (
 // and subscriptions, and the replies to them; an accepted one carries those of the other side.
 type peerConn struct {
 	m      *Messenger
-	conn   Conn
+	conn   ClassConn
 	remote Remote
 	peer   *Peer  // nil for a client that is not a peer
 	serial uint64 // grows with each connection of the messenger
@@ -33,6 +33,10 @@ type peerConn struct {
 	takesRelayed atomic.Bool                    // accepted: the subscriber understands kindRelay
 	hasRelayed   atomic.Bool                    // accepted: the peer has sent publications to be passed on
 
+	gotOneWay  atomic.Bool // accepted: it has carried messages from Send
+	unflushed  atomic.Bool // both: this node has sent something that Drain waits for
+	peerDrains atomic.Bool // dialed: see announceDrain
+
 	delayed   atomic.Int32 // answers that wait for room outside of handlers
 	closeOnce sync.Once
 	closed    chan struct{}
@@ -40,7 +44,7 @@ type peerConn struct {
 }
 
 func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
-	conn := &peerConn{m: m, conn: c, remote: r, peer: p, closed: make(chan struct{})}
+	conn := &peerConn{m: m, conn: withClasses(c), remote: r, peer: p, closed: make(chan struct{})}
 	conn.announced.init()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -60,6 +64,9 @@ func (m *Messenger) open(conn Conn, r Remote) *peerConn {
 	if m.isShut() {
 		c.Closed(ErrClosed)
 		return c
+	}
+	if m.draining.Load() {
+		c.announceDrain()
 	}
 	if p == nil {
 		return c
@@ -190,6 +197,9 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 	case kindReply:
 		c.deliver(h.id, answer{header: h.header(), body: body})
 	case kindError:
+		if h.id == 0 && status(h.value) == statusClosing {
+			c.peerDrains.Store(true)
+		}
 		c.deliver(h.id, answer{err: decodeError(h, body)})
 	case kindPublish:
 		c.m.subs.deliver(c, c.remote.Name, h, body)
@@ -228,27 +238,23 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 
 // send sends one packet. After an error, such as ErrUnreachable, ErrFull or ErrTooLarge, nothing was sent.
 func (c *peerConn) send(p packet) error {
-	buffer := c.m.packets.Get().(*[1]Packet)
-	defer c.m.packets.Put(buffer)
-	head, err := p.appendHead(buffer[0].Head[:0])
+	buffer := c.m.heads.Get().(*[]byte)
+	defer c.m.heads.Put(buffer)
+	head, err := p.appendHead((*buffer)[:0])
 	if err != nil {
 		return err
 	}
-	buffer[0] = Packet{head, p.body}
-	err = c.sendPackets(buffer[:])
-	buffer[0].Body = nil
-	return err
+	*buffer = head
+	return c.sendEncoded(p.class(), Packet{head, p.body})
 }
 
-func (c *peerConn) sendPackets(packets []Packet) error {
+func (c *peerConn) sendEncoded(class Class, p Packet) error {
 	if c.isClosed() {
 		return ErrUnreachable
 	}
-	err := c.conn.Send(packets...)
+	err := c.conn.SendClass(class, p)
 	if err == nil && c.peer != nil {
-		for _, p := range packets {
-			c.peer.stats.out.add(p.Size())
-		}
+		c.peer.stats.out.add(p.Size())
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +13,9 @@ import (
 // Publish sends a message to all nodes, including this one, that subscribe to a prefix of the
 // topic, and returns the number of connections it was sent along. It does not block and stores
 // nothing for later subscribers. Subscribers that are not connected, or whose connection has
-// Limits.PublishBacklog bytes waiting, are skipped and receive a LagError. Ctx supplies only the
-// trace context. The error is ErrSubject, ErrTooLarge or ErrClosed, and nothing was sent then.
+// Limits.PublishBacklog bytes of publications waiting, are skipped and receive a LagError. Ctx
+// supplies only the trace context. The error is ErrSubject, ErrTooLarge or ErrClosed, and nothing
+// was sent then.
 //
 // In a fleet, a node that is not a hub, or only stands in for one, sends the message to one hub,
 // which passes it on. That counts as one connection, whether there are subscribers or not. Without
@@ -38,13 +40,16 @@ func (m *Messenger) Publish(ctx context.Context, topic string, body []byte, opts
 	if relayed == nil {
 		m.carrier.note()
 	}
-	packets := []Packet{{head, body}}
 	var buffer [16]*peerConn
-	for _, c := range m.subscribers.match(buffer[:0], topic) {
+	subscribers := m.subscribers.match(buffer[:0], topic)
+	if len(subscribers) > 0 || relayed != nil {
+		body = bytes.Clone(body) // one copy for all connections
+	}
+	for _, c := range subscribers {
 		if relayed != nil && c.takesRelayed.Load() && c.remote.Name != m.self.Name {
 			continue // it gets the message from the hub
 		}
-		if c.publish(packets) {
+		if c.publish(Packet{head, body}) {
 			reached++
 		}
 	}
@@ -139,21 +144,32 @@ func (s *subscribers) remove(c *peerConn) {
 
 // publish sends a publication along the connection, or counts it as dropped if there is no room. After the first one, all are dropped until
 // the count was sent, so that it arrives exactly where publications are missing.
-func (c *peerConn) publish(packets []Packet) (sent bool) {
+func (c *peerConn) publish(p Packet) (sent bool) {
 	for n := c.dropped.Load(); n > 0; n = c.dropped.Load() {
 		if c.dropped.CompareAndSwap(n, n+1) {
 			return false
 		}
 	}
-	if c.conn.Backlog() < c.m.config.Limits.PublishBacklog {
-		if err := c.sendPackets(packets); !errors.Is(err, ErrFull) {
-			return err == nil // otherwise the connection has ended, which its subscribers notice
-		}
+	if err := c.sendPublished(p); !errors.Is(err, ErrFull) {
+		return err == nil // otherwise the connection has ended, which its subscribers notice
 	}
 	if c.dropped.Add(1) == 1 {
 		c.m.spawn(c.reportDropped)
 	}
 	return false
+}
+
+// sendPublished sends a publication. It returns ErrFull at Limits.PublishBacklog.
+func (c *peerConn) sendPublished(p Packet) error {
+	if c.conn.ClassBacklog(Published) >= c.m.config.Limits.PublishBacklog {
+		return ErrFull
+	}
+
+	err := c.sendEncoded(Published, p)
+	if c.remote.Name != "" { // a client that reads slowly must not delay a stop
+		c.unflushed.Store(true)
+	}
+	return err
 }
 
 // reportDropped waits for room and sends the number of dropped publications.
@@ -165,7 +181,7 @@ func (c *peerConn) reportDropped() {
 		case <-c.closed:
 			return
 		}
-		if c.conn.Backlog() > c.m.config.Limits.PublishBacklog/2 {
+		if c.conn.ClassBacklog(Published) > c.m.config.Limits.PublishBacklog/2 {
 			continue
 		}
 		if n := c.dropped.Load(); c.send(packet{kind: kindLag, id: n}) == nil && c.dropped.Add(-n) == 0 {

@@ -78,10 +78,9 @@ func (c *peerConn) receiveRelayed(h head, rawHead, body []byte) error {
 // forward passes a packet on to the subscribers that are nodes, other than its publisher. It does
 // not wait for slow ones.
 func forward(subscribers []*peerConn, publisher string, p Packet) {
-	packets := []Packet{p}
 	for _, c := range subscribers {
 		if c.takesRelayed.Load() && c.remote.Name != publisher {
-			c.publish(packets)
+			c.publish(p)
 		}
 	}
 }
@@ -160,7 +159,7 @@ func (r *relay) isBehindLocked() bool { return r.broken || r.held.len() > 0 || r
 
 // sendLocked reports whether the connection to the hub has accepted p.
 func (r *relay) sendLocked(p Packet) bool {
-	if r.hub.conn.Backlog() >= r.m.config.Limits.PublishBacklog || r.hub.sendPackets([]Packet{p}) != nil {
+	if r.hub.sendPublished(p) != nil {
 		return false
 	}
 	r.lastSent = time.Now()

@@ -1,9 +1,12 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"iter"
+	"maps"
+	"slices"
 )
 
 // errEnough is the cause with which RequestAll cancels requests that are no longer needed.
@@ -16,6 +19,8 @@ var errEnough = errors.New("kith: enough peers have replied")
 // loop over the sequence sends new requests.
 func (m *Messenger) RequestAll(ctx context.Context, subject string, body []byte, opts ...CallOption) iter.Seq2[Message, error] {
 	o := applyOptions(opts)
+	body, o.header, o.to = bytes.Clone(body), maps.Clone(o.header), slices.Clone(o.to) // the loop reads them later
+
 	type result struct {
 		reply Message
 		err   error

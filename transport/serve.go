@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +27,8 @@ type call struct {
 	tooLate bool      // it waited, and its caller left before the answer
 }
 
+func (c *call) isOneWay() bool { return c.id == 0 && c.stream == nil }
+
 // callKey finds the call that a context belongs to.
 type callKey struct{}
 
@@ -41,6 +44,7 @@ func (c *call) Value(key any) any {
 func (c *peerConn) serveRequest(h head, body []byte) error {
 	if h.kind == kindSend {
 		h.id, h.value = 0, 0
+		c.gotOneWay.Store(true)
 	}
 	s := c.m.services.find(h.subject)
 	if s == nil || s.handler == nil {
@@ -180,7 +184,14 @@ func (c *call) answer(reply Message, err error) {
 	} else {
 		p = packet{kind: kindReply, id: c.id, header: reply.Header, body: reply.Body}
 	}
+
+	if p.class() == Bulk && c.service.concurrency == 1 { // such a handler can reuse one buffer
+		p.body = bytes.Clone(p.body)
+	}
 	err = c.conn.sendWaiting(c.conn.m.closing, p)
+	if !c.service.isBuiltin() {
+		c.conn.unflushed.Store(true)
+	}
 	if err != nil && !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrFull) { // invalid or too large headers
 		c.conn.sendFromReceiver(packet{kind: kindError, id: c.id, value: uint32(statusTooLarge), body: truncate(err.Error())})
 	}

@@ -133,7 +133,7 @@ func (s *Stream) Write(p []byte) (written int, err error) {
 			s.changed.Wait()
 			continue
 		}
-		chunk := bytes.Clone(p[written:][:min(len(p)-written, s.credit, maxChunk)])
+		chunk := p[written:][:min(len(p)-written, s.credit, maxChunk)]
 		s.mu.Unlock()
 		err := s.conn.send(packet{kind: kindData, id: s.id, body: chunk})
 		if errors.Is(err, ErrFull) {

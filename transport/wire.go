@@ -34,7 +34,7 @@ type kind byte
 const (
 	kindRequest     kind = 1 + iota // id, value = milliseconds left (0: no limit), subject, headers, body
 	kindReply                       // id, headers, body
-	kindError                       // id, value = status, subject = code, body = text
+	kindError                       // id, value = status, subject = code, body = text; for id 0, see announceDrain
 	kindCancel                      // id: the caller no longer waits
 	kindSend                        // subject, headers, body
 	kindPublish                     // subject = topic, headers, body

@@ -21,13 +21,15 @@ type conn struct {
 
 	mu      sync.Mutex
 	queue   []parcel
-	backlog int // bytes in the queue
+	backlog [transport.Bulk + 1]int // bytes in the queue, by class
 }
 
 // parcel is a packet in transmission.
 type parcel struct {
 	head, body []byte
+	class      transport.Class
 	due        time.Time
+	arrive     func() // if not nil, the parcel is not a packet but a step of Flush
 }
 
 func newConn(e *Engine, r transport.Remote) *conn {
@@ -37,7 +39,12 @@ func newConn(e *Engine, r transport.Remote) *conn {
 }
 
 // Send implements transport.Conn. It copies the packets, as a real network does.
-func (c *conn) Send(packets ...transport.Packet) error {
+func (c *conn) Send(packets ...transport.Packet) error { return c.send(transport.Ordinary, packets...) }
+
+// SendClass implements transport.ClassConn. Packets take no time to send, so none is overtaken.
+func (c *conn) SendClass(class transport.Class, p transport.Packet) error { return c.send(class, p) }
+
+func (c *conn) send(class transport.Class, packets ...transport.Packet) error {
 	parcels, size := make([]parcel, len(packets)), 0
 	due := time.Now().Add(c.engine.net.delay())
 	for i, p := range packets {
@@ -46,18 +53,18 @@ func (c *conn) Send(packets ...transport.Packet) error {
 		}
 		size += p.Size()
 		both := append(append(make([]byte, 0, p.Size()), p.Head...), p.Body...)
-		parcels[i] = parcel{both[:len(p.Head):len(p.Head)], both[len(p.Head):], due}
+		parcels[i] = parcel{head: both[:len(p.Head):len(p.Head)], body: both[len(p.Head):], class: class, due: due}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.ctx.Err() != nil:
 		return transport.ErrUnreachable
-	case c.backlog > 0 && c.backlog+size > c.engine.setup.MaxBacklog:
+	case c.backlog[class] > 0 && c.backlog[class]+size > c.engine.setup.MaxBacklog:
 		return transport.ErrFull
 	}
 	c.queue = append(c.queue, parcels...)
-	c.backlog += size
+	c.backlog[class] += size
 	wakeup.Signal(c.queued)
 	return nil
 }
@@ -66,7 +73,31 @@ func (c *conn) Send(packets ...transport.Packet) error {
 func (c *conn) Backlog() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.backlog
+	return c.backlog[transport.Ordinary] + c.backlog[transport.Published] + c.backlog[transport.Bulk]
+}
+
+// ClassBacklog implements transport.ClassConn.
+func (c *conn) ClassBacklog(class transport.Class) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.backlog[class]
+}
+
+// Flush implements transport.ClassConn.
+func (c *conn) Flush() <-chan struct{} {
+	done := make(chan struct{})
+	c.afterQueue(func() { c.other.afterQueue(func() { close(done) }) })
+	return done
+}
+
+// afterQueue has the other end call f when it has received the packets that are queued now.
+func (c *conn) afterQueue(f func()) {
+	p := parcel{due: time.Now().Add(c.engine.net.delay()), arrive: f}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue = append(c.queue, p)
+	wakeup.Signal(c.queued)
 }
 
 // take returns the first packet of the queue if it is due, or how long that will take; 0 if
@@ -82,7 +113,7 @@ func (c *conn) take() (p parcel, wait time.Duration, ok bool) {
 	}
 	p, c.queue[0] = c.queue[0], p
 	c.queue = c.queue[1:]
-	c.backlog -= len(p.head) + len(p.body)
+	c.backlog[p.class] -= len(p.head) + len(p.body)
 	return p, 0, true
 }
 
@@ -90,10 +121,14 @@ func (c *conn) take() (p parcel, wait time.Duration, ok bool) {
 func (c *conn) deliver(to transport.Receiver) time.Duration {
 	for {
 		p, wait, ok := c.other.take()
-		if !ok {
+		switch {
+		case !ok:
 			return wait
+		case p.arrive != nil:
+			p.arrive()
+		default:
+			to.Receive(p.head, p.body)
 		}
-		to.Receive(p.head, p.body)
 	}
 }
 

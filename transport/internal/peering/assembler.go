@@ -14,9 +14,16 @@ type assembler struct {
 	maxPacket int
 	plain     bool // the other end is a client
 
-	partial bool   // a packet's head has arrived, but not all of its body
-	skipped bool   // that packet is not delivered
-	head    []byte // of that packet; reused
+	assembly          // the packet to which the latest message belongs
+	other    assembly // the packet of the other sort
+	inBulk   bool     // the latest message belongs to a bulk packet
+}
+
+// assembly is a packet that arrives in parts.
+type assembly struct {
+	partial bool   // its head has arrived, but not all of its body
+	skipped bool   // it is not delivered
+	head    []byte // reused
 	size    int    // of its body
 	body    []byte // memory for the whole body, once its first part arrives
 	got     int    // bytes of the body that have arrived
@@ -25,23 +32,29 @@ type assembler struct {
 
 // first takes the first frame of a message.
 func (a *assembler) first(frame []byte, more bool) error {
+	kind := frame[0]
+	if bulk := kind == FrameBulk || kind == FrameBulkPart; bulk != a.inBulk {
+		a.assembly, a.other, a.inBulk = a.other, a.assembly, bulk
+	}
+
+	continues := kind == FramePart || kind == FrameBulkPart
 	switch {
-	case a.plain && frame[0] >= ownFrames:
+	case a.plain && kind >= ownFrames:
 		return fmt.Errorf("%w: clients must use the plain form", errFrame)
 	case a.plain:
 		return a.plainHead(frame, more)
-	case a.partial && frame[0] != FramePart:
-		return fmt.Errorf("%w: kind %d within a packet", errFrame, frame[0])
-	case more != (frame[0] == FrameSingle || frame[0] == FramePart):
-		return fmt.Errorf("%w: kind %d with a wrong number of frames", errFrame, frame[0])
-	case frame[0] == FrameBundle:
+	case a.partial && !continues:
+		return fmt.Errorf("%w: kind %d within a packet", errFrame, kind)
+	case more != hasBody(kind):
+		return fmt.Errorf("%w: kind %d with a wrong number of frames", errFrame, kind)
+	case kind == FrameBundle:
 		return a.bundle(frame[1:])
-	case frame[0] == FrameSingle:
+	case kind == FrameSingle || kind == FrameBulk:
 		return a.single(frame[1:])
-	case frame[0] == FramePart && a.partial:
+	case continues && a.partial:
 		return nil
 	}
-	return fmt.Errorf("%w: unexpected kind %d", errFrame, frame[0])
+	return fmt.Errorf("%w: unexpected kind %d", errFrame, kind)
 }
 
 func (a *assembler) check(head []byte, size int) error {

@@ -11,20 +11,27 @@
 //
 //	128 bundle     for each packet: length of the head (2), of the body (4), head, body
 //	129 single     size of the body (4), head; a second frame has the body or its first part
-//	130 hello      version (1), incarnation (8), heartbeat in ms (4), name, receiver, [cluster ID]
-//	131 welcome    version (1), incarnation (8), heartbeat in ms (4), name
+//	130 hello      version (1), incarnation (8), heartbeat in ms (4), name, receiver, [cluster ID, [flags (1)]]
+//	131 welcome    version (1), incarnation (8), heartbeat in ms (4), name, [flags (1)]
 //	132 refusal    Reason (1), text; ends the connection
 //	133 heartbeat
 //	134 ack        bytes received on this connection so far (8), after each quarter of the window
 //	135 part       a second frame has the next part of a body
+//	136 bulk       as 129
+//	137 bulk part  as 135, for the body that 136 has begun
+//	138 ping
+//	139 pong       answers a ping, behind the packets that wait
 //
-// Only heartbeats and acks may come between the parts of a body. A connection ends after a packet
-// above the size limit, or two and a half heartbeat intervals of silence.
+// A node sends the kinds from 136 on only if the flags of the other end have the bit 1. Any message
+// may come between the parts of a bulk body, but only heartbeats and acks between those of another
+// body. A connection ends after a packet above the size limit, or two and a half heartbeat intervals
+// of silence.
 //
 // # Sending
 //
 // Packets wait in their session, where their bytes are counted. Small ones form a bundle, which grows
-// until the engine takes it. A window limits the bytes that a peer has not acknowledged yet.
+// until the engine takes it. A window limits the bytes that a peer has not acknowledged yet. Bulk
+// packets wait apart, and join the others part by part.
 //
 // # Opening
 //

@@ -14,22 +14,33 @@ import (
 // The first byte of a message says what it is. Below 128 it is the head of a packet in the plain form,
 // which clients use; the other values are listed here and in the package comment.
 const (
-	FrameBundle  = 128 + iota // packets, as transport.AppendPacket writes them
-	FrameSingle               // size of the body, head; the body, or its first part, is a second frame
-	FrameHello                // version, incarnation, heartbeat, name, intended receiver, cluster ID
-	FrameWelcome              // version, incarnation, heartbeat, name
-	FrameRefusal              // reason, text
-	FrameBeat                 // heartbeat
-	FrameAck                  // number of bytes received on this connection
-	FramePart                 // the next part of a body is a second frame
-	ownFrames    = 128
+	FrameBundle   = 128 + iota // packets, as transport.AppendPacket writes them
+	FrameSingle                // size of the body, head; the body, or its first part, is a second frame
+	FrameHello                 // version, incarnation, heartbeat, name, intended receiver, cluster ID
+	FrameWelcome               // version, incarnation, heartbeat, name
+	FrameRefusal               // reason, text
+	FrameBeat                  // heartbeat
+	FrameAck                   // number of bytes received on this connection
+	FramePart                  // the next part of a body is a second frame
+	FrameBulk                  // FrameSingle for a body whose parts may have other messages between them
+	FrameBulkPart              // the next part of that body
+	FramePing                  // asks for a pong
+	FramePong                  // all messages before the ping have arrived
+	ownFrames     = 128
 )
+
+// hasBody reports whether messages of this kind have a second frame.
+func hasBody(kind byte) bool {
+	return kind == FrameSingle || kind == FramePart || kind == FrameBulk || kind == FrameBulkPart
+}
 
 const (
 	// wireVersion is part of hello and welcome. Later versions may append fields to them.
 	wireVersion = 1
 	// MaxName is the maximum length of a name in a greeting, in bytes.
 	MaxName = 255
+	// flagExtended is the bit of Greeting.Extended in the flags of a greeting.
+	flagExtended = 1
 )
 
 // Reason says why a connection was refused. It is for programs; people read the text beside it.
@@ -59,19 +70,29 @@ type Greeting struct {
 	Heartbeat time.Duration // milliseconds on the wire
 	To        string        // empty in a welcome
 	ClusterID string        // the sender's; empty in a welcome, without a cluster, and up to release 0.4.0
+	Extended  bool          // the sender understands the kinds from FrameBulk to FramePong; since release 0.7.0
 }
 
 // AppendHello appends a hello to dst.
 func AppendHello(dst []byte, g Greeting) []byte {
 	dst = appendName(appendGreeting(dst, FrameHello, g), g.To)
-	if g.ClusterID == "" {
+	if g.ClusterID == "" && !g.Extended {
 		return dst
 	}
-	return appendName(dst, g.ClusterID)
+	return appendFlags(appendName(dst, g.ClusterID), g)
 }
 
 // AppendWelcome appends a welcome to dst.
-func AppendWelcome(dst []byte, g Greeting) []byte { return appendGreeting(dst, FrameWelcome, g) }
+func AppendWelcome(dst []byte, g Greeting) []byte {
+	return appendFlags(appendGreeting(dst, FrameWelcome, g), g)
+}
+
+func appendFlags(dst []byte, g Greeting) []byte {
+	if !g.Extended {
+		return dst
+	}
+	return append(dst, flagExtended)
+}
 
 func appendGreeting(dst []byte, kind byte, g Greeting) []byte {
 	dst = append(dst, kind, wireVersion)
@@ -97,12 +118,22 @@ func ParseGreeting(frame []byte) (g Greeting, err error) {
 	rest := frame[14:]
 	if g.From.Name, rest, err = cutName(rest); err == nil && frame[0] == FrameHello {
 		g.To, rest, err = cutName(rest)
-		g.ClusterID, _, _ = cutName(rest) // optional
+		g.ClusterID, rest = cutClusterID(rest)
 	}
 	if err != nil {
 		return Greeting{}, err
 	}
+	g.Extended = len(rest) > 0 && rest[0]&flagExtended != 0
 	return g, nil
+}
+
+// cutClusterID is cutName for a field that may be empty or missing.
+func cutClusterID(b []byte) (id string, rest []byte) {
+	if len(b) > 0 && b[0] == 0 {
+		return "", b[1:]
+	}
+	id, rest, _ = cutName(b)
+	return id, rest
 }
 
 func cutName(b []byte) (name string, rest []byte, err error) {

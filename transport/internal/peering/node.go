@@ -48,6 +48,7 @@ type Node struct {
 	heartbeat time.Duration
 	started   time.Time
 	bundles   sync.Pool // see queue
+	bodies    bodyPool
 	keys      *keyring
 
 	closing context.Context // ends with Close

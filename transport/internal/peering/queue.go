@@ -1,8 +1,10 @@
 package peering
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/kith-go/kith/transport"
@@ -14,7 +16,7 @@ const (
 	Headroom = 9
 	// bundleSize is about the maximum size of a bundle. Larger ones save little, and delay the receiver.
 	bundleSize = 16 << 10
-	// LargeBody is the size from which a body has a frame of its own, and is not copied.
+	// LargeBody is the size from which a body has a frame of its own.
 	LargeBody = 16 << 10
 	// partSize is the maximum size of a frame with a body, and about that of what Next returns. Heartbeats are
 	// sent between two parts: otherwise a large body would silence its sender for too long on a slow link.
@@ -48,8 +50,16 @@ type Message struct {
 	// Envelope precedes Frame. Only messages to some clients have one.
 	Envelope Envelope
 
-	size   int     // of its packets
+	size   sizes   // of its packets
 	pooled *[]byte // where Frame came from
+	copied *[]byte // from bodyPool: the body whose last part this is
+}
+
+// sizes are bytes of packets, by class.
+type sizes [transport.Bulk + 1]int
+
+func (s *sizes) total() int {
+	return s[transport.Ordinary] + s[transport.Published] + s[transport.Bulk]
 }
 
 // weight returns the size of a message in the window.
@@ -64,13 +74,18 @@ func newFrame(size int, kind byte) []byte {
 // queue holds the packets of a session that wait to be sent.
 type queue struct {
 	bundles    *sync.Pool // of newBundle
-	part       int        // partSize or sealedSize
-	plain      bool       // the other end is a client: no bundles, no window
-	envelope   Envelope   // for messages to a client
-	urgent     []Message  // not packets; outside the window
+	bodies     *bodyPool
+	extended   bool      // see Greeting.Extended
+	part       int       // partSize or sealedSize
+	plain      bool      // the other end is a client: no bundles, no window
+	envelope   Envelope  // for messages to a client
+	urgent     []Message // not packets; outside the window
 	waiting    []Message
 	spare      []Message // an empty slice for waiting
-	bytes      int       // size of the packets that wait or are being sent
+	bulk       []Message // those that have not joined waiting yet; see mix
+	mixed      int       // size of the bulk packets in waiting or being sent
+	flushes    []flush   // oldest first
+	bytes      sizes     // size of the packets that wait or are being sent
 	sent       uint64    // weight of the messages that the engine has taken
 	acked      uint64    // how much of it the peer has received
 	senders    int       // calls of Send since the last call of next
@@ -79,16 +94,31 @@ type queue struct {
 	stalled    bool      // the next message does not fit into the window
 }
 
-// add appends a packet to the last bundle, to a new one, or as messages of its own.
-func (q *queue) add(p transport.Packet) {
+// add appends a packet to the last bundle, to a new one, or as messages of its own. It copies a
+// small body. If the body is from bodyPool, copied is its memory.
+func (q *queue) add(class transport.Class, p transport.Packet, copied *[]byte) {
 	size := p.Size()
-	q.bytes += size
+	q.bytes[class] += size
+	if class == transport.Bulk {
+		if q.extended && len(p.Body) > 0 {
+			q.bulk = q.appendParts(q.bulk, FrameBulk, FrameBulkPart, class, p)
+			return
+		}
+		q.mixed += size
+	}
+
 	switch {
 	case q.plain:
+		if len(p.Body) < LargeBody {
+			p.Body = bytes.Clone(p.Body)
+		}
 		frame := append(make([]byte, Headroom, Headroom+len(p.Head)), p.Head...)
-		q.waiting = append(q.waiting, Message{Envelope: q.envelope, Frame: frame, Body: p.Body, Two: true, size: size})
+		m := Message{Envelope: q.envelope, Frame: frame, Body: p.Body, Two: true, copied: copied}
+		m.size[class] = size
+		q.waiting = append(q.waiting, m)
 	case len(p.Body) >= LargeBody:
-		q.addLarge(p)
+		q.waiting = q.appendParts(q.waiting, FrameSingle, FramePart, class, p)
+		q.waiting[len(q.waiting)-1].copied = copied
 	default:
 		last := len(q.waiting) - 1
 		if last < 0 || q.waiting[last].pooled == nil || len(q.waiting[last].Frame)+size+packetOverhead > Headroom+bundleSize {
@@ -99,26 +129,39 @@ func (q *queue) add(p transport.Packet) {
 		}
 		m := &q.waiting[last]
 		m.Frame = transport.AppendPacket(m.Frame, p)
-		m.size += size
+		m.size[class] += size
 	}
 }
 
-// addLarge appends a packet with a large body, in parts.
-func (q *queue) addLarge(p transport.Packet) {
-	frame := binary.BigEndian.AppendUint32(newFrame(5+len(p.Head), FrameSingle), uint32(len(p.Body)))
+// appendParts appends a packet with a large body to dst, as a message of the kind first and messages
+// of the kind next.
+func (q *queue) appendParts(dst []Message, first, next byte, class transport.Class, p transport.Packet) []Message {
+	frame := binary.BigEndian.AppendUint32(newFrame(5+len(p.Head), first), uint32(len(p.Body)))
 	frame = append(frame, p.Head...)
 	size := len(p.Head)
-	for rest := p.Body; len(rest) > 0; {
-		part := rest[:min(len(rest), q.part)]
-		rest = rest[len(part):]
-		q.waiting = append(q.waiting, Message{Frame: frame, Body: part, Two: true, size: size + len(part)})
-		frame, size = newFrame(1, FramePart), 0
+	for part := range slices.Chunk(p.Body, q.part) {
+		m := Message{Frame: frame, Body: part, Two: true}
+		m.size[class] = size + len(part)
+		dst = append(dst, m)
+		frame, size = newFrame(1, next), 0
+	}
+	return dst
+}
+
+// mix moves bulk messages to the end of waiting until they are half of it. So they overtake nothing
+// and get half of a busy link, and a single packet waits for one of their parts only.
+func (q *queue) mix() {
+	others := q.bytes.total() - q.bytes[transport.Bulk]
+	for len(q.bulk) > 0 && q.mixed <= others {
+		q.mixed += q.bulk[0].size[transport.Bulk]
+		q.waiting = append(q.waiting, q.bulk[0])
+		q.bulk[0], q.bulk = Message{}, q.bulk[1:]
 	}
 }
 
 // claim reports whether the engine must be told that there are messages.
 func (q *queue) claim() bool {
-	if q.busy || len(q.urgent) == 0 && (q.stalled || len(q.waiting) == 0) {
+	if q.busy || len(q.urgent) == 0 && (q.stalled || len(q.waiting)+len(q.bulk) == 0) {
 		return false
 	}
 	q.busy = true
@@ -138,6 +181,8 @@ func (q *queue) next() (batch []Message) {
 		q.concurrent = concurrentBatches
 	}
 	q.senders = 0
+
+	q.mix()
 	n, size := 0, 0
 	for n < len(q.waiting) && size < q.part && (q.plain || q.sent-q.acked < window) {
 		weight := q.waiting[n].weight()
@@ -159,7 +204,15 @@ func (q *queue) next() (batch []Message) {
 func (q *queue) done(batch []Message) {
 	for i := range batch {
 		m := &batch[i]
-		q.bytes -= m.size
+		for class, size := range m.size {
+			q.bytes[class] -= size
+		}
+		q.mixed -= m.size[transport.Bulk]
+		if !q.extended {
+			q.flushed(m.size.total())
+		}
+
+		q.bodies.free(m.copied)
 		if m.pooled != nil {
 			*m.pooled = m.Frame[:0]
 			q.bundles.Put(m.pooled)
@@ -182,5 +235,5 @@ func (q *queue) ack(received uint64) error {
 
 // discard drops everything that waits.
 func (q *queue) discard() {
-	q.urgent, q.waiting, q.spare, q.bytes = nil, nil, nil, 0
+	q.urgent, q.waiting, q.spare, q.bulk, q.bytes = nil, nil, nil, nil, sizes{}
 }

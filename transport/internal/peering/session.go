@@ -20,7 +20,7 @@ type Link interface {
 	Close()
 }
 
-// Session is one connection to a peer or client. It implements transport.Conn.
+// Session is one connection to a peer or client. It implements transport.ClassConn.
 //
 // Frame, Room, Second and Closed belong to the goroutine that receives; Next and Done to the one that
 // sends. The engine calls Next once when the connection is established, and again after each Wake.
@@ -57,101 +57,12 @@ type Session struct {
 func (n *Node) newSession(link Link, endpoint string) *Session {
 	s := &Session{node: n, link: link, endpoint: endpoint}
 	s.in.maxPacket = n.setup.MaxPacket
-	s.out.bundles, s.out.busy, s.out.part = &n.bundles, true, partSize
+	s.out.bundles, s.out.bodies, s.out.busy, s.out.part = &n.bundles, &n.bodies, true, partSize
 	if !n.cfg.Key.IsZero() {
 		s.out.part = sealedSize
 	}
 	s.Heard()
 	return s
-}
-
-// Send implements transport.Conn.
-func (s *Session) Send(packets ...transport.Packet) error {
-	size, setup := 0, &s.node.setup
-	for _, p := range packets {
-		if p.Size() > setup.MaxPacket {
-			return fmt.Errorf("%w: packet of %d bytes, the limit is %d", transport.ErrTooLarge, p.Size(), setup.MaxPacket)
-		}
-		size += p.Size()
-	}
-	s.mu.Lock()
-	switch {
-	case s.cause != nil:
-		s.mu.Unlock()
-		return transport.ErrUnreachable
-	case s.out.bytes > 0 && s.out.bytes+size > setup.MaxBacklog:
-		s.mu.Unlock()
-		return transport.ErrFull
-	}
-	for _, p := range packets {
-		if s.wantsLocked(p) {
-			s.out.add(p)
-		}
-	}
-	s.out.senders++
-	wake := s.out.claim()
-	s.mu.Unlock()
-	if wake {
-		s.link.Wake()
-	}
-	return nil
-}
-
-// Backlog implements transport.Conn.
-func (s *Session) Backlog() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.out.bytes
-}
-
-// sendHeartbeat sends a heartbeat, unless many urgent messages wait already.
-func (s *Session) sendHeartbeat() { s.sendUrgent(Message{Frame: newFrame(1, FrameBeat)}, maxUrgent) }
-
-// SendCommand sends a command of the engine's protocol, which Next returns as a Message. If many urgent
-// messages wait already, it is dropped.
-func (s *Session) SendCommand(command []byte) {
-	s.sendUrgent(Message{Frame: append(make([]byte, Headroom), command...), Command: true}, maxUrgent)
-}
-
-// sendUrgent sends a message ahead of all packets. It drops the message if limit urgent ones wait already.
-func (s *Session) sendUrgent(m Message, limit int) {
-	s.mu.Lock()
-	wake := false
-	if s.cause == nil && len(s.out.urgent) < limit {
-		s.out.urgent = append(s.out.urgent, m)
-		wake = s.out.claim()
-	}
-	s.mu.Unlock()
-	if wake {
-		s.link.Wake()
-	}
-}
-
-// Next returns messages to send, up to about 1 MiB. It returns none if nothing can be sent until the
-// next Wake.
-func (s *Session) Next() []Message {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cause != nil {
-		return nil
-	}
-	return s.out.next()
-}
-
-// ConcurrentSenders reports whether several goroutines are likely to send at the same time.
-func (s *Session) ConcurrentSenders() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.out.concurrent > 0
-}
-
-// Done takes back messages that Next has returned, after the engine has sent them.
-func (s *Session) Done(batch []Message) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cause == nil {
-		s.out.done(batch)
-	}
 }
 
 // End ends the session, unless it has ended already. It does not block.
@@ -222,7 +133,7 @@ func (s *Session) Frame(frame []byte, more bool) error {
 		return errEmptyFrame
 	}
 	kind := frame[0]
-	if kind >= ownFrames && more != (kind == FrameSingle || kind == FramePart) {
+	if kind >= ownFrames && more != hasBody(kind) {
 		return fmt.Errorf("%w: kind %d with a wrong number of frames", errFrame, kind)
 	}
 	if s.in.receiver == nil {
@@ -240,13 +151,24 @@ func (s *Session) Frame(frame []byte, more bool) error {
 	case kind == FrameRefusal && s.dialed != "":
 		return refused(frame)
 	}
-	if err := s.in.first(frame, more); err != nil {
+	if err := s.take(frame, more); err != nil {
 		return err
 	}
 	if s.weight = len(frame); !more {
 		s.count(0)
 	}
 	return nil
+}
+
+// take processes the first frame of a message that counts in the window.
+func (s *Session) take(frame []byte, more bool) error {
+	switch frame[0] {
+	case FramePing:
+		return s.change((*queue).takePing)
+	case FramePong:
+		return s.change((*queue).takePong)
+	}
+	return s.in.first(frame, more)
 }
 
 // Room returns the memory for the second frame, of n bytes.
@@ -276,14 +198,7 @@ func (s *Session) acknowledged(frame []byte) error {
 	if err != nil {
 		return err
 	}
-	s.mu.Lock()
-	err = s.out.ack(received)
-	wake := err == nil && s.cause == nil && s.out.claim()
-	s.mu.Unlock()
-	if wake {
-		s.link.Wake()
-	}
-	return err
+	return s.change(func(q *queue) error { return q.ack(received) })
 }
 
 // open processes the first message.
@@ -367,8 +282,9 @@ func (s *Session) setOpen(g Greeting) (wake bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.isOpen, s.remote, s.beat = true, g.From, max(g.Heartbeat, s.node.heartbeat)
+	s.out.extended = g.Extended
 	if g.From.Name != "" && s.dialed == "" {
-		welcome := Greeting{From: s.node.setup.Self, Heartbeat: s.node.heartbeat}
+		welcome := Greeting{From: s.node.setup.Self, Heartbeat: s.node.heartbeat, Extended: true}
 		s.out.urgent = append(s.out.urgent, Message{Frame: AppendWelcome(make([]byte, Headroom), welcome)})
 	}
 	return s.out.claim()
