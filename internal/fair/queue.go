@@ -1,6 +1,7 @@
 package fair
 
 import (
+	"cmp"
 	"container/heap"
 	"time"
 )
@@ -28,6 +29,7 @@ type Item[K comparable, V any] struct {
 	// Arrived is when its caller began to wait.
 	Arrived time.Time
 
+	started      time.Time // zero until it is taken
 	in           *lane[K, V]
 	older, newer *Item[K, V]
 }
@@ -39,11 +41,26 @@ type lane[K comparable, V any] struct {
 	oldest, newest *Item[K, V]
 	len, bytes     int
 	served         int64 // begins at that of the queue
-	patience       Patience
-	index          int // in turns
+	order          Order
+	cursor         *Item[K, V] // where the last search of firstAfter has ended, or nil
+	index          int         // in turns
 }
 
 func (l *lane[K, V]) finish() int64 { return l.served + int64(l.oldest.Size) }
+
+// firstAfter returns the oldest item that arrived after t, or else the newest.
+func (l *lane[K, V]) firstAfter(t time.Time) *Item[K, V] {
+	it := cmp.Or(l.cursor, l.newest)
+	for it.older != nil && it.older.Arrived.After(t) {
+		it = it.older
+	}
+	for it.newer != nil && !it.Arrived.After(t) {
+		it = it.newer
+	}
+
+	l.cursor = it
+	return it
+}
 
 // Len returns the number of items.
 func (q *Queue[K, V]) Len() int { return q.len }
@@ -77,14 +94,15 @@ func (q *Queue[K, V]) Next(now time.Time) *Item[K, V] {
 	}
 
 	l := q.turns[0]
-	if l.patience.NewestFirst(l.oldest.Arrived, now) {
-		return l.newest
+	if cutoff, ok := l.order.cutoff(l.oldest.Arrived, now); ok {
+		return l.firstAfter(cutoff)
 	}
 	return l.oldest
 }
 
 // Take removes the item that Next has returned, and charges its lane.
-func (q *Queue[K, V]) Take(it *Item[K, V]) {
+func (q *Queue[K, V]) Take(it *Item[K, V], now time.Time) {
+	it.started = now
 	start, finish := it.in.served, it.in.served+int64(it.Size)
 	shared := q.served + int64(it.Size/len(q.turns)) + 1
 	q.served, it.in.served = max(q.served, start, min(shared, finish)), finish
@@ -94,6 +112,9 @@ func (q *Queue[K, V]) Take(it *Item[K, V]) {
 // Remove removes an item that waits, at no cost to its lane.
 func (q *Queue[K, V]) Remove(it *Item[K, V]) {
 	l := it.in
+	if l.cursor == it {
+		l.cursor = it.newer
+	}
 	if it.older == nil {
 		l.oldest = it.newer
 	} else {
@@ -116,10 +137,17 @@ func (q *Queue[K, V]) Remove(it *Item[K, V]) {
 	delete(q.lanes, it.Lane)
 }
 
-// GaveUp notes that the caller of an item has left, before or after its turn. See Patience.
+// Answered notes that the caller of an item that was taken has its answer. See Order.
+func (q *Queue[K, V]) Answered(it *Item[K, V], now time.Time) {
+	if l := q.lanes[it.Lane]; l != nil {
+		l.order.Answered(it.Arrived, it.started, now)
+	}
+}
+
+// GaveUp notes that the caller of an item has left, before or after its turn. See Order.
 func (q *Queue[K, V]) GaveUp(it *Item[K, V], now time.Time) {
 	if l := q.lanes[it.Lane]; l != nil {
-		l.patience.GaveUp(it.Arrived, now)
+		l.order.GaveUp(it.Arrived, it.started, now)
 	}
 }
 

@@ -17,7 +17,7 @@ func TestEqualShares(t *testing.T) {
 		clear(got)
 		for got[size] < 500_000 {
 			it := q.Next(time.Time{})
-			q.Take(it)
+			q.Take(it, time.Time{})
 			q.Push(it)
 			got[it.Lane] += it.Size
 		}
@@ -38,30 +38,9 @@ func TestNewLanesStarveNoLargeItem(t *testing.T) {
 	turns := 0
 	for ; large.Waits() && turns < 1000; turns++ {
 		q.Push(&Item[int, int]{Lane: 1 + turns, Size: 100})
-		q.Take(q.Next(time.Time{}))
+		q.Take(q.Next(time.Time{}), time.Time{})
 	}
 	if turns < 100 || turns > 200 {
 		t.Errorf("it had turn %d", turns)
-	}
-}
-
-func TestPatience(t *testing.T) {
-	at := func(second int64) time.Time { return time.Unix(second, 0) }
-	var p Patience
-	p.GaveUp(at(10), at(13))
-	p.GaveUp(at(13), at(13)) // says nothing about the others
-
-	for _, tt := range []struct {
-		name        string
-		oldest, now int64
-		want        bool
-	}{
-		{"about to give up", 11, 14, true},
-		{"patient", 8, 14, false},
-		{"long after", 17, 20, false},
-	} {
-		if got := p.NewestFirst(at(tt.oldest), at(tt.now)); got != tt.want {
-			t.Errorf("%s: newest first is %v", tt.name, got)
-		}
 	}
 }

@@ -73,7 +73,7 @@ func (q *batchQueue) take() [][]byte {
 		if len(taken) > 0 && (it.Size > room || isRegistration(it.Value.data) || isRegistration(taken[0].data)) {
 			break
 		}
-		q.batches.Take(it)
+		q.batches.Take(it, now)
 		q.commands -= it.Value.commands
 		q.taken = append(q.taken, q.window.Send(it.Size, now))
 		taken, room = append(taken, it.Value), room-it.Size

@@ -104,7 +104,7 @@ func (c *Call) fail(err error) {
 
 // number takes a call out of the waiting ones, to be sent. mu is held.
 func (p *Pending) number(c *Call, now time.Time) {
-	p.waiting.queueOf(c).Take(&c.item)
+	p.waiting.queueOf(c).Take(&c.item, now)
 	p.waiting.totals.Sent++
 	p.waiting.totals.WaitTime += now.Sub(c.item.Arrived)
 	if !c.urgent {
@@ -165,6 +165,9 @@ func (p *Pending) Answer(answers []state.Answer) (known bool) {
 		if c := cmp.Or(p.calls[a.Seq], p.abandoned[a.Seq]); c != nil {
 			p.latency = max(p.tick-min(c.firstSent, p.tick), p.latency-p.latency/4)
 			p.window.Done(c.flight, now)
+			if !c.urgent && p.abandoned[a.Seq] == nil {
+				p.waiting.shared.Answered(&c.item, now)
+			}
 			p.remove(c)
 			c.done <- a.Result
 		}
