@@ -12,10 +12,11 @@ type callContext struct {
 	parent   context.Context // ends when the messenger closes
 	deadline time.Time       // zero: none
 
-	mu     sync.Mutex
-	err    error           // result of Err while inner is nil
-	inner  context.Context // nil until it is needed
-	cancel context.CancelFunc
+	mu        sync.Mutex
+	err       error           // result of Err while inner is nil
+	inner     context.Context // nil until it is needed
+	cancel    context.CancelFunc
+	abandoned time.Time // see abandon
 }
 
 // Deadline implements context.Context.
@@ -58,6 +59,25 @@ func (c *callContext) standard() context.Context {
 		}
 	}
 	return c.inner
+}
+
+// abandon is end for a caller that has left.
+func (c *callContext) abandon() {
+	c.mu.Lock()
+	c.abandoned = time.Now()
+	c.mu.Unlock()
+	c.end()
+}
+
+// endedAt returns when the deadline passed or abandon was called, and zero if neither has happened.
+func (c *callContext) endedAt() time.Time {
+	if c.Err() == context.DeadlineExceeded {
+		return c.deadline
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.abandoned
 }
 
 // end cancels the context.

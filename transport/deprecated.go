@@ -8,7 +8,7 @@ import (
 // Inline runs one call of the handler at a time, in order of arrival. It is only for handlers that
 // never block. They no longer run on the goroutine that receives packets.
 //
-// Deprecated: Omit it, or use Concurrency(1) with InOrder if the order matters.
+// Deprecated: Omit it, or use Concurrency(1) if the order matters.
 func Inline() HandleOption {
 	return func(o *handleOptions) { o.concurrency, o.queue, o.inOrder = 1, 1<<24, true }
 }

@@ -31,11 +31,21 @@ func (q *fifo[T]) pop() (v T, ok bool) {
 	return v, true
 }
 
-// popLast removes the last element of a queue that is not empty.
-func (q *fifo[T]) popLast() (v T) {
+// at returns the element with index i.
+func (q *fifo[T]) at(i int) T { return q.ring[(q.first+i)%len(q.ring)] }
+
+// removeAt removes and returns the element with index i.
+func (q *fifo[T]) removeAt(i int) T {
+	v, position := q.at(i), q.first+i
+	if position < len(q.ring) {
+		copy(q.ring[q.first+1:], q.ring[q.first:position])
+		q.pop()
+		return v
+	}
+
+	wrapped := q.ring[position-len(q.ring) : q.first+q.n-len(q.ring)]
+	clear(wrapped[copy(wrapped, wrapped[1:]):])
 	q.n--
-	last := &q.ring[(q.first+q.n)%len(q.ring)]
-	v, *last = *last, v
 	return v
 }
 

@@ -32,16 +32,19 @@ const (
 )
 
 // Concurrency limits how many calls of the handler run at the same time. The default is 256.
+// With 1, calls run in their order of arrival.
 func Concurrency(n int) HandleOption { return func(o *handleOptions) { o.concurrency = n } }
 
 // Queue limits how many requests wait while Concurrency is reached; further ones fail with
-// ErrOverloaded. The default is 16,384. Streams are never queued. While callers give up waiting, the
-// newest request runs first, but never before an earlier message from Send; see InOrder.
+// ErrOverloaded. The default is 16,384. Streams are never queued.
+//
+// While the queue is so long that callers keep giving up during their calls, requests that are about
+// to time out are passed over. With Concurrency(1) these never run: they time out, or fail with
+// ErrOverloaded. No request passes a message from Send. See also InOrder.
 func Queue(n int) HandleOption { return func(o *handleOptions) { o.queue = n } }
 
-// InOrder starts waiting requests in their order of arrival, also while callers give up. Under
-// overload, the handler may then work only for callers that are about to leave. Add Concurrency(1) to
-// run one after the other. Each shard has its own order.
+// InOrder passes over no waiting request, even if it is about to time out. Under overload, the
+// handler may then work only for callers that are about to leave. Each shard has its own order.
 func InOrder() HandleOption { return func(o *handleOptions) { o.inOrder = true } }
 
 // Priority determines which handler Messenger.Call chooses: that with the lowest value. The default is 50.

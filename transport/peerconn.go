@@ -134,7 +134,7 @@ func (c *peerConn) Closed(err error) {
 			s.fail(err)
 		}
 		for _, r := range c.serving.close(err) {
-			r.end()
+			r.abandon()
 		}
 		c.m.subscribers.remove(c)
 		c.m.subs.connClosed(c)
@@ -213,7 +213,7 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 		return c.serveStream(h)
 	case kindCancel:
 		if r, ok := c.serving.find(h.id); ok {
-			r.end()
+			r.abandon()
 		}
 	case kindSubscribe:
 		return c.m.subscribers.subscribe(c, h)

@@ -1,15 +1,11 @@
 package transport
 
-import (
-	"time"
-
-	"github.com/kith-go/kith/internal/fair"
-)
+import "time"
 
 // scheduler decides which calls of a handler run, wait or are refused. It is not safe for concurrent
 // use.
 //
-// Calls are divided into lanes, and keep their order within one; see [lane.take] for callers that
+// Calls are divided into lanes, and keep their order within one; see [scheduler.take] for callers that
 // give up. With several lanes, none can take all handlers or the whole queue; see [scheduler.hasRoom].
 type scheduler struct {
 	concurrency, queue int
@@ -18,30 +14,6 @@ type scheduler struct {
 
 	lanes []lane
 	turns fifo[*lane] // the lanes in which calls wait
-}
-
-// lane has the calls of one shard, or all calls of a handler without shards.
-type lane struct {
-	running int // calls that have begun and are not finished, including their answers
-	waiting fifo[*call]
-
-	patience fair.Patience
-	// ordered is the number of waiting calls up to the last one-way message. These keep their order,
-	// because the sender of such a message does not wait before it sends the next.
-	ordered int
-}
-
-// take removes and returns the next call. A canceled call at the front is never skipped, because
-// refusing it takes no time.
-func (l *lane) take() *call {
-	oldest := l.waiting.peek()
-	if l.ordered == 0 && l.patience.NewestFirst(oldest.queued, time.Now()) && oldest.Err() == nil {
-		return l.waiting.popLast()
-	}
-
-	l.ordered = max(l.ordered-1, 0)
-	l.waiting.pop()
-	return oldest
 }
 
 // laneShare is how many times the free places one lane may use.
@@ -80,11 +52,7 @@ func (s *scheduler) enqueue(c *call) bool {
 	if c.lane.waiting.len() == 0 {
 		s.turns.push(c.lane)
 	}
-	c.queued = time.Now()
-	c.lane.waiting.push(c)
-	if c.id == 0 {
-		c.lane.ordered = c.lane.waiting.len()
-	}
+	c.lane.push(c)
 	s.waiting++
 	return true
 }
@@ -93,8 +61,21 @@ func (s *scheduler) enqueue(c *call) bool {
 func (s *scheduler) finish(c *call) {
 	s.running--
 	c.lane.running--
-	if c.tooLate && !s.inOrder {
-		c.lane.patience.GaveUp(c.queued, time.Now())
+	if !c.queued.IsZero() {
+		c.lane.learn(c)
+	}
+}
+
+// take removes and returns the next call of a lane. Programs rely on the order of a handler that
+// runs one call at a time.
+func (s *scheduler) take(l *lane) *call {
+	switch now := time.Now(); {
+	case s.inOrder:
+		return l.takeAt(0, now)
+	case s.concurrency == 1:
+		return l.takeForward(now)
+	default:
+		return l.takeAt(l.next(now), now)
 	}
 }
 
@@ -112,7 +93,7 @@ func (s *scheduler) next() *call {
 			continue
 		}
 
-		c := l.take()
+		c := s.take(l)
 		if l.waiting.len() > 0 {
 			s.turns.push(l)
 		}
@@ -128,20 +109,7 @@ func (s *scheduler) next() *call {
 func (s *scheduler) remove(match func(*call) bool) (removed []*call) {
 	for range s.turns.len() {
 		l, _ := s.turns.pop()
-		ordered := l.ordered
-		for i := range l.waiting.len() {
-			c, _ := l.waiting.pop()
-			if !match(c) {
-				l.waiting.push(c)
-				continue
-			}
-
-			removed = append(removed, c)
-			if i < ordered {
-				l.ordered--
-			}
-		}
-
+		removed = append(removed, l.remove(match)...)
 		if l.waiting.len() > 0 {
 			s.turns.push(l)
 		}

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 func TestSchedulerShares(t *testing.T) {
@@ -54,7 +57,7 @@ func TestSchedulerRunsEveryCall(t *testing.T) {
 			case step == 0:
 				ended += len(s.remove(func(*call) bool { return chance.IntN(2) == 0 }))
 			case step < 12 && id < 300:
-				if c := (&call{id: id, lane: &s.lanes[chance.IntN(len(s.lanes))]}); s.begin(c) {
+				if c := (&call{id: id, lane: &s.lanes[chance.IntN(len(s.lanes))], callContext: callContext{parent: t.Context()}}); s.begin(c) {
 					accepted++
 					run(c)
 				} else if s.enqueue(c) {
@@ -76,44 +79,101 @@ func TestSchedulerRunsEveryCall(t *testing.T) {
 	}
 }
 
-// After a caller has given up the newest request is next, but it passes no one-way message.
-func TestSchedulerAfterCallerGaveUp(t *testing.T) {
-	s := scheduler{concurrency: 9, queue: 9, lanes: make([]lane, 1)}
-	s.lanes[0].patience.GaveUp(time.Now().Add(-time.Hour), time.Now())
-	for _, id := range []uint64{1, 0, 2, 3} {
-		s.enqueue(&call{id: id, lane: &s.lanes[0], callContext: callContext{parent: t.Context()}})
+// overloadedScheduler returns a scheduler whose callers have been giving up after a second, in calls
+// that take 100 ms. enqueue adds a call of some age; a timeout of 0 is none.
+func overloadedScheduler(t *testing.T, timeout time.Duration, options ...HandleOption) (s *scheduler, enqueue func(id uint64, age, timeout time.Duration)) {
+	s = &newService(nil, "", nil, nil, options).calls
+	l, now := &s.lanes[0], time.Now()
+	l.order = new(fair.Order)
+	enqueue = func(id uint64, age, timeout time.Duration) {
+		c := &call{id: id, lane: l, callContext: callContext{parent: t.Context()}}
+		s.enqueue(c)
+		if c.queued = now.Add(-age); timeout > 0 {
+			c.deadline = c.queued.Add(timeout)
+		}
 	}
 
-	for _, want := range []uint64{1, 0, 3, 2} {
-		if got := s.next().id; got != want {
-			t.Fatalf("call %d runs, want %d", got, want)
+	for range 3 {
+		c := &call{id: 1, queued: now.Add(-time.Second), started: now.Add(-100 * time.Millisecond)}
+		l.learn(c)
+		if c.left = now; timeout > 0 {
+			c.deadline = now
 		}
+		l.learn(c)
+	}
+	return s, enqueue
+}
+
+// runAll returns the IDs of the calls whose handlers run.
+func runAll(s *scheduler) (ids []uint64) {
+	for c := s.next(); c != nil; c = s.next() {
+		if !c.overtaken {
+			ids = append(ids, c.id)
+		}
+		c.started = time.Time{} // the estimate stays
+		s.finish(c)
+	}
+	return ids
+}
+
+// The first request is as old as those whose callers have given up.
+func TestOrderUnderOverload(t *testing.T) {
+	for name, tt := range map[string]struct {
+		option        HandleOption
+		others, first time.Duration // timeouts
+		want          []uint64
+	}{
+		"concurrent":             {Concurrency(2), time.Second, time.Second, []uint64{2, 3, 1}},
+		"serial":                 {Concurrency(1), time.Second, time.Second, []uint64{2, 3}},
+		"serial, later deadline": {Concurrency(1), time.Second, time.Minute, []uint64{1, 2, 3}},
+		"serial, no deadline":    {Concurrency(1), time.Second, 0, []uint64{1, 2, 3}},
+		"serial, all cancel":     {Concurrency(1), 0, 0, []uint64{2, 3}},
+		"in order":               {InOrder(), time.Second, time.Second, []uint64{1, 2, 3}},
+		"inline":                 {Inline(), time.Second, time.Second, []uint64{1, 2, 3}},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			s, enqueue := overloadedScheduler(t, tt.others, tt.option)
+			enqueue(1, 950*time.Millisecond, tt.first)
+			enqueue(2, 500*time.Millisecond, tt.others)
+			enqueue(3, 0, tt.others)
+
+			if got := runAll(s); !slices.Equal(got, tt.want) {
+				t.Errorf("%s: calls %v run, want %v", name, got, tt.want)
+			}
+		})
 	}
 }
 
-// Removed calls do not delay the change to newest first, and a handler with InOrder never makes it.
-func TestOrderAfterCallsWereRemoved(t *testing.T) {
-	for name, tt := range map[string]struct {
-		option HandleOption
-		want   []uint64
-	}{
-		"one at a time": {Concurrency(1), []uint64{0, 2, 1}},
-		"in order":      {InOrder(), []uint64{0, 1, 2}},
-		"inline":        {Inline(), []uint64{0, 1, 2}},
-	} {
-		s := &newService(nil, "", nil, nil, []HandleOption{Concurrency(1), tt.option}).calls
-		running := &call{lane: &s.lanes[0], queued: time.Now().Add(-time.Hour), tooLate: true}
-		s.begin(running)
-		for _, id := range []uint64{9, 9, 9, 9, 0, 1, 2} {
-			s.enqueue(&call{id: id, lane: &s.lanes[0], callContext: callContext{parent: t.Context()}})
+// No request passes a one-way message, and removed calls do not extend that to later requests.
+func TestOneWayMessageKeepsItsPosition(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, enqueue := overloadedScheduler(t, 0)
+		for _, id := range []uint64{9, 9, 1, 0, 2} {
+			enqueue(id, 950*time.Millisecond, 0)
 		}
+		enqueue(3, 0, 0)
 		s.remove(func(c *call) bool { return c.id == 9 })
 
-		for _, want := range tt.want {
-			s.finish(running)
-			if running = s.next(); running.id != want {
-				t.Errorf("%s: call %d runs, want %d", name, running.id, want)
-			}
+		if got := runAll(s); !slices.Equal(got, []uint64{1, 0, 3, 2}) {
+			t.Errorf("calls %v run", got)
 		}
+	})
+}
+
+func TestFifoRemovesAnywhere(t *testing.T) {
+	var q fifo[int]
+	var want []int
+	chance := rand.New(rand.NewPCG(1, 1))
+	for next := range 1000 {
+		q.push(next)
+		if want = append(want, next); len(want) < 8 {
+			continue
+		}
+
+		i := chance.IntN(len(want))
+		if got := q.removeAt(i); got != want[i] {
+			t.Fatalf("element %d of %v is %d", i, want, got)
+		}
+		want = slices.Delete(want, i, i+1)
 	}
 }

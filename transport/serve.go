@@ -23,8 +23,10 @@ type call struct {
 	size    int64   // of the body, while it is counted in Messenger.inbound
 	stream  *Stream // nil for requests
 
-	queued  time.Time // zero if it did not wait
-	tooLate bool      // it waited, and its caller left before the answer
+	queued    time.Time // zero if it did not wait
+	started   time.Time // of one that has waited; zero if its handler does not run
+	left      time.Time // when the caller of such a call gave up; zero if it did not
+	overtaken bool      // a later call has run, and the order forbids this one to follow it
 }
 
 func (c *call) isOneWay() bool { return c.id == 0 && c.stream == nil }
@@ -96,7 +98,9 @@ func (c *call) refuse(s status, text string) {
 // release frees what the call occupies. That comes before the answer, after which the peer
 // may send the next request, even with the same ID.
 func (c *call) release() {
-	c.tooLate = !c.queued.IsZero() && c.Err() != nil
+	if !c.queued.IsZero() {
+		c.left = c.endedAt()
+	}
 	if c.id != 0 {
 		c.conn.serving.remove(c.id)
 	}
@@ -116,6 +120,11 @@ func (c *call) run() {
 		c.refuse(statusExpired, "the deadline passed before the handler could start")
 		return
 	}
+	if c.overtaken {
+		c.refuse(statusOverloaded, "the queue is longer than callers wait")
+		return
+	}
+
 	s, begun := c.service, c.conn.m.uptime()
 	var reply Message
 	var err error = errGoexit // unless the handler returns

@@ -1,0 +1,103 @@
+package transport
+
+import (
+	"sort"
+	"time"
+
+	"github.com/kith-go/kith/internal/fair"
+)
+
+// lane has the calls of one shard, or all calls of a handler without shards.
+type lane struct {
+	running int // calls that have begun and are not finished, including their answers
+	waiting fifo[*call]
+
+	order *fair.Order // nil until a call waits, because a handler may have many lanes
+	// cancels: the last caller that gave up had announced no deadline.
+	cancels bool
+	// ordered is the number of waiting calls up to the last one-way message. These keep their order,
+	// because the sender of such a message does not wait before it sends the next.
+	ordered int
+}
+
+func (l *lane) push(c *call) {
+	if l.order == nil {
+		l.order = new(fair.Order)
+	}
+
+	c.queued = time.Now()
+	l.waiting.push(c)
+	if c.id == 0 {
+		l.ordered = l.waiting.len()
+	}
+}
+
+// learn takes the outcome of a call that has waited.
+func (l *lane) learn(c *call) {
+	switch {
+	case !c.left.IsZero():
+		l.order.GaveUp(c.queued, c.started, c.left)
+		l.cancels = c.deadline.IsZero()
+	case !c.started.IsZero():
+		l.order.Answered(c.queued, c.started, time.Now())
+	}
+}
+
+// next returns the index of the call to serve. A canceled call at the front is never passed over,
+// because refusing it takes no time.
+func (l *lane) next(now time.Time) int {
+	i := l.order.Next(l.waiting.len(), func(i int) time.Time { return l.waiting.at(i).queued }, now)
+	if i == 0 || l.ordered > 0 || l.waiting.peek().Err() != nil {
+		return 0
+	}
+	return i
+}
+
+// takeAt removes and returns the call with index i.
+func (l *lane) takeAt(i int, now time.Time) *call {
+	c := l.waiting.removeAt(i)
+	l.ordered = max(l.ordered-1, 0)
+	if !c.overtaken && c.Err() == nil {
+		c.started = now
+	}
+	return c
+}
+
+// takeForward removes and returns the next call, and marks the earlier ones as overtaken. They stay
+// in the queue: most callers give up soon, which shows how long they wait. Because such calls never
+// run, it passes over none whose deadline says that it has time.
+func (l *lane) takeForward(now time.Time) *call {
+	next := l.next(now)
+	i := sort.Search(next, func(i int) bool { return !l.waiting.at(i).overtaken })
+	for ; i < next && !l.isPatient(l.waiting.at(i)); i++ {
+		l.waiting.at(i).overtaken = true
+	}
+	return l.takeAt(i, now)
+}
+
+func (l *lane) isPatient(c *call) bool {
+	if c.deadline.IsZero() {
+		return !l.cancels
+	}
+	return l.order.IsPatient(c.deadline.Sub(c.queued))
+}
+
+// remove takes out the waiting calls that match, and returns them.
+func (l *lane) remove(match func(*call) bool) (removed []*call) {
+	ordered := l.ordered
+	for i := range l.waiting.len() {
+		c, _ := l.waiting.pop()
+		if !match(c) {
+			l.waiting.push(c)
+			continue
+		}
+
+		c.left = c.endedAt()
+		l.learn(c)
+		removed = append(removed, c)
+		if i < ordered {
+			l.ordered--
+		}
+	}
+	return removed
+}
