@@ -148,6 +148,7 @@ func (n *Node) listConfig(self *endpoint.Config) startlist.Config {
 			Standalone:  n.cfg.mayBeStandalone(),
 			ClusterSign: n.cfg.clusterSign(),
 			FS:          n.host.FS,
+			Client:      n.host.SyncClient,
 			Log:         n.log,
 			Members:     func(current *peers.Peers) *peers.Peers { return n.memberPeers(self, current) },
 		},

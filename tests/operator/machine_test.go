@@ -3,6 +3,7 @@ package operator_test
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -73,6 +74,9 @@ type process struct {
 func (o *operator) simulate(m *machine) *kith.Simulation {
 	h := host.Simulate(m.disk.Mount(), m.addr)
 	h.SnapshotBytes = o.snapshotBytes
+	if o.server != nil {
+		h.SyncClient = &http.Client{Transport: o.server}
+	}
 	return kith.NewSimulation(h)
 }
 

@@ -15,8 +15,7 @@ import (
 // syncInterval is how often nodes ask the server.
 const syncInterval = time.Minute
 
-// listServer is the server behind $PEERS_SYNC_URL. It runs on loopback, outside of virtual time,
-// which stands still during a request.
+// listServer is the server behind $PEERS_SYNC_URL. It answers at once, without a network.
 type listServer struct {
 	list   atomic.Pointer[peers.Peers] // not changed once it is stored
 	former []*peers.Peers              // belongs to the operator
@@ -28,15 +27,21 @@ type listServer struct {
 }
 
 func startListServer(t *testing.T) *listServer {
-	s := &listServer{}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(s.answer())
-	}))
-	t.Cleanup(server.Close)
-
-	t.Setenv("PEERS_SYNC_URL", server.URL)
+	t.Setenv("PEERS_SYNC_URL", "https://peers.invalid")
 	t.Setenv("PEERS_SYNC_APIKEY", "test")
-	return s
+	return &listServer{}
+}
+
+// RoundTrip implements http.RoundTripper.
+func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	if err := json.NewEncoder(w).Encode(s.answer()); err != nil {
+		return nil, err
+	}
+
+	response := w.Result()
+	response.Request = r
+	return response, nil
 }
 
 // answer returns the next answer, with a stamp of its own.

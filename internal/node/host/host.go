@@ -4,6 +4,7 @@ package host
 
 import (
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"strings"
@@ -29,6 +30,8 @@ type Host struct {
 	Addresses []netip.Addr
 	// Engine creates the engine that carries messages between nodes.
 	Engine func(zmtp.Config) transport.Engine
+	// SyncClient fetches the peers list from a server; nil means the default of package peers.
+	SyncClient *http.Client
 	// Simulated means that FS is a small disk in memory.
 	Simulated bool
 	// Pristine means that no cluster has ever existed on the network, so that a node need not

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -53,6 +54,7 @@ type Config struct {
 	ClusterSign string
 	Name        string // of a standalone node, "" for the host's
 	FS          disk.FS
+	Client      *http.Client // for a server, nil for the default
 	Log         *slog.Logger
 	// Members: see peers.Syncer.SetMembers. It may be nil.
 	Members func(current *peers.Peers) *peers.Peers
@@ -193,7 +195,14 @@ func (cfg Config) openServer(ctx, running context.Context, url, apikey, path str
 	if fallback == "" {
 		fallback, _ = statedir.Parent(os.Geteuid()) // without one there is no fallback
 	}
-	s, err := peers.NewSyncer(peers.SyncerConfig{URL: url, APIKey: apikey, Path: path, FallbackDir: fallback, Logger: cfg.Log})
+	s, err := peers.NewSyncer(peers.SyncerConfig{
+		URL:         url,
+		APIKey:      apikey,
+		Path:        path,
+		FallbackDir: fallback,
+		Client:      cfg.Client,
+		Logger:      cfg.Log,
+	})
 	if err != nil {
 		return Source{}, nil, fmt.Errorf("kith: %w", err)
 	}
