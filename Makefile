@@ -87,13 +87,14 @@ hosts: tools hosts-tools
 		-hosts.for $(MINUTES)m -hosts.seed $(SEED) -hosts.seeds $(SEEDS)
 
 # Checks the API, commands, routes, JSON fields and stored data against the baselines of each
-# release in testdata. "make test-all" includes it.
+# release in testdata, and runs ordinary programs on the releases and on this source. "make test-all"
+# includes it.
 compat: tools
 	$(RUN) in tests/compat -timeout 20m .
 
 # The commit of the latest release, and its version.
-REV     ?= 9760a068
-RELEASE ?= 0.5.0
+REV     ?= e499a810
+RELEASE ?= 0.6.0
 
 .PHONY: latest-release
 latest-release:
@@ -110,10 +111,10 @@ baseline: tools
 			-source "$$source" -record "$(CURDIR)/testdata/$(RELEASE)"
 
 # Upgrades a cluster of each commit in REV node by node, and downgrades it again, under load. By
-# default these are the releases 0.5.0, 0.4.0 and 0.3.0. "make -j2 mixed" runs both kinds at once.
+# default these are the releases from 0.3.0 to 0.6.0. "make -j2 mixed" runs both kinds at once.
 .PHONY: mixed-nodes mixed-fleets
 mixed: mixed-nodes mixed-fleets
-mixed-nodes mixed-fleets: REV = 9760a068 62dfee4 97a0b79
+mixed-nodes mixed-fleets: REV = e499a810 9760a068 62dfee4 97a0b79
 mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' -e2e.previous
 mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixedFleet$$' -previous
 mixed-nodes mixed-fleets:
