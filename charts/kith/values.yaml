@@ -49,7 +49,7 @@ backup:
   keep: 24
 
 # Your program, as a Deployment of observers, if there is an image. It gets $KITH_JOIN,
-# $KITH_KEY_FILE, $KITH_ZONE and $GOMEMLIMIT.
+# $KITH_KEY_FILE, $KITH_ZONE and, with a memory limit, $GOMEMLIMIT.
 observers:
   image: ""
   pullPolicy: IfNotPresent

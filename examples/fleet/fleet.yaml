@@ -141,8 +141,6 @@ spec:
             - name: KITH_ZONE
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
-            - name: GOMEMLIMIT
-              value: 231MiB
           ports:
             - {name: health, containerPort: 2034}
           resources:
@@ -223,7 +221,7 @@ spec:
             matchLabels: {app: fleet-kith}
       containers:
         - name: kith
-          image: "ghcr.io/kith-go/kith:0.6.0"
+          image: "ghcr.io/kith-go/kith:0.7.0"
           imagePullPolicy: IfNotPresent
           command:
             - kith

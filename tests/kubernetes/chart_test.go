@@ -197,7 +197,7 @@ func TestTemplateHasNoJob(t *testing.T) {
 func TestHeapLimit(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
-		"env: []":                                "[461MiB 231MiB]",
+		"env: []":                                "[461MiB]",
 		"resources: {limits: {memory: 1Gi}}":     "[922MiB 922MiB]",
 		"env: [{name: GOMEMLIMIT, value: 1GiB}]": "[1GiB 1GiB]",
 	} {

@@ -54,17 +54,18 @@ livenessProbe: # fails only if a restart helps
 {{- end -}}
 
 {{/*
-kith.env takes the values of the agents or of the observers, and returns their variables. Unless
-these have GOMEMLIMIT, it is nine tenths of the memory: the rest is for code, the kernel and bursts.
+kith.env takes a list of variables and an amount of memory, and returns the variables. Unless they
+have GOMEMLIMIT or the amount is empty, it adds nine tenths of that: the rest is for code, the
+kernel and bursts.
 */}}
 {{- define "kith.env" -}}
-{{- $env := .env | default list -}}
+{{- $env := first . | default list -}}
+{{- $memory := last . -}}
 {{- $names := list -}}
 {{- range $env }}{{ $names = append $names .name }}{{ end -}}
-{{- if not (has "GOMEMLIMIT" $names) -}}
-{{- $memory := (.resources.limits).memory | default .resources.requests.memory -}}
+{{- if and $memory (not (has "GOMEMLIMIT" $names)) -}}
 {{- $heap := div (mul 9 (include "kith.mebibytes" (list "resources.limits.memory" $memory))) 10 | add1 -}}
 {{- $env = prepend $env (dict "name" "GOMEMLIMIT" "value" (printf "%dMiB" $heap)) -}}
 {{- end -}}
-{{- toYaml $env -}}
+{{- with $env }}{{ toYaml . }}{{ end -}}
 {{- end -}}

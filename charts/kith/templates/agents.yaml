@@ -79,7 +79,7 @@ spec:
             - name: KITH_MAINTENANCE # this ConfigMap exists only during a restore or recovery
               valueFrom:
                 configMapKeyRef: {name: {{ $name }}-maintenance, key: reason, optional: true}
-            {{- include "kith.env" .Values | nindent 12 }}
+            {{- include "kith.env" (list .Values.env ((.Values.resources.limits).memory | default .Values.resources.requests.memory)) | nindent 12 }}
           ports:
             - {name: http, containerPort: 2033}
             - {name: health, containerPort: 2034}

@@ -57,7 +57,8 @@ spec:
             - {name: KITH_JOIN, value: "{{ $name }}-join:7000"}
             - {name: KITH_KEY_FILE, value: /run/secrets/kith/key}
             {{- include "kith.zone" . | nindent 12 }}
-            {{- include "kith.env" $o | nindent 12 }}
+            {{- /* The program may use more than it requests. */}}
+            {{- with include "kith.env" (list $o.env ($o.resources.limits).memory) }}{{ nindent 12 . }}{{ end }}
           {{- if or $o.healthPort $o.ports }}
           ports:
             {{- with $o.healthPort }}
