@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/retry"
@@ -70,8 +71,11 @@ func (h *heldSlot) Token() uint64 { return h.token }
 func (h *heldSlot) Name() string { return h.name }
 
 // Context ends when the slot can no longer be relied on: with the session, or with [ErrReleased],
-// [ErrRevoked] or [ErrLost]. It has the values of the context that was passed to Lock or Join. A
-// paused process may notice that too late; only the fencing token protects against that.
+// [ErrRevoked] or [ErrLost]. It has the values of the context that was passed to Lock or Join.
+//
+// Its Err and Done look at the clock, and end it and all contexts derived from it if the session's
+// deadline has passed. A derived context does not look itself, and can end late in a busy process.
+// Only the fencing token protects a step that is paused after its check.
 func (h *heldSlot) Context() context.Context { return h.ctx }
 
 // Fence implements [kv.Holder], for [Client.IfHeld] and [kv.IfHeld].
@@ -228,7 +232,8 @@ func (s *Session) newSlot(ctx context.Context, r request, header http.Header) (*
 	}
 
 	h.position.Store(position)
-	h.ctx, h.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	held, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	h.ctx, h.cancel = leasectx.New(held, s.expire), cancel
 	if err := s.track(h); err != nil {
 		h.cancel(err)
 		return nil, r.fail(err, outcome.NotDone)

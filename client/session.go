@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -90,6 +91,7 @@ type Session struct {
 	ttl, grace time.Duration
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
+	holder     context.Context               // ctx, and it looks at the clock
 	deadline   atomic.Int64                  // when ctx ends, by c.clock
 	renewed    atomic.Pointer[chan struct{}] // closed and replaced by each renewal
 	onRenewed  func(deadline time.Duration)  // may be nil
@@ -154,6 +156,7 @@ func (c *Client) Session(ctx context.Context, o SessionOptions) (*Session, error
 	s.firstAttempt = s.attempts.Load() + 1
 
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	s.holder = leasectx.New(s.ctx, s.expire)
 	opened := s.requestRenewal(ctx, s.c, op)
 	if opened.err != nil {
 		return nil, opened.err
@@ -187,8 +190,9 @@ func (s *Session) Number() uint64 { return s.c.session }
 func (s *Session) Client() *Client { return s.c }
 
 // Context ends when the session can no longer be relied on: with ErrSessionEnded if it was lost,
-// and with an error that matches ErrClosed after Close.
-func (s *Session) Context() context.Context { return s.ctx }
+// and with an error that matches ErrClosed after Close. Its Err and Done look at the clock, so they
+// are right in a busy process and after a pause; see [Held.Context].
+func (s *Session) Context() context.Context { return s.holder }
 
 // Deadline returns when Context ends unless the session is renewed. On Linux it is a reading of
 // CLOCK_BOOTTIME, so another process of the machine, such as a watchdog, can enforce it. Elsewhere
@@ -196,7 +200,10 @@ func (s *Session) Context() context.Context { return s.ctx }
 func (s *Session) Deadline() time.Duration { return time.Duration(s.deadline.Load()) }
 
 // Left returns the time until Deadline.
-func (s *Session) Left() time.Duration { return s.Deadline() - s.c.clock() }
+func (s *Session) Left() time.Duration {
+	now := s.c.clock() // first, or a goroutine that loses its CPU here would miss renewals
+	return s.Deadline() - now
+}
 
 // Renewed returns a channel that is closed at the next renewal. To miss no renewal, call it before
 // you read Deadline. The end of the session does not close the channel; wait for Context, too.
@@ -205,12 +212,16 @@ func (s *Session) Renewed() <-chan struct{} { return *s.renewed.Load() }
 // watchDeadline ends the session's context at the deadline. Timers are late after a suspend, so it
 // looks at the clock every 250 ms.
 func (s *Session) watchDeadline() {
-	for left := s.Left(); left > 0; left = s.Left() {
-		if !wakeup.Sleep(s.ctx, min(left, 250*time.Millisecond)) {
-			return
-		}
+	for s.holder.Err() == nil {
+		wakeup.Sleep(s.ctx, min(s.Left(), 250*time.Millisecond))
 	}
-	s.end(fmt.Errorf("%w: it could not be renewed within %v", ErrSessionEnded, s.ttl))
+}
+
+// expire ends the session if it has reached its deadline. mu must not be held.
+func (s *Session) expire() {
+	if s.Left() <= 0 {
+		s.end(fmt.Errorf("%w: it could not be renewed within %v", ErrSessionEnded, s.ttl))
+	}
 }
 
 // end ends the contexts of the session's slots, and then its own. The first cause stays.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/retry"
@@ -109,7 +110,7 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 		run, stop = context.WithDeadline(run, deadline)
 		defer stop()
 	}
-	err = fn(run)
+	err = fn(leasectx.Inherit(run))
 	if cause := context.Cause(m.Context()); cause == nil || cause == ErrLeft { // fn may call Leave
 		return true, err
 	}

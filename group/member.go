@@ -76,7 +76,7 @@ func (m *Member) Token() uint64 { return m.slot.Token() }
 
 // Context ends when the membership can no longer be relied on, before another member can take its position (S11). The cause is
 // ErrLeft, ErrRevoked, ErrLost, kith.ErrSessionEnded, kith.ErrClosed, or the reason why consensus has stopped on the node. It
-// has the values of Join's context.
+// has the values of Join's context. Its Err and Done look at the clock, as those of a lock's context do.
 func (m *Member) Context() context.Context { return m.slot.Context() }
 
 // Position returns the member's position, as far as this node knows: 0 is the leader's, and -1 means that it is not in the group

@@ -20,6 +20,10 @@ func (h *Held) Token() uint64 { return h.slot.Token() }
 // protected work with this context, and call Release also after it has ended. The cause is
 // ErrReleased, ErrRevoked, ErrLost, kith.ErrSessionEnded, kith.ErrClosed, or the reason why
 // consensus has stopped on the node. It has the values of Acquire's context.
+//
+// Its Err and Done look at the clock, and end it and all contexts derived from it if the session's
+// deadline has passed. A derived context does not look itself, and can end late in a busy process
+// or after a pause. So ask this context before each step, or derive a new one for each.
 func (h *Held) Context() context.Context { return h.slot.Context() }
 
 // Release ends the context and releases the lock. It blocks until that is committed, or until ctx or the node ends. If

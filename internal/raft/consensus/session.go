@@ -3,12 +3,14 @@ package consensus
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -29,6 +31,7 @@ type Session struct {
 	all    *sessions
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	holder context.Context // ctx; for the node's own session, it looks at the clock
 
 	// For the node's own session: until is the holder's deadline by the replica's clock, and ended
 	// is closed when the cluster has ended the session too.
@@ -44,16 +47,17 @@ type Session struct {
 func (all *sessions) newSession(id uint64, ttl time.Duration) *Session {
 	s := &Session{ID: id, TTL: ttl, all: all, ended: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancelCause(all.ctx)
+	s.holder = s.ctx
 	return s
 }
 
 // Context ends with outcome.ErrSessionEnded as its cause as soon as the node's own session may have
-// ended, and with outcome.ErrClosed when the replica is closed.
+// ended, and with outcome.ErrClosed when the replica is closed. Its Err and Done look at the clock.
 //
 // The context of a client's session ends when this node has applied its end, or after
 // [Session.End]: other nodes may renew it, so its end is not this node's decision. Holders use
 // [Session.Left].
-func (s *Session) Context() context.Context { return s.ctx }
+func (s *Session) Context() context.Context { return s.holder }
 
 // renewed moves the holder's deadline after a renewal that was requested at the given time (S11).
 func (s *Session) renewed(requested time.Duration) {
@@ -66,11 +70,12 @@ func (s *Session) renewed(requested time.Duration) {
 // Left returns how long the cluster keeps the session at least, unless it is ended on purpose. It
 // counts the calls of Renew and Refresh on this node, and is not positive before the first one.
 func (s *Session) Left() time.Duration {
+	now := s.all.clock() // first; see untilDeadline
 	until := time.Duration(s.until.Load())
 	if until == 0 {
 		return 0
 	}
-	return until + s.all.cfg.SessionGrace - s.all.clock()
+	return until + s.all.cfg.SessionGrace - now
 }
 
 // maxSleep returns the longest time between two looks at the clock. Timers do not run while the
@@ -79,23 +84,39 @@ func (s *Session) maxSleep() time.Duration {
 	return min(max(s.all.cfg.SessionGrace/2, time.Millisecond), 250*time.Millisecond)
 }
 
-// endAtDeadline ends the node's own session if it was not renewed in time.
-func (s *Session) endAtDeadline() {
-	for s.ctx.Err() == nil {
-		left := time.Duration(s.until.Load()) - s.all.clock()
-		if left <= 0 {
-			cause := cmp.Or(s.all.host.currentStatus().Problem, fmt.Sprintf("no leader has renewed it within %v", s.TTL))
-			s.all.log.Warn("session was not renewed in time", "session", s.ID, "cause", cause)
-			s.all.cfg.Timeline.Add(timeline.Event{
-				Kind:  timeline.Session,
-				Text:  "it has given up its session, with its locks",
-				Cause: cause,
-			})
-			s.cancel(fmt.Errorf("%w: it was not renewed through this node within %v", outcome.ErrSessionEnded, s.TTL))
-			return
-		}
-		wakeup.Sleep(s.ctx, min(left, s.maxSleep()))
+// untilDeadline returns the time until the holder's deadline. It reads the clock first: a goroutine
+// that loses its CPU in between must not compare an old deadline with a new time.
+func (s *Session) untilDeadline() time.Duration {
+	now := s.all.clock()
+	return time.Duration(s.until.Load()) - now
+}
+
+// errNotRenewed is in the cause of a session that has reached the holder's deadline.
+var errNotRenewed = fmt.Errorf("%w: it was not renewed through this node", outcome.ErrSessionEnded)
+
+// expire ends the node's own session if it was not renewed in time.
+func (s *Session) expire() {
+	if s.untilDeadline() <= 0 {
+		s.cancel(fmt.Errorf("%w within %v", errNotRenewed, s.TTL))
 	}
+}
+
+// endAtDeadline calls expire for holders that only wait, and reports a session that has expired.
+func (s *Session) endAtDeadline() {
+	for s.expire(); s.ctx.Err() == nil; s.expire() {
+		wakeup.Sleep(s.ctx, min(s.untilDeadline(), s.maxSleep()))
+	}
+	if !errors.Is(context.Cause(s.ctx), errNotRenewed) {
+		return
+	}
+
+	cause := cmp.Or(s.all.host.currentStatus().Problem, fmt.Sprintf("no leader has renewed it within %v", s.TTL))
+	s.all.log.Warn("session was not renewed in time", "session", s.ID, "cause", cause)
+	s.all.cfg.Timeline.Add(timeline.Event{
+		Kind:  timeline.Session,
+		Text:  "it has given up its session, with its locks",
+		Cause: cause,
+	})
 }
 
 // End ends the session: first its Context, then what belongs to it. It blocks as Propose does and
@@ -233,6 +254,7 @@ func (all *sessions) openSession(ctx context.Context) (*Session, error) {
 	}
 
 	s := all.newSession(id, all.cfg.SessionTTL)
+	s.holder = leasectx.New(s.ctx, s.expire)
 	if s.renewed(requested); s.Left() < s.TTL/2 {
 		// The command has waited, and the leader counts only from its commit. Nothing is held yet.
 		renewing, cancel := context.WithTimeout(ctx, s.TTL)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -146,7 +147,7 @@ func (m *Manager) newSlot(ctx, lease context.Context, session replica.Session, r
 		entered:  make(chan struct{}),
 		ended:    make(chan struct{}),
 	}
-	slot.ctx, slot.cancel = context.WithCancelCause(&valuesOf{lease, context.WithoutCancel(ctx)})
+	slot.ctx, slot.cancel = leasectx.WithCancelCause(&valuesOf{lease, context.WithoutCancel(ctx)})
 
 	if m.isPrivate(ctx, r) {
 		slot.commands, slot.runner = m.node.replica.Context(), m.node

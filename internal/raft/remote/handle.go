@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -87,7 +88,7 @@ func (h *Handle) awaitLease(ctx context.Context, session replica.Session) (conte
 		}
 
 		if err := l.check(); err != errLapsed {
-			return l.ctx, err
+			return leasectx.New(l.ctx, l.expire), err
 		}
 	}
 }

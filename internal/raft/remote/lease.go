@@ -86,12 +86,16 @@ func (l *lease) grace() time.Duration { return min(maxGrace, l.session.TTL/5) }
 // minPause is the least time between two questions to the leader.
 func (l *lease) minPause() time.Duration { return min(l.session.TTL/50, maxGrace/2) }
 
-// check returns why the handle cannot rely on the lease, or nil. Call it when the lease is ready or
-// has ended. It reads the clock, because timers are late after a pause.
-func (l *lease) check() error {
-	if l.ctx.Err() == nil && l.left() <= 0 {
+// expire ends the lease if it has reached its deadline. Call it when the lease is ready or has ended.
+func (l *lease) expire() {
+	if l.left() <= 0 {
 		l.cancel(errLapsed)
 	}
+}
+
+// check calls expire, and returns why the handle cannot rely on the lease, or nil.
+func (l *lease) check() error {
+	l.expire()
 	return context.Cause(l.ctx)
 }
 
