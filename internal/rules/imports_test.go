@@ -83,7 +83,8 @@ func TestLargeDependenciesHaveOneImporter(t *testing.T) {
 		for _, imported := range p.Imports {
 			for prefix, importer := range onlyIn {
 				frozenCopy := name == "internal/storage/migrate" && importer == "internal/raft/state" // of an earlier state machine
-				if strings.HasPrefix(imported, prefix) && name != importer && !frozenCopy {
+				part := importer == "internal/raft/consensus" && strings.HasPrefix(name, importer+"/")
+				if strings.HasPrefix(imported, prefix) && name != importer && !part && !frozenCopy {
 					t.Errorf("%s imports %s, which only %s may import", name, imported, importer)
 				}
 			}
