@@ -161,15 +161,14 @@ test-newest:
 check: lint test
 
 # Clusters in virtual time with random faults, and with random procedures of an operator: the seeds
-# that follow the eight of "make test-all", and two with the race detector.
-SIMULATE = $(RUN) in . $(KEEP) -timeout 55m
+# that follow those of "make test-all". They repeat exactly, which the first ones check. Two more
+# run with Go's own scheduler and the race detector.
+REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
 faults: tools
 	@mkdir -p bin
-	$(SIMULATE) ./tests/cluster -run 'TestRandomFaults$$' -faults.from 9 -faults.seeds 92
-	$(SIMULATE) ./tests/cluster -run TestRandomFaultsWithShards -faults.from 9 -faults.seeds 22
-	$(SIMULATE) ./tests/cluster -run TestRandomFaultsWithRequests -faults.from 3 -faults.seeds 24
-	$(SIMULATE) ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
-	$(SIMULATE) ./tests/operator -run 'TestOperator$$' -operator.from 9 -operator.seeds 92
+	$(REPEAT) -twice faults:9-10 shards:9-10 requests:3 operator:9-12
+	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 operator:13-100
+	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
 .PHONY: models
@@ -179,10 +178,8 @@ models: tools
 # Takes an hour or two. A failed test prints the command that repeats its seed.
 soak: tools
 	@mkdir -p bin
-	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run 'TestRandomFaults$$' -faults.seeds $(SEEDS) -faults.from $(FROM)
-	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run TestRandomFaultsWithShards -faults.seeds $(SEEDS) -faults.from $(FROM)
-	$(GO) test ./tests/cluster -count=1 $(KEEP) -timeout 4h -run TestRandomFaultsWithRequests -faults.seeds $(SEEDS) -faults.from $(FROM)
-	$(GO) test ./tests/operator -count=1 $(KEEP) -timeout 4h -run 'TestOperator$$' -operator.seeds $(SEEDS) -operator.from $(FROM)
+	all=$(FROM)-$$(($(FROM) + $(SEEDS) - 1)) quarter=$(FROM)-$$(($(FROM) + ($(SEEDS) - 1) / 4)) && \
+		$(REPEAT) faults:$$all shards:$$all requests:$$quarter operator:$$all
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -run TestNothingPilesUp -piles.time 168h
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50

@@ -13,7 +13,6 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/journal"
-	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/transport"
@@ -30,10 +29,7 @@ const (
 // result, under the faults of TestRandomFaults and while workers stop and start. One worker and one
 // caller are clients. Callers also repeat earlier requests. It takes a quarter of the seeds.
 func TestRandomFaultsWithRequests(t *testing.T) {
-	long.Test(t)
-	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds+3)/4; seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomRequestFaults(t, seed) })
-	}
+	forSeeds(t, (*faultsSeeds+3)/4, randomRequestFaults)
 }
 
 func randomRequestFaults(t *testing.T, seed uint64) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
@@ -29,10 +28,7 @@ import (
 // no harm. The options are random. In the end all shards must serve and be balanced. Some fenced
 // writes go over HTTP. In half of the seeds, two of the workers are handles of one client.
 func TestRandomFaultsWithShards(t *testing.T) {
-	long.Test(t)
-	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomShardFaults(t, seed) })
-	}
+	forSeeds(t, *faultsSeeds, randomShardFaults)
 }
 
 func randomShardFaults(t *testing.T, seed uint64) {
@@ -116,7 +112,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 		s.checkJournals()
 		t.Log(s.history.Summary())
 		if err := s.history.Check(); err != nil {
-			t.Errorf("%v\nrepeat: go test ./tests/cluster -run TestRandomFaultsWithShards -faults.from %d -faults.seeds 1 -faults.log", err, seed)
+			t.Error(err)
 		}
 	})
 }

@@ -1,12 +1,15 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
+	"path"
 	"slices"
 	"sync"
 	"testing"
@@ -33,10 +36,28 @@ var (
 // Locks are held by nodes, by several handles of one client, and over HTTP.
 // Every other seed has observers, some have zones or a spare, and a few have so many learners that some are paced. make soak runs thousands of seeds.
 func TestRandomFaults(t *testing.T) {
+	forSeeds(t, *faultsSeeds, randomFaults)
+}
+
+// forSeeds runs a subtest for each of count seeds.
+func forSeeds(t *testing.T, count int, run func(*testing.T, uint64)) {
 	long.Test(t)
-	for seed := *faultsFrom; seed < *faultsFrom+uint64(*faultsSeeds); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomFaults(t, seed) })
+	for seed := *faultsFrom; seed < *faultsFrom+uint64(count); seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Cleanup(func() {
+				if t.Failed() {
+					t.Log("again with:", seedCommand(t, seed))
+				}
+			})
+			run(t, seed)
+		})
 	}
+}
+
+// seedCommand returns the command that repeats a seed: that of tests/repeat, if it has started the test.
+func seedCommand(t *testing.T, seed uint64) string {
+	plain := fmt.Sprintf("go test ./tests/cluster -artifacts -run '%s$' -faults.from %d -faults.seeds 1 -faults.log", path.Dir(t.Name()), seed)
+	return cmp.Or(os.Getenv("REPEAT_COMMAND"), plain)
 }
 
 // sizeWithSpare is the size of the random clusters in which a learner soon replaces a failed voter.
@@ -174,7 +195,7 @@ func randomFaults(t *testing.T, seed uint64) {
 		watchers.Wait()
 		checkHalfFailure(t, c, chance)
 		t.Log(h.History().Summary())
-		check.Verify(t, fmt.Sprintf("go test -run TestRandomFaults -faults.from %d -faults.seeds 1 -faults.log -artifacts ./tests/cluster", seed), h)
+		check.Verify(t, seedCommand(t, seed), h)
 	})
 }
 

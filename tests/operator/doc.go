@@ -2,8 +2,8 @@
 // tells operators to do, in random order and in virtual time, while machines crash and the network
 // fails. It knows the cluster only as an operator does: by its files, its status and its answers.
 //
-//	go test ./tests/operator -operator.seeds 1000               # seeds 1 to 1000
-//	go test ./tests/operator -operator.from 42 -operator.seeds 1 -operator.log -v
+//	go run ./tests/repeat operator:1-1000
+//	go run ./tests/repeat -v operator:42   # one seed, with all steps and logs
 //
 // A seed chooses how the cluster is set up, and a few procedures: rebuild a machine, roll out new
 // ones, restore a backup, and so on. Files on other machines are left as they are, so they become

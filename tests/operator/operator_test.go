@@ -1,9 +1,11 @@
 package operator_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -248,9 +250,10 @@ func (o *operator) begin(n uint64, name string) {
 	o.journal.begin(name)
 }
 
-// command returns the command that repeats this seed.
+// command returns the command that repeats this seed: that of tests/repeat, if it has started the test.
 func (o *operator) command() string {
-	return fmt.Sprintf("go test ./tests/operator -operator.from %d -operator.seeds 1 -operator.log -v", o.seed)
+	plain := fmt.Sprintf("go test ./tests/operator -operator.from %d -operator.seeds 1 -operator.log -v", o.seed)
+	return cmp.Or(os.Getenv("REPEAT_COMMAND"), plain)
 }
 
 // close reports a failure, and ends all processes.
