@@ -97,6 +97,14 @@ func TestBadValues(t *testing.T) {
 	}
 }
 
+func TestSmallObserversCanBeUpgraded(t *testing.T) {
+	t.Parallel()
+	all := render(t, "{observers: {image: shop}, resources: {requests: {memory: 2Gi}}}", "--is-upgrade")
+	if spec := all.pod(t, "Deployment/kith-observers").Spec; len(spec.Containers) != 1 {
+		t.Errorf("the observers have %d containers", len(spec.Containers))
+	}
+}
+
 func peersOf(t *testing.T, configMap object) *peers.Peers {
 	t.Helper()
 	list := new(peers.Peers)

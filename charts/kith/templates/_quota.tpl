@@ -41,3 +41,13 @@ size, and as much again for garbage. 128 MiB are for the process, and for the lo
 {{- end -}}
 {{- $quota -}}
 {{- end -}}
+
+{{/* kith.observerShortage says what to do if the observers request too little memory for the quota. */}}
+{{- define "kith.observerShortage" -}}
+{{- $quota := include "kith.quota" . -}}
+{{- $needed := add 64 (div (mul 3 $quota) 2) -}}
+{{- $memory := include "kith.mebibytes" (list "observers.resources.requests.memory" .Values.observers.resources.requests.memory) -}}
+{{- if lt (int64 $memory) $needed -}}
+each observer has the whole state, up to {{ $quota }}Mi: set observers.resources.requests.memory to {{ $needed }}Mi or more, or lower quota
+{{- end -}}
+{{- end -}}

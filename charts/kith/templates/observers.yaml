@@ -2,10 +2,9 @@
 {{- if $o.image }}
 {{- $name := include "kith.name" . }}
 {{- $app := printf "%s-observers" $name }}
-{{- $quota := include "kith.quota" . }}
-{{- $needed := add 64 (div (mul 3 $quota) 2) }}
-{{- if lt (include "kith.mebibytes" (list "observers.resources.requests.memory" $o.resources.requests.memory) | int64) $needed }}
-{{- fail (printf "each observer has the whole state, up to %sMi: set observers.resources.requests.memory to %dMi or more, or lower quota" $quota $needed) }}
+{{- /* Observers that run already may have a small state, so an upgrade only gets a note. */}}
+{{- if not .Release.IsUpgrade }}
+{{- with include "kith.observerShortage" . }}{{ fail . }}{{ end }}
 {{- end -}}
 apiVersion: apps/v1
 kind: Deployment
