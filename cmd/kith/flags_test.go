@@ -101,6 +101,9 @@ func TestTypedValuesOfAgent(t *testing.T) {
 	}
 
 	// The TTL ends the agent when it has accepted the other values.
+	cli(t, strings.Fields("agent --http off --session-ttl 1s --backup-dir b --backup-every 30000")...).
+		want(t, exitFailed, "30000 means 30s", "--session-ttl: 1s is not")
+
 	const line = "agent --http off --session-ttl 1s --backup-dir b --backup-every 3600000 --tag a=1,b=2 --tag A=1"
 	for _, off := range []string{"false", "0", "No", "OFF"} {
 		cliWith(t, "", map[string]string{maintenanceVariable: off}, strings.Fields(line)...).

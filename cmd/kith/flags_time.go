@@ -20,7 +20,7 @@ const timeUnits = "; in milliseconds, or with a unit: ms, s, m, h, d"
 type bareRule struct {
 	least    time.Duration // less is refused, because it would fail
 	usual    time.Duration // less gets a warning
-	destroys bool          // a mistake deletes data, so each warning is a refusal
+	destroys bool          // a mistake deletes data, so only a number that is clearly in milliseconds passes
 }
 
 // bareRules has the rules by the name of the flag. Other flags have usualRule.
@@ -46,7 +46,8 @@ func (r bareRule) check(text string) (warning string, err error) {
 	}
 
 	d := time.Duration(n) * time.Millisecond
-	roundAsSeconds := n%60 == 0 && n%500 != 0 // such as 300, 3600 and 86400
+	roundAsSeconds := n%60 == 0 && n%500 != 0         // such as 300, 3600 and 86400
+	roundAsMilliseconds := n%1000 == 0 && n%3600 != 0 // such as 5000 and 30000
 	if d >= max(r.least, r.usual) && !roundAsSeconds {
 		return "", nil
 	}
@@ -55,7 +56,7 @@ func (r bareRule) check(text string) (warning string, err error) {
 	switch {
 	case d < r.least:
 		return "", fmt.Errorf("%s, and the minimum is %v: for seconds, write %ds", meaning, r.least, n)
-	case r.destroys:
+	case r.destroys && !roundAsMilliseconds:
 		return "", fmt.Errorf("%s: write %ds, or %[2]dms if you mean that", meaning, n)
 	}
 	return fmt.Sprintf("%s: write %ds, or %[2]dms if you mean that", meaning, n), nil
