@@ -97,7 +97,7 @@ func TestLargeDependenciesHaveOneImporter(t *testing.T) {
 func TestLibraryImports(t *testing.T) {
 	for _, p := range packages(t) {
 		name, _ := directory(p.ImportPath)
-		if strings.HasPrefix(name, "cmd/") || strings.HasPrefix(name, "examples/") || name == supervise || name == "tests/run" {
+		if strings.HasPrefix(name, "cmd/") || strings.HasPrefix(name, "examples/") || name == supervise || name == "tests/run" || name == "tests/repeat" {
 			continue
 		}
 		for _, banned := range []string{"os/signal", "flag", "expvar", "unsafe"} {
