@@ -8,6 +8,9 @@ import (
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/raftnode"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -43,6 +46,25 @@ func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.P
 		return nil
 	}
 	return current
+}
+
+// peersCluster implements peerlist.Cluster.
+type peersCluster struct {
+	*raftnode.Node
+	gossip *membership.Gossip
+}
+
+// Releases implements peerlist.Cluster.
+func (c peersCluster) Releases() map[string]string {
+	var cluster *statepb.Cluster
+	_ = c.View(func(m *state.Machine) { cluster = m.Cluster() }) // without a state there are no members
+
+	releases := make(map[string]string)
+	for _, member := range cluster.GetMembers() {
+		seen, _ := c.gossip.Member(member.GetName())
+		releases[member.GetName()] = seen.Version
+	}
+	return releases
 }
 
 // newFileSearch returns the search for peers files that this node does not use.

@@ -100,6 +100,7 @@ func (l *leader) plannerInput() planner.Cluster {
 		Peers:        cluster.GetPeers(),
 		Members:      l.candidates(cluster),
 		ReplaceAfter: l.cfg.ReplaceAfter,
+		Removals:     l.machine.Removals(),
 	}
 }
 

@@ -1,10 +1,10 @@
 // Package planner decides how the leader changes Raft's configuration (S6).
 //
 // The leader moves the configuration towards the agreed peers list and the nodes that run, one
-// change at a time: nodes that are admitted become learners, then voters; voters that stop give
-// their votes to learners; members that are no longer listed leave; and the votes spread over the
-// zones. The decision is a pure function of what the leader knows, so a new leader continues where
-// the last one stopped.
+// change at a time: nodes that are admitted become learners, then voters; voters that stop, or whose
+// removal waits, give their votes to learners; members that are no longer listed leave; and the votes
+// spread over the zones. The decision is a pure function of what the leader knows, so a new leader
+// continues where the last one stopped.
 package planner
 
 import (
@@ -79,6 +79,8 @@ type Cluster struct {
 	Peers        []*statepb.Peer
 	Members      []Member
 	ReplaceAfter time.Duration // 0 or less: stuck and silent voters are never replaced
+	// Removals are the removals that wait, by the member that has announced them.
+	Removals map[string]state.Removal
 }
 
 // Next returns the next change. It does not modify c.
@@ -94,12 +96,13 @@ func IsSettled(c Cluster, id uint64) bool { return newPlanner(c).isSettled(id) }
 type planner struct {
 	Cluster
 	Plan
-	limit int // of the voters; see voterLimit
+	limit   int             // of the voters; see voterLimit
+	leaving map[string]bool // see leavingNames
 }
 
 func newPlanner(c Cluster) *planner {
 	c.Members = slices.Clone(c.Members)
-	return &planner{Cluster: c}
+	return &planner{Cluster: c, leaving: c.leavingNames()}
 }
 
 func (p *planner) wait(format string, args ...any) {
@@ -111,7 +114,9 @@ func (p *planner) plan() Plan {
 	if len(p.Peers) == 0 {
 		return p.Plan
 	}
-	slices.SortFunc(p.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.PID, b.PID), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(p.Members, func(a, b Member) int {
+		return cmp.Or(falseFirst(p.isLeaving(a), p.isLeaving(b)), cmp.Compare(a.PID, b.PID), cmp.Compare(a.ID, b.ID))
+	})
 	stay, leave := p.divide()
 	next := &state.Reconfiguration{}
 	for _, m := range stay {
@@ -213,7 +218,7 @@ func (p *planner) listedNames() []string {
 // roster sorts the members that stay by what they can do for the quorum.
 type roster struct {
 	voters  []Member
-	absent  []Member // voters that stop, or have been stuck or silent for too long
+	absent  []Member // voters that stop, yield, or have been stuck or silent for too long
 	ready   []Member // learners that can vote now
 	joining []string // names of those that can vote when they have caught up
 }
@@ -222,7 +227,7 @@ func (p *planner) roster(stay []Member) (r roster) {
 	for _, m := range stay {
 		failed := p.ReplaceAfter > 0 && m.Failing >= p.ReplaceAfter && !(m.answers() && mutation.Bug(mutation.StuckKeepsVote))
 		switch {
-		case m.Role == Voter && (m.Stopping || failed):
+		case m.Role == Voter && (m.Stopping || failed || p.yields(m)):
 			r.absent = append(r.absent, m)
 		case m.Role == Voter:
 			r.voters = append(r.voters, m)
@@ -265,7 +270,7 @@ func (p *planner) targetVoters(r roster) int {
 }
 
 // chooseVoters decides who votes. No voter that is listed and advances loses its vote unless there
-// are too many, it stops, or its zone has a majority (S6).
+// are too many, it stops, its removal waits, or its zone has a majority (S6).
 func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member) {
 	r := p.roster(stay)
 	p.limit = p.voterLimit(r)
@@ -288,7 +293,7 @@ func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member
 		r.voters = slices.Delete(r.voters, least, least+1)
 	}
 
-	if len(r.voters) == target && target == p.countVoters() {
+	if len(r.voters) == target && target == p.countVoters() && !p.swap(next, r) {
 		p.displace(next, r)
 	}
 

@@ -89,7 +89,7 @@ func (p *planner) mostNeeded(learners, voters []Member, n int) int {
 }
 
 // leastNeeded returns the index of the voter to demote, which is never the leader: a failing one,
-// else one of the zone with most votes, else one that lags, else the one with the highest PID.
+// else one of the zone with most votes, else one that lags, else the last one.
 func (p *planner) leastNeeded(voters []Member) int {
 	zones := p.hasZones()
 	others := filter(voters, func(m Member) bool { return m.ID != p.Self })
@@ -135,13 +135,18 @@ func (p *planner) displace(next *state.Reconfiguration, r roster) {
 		return
 	}
 
-	// During the change, writes need a majority of the former voters and of the next ones.
 	displaced := crowded[p.leastNeeded(crowded)]
-	if displaced.works() && count(r.voters, Member.works) <= n/2+1 {
+	if !canSpare(r.voters, displaced) {
 		p.wait("zone %s keeps its majority of the votes until more voters work", displaced.Zone)
 		return
 	}
 	next.Voters, next.Learners = append(next.Voters, successor.ID), append(next.Learners, displaced.ID)
+}
+
+// canSpare reports whether a voter may be displaced now. During the change, writes need a majority of
+// the former voters and of the next ones.
+func canSpare(voters []Member, m Member) bool {
+	return !m.works() || count(voters, Member.works) > len(voters)/2+1
 }
 
 // awaitProbation names the learner whose probation keeps n voters from becoming safe, if any does.
