@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/logqueue"
@@ -22,6 +23,7 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
+	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
@@ -70,15 +72,16 @@ type Node struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup // goroutines of the node; they end with running
 
-	health doctor.Monitor
+	health     doctor.Monitor
+	stragglers *straggler.Tracker
 
-	applying  sync.Mutex // serialises new peers lists
-	closeOnce sync.Once
-	closeErr  error
+	applying sync.Mutex  // serialises new peers lists
+	leaving  atomic.Bool // Leave or Retire was called
+	ending
 }
 
 // Context returns a context that ends when the node has ended. Its cause is [ErrClosed] after Close
-// or Leave, and [ErrNameTaken] if another node had the name first.
+// or Leave, and [ErrNameTaken] if another node had the name first. Handlers may still be running.
 func (n *Node) Context() context.Context { return n.ctx }
 
 // Name returns this node's name.

@@ -33,8 +33,13 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 // [Node.RequireForReady] are met. It writes nothing. It blocks until it has the result or ctx ends,
 // so give ctx a deadline.
 //
-// Errors: those of Ready, and [ErrNotReady], which wraps the errors of the conditions.
+// Errors: those of Ready, and [ErrNotReady], which wraps the errors of the conditions. From the
+// start of [Node.Leave], the error is [ErrClosed].
 func (n *Node) CheckReady(ctx context.Context) error {
+	if n.leaving.Load() && n.ctx.Err() == nil {
+		return &outcome.Error{Op: "check readiness", Outcome: NotDone, Err: ErrClosed, Hint: "this node is leaving; ask another one"}
+	}
+
 	reasons, err := n.health.CheckReady(ctx, n.Ready)
 	if err != nil {
 		return err

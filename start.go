@@ -25,6 +25,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -72,6 +73,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Problems != nil {
 		n.AddProblems(cfg.Problems)
 	}
+	n.stragglers = straggler.New(n.log, max(straggler.MinPatience, cfg.DrainTimeout))
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	n.running, n.stop = context.WithCancel(n.ctx)
 
@@ -199,6 +201,7 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 	n.broadcasts = broadcast.New(n.Members, n.log)
 	n.kv = n.newStore(n.raft)
 	n.queues = queue.New(n.raft, n.Name())
+	n.queues.ReportTo(n.stragglers)
 	n.handles = remote.NewHandles(n.queues)
 	n.backups = n.newBackups()
 	n.services = services.NewOwner(n.queues, n.log, n.AddProblems)
@@ -235,7 +238,7 @@ func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
 		Timeline:         n.timeline,
 		ElectionTimeout:  n.cfg.ElectionTimeout,
 		SessionTTL:       n.cfg.SessionTTL,
-		SessionGrace:     min(maxSessionGrace, n.cfg.SessionTTL/8),
+		SessionGrace:     n.sessionGrace(),
 		NoCrashDetection: n.cfg.NoCrashDetection,
 		ReplaceAfter:     n.cfg.ReplaceAfter,
 		Zone:             members.Zone,

@@ -23,6 +23,10 @@ const (
 // return soon after that. The group keeps the position until fn has returned, if the session lasts that long. [MemberOf] returns the
 // member from the context, for example for kv.IfHeld.
 //
+// Node.Leave also ends that context, and keeps the position until fn has returned, within the node's
+// DrainTimeout. A function that runs on for ten seconds, and longer than that timeout, is reported
+// as the finding work-not-stopped.
+//
 // If the position is lost while fn runs, because the session ended or because of Revoke, Lead waits until fn returns, whatever it
 // returns, and begins again. It never runs fn twice at the same time. While the node has lost its state or is removed from the cluster,
 // Lead waits until it is a member again.
@@ -70,6 +74,8 @@ func (g *Group) Lead(ctx context.Context, n int, fn func(context.Context) error,
 				backoff.Reset()
 			}
 		}
+
+		g.queues.AwaitStop(ctx) // the program may exit when Lead returns, and other work is still finishing
 		if ctx.Err() != nil {
 			return fail(context.Cause(ctx))
 		}
@@ -110,6 +116,12 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 		run, stop = context.WithDeadline(run, deadline)
 		defer stop()
 	}
+
+	defer m.slot.BeginFunction(run)()
+	if m.Context().Err() != nil { // the node is leaving
+		return false, errPositionLost
+	}
+
 	err = fn(leasectx.Inherit(run))
 	if cause := context.Cause(m.Context()); cause == nil || cause == ErrLeft { // fn may call Leave
 		return true, err

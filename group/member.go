@@ -88,10 +88,7 @@ func (m *Member) Position() int {
 
 // Leading reports whether the member is among the first n and its context has not ended, as far as this node knows. It does not
 // block. To be certain at the moment of a write, use kv.IfHeld.
-func (m *Member) Leading(n int) bool {
-	position, holds := m.slot.Position()
-	return holds && position < n && m.Context().Err() == nil
-}
+func (m *Member) Leading(n int) bool { return m.slot.IsAmong(n) }
 
 // Wait blocks until the member is among the first n, or until ctx or the member's context ends; then the error contains the
 // cause. The member stays in the group in any case. With [ByPID], n is at most the number of leaders.

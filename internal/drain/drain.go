@@ -1,5 +1,5 @@
-// Package drain lets the servers around a node use its drain timeout. Their Node interfaces are
-// public, and so cannot gain a method.
+// Package drain has the time limits of a stop. It also lets the servers around a node use its drain
+// timeout: their Node interfaces are public, and so cannot gain a method.
 package drain
 
 import (

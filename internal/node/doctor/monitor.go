@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/raftnode"
+	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
@@ -43,7 +44,8 @@ type Node struct {
 	Shards   interface {
 		TroubledSets() ([]shard.Status, error)
 	}
-	Backups *autobackup.Scheduler
+	Backups    *autobackup.Scheduler
+	Stragglers *straggler.Tracker
 
 	Ended      func() error // returns nil until the node begins to close
 	PeersLists func() (own, agreed, inForce *peers.Peers)

@@ -147,7 +147,7 @@ func (m *Manager) newSlot(ctx, lease context.Context, session replica.Session, r
 		entered:  make(chan struct{}),
 		ended:    make(chan struct{}),
 	}
-	slot.ctx, slot.cancel = leasectx.WithCancelCause(&valuesOf{lease, context.WithoutCancel(ctx)})
+	slot.ctx, slot.cancel = leasectx.WithCancelCause(&valuesOf{lease, context.WithoutCancel(ctx), slot})
 
 	if m.isPrivate(ctx, r) {
 		slot.commands, slot.runner = m.node.replica.Context(), m.node
@@ -185,7 +185,7 @@ func (m *Manager) tryAdd(slot *Slot) (other *Slot, err error) {
 	defer m.mu.Unlock()
 
 	switch {
-	case m.closed:
+	case m.closed || m.stop.all.Load():
 		return nil, outcome.ErrClosed
 	case slot.name.member == "":
 		m.unnamed++

@@ -21,6 +21,7 @@ type Manager struct {
 	pending chan struct{}  // has an element for each command in progress
 	wg      sync.WaitGroup // of background goroutines
 	session atomic.Uint64  // of the last slot
+	stop    stopState
 
 	lease       LeaseFunc
 	node        *Manager // runs the commands that outlast a handle; nil for other managers
@@ -51,7 +52,7 @@ func New(r replica.Replica, name string) *Manager { return NewSharing(r, name, N
 
 // NewSharing is New for a Manager that shares watches with others of the same node.
 func NewSharing(r replica.Replica, name string, watches *Watches) *Manager {
-	return &Manager{
+	m := &Manager{
 		replica: r,
 		name:    name,
 		watches: watches,
@@ -59,6 +60,8 @@ func NewSharing(r replica.Replica, name string, watches *Watches) *Manager {
 		lease:   SessionLease,
 		named:   make(map[slotName]*Slot),
 	}
+	m.stop.over, m.stop.finish = context.WithCancel(context.Background())
+	return m
 }
 
 // Close waits until everything in the background has ended. End Replica.Context first.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
@@ -40,7 +41,11 @@ type Slot struct {
 	ended    chan struct{}
 	leaveErr error
 
+	granted     atomic.Bool // the owner has learned that it may work
+	hasFunction atomic.Bool // see BeginFunction
+
 	// Guarded by watch.mu.
+	obeyed   func() // ends the report of a revocation; nil before one
 	leaving  bool
 	gone     bool   // from the queue
 	look     uint64 // the last one that found the slot
@@ -55,14 +60,18 @@ type wait struct {
 	done chan struct{} // closed when the slot holds and is among the first n
 }
 
-// valuesOf is a context with the values of another one.
+// valuesOf is the parent of a slot's context: its lease, with the values of another context.
 type valuesOf struct {
 	context.Context
 	values context.Context
+	slot   *Slot
 }
 
 // Value asks the embedded context first, so that package context recognizes it and ends children synchronously.
 func (c *valuesOf) Value(key any) any {
+	if key == (slotKey{}) {
+		return c.slot
+	}
 	if v := c.Context.Value(key); v != nil {
 		return v
 	}
@@ -79,7 +88,7 @@ func (s *Slot) Member() string { return s.name.member }
 func (s *Slot) Session() uint64 { return s.session.ID }
 
 // Context ends when the owner can no longer rely on the slot. The cause is ErrLeft, ErrRevoked, ErrLost or that of the
-// lease's context. It has the values of Enter's context.
+// lease's context, and ErrSessionEnded in an orderly stop. It has the values of Enter's context.
 func (s *Slot) Context() context.Context { return s.ctx }
 
 func (s *Slot) queue() *statepb.QueueName {
@@ -100,6 +109,16 @@ func (s *Slot) Position() (position int, holds bool) {
 		return -1, false
 	}
 	return position, holds
+}
+
+// IsAmong reports whether the slot holds, is among the first n, and has a context that is alive.
+func (s *Slot) IsAmong(n int) bool {
+	if position, holds := s.Position(); !holds || position >= n {
+		return false
+	}
+
+	s.granted.Store(true)
+	return s.ctx.Err() == nil
 }
 
 // Await blocks until the slot holds and is among the first n, or until ctx or the slot's context ends. It returns the
@@ -183,7 +202,7 @@ func (s *Slot) beginLeaving() bool {
 	defer s.watch.mu.Unlock()
 
 	first := !s.leaving
-	s.leaving = true
+	s.setLeaving()
 	return first
 }
 
@@ -251,6 +270,9 @@ func (s *Slot) enter(cmd *statepb.Enter) {
 	case s.err == nil && s.result.Code == statepb.Result_OK:
 		s.token = s.result.Token
 		s.watch.add(s)
+		if s.manager.stop.all.Load() { // StopAll may have missed the slot
+			s.cancel(outcome.ErrSessionEnded)
+		}
 	case s.err != nil && unknown:
 		defer s.Abandon()
 	default:

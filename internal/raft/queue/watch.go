@@ -9,13 +9,15 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/straggler"
 )
 
 // Watches follow the queues in which the managers of a node have slots. Managers that share them
 // follow each queue once, so the cost of a change does not grow with the number of managers. Use
 // NewWatches to create them. They are safe for concurrent use.
 type Watches struct {
-	replica replica.Replica
+	replica    replica.Replica
+	stragglers *straggler.Tracker // see Manager.ReportTo
 
 	mu     sync.Mutex // guards queues, and the users of each watch
 	queues map[queueName]*watch
@@ -106,7 +108,7 @@ func (w *watch) look() {
 	})
 
 	for _, s := range l.revoked {
-		s.cancel(ErrRevoked)
+		s.revoke()
 	}
 	for _, s := range l.gone {
 		s.cancel(s.cause)
@@ -174,7 +176,7 @@ func (w *watch) missing(m *state.Machine, token uint64, l *losses) {
 	w.compared++
 	for _, s := range w.slots[token] {
 		if !s.leaving {
-			s.leaving = true
+			s.setLeaving()
 			l.gone = append(l.gone, goneSlot{s, s.lossCause(m)})
 		}
 	}
@@ -185,6 +187,7 @@ func (w *watch) grant(s *Slot) {
 	s.waits = slices.DeleteFunc(s.waits, func(wait *wait) bool {
 		granted := s.holds && s.position < wait.n
 		if granted && !(mutation.Bug(mutation.WaiterForgotten) && w.looks%8 == 0) {
+			s.granted.Store(true)
 			close(wait.done)
 		}
 		return granted

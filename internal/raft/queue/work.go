@@ -1,0 +1,80 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/straggler"
+)
+
+// ReportTo makes m, and the managers that share its watches, report work that does not stop. Call it
+// before the first slot is taken.
+func (m *Manager) ReportTo(stragglers *straggler.Tracker) { m.watches.stragglers = stragglers }
+
+// BeginFunction notes that kith calls a function of the program for this slot, and gives the slot up
+// after that. The function is reported if it runs long after ctx has ended. Call returned once, when
+// it has returned. After [Manager.StopFunctions], the slot's context ends at once.
+func (s *Slot) BeginFunction(ctx context.Context) (returned func()) {
+	s.hasFunction.Store(true)
+	if s.manager.stop.functions.Load() {
+		s.cancel(outcome.ErrSessionEnded)
+	}
+
+	told := make(chan func(), 1)
+	forget := context.AfterFunc(ctx, func() {
+		defer close(told)
+		if cause := context.Cause(ctx); cause != ErrLeft { // else the function has left by itself
+			told <- s.manager.watches.stragglers.Add(s.describeWork(), cause)
+		}
+	})
+	return func() {
+		if forget() {
+			return
+		}
+		if stopped, ok := <-told; ok {
+			stopped()
+		}
+	}
+}
+
+// revoke asks the owner to give the slot up, and reports an owner that does not.
+func (s *Slot) revoke() {
+	s.cancel(ErrRevoked)
+	if s.hasFunction.Load() || strings.HasPrefix(s.name.name, state.ShardPrefix) {
+		return // kith gives these up, after the functions that BeginFunction follows
+	}
+
+	s.watch.mu.Lock()
+	defer s.watch.mu.Unlock()
+	if !s.leaving && s.obeyed == nil {
+		s.obeyed = s.manager.watches.stragglers.Add(s.describeWork(), ErrRevoked)
+	}
+}
+
+// setLeaving notes that the owner has given the slot up, or has lost it. watch.mu is held.
+func (s *Slot) setLeaving() {
+	s.leaving = true
+	if s.obeyed != nil {
+		s.obeyed()
+	}
+}
+
+// describeWork names what the program does with the slot. All shards of a set have the same name.
+func (s *Slot) describeWork() string {
+	name, ofShards := strings.CutPrefix(s.name.name, state.ShardPrefix)
+	isLock := s.name.kind == statepb.QueueName_LOCK
+
+	switch {
+	case ofShards && s.hasFunction.Load() && isLock:
+		return fmt.Sprintf("a shard of %q", name[:strings.LastIndexByte(name, '/')])
+	case isLock:
+		return fmt.Sprintf("the holder of lock %q", s.name.name)
+	case s.hasFunction.Load():
+		return fmt.Sprintf("the leader of group %q", s.name.name)
+	}
+	return fmt.Sprintf("a member of group %q", s.name.name)
+}
