@@ -193,7 +193,7 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 	if n.raft, err = raftnode.New(n.ctx, n.raftConfig(joined, clusterID)); err != nil {
 		return err
 	}
-	if n.edits, err = peerlist.NewReconciler(n.raft, n.host.FS, n.dir, n.log, n.apply); err != nil {
+	if n.edits, err = peerlist.NewReconciler(peersCluster{n.raft, n.gossip}, n.host.FS, n.dir, n.log, n.apply); err != nil {
 		return err
 	}
 
