@@ -18,10 +18,11 @@ import (
 )
 
 // The next waiter gets a lock within milliseconds when the holder's node leaves or crashes, after an election if
-// that node led (S12, S15). Without crash detection a crash takes the TTL.
+// that node led (S12, S15). Without crash detection a crash takes the TTL. These holders never release,
+// so a node that leaves gives them the whole grace first; TestStopWaitsForHolders has some that do.
 func TestLockHandover(t *testing.T) {
 	long.Test(t)
-	const ttl = kith.DefaultSessionTTL
+	const ttl, grace = kith.DefaultSessionTTL, 500 * time.Millisecond
 	for _, tc := range []struct {
 		holder, end string
 		ignore      bool
@@ -32,8 +33,8 @@ func TestLockHandover(t *testing.T) {
 		{"follower", "closed", false, 0, 30 * time.Millisecond},
 		{"follower", "killed", true, ttl * 4 / 5, ttl * 5 / 4},
 		{"leader", "killed", true, ttl * 4 / 5, ttl * 6 / 4},
-		{"follower", "leaves", true, 0, 30 * time.Millisecond},
-		{"leader", "leaves", true, 0, 30 * time.Millisecond},
+		{"follower", "leaves", true, grace, grace + 30*time.Millisecond},
+		{"leader", "leaves", true, grace, grace + 30*time.Millisecond},
 	} {
 		t.Run(fmt.Sprint(tc.holder, " ", tc.end, " ", tc.ignore), func(t *testing.T) {
 			opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) { cfg.NoCrashDetection = tc.ignore }}
