@@ -145,7 +145,8 @@ func (n *Node) SetPeers(ctx context.Context, list *peers.Peers) error {
 // EditPeers changes the peers list of the whole cluster, on any node. It calls edit with a copy of
 // the agreed list, again if another edit was faster, and blocks until a majority of the voters has
 // agreed on the result, or ctx ends. edit must not call this node. If the list comes from a server,
-// make the same change there: the cluster returns to the server's list after about two minutes.
+// make the same change there: the cluster returns to the server's list after about two minutes,
+// but keeps added peers while they run.
 //
 // Errors, after which the list is as before: that of edit, a *peers.InvalidError with all faults of
 // its result, and those of [Node.Ready]. An error whose outcome is [Unknown] means that the edit

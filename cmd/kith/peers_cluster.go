@@ -210,6 +210,7 @@ func (a *app) editCluster(ctx context.Context, agent *localAgent, edit func(*pee
 func (a *app) noteCluster(agent *localAgent, size *clusterSize) {
 	a.note("%s", size)
 	if server := agent.status.Sync; server != nil {
-		a.note("make the same change at %s: the cluster returns to that list after about two minutes", server.URL)
+		a.note("make the same change at %s: the cluster returns to that list after about two minutes, "+
+			"but keeps added peers while they run", server.URL)
 	}
 }

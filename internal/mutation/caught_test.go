@@ -43,6 +43,7 @@ var detections = []struct {
 	{DiffAgreed, "./internal/node/peerlist", "^TestOldFileChangesNothing$", nil},
 	{TrustOneAnswer, "./tests/cluster", "^TestWrongAnswersCostNothing$/^one_answer$", nil},
 	{RemoveMajority, "./tests/cluster", "^TestListWithoutMostVoters$/^corrected$", nil},
+	{ForgetFormerVoters, "./tests/cluster", "^TestSwapLetsNoWrongFileApply$", nil},
 	{WaiterForgotten, "./tests/cluster", "^TestRandomFaults$", untilCaught},
 	{ShardTrustPlan, "./tests/cluster", "^TestRandomFaultsWithShards$", untilCaught},
 	{ShardOutlivesSession, "./tests/cluster", "^TestRandomFaultsWithShards$", untilCaught},

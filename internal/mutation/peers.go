@@ -8,4 +8,6 @@ const (
 	TrustOneAnswer Kind = "trust-one-answer"
 	// RemoveMajority applies a list that removes most of the running voters at once.
 	RemoveMajority Kind = "remove-majority"
+	// ForgetFormerVoters checks a list only against the voters after a swap.
+	ForgetFormerVoters Kind = "forget-former-voters"
 )

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/peers"
 )
@@ -36,6 +37,17 @@ type Cluster interface {
 	ProposePeers(ctx context.Context, list *peers.Peers, revision uint64) error
 	// WatchPeers returns a channel that receives a value after each change of the list, and when this node becomes a member.
 	WatchPeers() (changed <-chan uint64, cancel func())
+
+	// Releases returns the release of each member by name, "" if gossip does not know it.
+	Releases() map[string]string
+	// Removals returns the removals that nodes have announced, by node.
+	Removals() map[string]state.Removal
+	// SetRemoval stores a node's announcement. It blocks until the result is known, or ctx ends.
+	SetRemoval(ctx context.Context, node string, r state.Removal) error
+	// DeleteRemoval deletes a node's announcement, and blocks as SetRemoval does.
+	DeleteRemoval(ctx context.Context, node string) error
+	// OnRemoval calls fn after each change of this node's announcement. fn must not block.
+	OnRemoval(fn func()) (cancel func())
 }
 
 // Reconciler determines the current list: the one that the cluster has agreed on, with the changes
@@ -64,12 +76,14 @@ type Reconciler struct {
 	proposed  *peers.Peers // see Base
 	revision  uint64       // see Base
 	saved     *peers.Peers // Base.Agreed
+	served    []string     // Base.Served
 	agreed    *peers.Peers // the latest that this process has seen
 	edited    *peers.Peers
 	conflicts []Conflict
 	undone    []Conflict          // until the file or the agreed list has another entry
 	compared  comparison          // of the server's answers
 	opinions  map[string]*Opinion // see facts; nil while none are needed
+	counted   []string            // see facts
 	waiting   Waiting
 }
 
@@ -87,11 +101,20 @@ func NewReconciler(cluster Cluster, fs disk.FS, dir string, log *slog.Logger, ap
 		return nil, err
 	}
 	r.base, r.writing, r.proposed, r.revision, r.saved = base.Read, base.Writing, base.Proposed, base.Revision, base.Agreed
+	r.served = base.Served
 	return r, nil
 }
 
 // Describe names this node and the server of its list, which may be nil. It must be called before the first Edit.
-func (r *Reconciler) Describe(name string, server *peers.Syncer) { r.name, r.server = name, server }
+func (r *Reconciler) Describe(name string, server *peers.Syncer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.name, r.server = name, server
+	if server != nil { // Base.Read is the last answer, also of a release without Base.Served
+		r.compared.served = sortedSet(r.served, namesOf(r.base))
+	}
+}
 
 // Edit takes the present content of this node's peers file. Its edits apply on this node at once, and in the cluster when
 // Run has proposed them. The first call blocks for the disk.
@@ -215,7 +238,7 @@ func (r *Reconciler) expireUndone() {
 // save writes other content of the file, at the present revision.
 func (r *Reconciler) save(base Base) error {
 	r.mu.Lock()
-	base.Agreed, base.Revision = r.saved, r.revision
+	base.Agreed, base.Revision, base.Served = r.saved, r.revision, r.served
 	r.mu.Unlock()
 	return r.write(base)
 }

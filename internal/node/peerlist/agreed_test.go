@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/peers"
 )
@@ -58,6 +59,16 @@ func (c *fakeCluster) ProposePeers(_ context.Context, list *peers.Peers, revisio
 }
 
 func (c *fakeCluster) WatchPeers() (<-chan uint64, func()) { return nil, func() {} }
+
+func (c *fakeCluster) Releases() map[string]string { return nil }
+
+func (c *fakeCluster) Removals() map[string]state.Removal { return nil }
+
+func (c *fakeCluster) SetRemoval(context.Context, string, state.Removal) error { return nil }
+
+func (c *fakeCluster) DeleteRemoval(context.Context, string) error { return nil }
+
+func (c *fakeCluster) OnRemoval(func()) func() { return func() {} }
 
 // follower is a node that writes the agreed list to its file.
 type follower struct {

@@ -27,6 +27,8 @@ type Base struct {
 	// then, or the last one that had this node. Release 0.3.0 ignores and drops both.
 	Agreed   *peers.Peers `json:"agreed,omitempty"`
 	Revision uint64       `json:"revision,omitempty"`
+	// Served are the peers that a server has listed; see comparison. Releases before 0.7.0 ignore and drop it.
+	Served []string `json:"served,omitempty"`
 }
 
 // LoadBase returns the base in a state directory, the zero one if there is none.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -23,6 +24,11 @@ type facts struct {
 	alive  map[string]bool // by gossip
 	// opinions has the nodes that were asked, with nil for those that have not answered.
 	opinions map[string]*Opinion
+
+	releases  map[string]string        // see Cluster.Releases
+	announced map[string]state.Removal // see Cluster.Removals
+	// counted are the voters of this node's announcement, which the cluster may lack.
+	counted []string
 }
 
 // decision is the part of a wanted list that applies now.
@@ -35,6 +41,12 @@ type decision struct {
 	blocked string
 	// ask are the nodes whose opinions can change the decision.
 	ask []string
+
+	// leaving are the waiting entries that the list removes, and announcement moves their votes.
+	leaving      []string
+	announcement state.Removal
+	// extra are the running peers that stay although the server has never listed them.
+	extra []string
 }
 
 // decide applies the rules that protect a running cluster from a wrong list, of any source (S18):
@@ -42,6 +54,7 @@ type decision struct {
 //   - A list that removes most of the voters removes nothing while one of them runs and has its
 //     entry in its own list.
 //   - A server removes a node that runs when the omission has lasted, on all voters that it answers.
+//   - A peer that the server has never listed stays until it has been down for as long.
 //   - Other differences of a server apply when they are due; see difference.due.
 func decide(f facts) decision {
 	var d decision
@@ -51,33 +64,61 @@ func decide(f facts) decision {
 		}
 	}
 
-	removed := f.removed()
-	held, blocked := f.heldRemovals(removed)
-	d.waiting, d.blocked = sortedSet(d.waiting, held), blocked
-	if len(held) > 0 || len(removed) > 0 && f.opinions != nil {
-		d.ask = sortedSet(f.voters, filter(removed, func(name string) bool { return !f.alive[name] }))
+	omitted := f.removed()
+	kept := filter(omitted, f.keeps)
+	removed := without(omitted, kept)
+	d.extra = filter(kept, func(name string) bool { return f.alive[name] && f.server[name].answers > 0 })
+	d.leaving, d.blocked = f.heldRemovals(removed)
+	d.waiting = sortedSet(d.waiting, d.leaving, kept)
+	d.announcement = f.announcement(d.leaving)
+
+	if len(d.leaving) > 0 || len(removed) > 0 && f.opinions != nil || slices.ContainsFunc(kept, f.doubts) {
+		down := filter(omitted, func(name string) bool { return !f.alive[name] })
+		d.ask = sortedSet(f.allVoters(), down, f.unknownReleases())
 	}
 
 	// The other changes may need those that wait, as when an entry takes the PID of a removed one.
-	if d.list = withCount(withEntriesOf(f.wanted, f.agreed, d.waiting)); d.list.Validate() != nil {
+	d.list = withCount(withEntriesOf(f.wanted, f.agreed, d.waiting))
+	if err := d.list.Validate(); err != nil {
+		if d.blocked == "" && len(d.extra) > 0 && withEntriesOf(d.list, f.wanted, d.extra).Validate() == nil {
+			d.blocked = fmt.Sprintf("the server's list collides with a running node that it lacks (%s): %v; "+
+				"correct the list, or remove that node with `kith peers remove`", phrase.List(d.extra), err)
+		}
 		d.list, d.waiting = f.agreed, differing(entries(f.agreed), entries(f.wanted))
 	}
 	return d
 }
 
+// keeps reports whether an omitted peer stays because a join or a command has added it.
+func (f facts) keeps(name string) bool {
+	diff := f.server[name]
+	return diff.extra && (f.mayRun(name) || !diff.longDown())
+}
+
+// doubts reports whether opinions can end the stay of such a peer: other nodes may have seen the
+// server list it, or it may have stopped.
+func (f facts) doubts(name string) bool {
+	diff := f.server[name]
+	return diff.answers > 0 && !diff.lasts() || diff.longDown()
+}
+
 // heldRemovals returns the removals that must wait, and decision.blocked.
 func (f facts) heldRemovals(removed []string) (held []string, blocked string) {
-	running := filter(removed, f.mayRun)
-	if objecting := f.objectingVoters(removed, running); len(objecting) > 0 {
-		return removed, fmt.Sprintf("it removes most of the voters, and waits for %s to stop or to get such a list too: "+
-			"correct the list, or confirm it with `kith peers keep %s`", phrase.List(objecting), strings.Join(namesOf(f.wanted), " "))
+	var objecting []string
+	for _, voters := range f.electorates() {
+		objecting = sortedSet(objecting, f.objectingVoters(voters, removed))
+	}
+	if len(objecting) > 0 {
+		return removed, fmt.Sprintf("it removes most of the voters, and waits for %s to agree: "+
+			"correct the list, or confirm it with `kith peers keep %s`", phrase.List(objecting), strings.Join(f.remaining(removed), " "))
 	}
 	if f.server == nil || mutation.Bug(mutation.TrustOneAnswer) {
 		return nil, ""
 	}
 
-	for _, name := range running {
-		dissenting := filter(f.voters, func(voter string) bool { return f.opinions[voter].serverLists(name) })
+	voters := f.allVoters()
+	for _, name := range filter(removed, f.mayRun) {
+		dissenting := filter(voters, func(voter string) bool { return f.opinions[voter].serverLists(name) })
 		if f.server[name].lasts() && f.opinions != nil && len(dissenting) == 0 {
 			continue
 		}
@@ -91,12 +132,19 @@ func (f facts) heldRemovals(removed []string) (held []string, blocked string) {
 	return held, blocked
 }
 
+// remaining returns the peers that stay: those of the wanted list, and the omitted ones that are not removed.
+func (f facts) remaining(removed []string) []string {
+	return append(namesOf(f.wanted), without(f.removed(), removed)...)
+}
+
 // objectingVoters returns the removed voters that run and have not agreed, if the list removes most
-// of the voters, or most of those that run.
-func (f facts) objectingVoters(removed, running []string) []string {
+// of these voters, or most of those that run.
+func (f facts) objectingVoters(voters, removed []string) []string {
+	running, listed := filter(removed, f.mayRun), ByName(f.agreed)
+
 	var lost, runs, runsAndLost int
 	var objecting []string
-	for _, voter := range f.voters {
+	for _, voter := range voters {
 		switch {
 		case slices.Contains(running, voter):
 			lost, runs, runsAndLost = lost+1, runs+1, runsAndLost+1
@@ -107,10 +155,12 @@ func (f facts) objectingVoters(removed, running []string) []string {
 			lost++
 		case f.alive[voter] || f.opinions[voter] != nil:
 			runs++
+		case listed[voter] == nil && !slices.Contains(f.voters, voter): // it stands for its successor
+			runs++
 		}
 	}
 
-	if 2*lost <= len(f.voters) && 2*runsAndLost <= runs || mutation.Bug(mutation.RemoveMajority) {
+	if 2*lost <= len(voters) && 2*runsAndLost <= runs || mutation.Bug(mutation.RemoveMajority) {
 		return nil
 	}
 	return objecting
@@ -165,6 +215,10 @@ func filter(names []string, keep func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !keep(name) })
 }
 
-func sortedSet(a, b []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+func without(names, others []string) []string {
+	return filter(names, func(name string) bool { return !slices.Contains(others, name) })
+}
+
+func sortedSet(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
 }

@@ -10,15 +10,18 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/peers"
 )
 
 // TestDecide runs the scripts in testdata/decide. Lists are in the notation of listOf.
 //
-//	cluster voters=(NAME,...)    begins with the list below; all its nodes run
+//	cluster voters=(NAME,...) [former=(NAME,...)]
+//	                             begins with the list below; all its nodes run. Another node has
+//	                             announced the former voters
 //	agreed [after=D]             the cluster gets the list below from elsewhere, D after the server
 //	                             has repeated its list, which wakes no node
-//	node NAME [failed] [silent] [server] [omits=(NAME,...)]
+//	node NAME [failed] [silent] [server] [omits=(NAME,...)] [release=VERSION]
 //	                             what gossip says about a node, and its opinion
 //	file                         edits lead to the list below
 //	answer [times=N] [every=D]   the server sends the list below, by default once, after 15 s
@@ -40,9 +43,13 @@ func (s *decideScript) run(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "cluster":
 		*s = decideScript{facts: facts{agreed: list, alive: map[string]bool{}, opinions: map[string]*Opinion{}}}
-		s.voters = values(d, "voters")
+		s.now = time.Unix(0, 0)
+		s.voters, s.releases, s.compared.served = values(d, "voters"), map[string]string{}, namesOf(list)
+		if d.HasArg("former") {
+			s.announced = map[string]state.Removal{"other": {Voters: values(d, "former")}}
+		}
 		for _, name := range namesOf(list) {
-			s.alive[name], s.opinions[name] = true, new(Opinion)
+			s.alive[name], s.opinions[name], s.releases[name] = true, new(Opinion), "0.10.0"
 		}
 	case "agreed":
 		s.agreed = list
@@ -58,6 +65,9 @@ func (s *decideScript) run(t *testing.T, d *datadriven.TestData) string {
 			opinion = nil
 		}
 		s.alive[name], s.opinions[name] = !d.HasArg("failed"), opinion
+		if d.HasArg("release") {
+			s.releases[name] = strings.Join(values(d, "release"), "")
+		}
 	case "file":
 		return s.decide(list)
 	case "answer":
@@ -85,9 +95,9 @@ func (s *decideScript) answers(t *testing.T, d *datadriven.TestData, list *peers
 }
 
 func (s *decideScript) answer(a answer) string {
-	s.compared = s.compared.next(s.agreed, a)
+	s.compared = s.compared.next(s.agreed, a, s.alive)
 	result := s.decide(a.list)
-	s.compared = s.compared.next(s.agreed, a)
+	s.compared = s.compared.next(s.agreed, a, s.alive)
 	return result
 }
 
@@ -118,6 +128,12 @@ func (s *decideScript) decide(wanted *peers.Peers) string {
 	}
 	if cause, _, blocked := strings.Cut(d.blocked, ":"); blocked {
 		text += "\nblocked: " + cause
+	}
+	if len(d.extra) > 0 {
+		text += "\nextra: " + strings.Join(d.extra, " ")
+	}
+	if a := d.announcement; len(a.Voters) > 0 {
+		text += fmt.Sprintf("\nannounces: %v leave, %v count", a.Leaving, a.Voters)
 	}
 	return text
 }

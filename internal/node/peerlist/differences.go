@@ -2,6 +2,7 @@ package peerlist
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/peers"
@@ -15,6 +16,9 @@ const (
 
 	// overdueTime is when a difference lasts on all other nodes too, if they get the same answers.
 	overdueTime = 2 * lastingTime
+
+	// downTime is lastingTime and the interval of requests, by which difference.ran may be early.
+	downTime = lastingTime + time.Minute
 )
 
 // answer is a list that a server has sent or confirmed.
@@ -32,6 +36,11 @@ type difference struct {
 	undoes bool
 	// cosmetic means that only metadata or descriptions differ.
 	cosmetic bool
+
+	// extra means that the entry is a peer that the server has not listed since it was added. ran is
+	// the time of the last answer after which gossip saw that peer alive.
+	extra bool
+	ran   time.Time
 }
 
 // due reports whether the server has said this often enough. News applies at once.
@@ -51,6 +60,16 @@ func (d difference) lasts() bool {
 
 func (d difference) overdue() bool { return d.last.Sub(d.first) >= overdueTime }
 
+// longDown reports whether an extra peer has been down for longer than a restart takes.
+func (d difference) longDown() bool {
+	return d.lasts() && d.last.Sub(d.ran) >= downTime
+}
+
+// needsAnswers reports whether the server should be asked again soon.
+func (d difference) needsAnswers(alive bool) bool {
+	return !d.cosmetic && !(d.extra && d.lasts() && alive)
+}
+
 // differences are by the name of the entry.
 type differences map[string]difference
 
@@ -59,14 +78,17 @@ type differences map[string]difference
 type comparison struct {
 	latest      answer
 	differences differences
+	// served are the peers of the latest answer, and the agreed peers of earlier ones, sorted.
+	served []string
 }
 
 // next returns the comparison after a change of the agreed list or a new answer. An answer counts
 // once, and not for differences that arise after it.
-func (c comparison) next(agreed *peers.Peers, a answer) comparison {
+func (c comparison) next(agreed *peers.Peers, a answer, alive map[string]bool) comparison {
 	next := comparison{latest: a, differences: make(differences)}
 	values, formerValues := entries(a.list), entries(c.latest.list)
 	have, want, wanted := ByName(agreed), ByName(a.list), ByName(cmp.Or(c.latest.list, agreed))
+	next.served = sortedSet(namesOf(a.list), filter(c.served, func(name string) bool { return have[name] != nil }))
 
 	for _, name := range differing(entries(agreed), values) {
 		cosmetic := samePlace(have[name], want[name])
@@ -80,6 +102,11 @@ func (c comparison) next(agreed *peers.Peers, a answer) comparison {
 			d = difference{undoes: true, cosmetic: cosmetic}
 		case a.at.After(c.latest.at):
 			d.answers, d.first, d.last = d.answers+1, cmp.Or(d.first, a.at), a.at
+		}
+
+		d.extra = have[name] != nil && !slices.Contains(next.served, name)
+		if alive[name] {
+			d.ran = a.at
 		}
 		next.differences[name] = d
 	}

@@ -17,6 +17,8 @@ type Opinion struct {
 	FromServer bool `json:"from_server,omitempty"`
 	// Omits are the agreed peers that its file lacks, or whose omission by the server has lasted.
 	Omits []string `json:"omits,omitempty"`
+	// Dropped are the agreed peers that its server has listed, and omits now.
+	Dropped []string `json:"dropped,omitempty"`
 }
 
 func (o *Opinion) omits(name string) bool { return o != nil && slices.Contains(o.Omits, name) }
@@ -39,6 +41,9 @@ func (r *Reconciler) Opinion() Opinion {
 	for _, p := range r.agreed.Diff(r.edited).Removed {
 		if r.server == nil || o.FromServer && r.compared.differences[p.Name].lasts() {
 			o.Omits = append(o.Omits, p.Name)
+		}
+		if slices.Contains(r.compared.served, p.Name) {
+			o.Dropped = append(o.Dropped, p.Name)
 		}
 	}
 	return o
@@ -65,5 +70,8 @@ func (r *Reconciler) askOpinions(ctx context.Context, m merger) {
 	r.opinions = make(map[string]*Opinion)
 	for i, name := range m.ask {
 		r.opinions[name] = answers[i]
+		if answers[i] != nil && r.server != nil {
+			r.compared.served = sortedSet(r.compared.served, answers[i].Dropped)
+		}
 	}
 }

@@ -20,10 +20,14 @@ const (
 	barrierTimeout = 5 * time.Second
 )
 
+// errNotAnnounced marks a failure that may last, as at a full quota, and so is retried slowly.
+var errNotAnnounced = errors.New("the announcement of a removal has failed")
+
 // Run follows the agreed list and proposes this node's edits, until ctx ends.
 func (r *Reconciler) Run(ctx context.Context) {
 	agreed, cancel := r.cluster.WatchPeers()
 	defer cancel()
+	defer r.cluster.OnRemoval(r.wake)()
 	if r.server != nil {
 		var rechecking sync.WaitGroup
 		defer rechecking.Wait()
@@ -34,7 +38,10 @@ func (r *Reconciler) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		var retry <-chan time.Time
 		err := r.reconcile(ctx)
-		if err != nil && !errors.Is(err, ErrNotMember) && !errors.Is(err, ErrListChanged) { // for those two, agreed receives a value
+		if errors.Is(err, errNotAnnounced) {
+			r.log.Debug("cannot announce a removal yet", "error", err)
+			retry = time.After(askPause)
+		} else if err != nil && !errors.Is(err, ErrNotMember) && !errors.Is(err, ErrListChanged) { // for those two, agreed receives a value
 			r.log.Debug("cannot propose a change of the peers list yet", "error", err)
 			retry = time.After(retryPause)
 		} else if r.Waiting().Blocked != "" && r.server == nil { // with a server, recheck wakes this loop
@@ -99,7 +106,11 @@ func (r *Reconciler) reconcile(ctx context.Context) error {
 	if err := r.advance(m, Base{Read: m.next}); err != nil {
 		return err
 	}
-	return r.writeBack(ctx)
+	written := r.writeBack(ctx)
+	if err := r.announce(ctx, m); err != nil {
+		return errors.Join(written, errNotAnnounced, err)
+	}
+	return written
 }
 
 func (r *Reconciler) barrier(ctx context.Context) error {
@@ -168,7 +179,9 @@ func (r *Reconciler) advance(m merger, next Base) error {
 	if _, err := m.agreed.Get(r.name); err != nil { // this node may have to start again before it has handed over its vote
 		next.Agreed = r.saved
 	}
+	next.Served = r.compared.served
 	same := r.revision == next.Revision && Same(r.base, next.Read) && (r.proposed == nil) == (next.Proposed == nil)
+	same = same && slices.Equal(r.served, next.Served)
 	r.mu.Unlock()
 	if !same {
 		if err := r.write(next); err != nil {
@@ -179,6 +192,7 @@ func (r *Reconciler) advance(m merger, next Base) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.base, r.proposed, r.revision, r.saved = next.Read, next.Proposed, next.Revision, next.Agreed
+	r.served = next.Served
 	for _, c := range m.undone {
 		if !slices.Contains(r.undone, c) {
 			r.undone = append(r.undone, c)

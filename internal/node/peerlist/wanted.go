@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -14,6 +15,10 @@ type merger struct {
 	list     *peers.Peers // that this node wants
 	differs  bool         // from agreed
 	ask      []string     // see decision
+
+	// decided means that the node has a usable list of its own. Otherwise its announcement stays.
+	decided      bool
+	announcement state.Removal // see decision
 
 	base, edited *peers.Peers // between which the edits are
 	next         *peers.Peers // the base once the cluster has the edits
@@ -27,6 +32,10 @@ type Waiting struct {
 	// Blocked is the cause and the remedy if they may wait until an operator acts, and "" if they
 	// only wait for further answers of the server.
 	Blocked string
+	// Leaving are the entries of Peers that the list removes.
+	Leaving []string
+	// Extra are the running peers that stay although the server has never listed them. Peers lacks them.
+	Extra []string
 }
 
 // Waiting returns what does not apply yet. It does not block. The result must not be changed.
@@ -72,9 +81,10 @@ func (r *Reconciler) mergeAnswer(m *merger) {
 		return
 	}
 
-	r.compared = r.compared.next(m.agreed, latest)
-	for _, d := range r.compared.differences {
-		if !d.cosmetic {
+	_, alive := r.cluster.Voters()
+	r.compared = r.compared.next(m.agreed, latest, alive)
+	for name, d := range r.compared.differences {
+		if d.needsAnswers(alive[name]) {
 			signal(r.differs)
 		}
 	}
@@ -130,18 +140,23 @@ func foreign(err error) Conflict {
 // guard sets m.list to the part of wanted that applies now, and returns the entries that wait. A
 // node without the present list proposes nothing, and uses all of wanted to find the cluster. mu is held.
 func (r *Reconciler) guard(m *merger, wanted *peers.Peers) (waiting []string) {
-	if m.list = wanted; m.revision == 0 || Same(wanted, m.agreed) {
+	m.list, m.decided = wanted, true
+	if m.revision == 0 || Same(wanted, m.agreed) {
 		return nil
 	}
 
 	f := facts{agreed: m.agreed, wanted: wanted, server: r.compared.differences, opinions: r.opinions}
 	f.voters, f.alive = r.cluster.Voters()
+	f.announced = r.cluster.Removals() // after the voters, because an announcement precedes its swap
+	f.releases, f.counted = r.cluster.Releases(), r.counted
 	d := decide(f)
 
-	m.list, m.ask = d.list, d.ask
+	m.list, m.ask, m.announcement = d.list, d.ask, d.announcement
 	r.waiting = Waiting{
-		Peers:   filter(d.waiting, func(name string) bool { return !f.server[name].cosmetic }),
+		Peers:   filter(without(d.waiting, d.extra), func(name string) bool { return !f.server[name].cosmetic }),
 		Blocked: d.blocked,
+		Leaving: d.leaving,
+		Extra:   d.extra,
 	}
 	return d.waiting
 }
