@@ -23,16 +23,21 @@ func always(list *peers.Peers) answers { return func(int64) *peers.Peers { retur
 
 // withServedCluster runs fn with three ready nodes whose list comes from a server. serve replaces its answers.
 func withServedCluster(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, serve func(answers))) {
+	withServedNodes(t, 3, fn)
+}
+
+// withServedNodes is withServedCluster for n nodes.
+func withServedNodes(t *testing.T, n int, fn func(t *testing.T, c *kithtest.Cluster, serve func(answers))) {
 	var current atomic.Pointer[func() *peers.Peers]
 	serve := func(a answers) {
 		var requests atomic.Int64
 		current.Store(new(func() *peers.Peers { return a(requests.Add(1) - 1) }))
 	}
 
-	opts := withListServer(t, 3, func() *peers.Peers { return (*current.Load())() })
-	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+	opts := withListServer(t, n, func() *peers.Peers { return (*current.Load())() })
+	kithtest.Virtual(t, n, opts, func(t *testing.T, c *kithtest.Cluster) {
 		serve(always(c.Peers()))
-		for _, name := range kithtest.Names(3) {
+		for _, name := range kithtest.Names(n) {
 			c.Restart(name)
 		}
 		checkCluster(t, c)

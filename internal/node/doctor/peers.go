@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/node/health"
+	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -22,13 +23,19 @@ func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 		s.PeersConflicts = append(s.PeersConflicts, c.String())
 	}
 
+	waiting := m.Edits.Waiting()
 	f.List = health.PeersList{
 		Listed:   len(list.Peers),
 		Remote:   slices.ContainsFunc(list.Peers, func(p *peers.Peer) bool { return !p.IsLoopback() && p.Name != s.Name }),
 		Address:  m.Raft.AddressProblem(),
 		Unlisted: m.Raft.Unlisted(),
+		Extra:    waiting.Extra,
+		Blocked:  waiting.Blocked,
+		Leaving:  waiting.Leaving,
+		Joint:    m.Raft.VotersChange(),
+		Gone:     m.goneVoters(f, list),
 	}
-	if waiting := m.Edits.Waiting(); waiting.Blocked == "" { // otherwise it is a conflict
+	if waiting.Blocked == "" { // otherwise it is a conflict
 		f.List.Unconfirmed = waiting.Peers
 	}
 	for _, file := range m.Search.Unused() {
@@ -45,6 +52,22 @@ func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 	if _, err := list.Cluster(); err != nil && !m.NamesCluster {
 		f.List.LabelError = err.Error()
 	}
+}
+
+// goneVoters returns the voters that are not alive, and that list lacks. Without a majority, a voter
+// keeps its vote after this node has dropped its entry.
+func (m *Monitor) goneVoters(f *health.Node, list *peers.Peers) (names []string) {
+	for _, member := range f.Consensus.Members {
+		if !member.Voter || member.Connected {
+			continue
+		}
+
+		seen, _ := m.Gossip.Member(member.Name)
+		if _, err := list.Get(member.Name); err != nil && seen.Status != membership.StatusAlive {
+			names = append(names, member.Name)
+		}
+	}
+	return names
 }
 
 // bootstrapNames returns the peers with which the node would bootstrap if its disk were empty.

@@ -95,6 +95,16 @@ func (d *diagnosis) progress(n *Node) {
 	}
 }
 
+// isGone reports whether gossip misses a voter.
+func (n *Node) isGone(name string) bool {
+	return slices.Contains(n.List.Gone, name) || slices.ContainsFunc(n.Missing, func(p MissingPeer) bool { return p.Name == name })
+}
+
+// isDown reports whether a voter does not help the quorum, as far as this node knows.
+func (n *Node) isDown(m kithtype.ConsensusMember) bool {
+	return n.isGone(m.Name) || !m.Connected || isStuck(m)
+}
+
 // leadership adds that there is no leader, or that the next failure stops writes. A stalled node
 // adds nothing: what it knows is old.
 func (d *diagnosis) leadership(n *Node) {
@@ -110,12 +120,11 @@ func (d *diagnosis) leadership(n *Node) {
 			continue
 		}
 
-		gone := slices.ContainsFunc(n.Missing, func(other MissingPeer) bool { return other.Name == m.Name })
 		voters++
-		if !gone {
+		if !n.isGone(m.Name) {
 			alive++
 		}
-		if gone || !m.Connected || isStuck(m) {
+		if n.isDown(m) {
 			down = append(down, m.Name)
 		}
 	}

@@ -26,6 +26,8 @@ var (
 	peersFileUnused = kind{"peers-file-unused", warning, aboutNodes, 0}
 	// A change in the server's list waits for further answers.
 	peersUnconfirmed = kind{"peers-unconfirmed", warning, aboutNodes, 0}
+	// A join or a command has added a running node that the server's list lacks.
+	peerNotOnServer = kind{"peer-not-on-server", warning, aboutNodes, 0}
 	// A node asks to be admitted, and is not in the peers list.
 	nodeUnlisted = kind{"node-unlisted", problem, aboutNodes, unhealthy}
 	// With an empty disk, the node could form a second cluster.
@@ -41,6 +43,11 @@ type PeersList struct {
 	Address     string   // why members cannot reach the address of this node
 	Unlisted    []string // the nodes that ask to be admitted, and are not in the list
 	Unconfirmed []string // the peers whose entries wait for further answers of the server
+	Extra       []string // the running peers that the server has never listed
+	Blocked     string   // the conflict that says why entries wait
+	Leaving     []string // the peers whose removal waits
+	Joint       bool     // writes still need a majority of former voters
+	Gone        []string // the voters that are not alive, and that the current list lacks
 	// Sentences about peers files that the node does not read: with an edit, and without one so far.
 	Missed, Unused []string
 	// Own are the names in the node's own list, if it would bootstrap with that on an empty disk.
@@ -65,6 +72,9 @@ func (d *diagnosis) peersList(n *Node) {
 	}
 	d.addEach(restartNeeded, s.Name, s.PeersPending)
 	for _, c := range s.PeersConflicts {
+		if c == list.Blocked {
+			c += n.switchOffAdvice()
+		}
 		d.add(peersConflict, s.Name, "an edit of the peers list was not applied: %s", c)
 	}
 
@@ -79,12 +89,41 @@ func (d *diagnosis) unapplied(n *Node) {
 	d.addEach(peersFileUnused, self, n.List.Unused...)
 
 	if names := n.List.Unconfirmed; len(names) > 0 {
-		d.add(peersUnconfirmed, self, "the server's list differs in %s, which applies if further answers confirm it", phrase.Some(names))
+		d.add(peersUnconfirmed, self, "the server's list differs in %s, which applies if further answers confirm it%s",
+			phrase.Some(names), n.switchOffAdvice())
+	}
+	for _, name := range n.List.Extra {
+		d.add(peerNotOnServer, name, "%s is not in the list of the server %s, and stays a peer only while it runs", name, n.List.Sync.URL).
+			remedy(": add it on the server, or remove it with `kith peers remove %s`", name)
 	}
 	for _, name := range n.List.Unlisted {
+		remedy := "add it; if the peers files have it already, run `kith peers add` with --api of a member"
+		if url := n.List.Sync.URL; url != "" {
+			remedy = "add it on the server " + url
+		}
 		d.add(nodeUnlisted, name, "%s runs and asks to be admitted, but is not in the cluster's peers list", name).
-			remedy(": stop it, or add it; if the peers files have it already, run `kith peers add` with --api of a member")
+			remedy(": stop it, or %s", remedy)
 	}
+}
+
+// switchOffAdvice returns a clause that says whether the cluster can do without the peers whose
+// removal waits, "" if there are none.
+func (n *Node) switchOffAdvice() string {
+	leaving := n.List.Leaving
+	if len(leaving) == 0 {
+		return ""
+	}
+
+	staying := 0
+	for _, m := range n.Consensus.Members {
+		if m.Voter && !n.isDown(m) && !slices.Contains(leaving, m.Name) {
+			staying++
+		}
+	}
+	if 2*staying > len(Voters(n.Consensus)) && n.Consensus.Leader != "" && !n.List.Joint {
+		return "; " + phrase.Some(leaving) + " may be switched off now, because the other nodes have a majority of the votes"
+	}
+	return "; keep " + phrase.Some(leaving) + " running, because the other nodes have no majority of the votes yet"
 }
 
 // address adds that others cannot reach the node where it says it is.
