@@ -79,6 +79,24 @@ func (o *operator) addByEdit(m *machine, replaced ...string) {
 	o.start(m)
 }
 
+// addTogether lists n new machines in one edit, and starts them with copies of the list.
+func (o *operator) addTogether(n int) (added []*machine) {
+	var e listEdit
+	for range n {
+		m := o.newMachine()
+		added, e.put = append(added, m), append(e.put, o.newEntry(m))
+	}
+
+	list := o.edit(e)
+	for _, m := range added {
+		m.original = list
+		o.writeFile(m, list)
+	}
+	o.machines = append(o.machines, added...)
+	o.start(added...)
+	return added
+}
+
 // add starts a new machine. contacts are members.
 func (o *operator) add(contacts []*machine) *machine {
 	m := o.newMachine()
@@ -124,6 +142,64 @@ func (o *operator) rollOut() bool {
 		o.takeOut(m)
 	}
 	return true
+}
+
+// replaceAll adds a new machine for each old one, drops the old ones from the list in one edit, and
+// switches them all off as soon as the status allows it.
+func (o *operator) replaceAll() bool {
+	old := slices.Clone(o.machines)
+	if 2*len(old) > maxMachines {
+		return false
+	}
+
+	o.removeRetired()
+	fresh := o.addTogether(len(old))
+	o.settle()
+
+	var e listEdit
+	for _, m := range old {
+		e.remove, m.join = append(e.remove, m.name), ""
+	}
+	o.disturb()
+	o.edit(e)
+	o.await("the old machines may go", func() error { return o.maySwitchOff(e, fresh) })
+
+	o.halt(old...)
+	for _, m := range old {
+		o.switchOff(m)
+	}
+	o.retired = append(o.retired, old...)
+	o.expectService(fresh...)
+	return true
+}
+
+// maySwitchOff returns nil if the status of a machine that stays says that the machines which e
+// removes may go, or if they are not members any more.
+func (o *operator) maySwitchOff(e listEdit, staying []*machine) error {
+	gone := 0
+	for _, m := range staying {
+		node := m.node()
+		if node == nil {
+			continue
+		}
+
+		s := node.Status()
+		if strings.Contains(fmt.Sprint(s.Findings), "may be switched off") {
+			return nil
+		}
+		removed := func(member kith.ConsensusMember) bool { return slices.Contains(e.remove, member.Name) }
+		if s.Consensus.Leader != "" && !slices.ContainsFunc(s.Consensus.Members, removed) {
+			gone++
+		}
+	}
+	if gone == len(staying) {
+		return nil
+	}
+
+	if o.zones != "" { // the spread may forbid the swap
+		o.confirm(e)
+	}
+	return fmt.Errorf("no status says that %v may go", e.remove)
 }
 
 // takeOut stops a machine for good: with kith peers remove, with Retire, or with a plain stop that
