@@ -59,7 +59,8 @@ func (p placement) placeSuspects(owners []int, fixed []bool) {
 		// The nodes that have died with it may be the cause, so all others come first.
 		died := func(w int) bool { return slices.Contains(s.avoid, p.workers[w].node) }
 		cost := func(w int) []int {
-			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), loads[w].count, held[w], -w}
+			chosen := cmp.Or(p.workers[w].run, p.workers[w].id) == s.on
+			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), oneIf(!chosen), loads[w].count, held[w], -w}
 		}
 		switch best := slices.MinFunc(choices, func(a, b int) int { return slices.Compare(cost(a), cost(b)) }); {
 		case loads[best].admits(s):

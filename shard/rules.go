@@ -104,6 +104,7 @@ type suspect struct {
 	limit int      // of the suspects on its worker, including itself
 	waits bool     // it gets no owner rather than exceed the limit
 	trial bool     // it is in quarantine
+	on    uint64   // the Run of the worker that should try it; 0 for any
 	avoid []string // the nodes that have died with it
 }
 

@@ -73,6 +73,11 @@ type quarantine struct {
 	Revision uint64  `json:"revision"`        // at which the pause has begun
 	Due      instant `json:"due"`             // when it ends
 	Trial    instant `json:"trial,omitempty"` // since when it is tried; 0 in the pause
+
+	// These are for a shard that has killed no worker.
+	Newest   uint64 `json:"newest,omitempty"`   // a worker with a higher Run may have the fix
+	On       uint64 `json:"on,omitempty"`       // the Run of the worker for the trial; 0 for any
+	Together bool   `json:"together,omitempty"` // another shard has recovered, so the trial need not be alone
 }
 
 func (t trouble) isQuarantined() bool { return t.Quarantine.Cause != "" }
@@ -204,6 +209,7 @@ func (j *shardJudge) addDeath(l loss) {
 	added := &j.ledger.Deaths[len(j.ledger.Deaths)-1]
 	added.Suspects = len(j.suspectsAmong(l.shards))
 	if added.Proven = len(suspects) == 1 && added.Suspects == 1; !added.Proven {
+		j.separate(suspects)
 		return
 	}
 
@@ -222,6 +228,16 @@ func (j *shardJudge) addDeath(l loss) {
 
 		// It explains its deaths, so they count against no other shard.
 		j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return d.Shards.has(index) })
+	}
+}
+
+// separate ends the trials of shards whose worker has died while they were tried together. From now
+// on each is tried alone.
+func (j *shardJudge) separate(shards []int) {
+	for _, index := range shards {
+		if t := j.ledger.find(index); t != nil && t.Quarantine.Together {
+			t.Quarantine = quarantine{Cause: t.Quarantine.Cause, Kills: 1, Revision: j.revision, Due: j.now.add(minDeathPause)}
+		}
 	}
 }
 
@@ -311,7 +327,16 @@ func (j *shardJudge) strike(t *trouble, a failedAttempt, w workerRecord) {
 		cause += ": " + text
 	}
 	pause := min(max(j.now.since(t.Began)/10, minErrorPause), maxQuarantinePause)
-	t.Last, t.Quarantine = a.Began, quarantine{Cause: cause, Revision: j.revision, Due: j.now.add(pause)}
+	newest := cmp.Or(t.Quarantine.Newest, j.newestWorker())
+	t.Last, t.Quarantine = a.Began, quarantine{Cause: cause, Revision: j.revision, Due: j.now.add(pause), Newest: newest}
+}
+
+// newestWorker returns the Run of the last one to join among the workers that can try a shard, or 0.
+func (j *shardJudge) newestWorker() (run uint64) {
+	for _, vacant := range j.vacant {
+		run = max(run, vacant)
+	}
+	return run
 }
 
 // isCredible reports whether a failure on w says something about the shard. A worker is failing as
@@ -345,28 +370,34 @@ func (j *shardJudge) clearShards() {
 	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return !d.Shards.remove(cleared) })
 	j.ledger.Deaths = j.ledger.Deaths[max(len(j.ledger.Deaths)-maxDeaths, 0):]
 
-	recovered := false
+	var recovered *quarantine
 	j.ledger.Troubles = slices.DeleteFunc(j.ledger.Troubles, func(t trouble) bool {
 		runs := j.hasRun(t.Index, max(2*t.Lasted, minClearing))
-		recovered = recovered || runs && t.isQuarantined()
+		if runs && t.isQuarantined() {
+			recovered = &t.Quarantine
+		}
 		return runs
 	})
 
-	for i := range j.ledger.Troubles { // the others may have had the same cause
-		if q := &j.ledger.Troubles[i].Quarantine; recovered && q.Kills == 0 {
-			q.Due = min(q.Due, j.now)
+	for i, t := range j.ledger.Troubles { // the others may have had the same cause
+		if q := &j.ledger.Troubles[i].Quarantine; recovered != nil && t.isQuarantined() && q.Kills == 0 && q.Trial == 0 {
+			q.Due, q.Trial, q.On, q.Together = min(q.Due, j.now), j.now, recovered.On, true
 		}
 	}
 }
 
 // beginTrial tries the shard in quarantine that has been due longest, unless another has its turn.
+// A worker that has joined may have a fix, so it tries each shard that has killed none.
 func (j *shardJudge) beginTrial() {
 	var next *quarantine
-	busy := false
+	busy, newest := false, j.newestWorker()
 	for i, t := range j.ledger.Troubles {
 		q := &j.ledger.Troubles[i].Quarantine
 		if j.retries[t.Index] > q.Revision {
 			q.Due = min(q.Due, j.now)
+		}
+		if t.isQuarantined() && q.Kills == 0 && q.Trial == 0 && newest > q.Newest {
+			q.Due, q.Newest, q.On = min(q.Due, j.now), newest, newest
 		}
 
 		busy = busy || q.Trial > 0 && j.now.since(q.Trial) < maxTurn
@@ -397,7 +428,11 @@ func (j *shardJudge) verdict() (v shardVerdict) {
 	for _, t := range j.ledger.Troubles {
 		switch {
 		case t.Quarantine.Trial > 0:
-			v.suspects = append(v.suspects, suspect{index: t.Index, limit: 1, waits: true, trial: true})
+			s := suspect{index: t.Index, limit: 1, waits: true, trial: true, on: t.Quarantine.On}
+			if t.Quarantine.Together {
+				s.limit = maxTroubles
+			}
+			v.suspects = append(v.suspects, s)
 		case t.isQuarantined():
 			v.withheld = v.withheld.with(t.Index)
 		case j.mayBeShared(t):

@@ -28,6 +28,7 @@ import (
 //	quarantined shards=1
 //
 //	set count=8 workers=(a,b) [full]
+//	join name=c
 //	run shards=(1,2)
 //	die name=a shards=(1,2) [returns]
 //	error name=a shards=1 [failing] [worked]
@@ -177,6 +178,9 @@ func (s *script) addSetFact(l line) {
 				s.set.vacant = append(s.set.vacant, s.lastRun)
 			}
 		}
+	case "join":
+		s.set.workers = append(s.set.workers, join(l.texts("name")[0]))
+		s.set.vacant = append(s.set.vacant, s.lastRun)
 	case "run":
 		for _, index := range shards {
 			s.set.shards[index] = shardFacts{since: now, loaded: true}
@@ -230,6 +234,9 @@ func (s *script) describeShards(v shardVerdict) string {
 		text := fmt.Sprintf("suspect, %d on a worker", suspect.limit)
 		if suspect.trial {
 			text = "on trial"
+		}
+		if suspect.on != 0 {
+			text += fmt.Sprint(" on worker ", suspect.on)
 		}
 		groups[text] = append(groups[text], suspect.index)
 	}
