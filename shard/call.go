@@ -33,7 +33,8 @@ const minCallPause, maxCallPause = time.Millisecond, 100 * time.Millisecond
 // set, the body, and the key in the header [transport.ShardKey].
 //
 // Errors: [ErrNoOwner] or [ErrNoWorkers] together with the cause of ctx, if ctx ends while the call
-// waits; [ErrCount]; [ErrInvalid]; and those of kith's Node.Request.
+// waits, and with the failure of the shard if the workers report one; [ErrCount]; [ErrInvalid];
+// and those of kith's Node.Request.
 func (s *Set) Call(ctx context.Context, key string, body []byte, opts ...transport.CallOption) (transport.Message, error) {
 	return call{set: s, index: s.Of(key), key: key}.do(ctx, body, opts)
 }
@@ -151,7 +152,7 @@ func (c *call) retry(ctx context.Context) (transport.Message, error) {
 	for {
 		reply, err := c.send(ctx, (*Set).readOwner)
 		if waiting != nil && ctx.Err() != nil && outcome.Of(err) == outcome.NotDone {
-			return transport.Message{}, expired(ctx, waiting)
+			return transport.Message{}, c.expired(ctx, waiting)
 		}
 		if !mayRetry(err) {
 			return reply, err
@@ -171,7 +172,7 @@ func (c *call) retry(ctx context.Context) (transport.Message, error) {
 			backoff.Reset()
 		case <-time.After(retry.Jitter(backoff.Next())):
 		case <-ctx.Done():
-			return transport.Message{}, expired(ctx, waiting)
+			return transport.Message{}, c.expired(ctx, waiting)
 		}
 	}
 }
@@ -200,7 +201,10 @@ func (c *call) explain(err error) error {
 }
 
 // expired returns the error of a call whose context has ended while it waited.
-func expired(ctx context.Context, waiting error) error {
+func (c *call) expired(ctx context.Context, waiting error) error {
+	if cause := c.set.whyUnserved(c.index); cause != "" {
+		waiting = fmt.Errorf("%w (%s)", waiting, cause)
+	}
 	return &outcome.Error{Err: fmt.Errorf("%w: %w", waiting, context.Cause(ctx)), Outcome: outcome.NotDone}
 }
 
