@@ -83,7 +83,7 @@ func (c *core) awaitFeature(ctx context.Context, cmd *statepb.Command) error {
 // the feature level raised and proposes the command again. If a node is in the way, the refusal stands.
 func (c *core) proposeWithReserves(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
 	hadReserves := c.Feature() >= state.ReserveFeature
-	result, err := c.propose(ctx, cmd)
+	result, err := c.proposeDisplacing(ctx, cmd)
 
 	helps := false
 	switch code := result.GetCode(); code {
