@@ -26,20 +26,27 @@ func (s *Shard) JournalHost() journal.Host {
 		return journal.Host{}
 	}
 
+	rehearsals := journal.RehearseOnce
+	if s.worker.options.NoRehearsals {
+		rehearsals = journal.RehearseNever
+	}
+
 	store := s.client.journalStore()
 	return journal.Host{
-		Set:       s.set,
-		Count:     s.count,
-		Index:     s.index,
-		Fence:     s,
-		Store:     store,
-		Untouched: store.Untouched,
-		Log:       slog.Default(),
-		Context:   s.ctx,
-		GiveUp:    s.cancel,
-		Guard:     &s.journal,
-		Hangs:     &s.worker.hangs,
-		Serve:     s.serveMachine,
+		Set:        s.set,
+		Count:      s.count,
+		Index:      s.index,
+		Fence:      s,
+		Store:      store,
+		Untouched:  store.Untouched,
+		Log:        slog.Default(),
+		Context:    s.ctx,
+		GiveUp:     s.cancel,
+		Guard:      &s.journal,
+		Hangs:      &s.worker.hangs,
+		Budget:     &s.worker.budget,
+		Rehearsals: rehearsals,
+		Serve:      s.serveMachine,
 	}
 }
 
@@ -71,7 +78,7 @@ type shardJournals struct {
 
 func (j shardJournals) JournalAdmin() journal.Admin {
 	var session *Session // of the lock; its end releases everything at once
-	admin := journal.Admin{Set: j.name, Count: j.count, Store: j.c.journalStore()}
+	admin := journal.Admin{Set: j.name, Count: j.count, Store: j.c.journalStore(), Log: slog.Default()}
 
 	admin.Lock = func(ctx context.Context, name string) (release func(), err error) {
 		if session, err = j.c.Session(ctx, SessionOptions{}); err != nil {
@@ -170,7 +177,7 @@ func (s *journalStore) commit(ctx context.Context, t journal.Txn, more ...TxnCon
 	for _, op := range t.Ops {
 		switch op.Kind {
 		case journal.OpSet:
-			txn.Then = append(txn.Then, TxnOp{Put: &op.Key, Value: (*Value)(&op.Value)})
+			txn.Then = append(txn.Then, TxnOp{Put: &op.Key, Value: (*Value)(&op.Value), TTL: Millis(op.TTL)})
 		case journal.OpDeletePrefix:
 			txn.Then = append(txn.Then, TxnOp{DeletePrefix: &op.Key})
 		case journal.OpGet:

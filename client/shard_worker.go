@@ -88,6 +88,8 @@ type ShardOptions struct {
 	// Machines says that the function calls shard.Machine.Serve, which then answers all calls in
 	// place of Handler. A shard loads until then. It needs an agent of release 0.6.0.
 	Machines bool
+	// NoRehearsals is the option of package shard with this name.
+	NoRehearsals bool
 	// Ready, if not nil, is called with the session before the worker gets any shard.
 	Ready func(*Session)
 }
@@ -260,6 +262,7 @@ type shardWorker struct {
 	session *Session
 	joined  bool // the agent has accepted the worker
 	hangs   journal.Hangs
+	budget  journal.Budget
 
 	ctx     context.Context // ends with the session or the stream
 	end     context.CancelCauseFunc
@@ -369,6 +372,7 @@ func (w *shardWorker) own(e ShardEvent) {
 		if err == nil {
 			s.Loaded()
 			<-s.Draining()
+			s.journal.Drain(w.options.DrainTimeout)
 		}
 		s.finish()
 

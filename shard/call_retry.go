@@ -20,6 +20,11 @@ import (
 // [KeepRequests].
 var ErrForgotten = journal.ErrForgotten
 
+// ErrNoResult is returned by [Do] and [Machine.Do] with the outcome done: the event has taken effect
+// once, but there is no result. It cannot be encoded, or the request is repeated and its result was
+// dropped to make room (see [KeepRequests]) or by an owner that used [OpenJournal].
+var ErrNoResult = journal.ErrNoResult
+
 const (
 	// firstAttemptTime is how long Do waits for an owner that is silent. It doubles each time.
 	firstAttemptTime = 2 * time.Second
@@ -33,7 +38,7 @@ type DoOption struct{ id string }
 // RequestID identifies an event, with 1 to 128 bytes of UTF-8 without control characters. While the
 // shard keeps the ID (see [KeepRequests]), a call that repeats it gets the first result, also from
 // a later owner and whatever its event or key is. So an ID must be unique in the set. An event that
-// was not done does not use up its ID.
+// was not done does not use up its ID. See also [StrictRequestIDs].
 func RequestID(id string) DoOption { return DoOption{id} }
 
 // requestID returns "" if the options have no ID.
@@ -59,7 +64,7 @@ type Request struct {
 	First time.Time
 	// Header is for middleware, and may be nil.
 	Header transport.Header
-	// Event is the JSON of the event.
+	// Event is the JSON of the event or, for [Read], "?NAME " and the JSON of the query.
 	Event []byte
 }
 
@@ -91,7 +96,7 @@ func (t Target) Send(ctx context.Context, r Request) (transport.Message, error) 
 //     or it has not called [Machine.Serve].
 //   - [ErrNoOwner], also while the owner runs a release of kith before 0.6.0.
 //   - transport.ErrEncoding, done: the result does not fit Result. Unknown fields are ignored.
-//   - [ErrForgotten], kv.ErrTooLarge, kv.ErrQuota, and those of [Set.Call].
+//   - [ErrForgotten], [ErrNoResult], kv.ErrTooLarge, kv.ErrQuota, and those of [Set.Call].
 func Do[Result, Event any](ctx context.Context, to Sender, key string, event Event, options ...DoOption) (result Result, err error) {
 	r := Request{Key: key}
 	if r.ID, err = requestID(options); err == nil {

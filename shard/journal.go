@@ -7,7 +7,6 @@ import (
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/kv"
 )
 
 // MaxEvent limits the JSON of one event of a [Journal], in bytes. The cluster's limit value_bytes
@@ -42,11 +41,17 @@ type Journal[State, Event any] struct {
 // shard ends. ctx has no effect afterwards. On a node it only reads memory.
 //
 // A new state is the zero value or, if State is a map, an empty one. apply changes the state by one
-// event. It runs again for the same events on later owners, and sometimes on a copy of the state. So
-// it must have no other effect, must not depend on clocks or chance, and must not call the journal.
-// It never runs twice at a time for one shard, except that a call that takes a minute counts as a
-// panic, and is left behind with its state. After each snapshot the state is what JSON has decoded
-// from it, also on the owner that wrote it.
+// event. It runs again for the same events on later owners, and sometimes on a copy of the state; see
+// [NoRehearsals]. So it must have no other effect, must not depend on clocks, chance or the order of
+// a map, and must not call the journal. It never runs twice at a time for one shard, except that a
+// call that takes a minute counts as a panic, and is left behind with its state. If that call returns
+// after all, later ones in this process get four times as long as it took.
+//
+// After each snapshot the state is what JSON has decoded from it, also on the owner that wrote it.
+// Snapshots follow as the events grow. An owner that has appended also writes one two seconds after
+// the last event, at most every ten seconds and less often for a large state, and when the shard
+// drains, for two seconds at most. It omits these if they would split a shared pointer, map or slice,
+// clear a field with the tag `json:"-"`, or turn an empty map into nil.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,
@@ -59,14 +64,26 @@ type Journal[State, Event any] struct {
 // Return the error from the shard's function, so that another worker tries.
 func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(state *State, event Event)) (*Journal[State, Event], error) {
 	if apply == nil {
-		return openJournal[State, Event](ctx, s, nil, journal.Retention{})
+		return openJournal[State, Event](ctx, s, nil, journal.Options{})
 	}
-	return openJournal(ctx, s, func(state *State, event Event) []byte { apply(state, event); return nil }, journal.Retention{})
+	return openJournal(ctx, s, func(state *State, event Event) []byte { apply(state, event); return nil }, journal.Options{})
+}
+
+// NoRehearsals keeps the journals of this worker from running their function again to check it. Use
+// it for a function with side effects, which then repeat only when a shard loads, after a panic, and
+// at a full quota.
+//
+// By default an owner replays its stored events on a copy of the state: after 4 and 16 events,
+// and before snapshots with pauses that grow to an hour. If the state or a result differs, it saves
+// its own state, and kith doctor names the field. Events wait meanwhile, so an owner omits a
+// rehearsal of more than 4 MiB, or one that would take more than a tenth of a second.
+func NoRehearsals() Option {
+	return func(s *Set) { s.rehearsals = journal.RehearseNever }
 }
 
 const openOp = "open journal"
 
-func openJournal[State, Event any](ctx context.Context, s Owned, apply journal.Apply[State, Event], keep journal.Retention) (*Journal[State, Event], error) {
+func openJournal[State, Event any](ctx context.Context, s Owned, apply journal.Apply[State, Event], options journal.Options) (*Journal[State, Event], error) {
 	var host journal.Host
 	if s != nil {
 		host = s.JournalHost()
@@ -80,7 +97,7 @@ func openJournal[State, Event any](ctx context.Context, s Owned, apply journal.A
 		return nil, notDone(openOp, name, fmt.Errorf("%w: the function is nil", ErrInvalid))
 	}
 
-	j, err := journal.Open(ctx, host, apply, keep)
+	j, err := journal.Open(ctx, host, apply, options)
 	if other, ok := errors.AsType[*journal.CountError](err); ok {
 		err = &outcome.Error{
 			Err:  fmt.Errorf("%w: this worker uses %d shards, but %v", ErrCount, host.Count, other),
@@ -123,8 +140,8 @@ const appendOp = "append to journal"
 func (j *Journal[State, Event]) Read(fn func(state *State)) { j.journal.Read(fn) }
 
 // DeleteJournals deletes the journals of all shards of the set in one change, whatever count they
-// were written with. It blocks as kv.Store.DeletePrefix does. While the set has workers it fails
-// with [ErrInvalid].
+// were written with, together with their former copy and their reports. It blocks as
+// kv.Store.DeletePrefix does. While the set has workers it fails with [ErrInvalid].
 func (s *Set) DeleteJournals(ctx context.Context) error {
 	const op = "delete journals"
 	if s.invalid != nil {
@@ -135,6 +152,5 @@ func (s *Set) DeleteJournals(ctx context.Context) error {
 		return notDone(op, s.name, err)
 	}
 
-	_, _, err := kv.NewStore(s.queues.Replica()).DeletePrefix(ctx, journal.SetPrefix(s.name))
-	return outcome.With(op, s.name, err, outcome.Unknown)
+	return outcome.With(op, s.name, journal.Delete(ctx, s.JournalAdmin()), outcome.Unknown)
 }

@@ -79,7 +79,7 @@ func TestUnknownOutcomesAreResolved(t *testing.T) {
 				send()
 			}
 			s.wantOneGeneration()
-			first.release()
+			first.crash()
 			wantNotes(t, s.hold("alpha").open(), want...)
 		})
 	}
@@ -107,7 +107,7 @@ func TestRefusedEventStaysRefused(t *testing.T) {
 		if _, err := deliver(); err != nil {
 			t.Fatal(err)
 		}
-		first.release()
+		first.crash()
 		wantNotes(t, s.hold("alpha").open(), "a")
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kith-go/kith"
@@ -37,6 +38,7 @@ type heldShard struct {
 	t       *testing.T
 	ctx     context.Context
 	release func() error
+	crashed atomic.Bool
 
 	// intercept, if not nil, gets each transaction of the journal, and the function that sends it.
 	intercept func(t journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error)
@@ -56,6 +58,12 @@ func (s *service) hold(node string) *heldShard {
 	return h
 }
 
+// crash is release without a last snapshot, so the next owner replays the events.
+func (h *heldShard) crash() {
+	h.crashed.Store(true)
+	h.release()
+}
+
 func (h *heldShard) JournalHost() journal.Host {
 	host := h.Shard.JournalHost()
 	host.Store = interceptedStore{host.Store, h}
@@ -68,6 +76,9 @@ type interceptedStore struct {
 }
 
 func (s interceptedStore) Commit(ctx context.Context, t journal.Txn) (kv.TxnResult, error) {
+	if s.shard.crashed.Load() {
+		return kv.TxnResult{}, errNoReply
+	}
 	if s.shard.intercept == nil {
 		return s.Store.Commit(ctx, t)
 	}

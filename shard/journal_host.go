@@ -30,17 +30,19 @@ func (s *Shard) JournalHost() journal.Host {
 	}
 
 	return journal.Host{
-		Set:       s.set.name,
-		Count:     s.set.count,
-		Index:     s.index,
-		Fence:     s,
-		Store:     store,
-		Untouched: store.Untouched,
-		Log:       s.set.manager.log,
-		Context:   s.ctx,
-		GiveUp:    s.cancel,
-		Guard:     &s.journal,
-		Hangs:     &server.hangs,
+		Set:        s.set.name,
+		Count:      s.set.count,
+		Index:      s.index,
+		Fence:      s,
+		Store:      store,
+		Untouched:  store.Untouched,
+		Log:        s.set.manager.log,
+		Context:    s.ctx,
+		GiveUp:     s.cancel,
+		Guard:      &s.journal,
+		Hangs:      &server.hangs,
+		Budget:     &server.budget,
+		Rehearsals: s.set.rehearsals,
 		Serve: func(requests journal.Handler, others transport.Handler) error {
 			s.journal.SetHandler(requests)
 			s.Handle(others)
@@ -55,6 +57,7 @@ func (s *Set) JournalAdmin() journal.Admin {
 		Set:         s.name,
 		Count:       s.count,
 		Store:       s.journalStore(),
+		Log:         s.manager.log,
 		Lock:        s.lockJournals,
 		StopWorkers: s.stopWorkers,
 	}
@@ -160,7 +163,11 @@ func addTxn(txn *kv.Transaction, t journal.Txn) {
 	for _, op := range t.Ops {
 		switch op.Kind {
 		case journal.OpSet:
-			txn.Then(kv.OpSet(op.Key, op.Value))
+			if op.TTL > 0 {
+				txn.Then(kv.OpSet(op.Key, op.Value, kv.TTL(op.TTL)))
+			} else {
+				txn.Then(kv.OpSet(op.Key, op.Value))
+			}
 		case journal.OpDeletePrefix:
 			txn.Then(kv.OpDeletePrefix(op.Key))
 		case journal.OpGet:

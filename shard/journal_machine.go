@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
@@ -24,21 +25,27 @@ type Machine[State, Event, Result any] struct {
 type MachineOption func(*machineOptions)
 
 type machineOptions struct {
-	keep    journal.Retention
+	journal.Options
 	invalid error
 }
 
 // KeepRequests makes a machine keep each request ID and its result for at least the time d, but
 // only the last n of its shard. The default is five minutes and 10,000. Both must be positive.
 //
-// It keeps fewer if they take more than 256 bytes times n, or times 10,000 if n is less. They are
-// part of each snapshot, and count towards the quota.
+// They are part of each snapshot, and count towards the quota. If they take more than 256 bytes
+// times n, or times 10,000 if n is less, the oldest IDs lose their results; see [ErrNoResult].
 func KeepRequests(d time.Duration, n int) MachineOption {
 	return func(o *machineOptions) {
-		if o.keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
+		if o.Keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
 			o.invalid = fmt.Errorf("%w: KeepRequests(%v, %d): both must be positive", ErrInvalid, d, n)
 		}
 	}
+}
+
+// StrictRequestIDs makes a machine refuse a call of [Do] whose [RequestID] it has seen with another
+// key, with [ErrInvalid]. By default that call gets the first result, and kith doctor reports it.
+func StrictRequestIDs() MachineOption {
+	return func(o *machineOptions) { o.StrictIDs = true }
 }
 
 // OpenMachine is [OpenJournal] for a function that returns a result, and blocks and fails as that
@@ -47,7 +54,7 @@ func KeepRequests(d time.Duration, n int) MachineOption {
 // Result has the rules of State and Event, so it cannot be an error: put a refusal into a field.
 // Callers get a copy that was decoded from its JSON, so it may point into the state.
 func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply func(state *State, event Event) Result, options ...MachineOption) (*Machine[State, Event, Result], error) {
-	var o machineOptions
+	o := machineOptions{Options: journal.Options{Result: reflect.TypeFor[Result]()}}
 	for _, option := range options {
 		if option != nil {
 			option(&o)
@@ -57,7 +64,7 @@ func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply f
 		return nil, notDone(openOp, "", err)
 	}
 
-	j, err := openJournal(ctx, s, withEncodedResult(apply), o.keep)
+	j, err := openJournal(ctx, s, withEncodedResult(apply), o.Options)
 	if err != nil {
 		return nil, err
 	}
@@ -92,11 +99,12 @@ func (m *Machine[State, Event, Result]) Do(ctx context.Context, event Event, opt
 	return result, outcome.With(appendOp, m.name, err, outcome.Done)
 }
 
-// Serve makes the machine answer [Do] from any node. Call it in place of [Shard.Handle]. An event
-// with a field that Event lacks is refused as not done, so an older release drops nothing.
+// Serve makes the machine answer [Do] and [Read] from any node. Call it in place of [Shard.Handle].
+// An event with a field that Event lacks is refused as not done, so an older release drops nothing.
 //
-// calls answers [Set.Call], for example with reads. If it is nil, the body of such a call is an
-// event without a request ID, and the reply is its result.
+// calls answers [Set.Call]. If it is nil, the body of such a call is an event without a request ID,
+// and the reply is its result. So do not read with Set.Call: in a roll-out, an owner with nil would
+// apply the query as an event.
 //
 // Serve does not block, and the shard's function can return its result. It fails only for a worker
 // of package client without ShardOptions.Machines, with [ErrInvalid].
@@ -112,6 +120,6 @@ func (m *Machine[State, Event, Result]) Serve(calls transport.Handler) error {
 // Read is [Journal.Read].
 func (m *Machine[State, Event, Result]) Read(fn func(state *State)) { m.journal.Read(fn) }
 
-// Changed returns a channel that has a value if events may have been applied since the last
-// receive. It is for one goroutine that acts on the state, and is never closed.
+// Changed returns a channel that has a value if events may have been applied or loaded since the
+// last receive. It is for one goroutine that acts on the state, and is never closed.
 func (m *Machine[State, Event, Result]) Changed() <-chan struct{} { return m.journal.Changed() }

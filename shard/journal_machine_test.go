@@ -79,7 +79,7 @@ func TestRepeatedRequestGetsTheFirstResult(t *testing.T) {
 				}
 				wg.Wait()
 			}
-			held.release()
+			held.crash()
 		}
 		wantResult(t, s.hold("alpha").openTally(), "new", 71)
 	})
@@ -211,7 +211,7 @@ func TestJournalAndMachineOpenEachOther(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		held := s.hold("alpha")
 		wantResult(t, held.openTally(), "a", 1)
-		held.release()
+		held.crash()
 
 		held = s.hold("alpha")
 		j, err := shard.OpenJournal(t.Context(), held, func(t *tally, h hit) { t.add(h) })

@@ -67,7 +67,7 @@ func TestKeysThatChangeUnderTheOwner(t *testing.T) {
 				if err := j.Append(t.Context(), "last"); (err == nil) != c.restored {
 					t.Fatalf("the next append: %v", err)
 				}
-				first.release()
+				first.crash()
 
 				next := s.hold("alpha")
 				if c.restored {
@@ -110,7 +110,7 @@ func TestEventAtWhichTheFunctionHangs(t *testing.T) {
 		wantNotDone(t, j.Append(t.Context(), "hang"), shard.ErrInvalid, "has not returned")
 		appendNotes(t, j, "b")
 		wantNotes(t, j, "a", "b")
-		first.release()
+		first.crash()
 
 		s.commit(kv.OpSet(firstJournal+"0000000000/events/0000000001", []byte(`"hang"`)))
 		second := s.hold("alpha")
@@ -138,11 +138,32 @@ func TestSlowReplayIsNotAHang(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		first := s.hold("alpha")
 		appendNotes(t, first.open(), "a", "b")
-		first.release()
+		first.crash()
 
 		if _, err := shard.OpenJournal(t.Context(), s.hold("alpha"), func(*notes, string) { time.Sleep(55 * time.Second) }); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// TestFunctionThatIsOnlySlowGetsMoreTime: release 0.5.0 had no limit, so its journals can have such events.
+func TestFunctionThatIsOnlySlowGetsMoreTime(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		first := s.hold("alpha")
+		appendNotes(t, first.open(), "a")
+		first.crash()
+
+		next, slow := s.hold("alpha"), func(n *notes, note string) { time.Sleep(90 * time.Second); n.add(note) }
+		_, err := shard.OpenJournal(t.Context(), next, slow)
+		wantNotDone(t, err, shard.ErrUnreadable, "has not returned within 1m")
+
+		time.Sleep(time.Minute)
+		j, err := shard.OpenJournal(t.Context(), next, slow)
+		if err != nil {
+			t.Fatal(err)
+		}
+		appendNotes(t, j, "b")
+		wantNotes(t, j, "a", "b")
 	})
 }
 
@@ -155,7 +176,7 @@ func TestInterruptedImport(t *testing.T) {
 		for i, id := range ids {
 			wantResult(t, m, id, i+1)
 		}
-		held.release()
+		held.crash()
 
 		f := s.export()
 		f.Events = f.Events[:len(f.Events)-2]
@@ -171,7 +192,7 @@ func TestInterruptedImport(t *testing.T) {
 			}
 
 			wantResult(t, held.openTally(), ids[93], 94)
-			held.release()
+			held.crash()
 		}
 
 		if err := held.importFile(f); !errors.Is(err, journal.ErrOutdated) {

@@ -34,8 +34,14 @@ type Journals interface {
 // for each other, so every replica can call it before [Set.Run]. Workers that start during the
 // conversion fail with [ErrCount].
 //
-// Reshard blocks until it is done, or until ctx ends. Errors are [ErrInvalid], also if workers of
-// the old count run or split panics; [ErrUnreadable]; and those of writing keys.
+// The old journals stay as the set's former copy, for [UndoReshard], until [DiscardFormerJournals],
+// the next conversion, or a write that needs their room in the quota. If split seems to have lost
+// data or to have used the wrong keys, Reshard still succeeds, and kith doctor reports that. A
+// conversion back to the old count then leaves the copy as it is.
+//
+// Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
+// old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also
+// if they stay or split panics; [ErrUnreadable]; and those of writing keys.
 func Reshard[State, Event, Result any](ctx context.Context, set Journals, apply func(state *State, event Event) Result, split func(from *State, to func(key string) *State)) error {
 	const op = "reshard"
 	if set == nil || apply == nil || split == nil {
@@ -47,4 +53,46 @@ func Reshard[State, Event, Result any](ctx context.Context, set Journals, apply 
 		return notDone(op, admin.Set, err)
 	}
 	return outcome.With(op, admin.Set, journal.Reshard(ctx, admin, withEncodedResult(apply), split), outcome.Unknown)
+}
+
+// Errors of [UndoReshard].
+var (
+	// ErrNoFormerJournals means that the set has no complete former copy.
+	ErrNoFormerJournals = journal.ErrNoCopy
+	// ErrJournalsChanged means that going back would lose the events since [Reshard].
+	ErrJournalsChanged = journal.ErrNewEvents
+)
+
+// UndoReshard replaces the journals of a set by the former copy that [Reshard] has kept, and returns
+// their count. The count of set does not matter. With force it also does so if the journals have
+// changed since, and those events are lost.
+//
+// It blocks until it is done, or until ctx ends. If it is interrupted, call it again. Errors are
+// [ErrNoFormerJournals], [ErrJournalsChanged], [ErrInvalid] while the set has workers, and those of
+// writing keys.
+func UndoReshard(ctx context.Context, set Journals, force bool) (count int, _ error) {
+	const op = "undo reshard"
+	admin, err := adminOf(set)
+	if err == nil {
+		count, err = journal.Restore(ctx, admin, force)
+	}
+	return count, notDone(op, admin.Set, err)
+}
+
+// DiscardFormerJournals deletes the former copy that [Reshard] has kept, if there is one, and its
+// report. The set may have workers. It blocks and fails as kv.Store.DeletePrefix does.
+func DiscardFormerJournals(ctx context.Context, set Journals) error {
+	admin, err := adminOf(set)
+	if err == nil {
+		err = journal.Discard(ctx, admin)
+	}
+	return notDone("discard former journals", admin.Set, err)
+}
+
+func adminOf(set Journals) (journal.Admin, error) {
+	if set == nil {
+		return journal.Admin{}, fmt.Errorf("%w: the set is nil", ErrInvalid)
+	}
+	admin := set.JournalAdmin()
+	return admin, checkName(admin.Set)
 }

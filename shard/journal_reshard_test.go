@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -75,10 +76,17 @@ type faultyJournals journal.Admin
 
 func (f faultyJournals) JournalAdmin() journal.Admin { return journal.Admin(f) }
 
-// intercepted returns the journals of a set with a heldShard.intercept.
+// intercepted returns the journals of a set with a heldShard.intercept, which does not get the
+// writes of the former copy.
 func intercepted(t *testing.T, set *shard.Set, intercept func(journal.Txn, func() (kv.TxnResult, error)) (kv.TxnResult, error)) faultyJournals {
 	f := faultyJournals(set.JournalAdmin())
-	f.Store = interceptedStore{f.Store, &heldShard{t: t, intercept: intercept}}
+	filter := func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+		if last := txn.Ops[len(txn.Ops)-1]; last.Kind == journal.OpSet && strings.HasPrefix(last.Key, state.FormerPrefix) {
+			return send()
+		}
+		return intercept(txn, send)
+	}
+	f.Store = interceptedStore{f.Store, &heldShard{t: t, intercept: filter}}
 	return f
 }
 
@@ -215,5 +223,24 @@ func TestReshardKeepsRequestsWithoutAKey(t *testing.T) {
 		for i := range s.count {
 			wantHit(t, s.set("alpha").At(i), "new", 2, shard.RequestID("b"))
 		}
+	})
+}
+
+// TestReshardAfterAFullStop: the workers stay in their group until their sessions have expired.
+func TestReshardAfterAFullStop(t *testing.T) {
+	withService(t, 3, 2, func(t *testing.T, s *service) {
+		s.visitKeys(1)
+		s.runAll(serveTally())
+		for _, n := range s.Nodes() {
+			s.PowerOff(n.Name())
+		}
+		s.Restart("alpha")
+		s.Restart("bravo")
+
+		s.count = 5
+		if err := reshard(t, s.set("alpha")); err != nil {
+			t.Fatal(err)
+		}
+		s.visitKeys(2)
 	})
 }

@@ -61,7 +61,7 @@ func TestOwnersAgreeAfterASnapshot(t *testing.T) {
 				}
 				repeat("add", 1)
 				held := j.Append(t.Context(), "hold")
-				first.release()
+				first.crash()
 
 				next, err := shard.OpenJournal(t.Context(), s.hold("alpha"), (*lossy).apply)
 				if err != nil {

@@ -114,7 +114,7 @@ func TestConcurrentAppendsShareWrites(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		first.release()
+		first.crash()
 
 		if all := notesOf(j); len(all) != 320 || writes > 25 {
 			t.Errorf("%d notes in %d writes", len(all), writes)
@@ -161,7 +161,7 @@ func TestJournalSizeFollowsTheState(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		first.release()
+		first.crash()
 
 		applied = 0
 		open(s.hold("alpha")).Read(func(sum *int) {
@@ -238,7 +238,7 @@ func TestEventAtWhichTheFunctionPanics(t *testing.T) {
 		wg.Wait()
 		wantNotes(t, j, "a", "b", "c", "d")
 
-		first.release()
+		first.crash()
 		wantNotes(t, s.hold("bravo").open(), "a", "b", "c", "d")
 	})
 }
@@ -322,7 +322,7 @@ func TestRollBackLosesNothing(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			first.release()
+			first.crash()
 
 			second := s.hold("alpha")
 			_, err = shard.OpenJournal(t.Context(), second, func(sum *oldAccount, a oldAccount) { sum.Paid += a.Paid })
@@ -350,7 +350,7 @@ func TestRepairOfAStoredEvent(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		first := s.hold("alpha")
 		appendNotes(t, first.open(), "a", "b", "c")
-		first.release()
+		first.crash()
 
 		const key = "kith/journals/tenants/1/0/0000000000/events/0000000001"
 		set := func(value string) {

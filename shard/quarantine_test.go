@@ -223,14 +223,18 @@ func TestQuarantineWithOneShardPerWorker(t *testing.T) {
 
 func TestPoisonedJournalIsQuarantined(t *testing.T) {
 	long.Test(t)
+	type unsaved struct {
+		Used bool `json:"-"` // so the events stay in the journal
+	}
+
 	for _, effect := range []string{"kills", "hangs"} {
 		t.Run(effect, func(t *testing.T) {
 			withService(t, 2, 4, func(t *testing.T, s *service) {
 				witness := s.AddObserver("witness")
 				program := func(poison func()) function {
 					return func(ctx context.Context, owned *shard.Shard) error {
-						j, err := shard.OpenJournal(ctx, owned, func(_ *int, index int) {
-							if index == 1 {
+						j, err := shard.OpenJournal(ctx, owned, func(state *unsaved, index int) {
+							if state.Used = true; index == 1 {
 								poison()
 							}
 						})

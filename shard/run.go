@@ -89,9 +89,10 @@ type worker struct {
 	returned chan struct{}  // closed when Run returns
 	wg       sync.WaitGroup // of functions and commands
 
-	mailbox *mailbox
-	session replica.Session // of the latest attempt to join
-	firstID uint64          // 0 until its first localMember has ended
+	revisions revisionTimes
+	mailbox   *mailbox
+	session   replica.Session // of the latest attempt to join
+	firstID   uint64          // 0 until its first localMember has ended
 
 	// These belong to the current localMember.
 	flaps      flaps
@@ -127,6 +128,8 @@ func newWorker(ctx context.Context, s *Set, fn func(context.Context, *Shard) err
 // or the cluster does not answer; that one releases their shards and leaves the group later.
 func (w *worker) run() error {
 	defer context.AfterFunc(w.replica.Context(), w.stop)()
+
+	w.wg.Go(w.sampleRevisions)
 
 	result, finished := make(chan error, 1), make(chan struct{})
 	go func() {
@@ -256,6 +259,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 
 		s.setStarted()
 		<-s.idle
+		s.journal.Drain(w.set.drainTimeout)
 		s.cancel(queue.ErrLeft)
 		s.journal.Close()
 
@@ -274,6 +278,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 			finish(err)
 		}()
 
+		s.standstill = w.standstill(s.index)
 		err = w.fn(s.ctx, s)
 	})
 }

@@ -37,6 +37,7 @@ type server struct {
 	table atomic.Pointer[table]
 
 	hangs   journal.Hangs
+	budget  journal.Budget
 	batcher batcher
 	meter   *usage.Meter
 }
@@ -100,7 +101,7 @@ func (s *server) admit(ctx context.Context, request transport.Message, next tran
 	}
 	defer shard.endCall()
 	if once.ID != "" {
-		handler = shard.journal.Handler(once)
+		handler = shard.journal.Handler(shard.standstill.Deduct(once))
 	}
 
 	call := &callContext{Context: ctx, shard: shard, key: key, handler: handler, stamp: stamp}

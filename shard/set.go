@@ -36,6 +36,7 @@ type Set struct {
 	maxLoads       int           // 0: the default
 	maxShards      int           // 0: any number
 	minWorkers     int
+	rehearsals     journal.Rehearsals
 	handlerOptions []transport.HandleOption
 }
 
@@ -49,6 +50,9 @@ func (m *Manager) Set(name string, count int, options ...Option) *Set {
 		group:        state.ShardPrefix + name,
 		weight:       1,
 		drainTimeout: m.drainTimeout,
+	}
+	if m.simulated {
+		s.rehearsals = journal.RehearseOften
 	}
 
 	for _, o := range options {

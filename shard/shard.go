@@ -27,8 +27,9 @@ type Shard struct {
 	slot  *queue.Slot
 	wake  func() // makes the worker look at this shard
 
-	set     *Set
-	journal journal.Guard
+	set        *Set
+	journal    journal.Guard
+	standstill journal.Standstill // set before the function runs
 
 	cancel   context.CancelCauseFunc
 	calls    context.Context // a child of ctx, for handlers

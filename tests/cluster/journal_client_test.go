@@ -174,7 +174,6 @@ func TestMachineOfAClient(t *testing.T) {
 			enter(0, 1, 0)
 			_, err := shard.Do[int](t.Context(), set, "key", "text")
 			wantRefused(err, "cannot decode the event")
-			wantRefused(reshard(), "has workers")
 
 			_, err = set.Send(t.Context(), shard.Request{ID: "old", First: time.Now().Add(-time.Hour), Event: []byte("9")})
 			if !errors.Is(err, shard.ErrForgotten) || kith.OutcomeOf(err) != kith.Unknown {
@@ -185,6 +184,7 @@ func TestMachineOfAClient(t *testing.T) {
 				t.Errorf("deleted %d events: %v", n, err)
 			}
 			enter(2)
+			wantRefused(reshard(), "has workers")
 		})
 
 		if err := reshard(); err != nil {
@@ -253,6 +253,62 @@ func TestJournalOfAClientAtALowFeatureLevel(t *testing.T) {
 
 		if level := node.Status().Consensus.FeatureLevel; level >= 3 {
 			t.Errorf("the feature level is %d", level)
+		}
+	})
+}
+
+// TestClientSavesAndRehearsesItsJournal: the function reads the clock, so only a snapshot keeps its state.
+func TestClientSavesAndRehearsesItsJournal(t *testing.T) {
+	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		agents, stopAgents := newAgents(t, c, kithtest.Names(2))
+		defer stopAgents()
+		api := agents.connect(0)
+		defer api.Close()
+		time.Sleep(time.Second) // until they listen
+
+		own := func(ctx context.Context, s *client.Shard) error {
+			if s.Index() == 1 {
+				return errors.New("no database")
+			}
+			m, err := shard.OpenMachine(ctx, s, func(last *int64, _ int) int64 { *last = time.Now().Unix(); return *last })
+			if err != nil {
+				return err
+			}
+			return errors.Join(shard.HandleRead(m, "last", func(last *int64, _ int) int64 { return *last }), m.Serve(nil))
+		}
+
+		var last int64
+		set := api.ShardCaller("stamps")
+		for _, rehearses := range []bool{false, true} {
+			ctx, stop := context.WithCancel(t.Context())
+			result := make(chan error, 1)
+			go func() {
+				result <- api.RunShards(ctx, "stamps", 2, own, client.ShardOptions{Machines: true, NoRehearsals: !rehearses})
+			}()
+			stamp := func() {
+				got, err := shard.Read[int64](ctx, set.At(0), "", "last", 0)
+				if got != last || err != nil {
+					t.Errorf("read %d, want %d: %v", got, last, err)
+				}
+				if last, err = shard.Do[int64](ctx, set.At(0), "", 0); err != nil {
+					t.Error(err)
+				}
+			}
+
+			stamp()
+			if _, err := shard.Do[int64](withTimeout(t, 5*time.Second), set.At(1), "", 0); !strings.Contains(fmt.Sprint(err), "no database") {
+				t.Errorf("a shard that fails: %v", err)
+			}
+			stamp()
+			if stop(); <-result != nil {
+				t.Error("the worker has failed")
+			}
+
+			time.Sleep(time.Second)
+			if warnings := fmt.Sprint(c.Nodes()[0].Checkup(t.Context()).Warnings); strings.Contains(warnings, "cause is a clock") != rehearses {
+				t.Errorf("rehearsals %v: %s", rehearses, warnings)
+			}
 		}
 	})
 }

@@ -3,6 +3,7 @@ package journal
 import (
 	"context"
 	"fmt"
+	"log/slog"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
@@ -13,6 +14,7 @@ type Admin struct {
 	Set   string
 	Count int
 	Store Store
+	Log   *slog.Logger
 
 	// Lock blocks until it holds a lock. Afterwards Store sees all earlier changes.
 	Lock func(ctx context.Context, name string) (release func(), err error)
@@ -34,6 +36,49 @@ func StoredCount(ctx context.Context, store Store, set string) (int, error) {
 		return 0, err
 	}
 	return countOf(set, first[0].Key)
+}
+
+// lock excludes other changes of all journals of the set.
+func (a Admin) lock(ctx context.Context) (unlock func(), _ error) {
+	return a.Lock(ctx, "kith/reshard/"+a.Set)
+}
+
+// stopped is a set in which no worker can start until release is called.
+type stopped struct {
+	Admin
+	fence   kv.Holder
+	release func()
+	stored  int // see StoredCount
+	limits  Limits
+}
+
+// stop keeps the workers out, and undoes an interrupted Reshard. The lock is held.
+func (a Admin) stop(ctx context.Context) (s stopped, err error) {
+	s.Admin = a
+	if s.fence, s.release, err = a.StopWorkers(ctx); err != nil {
+		return s, err
+	}
+
+	// The lock may have passed to another call meanwhile. So prove that the fence holds before looking.
+	var undo []Op
+	if err = s.commit(ctx, []Op{{Kind: OpGet, Key: SetPrefix(a.Set)}}); err == nil {
+		s.stored, undo, err = a.inspect(ctx)
+	}
+	if undo != nil {
+		err = s.commit(ctx, undo)
+	}
+	if err == nil {
+		s.limits, err = a.Store.Limits(ctx)
+	}
+
+	if err != nil {
+		s.release()
+	}
+	return s, err
+}
+
+func (s stopped) commit(ctx context.Context, txns ...[]Op) error {
+	return commitAll(ctx, s.Store, s.fence, txns...)
 }
 
 // commitAll commits transactions in order, under a fence. Only the last one may change what an

@@ -18,8 +18,8 @@ type Handler func(ctx context.Context, r Request, call transport.Message) (trans
 var errNoMachine = fmt.Errorf("%w: the owner cannot recognize a repeated request: its function must call Machine.Serve", outcome.ErrInvalid)
 
 // errorCodes are the errors that reach the caller with their outcome. Only the code and the text of
-// a handler's error pass through agents and messages. The last code of each outcome takes all its
-// other errors, after which another attempt may succeed.
+// a handler's error pass through agents and messages. A code with others takes all other errors
+// of its outcome, after which another attempt may succeed.
 var errorCodes = []struct {
 	code    string
 	outcome outcome.Outcome
@@ -30,6 +30,7 @@ var errorCodes = []struct {
 	{"kith.too-large", outcome.NotDone, outcome.ErrTooLarge, false},
 	{"kith.quota", outcome.NotDone, outcome.ErrQuota, false},
 	{"kith.not-done", outcome.NotDone, transport.ErrNoHandler, true},
+	{"kith.no-result", outcome.Done, ErrNoResult, false},
 	{"kith.forgotten", outcome.Unknown, ErrForgotten, false},
 	{"kith.unknown", outcome.Unknown, outcome.ErrUnknown, true},
 }
@@ -82,6 +83,11 @@ func (e *remoteError) Unwrap() error { return e.kind }
 
 // Handle is the Handler of a journal. It refuses an event of which it would drop a field.
 func (j *Journal[State, Event]) Handle(ctx context.Context, r Request, call transport.Message) (transport.Message, error) {
+	if read, ok := bytes.CutPrefix(call.Body, []byte(readMark)); ok {
+		reply, err := j.answerRead(read)
+		return transport.Message{Body: reply}, EncodeError(err)
+	}
+
 	var event Event
 	if err := protect(func() error { return decode(call.Body, &event) }); err != nil {
 		return transport.Message{}, EncodeError(refused(fmt.Errorf("%w: the owner cannot decode the event: %w", outcome.ErrInvalid, err)))

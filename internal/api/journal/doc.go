@@ -22,6 +22,12 @@
 // While the count changes, kith/journals/NAME/0COUNT/reshard names the new count, whose journals are
 // incomplete.
 //
+// Outside the prefix of the set, where earlier releases do not look:
+//
+//	kith/journal-reports/NAME/KIND    the text of the latest Report, for a week
+//	kith/former-journals/sets/NAME/   the manifest of the former copy, as JSON
+//	kith/former-journals/keys/NAME/…  the keys of the set before its last reshard
+//
 // # Writes
 //
 // One goroutine writes for a journal, one transaction at a time. Each has two conditions: the shard
@@ -48,6 +54,11 @@
 //
 // layout.go has the keys and their decoders, log.go the writes, and codec.go the encoding of values.
 // replay.go runs the user's function under watchdog.go. journal.go and calls.go have the callers'
-// side, writer.go the goroutine, and requests.go the IDs. admin.go, export.go and reshard.go work on
-// journals without an owner.
+// side, reads.go the reads, writer.go the goroutine, and requests.go and standstill.go the IDs.
+//
+// snapshot.go decides when the state is saved, and loss.go whether it survives that. rehearsal.go
+// checks the function with difference.go, and report.go stores what these find.
+//
+// admin.go works on journals without an owner: export.go, parse.go and changes.go repair one, and
+// reshard.go, census.go and former.go change the count.
 package journal

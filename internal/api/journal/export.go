@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kith-go/kith/internal/storage/textfile"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -49,10 +48,13 @@ func fileValue(l label, data []byte) FileValue {
 	return v
 }
 
-// stored undoes fileValue.
-func (v FileValue) stored() (l label, data []byte, err error) {
+// stored undoes fileValue. required is whether there must be a value.
+func (v FileValue) stored(required bool) (l label, data []byte, err error) {
 	if v.Damaged != "" {
 		return l, nil, errors.New(`it is damaged: replace the field "damaged" by a "value"`)
+	}
+	if required && len(v.Value) == 0 {
+		return l, nil, errors.New(`the field "value" is missing`)
 	}
 	if v.RequestID != "" {
 		l, err = label{time: max(v.Time, 1), keyHash: v.KeyHash, id: v.RequestID}, CheckID(v.RequestID)
@@ -145,43 +147,13 @@ func (k keys) version(entries []kv.Entry) string {
 	return fmt.Sprintf("%.8x", digest.Sum(nil))
 }
 
-// ParseFile decodes and checks the text of a File. It cannot know whether the values fit the types
-// of the program.
-func ParseFile(text []byte) (f File, _ error) {
-	if err := textfile.CheckJSON(text, "value"); err != nil {
-		return f, err
-	}
-
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(text, &fields) != nil {
-		return f, errors.New("it is not a JSON object, as `kith shards journal export` writes")
-	}
-	for _, name := range []string{"set", "count", "index", "snapshot", "events"} {
-		if value := string(fields[name]); value == "" || value == "null" {
-			return f, fmt.Errorf("the field %q is missing", name)
-		}
-	}
-
-	switch err := decode(text, &f); {
-	case err != nil:
-		return f, err
-	case f.Index < 0 || f.Index >= f.Count:
-		return f, fmt.Errorf("a set of %d shards has no index %d", f.Count, f.Index)
-	case f.Damage != "":
-		return f, errors.New(`it is the export of a damaged journal: check that it is complete, then remove the field "damage"`)
-	}
-
-	_, _, err := f.encode(maxValue)
-	return f, err
-}
-
 // encode returns the snapshot and the records of a file. limit is for records of several events.
 func (f File) encode(limit int) (snapshot []byte, records [][]byte, err error) {
-	if _, snapshot, err = f.Snapshot.stored(); err != nil {
+	if _, snapshot, err = f.Snapshot.stored(false); err != nil {
 		return nil, nil, fmt.Errorf("the snapshot: %w", err)
 	}
 	for i, v := range f.Results {
-		l, result, err := v.stored()
+		l, result, err := v.stored(false)
 		if err != nil {
 			return nil, nil, fmt.Errorf("result %d: %w", i+1, err)
 		}
@@ -190,9 +162,9 @@ func (f File) encode(limit int) (snapshot []byte, records [][]byte, err error) {
 	}
 
 	for i, v := range f.Events {
-		l, event, err := v.stored()
-		if err != nil || len(event) == 0 {
-			return nil, nil, fmt.Errorf("event %d: %w", i+1, cmp.Or(err, errors.New(`the field "value" is missing`)))
+		l, event, err := v.stored(true)
+		if err != nil {
+			return nil, nil, fmt.Errorf("event %d: %w", i+1, err)
 		}
 
 		line := l.appendLine(nil, event)

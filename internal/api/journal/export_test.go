@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestRequestsStayReadable: the file is stored data, and never changes. An export and an import
@@ -23,8 +24,8 @@ func TestRequestsStayReadable(t *testing.T) {
 	}
 
 	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return fmt.Append(nil, (*c)[o.Item]) })
-	_, receipts, err := apply.replay(goldenKeys, c)
-	if r := newRequests(Retention{}, receipts); err != nil || r.forgotten != 5 || string(r.byID["a b"].result) != "3" || string(r.byID["c"].result) != "6" {
+	_, receipts, err := apply.replay(goldenKeys, c, new(Hangs))
+	if r := newRequests(Retention{}, receipts, time.Now()); err != nil || r.forgotten != 5 || string(r.byID["a b"].result) != "3" || string(r.byID["c"].result) != "6" {
 		t.Errorf("got %+v, %v", r, err)
 	}
 
@@ -46,12 +47,15 @@ func TestParseFile(t *testing.T) {
 		{"", "", "<nil>"},
 		{`"events"`, `"event"`, `"events" is missing`},
 		{`[{"value": null}]`, `null`, `"events" is missing`},
-		{`"index": 1`, `"index": 2`, "has no index 2"},
+		{`"index": 1`, `"index": 2`, "line 1: a set of 2 shards has no index 2"},
 		{`"index": 1`, `"index": 1, "damage": "x"`, "check that it is complete"},
 		{`"value": null`, ``, `event 1: the field "value" is missing`},
 		{`"value": null`, `"Item": "pear"`, `unknown field "Item"`},
 		{`"value": null`, `"damaged": "{"`, "event 1: it is damaged"},
 		{`null`, `1, "request_id": "a\tb"`, "event 1: kith: invalid: a request ID"},
+		{`null}`, "1},\n{\"value\": 2,\n\"time_ms\": \"5\"}", `line 3: event 2: the field "time_ms" cannot be a JSON string`},
+		{`null}`, "1},\n\n7", "line 3: event 2 must be an object"},
+		{`"count": 2`, "\n\"count\": 2.5", `line 2: the file: the field "count"`},
 		{`}]`, `},]`, "comma"},
 	} {
 		if _, err := ParseFile([]byte(strings.Replace(smallFile, c.old, c.new, 1))); !strings.Contains(fmt.Sprint(err), c.want) {

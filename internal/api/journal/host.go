@@ -1,11 +1,13 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
@@ -29,8 +31,10 @@ type Host struct {
 	Context context.Context
 	GiveUp  context.CancelCauseFunc
 
-	Guard *Guard
-	Hangs *Hangs
+	Guard      *Guard
+	Hangs      *Hangs
+	Budget     *Budget
+	Rehearsals Rehearsals
 
 	// Serve ends the loading of the shard, and sets its handlers for calls with a request ID and for
 	// the others.
@@ -72,7 +76,8 @@ type Txn struct {
 type Op struct {
 	Kind  OpKind
 	Key   string
-	Value []byte // of OpSet
+	Value []byte        // of OpSet
+	TTL   time.Duration // of OpSet; 0 for none
 }
 
 // OpKind is the kind of an operation.
@@ -97,6 +102,7 @@ type Guard struct {
 
 	snapshotErr atomic.Pointer[error]
 	handler     atomic.Pointer[Handler]
+	drain       atomic.Pointer[func(limit time.Duration)]
 }
 
 // SetHandler sets the shard's handler of calls with a request ID.
@@ -112,13 +118,22 @@ func (g *Guard) Handler(r Request) transport.Handler {
 	}
 }
 
-// SnapshotErr returns why the last snapshot that was due has failed, nil if none has or a later one
+// SnapshotErr returns why the last snapshot has failed, nil if none has or a later one
 // has succeeded.
 func (g *Guard) SnapshotErr() error {
 	if err := g.snapshotErr.Load(); err != nil {
 		return *err
 	}
 	return nil
+}
+
+// Drain saves the state of a shard whose function and calls have returned. It blocks until that is
+// done or the shard ends, but at most for half of the drain timeout and for maxDrainTime. A timeout
+// of 0 is the default.
+func (g *Guard) Drain(timeout time.Duration) {
+	if drain := g.drain.Load(); drain != nil {
+		(*drain)(min(cmp.Or(timeout/2, maxDrainTime), maxDrainTime))
+	}
 }
 
 // Close waits for the journal's goroutines, and admits no more. The shard's context must have ended.

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/kith-go/kith/internal/fair"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -21,27 +23,49 @@ const MaxEvent = 1_000_000
 type Journal[State, Event any] struct {
 	host    Host
 	apply   Apply[State, Event]
+	options Options
+	shape   shape // of State
+	hasMaps bool  // in State or Event
 	changed chan struct{}
+	readers sync.Map // of reader, by name
 
 	// Only the writer changes the state, so it reads it without the lock.
 	stateMu sync.RWMutex
 	state   *State
 
-	mu       sync.Mutex // guards the next three fields
-	queue    []*pending[Event]
-	patience fair.Patience
-	writing  bool // the writer runs
+	mu      sync.Mutex // guards the next four fields
+	queue   []*pending[Event]
+	tasks   []func() // for the writer
+	order   fair.Order
+	writing bool // the writer runs
 
 	// These belong to the writer.
 	log      *log
 	requests *requests
 	crowded  bool // a snapshot is due, and does not fit into the quota
 	postpone int  // no snapshot is tried with fewer records
+
+	tail       tail
+	schedule   schedule
+	idle       *time.Timer   // nil before the first event
+	written    time.Time     // when the last event was
+	idleAt     int           // schedule.events when the journal was last idle
+	nextSave   time.Time     // of an idle journal, at the earliest
+	encodeTime time.Duration // of the state, when it was last encoded
+	reported   map[ReportKind]time.Time
+}
+
+// Options are those of a machine. The zero value is for a journal without results.
+type Options struct {
+	Keep      Retention
+	StrictIDs bool         // see shard.StrictRequestIDs
+	Result    reflect.Type // of the function
 }
 
 // pending is an event whose caller waits.
 type pending[Event any] struct {
 	queued  time.Time
+	started time.Time // when the writer took it; guarded by Journal.mu
 	data    []byte
 	event   Event // decoded from data
 	request Request
@@ -71,7 +95,7 @@ func (p *pending[Event]) answer(err error) {
 }
 
 // Open is shard.OpenJournal and shard.OpenMachine.
-func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, Event], keep Retention) (*Journal[State, Event], error) {
+func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, Event], options Options) (*Journal[State, Event], error) {
 	err := cmp.Or(CheckType[State]("state"), CheckType[Event]("event"))
 	if err == nil {
 		err = host.Guard.claim()
@@ -80,10 +104,25 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 		return nil, refused(err)
 	}
 
-	j := &Journal[State, Event]{host: host, apply: apply, changed: make(chan struct{}, 1)}
-	if err := j.load(ctx, keep); err != nil {
+	state := shapeOf(reflect.TypeFor[State]())
+	j := &Journal[State, Event]{
+		host:     host,
+		apply:    apply,
+		options:  options,
+		shape:    state,
+		hasMaps:  state.maps || shapeOf(reflect.TypeFor[Event]()).maps,
+		changed:  make(chan struct{}, 1),
+		schedule: schedule{over: host.Rehearsals == RehearseNever},
+		reported: make(map[ReportKind]time.Time),
+	}
+	if err := j.load(ctx); err != nil {
 		host.Guard.unclaim()
 		return nil, refused(err)
+	}
+
+	host.Guard.drain.Store(new(j.drain))
+	if j.log.revision != 0 {
+		wakeup.Signal(j.changed)
 	}
 
 	if j.log.garbage || j.log.isSnapshotDue() { // the former owner was interrupted
@@ -96,15 +135,17 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 }
 
 // load reads the log and builds the state.
-func (j *Journal[State, Event]) load(ctx context.Context, keep Retention) (err error) {
+func (j *Journal[State, Event]) load(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(j.host.Context, cancel)()
 
+	opened := time.Now()
 	if j.log, err = readLog(ctx, j.host); err == nil {
 		err = j.host.Hangs.load(j.log, func() error {
-			state, receipts, err := j.apply.replay(j.log.keys, j.log.contents)
-			j.state, j.requests = state, newRequests(keep, receipts)
+			began := time.Now()
+			state, receipts, err := j.apply.replay(j.log.keys, j.log.contents, j.host.Hangs)
+			j.state, j.requests, j.tail.took = state, newRequests(j.options.Keep, receipts, opened), time.Since(began)
 			return err
 		})
 	}
@@ -125,13 +166,14 @@ func (j *Journal[State, Event]) Read(fn func(*State)) {
 // Changed is shard.Machine.Changed.
 func (j *Journal[State, Event]) Changed() <-chan struct{} { return j.changed }
 
-var errNoResult = errors.New("the event is applied, but its result cannot be encoded as JSON, or an owner that used OpenJournal has not kept it")
+// ErrNoResult is shard.ErrNoResult.
+var ErrNoResult = errors.New("shard: the event is applied, but its result was not kept, or cannot be encoded as JSON")
 
 // Do is Append for a caller that needs the result.
 func (j *Journal[State, Event]) Do(ctx context.Context, event Event, r Request) ([]byte, error) {
 	result, err := j.Append(ctx, event, r)
 	if err == nil && len(result) == 0 {
-		err = &outcome.Error{Outcome: outcome.Done, Err: errNoResult}
+		err = &outcome.Error{Outcome: outcome.Done, Err: ErrNoResult}
 	}
 	return result, err
 }
@@ -170,6 +212,9 @@ func (j *Journal[State, Event]) submit(ctx context.Context, p *pending[Event], e
 
 	select {
 	case err := <-p.done:
+		j.mu.Lock()
+		j.order.Answered(p.queued, p.started, time.Now())
+		j.mu.Unlock()
 		return err
 	case <-ctx.Done():
 	}
@@ -195,12 +240,22 @@ func (j *Journal[State, Event]) enqueue(p *pending[Event]) bool {
 	return j.writing
 }
 
+// assign makes the writer call task between two writes, unless the shard ends first.
+func (j *Journal[State, Event]) assign(task func()) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	if j.writing = j.writing || j.host.Guard.start(j.run); j.writing {
+		j.tasks = append(j.tasks, task)
+	}
+}
+
 // withdraw removes an event from the queue. It returns false if the writer has taken it.
 func (j *Journal[State, Event]) withdraw(p *pending[Event]) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
-	j.patience.GaveUp(p.queued, time.Now())
+	j.order.GaveUp(p.queued, p.started, time.Now())
 	i := slices.Index(j.queue, p)
 	if i >= 0 {
 		j.queue = slices.Delete(j.queue, i, i+1)

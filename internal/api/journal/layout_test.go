@@ -47,7 +47,7 @@ func load(text string) (*cart, *log, error) {
 	}
 
 	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return nil })
-	state, _, err := apply.replay(goldenKeys, c)
+	state, _, err := apply.replay(goldenKeys, c, new(Hangs))
 	return state, &log{contents: c}, err
 }
 

@@ -65,8 +65,11 @@ func checkCount(ctx context.Context, store Store, set string, count int) error {
 	return err
 }
 
-func (l *log) isSnapshotDue() bool {
-	return isSnapshotDue(len(l.snapshot), len(l.records), l.recordBytes, cmp.Or(l.host.MinRecords, minRecords))
+func (l *log) isSnapshotDue() bool { return l.isSnapshotDueAfter(0, 0) }
+
+// isSnapshotDueAfter is isSnapshotDue after so many further records with so many bytes.
+func (l *log) isSnapshotDueAfter(records, size int) bool {
+	return isSnapshotDue(len(l.snapshot), len(l.records)+records, l.recordBytes+size, cmp.Or(l.host.MinRecords, minRecords))
 }
 
 // append adds a record.
@@ -304,6 +307,11 @@ func (l *log) giveUp(cause error) {
 // report logs an error.
 func (l *log) report(message string, err error) {
 	l.host.Log.Error(message, "shards", l.host.Set, "shard", l.host.Index, "error", err)
+}
+
+// explain logs a decision that is not a fault.
+func (l *log) explain(message, reason string) {
+	l.host.Log.Info(message, "shards", l.host.Set, "shard", l.host.Index, "reason", reason)
 }
 
 // lost returns the error of a call that had no effect, because the shard's context has ended.

@@ -32,19 +32,18 @@ func eventsOf(records [][]byte) (events []storedEvent) {
 }
 
 // replay returns the state and the requests of a stored journal. Errors are ErrUnreadable.
-func (apply Apply[State, Event]) replay(k keys, c contents) (*State, []*receipt, error) {
-	state := new(State)
+func (apply Apply[State, Event]) replay(k keys, c contents, hangs *Hangs) (*State, []*receipt, error) {
+	var state *State
 	snapshot, receipts, err := cutReceipts(c.snapshot)
-	if err == nil && len(snapshot) > 0 {
-		err = protect(func() error { return decode(snapshot, state) })
+	if err == nil {
+		state, err = decodeState[State](snapshot)
 	}
 	if err != nil {
 		return nil, nil, unreadable(k.chunk(c.head.generation, 0), fmt.Errorf("decode the snapshot: %w", err))
 	}
-	makeMap(state)
 
 	events := eventsOf(c.records)
-	failed, err := watch(len(events), func(i int) error {
+	failed, err := hangs.watch(len(events), func(i int) error {
 		l, data, err := cutLabel(events[i].text)
 		if err != nil {
 			return err
@@ -62,6 +61,16 @@ func (apply Apply[State, Event]) replay(k keys, c contents) (*State, []*receipt,
 		return nil, nil, unreadable(k.record(c.head.generation, e.record), err)
 	}
 	return state, receipts, nil
+}
+
+// decodeState returns the state of a snapshot without receipts, or a new state if that is empty.
+func decodeState[State any](snapshot []byte) (state *State, err error) {
+	state = new(State)
+	if len(snapshot) > 0 {
+		err = protect(func() error { return decode(snapshot, state) })
+	}
+	makeMap(state)
+	return state, err
 }
 
 // makeMap replaces a state that is a nil map by an empty one.
@@ -87,12 +96,12 @@ func (j *Journal[State, Event]) replayWith(records int, batch []*pending[Event])
 	stored.records = stored.records[:records]
 
 	for {
-		state, _, err := j.apply.replay(j.log.keys, stored)
+		state, _, err := j.apply.replay(j.log.keys, stored, j.host.Hangs)
 		if err != nil {
 			return nil, err
 		}
 
-		if applyAll(batch, func(p *pending[Event]) ([]byte, error) { return j.apply.encoded(state, p.data) }) {
+		if j.applyAll(batch, func(p *pending[Event]) ([]byte, error) { return j.apply.encoded(state, p.data) }) {
 			return state, nil
 		}
 	}
@@ -100,10 +109,10 @@ func (j *Journal[State, Event]) replayWith(records int, batch []*pending[Event])
 
 // applyAll calls apply for the events of a batch that are not rejected, and keeps their results. If
 // that fails, it rejects the event and returns false. The state must not be used then.
-func applyAll[Event any](batch []*pending[Event], apply func(*pending[Event]) ([]byte, error)) bool {
+func (j *Journal[State, Event]) applyAll(batch []*pending[Event], apply func(*pending[Event]) ([]byte, error)) bool {
 	batch = accepted(batch)
 	results := make([][]byte, len(batch))
-	failed, err := watch(len(batch), func(i int) (err error) {
+	failed, err := j.host.Hangs.watch(len(batch), func(i int) (err error) {
 		results[i], err = apply(batch[i])
 		return err
 	})

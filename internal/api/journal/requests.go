@@ -148,13 +148,14 @@ type requests struct {
 	byID      map[string]*receipt
 	order     []*receipt // oldest first
 	bytes     int        // of their IDs and results
+	bare      int        // so many of the oldest have lost their results
 	forgotten int64      // the time of the newest one that was dropped, or 0
 }
 
-func newRequests(keep Retention, stored []*receipt) *requests {
+func newRequests(keep Retention, stored []*receipt, opened time.Time) *requests {
 	r := &requests{
 		keep:   Retention{cmp.Or(keep.Time, defaultKeepTime), cmp.Or(keep.Count, defaultKeepCount)},
-		opened: time.Now(),
+		opened: opened,
 		start:  latest(stored),
 		byID:   make(map[string]*receipt, len(stored)),
 	}
@@ -188,19 +189,27 @@ func (r *requests) add(receipts []*receipt) {
 	r.trim()
 }
 
-// trim forgets what exceeds the retention.
+// trim forgets what exceeds the retention. If the rest is too large, the oldest requests lose their
+// results. Their IDs stay, so that no event takes effect twice.
 func (r *requests) trim() {
+	r.forget()
+	for ; r.bare < len(r.order) && r.bytes/receiptBytes > max(r.keep.Count, defaultKeepCount); r.bare++ {
+		r.bytes -= len(r.order[r.bare].result)
+		r.order[r.bare].result = nil
+	}
+}
+
+func (r *requests) forget() {
 	for now := r.now(); len(r.order) > 0; {
 		oldest := r.order[0]
-		fits := len(r.order) <= r.keep.Count && r.bytes/receiptBytes <= max(r.keep.Count, defaultKeepCount)
-		if fits && now-oldest.time <= r.keep.Time.Milliseconds() {
+		if len(r.order) <= r.keep.Count && now-oldest.time <= r.keep.Time.Milliseconds() {
 			return
 		}
 
 		if r.byID[oldest.id] == oldest { // a former owner may have forgotten it, and accepted it again
 			delete(r.byID, oldest.id)
 		}
-		r.order[0], r.order = nil, r.order[1:]
+		r.order[0], r.order, r.bare = nil, r.order[1:], max(r.bare-1, 0)
 		r.bytes -= len(oldest.id) + len(oldest.result)
 		r.forgotten = max(r.forgotten, oldest.time)
 	}

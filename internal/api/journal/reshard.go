@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // KeyHash returns the number whose remainder is the shard of a key; see shard.Of.
@@ -26,6 +28,10 @@ func reshardKey(set string, count int) string {
 	return fmt.Sprintf("%s0%d/reshard", SetPrefix(set), count)
 }
 
+// After a full stop, workers stay in their group until their sessions end. Reshard looks every
+// workersPoll whether they have gone. workersPatience outlasts the longest session of a node.
+const workersPoll, workersPatience = 500 * time.Millisecond, 70 * time.Second
+
 // Split is the function of shard.Reshard.
 type Split[State any] func(from *State, to func(key string) *State)
 
@@ -36,7 +42,17 @@ func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, 
 		return refused(err)
 	}
 
-	unlock, err := a.Lock(ctx, "kith/reshard/"+a.Set)
+	err := tryReshard(ctx, a, apply, split)
+	for end := time.Now().Add(workersPatience); errors.Is(err, ErrWorkers) && time.Now().Before(end) && wakeup.Sleep(ctx, workersPoll); {
+		if next := tryReshard(ctx, a, apply, split); ctx.Err() == nil || outcome.Of(next) != outcome.NotDone {
+			err = next
+		}
+	}
+	return err
+}
+
+func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], split Split[State]) error {
+	unlock, err := a.lock(ctx)
 	if err != nil {
 		return refused(err)
 	}
@@ -47,31 +63,65 @@ func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, 
 		return refused(err)
 	}
 
-	fence, release, err := a.StopWorkers(ctx)
+	s, err := a.stop(ctx)
 	if err != nil {
 		if old == a.Count { // only the cleanup has to wait
 			return nil
 		}
 		return refused(err)
 	}
-	defer release()
-
-	// The lock may have passed to another call meanwhile. So prove that the fence holds, and look again.
-	if err := commitAll(ctx, a.Store, fence, []Op{{Kind: OpGet, Key: reshardKey(a.Set, old)}}); err != nil {
-		return refused(err)
-	}
-	if old, undo, err = a.inspect(ctx); undo != nil {
-		err = commitAll(ctx, a.Store, fence, undo)
-	}
-	if err != nil || old == 0 || old == a.Count {
-		return refused(err)
+	defer s.release()
+	if s.stored == 0 || s.stored == a.Count {
+		return nil
 	}
 
-	parts, err := divide(ctx, a, old, apply, split)
+	audit := newAudit()
+	parts, err := divide(ctx, a, s.stored, apply, split, audit)
 	if err != nil {
 		return refused(err)
 	}
-	return replaceAll(ctx, a, fence, old, parts)
+	journals, err := encodeParts(s, parts)
+	if err != nil {
+		return refused(err)
+	}
+	return s.convert(ctx, journals, audit.verdict(s.stored))
+}
+
+// convert replaces the stored journals, and keeps them as the former copy if that fits. loss is what
+// the new journals seem to lack, or "".
+func (s stopped) convert(ctx context.Context, journals []Op, loss string) error {
+	former, err := s.list(ctx, SetPrefix(s.Set))
+	if err != nil {
+		return refused(err)
+	}
+
+	// A release that is rolled back reshards again, and must not replace the only complete copy.
+	earlier, _ := s.readManifest(ctx)
+	m := manifest{Count: s.stored, Digest: digestOf(former), Successor: digestOf(journals), Lossy: loss != ""}
+	copied := !(earlier.Lossy && earlier.Count == s.Count) && s.writeCopy(ctx, m, former) == nil
+
+	err = s.replaceAll(ctx, journals, keepCopies)
+	if errors.Is(err, outcome.ErrQuota) && s.commit(ctx, s.dropCopy()) == nil {
+		err = s.replaceAll(ctx, journals)
+	}
+	if err != nil {
+		if copied && outcome.Of(err) == outcome.NotDone {
+			_ = s.commit(ctx, s.dropCopy()) // or doctor names it
+		}
+		return err
+	}
+
+	if loss != "" {
+		s.Log.Error("a reshard seems to have lost data", "shards", s.Set, "problem", loss)
+		text := fmt.Sprintf("the reshard from %d to %d seems to have lost data: %s", s.stored, s.Count, loss)
+		_ = Report{Set: s.Set, Kind: ReshardLoses, Text: text}.store(ctx, s.Store) // the log has it
+	}
+	if _, err := s.readManifest(ctx); errors.Is(err, ErrNoCopy) { // there may be room now
+		if err := s.writeCopy(ctx, m, former); err != nil {
+			s.Log.Warn("cannot keep the former journals after a reshard", "shards", s.Set, "error", err)
+		}
+	}
+	return nil
 }
 
 // inspect returns the stored count, and the operations that undo an interrupted Reshard.
@@ -107,10 +157,14 @@ type part[State any] struct {
 }
 
 // divide reads the journals of the old count, and returns those of the new one.
-func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply[State, Event], split Split[State]) ([]part[State], error) {
+func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply[State, Event], split Split[State], audit *audit) ([]part[State], error) {
 	parts := make([]part[State], a.Count)
+	var index int
 	to := func(key string) *State {
-		p := &parts[KeyHash(key)%uint64(a.Count)]
+		hash := KeyHash(key)
+		audit.addKey(key, hash, index, old)
+
+		p := &parts[hash%uint64(a.Count)]
 		if p.state == nil {
 			p.state = new(State)
 			makeMap(p.state)
@@ -118,7 +172,7 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 		return p.state
 	}
 
-	for index := range old {
+	for index = range old {
 		k := keysOf(a.Set, old, index)
 		stored, err := k.read(ctx, a.Store)
 		if err != nil {
@@ -128,10 +182,11 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 			continue
 		}
 
-		state, receipts, err := apply.replay(k, stored)
+		state, receipts, err := apply.replay(k, stored, new(Hangs))
 		if err != nil {
 			return nil, err
 		}
+		addState(audit.before, state)
 		if err := protect(func() error { split(state, to); return nil }); err != nil {
 			return nil, fmt.Errorf("%w: split shard %d: %w", outcome.ErrInvalid, index, err)
 		}
@@ -139,11 +194,16 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 		now := latest(receipts)
 		for _, r := range receipts {
 			r.time -= now
+			audit.callerKeys[r.keyHash] = true
 			first, step := heirs(r.keyHash, index, old, a.Count)
 			for i := first; i < a.Count; i += step {
 				parts[i].receipts = append(parts[i].receipts, r)
 			}
 		}
+	}
+
+	for _, p := range parts {
+		addState(audit.after, p.state)
 	}
 	return parts, nil
 }
@@ -177,35 +237,42 @@ func (p part[State]) snapshot() (data []byte, err error) {
 	return data, nil
 }
 
-// replaceAll replaces the journals of the old count by parts.
-func replaceAll[State any](ctx context.Context, a Admin, fence kv.Holder, old int, parts []part[State]) error {
-	limits, err := a.Store.Limits(ctx)
-	if err != nil {
-		return refused(err)
-	}
-
-	var ops []Op
+// encodeParts returns the operations that write the new journals.
+func encodeParts[State any](s stopped, parts []part[State]) (ops []Op, _ error) {
 	for index, p := range parts {
 		snapshot, err := p.snapshot()
 		if err != nil {
-			return refused(fmt.Errorf("%w: encode the new shard %d: %w", outcome.ErrInvalid, index, err))
+			return nil, fmt.Errorf("%w: encode the new shard %d: %w", outcome.ErrInvalid, index, err)
 		}
 
-		if k := keysOf(a.Set, a.Count, index); len(snapshot) > 0 || index == 0 { // one key records the count
-			ops = append(append(ops, k.values(1, snapshot, nil, limits)...), k.setHead(headOf(1, snapshot)))
+		if k := keysOf(s.Set, s.Count, index); len(snapshot) > 0 || index == 0 { // one key records the count
+			ops = append(append(ops, k.values(1, snapshot, nil, s.limits)...), k.setHead(headOf(1, snapshot)))
 		}
 	}
+	return ops, nil
+}
 
-	// Each transaction has the mark, because one without a reply can take effect after the cleanup.
-	mark := Op{Kind: OpSet, Key: reshardKey(a.Set, old), Value: []byte(strconv.Itoa(a.Count))}
-	txns := pack(ops, limits)
-	for i := range len(txns) - 1 {
-		txns[i] = append(txns[i], mark)
+// mark returns the operation that declares the journals of s.Count incomplete.
+func (s stopped) mark() Op {
+	return Op{Kind: OpSet, Key: reshardKey(s.Set, s.stored), Value: []byte(strconv.Itoa(s.Count))}
+}
+
+// replaceAll replaces the stored journals by those of s.Count. Each transaction has room for one
+// extra operation.
+func (s stopped) replaceAll(ctx context.Context, journals []Op, extra ...Op) error {
+	txns := pack(journals, s.limits)
+	for i := range txns {
+		// Each transaction has the mark, because one without a reply can take effect after the cleanup.
+		end := []Op{s.mark()}
+		if i == len(txns)-1 {
+			end = s.finish(s.stored, s.stored)
+		}
+		txns[i] = slices.Concat(extra, txns[i], end)
 	}
-	txns[len(txns)-1] = append(txns[len(txns)-1], a.finish(old, old)...)
-	err = commitAll(ctx, a.Store, fence, txns...)
+
+	err := s.commit(ctx, txns...)
 	if outcome.Of(err) == outcome.NotDone {
-		_ = commitAll(ctx, a.Store, fence, a.finish(old, a.Count)) // or the next call frees that room
+		_ = s.commit(ctx, s.finish(s.stored, s.Count)) // or the next call frees that room
 	}
 	return err
 }

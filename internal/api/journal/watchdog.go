@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -9,9 +10,17 @@ import (
 	"time"
 )
 
-// A call of the user's function hangs if it outlasts hangTicks ticks, which take hangTime. Counting
-// ticks excuses a process that was paused.
-const hangTime, hangTicks = time.Minute, 12
+const (
+	// A call of the user's function hangs if it outlasts hangTicks ticks. Counting ticks excuses a
+	// process that was paused.
+	tickTime, hangTicks = 5 * time.Second, 12
+	// If such a call returns after all, the function is only slow. Later calls get slowFactor times
+	// as long as it has taken.
+	slowFactor = 4
+
+	// lossGrace is how long a shard that has ended waits for the user's code in a snapshot or rehearsal.
+	lossGrace = 250 * time.Millisecond
+)
 
 // panicError is a panic of the user's code.
 type panicError struct {
@@ -23,10 +32,11 @@ func (e *panicError) Error() string { return fmt.Sprint("panic: ", e.value) }
 
 // hangError is a call of the user's code that was abandoned.
 type hangError struct {
+	limit    time.Duration
 	returned <-chan error // has an element once the call has returned
 }
 
-func (*hangError) Error() string { return "the function has not returned within " + hangTime.String() }
+func (e *hangError) Error() string { return "the function has not returned within " + e.limit.String() }
 
 var errGoexit = errors.New("the function has called runtime.Goexit")
 
@@ -40,13 +50,39 @@ func protect(fn func() error) (err error) {
 	return fn()
 }
 
+// untilLost returns the results of fn, or its panic. Soon after the context of the shard has ended,
+// it leaves fn behind and fails.
+func untilLost[T any](shard context.Context, fn func() (T, error)) (none T, _ error) {
+	var result T
+	err, done := errGoexit, make(chan struct{})
+	go func() {
+		defer close(done)
+		err = protect(func() (err error) {
+			result, err = fn()
+			return err
+		})
+	}()
+
+	select {
+	case <-done:
+		return result, err
+	case <-shard.Done():
+	}
+
+	select {
+	case <-done:
+	case <-time.After(lossGrace):
+	}
+	return none, lost(shard)
+}
+
 // watch calls step for 0 to n-1 in another goroutine, until one fails, panics or hangs. It returns
 // the number of that step. Go cannot end a goroutine, so a step that hangs is left behind: after an
 // error, do not use what the steps write to.
-func watch(n int, step func(i int) error) (failed int, _ error) {
+func (h *Hangs) watch(n int, step func(i int) error) (failed int, _ error) {
 	const abandoned = -1
 	var current atomic.Int64
-	returned := make(chan error, 1)
+	returned, began := make(chan error, 1), time.Now()
 
 	go func() {
 		err := errGoexit
@@ -60,12 +96,15 @@ func watch(n int, step func(i int) error) (failed int, _ error) {
 			}
 			return nil
 		})
+		if err == nil && current.Load() == abandoned {
+			h.slowTicks.Store(int64(slowFactor * time.Since(began) / tickTime))
+		}
 	}()
 
-	ticker := time.NewTicker(hangTime / hangTicks)
+	ticker := time.NewTicker(tickTime)
 	defer ticker.Stop()
 
-	for seen, ticks := int64(0), 0; ; {
+	for seen, ticks := int64(0), int64(0); ; {
 		select {
 		case err := <-returned:
 			return int(current.Load()), err
@@ -74,16 +113,18 @@ func watch(n int, step func(i int) error) (failed int, _ error) {
 
 		if now := current.Load(); now != seen {
 			seen, ticks = now, 0
-		} else if ticks++; ticks >= hangTicks && current.CompareAndSwap(seen, abandoned) {
-			return int(seen), &hangError{returned}
+		} else if ticks++; ticks >= max(hangTicks, h.slowTicks.Load()) && current.CompareAndSwap(seen, abandoned) {
+			return int(seen), &hangError{time.Duration(ticks) * tickTime, returned}
 		}
 	}
 }
 
-// Hangs remembers the loads of one set that still hang in this process, so that each attempt does
-// not leave another goroutine behind. The zero value is ready. It is safe for concurrent use.
+// Hangs watches the function of one set in this process. It remembers the loads that still hang, so
+// that each attempt does not leave another goroutine behind. The zero value is ready. It is safe for
+// concurrent use.
 type Hangs struct {
-	errs sync.Map // of error, by the journal and the revision of its last change
+	slowTicks atomic.Int64 // see slowFactor
+	errs      sync.Map     // of error, by the journal and the revision of its last change
 }
 
 // load calls replay, unless a call for the same revision still hangs. Then it returns that error.

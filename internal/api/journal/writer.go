@@ -39,12 +39,18 @@ func (j *Journal[State, Event]) run() {
 	for expected := 0; ; {
 		j.compact()
 		j.gather(expected)
-		if batch = j.take(); batch == nil {
+
+		var task func()
+		switch batch, task = j.take(); {
+		case batch != nil:
+			j.rehearseBefore(batch)
+			expected = j.process(batch)
+		case task == nil:
 			returned = true
 			return
+		case j.host.Context.Err() == nil:
+			task()
 		}
-
-		expected = j.process(batch)
 	}
 }
 
@@ -55,7 +61,7 @@ func (j *Journal[State, Event]) abandon(batch []*pending[Event]) {
 	for _, p := range batch {
 		p.answer(outcome.AtLeast(lost(j.host.Context), outcome.Unknown))
 	}
-	for batch := j.take(); batch != nil; batch = j.take() {
+	for batch, task := j.take(); batch != nil || task != nil; batch, task = j.take() {
 		for _, p := range batch {
 			p.answer(lost(j.host.Context))
 		}
@@ -82,27 +88,37 @@ func (j *Journal[State, Event]) queued() int {
 	return len(j.queue)
 }
 
-// take returns the next events, as many as fit into a record. If there are none, it returns nil, and
-// the writer must return.
-func (j *Journal[State, Event]) take() []*pending[Event] {
+// take returns the next task, or else the next events. If there are neither, the writer must return.
+func (j *Journal[State, Event]) take() (batch []*pending[Event], task func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
+	if len(j.tasks) > 0 {
+		task, j.tasks = j.tasks[0], j.tasks[1:]
+		return nil, task
+	}
+	return j.takeEvents(), nil
+}
+
+// takeEvents returns as many events as fit into a record. mu is held.
+func (j *Journal[State, Event]) takeEvents() []*pending[Event] {
 	if len(j.queue) == 0 {
 		j.queue, j.writing = nil, false
 		return nil
 	}
 
-	if j.patience.NewestFirst(j.queue[0].queued, time.Now()) {
-		rest := len(j.queue) - j.fitting(slices.Backward(j.queue))
-		batch := slices.Clone(j.queue[rest:])
-		j.queue = slices.Delete(j.queue, rest, len(j.queue))
-		return batch
+	now := time.Now()
+	first := j.order.Next(len(j.queue), func(i int) time.Time { return j.queue[i].queued }, now)
+	if first > 0 { // older events fill the rest of the record
+		first = min(first, len(j.queue)-j.fitting(slices.Backward(j.queue)))
 	}
 
-	n := j.fitting(slices.All(j.queue))
-	batch := j.queue[:n:n]
-	j.queue = j.queue[n:]
+	end := first + j.fitting(slices.All(j.queue[first:]))
+	batch := slices.Clone(j.queue[first:end])
+	j.queue = slices.Delete(j.queue, first, end)
+	for _, p := range batch {
+		p.started = now
+	}
 	return batch
 }
 
@@ -140,8 +156,7 @@ func (j *Journal[State, Event]) admit(batch []*pending[Event]) (fresh, rest []*p
 		case admitted[r.ID]:
 			return fresh, batch[i:]
 		case known != nil:
-			p.result = known.result
-			p.answer(nil)
+			j.repeat(p, known)
 		case j.requests.mayHaveForgotten(r.First):
 			p.answer(&outcome.Error{Outcome: outcome.Unknown, Err: ErrForgotten})
 		default:
@@ -150,6 +165,20 @@ func (j *Journal[State, Event]) admit(batch []*pending[Event]) (fresh, rest []*p
 		}
 	}
 	return fresh, nil
+}
+
+// repeat answers a request whose ID is known.
+func (j *Journal[State, Event]) repeat(p *pending[Event], first *receipt) {
+	if hash := p.request.KeyHash; hash != 0 && first.keyHash != 0 && hash != first.keyHash {
+		if j.options.StrictIDs {
+			p.answer(refused(fmt.Errorf("%w: the request ID %q was used with another key", outcome.ErrInvalid, first.id)))
+			return
+		}
+		j.report(RequestReused, fmt.Sprintf("the request ID %q came with two keys, and the second call got the result of the first", first.id))
+	}
+
+	p.result = first.result
+	p.answer(nil)
 }
 
 // write is process for events that are new.
@@ -173,7 +202,7 @@ func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 	}
 	if err == nil {
 		j.requests.add(receiptsOf(batch))
-		wakeup.Signal(j.changed)
+		j.noteApplied(batch)
 	}
 
 	callers = len(batch) + j.queued()
@@ -185,6 +214,23 @@ func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 		wakeup.Sleep(j.host.Context, min(restFactor*time.Since(began), maxRest))
 	}
 	return callers
+}
+
+// noteApplied follows a batch that is stored and applied.
+func (j *Journal[State, Event]) noteApplied(batch []*pending[Event]) {
+	wakeup.Signal(j.changed)
+	if len(j.log.records) == 0 { // it is part of a snapshot
+		return
+	}
+
+	for _, p := range batch {
+		if p.rejected == nil {
+			j.schedule.events++
+			j.tail.add(p.result)
+		}
+	}
+	j.written = time.Now()
+	j.awaitIdle(IdleTime)
 }
 
 // errorOf returns the error of an event whose batch was written with err.
@@ -238,8 +284,9 @@ func (j *Journal[State, Event]) writeRecord(batch []*pending[Event]) error {
 		return err
 	}
 
+	began := time.Now()
 	whole, err := j.applyRecord(batch)
-	if whole {
+	if j.tail.took += time.Since(began); whole {
 		return nil
 	}
 
@@ -258,7 +305,7 @@ func (j *Journal[State, Event]) applyRecord(batch []*pending[Event]) (whole bool
 	defer j.stateMu.Unlock()
 
 	current := j.state
-	if applyAll(batch, func(p *pending[Event]) ([]byte, error) { return j.apply(current, p.event), nil }) {
+	if j.applyAll(batch, func(p *pending[Event]) ([]byte, error) { return j.apply(current, p.event), nil }) {
 		return true, nil
 	}
 
@@ -315,7 +362,7 @@ func (j *Journal[State, Event]) rejectGrowth(batch []*pending[Event], refusal er
 	}
 
 	size, grows := sizeOf(state), make([]bool, len(batch))
-	_, err = watch(len(batch), func(i int) error {
+	_, err = j.host.Hangs.watch(len(batch), func(i int) error {
 		p, room := batch[i], size
 		_, err := j.apply.encoded(state, p.data)
 		if p.label.id != "" {
@@ -346,48 +393,4 @@ func sizeOf[State any](state *State) (size int) {
 		return err
 	})
 	return size
-}
-
-// compact replaces the records by a snapshot if that is due. If that fails, nothing is lost: the
-// records stay.
-func (j *Journal[State, Event]) compact() {
-	records := len(j.log.records)
-	if j.crowded || records < j.postpone || !j.log.isSnapshotDue() || j.host.Context.Err() != nil {
-		j.log.clean()
-		return
-	}
-
-	snapshot, decoded, err := encode(j.state)
-	if err == nil {
-		err = j.replace(snapshot, &decoded, nil)
-	}
-
-	if err != nil && j.host.Context.Err() == nil {
-		j.postpone = 2 * records
-		j.host.Guard.snapshotErr.Store(&err)
-		j.log.report("cannot write the snapshot of a journal", err)
-	}
-}
-
-// replace writes a snapshot, and continues with the state that was decoded from it. JSON does not
-// restore every value exactly, and later events must meet the same state here as on the next owner.
-//
-// While a snapshot is due and does not fit, the journal is crowded: more records would take the room
-// that the snapshot waits for.
-func (j *Journal[State, Event]) replace(state []byte, decoded *State, added []*receipt) error {
-	snapshot := appendReceipts(j.requests.appendTo(state), added...)
-	err := j.log.replace(snapshot)
-	if errors.Is(err, outcome.ErrQuota) && len(added) > 0 && len(state) < sizeOf(j.state) {
-		err = j.log.replace(snapshot, borrow) // the ID of a deletion may take more than that frees
-	}
-	j.log.clean()
-
-	j.crowded = errors.Is(err, outcome.ErrQuota) && j.log.isSnapshotDue()
-	if err == nil {
-		makeMap(decoded)
-		j.setState(decoded)
-		j.postpone = 0
-		j.host.Guard.snapshotErr.Store(nil)
-	}
-	return err
 }

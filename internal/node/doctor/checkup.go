@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -42,6 +43,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 	if raft.State == "leader" {
 		_ = m.Raft.View(func(machine *state.Machine) { found.Counts = countsOf(machine) }) // a leader has a state
 	}
+	_ = m.Raft.View(func(machine *state.Machine) { found.Journals = journal.Reports(machine) }) // or other facts say why
 	f := m.settledFacts(ctx)
 	probes.Wait()
 

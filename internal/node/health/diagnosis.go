@@ -45,6 +45,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.reported(n)
 	d.backups(n)
 	d.jobs(n.Jobs)
+	d.journals(n.Probes.Journals)
 	d.readiness(n)
 
 	d.missingPeers(n)

@@ -3,6 +3,7 @@ package health
 import (
 	"time"
 
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/service"
 	"github.com/kith-go/kith/shard"
@@ -42,6 +43,7 @@ type Probes struct {
 	ReadWait   time.Duration // how long a read has waited in vain
 	FilesError string        // why the files could not be examined
 	Counts     Counts        // only the leader states them
+	Journals   []journal.Report
 
 	// Sentences about Config.Join, the cluster key and its file, and those of Node.AddWarnings.
 	Join, Key, Warnings []string

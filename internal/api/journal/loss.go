@@ -1,0 +1,89 @@
+package journal
+
+import (
+	"reflect"
+	"strings"
+)
+
+// loss is what a snapshot changes about a state. The zero value is nothing.
+type loss struct {
+	text string
+	// severe is for a shared pointer or map. Many correct programs have one of the other losses,
+	// such as a cache that they build again.
+	severe bool
+}
+
+// lossOf compares a state with the one that was decoded from its JSON. It trusts values that encode
+// themselves.
+func lossOf[State any](live, decoded *State, of shape) loss {
+	f := lossFinder{targets: of.targets, copies: make(map[address]uintptr)}
+	f.visit(reflect.ValueOf(live).Elem(), reflect.ValueOf(decoded).Elem())
+	return f.found
+}
+
+type lossFinder struct {
+	targets map[reflect.Type]bool
+	copies  map[address]uintptr // where the decoded state has each part of the live one
+	path    []step
+	found   loss
+}
+
+// address has a type, because a struct begins where its first field does.
+type address struct {
+	at uintptr
+	of reflect.Type
+}
+
+func (f *lossFinder) visit(live, decoded reflect.Value) {
+	if !live.IsValid() || !decoded.IsValid() || f.found.severe {
+		return
+	}
+
+	t := live.Type()
+	if f.targets[t] && live.CanAddr() && t.Size() > 0 && f.isSplit(live.Addr(), decoded.Addr()) {
+		// Programs share times and strings that they never change.
+		f.add(!encodesItself(live) && t.Kind() != reflect.String, "is a shared pointer, which a snapshot splits into copies")
+		return
+	}
+
+	switch kind := t.Kind(); {
+	case kind != reflect.Map && kind != reflect.Slice && kind != reflect.Pointer || live.IsNil():
+	case kind != reflect.Slice && decoded.IsNil():
+		f.add(false, "is nil after a snapshot")
+	case kind == reflect.Map && f.isSplit(live, decoded):
+		f.add(true, "is a shared map, which a snapshot splits into copies")
+	case kind == reflect.Slice && live.Len() > 0 && f.isSplit(live, decoded):
+		f.add(false, "is a shared slice, which a snapshot splits into copies")
+		return
+	}
+
+	for s := range steps(live) {
+		f.path = append(f.path, s)
+		if !s.isHidden() {
+			f.visit(s.in(live), s.in(decoded))
+		} else if !s.in(live).IsZero() && s.in(decoded).IsZero() {
+			f.add(false, "is zero after a snapshot")
+		}
+		f.path = f.path[:len(f.path)-1]
+	}
+}
+
+// isSplit reports whether the memory that live refers to already has another copy than decoded.
+func (f *lossFinder) isSplit(live, decoded reflect.Value) bool {
+	key := address{live.Pointer(), live.Type()}
+	former, seen := f.copies[key]
+	f.copies[key] = decoded.Pointer()
+	return seen && former != decoded.Pointer()
+}
+
+func (f *lossFinder) add(severe bool, text string) {
+	if f.found.text != "" && !severe {
+		return
+	}
+
+	var path strings.Builder
+	for _, s := range f.path {
+		path.WriteString(s.String())
+	}
+	f.found = loss{text: "state" + path.String() + " " + text, severe: severe}
+}

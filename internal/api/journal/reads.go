@@ -1,0 +1,76 @@
+package journal
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/kith-go/kith/internal/outcome"
+)
+
+// readMark begins the body "?NAME JSON" of a read, which travels in place of an event. That is not
+// JSON, so owners of release 0.6.0 refuse it as not done, and their agents pass it on.
+const readMark = "?"
+
+// reader returns the JSON of the reply to the JSON of a query.
+type reader func(query []byte) ([]byte, error)
+
+func checkReadName(name string) error {
+	if CheckID(name) != nil || strings.Contains(name, " ") {
+		return fmt.Errorf("%w: the name of a read must be 1 to %d bytes of UTF-8 without spaces and control characters", outcome.ErrInvalid, maxID)
+	}
+	return nil
+}
+
+// EncodeRead returns the body of a read. Errors match outcome.ErrInvalid.
+func EncodeRead[Query any](name string, query Query) ([]byte, error) {
+	data, _, err := encode(&query)
+	if err != nil {
+		return nil, fmt.Errorf("%w: encode the query: %w", outcome.ErrInvalid, err)
+	}
+	return append([]byte(readMark+name+" "), data...), checkReadName(name)
+}
+
+// HandleRead is shard.HandleRead.
+func HandleRead[State, Event, Query, Reply any](j *Journal[State, Event], name string, fn func(*State, Query) Reply) error {
+	if err := cmp.Or(checkReadName(name), CheckType[Query]("query"), CheckType[Reply]("reply")); err != nil {
+		return err
+	}
+
+	j.readers.Store(name, reader(func(data []byte) (encoded []byte, err error) {
+		var query Query
+		if err := decode(data, &query); err != nil {
+			return nil, fmt.Errorf("the owner cannot decode the query: %w", err)
+		}
+
+		j.Read(func(state *State) {
+			reply := fn(state, query) // may point into the state
+			encoded, err = json.Marshal(&reply)
+		})
+		return encoded, err
+	}))
+	return nil
+}
+
+// answerRead answers the body of a read, without its mark.
+func (j *Journal[State, Event]) answerRead(body []byte) (reply []byte, _ error) {
+	name, query, _ := bytes.Cut(body, []byte(" "))
+	read, ok := j.readers.Load(string(name))
+	if !ok {
+		return nil, refused(fmt.Errorf("%w: the owner has no read %.128q: its function must call shard.HandleRead", outcome.ErrInvalid, name))
+	}
+
+	err := protect(func() (err error) {
+		reply, err = read.(reader)(query)
+		return err
+	})
+	switch {
+	case j.host.Context.Err() != nil: // the next owner may have acknowledged events
+		return nil, lost(j.host.Context)
+	case err != nil:
+		return nil, refused(fmt.Errorf("%w: read %q: %w", outcome.ErrInvalid, name, err))
+	}
+	return reply, nil
+}

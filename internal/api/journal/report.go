@@ -1,0 +1,100 @@
+package journal
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/retry"
+)
+
+const (
+	// reportPrefix is outside the prefixes of sets, where earlier releases accept no other key.
+	reportPrefix = "kith/journal-reports/"
+	// reportTTL ends a report that no owner has repeated.
+	reportTTL = 7 * 24 * time.Hour
+	// reportPause is how long an owner does not repeat a report.
+	reportPause = time.Hour
+	// reportTime is how long the writer tries to store one.
+	reportTime = 5 * time.Second
+	// maxReport is the lowest value_bytes.
+	maxReport = 1024
+)
+
+// ReportKind says what a Report is about. The texts are parts of keys.
+type ReportKind string
+
+// The kinds of reports.
+const (
+	ReplayDiffers   ReportKind = "replay"
+	SnapshotDiffers ReportKind = "snapshot"
+	RequestReused   ReportKind = "request-id"
+	ReshardLoses    ReportKind = "reshard"
+	FormerCopy      ReportKind = "copy" // has no text, and no key of its own
+)
+
+// Report is something about the journals of a set that an operator should know. The cluster keeps
+// the latest one of each set and kind.
+type Report struct {
+	Set  string
+	Kind ReportKind
+	Text string
+}
+
+// ReportPrefix returns the prefix of the keys of a set's reports.
+func ReportPrefix(set string) string { return reportPrefix + url.PathEscape(set) + "/" }
+
+// Key returns the key that holds the report.
+func (r Report) Key() string { return ReportPrefix(r.Set) + string(r.Kind) }
+
+func (r Report) store(ctx context.Context, store Store) error {
+	text := strings.ToValidUTF8(r.Text[:min(len(r.Text), maxReport)], "")
+	_, err := store.Commit(ctx, Txn{Ops: []Op{{Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: reportTTL}}})
+	return err
+}
+
+// Reports returns the reports of all sets.
+func Reports(m *state.Machine) (reports []Report) {
+	for item := range m.Range(reportPrefix, "") {
+		escaped, kind, _ := strings.Cut(strings.TrimPrefix(item.Key, reportPrefix), "/")
+		if set, err := url.PathUnescape(escaped); err == nil {
+			reports = append(reports, Report{Set: set, Kind: ReportKind(kind), Text: string(item.Value)})
+		}
+	}
+
+	for item := range m.Range(manifestPrefix, "") {
+		if set, err := url.PathUnescape(strings.TrimSuffix(item.Key[len(manifestPrefix):], "/")); err == nil {
+			reports = append(reports, Report{Set: set, Kind: FormerCopy})
+		}
+	}
+	return reports
+}
+
+// report logs and stores a mistake of the program. The journal continues.
+func (j *Journal[State, Event]) report(kind ReportKind, text string) {
+	if last, ok := j.reported[kind]; ok && time.Since(last) < reportPause {
+		return
+	}
+	j.reported[kind] = time.Now()
+
+	j.host.Log.Error("the program breaks a rule of journals", "shards", j.host.Set, "shard", j.host.Index, "problem", text)
+	j.storeReport(Report{Set: j.host.Set, Kind: kind, Text: fmt.Sprintf("shard %d: %s", j.host.Index, text)})
+}
+
+// storeReport tries again later if it fails, as at a full quota.
+func (j *Journal[State, Event]) storeReport(r Report) {
+	ctx, cancel := context.WithTimeout(j.host.Context, reportTime)
+	defer cancel()
+
+	if r.store(ctx, j.host.Store) != nil {
+		time.AfterFunc(retry.Jitter(time.Minute), func() {
+			j.assign(func() {
+				j.reported[r.Kind] = time.Now() // so that no second one waits beside it
+				j.storeReport(r)
+			})
+		})
+	}
+}

@@ -1,0 +1,220 @@
+package journal
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
+)
+
+// A snapshot is due when the records have grown; see isSnapshotDue. An owner that has added events
+// also saves its state when the journal falls idle and when the shard drains, so that the next owner
+// need not run the function again.
+
+const (
+	// IdleTime is how long after its last event a journal is rehearsed and saved.
+	IdleTime = 2 * time.Second
+	// After that it is not saved again for savePause, and a second for each savedPerSecond bytes, and
+	// saveFactor times as long as the encoding took.
+	savePause, savedPerSecond, saveFactor = 10 * time.Second, 16 << 10, 100
+
+	// Of the due snapshots of a state without pointers, only some are worth a search for shared maps.
+	inspectEvery = 32
+
+	// maxDrainTime is how long a shard that drains waits for its snapshot.
+	maxDrainTime = 2 * time.Second
+
+	// The Budget in bytes per second, and at once. Each snapshot counts snapshotOverhead on top.
+	idleRate, idleBurst   = 256 << 10, 4 << 20
+	drainRate, drainBurst = 16 << 20, 64 << 20
+	snapshotOverhead      = 2 << 10
+)
+
+// Budget limits the snapshots that the journals of one set in a process write before they are due.
+// The zero value is ready. It is safe for concurrent use.
+type Budget struct{ idle, drain bucket }
+
+// bucket is a leaky bucket of bytes.
+type bucket struct {
+	mu    sync.Mutex
+	empty time.Time
+}
+
+// take adds a snapshot of any size, unless the bucket holds more than burst.
+func (b *bucket) take(size, rate, burst int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	backlog := max(time.Until(b.empty), 0)
+	if backlog > timeFor(burst, rate) {
+		return false
+	}
+	b.empty = time.Now().Add(backlog + timeFor(size+snapshotOverhead, rate))
+	return true
+}
+
+func timeFor(bytes, perSecond int) time.Duration {
+	return time.Duration(bytes) * time.Second / time.Duration(perSecond)
+}
+
+// encodedState is a state as a snapshot has it.
+type encodedState[State any] struct {
+	data    []byte
+	decoded *State
+	loss    loss
+}
+
+// encodeState encodes the live state. With inspect it also finds the loss, and reports a severe one.
+func (j *Journal[State, Event]) encodeState(inspect bool) (encodedState[State], error) {
+	state, began := j.state, time.Now()
+	e, err := untilLost(j.host.Context, func() (encodedState[State], error) {
+		data, decoded, err := encode(state)
+		e := encodedState[State]{data: data, decoded: &decoded}
+		if err == nil && inspect {
+			e.loss = lossOf(state, e.decoded, j.shape)
+		}
+		return e, err
+	})
+
+	if j.encodeTime = time.Since(began); e.loss.severe {
+		j.report(SnapshotDiffers, e.loss.text)
+	}
+	return e, err
+}
+
+// compact replaces the records by a snapshot if that is due. If that fails, nothing is lost: the
+// records stay.
+func (j *Journal[State, Event]) compact() {
+	records := len(j.log.records)
+	if j.crowded || records < j.postpone || !j.log.isSnapshotDue() || j.host.Context.Err() != nil {
+		j.log.clean()
+		return
+	}
+
+	e, err := j.encodeState(len(j.shape.targets) > 0 || j.log.head.generation%inspectEvery == 0)
+	if err == nil {
+		err = j.replace(e.data, e.decoded, nil)
+	}
+	if err != nil {
+		j.postpone = 2 * records
+		j.snapshotFailed(err)
+	}
+}
+
+func (j *Journal[State, Event]) snapshotFailed(err error) {
+	if j.host.Context.Err() == nil {
+		j.host.Guard.snapshotErr.Store(&err)
+		j.log.report("cannot write the snapshot of a journal", err)
+	}
+}
+
+// save writes a snapshot that is not due, unless that would change the state.
+func (j *Journal[State, Event]) save() {
+	if j.tail.unsaved = false; j.crowded { // it would not fit
+		return
+	}
+
+	e, err := j.encodeState(true)
+	j.nextSave = time.Now().Add(savePause + timeFor(j.snapshotSize(), savedPerSecond) + saveFactor*j.encodeTime)
+
+	switch {
+	case err != nil:
+		j.snapshotFailed(err)
+	case e.loss.text != "":
+		j.log.explain("keeping the events of a journal, because a snapshot would change its state", e.loss.text)
+	default:
+		if err := j.replace(e.data, e.decoded, nil); err != nil && j.host.Context.Err() == nil {
+			j.tail.unsaved = !errors.Is(err, outcome.ErrQuota)
+			j.log.explain("keeping the events of a journal, because its snapshot has failed", err.Error())
+		}
+	}
+}
+
+// snapshotSize estimates the bytes of the next snapshot.
+func (j *Journal[State, Event]) snapshotSize() int {
+	return max(len(j.log.snapshot), j.requests.bytes) + j.log.recordBytes
+}
+
+// awaitIdle makes the writer call checkIdle after d, in place of an earlier such call.
+func (j *Journal[State, Event]) awaitIdle(d time.Duration) {
+	if j.idle == nil {
+		j.idle = time.AfterFunc(d, func() { j.assign(j.checkIdle) })
+	} else {
+		j.idle.Reset(d)
+	}
+}
+
+// checkIdle rehearses and saves a journal that has had no event for IdleTime.
+func (j *Journal[State, Event]) checkIdle() {
+	if j.queued() > 0 || time.Since(j.written) < IdleTime { // the timer has fired during a write
+		j.awaitIdle(IdleTime)
+		return
+	}
+
+	first := j.schedule.events < firstEvents
+	if j.idleAt != j.schedule.events && (first || j.schedule.take(time.Now())) {
+		replays := 1
+		if j.host.Rehearsals == RehearseOften && j.hasMaps && first {
+			replays = maxReplays
+		}
+		j.rehearse(maxRehearsal, replays)
+	}
+	j.idleAt = j.schedule.events
+
+	if j.tail.unsaved && !time.Now().Before(j.nextSave) && j.host.Budget.idle.take(j.snapshotSize(), idleRate, idleBurst) {
+		j.save()
+	}
+	if j.tail.unsaved {
+		j.awaitIdle(max(time.Until(j.nextSave), retry.Jitter(IdleTime)))
+	}
+}
+
+// drain is Guard.Drain.
+func (j *Journal[State, Event]) drain(limit time.Duration) {
+	done := make(chan struct{})
+	j.assign(func() {
+		defer close(done)
+
+		switch {
+		case !j.tail.unsaved:
+		case j.encodeTime < limit && j.host.Budget.drain.take(j.snapshotSize(), drainRate, drainBurst):
+			j.save()
+		default:
+			j.log.explain(drainsUnsaved, "the states are too large")
+		}
+	})
+
+	select {
+	case <-done:
+	case <-j.host.Context.Done():
+	case <-time.After(limit):
+		j.log.explain(drainsUnsaved, "it takes longer than "+limit.String())
+	}
+}
+
+const drainsUnsaved = "handing a journal over without a snapshot"
+
+// replace writes a snapshot, and continues with the state that was decoded from it. JSON does not
+// restore every value exactly, and later events must meet the same state here as on the next owner.
+//
+// While a snapshot is due and does not fit, the journal is crowded: more records would take the room
+// that the snapshot waits for.
+func (j *Journal[State, Event]) replace(state []byte, decoded *State, added []*receipt) error {
+	snapshot := appendReceipts(j.requests.appendTo(state), added...)
+	err := j.log.replace(snapshot)
+	if errors.Is(err, outcome.ErrQuota) && len(added) > 0 && len(state) < sizeOf(j.state) {
+		err = j.log.replace(snapshot, borrow) // the ID of a deletion may take more than that frees
+	}
+	j.log.clean()
+
+	j.crowded = errors.Is(err, outcome.ErrQuota) && j.log.isSnapshotDue()
+	if err == nil {
+		makeMap(decoded)
+		j.setState(decoded)
+		j.postpone, j.tail = 0, tail{}
+		j.host.Guard.snapshotErr.Store(nil)
+	}
+	return err
+}

@@ -1,0 +1,130 @@
+package journal
+
+import (
+	"fmt"
+	"iter"
+	"reflect"
+)
+
+// step leads from a value to one of its parts: a field, an element, or the target of a pointer.
+type step struct {
+	from  reflect.Value
+	index int           // in a struct, a slice or an array
+	key   reflect.Value // in a map
+}
+
+// steps returns the steps to the parts of v. A value that encodes itself has none, nor has a []byte.
+func steps(v reflect.Value) iter.Seq[step] {
+	return func(yield func(step) bool) {
+		n := 0
+		switch {
+		case isLeaf(v):
+		case v.Kind() == reflect.Map:
+			for entry := v.MapRange(); entry.Next(); {
+				if !yield(step{from: v, key: entry.Key()}) {
+					return
+				}
+			}
+		case v.Kind() == reflect.Struct:
+			n = v.NumField()
+		case v.Kind() == reflect.Pointer:
+			n = 1
+		default:
+			n = v.Len()
+		}
+
+		for i := range n {
+			if !yield(step{from: v, index: i}) {
+				return
+			}
+		}
+	}
+}
+
+// isLeaf reports whether JSON treats v as a whole.
+func isLeaf(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Pointer:
+		return v.IsNil()
+	case reflect.Slice:
+		return v.Type().Elem().Kind() == reflect.Uint8 || encodesItself(v)
+	case reflect.Array, reflect.Map, reflect.Struct:
+		return encodesItself(v)
+	}
+	return true
+}
+
+func encodesItself(v reflect.Value) bool { return encodes(typeUse{v.Type(), v.CanAddr()}) }
+
+// in takes the step in a value of the same type. The result is not valid if v lacks that part.
+func (s step) in(v reflect.Value) reflect.Value {
+	switch {
+	case v.Kind() == reflect.Map:
+		return v.MapIndex(s.key)
+	case v.Kind() == reflect.Struct:
+		return v.Field(s.index)
+	case v.Kind() == reflect.Pointer:
+		return v.Elem()
+	case s.index < v.Len():
+		return v.Index(s.index)
+	}
+	return reflect.Value{}
+}
+
+// isHidden reports whether the step leads to a field that JSON omits.
+func (s step) isHidden() bool {
+	if s.from.Kind() != reflect.Struct {
+		return false
+	}
+	field := s.from.Type().Field(s.index)
+	return field.Tag.Get("json") == "-" || field.Name == "_"
+}
+
+// String returns the step as Go writes it.
+func (s step) String() string {
+	switch s.from.Kind() {
+	case reflect.Map:
+		return fmt.Sprintf("[%.40q]", fmt.Sprint(s.key))
+	case reflect.Struct:
+		return "." + s.from.Type().Field(s.index).Name
+	case reflect.Pointer:
+		return ""
+	}
+	return fmt.Sprintf("[%d]", s.index)
+}
+
+// shape is what the stored fields of a type can contain.
+type shape struct {
+	maps    bool
+	targets map[reflect.Type]bool // of its pointers
+}
+
+func shapeOf(t reflect.Type) shape {
+	s, seen := shape{targets: make(map[reflect.Type]bool)}, make(map[reflect.Type]bool)
+
+	var visit func(reflect.Type)
+	visit = func(t reflect.Type) {
+		if seen[t] {
+			return
+		}
+		seen[t] = true
+
+		switch t.Kind() {
+		case reflect.Pointer:
+			s.targets[t.Elem()] = true
+			visit(t.Elem())
+		case reflect.Map, reflect.Slice, reflect.Array:
+			s.maps = s.maps || t.Kind() == reflect.Map
+			visit(t.Elem())
+		case reflect.Struct:
+			for field := range t.Fields() {
+				if (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" {
+					visit(field.Type)
+				}
+			}
+		}
+	}
+
+	visit(t)
+	return s
+}

@@ -1,0 +1,39 @@
+package health
+
+import "github.com/kith-go/kith/internal/api/journal"
+
+var (
+	// The function of a journal gives another state or result when it runs again.
+	journalReplay = kind{"journal-replay", warning, aboutNodes, 0}
+	// A snapshot changes the state of a journal, as when that has a shared pointer.
+	journalSnapshot = kind{"journal-snapshot", warning, aboutNodes, 0}
+	// Callers use one request ID for different keys.
+	journalRequestID = kind{"journal-request-id", warning, aboutNodes, 0}
+	// A change of the count seems to have lost data.
+	journalReshard = kind{"journal-reshard", warning, aboutNodes, 0}
+	// The journals from before a change of the count are still stored.
+	journalCopy = kind{"journal-copy", warning, aboutNodes, 0}
+)
+
+// journals adds what owners and reshards have reported.
+func (d *diagnosis) journals(reports []journal.Report) {
+	for _, r := range reports {
+		add := func(k kind, remedy string) {
+			d.add(k, r.Set, "the journals of %q: %s", r.Set, r.Text).remedy("; %s, then run `kith rm %s`", remedy, r.Key())
+		}
+
+		switch r.Kind {
+		case journal.ReplayDiffers:
+			add(journalReplay, "make the function depend only on the state and the event, not on a clock, chance or the order of a map")
+		case journal.SnapshotDiffers:
+			add(journalSnapshot, "store each value once, in a field that JSON keeps")
+		case journal.RequestReused:
+			add(journalRequestID, "give each event its own ID")
+		case journal.ReshardLoses:
+			add(journalReshard, "check the data, and undo the reshard if it is wrong")
+		case journal.FormerCopy:
+			d.add(journalCopy, r.Set, "the journals of %q have a former copy from before their reshard", r.Set).
+				remedy("; check the data, then run `kith shards journal discard %s`, or go back with `kith shards journal restore %[1]s`", r.Set)
+		}
+	}
+}

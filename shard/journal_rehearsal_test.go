@@ -1,0 +1,233 @@
+package shard_test
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/shard"
+)
+
+func serveMachine[State, Event, Result any](apply func(*State, Event) Result) function {
+	return func(ctx context.Context, s *shard.Shard) error {
+		m, err := shard.OpenMachine(ctx, s, apply)
+		if err != nil {
+			return err
+		}
+		return m.Serve(nil)
+	}
+}
+
+// send sends the events 1 to n, and returns the last result.
+func (s *service) send(n int) (result int) {
+	s.t.Helper()
+
+	for i := range n {
+		var err error
+		if result, err = shard.Do[int](s.t.Context(), s.set("alpha"), "", i+1); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	return result
+}
+
+// wantWarnings checks that there is one warning about journals for each text.
+func (s *service) wantWarnings(texts ...string) {
+	s.t.Helper()
+
+	got := s.Node("alpha").Checkup(s.t.Context()).Warnings
+	got = slices.DeleteFunc(got, func(w string) bool { return !strings.Contains(w, "journal") })
+	if !slices.EqualFunc(got, texts, strings.Contains) {
+		s.t.Errorf("got the warnings %q, want %q", got, texts)
+	}
+}
+
+// intSet encodes its elements in any order.
+type intSet map[int]bool
+
+func (s intSet) MarshalJSON() ([]byte, error) { return json.Marshal(slices.Collect(maps.Keys(s))) }
+
+func (s *intSet) UnmarshalJSON(data []byte) error {
+	var all []int
+	err := json.Unmarshal(data, &all)
+
+	*s = intSet{}
+	for _, n := range all {
+		(*s)[n] = true
+	}
+	return err
+}
+
+func TestFewEventsRevealMistakes(t *testing.T) {
+	type state struct {
+		At     time.Time
+		N      int
+		Jobs   map[int]int
+		A, B   *int
+		Set    intSet
+		Hidden int `json:"-"`
+	}
+	assign := func(s *state, job int) int {
+		if s.Jobs == nil {
+			s.Jobs = map[int]int{1: 0, 2: 0, 3: 0, 4: 0, 5: 0, 6: 0}
+		}
+		for worker := range s.Jobs {
+			s.Jobs[worker] = job
+			break
+		}
+		return 0
+	}
+
+	for name, c := range map[string]struct {
+		apply func(*state, int) int
+		want  []string
+	}{
+		"time":    {func(s *state, _ int) int { s.At = time.Now(); return 0 }, []string{"shard 0: a replay differs at state.At; the likely cause is a clock"}},
+		"seconds": {func(*state, int) int { return int(time.Now().Unix()) }, []string{"at result; the likely cause is a clock"}},
+		"chance":  {func(s *state, _ int) int { s.N = -rand.Int(); return 0 }, []string{"state.N; the likely cause is chance"}},
+		"map":     {assign, []string{"the likely cause is the order of a map"}},
+		"pointer": {func(s *state, n int) int { s.A, s.B = &n, &n; return 0 }, []string{"state.B is a shared pointer"}},
+		"hidden":  {func(s *state, n int) int { s.Hidden += n; return s.Hidden }, []string{"state.Hidden is zero after a snapshot"}},
+		"cache":   {func(s *state, n int) int { s.N += n; s.Hidden = 2 * s.N; return s.Hidden }, nil},
+		"set":     {func(s *state, n int) int { s.Set = intSet{n: true, 10: true, 20: true}; return n }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withService(t, 1, 1, func(t *testing.T, s *service) {
+				stop := s.run("alpha", serveMachine(c.apply))
+				s.send(3)
+				time.Sleep(3 * time.Second)
+				s.send(1)
+				stop()
+				s.wantWarnings(c.want...)
+
+				if err := s.set("alpha").DeleteJournals(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				s.CheckJournals()
+			})
+		})
+	}
+}
+
+// TestNextOwnerReplaysNothing: it has another function, and still continues with the same state.
+func TestNextOwnerReplaysNothing(t *testing.T) {
+	for _, how := range []string{"drain", "idle", "difference"} {
+		withService(t, 1, 1, func(t *testing.T, s *service) {
+			first, calls := s.hold("alpha"), 0
+			j, err := shard.OpenJournal(t.Context(), first, func(n *notes, note string) {
+				if calls++; how == "difference" && calls > 4 {
+					note += "?"
+				}
+				n.add(note)
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			appendNotes(t, j, "a", "b", "c", "d")
+
+			switch how {
+			case "drain":
+				first.release()
+			case "idle":
+				time.Sleep(3 * time.Second)
+			case "difference":
+				appendNotes(t, j, "e") // after the rehearsal
+			}
+			first.crash()
+
+			next := s.hold("alpha")
+			if j, err = shard.OpenJournal(t.Context(), next, func(*notes, string) {}); err != nil {
+				t.Fatal(err)
+			}
+			wantNotes(t, j, "a", "b", "c", "d")
+
+			before := s.export().Version
+			time.Sleep(time.Minute)
+			if next.release(); s.export().Version != before {
+				t.Errorf("%s: an owner without events has written", how)
+			}
+		})
+	}
+}
+
+func TestEarlySnapshotKeepsASharedPointer(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		own := serveMachine(func(pair *[2]*int, n int) int {
+			if pair[0] == nil {
+				pair[0] = new(int)
+				pair[1] = pair[0]
+			}
+			*pair[0] += n
+			return *pair[1]
+		})
+
+		for round := 1; round <= 2; round++ {
+			stop := s.run("alpha", own)
+			s.send(1)
+			time.Sleep(time.Minute)
+			if got := s.send(1); got != 2*round {
+				t.Errorf("round %d: got %d", round, got)
+			}
+			stop()
+		}
+	})
+}
+
+func TestRehearsalsAreRare(t *testing.T) {
+	const events = 300
+	for name, c := range map[string]struct {
+		options []shard.Option
+		takes   time.Duration
+		extra   int64
+	}{
+		"default": {nil, 0, 4 + 16 + 63 + events%64},
+		"off":     {[]shard.Option{shard.NoRehearsals()}, 0, 0},
+		"slow":    {nil, 50 * time.Millisecond, 0},
+	} {
+		withService(t, 1, 1, func(t *testing.T, s *service) {
+			var calls atomic.Int64
+			s.run("alpha", serveMachine(func(sum *int, n int) int {
+				calls.Add(1)
+				time.Sleep(c.takes)
+				*sum += n
+				return *sum
+			}), c.options...)
+
+			s.send(events)
+			time.Sleep(time.Minute)
+			if extra := calls.Load() - events; extra != c.extra {
+				t.Errorf("%s: %d further calls, want %d", name, extra, c.extra)
+			}
+			s.wantWarnings()
+		})
+	}
+}
+
+// slowSum takes half a minute to encode.
+type slowSum int
+
+func (s *slowSum) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, (*int)(s)) }
+
+func (s *slowSum) MarshalJSON() ([]byte, error) {
+	time.Sleep(30 * time.Second)
+	return json.Marshal(int(*s))
+}
+
+func TestSlowSnapshotDoesNotHoldUpADrain(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		own := serveMachine(func(sum *slowSum, n int) int { *sum += slowSum(n); return int(*sum) })
+		for want := 1; want <= 2; want++ {
+			stop := s.run("alpha", own, shard.DrainTimeout(time.Second))
+			got, began := s.send(1), time.Now()
+			if err := stop(); err != nil || got != want || time.Since(began) > time.Second {
+				t.Errorf("the sum is %d, and the drain took %v: %v", got, time.Since(began), err)
+			}
+		}
+	})
+}
