@@ -16,6 +16,18 @@ import (
 	"github.com/kith-go/kith/shard"
 )
 
+// unsavedSum would lose a field in a snapshot, so its journal keeps the events.
+type unsavedSum struct {
+	Sum    int
+	Events int `json:"-"`
+}
+
+func (s *unsavedSum) add(n int) int {
+	s.Sum += n
+	s.Events++
+	return s.Sum
+}
+
 func TestShardsJournal(t *testing.T) {
 	long.Test(t)
 	kith, api, dir := startAgentForLocks(t)
@@ -26,7 +38,7 @@ func TestShardsJournal(t *testing.T) {
 	defer c.Close()
 
 	own := func(ctx context.Context, s *client.Shard) error {
-		m, err := shard.OpenMachine(ctx, s, func(sum *int, n int) int { *sum += n; return *sum })
+		m, err := shard.OpenMachine(ctx, s, (*unsavedSum).add)
 		if err != nil {
 			return err
 		}
@@ -60,11 +72,34 @@ func TestShardsJournal(t *testing.T) {
 	stop()
 
 	kith("shards", "journal", "import", "sums", "0", file).want(t, exitFailed, "is the journal of shard 1")
-	kith("shards", "journal", "import", "sums", "1", file).want(t, exitOK, "2 events")
+	kith("shards", "journal", "import", "sums", "1", file, "--dry-run").want(t, exitOK, "changes event 2")
+	kith("shards", "journal", "import", "sums", "1", file).want(t, exitOK, "2 events", "changes event 2")
 	kith("shards", "journal", "import", "sums", "1", file).want(t, exitFailed, "--force")
 	kith("shards", "journal", "import", "sums", "1", file, "--force").want(t, exitOK)
 
-	defer work()()
+	stop = work()
 	add("first", "100", "100")
-	add("third", "3", "123")
+	add("large", "9007199254740993", "9007199254741113")
+	stop()
+
+	text = kith("shards", "journal", "export", "sums", "1").want(t, exitOK).out
+	if err := os.WriteFile(file, []byte(strings.Replace(text, "9007199254740993", "9007199254740992", 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	kith("shards", "journal", "import", "sums", "1", file, "--force").want(t, exitFailed, "line ", "--allow-rounded")
+	kith("shards", "journal", "import", "sums", "1", file, "--allow-rounded", "--dry-run").want(t, exitOK, "changes event 3")
+	kith("shards", "journal", "drop", "sums", "1", "0").want(t, exitUsage, "from 1")
+	kith("shards", "journal", "drop", "sums", "1", "4").want(t, exitAbsent, "has 3 events")
+	kith("shards", "journal", "drop", "sums", "1", "2").want(t, exitOK, "dropped event 2", ": 20")
+
+	if err := shard.Reshard(t.Context(), c.ShardJournals("sums", 3), (*unsavedSum).add, func(*unsavedSum, func(string) *unsavedSum) {}); err != nil {
+		t.Fatal(err)
+	}
+	kith("doctor").want(t, exitUnhealthy, "state.Sum had data", "kith shards journal restore sums")
+	kith("shards", "journal", "restore", "sums").want(t, exitOK, "for 2 shards")
+	kith("shards", "journal", "restore", "sums").want(t, exitAbsent, "no complete former copy")
+	kith("shards", "journal", "discard", "sums").want(t, exitOK)
+
+	defer work()()
+	add("third", "3", "9007199254741096")
 }

@@ -1,0 +1,236 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/storage/textfile"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/shard"
+)
+
+const (
+	maxJournalFile = 1 << 30
+	// defaultImportWait outlasts the session of a worker that has died.
+	defaultImportWait = 10 * time.Second
+)
+
+func importWaitFlag(cmd *cobra.Command) *time.Duration {
+	wait := defaultImportWait
+	timeFlag(cmd.Flags(), &wait, "wait", "wait at most this `time` until the shard has no owner (default "+wait.String()+")")
+	return &wait
+}
+
+func (a *app) journalDropCommand() *cobra.Command {
+	var index, number int
+	cmd := &cobra.Command{
+		Use:   "drop NAME INDEX EVENT",
+		Short: "remove one event from the journal of a shard that has no owner",
+		Long: `Removes the event with the number that "show" gives it, and prints it. The other events
+stay as they are, and later ones get lower numbers. The shard must have no owner: it is
+quarantined, or the workers are stopped. The exit code is 8 if there is no such event.`,
+		Example: `  kith shards journal drop seats 7 12
+  kith shards retry seats`,
+		Args: cobra.MatchAll(journalArgs(3, &index), func(_ *cobra.Command, args []string) (err error) {
+			if number, err = strconv.Atoi(args[2]); err != nil || number < 1 {
+				return fmt.Errorf("%q is not the number of an event; `kith shards journal show` numbers them from 1", args[2])
+			}
+			return nil
+		}),
+	}
+	wait := importWaitFlag(cmd)
+
+	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		f, err := exportJournal(ctx, c, args[0], index)
+		switch {
+		case err != nil:
+			return err
+		case f.Damage != "":
+			return fmt.Errorf("%s: export the journal, correct the file, and import that", f.Damage)
+		case number > len(f.Events):
+			return &exitError{exitAbsent, fmt.Errorf("shard %d of %q has %s after its snapshot", index, f.Set, phrase.Count(len(f.Events), "event"))}
+		}
+
+		dropped := f.Events[number-1]
+		f.Events = slices.Delete(f.Events, number-1, number)
+		err = importJournal(ctx, c, f, *wait, false)
+		if errors.Is(err, journal.ErrOutdated) {
+			return errors.New("the journal has changed meanwhile, so nothing was dropped: look at it again")
+		}
+		if err != nil {
+			return err
+		}
+		return a.print(dropped, func() {
+			a.say("dropped event %d of shard %d of %q: %s%s", number, index, f.Set, string(dropped.Value), dropped.Damaged)
+		})
+	})
+}
+
+// importResult is the output of kith shards journal import.
+type importResult struct {
+	Events  int      `json:"events"`
+	Changes []string `json:"changes,omitempty"`
+}
+
+func (a *app) journalImportCommand() *cobra.Command {
+	var index int
+	cmd := &cobra.Command{
+		Use:   "import NAME INDEX FILE",
+		Short: "replace the journal of a shard that has no owner",
+		Long: `Replaces the journal by FILE, a corrected export, and says what that changes; "-" is
+standard input. The shard must have no owner: it is quarantined, or the workers are
+stopped. It gets none meanwhile.
+
+Use a text editor: jq and JavaScript round large numbers, and such a file is refused.
+Only a worker can check that the values fit the program's types, so keep the export.`,
+		Example: `  kith shards journal import seats 7 fixed.json --dry-run
+  kith shards journal import seats 7 fixed.json
+  kith shards retry seats`,
+		Args: journalArgs(3, &index),
+	}
+	force := cmd.Flags().Bool("force", false, "also if the journal has changed since the export; those changes are lost")
+	rounded := cmd.Flags().Bool("allow-rounded", false, "also if the file has stored numbers in a rounded form")
+	dryRun := cmd.Flags().Bool("dry-run", false, "only say what the file changes")
+	wait := importWaitFlag(cmd)
+
+	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		f, text, err := a.readJournalFile(args[2])
+		if err != nil {
+			return err
+		}
+		if f.Set != args[0] || f.Index != index {
+			return fmt.Errorf("%s is the journal of shard %d of %q", backupName(args[2]), f.Index, f.Set)
+		}
+
+		stored, err := journal.Export(ctx, journalStore(c, f.Set), f.Set, index)
+		if err != nil && !errors.Is(err, journal.ErrNoJournal) {
+			return err
+		}
+		if err := f.CheckNumbers(text, stored); err != nil && !*rounded {
+			const remedy = "jq and other tools round large numbers; use a text editor or `kith shards journal drop`, or accept it with --allow-rounded"
+			return fmt.Errorf("%s: %w: %s", backupName(args[2]), err, remedy)
+		}
+
+		if !*dryRun {
+			if err := importJournal(ctx, c, f, *wait, *force); errors.Is(err, journal.ErrOutdated) {
+				return fmt.Errorf("%w: export it again, or drop those changes with --force", err)
+			} else if err != nil {
+				return err
+			}
+		}
+		return a.printImport(f, f.Changes(stored), *dryRun)
+	})
+}
+
+func (a *app) printImport(f journal.File, changes []string, dryRun bool) error {
+	return a.print(importResult{len(f.Events), changes}, func() {
+		if !dryRun {
+			a.say("imported shard %d of %q with %s", f.Index, f.Set, phrase.Count(len(f.Events), "event"))
+		}
+		if len(changes) == 0 {
+			a.say("the file changes no value")
+		}
+		for _, change := range changes {
+			a.say("the file %s", change)
+		}
+	})
+}
+
+func (a *app) journalRestoreCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore NAME",
+		Short: "go back to the journals from before a reshard",
+		Long: `Replaces all journals of a set by the former copy that shard.Reshard has kept. Stop the
+workers first. The exit code is 8 if the set has no such copy.`,
+		Example: `  kith shards journal restore seats`,
+		Args:    cobra.ExactArgs(1),
+	}
+	force := cmd.Flags().Bool("force", false, "also if the journals have had events since the reshard; those are lost")
+
+	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		count, err := shard.UndoReshard(ctx, c.ShardJournals(args[0], 0), *force)
+		switch {
+		case errors.Is(err, shard.ErrNoFormerJournals):
+			return &exitError{exitAbsent, err}
+		case errors.Is(err, shard.ErrJournalsChanged):
+			return fmt.Errorf("%w: export what you need, then drop those changes with --force", shard.ErrJournalsChanged)
+		case err != nil:
+			return err
+		}
+		return a.print(map[string]int{"count": count}, func() {
+			a.say("restored the journals of %q for %s", args[0], phrase.Count(count, "shard"))
+		})
+	})
+}
+
+func (a *app) journalDiscardCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "discard NAME",
+		Short: "delete the journals from before a reshard",
+		Long: `Deletes the former copy that shard.Reshard has kept, and its findings in "kith doctor".
+The current journals stay, and the workers can keep running.`,
+		Example: `  kith shards journal discard seats`,
+		Args:    cobra.ExactArgs(1),
+	}
+
+	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		if err := shard.DiscardFormerJournals(ctx, c.ShardJournals(args[0], 0)); err != nil {
+			return err
+		}
+		return a.print(map[string]string{"set": args[0]}, func() { a.say("%q has no former copy now", args[0]) })
+	})
+}
+
+func (a *app) readJournalFile(path string) (f journal.File, text []byte, err error) {
+	if isStdin(path) {
+		text, err = textfile.Read(a.stdin, maxJournalFile)
+	} else {
+		text, err = textfile.ReadFile(path, maxJournalFile)
+	}
+	if err != nil {
+		return f, nil, err
+	}
+
+	if f, err = journal.ParseFile(text); err != nil {
+		err = fmt.Errorf("%s: %w", backupName(path), err)
+	}
+	return f, text, err
+}
+
+// importJournal imports a file while it holds the lock of its shard.
+func importJournal(ctx context.Context, c *client.Client, f journal.File, wait time.Duration, force bool) error {
+	if set, err := c.ShardSet(ctx, f.Set); err == nil && set.Count != f.Count {
+		return fmt.Errorf("the file is for %d shards, and the workers use %d", f.Count, set.Count)
+	}
+
+	session, err := c.Session(ctx, client.SessionOptions{})
+	if err != nil {
+		return err
+	}
+	defer session.Close(ctx) // or it expires
+
+	// Waiting in the queue would put this command between an owner and its successor.
+	for deadline := time.Now().Add(wait); ; {
+		held, err := session.TryLock(ctx, state.ShardLock(f.Set, f.Index), client.LockOptions{})
+		switch _, owned := errors.AsType[*client.HeldError](err); {
+		case err == nil:
+			return journal.Import(ctx, journalStore(c, f.Set), held, f, force)
+		case !owned:
+			return err
+		case !time.Now().Before(deadline):
+			return fmt.Errorf("shard %d of %q has an owner: stop the workers, or wait until it is quarantined", f.Index, f.Set)
+		case !wakeup.Sleep(ctx, drainPoll):
+			return context.Cause(ctx)
+		}
+	}
+}
