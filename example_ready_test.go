@@ -11,7 +11,7 @@ import (
 // A replica gets no traffic before it has loaded its cache: until then /readyz fails.
 func ExampleNode_RequireForReady() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 

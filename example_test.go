@@ -44,7 +44,7 @@ func startSolo() *kith.Node {
 
 func ExampleNode_Members() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	for _, m := range node.Members() {
 		fmt.Println(m.PID, m.Name, m.Status, m.Addr, m.Tags)
 	}
@@ -53,7 +53,7 @@ func ExampleNode_Members() {
 
 func ExampleNode_WatchPeers() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	for change, err := range node.WatchPeers(context.Background()) {
 		if err != nil {
 			fmt.Println(err) // the file is invalid, or the node is closed
@@ -68,7 +68,7 @@ func ExampleNode_WatchPeers() {
 // Set returns when a majority of the nodes has the write on disk. From then on every node reads it.
 func ExampleNode_KV() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if _, err := node.KV().Set(ctx, "motd", []byte("good morning")); err != nil {
@@ -85,7 +85,7 @@ func ExampleNode_KV() {
 // With IfRevision a write fails if the key has changed since it was read, so that no update is lost.
 func ExampleNode_KV_conditional() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	store := node.KV()
@@ -105,7 +105,7 @@ func ExampleNode_KV_conditional() {
 // A watch first yields the current keys, then every change in order.
 func ExampleNode_KV_watch() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	store := node.KV()
@@ -137,7 +137,7 @@ func ExampleNode_KV_watch() {
 // has passed on.
 func ExampleNode_Lock() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
@@ -164,7 +164,7 @@ func ExampleNode_Lock() {
 // one takes over.
 func ExampleNode_Group_lead() {
 	node := startSolo()
-	defer node.Close()
+	defer node.Leave(context.Background())
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 

@@ -17,7 +17,7 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	defer node.Close()
+	defer node.Leave(context.Background())
 	backup := func(_ context.Context, m transport.Message) (transport.Message, error) {
 		fmt.Printf("backup: %s\n", m.Body)
 		cancel()

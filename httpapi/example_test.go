@@ -25,7 +25,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
+	defer node.Leave(context.Background())
 
 	// Without a token of your own, Start makes one, which the command kith finds by itself.
 	api, err := httpapi.Start(ctx, node, httpapi.Config{Options: httpapi.Options{Token: "example-token"}})

@@ -24,7 +24,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
+	defer node.Leave(context.Background())
 
 	tenants := node.Shards("tenants", 4)
 	saved := kv.Typed[int64](node.KV(), "calls/", nil)

@@ -35,7 +35,7 @@ func greet(ctx context.Context, config kith.Config, exporter *tracetest.InMemory
 	if err != nil {
 		return err
 	}
-	defer node.Close()
+	defer node.Leave(context.Background())
 
 	err = node.Handle("greet", func(context.Context, transport.Message) (transport.Message, error) {
 		return transport.Message{Body: []byte("hello")}, nil

@@ -45,7 +45,10 @@ func main() {
 		owner, _ := visits.Owner(key) // no name if the shard has just moved
 		fmt.Fprintf(w, "%d on %s\n", count, owner.Node)
 	})
-	go func() { log.Fatal(http.ListenAndServe(*addr, nil)) }()
+	go func() {
+		log.Print(http.ListenAndServe(*addr, nil))
+		stop() // log.Fatal would skip Leave
+	}()
 
 	if err := visits.Run(ctx, own); err != nil {
 		log.Print(err)

@@ -49,7 +49,10 @@ func main() {
 	http.HandleFunc("DELETE /{id}", func(w http.ResponseWriter, r *http.Request) {
 		forward(w, r, set, event{Cancel: r.PathValue("id")})
 	})
-	go func() { log.Fatal(http.ListenAndServe(*addr, nil)) }()
+	go func() {
+		log.Print(http.ListenAndServe(*addr, nil))
+		stop() // log.Fatal would skip Leave
+	}()
 
 	if err := set.Run(ctx, own); err != nil {
 		log.Print(err)

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
@@ -189,6 +190,22 @@ func TestReadme(t *testing.T) {
 		wait.Until(t, name+" is a member of the cluster", func() bool { return l.contains("member of the cluster") })
 	}
 	logs[leader].Kill()
+	awaitLeader(t, logs, leader)
+}
+
+// TestReadmeStopsInOrder stops the leader of the README's program as systemd and Docker do.
+func TestReadmeStopsInOrder(t *testing.T) {
+	long.Test(t)
+	dir := t.TempDir()
+	logs := startReadme(t, dir, []string{"STATE_DIRECTORY=" + filepath.Join(dir, "state"), "PEERS_PATH="})
+	leader := awaitLeader(t, logs, "")
+
+	if err := logs[leader].Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := logs[leader].Wait(); err != nil {
+		t.Fatalf("after SIGTERM: %v", err)
+	}
 	awaitLeader(t, logs, leader)
 }
 

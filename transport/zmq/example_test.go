@@ -24,7 +24,7 @@ func ExampleNew() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
+	defer node.Leave(context.Background())
 	_, err = node.Request(ctx, node.Name(), transport.SubjectPing, nil)
 	fmt.Println(err)
 	// Output: <nil>
