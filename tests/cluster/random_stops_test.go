@@ -1,0 +1,157 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtest"
+)
+
+// TestRandomStops deploys random clusters: nodes leave, some in a hurry or with a handler that hangs,
+// and start again. Their holders need time to stop, and must never overlap.
+func TestRandomStops(t *testing.T) {
+	forSeeds(t, max(*faultsSeeds/2, 1), func(t *testing.T, seed uint64) {
+		chance := rand.New(rand.NewPCG(seed, 0))
+		size, opts, slowDisk := randomCluster(t, seed, chance)
+		kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
+			awaitReady(t, c)
+			names := kithtest.Names(size)
+			slowSyncs(c, names, slowDisk)
+
+			var wg sync.WaitGroup
+			defer wg.Wait()
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			holders := newSlowHolders(t, seed)
+			holders.leaderBound = 1500 * time.Millisecond // what Leave grants even in a hurry
+			wg.Go(func() { holders.run(ctx, c, names) })
+
+			for range 4 {
+				var node *kith.Node
+				how := slowHoldings[chance.IntN(len(slowHoldings))]
+				c.Await("a "+how.name+" works", func() bool { node = holders.worker(how); return node != nil })
+
+				if chance.IntN(3) == 0 {
+					startHandler(t, node, "hang", func(context.Context) { <-node.Context().Done() })
+				}
+				leaving := t.Context()
+				if chance.IntN(3) == 0 {
+					leaving = canceledContext()
+				}
+
+				_ = node.Leave(leaving) // a slow cluster can run out of time, which must be safe too
+				c.Restart(node.Name())
+				awaitReady(t, c)
+			}
+		})
+	})
+}
+
+var slowHoldings = []holding{asHolder, asMember, asLeader}
+
+// slowHolders compete on all nodes, and need a random time within their bound to stop. They fail the
+// test if one begins before the former has finished, unless the former's process was killed.
+type slowHolders struct {
+	t *testing.T
+	// leaderBound is the time that leaders may take during Leave, if it is not 0. Set it only where
+	// no fault ends sessions: those leave just the grace.
+	leaderBound time.Duration
+
+	mu      sync.Mutex // guards the fields below
+	chance  *rand.Rand
+	working map[string]*kith.Node // by the name of the holding
+	killed  map[*kith.Node]bool
+}
+
+func newSlowHolders(t *testing.T, seed uint64) *slowHolders {
+	return &slowHolders{
+		t:       t,
+		chance:  rand.New(rand.NewPCG(seed, 2)),
+		working: make(map[string]*kith.Node),
+		killed:  make(map[*kith.Node]bool),
+	}
+}
+
+// run keeps holders on the nodes, also after restarts, until ctx ends.
+func (s *slowHolders) run(ctx context.Context, c *kithtest.Cluster, names []string) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+
+	for _, name := range names {
+		for _, how := range slowHoldings {
+			wg.Go(func() {
+				for ; ctx.Err() == nil; pause(ctx) {
+					if node := runningNode(c, name); node != nil {
+						how.run(ctx, node, func(held context.Context, _ func() <-chan struct{}) { s.work(ctx, held, how, node) })
+					}
+				}
+			})
+		}
+	}
+}
+
+// work lasts until held or ctx ends, and then as long as it needs to stop.
+func (s *slowHolders) work(ctx, held context.Context, how holding, node *kith.Node) {
+	if held.Err() != nil {
+		return
+	}
+	share := s.begin(how, node)
+	defer s.finish(how, node)
+
+	select {
+	case <-held.Done():
+	case <-ctx.Done():
+		return
+	}
+	if !errors.Is(context.Cause(held), kith.ErrSessionEnded) {
+		return // the process was killed, or its part in consensus has ended
+	}
+
+	bound := kith.MinElectionTimeout // the shortest grace of a session
+	if how.name == asLeader.name && s.leaderBound > 0 && errors.Is(node.CheckReady(held), kith.ErrClosed) {
+		bound = s.leaderBound
+	}
+	time.Sleep(time.Duration(share * float64(bound)))
+}
+
+// begin returns the share of its bound that the work needs to stop.
+func (s *slowHolders) begin(how holding, node *kith.Node) float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if former := s.working[how.name]; former != nil && !s.killed[former] && !s.killed[node] {
+		s.t.Errorf("%v: a %s begins on %s while the one on %s still works", time.Now(), how.name, node.Name(), former.Name())
+	}
+	s.working[how.name] = node
+	return s.chance.Float64()
+}
+
+func (s *slowHolders) finish(how holding, node *kith.Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.working[how.name] == node {
+		delete(s.working, how.name)
+	}
+}
+
+// worker returns the node that works, or nil.
+func (s *slowHolders) worker(how holding) *kith.Node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.working[how.name]
+}
+
+// nodeKilled notes that a process ends without Leave, and its work with it.
+func (s *slowHolders) nodeKilled(node *kith.Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.killed[node] = true
+}
