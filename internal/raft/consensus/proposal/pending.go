@@ -8,7 +8,6 @@ package proposal
 
 import (
 	"cmp"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -82,7 +81,6 @@ type Pending struct {
 func NewPending(incarnation uint64) *Pending {
 	return &Pending{
 		incarnation: incarnation,
-		waiting:     waiting{maxBytes: callBytes(debug.SetMemoryLimit(-1))},
 		calls:       make(map[uint64]*Call),
 		abandoned:   make(map[uint64]*Call),
 	}

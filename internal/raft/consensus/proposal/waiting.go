@@ -57,7 +57,6 @@ type share struct {
 type waiting struct {
 	urgent, shared fair.Queue[share, *Call]
 	since          time.Time // when shared was last empty
-	maxBytes       int       // see callBytes
 	totals         kithtype.WriteQueue
 }
 
@@ -70,14 +69,8 @@ func (w *waiting) queueOf(c *Call) *fair.Queue[share, *Call] {
 	return &w.shared
 }
 
-var errFull = fmt.Errorf("%w: too many writes wait on this node (limits: %d, %d MiB, an eighth of GOMEMLIMIT)",
+var errFull = fmt.Errorf("%w: too many writes wait on this node (limits: %d, %d MiB)",
 	outcome.ErrOverloaded, maxWaiting, maxCallBytes>>20)
-
-// callBytes returns maxCallBytes, reduced for a limit of the process's memory. A queue near
-// that limit would leave the processors to the garbage collector.
-func callBytes(memoryLimit int64) int {
-	return int(min(max(memoryLimit/8, MaxCommandBytes), maxCallBytes))
-}
 
 // Add queues a command for a client. It makes no copy: the command is read until the call is done or
 // abandoned. The call fails with outcome.ErrTooLarge, with the error of Close, or with
@@ -116,7 +109,7 @@ func (p *Pending) Add(command Command, class Class, client string) *Call {
 		}
 		return c
 	}
-	room := w.maxBytes - p.window.bytes
+	room := maxCallBytes - p.window.bytes
 	for it := q.Excess(maxWaiting, room); it != nil; it = q.Excess(maxWaiting, room) {
 		w.refuse(it.Value)
 	}

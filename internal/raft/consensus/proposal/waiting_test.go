@@ -99,13 +99,14 @@ func TestCallAbandonedBeforeItsRetryLeavesWindow(t *testing.T) {
 	}
 }
 
-func TestQueueFollowsMemoryLimit(t *testing.T) {
+// A call that waits has no copy of its value, so refusing it would save no memory.
+func TestQueueIgnoresMemoryLimit(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(256 << 20))
 	p, command := NewPending(1), sized(1<<20)
 	for range 40 {
 		p.Add(command, Data, "")
 	}
-	if s := p.Stats(); s.Waiting != 32 || s.Refused != 8 {
-		t.Errorf("%+v, want 32 MiB to wait", s)
+	if s := p.Stats(); s.Waiting != 40 {
+		t.Errorf("%+v, want all to wait", s)
 	}
 }
