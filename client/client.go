@@ -38,9 +38,10 @@ const (
 // context, the agent waits eight seconds for the cluster.
 //
 // A client and its copies have up to 256 reads of keys in progress, and 256 writes or 8 MiB. Further
-// ones wait for half of their time, and then fail with [ErrOverloaded]. A request that an overloaded
-// agent has refused is sent again after one to two times its Retry-After, if the context leaves time
-// for that.
+// ones wait for half of their time, and are then sent anyway. They fail with [ErrOverloaded] instead
+// if the client has more than eight times its limit to do. A request that an overloaded agent has
+// refused is sent again after one to two times its Retry-After, if the context leaves time for that.
+// A call of a handler whose queue is full fails at once.
 //
 // A client with several addresses uses the agent that replied last. If that cannot be reached, is
 // closing or has no majority, it sends the request to the next one. A change that may have been

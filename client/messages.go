@@ -84,7 +84,7 @@ func (c *Client) Call(ctx context.Context, subject string, body []byte, o CallOp
 
 // exchange sends a message that has a reply.
 func (c *Client) exchange(ctx context.Context, r request, o CallOptions) (Reply, error) {
-	r.timeout = o.Timeout
+	r.timeout, r.forHandler = o.Timeout, !o.OneWay
 	for name, set := range map[string]bool{"fail-fast": o.FailFast, "one-way": o.OneWay, "idempotent": o.Idempotent, "nearest": o.Nearest} {
 		if set {
 			r.query.Set(name, "true")

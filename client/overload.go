@@ -22,10 +22,12 @@ import (
 )
 
 // maxRequests bounds the reads of keys that a client has in progress, and its writes. Each takes a
-// connection. Further ones wait in the client, where giving up costs the agent nothing.
+// connection. Further ones first wait in the client, where giving up costs the agent nothing.
 const maxRequests = 256
 
-func newGate() *admit.Gate { return admit.NewGate(httpwire.UploadWindow, new(usage.Queue)) }
+func newGate() *admit.Gate {
+	return admit.NewGate(httpwire.UploadWindow, new(usage.Queue)).AllowBurst(httpwire.UploadBurst)
+}
 
 // newUserAgent returns the header that names this program. A random part distinguishes its clients.
 func newUserAgent() string {
@@ -55,8 +57,12 @@ func (c *Client) admit(ctx context.Context, r *request) (leave func(), err error
 }
 
 // openPatiently is open that repeats a request when an overloaded agent asks for that, while ctx
-// leaves time for it.
+// leaves time for it. The limits of a handler belong to the program, so its callers see the refusal.
 func (c *Client) openPatiently(ctx context.Context, r request) (*response, error) {
+	if r.once || r.forHandler {
+		return c.open(ctx, r)
+	}
+
 	limit := patience(ctx)
 	if r.timeout > 0 {
 		limit = min(limit, r.timeout)
@@ -65,7 +71,7 @@ func (c *Client) openPatiently(ctx context.Context, r request) (*response, error
 	for began := time.Now(); ; {
 		resp, err := c.open(ctx, r)
 		refusal, ok := errors.AsType[*ReplyError](err)
-		if !ok || refusal.retryAfter == 0 || !errors.Is(err, ErrOverloaded) || outcome.Of(err) != outcome.NotDone || r.once {
+		if !ok || refusal.retryAfter == 0 || !errors.Is(err, ErrOverloaded) || outcome.Of(err) != outcome.NotDone {
 			return resp, err
 		}
 

@@ -65,6 +65,23 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
+func TestRefusalOfHandlerIsNotRetried(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		api, _ := New("127.0.0.1", "", WithTransport(inProcess(func(w *httptest.ResponseRecorder, _ *http.Request) {
+			w.Header().Set("Retry-After", "1")
+			w.WriteHeader(http.StatusTooManyRequests)
+			w.WriteString(`{"error": "no", "reason": "overloaded", "outcome": "not done"}`)
+		})))
+
+		began := time.Now()
+		_, request := api.Request(t.Context(), "alpha", "busy", nil, CallOptions{})
+		_, call := api.Call(t.Context(), "busy", nil, CallOptions{})
+		if !errors.Is(request, ErrOverloaded) || !errors.Is(call, ErrOverloaded) || time.Since(began) > 0 {
+			t.Errorf("after %v: %v; %v", time.Since(began), request, call)
+		}
+	})
+}
+
 func TestWritesWaitInClient(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var sent, refused atomic.Int64
@@ -76,7 +93,8 @@ func TestWritesWaitInClient(t *testing.T) {
 		})))
 
 		var writers sync.WaitGroup
-		for range maxRequests + 10 {
+		const burst = maxRequests * httpwire.UploadBurst / httpwire.UploadWindow
+		for range burst + 10 {
 			writers.Go(func() {
 				_, err := api.Set(t.Context(), "k", nil, WriteOptions{})
 				if errors.Is(err, ErrOverloaded) && OutcomeOf(err) == kithtype.NotDone {
@@ -84,12 +102,14 @@ func TestWritesWaitInClient(t *testing.T) {
 				}
 			})
 		}
-		synctest.Wait()
+		if synctest.Wait(); sent.Load() != maxRequests {
+			t.Errorf("%d were sent at once", sent.Load())
+		}
 
 		if _, err := api.Get(t.Context(), "k"); err != nil {
 			t.Error(err)
 		}
-		if writers.Wait(); sent.Load() != maxRequests || refused.Load() != 10 {
+		if writers.Wait(); sent.Load() != burst || refused.Load() != 10 {
 			t.Errorf("%d were sent and %d refused", sent.Load(), refused.Load())
 		}
 	})

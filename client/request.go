@@ -54,6 +54,7 @@ type request struct {
 	shareable  bool          // a stream that needs no connection of its own
 	repeatable bool          // a change that may be made twice
 	once       bool          // the caller repeats the request itself
+	forHandler bool          // a handler of the program answers it
 	bare       bool          // the route has no parameter timeout
 
 	outage *outage      // if not nil, the request is long-lived, and its agent is checked

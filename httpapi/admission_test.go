@@ -30,7 +30,7 @@ func TestFullQueues(t *testing.T) {
 	}
 	expect(200, "a", "PUT", "/data/large", large)
 
-	h.uploads.Enter(t.Context(), 2*httpwire.UploadWindow, time.Hour)
+	h.uploads.Enter(t.Context(), httpwire.UploadBurst, time.Hour)
 	h.listings.Enter(t.Context(), 1<<20, time.Hour)
 	expect(429, "a", "PUT", "/data/k?timeout=20", large)
 	expect(429, "a", "POST", "/txn?timeout=20", large)

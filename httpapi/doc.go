@@ -240,9 +240,10 @@
 //
 // Requests about keys are divided among the clients; those about locks, groups and sessions do not
 // wait behind them. A client is an address with an X-Client-Id, or else with a User-Agent. Bodies
-// above 4 KiB and listings above 8 KiB take turns. A request gets the status 429 with Retry-After if
-// it has had no turn after half of its timeout or eight seconds, or if its client has as many in
-// progress as connections are left.
+// above 4 KiB and listings above 8 KiB take turns. A request that has had no turn after half of its
+// timeout or eight seconds goes ahead without one. It gets the status 429 with Retry-After instead if
+// more than 64 MiB of bodies or 64 listings wait or are in progress. So does a request whose client
+// has as many in progress as connections are left.
 //
 // The bodies of all requests in progress may have 64 MiB. Beyond that, the oldest unfinished upload of
 // the address that uses most gets the status 429, so slow uploads do not keep other clients from writing.

@@ -177,7 +177,7 @@ func newHandler(node Node, opts Options) *Handler {
 		waits:    newPlaces(node, maxWaits),
 		calls:    newPlaces(node, maxWaits),
 		shares:   admit.NewShares(connlimit.Budget(), &meter.Requests),
-		uploads:  admit.NewGate(httpwire.UploadWindow, &meter.Uploads),
+		uploads:  admit.NewGate(httpwire.UploadWindow, &meter.Uploads).AllowBurst(httpwire.UploadBurst),
 		listings: newListingPacer(&meter.Listings),
 		meter:    meter,
 

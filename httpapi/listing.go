@@ -30,6 +30,9 @@ const (
 	listingPart  = 64 << 10
 	entryBytes   = 64
 
+	// listingBurst is how many listings may wait or be in progress before any is refused.
+	listingBurst = 64
+
 	// listingPause is the pause after a part, as a multiple of its time. It applies until quietAfter
 	// has passed without a write.
 	listingPause = 3
@@ -44,7 +47,7 @@ type listingPacer struct {
 }
 
 func newListingPacer(counts *usage.Queue) *listingPacer {
-	return &listingPacer{Gate: admit.NewGate(int64(max(1, runtime.GOMAXPROCS(0)/2)), counts)}
+	return &listingPacer{Gate: admit.NewGate(int64(max(1, runtime.GOMAXPROCS(0)/2)), counts).AllowBurst(listingBurst)}
 }
 
 // endTurn does not block: the pause delays the next turn.

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -26,6 +27,7 @@ import (
 // all clients are on the agent's machine.
 type slowAgent struct {
 	*testing.T
+	cluster   *kithtest.Cluster
 	url       string
 	handler   *httpapi.Handler
 	transport *http.Transport
@@ -34,7 +36,7 @@ type slowAgent struct {
 func withSlowAgent(t *testing.T, test func(slowAgent)) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		a := slowAgent{T: t, handler: httpapi.New(c.Node("bravo"), httpapi.Options{Token: "t"})}
+		a := slowAgent{T: t, cluster: c, handler: httpapi.New(c.Node("bravo"), httpapi.Options{Token: "t"})}
 		a.check(c.Node("alpha").TransferLeader(t.Context(), "alpha"))
 		ip := c.Addr("bravo")
 		c.Network().SetDefault(memnet.Conditions{Delay: time.Millisecond, Bandwidth: 2_000_000})
@@ -158,6 +160,34 @@ func TestBulkClientSlowsOnlyItself(t *testing.T) {
 			a.Errorf("afterwards: %v, %v", d.Findings, err)
 		}
 	})
+}
+
+// The gates of the client and the agent are full for more than half of the time that a write has.
+func TestOutageIsNoOverload(t *testing.T) {
+	for outage, want := range map[time.Duration]error{12 * time.Second: nil, 20 * time.Second: client.ErrNoQuorum} {
+		withSlowAgent(t, func(a slowAgent) {
+			ctx, cancel := context.WithTimeout(a.Context(), 20*time.Second)
+			defer cancel()
+			a.cluster.Network().SetDefault(memnet.Conditions{Delay: time.Millisecond})
+			a.cluster.Partition([]string{"bravo"})
+
+			var writers sync.WaitGroup
+			for size, count := range map[int]int{10: 300, 1 << 20: 10} {
+				api := a.client()
+				for range count {
+					writers.Go(func() {
+						if _, err := api.Set(ctx, "k", make([]byte, size), client.WriteOptions{}); !errors.Is(err, want) {
+							a.Errorf("%d bytes in an outage of %v: %v", size, outage, err)
+						}
+					})
+				}
+			}
+
+			time.Sleep(outage)
+			a.cluster.Heal()
+			writers.Wait()
+		})
+	}
 }
 
 func TestRetriesKeepThroughput(t *testing.T) {

@@ -66,6 +66,30 @@ func TestGateForgetsWaiters(t *testing.T) {
 	})
 }
 
+func TestGateAdmitsBurst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := admit.NewGate(4, new(usage.Queue)).AllowBurst(20)
+		for range 2 { // the first burst leaves no trace
+			began, admitted := time.Now(), 0
+			for g.Enter(t.Context(), 2, time.Second) == nil {
+				admitted++
+			}
+			if admitted != 10 || time.Since(began) != 9*time.Second {
+				t.Fatalf("%d were admitted in %v", admitted, time.Since(began))
+			}
+
+			g.Leave(2)
+			began = time.Now()
+			if err := g.Enter(t.Context(), 2, time.Second); err != nil || time.Since(began) > 0 {
+				t.Errorf("a turn beside the burst took %v: %v", time.Since(began), err)
+			}
+			for range admitted {
+				g.Leave(2)
+			}
+		}
+	})
+}
+
 func TestSharesBecomeEqual(t *testing.T) {
 	s := admit.NewShares(90, new(usage.Queue))
 	a, b := fair.WithClient(t.Context(), "a"), fair.WithClient(t.Context(), "b")

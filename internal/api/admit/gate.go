@@ -20,11 +20,14 @@ var errNoTurn = fmt.Errorf("%w: too many earlier requests are still in progress"
 // Gate admits work while less than its capacity is in use. The clients that wait take turns. It is
 // safe for concurrent use.
 type Gate struct {
-	counts *usage.Queue
+	counts          *usage.Queue
+	capacity, burst int64
 
-	mu    sync.Mutex
-	free  int64   // negative after work that was larger than the rest
-	turns []*lane // the next one first; none is empty
+	mu     sync.Mutex
+	free   int64   // negative after work that was larger than the rest
+	demand int64   // all work that waits or is admitted
+	excess int64   // admitted work that was not taken from free
+	turns  []*lane // the next one first; none is empty
 }
 
 // lane has the waiters of one client, the oldest first.
@@ -39,12 +42,23 @@ type waiter struct {
 }
 
 // NewGate returns a gate that reports to counts.
-func NewGate(capacity int64, counts *usage.Queue) *Gate { return &Gate{counts: counts, free: capacity} }
+func NewGate(capacity int64, counts *usage.Queue) *Gate {
+	return &Gate{counts: counts, capacity: capacity, free: capacity}
+}
+
+// AllowBurst makes the gate refuse nothing while all work, waiting or admitted, is within size. Work
+// whose patience ends is then admitted without a turn: the gate may be full only because of a burst
+// or an outage, and the work can still succeed or find the cause. It returns g, which must be unused.
+func (g *Gate) AllowBurst(size int64) *Gate {
+	g.burst = size
+	return g
+}
 
 // Enter blocks until work of this size is admitted; the caller must then call Leave. It fails with
-// the cause of ctx, or after patience with ErrOverloaded.
+// the cause of ctx, or after patience with ErrOverloaded; see AllowBurst.
 func (g *Gate) Enter(ctx context.Context, size int64, patience time.Duration) error {
 	g.mu.Lock()
+	g.demand += size
 	if g.free > 0 { // then none waits
 		g.free -= size
 		g.mu.Unlock()
@@ -78,6 +92,7 @@ func (g *Gate) Resume(ctx context.Context, size int64) error {
 	l := &lane{resumed, []*waiter{w}}
 
 	g.mu.Lock()
+	g.demand += size
 	i := 0
 	for i < len(g.turns) && g.turns[i].client == resumed {
 		i++
@@ -93,7 +108,12 @@ func (g *Gate) Resume(ctx context.Context, size int64) error {
 func (g *Gate) Leave(size int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.free += size
+
+	// Only half goes to the excess, so that the other clients keep getting turns.
+	repaid := min(g.excess, max((size+1)/2, g.free+size-g.capacity))
+	g.demand -= size
+	g.excess -= repaid
+	g.free += size - repaid
 	g.admit()
 }
 
@@ -119,12 +139,12 @@ func (g *Gate) await(ctx context.Context, l *lane, w *waiter, timeout <-chan tim
 	select {
 	case <-w.admitted:
 	case <-ctx.Done():
-		if g.withdraw(l, w) {
+		if g.withdraw(l, w, -1) {
 			g.counts.Dropped.Add(1)
 			return context.Cause(ctx)
 		}
 	case <-timeout:
-		if g.withdraw(l, w) {
+		if g.withdraw(l, w, g.burst) {
 			g.counts.Refused.Add(1)
 			return errNoTurn
 		}
@@ -134,8 +154,9 @@ func (g *Gate) await(ctx context.Context, l *lane, w *waiter, timeout <-chan tim
 	return nil
 }
 
-// withdraw removes w from its lane. It returns false if w was admitted meanwhile.
-func (g *Gate) withdraw(l *lane, w *waiter) bool {
+// withdraw removes w from its lane. It returns false if w was admitted meanwhile, or is
+// admitted now because the demand is within burst.
+func (g *Gate) withdraw(l *lane, w *waiter, burst int64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := slices.Index(l.waiters, w)
@@ -146,5 +167,11 @@ func (g *Gate) withdraw(l *lane, w *waiter) bool {
 	if l.waiters = slices.Delete(l.waiters, i, i+1); len(l.waiters) == 0 {
 		g.turns = slices.DeleteFunc(g.turns, func(other *lane) bool { return other == l })
 	}
+
+	if g.demand <= burst {
+		g.excess += w.size
+		return false
+	}
+	g.demand -= w.size
 	return true
 }

@@ -68,6 +68,9 @@ const SharedStreams = 100
 // bytes. Further ones wait unread in their connections.
 const UploadWindow = 8 << 20
 
+// UploadBurst is how many bytes of large values may wait or be in progress before any is refused.
+const UploadBurst = 64 << 20
+
 // IsKeyRequest reports whether a request reads or writes keys, or fires an event. Under overload
 // these wait for their client's share, and locks, groups and sessions do not.
 func IsKeyRequest(method, path string) bool {
