@@ -1,4 +1,4 @@
-// Package origin marks the calls by key that the handlers of shards make.
+// Package origin marks the calls by key that the handlers and the loads of shards make.
 //
 // A shard that drains waits for its running calls, and these may wait for calls to shards that drain,
 // too. So each call that a handler makes gets a stamp, which the calls that it causes inherit.
@@ -10,7 +10,9 @@ package origin
 import (
 	"context"
 	"maps"
+	"math"
 	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,16 +22,20 @@ const Header = "shard-origin"
 // Stamp is a time in milliseconds since 1970. It is 0 for a call that no handler has made.
 type Stamp int64
 
+// Load is the stamp of a call that the function of a shard makes while it loads. The shard that it
+// calls must not wait for a turn behind it. Releases before 0.7.0 read it as 0.
+const Load Stamp = math.MinInt64
+
 // Now returns the stamp of this moment.
 func Now() Stamp { return Stamp(time.Now().UnixMilli()) }
 
 // Parse returns the stamp in a text, 0 if it has none.
 func Parse(text string) Stamp {
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
+	if err != nil || n < 0 && Stamp(n) != Load {
 		return 0
 	}
-	return Stamp(max(n, 0))
+	return Stamp(n)
 }
 
 // Key is the key of the Stamp in the context of a handler.
@@ -37,6 +43,24 @@ type Key struct{}
 
 // With returns a context whose calls have the stamp s.
 func With(ctx context.Context, s Stamp) context.Context { return context.WithValue(ctx, Key{}, s) }
+
+// Loading returns a context whose calls have the stamp Load until loaded is set.
+func Loading(ctx context.Context, loaded *atomic.Bool) context.Context {
+	return &loadContext{ctx, loaded}
+}
+
+type loadContext struct {
+	context.Context
+	loaded *atomic.Bool
+}
+
+// Value implements context.Context.
+func (c *loadContext) Value(key any) any {
+	if _, ok := key.(Key); ok && !c.loaded.Load() {
+		return Load
+	}
+	return c.Context.Value(key)
+}
 
 // Of returns the stamp of the calls with this context.
 func Of(ctx context.Context) Stamp {
