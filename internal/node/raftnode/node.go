@@ -23,6 +23,7 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
@@ -180,7 +181,7 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		b.Listen = listenTime
 	}
 	if cfg.Dir != "" {
-		b.Store = bootstrap.InDirectory(cfg.FS, cfg.Dir, consensus.StateFiles()...)
+		b.Store = bootstrap.InDirectory(cfg.FS, cfg.Dir, store.StateFiles()...)
 	}
 	var err error
 	if n.bootstrap, err = bootstrap.New(b); err != nil {

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"io"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -90,12 +89,11 @@ func (c *core) updateCluster() {
 	c.cfg.Notifier.Notify([]state.Change{{Name: ClusterKey}})
 }
 
-// restoreState reads a snapshot. The result shares unchanged keys with the current state, which
+// currentKeys returns the keys that a restored snapshot can share with the current state, which
 // serves reads meanwhile. It does not need raftMu.
-func (c *core) restoreState(content io.Reader) (*state.Machine, error) {
-	var current state.FrozenKeys
-	c.View(func(m *state.Machine) { current = m.Keys() })
-	return state.RestoreSharing(content, current)
+func (c *core) currentKeys() (keys state.FrozenKeys) {
+	c.View(func(m *state.Machine) { keys = m.Keys() })
+	return keys
 }
 
 // replaceState continues with the state from a snapshot.

@@ -79,9 +79,13 @@ func (m *member) tryCampaign() {
 		return
 	}
 
+	if !m.store.IsSynced() {
+		m.campaignAfter(stagger)
+		return
+	}
 	if !c.waited && m.node.BasicStatus().RaftState == raft.StateCandidate {
 		c.waited = true
-		m.campaignAfter(m.timing.round() + rand.N(stagger))
+		m.campaignAfter(m.timing.response + rand.N(stagger))
 		return
 	}
 

@@ -1,9 +1,6 @@
 package consensus
 
 import (
-	"math"
-	"slices"
-
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -47,13 +44,13 @@ func isAboutVote(m *pb.Message) bool {
 }
 
 // addCommitHint adds the last committed entry to a message about a vote.
-func (s *store) addCommitHint(m *pb.Message) {
-	if !isAboutVote(m) {
+func (m *member) addCommitHint(msg *pb.Message) {
+	if !isAboutVote(msg) {
 		return
 	}
-	commit := s.hard.GetCommit()
-	if logTerm, err := s.storage.Term(commit); err == nil {
-		m.Commit, m.RejectHint, m.Vote = &commit, &logTerm, new(s.hard.GetTerm())
+	commit := m.store.UsableCommit()
+	if logTerm, err := m.store.Log().Term(commit); err == nil {
+		msg.Commit, msg.RejectHint, msg.Vote = &commit, &logTerm, new(m.store.Hard().Term)
 	}
 }
 
@@ -69,7 +66,7 @@ func (m *member) takeCommitHint(msg *pb.Message) {
 // has no leader until the next heartbeat.
 func (m *member) learnCommit(p link.CommitHint) {
 	status := m.node.BasicStatus()
-	if status.RaftState == raft.StateLeader || p.Index <= status.GetCommit() || p.Index > m.store.lastIndex() {
+	if status.RaftState == raft.StateLeader || p.Index <= status.GetCommit() || p.Index > m.store.LastIndex() {
 		return
 	}
 
@@ -78,14 +75,13 @@ func (m *member) learnCommit(p link.CommitHint) {
 	}
 
 	// With the same term at that index, both logs are equal up to it.
-	entries, err := m.store.storage.Entries(status.GetCommit()+1, p.Index+1, math.MaxUint64)
-	if err != nil || entries[len(entries)-1].GetTerm() != p.LogTerm || !slices.ContainsFunc(entries, isConfChange) {
+	if m.store.Entry(p.Index).GetTerm() != p.LogTerm || m.store.FirstConfChange(status.GetCommit(), p.Index) == 0 {
 		return
 	}
 
 	// Raft accepts a commit index only from a leader. So this node sends itself an empty append,
 	// and then clears the leader that the append has set.
-	err = m.node.Step(&pb.Message{
+	err := m.node.Step(&pb.Message{
 		Type:    new(pb.MsgApp),
 		From:    &m.id,
 		To:      &m.id,

@@ -54,7 +54,7 @@ func TestCommitHint(t *testing.T) {
 				inLoop(t, r, func() { r.step(tt.hint) })
 
 				inLoop(t, r, func() {
-					if commit, term := r.store.hard.GetCommit(), r.store.hard.GetTerm(); commit != tt.commit || term != tt.term {
+					if commit, term := r.store.Hard().Commit, r.store.Hard().Term; commit != tt.commit || term != tt.term {
 						t.Errorf("commit %d in term %d, want %d in %d", commit, term, tt.commit, tt.term)
 					}
 				})
@@ -76,7 +76,7 @@ func TestLateAppendAfterCommitHint(t *testing.T) {
 		inLoop(t, r, func() { r.step(late) }) // fails if the replica halts
 
 		inLoop(t, r, func() {
-			if term := r.store.entryAt(2).GetTerm(); term != 5 {
+			if term := r.store.Entry(2).GetTerm(); term != 5 {
 				t.Errorf("the committed entry now has term %d", term)
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
 )
 
 // The log on disk goes back to the newest snapshot, for the next start. Other nodes get entries only
@@ -12,38 +13,41 @@ import (
 
 // raftStorage is the log as raft reads it.
 type raftStorage struct {
-	*raft.MemoryStorage
-	store *store
+	raft.Storage
+	member *member
+}
+
+// InitialState implements [raft.Storage].
+func (r raftStorage) InitialState() (*pb.HardState, *pb.ConfState, error) {
+	hard := r.member.store.Hard()
+	return &pb.HardState{Term: &hard.Term, Vote: &hard.Vote, Commit: &hard.Commit}, proto.CloneOf(r.member.conf), nil
 }
 
 // Snapshot implements [raft.Storage].
 func (r raftStorage) Snapshot() (*pb.Snapshot, error) {
-	s := r.store
-	if s.snaps == nil || s.canSendFile() {
-		return r.MemoryStorage.Snapshot()
+	m := r.member
+	if m.canSendFile() {
+		return newSnapshot(m.snapshots.index, m.snapshots.term, m.snapshots.conf), nil
 	}
-	return newSnapshot(s.machine.Index(), s.machine.Term(), s.conf), nil
+	return newSnapshot(m.machine.Index(), m.machine.Term(), m.conf), nil
 }
 
-// canSendFile reports whether the newest snapshot on disk is of use to other members. One that could
-// not be replaced may be damaged.
-func (s *store) canSendFile() bool { return s.continuesSnapshot() && s.snapshots.failures == 0 }
-
-// continuesSnapshot reports whether all entries after the newest snapshot are in memory.
-func (s *store) continuesSnapshot() bool {
-	return s.firstIndex() <= max(s.snapshots.index, initialIndex)+1
+// canSendFile reports whether the newest snapshot on disk is of use to other members: all entries
+// after it are in memory. One that could not be replaced may be damaged.
+func (m *member) canSendFile() bool {
+	return m.store.FirstIndex() <= m.snapshots.index+1 && m.snapshots.failures == 0
 }
 
 // maybeTrimLog discards applied entries from memory, except for the tail.
 func (m *member) maybeTrimLog() {
-	s, tail := &m.store.snapshots, m.cfg.TrailBytes
-	if s.untrimmed < tail/4 || m.store.snaps == nil {
+	s, tail := &m.snapshots, m.cfg.TrailBytes
+	if s.untrimmed < tail/4 || m.store.InMemory() {
 		return
 	}
 
 	s.untrimmed = 0
 	if m.machine.Memory() > tail { // otherwise snapshots keep the log as short
-		m.discard(m.store.sizes.indexBefore(m.applied, tail))
+		m.discard(m.sizes.indexBefore(m.applied, tail))
 	}
 }
 
@@ -52,22 +56,21 @@ func (m *member) discard(upTo uint64) {
 	if m.leader != nil {
 		upTo = m.leader.neededByOthers(upTo)
 	}
-	_ = m.store.storage.Compact(upTo) // fails only if there is nothing to discard
-	m.store.sizes.discard(upTo)
+	m.store.Discard(upTo)
+	m.sizes.discard(upTo)
 }
 
-// compact discards the log before the newest snapshot, which is of this term. It keeps a tail, so
-// that slow followers need no snapshot.
-func (m *member) compact(term uint64) error {
-	s := m.store
-	upTo := s.snapshots.index
-	m.discard(s.sizes.indexBefore(upTo, min(s.cfg.TrailBytes, s.snapshotThreshold()/4)))
+// compact discards the log before the newest snapshot. It keeps a tail, so that slow followers need
+// no snapshot.
+func (m *member) compact() {
+	upTo, term := m.snapshots.index, m.snapshots.term
+	m.discard(m.sizes.indexBefore(upTo, min(m.cfg.TrailBytes, m.snapshotThreshold()/4)))
 
-	if discarded := s.firstIndex() - 1; discarded < upTo {
+	if discarded := m.store.FirstIndex() - 1; discarded < upTo {
 		upTo = discarded
-		term, _ = s.storage.Term(discarded) // that of the last discarded entry is known
+		term, _ = m.store.Log().Term(discarded) // that of the last discarded entry is known
 	}
-	return s.writeLog(func() error { return s.wal.Compact(upTo, term) })
+	m.store.Compact(upTo, term)
 }
 
 // neededByOthers returns the index, at most upTo, up to which the leader can discard its log
@@ -76,7 +79,7 @@ func (m *member) compact(term uint64) error {
 // size of the newest snapshot: so one snapshot is enough as long as the other node receives faster
 // than others write.
 func (l *leader) neededByOthers(upTo uint64) uint64 {
-	oldest := l.store.oldestKeepable()
+	oldest := l.member.oldestKeepable()
 	keep := func(has uint64) {
 		if has >= oldest {
 			upTo = min(upTo, has)
@@ -100,12 +103,12 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 
 // oldestKeepable returns the lowest index after which the log is complete and small enough to be
 // kept for others.
-func (s *store) oldestKeepable() uint64 {
-	room := s.cfg.SnapshotBytes
-	if s.snaps != nil {
-		if meta, any := s.snaps.Latest(); any {
+func (m *member) oldestKeepable() uint64 {
+	room := m.cfg.SnapshotBytes
+	if !m.store.InMemory() {
+		if meta, any := m.store.Snapshots().Latest(); any {
 			room = max(room, meta.Size)
 		}
 	}
-	return s.sizes.indexBefore(s.applied, room)
+	return m.sizes.indexBefore(m.applied, room)
 }

@@ -2,8 +2,6 @@ package consensus
 
 import (
 	"cmp"
-	"math"
-	"slices"
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
@@ -19,7 +17,7 @@ const awaitsMajority = "a majority must agree on a change of the voters or learn
 
 // controlMembers makes the next change if one is due. It is called on each tick.
 func (l *leader) controlMembers() {
-	if l.store.wal == nil {
+	if l.store.InMemory() {
 		l.pending = nil
 		return
 	}
@@ -43,7 +41,7 @@ func (l *leader) controlMembers() {
 		return
 	}
 
-	if l.store.proposedConfChange() {
+	if l.proposedConfChange() {
 		l.pending = []string{awaitsMajority}
 		return
 	}
@@ -77,8 +75,8 @@ func (l *leader) mayPromote(ids []uint64) bool {
 		return true
 	}
 
-	l.promotion = cmp.Or(l.promotion, l.store.lastIndex()+1)
-	if l.inFlight == 0 && l.store.lastIndex() < l.promotion {
+	l.promotion = cmp.Or(l.promotion, l.store.LastIndex()+1)
+	if l.inFlight == 0 && l.store.LastIndex() < l.promotion {
 		l.proposeEntry(nil)
 	}
 
@@ -105,12 +103,8 @@ func (l *leader) plannerInput() planner.Cluster {
 }
 
 // proposedConfChange reports whether the log has a configuration change that is not applied yet.
-func (s *store) proposedConfChange() bool {
-	if s.applied == s.lastIndex() {
-		return false
-	}
-	entries, err := s.storage.Entries(s.applied+1, s.lastIndex()+1, math.MaxUint64)
-	return err == nil && slices.ContainsFunc(entries, isConfChange)
+func (l *leader) proposedConfChange() bool {
+	return l.store.FirstConfChange(l.applied, l.store.LastIndex()) != 0
 }
 
 func (l *leader) candidates(c *statepb.Cluster) []planner.Member {

@@ -45,6 +45,8 @@ type core struct {
 	cancel  context.CancelCauseFunc
 	created time.Time
 
+	passDue, tickDue atomic.Bool // see tryProcess
+
 	inbox     *inbox
 	proposals *proposal.Pending
 	reads     reads
@@ -73,9 +75,8 @@ type core struct {
 	machine    *state.Machine
 	peersLists []*statepb.Cluster // see PeersLists
 
-	// raftMu is a mutex for the fields below, and for the member, leader or observer. It contains a
-	// token while locked. A channel lets virtual time pass while the holder waits for the disk.
-	raftMu chan struct{}
+	// raftMu guards the fields below, and the member, leader or observer; see tryProcess.
+	raftMu sync.Mutex
 
 	tick       uint64 // counts tickIntervals
 	term       uint64
@@ -105,11 +106,13 @@ type driver interface {
 	entryApplied(e *pb.Entry, answers []state.Answer)
 
 	// requestRenewal asks the leader to renew a session. It returns false if there is none, or no
-	// connection to it. It does not need raftMu, which a slow disk can hold up.
+	// connection to it. It does not need raftMu.
 	requestRenewal(request renewal) bool
 	// diskProblem says why the node cannot write at present, "" if it can. It does not need raftMu.
 	diskProblem() string
-	// describeStall says why the Raft loop has not run for so long. It does not need raftMu.
+	// diskBusy returns the age of the write in progress, or 0. It does not need raftMu.
+	diskBusy() time.Duration
+	// describeStall says why the node has been stalled for so long. It does not need raftMu.
 	describeStall(idle time.Duration) string
 }
 
@@ -120,7 +123,6 @@ func newCore(cfg Config) *core {
 		created:   time.Now(),
 		inbox:     newInbox(),
 		proposals: proposal.NewPending(cfg.Incarnation),
-		raftMu:    make(chan struct{}, 1),
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.sessions = newSessions(c.scope, c)
@@ -128,27 +130,30 @@ func newCore(cfg Config) *core {
 	return c
 }
 
-// tryProcess processes the inbox in the calling goroutine, which has just read a frame. If raftMu
-// is locked it leaves the work to the loop. Compared with waking the loop each time, that makes a
-// third more linearizable reads per second, and up to a quarter more lock operations.
+// tryProcess does a pass of the Raft loop in the calling goroutine. If another one is doing that, it
+// returns at once, and a further pass follows. Compared with waking the loop for each frame, that
+// makes a third more linearizable reads per second, and up to a quarter more lock operations.
 func (c *core) tryProcess() {
-	if !c.processIfFree(false) {
+	c.passDue.Store(true)
+	if !c.raftMu.TryLock() {
+		return
+	}
+
+	c.passDue.Store(false)
+	if c.ctx.Err() == nil {
+		c.process(c.tickDue.Swap(false))
+	}
+	c.raftMu.Unlock()
+
+	if c.passDue.Load() {
 		c.inbox.wake()
 	}
 }
 
-// processIfFree does everything that is due, or returns false if raftMu is locked.
-func (c *core) processIfFree(tick bool) bool {
-	select {
-	case c.raftMu <- struct{}{}:
-	default:
-		return false
-	}
-	if c.ctx.Err() == nil {
-		c.process(tick)
-	}
-	<-c.raftMu
-	return true
+// processTick is tryProcess for a pass with a tick.
+func (c *core) processTick() {
+	c.tickDue.Store(true)
+	c.tryProcess()
 }
 
 // process does everything that is due. raftMu is held.

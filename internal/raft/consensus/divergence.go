@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math"
-	"path/filepath"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/disk"
 )
 
 // A voter whose disk returns to an earlier copy forgets votes and acknowledgements. With another
@@ -37,46 +34,34 @@ func fingerprint(data []byte) uint64 {
 	return uint64(len(data)+1)<<32 | uint64(crc32.ChecksumIEEE(data[:min(len(data), fingerprintBytes)]))
 }
 
-// entryAt returns an entry of this node's log, nil if it is discarded or not written yet.
-func (s *store) entryAt(index uint64) *pb.Entry {
-	if index > s.lastIndex() {
-		return nil
-	}
-	entries, err := s.storage.Entries(index, index+1, math.MaxUint64)
-	if err != nil || len(entries) == 0 {
-		return nil
-	}
-	return entries[0]
-}
-
 // addFingerprint describes the entry at the index of an append or of a read index.
-func (s *store) addFingerprint(m *pb.Message) {
-	isAppend := m.GetType() == pb.MsgApp
-	if !isAppend && m.GetType() != pb.MsgReadIndexResp {
+func (m *member) addFingerprint(msg *pb.Message) {
+	isAppend := msg.GetType() == pb.MsgApp
+	if !isAppend && msg.GetType() != pb.MsgReadIndexResp {
 		return
 	}
-	if e := s.entryAt(m.GetIndex()); e != nil && (!isAppend || e.GetTerm() == m.GetLogTerm()) {
-		m.LogTerm, m.Vote = e.Term, new(fingerprint(e.GetData()))
+	if e := m.store.Entry(msg.GetIndex()); e != nil && (!isAppend || e.GetTerm() == msg.GetLogTerm()) {
+		msg.LogTerm, msg.Vote = e.Term, new(fingerprint(e.GetData()))
 	}
 }
 
 // contradicts returns the index at which a message of the leader contradicts this node's log, 0 if
 // it does not.
-func (s *store) contradicts(m *pb.Message) uint64 {
-	if m.GetType() != pb.MsgApp && m.GetType() != pb.MsgReadIndexResp || m.GetTerm() < s.term || m.GetLogTerm() == 0 {
+func (m *member) contradicts(msg *pb.Message) uint64 {
+	if msg.GetType() != pb.MsgApp && msg.GetType() != pb.MsgReadIndexResp || msg.GetTerm() < m.term || msg.GetLogTerm() == 0 {
 		return 0
 	}
 
-	sameFingerprint := func(own []byte) bool { return m.GetVote() == 0 || m.GetVote() == fingerprint(own) }
-	if !s.isConsistent(m.GetIndex(), m.GetLogTerm(), sameFingerprint) {
-		return m.GetIndex()
+	sameFingerprint := func(own []byte) bool { return msg.GetVote() == 0 || msg.GetVote() == fingerprint(own) }
+	if !m.isConsistent(msg.GetIndex(), msg.GetLogTerm(), sameFingerprint) {
+		return msg.GetIndex()
 	}
-	if m.GetType() != pb.MsgApp {
+	if msg.GetType() != pb.MsgApp {
 		return 0
 	}
 
-	for _, e := range m.GetEntries() {
-		if !s.isConsistent(e.GetIndex(), e.GetTerm(), func(own []byte) bool { return bytes.Equal(own, e.GetData()) }) {
+	for _, e := range msg.GetEntries() {
+		if !m.isConsistent(e.GetIndex(), e.GetTerm(), func(own []byte) bool { return bytes.Equal(own, e.GetData()) }) {
 			return e.GetIndex()
 		}
 	}
@@ -85,20 +70,20 @@ func (s *store) contradicts(m *pb.Message) uint64 {
 
 // isConsistent reports whether a correct leader can have an entry of this term at this index.
 // sameData compares that entry with this node's.
-func (s *store) isConsistent(index, term uint64, sameData func(own []byte) bool) bool {
-	if index > s.lastIndex() {
+func (m *member) isConsistent(index, term uint64, sameData func(own []byte) bool) bool {
+	if index > m.store.LastIndex() {
 		return true
 	}
-	if own := s.entryAt(index); own != nil {
+	if own := m.store.Entry(index); own != nil {
 		if own.GetTerm() == term {
 			return sameData(own.GetData())
 		}
-		return index > s.hard.GetCommit()
+		return index > m.store.Hard().Commit
 	}
 
 	// The entry is committed and discarded. Only the term of the last such entry is known.
-	first := s.firstIndex()
-	last, _ := s.storage.Term(first - 1)
+	first := m.store.FirstIndex()
+	last, _ := m.store.Log().Term(first - 1)
 	return term == last || term < last && index < first-1
 }
 
@@ -108,7 +93,7 @@ func (m *member) checkDiscarded(msg *pb.Message) {
 	if msg.GetType() != pb.MsgApp {
 		return
 	}
-	if msg.GetIndex()+1 < m.store.firstIndex() {
+	if msg.GetIndex()+1 < m.store.FirstIndex() {
 		m.reads.ensureRound()
 	}
 }
@@ -118,19 +103,17 @@ var errDiverged = errors.New("its state has diverged from that of the leader")
 
 // diverge halts the replica, and records that in the state directory: the leader may send a
 // snapshot next time, in which the contradiction cannot be seen any more.
-func (s *store) diverge(leader uint64, what string) {
-	what = fmt.Sprintf("%s: %s", s.name(leader), what)
-	if err := disk.WriteFile(s.cfg.FS, filepath.Join(s.cfg.Dir, divergedFile), []byte(what)); err != nil {
-		s.log.Error("cannot record the divergence in the state directory", "dir", s.cfg.Dir, "error", err)
-	}
-	s.fail(s.diverged(what))
+func (m *member) diverge(leader uint64, what string) {
+	what = fmt.Sprintf("%s: %s", m.name(leader), what)
+	m.spawn(func() { m.store.MarkDiverged(what) })
+	m.fail(m.diverged(what))
 }
 
-func (s *store) diverged(what string) error {
+func (m *member) diverged(what string) error {
 	return &HaltError{fmt.Errorf("%w (%s), most likely because the disk of a voter was rolled back to an earlier copy; "+
 		"this node may have acknowledged writes that the others lack: to continue with its state, stop all nodes and run "+
 		"`kith recover --dir %[3]s`; to continue with theirs, stop this node, move %[3]s away, and start it",
-		errDiverged, what, s.cfg.Dir)}
+		errDiverged, what, m.cfg.Dir)}
 }
 
 // compare calls diverge, and returns an error, if the state in a snapshot from the leader

@@ -106,7 +106,7 @@ func (f *feed) run(request feedRequest) error {
 			err = f.sendEntries(applied)
 		case request.Index <= applied:
 			continues = true
-			if term, _ := f.source.store.storage.Term(request.Index); request.Index == 0 || term != request.Term {
+			if term, _ := f.source.store.Log().Term(request.Index); request.Index == 0 || term != request.Term {
 				err = f.sendSnapshot()
 			} else {
 				err = f.sendEntries(applied)
@@ -140,7 +140,7 @@ func (f *feed) sendEntries(upTo uint64) error {
 	defer func() { f.body, f.frame = reuse(f.body), reuse(f.frame) }()
 
 	for f.has.Load() < upTo {
-		entries, err := f.source.store.storage.Entries(f.has.Load()+1, upTo+1, chunkBytes)
+		entries, err := f.source.store.Log().Entries(f.has.Load()+1, upTo+1, chunkBytes)
 		switch {
 		case errors.Is(err, raft.ErrCompacted):
 			err = f.sendSnapshot()

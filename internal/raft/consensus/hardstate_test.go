@@ -84,8 +84,8 @@ func TestHardStateIsWritten(t *testing.T) {
 		again := startMember(t, killed)
 		inLoop(t, again, func() {}) // it applies what it knows of
 		inLoop(t, again, func() {
-			if again.applied != 4 || again.store.lastIndex() != 5 {
-				t.Errorf("after a kill: applied %d of %d, want 4 of 5", again.applied, again.store.lastIndex())
+			if again.applied != 4 || again.store.LastIndex() != 5 {
+				t.Errorf("after a kill: applied %d of %d, want 4 of 5", again.applied, again.store.LastIndex())
 			}
 		})
 		inLoop(t, again, func() { again.step(appended(5, 0, 5)) })

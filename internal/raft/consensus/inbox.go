@@ -10,8 +10,7 @@ import (
 // read.
 const maxInboxBytes = 64 << 20
 
-// inbox collects work for the Raft loop, which takes all of it at once: what arrives while the disk
-// is written becomes one batch.
+// inbox collects work for the Raft loop, which takes all of it at once.
 type inbox struct {
 	ready chan struct{} // contains a token while there may be work
 
@@ -61,10 +60,15 @@ func (in *inbox) put(done <-chan struct{}, size int, add func(*work)) {
 
 // do runs fn in the loop, later. It is lost if the loop has ended.
 func (in *inbox) do(fn func()) {
-	in.mu.Lock()
-	in.work.calls = append(in.work.calls, fn)
-	in.mu.Unlock()
+	in.add(fn)
 	in.wake()
+}
+
+// add is do for a caller that calls tryProcess next.
+func (in *inbox) add(fn func()) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.work.calls = append(in.work.calls, fn)
 }
 
 func (in *inbox) take() work {

@@ -100,7 +100,7 @@ func (s *links) probeLead() time.Duration {
 	if len(s.blockedVoters()) == 0 {
 		return 0
 	}
-	return s.timing.round()
+	return s.timing.response
 }
 
 // flowsFrom reports whether much has just arrived from a member.

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 )
@@ -21,7 +22,7 @@ const recordLife = time.Minute
 type leader struct {
 	*core
 	member *member
-	store  *store
+	store  *store.Store
 	links  *links
 
 	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
@@ -40,6 +41,9 @@ type leader struct {
 	batchDelay  batchDelay
 	commitDelay commitDelay
 	distance    time.Duration // the shortest round trip to a majority; see measureDistance
+
+	successor     *follower // of the transfer of leadership in progress, nil without one
+	transferBegan time.Duration
 
 	reach   int // the voters that it reached at the last tick
 	leases  leases
@@ -147,6 +151,7 @@ func (l *leader) onTick() {
 	l.expireSessions()
 	l.judge()
 	l.watchReach()
+	l.leaveSlowDisk()
 	l.controlMembers()
 	l.removeGoneObservers()
 	l.sendPaced()

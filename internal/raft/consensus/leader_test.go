@@ -79,7 +79,7 @@ func (l *testLeader) depose() {
 func (l *testLeader) acknowledge() {
 	for range 4 {
 		var last uint64
-		inLoop(l.t, l.member, func() { last = l.store.lastIndex() })
+		inLoop(l.t, l.member, func() { last = l.store.LastIndex() })
 		m := message(pb.MsgAppResp, 2, l.term)
 		m.Index = &last
 		l.receive(m)

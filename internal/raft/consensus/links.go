@@ -97,7 +97,7 @@ type peerLink struct {
 func (p *peer) sendsReports() bool { return p.link.incarnation != 0 && p.link.incarnation == p.newest }
 
 // patience returns how long a member may be silent.
-func (s *links) patience() time.Duration { return max(linkSilence, freshReport+2*s.timing.round()) }
+func (s *links) patience() time.Duration { return max(linkSilence, freshReport+2*s.timing.response) }
 
 func (s *links) silence(p *peer) time.Duration { return s.now - p.link.heard }
 

@@ -1,19 +1,15 @@
 package consensus
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/ticker"
-	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // retryTicks is the shortest time before most things without an answer are sent again: one second.
@@ -21,48 +17,25 @@ const retryTicks = 20
 
 // loop processes the inbox whenever there is work.
 func (m *member) loop() {
-	ticks, step := make(chan struct{}, 1), m.timing.step()
-	m.wg.Go(func() {
-		ticker.Run(m.ctx, step, func() {
-			if !m.processIfFree(true) { // on an idle node, no second goroutine wakes
-				wakeup.Signal(ticks)
-			}
-		})
-	})
+	m.wg.Go(func() { ticker.Run(m.ctx, m.timing.step(), m.processTick) })
 
-	defer m.proposeNext.Stop()
-	defer m.stop()
-	for {
-		tick := false
+	for m.ctx.Err() == nil {
 		select {
 		case <-m.ctx.Done():
-		case <-ticks:
-			tick = true
 		case <-m.proposeNext.C:
 		case <-m.inbox.ready:
 		}
 		runtime.Gosched() // callers that were just answered may propose again
-		m.raftMu <- struct{}{}
-		if m.ctx.Err() != nil {
-			return // and keep raftMu locked
-		}
-
-		// Select chooses at random. With a slow disk, ticks would lose against work for seconds, and
-		// paced nodes get their entries and renewals only then.
-		select {
-		case <-ticks:
-			tick = true
-		default:
-		}
-		m.process(tick)
-		<-m.raftMu
+		m.tryProcess()
 	}
+	m.stop()
 }
 
 // pass implements driver.
 func (m *member) pass(tick bool) {
+	m.hung = m.diskHangs()
 	switch {
-	case !tick:
+	case !tick, m.hung:
 	case m.timing.tickIsDue(time.Now()):
 		m.onTick()
 	default: // a step between two ticks
@@ -81,15 +54,12 @@ func (m *member) pass(tick bool) {
 	m.announceInterests(m.canPropose())
 	m.proposeBatches(w.batches)
 
-	for m.startReads(); m.ctx.Err() == nil && m.node.HasReady(); m.startReads() {
-		if err := m.handle(m.node.Ready()); err != nil {
-			m.fail(err)
-			return
-		}
-		m.noteRun()
+	if err := m.advance(); err != nil {
+		m.fail(err)
+		return
 	}
 
-	m.store.snapshots.received = nil // raft has installed or ignored it
+	m.snapshots.received = nil // raft has installed or ignored it
 	m.finishReads()
 
 	if l := m.leader; l != nil {
@@ -98,11 +68,32 @@ func (m *member) pass(tick bool) {
 	}
 }
 
-// stop ends all calls in progress.
-func (m *member) stop() {
-	if context.Cause(m.ctx) == outcome.ErrClosed {
-		m.saveHardState() // otherwise the commit index is learned again, as after a crash
+// advance does what raft asks for, until the rest waits for the disk or for other nodes.
+func (m *member) advance() (err error) {
+	for err == nil && m.ctx.Err() == nil {
+		m.startReads()
+		if m.node.HasReady() { // first, because a snapshot replaces the entries to apply
+			err = m.handle(m.node.Ready())
+			continue
+		}
+
+		m.startWrite()
+		if !m.canApply() {
+			break
+		}
+		err = m.applyNext()
+		m.noteRun()
 	}
+	return err
+}
+
+// stop ends all calls in progress. No pass follows it.
+func (m *member) stop() {
+	m.raftMu.Lock()
+	defer m.raftMu.Unlock()
+
+	m.proposeNext.Stop()
+	close(m.batches)
 	m.endCalls()
 	m.publish()
 }
@@ -111,7 +102,6 @@ func (m *member) onTick() {
 	m.tick++
 	m.warnNoLeader()
 	m.tickRaft()
-	m.timing.forgetSlowWrite(m.tick)
 	if m.lead != m.id { // what a leader has put into its log needs no repetition
 		m.proposals.RetryOverdue(m.tick)
 	}
@@ -124,7 +114,8 @@ func (m *member) onTick() {
 	m.checkPipes()
 	m.served.checkObservers()
 	m.ifLeading((*leader).onTick)
-	m.saveHardState()
+	m.maybeSnapshot()
+	m.store.SaveCommit()
 	m.publish()
 }
 
@@ -135,9 +126,13 @@ func (m *member) step(msg *pb.Message) {
 		return // it has left the cluster since
 	}
 
+	if t := msg.GetType(); m.hung && (t == pb.MsgHeartbeat || t == pb.MsgReadIndex || t == pb.MsgPreVote) {
+		return // their senders repeat them
+	}
+
 	from.link.heard = m.links.now
-	if index := m.store.contradicts(msg); index != 0 {
-		m.store.diverge(msg.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
+	if index := m.contradicts(msg); index != 0 {
+		m.diverge(msg.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
 	}
 	if m.ctx.Err() != nil {
 		return
@@ -148,7 +143,7 @@ func (m *member) step(msg *pb.Message) {
 	case pb.MsgHeartbeat:
 		m.noteHeartbeat(from)
 		if msg.GetTerm() >= m.term {
-			if msg.GetCommit() > m.store.lastIndex() {
+			if msg.GetCommit() > m.store.LastIndex() {
 				return // the log was truncated since the message was checked
 			}
 			m.lostClaims = lostClaims{}
@@ -161,7 +156,7 @@ func (m *member) step(msg *pb.Message) {
 			return
 		}
 	case pb.MsgSnap:
-		if s := m.store.snapshots.received; s == nil || s.Index() != msg.GetSnapshot().GetMetadata().GetIndex() {
+		if s := m.snapshots.received; s == nil || s.Index() != msg.GetSnapshot().GetMetadata().GetIndex() {
 			return
 		}
 	case pb.MsgAppResp:
@@ -176,43 +171,40 @@ func (m *member) step(msg *pb.Message) {
 	}
 
 	m.measure(msg)
+	switch msg.GetType() {
+	case pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVoteResp:
+		// Raft lets a candidate win without its own vote. After a power loss it could then win the
+		// same term again, with other entries (S4). Pre-votes must not overtake the votes.
+		m.deliverAfterSync(msg)
+	default:
+		m.stepRaft(msg)
+	}
+}
+
+// stepRaft passes a message to raft that was checked, or is this node's own.
+func (m *member) stepRaft(msg *pb.Message) {
 	if err := m.node.Step(msg); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
-		m.log.Debug("raft refused a message", "type", msg.GetType(), "from", from.GetName(), "error", err)
+		m.log.Debug("raft refused a message", "type", msg.GetType(), "from", m.name(msg.GetFrom()), "error", err)
 	}
 	m.takeCommitHint(msg)
 }
 
-// handle does what raft asks for. Acknowledgements and votes are sent after the log is on disk, and
-// entries are applied after that.
+// handle takes raft's changes into the store, and sends or queues its messages.
 func (m *member) handle(rd raft.Ready) error {
 	m.followLeader(rd)
-	m.limits.update(m.term, m.lead, m.store.lastIndex(), rd)
-	// A new configuration must be on disk before any member acts on it: after a power loss, members
-	// that have left cannot vote.
-	changed := slices.ContainsFunc(rd.CommittedEntries, isConfChange)
-	if rd.MustSync = rd.MustSync || changed; changed {
-		if err := m.persist(rd); err != nil {
+	m.limits.update(m.term, m.lead, m.store.LastIndex(), rd)
+	if !raft.IsEmptySnap(rd.Snapshot) {
+		if err := m.installSnapshot(rd.Snapshot); err != nil {
 			return err
 		}
 	}
+	m.store.Append(rd.HardState, rd.Entries)
 
-	m.sendBeforeSync(rd.Messages)
+	for _, msg := range rd.Messages {
+		m.dispatch(msg)
+	}
 	m.confirmReads(rd.ReadStates)
-	m.finishReads() // reads and renewals do not wait for this node's disk
-	if !changed {
-		if err := m.persist(rd); err != nil {
-			return err
-		}
-	}
-
-	m.sendAfterSync(rd.Messages)
-	if err := m.apply(rd.CommittedEntries); err != nil {
-		return err
-	}
-	m.node.Advance(rd)
 	m.finishReads()
-	m.maybeSnapshot()
-	m.maybeTrimLog()
 	return nil
 }
 
@@ -256,49 +248,4 @@ func (m *member) followLeader(rd raft.Ready) {
 		m.inbox.wake()
 	}
 	m.publish()
-}
-
-// persist writes to the log what must be there before anything else happens. Every hard state is
-// written (S4). One that only changes the commit index needs no sync: it is written with the next
-// entries or at the next tick, and learned again after a crash.
-func (m *member) persist(rd raft.Ready) error {
-	if !raft.IsEmptySnap(rd.Snapshot) {
-		if err := m.installSnapshot(rd); err != nil {
-			return err
-		}
-	}
-	if rd.HardState != nil {
-		m.store.hard, m.store.hardUnsaved = rd.HardState, true
-	}
-	if len(rd.Entries) > 0 || rd.MustSync {
-		if err := m.write(rd.Entries, rd.MustSync); err != nil {
-			return err
-		}
-	}
-	return m.store.storage.Append(rd.Entries)
-}
-
-// write appends to the log on disk, and measures how long a sync takes.
-func (m *member) write(entries []*pb.Entry, sync bool) error {
-	began := m.clock()
-	m.writing.Store(true)
-	waited, err := m.store.write(entries, sync)
-	m.writing.Store(false)
-
-	switch {
-	case waited: // a disk that was full is not slow: elections can be fast again
-		m.timing.since = m.tick
-	case sync && m.store.wal != nil:
-		m.timing.synced(m.clock() - began)
-		m.adaptWindows(entries, m.clock()-began)
-	}
-	return err
-}
-
-func (m *member) saveHardState() {
-	if m.store.hardUnsaved {
-		if err := m.write(nil, false); err != nil {
-			m.fail(err)
-		}
-	}
 }

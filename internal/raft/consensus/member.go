@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 )
 
 const (
@@ -31,7 +33,10 @@ const (
 // the first group it belongs to the Raft loop.
 type member struct {
 	*core
-	store *store
+	store   *store.Store
+	batches chan *store.Batch // to the goroutine that writes them
+	// snapshotProblem says what this node lacks to write its snapshots.
+	snapshotProblem store.Problem
 
 	limits messageLimits
 	// peers has the other members, by Raft ID. The Raft loop replaces it, never modifies it.
@@ -39,7 +44,6 @@ type member struct {
 	transfers    transfers
 	manyLearners atomic.Bool // the leader paces some learners
 	queued       atomic.Bool // it leads, and entries wait long for their commit
-	writing      atomic.Bool // the Raft loop writes to the log
 
 	node *raft.RawNode
 	// leader exists from this node's election until it loses that leadership.
@@ -48,6 +52,15 @@ type member struct {
 	proposeNext *time.Timer
 	// committedAtStart is the commit index that was on disk.
 	committedAtStart uint64
+
+	hung bool // diskHangs at the beginning of this pass
+	// These wait for the disk; see disk.go.
+	unapplied []*pb.Message // raft's requests to apply entries
+	results   []results
+	withheld  map[uint64]*pb.Message // appends that announce a commit, by receiver
+
+	snapshots snapshots
+	sizes     logSizes
 
 	timing     timing
 	campaign   campaign
@@ -70,36 +83,33 @@ func Start(cfg Config) (*Replica, error) {
 		cfg.SnapshotBytes, cfg.TrailBytes = 64<<20, 16<<20
 	}
 	m := newMember(newCore(cfg))
-	if err := m.store.checkUsable(); err != nil {
+	if err := m.open(); err != nil {
 		return nil, err
 	}
-	if err := m.store.open(); err != nil {
-		return nil, haltIfNewer(err)
-	}
 
-	m.committedAtStart = m.store.hard.GetCommit()
 	m.lastApplied.Store(m.applied)
 	m.links.ticked = m.clock()
 	m.rememberPeers()
 	m.agreedTime = agreedClock{base: m.machine.Time(), at: m.clock(), heard: m.machine.Time()}
 	if err := m.startRaft(); err != nil {
-		return nil, errors.Join(err, m.store.closeLog())
+		return nil, errors.Join(err, m.store.Close())
 	}
 
 	m.cfg.Notifier.OnNewName(m.subscribed)
-	m.limits.update(m.term, raft.None, m.store.lastIndex(), raft.Ready{})
+	m.limits.update(m.term, raft.None, m.store.LastIndex(), raft.Ready{})
 	m.updateCluster()
 	m.updateObservers()
 	m.stateChanged(true)
 	m.publish()
 
 	m.proposeNext = time.NewTimer(maxEntryDelay)
+	m.wg.Go(m.writeBatches)
 	m.wg.Go(m.loop)
 	return &Replica{core: m.core, role: m}, nil
 }
 
 func newMember(c *core) *member {
-	m := &member{core: c, store: newStore(c)}
+	m := &member{core: c, batches: make(chan *store.Batch, 1), withheld: make(map[uint64]*pb.Message)}
 	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, DefaultElectionTimeout)
 	m.transfers = newTransfers(m)
 	m.detector = crashDetector{core: c, member: m}
@@ -109,6 +119,59 @@ func newMember(c *core) *member {
 	m.peers.Store(new(make(map[uint64]*peer)))
 	c.driver = m
 	return m
+}
+
+// open restores the state machine and the log.
+func (m *member) open() error {
+	err := store.CheckUsable(m.storeConfig())
+	if diverged, ok := errors.AsType[*store.DivergedError](err); ok {
+		return m.diverged(diverged.What)
+	}
+	if err == nil {
+		m.store, err = m.openStore()
+	}
+	if err != nil {
+		return haltIfNewer(err)
+	}
+
+	base := m.store.FirstIndex() - 1
+	m.sizes = newLogSizes(base)
+	for _, e := range m.store.Entries(base, m.applied) {
+		m.sizes.add(store.Size(e))
+	}
+
+	m.committedAtStart = m.store.Hard().Commit
+	m.snapshots = snapshots{
+		logBytes:  store.Size(m.store.Entries(base, m.store.LastIndex())...),
+		notBefore: 2 * retryTicks, // elections and calls are more urgent
+	}
+	if !m.store.InMemory() {
+		if meta, any := m.store.Snapshots().Latest(); any {
+			m.snapshots.setNewest(meta.Index, meta.Term, m.conf)
+		}
+	}
+	return nil
+}
+
+func (c *core) storeConfig() store.Config {
+	return store.Config{
+		Cluster:      c.cfg.Cluster,
+		Self:         c.id,
+		FS:           c.cfg.FS,
+		Dir:          c.cfg.Dir,
+		SegmentBytes: c.cfg.SegmentBytes,
+		Log:          c.log,
+		Timeline:     c.cfg.Timeline,
+	}
+}
+
+// openStore opens the store, and takes the state of its newest snapshot.
+func (c *core) openStore() (*store.Store, error) {
+	s, machine, err := store.Open(c.ctx, c.storeConfig())
+	if err == nil {
+		c.machine, c.conf, c.applied = machine, confState(machine.Cluster()), machine.Index()
+	}
+	return s, err
 }
 
 func (m *member) startRaft() (err error) {
@@ -126,13 +189,14 @@ func (m *member) startRaft() (err error) {
 		ID:                        m.id,
 		ElectionTick:              m.timing.raftTicks(),
 		HeartbeatTick:             heartbeatTicks,
-		Storage:                   raftStorage{m.store.storage, m.store},
+		Storage:                   raftStorage{m.store.Log(), m},
+		AsyncStorageWrites:        true,
 		Applied:                   m.applied,
 		MaxSizePerMsg:             maxAppendBytes,
 		MaxCommittedSizePerReady:  4 << 20,
 		MaxUncommittedEntriesSize: maxUncommittedBytes, // the window stops earlier
 		MaxInflightMsgs:           maxInflightAppends,
-		MaxInflightBytes:          64 << 20,
+		MaxInflightBytes:          64 << 20, // also limits what waits for the disk of a follower
 		CheckQuorum:               true,
 		PreVote:                   true,
 		ReadOnlyOption:            readOnly,
@@ -144,7 +208,7 @@ func (m *member) startRaft() (err error) {
 		return fmt.Errorf("consensus: %w", err)
 	}
 
-	m.term = m.store.hard.GetTerm()
+	m.term = m.store.Hard().Term
 	if voters := m.conf.GetVoters(); len(voters) == 1 && voters[0] == m.id {
 		return m.node.Campaign() // no other node can lead
 	}
@@ -161,20 +225,23 @@ func (m *member) close() error {
 	closePipes()
 	m.wg.Wait()
 	closePipes() // the loop may have opened some
-	return m.store.closeLog()
+	return m.store.Close()
 }
 
 // unregister does nothing: members are removed by the peers list.
 func (m *member) unregister(context.Context) error { return nil }
 
-func (m *member) diskProblem() string { return m.store.logProblem.String() }
+func (m *member) diskProblem() string { return m.store.Shortage() }
+
+// diskBusy implements driver.
+func (m *member) diskBusy() time.Duration { return m.store.Busy() }
 
 // describeStall implements driver.
 func (m *member) describeStall(idle time.Duration) string {
 	if problem := m.diskProblem(); problem != "" {
 		return problem
 	}
-	if m.writing.Load() {
+	if m.store.Busy() > 0 {
 		return fmt.Sprintf("a write or fsync of the log has not returned for %v: check the disk", idle)
 	}
 	return describeIdleLoop(idle)

@@ -5,20 +5,40 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
-// apply applies committed entries to the state machine and answers their callers.
-func (m *member) apply(entries []*pb.Entry) error {
-	if len(entries) == 0 {
-		return nil
+// canApply reports whether committed entries wait, and may be applied now.
+func (m *member) canApply() bool {
+	if len(m.unapplied) == 0 {
+		return false
 	}
-	if slices.ContainsFunc(entries, isConfChange) {
-		if err := m.write(nil, true); err != nil { // the commit index must be on disk first (S4)
+	entries := m.unapplied[0].GetEntries()
+	return entries[len(entries)-1].GetIndex() <= m.store.UsableCommit()
+}
+
+// applyNext serves raft's oldest request to apply entries.
+func (m *member) applyNext() error {
+	request := m.unapplied[0]
+	m.unapplied = slices.Delete(m.unapplied, 0, 1)
+	if entries := request.GetEntries(); entries[0].GetIndex() > m.applied { // else a snapshot had them
+		if err := m.apply(entries); err != nil {
 			return err
 		}
 	}
+	for _, response := range request.GetResponses() {
+		m.stepRaft(response)
+	}
 
+	m.finishReads()
+	m.maybeSnapshot()
+	m.maybeTrimLog()
+	return nil
+}
+
+// apply applies committed entries to the state machine and answers their callers.
+func (m *member) apply(entries []*pb.Entry) error {
 	before := m.machine.Cluster()
 	out, err := m.applyEntries(entries)
 	if err != nil {
@@ -29,12 +49,15 @@ func (m *member) apply(entries []*pb.Entry) error {
 	m.recordEvents(out.Events, before, m.endCause)
 
 	m.sessions.end(out.Ended) // before callers here learn that locks are free
-	m.answerCallers(out.Answers)
+	if len(out.Answers) > 0 {
+		m.results = append(m.results, results{m.applied, out.Answers})
+		m.answerDurable()
+	}
 	m.notifySubscribers(out)
 
 	if out.Imported {
 		// Release 0.3.0 cannot apply an import, but can start from a snapshot.
-		m.store.snapshots.wanted = true
+		m.snapshots.wanted = true
 	}
 	if l := m.leader; l != nil {
 		l.afterApply(entries[len(entries)-1], out)
@@ -49,10 +72,10 @@ func (m *member) changeConf(change *pb.ConfChangeV2) *pb.ConfState {
 
 // entryApplied implements driver.
 func (m *member) entryApplied(e *pb.Entry, answers []state.Answer) {
-	size := entrySize(e)
-	m.store.snapshots.logBytes += size
-	m.store.snapshots.untrimmed += size
-	m.store.sizes.add(size)
+	size := store.Size(e)
+	m.snapshots.logBytes += size
+	m.snapshots.untrimmed += size
+	m.sizes.add(size)
 
 	if l := m.leader; l != nil && !isConfChange(e) {
 		l.entryApplied(e, answers)
@@ -76,10 +99,23 @@ func (m *member) stateChanged(clusterChanged bool) {
 	}
 }
 
-func (m *member) answerCallers(answers []state.Answer) {
-	if len(answers) == 0 {
-		return
+// results are the answers for this node's callers from entries up to an index.
+type results struct {
+	index   uint64
+	answers []state.Answer
+}
+
+// answerDurable answers the callers whose entries are on this node's disk. So a cluster that is
+// recovered from one directory has all writes that were acknowledged through that node.
+func (m *member) answerDurable() {
+	n := 0
+	for ; n < len(m.results) && m.store.IsDurable(m.results[n].index); n++ {
+		m.answerCallers(m.results[n].answers)
 	}
+	m.results = slices.Delete(m.results, 0, n)
+}
+
+func (m *member) answerCallers(answers []state.Answer) {
 	for _, a := range answers {
 		if a.Registration != nil {
 			m.proposals.SetRegistration(a.Registration, a.Result)

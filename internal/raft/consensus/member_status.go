@@ -22,7 +22,7 @@ func (m *member) publish() {
 
 	s := m.newStatus()
 	s.State, s.RaftID, s.Members = m.describeState(basic.RaftState), m.id, m.memberList
-	s.Committed, s.SnapshotIndex = basic.GetCommit(), m.store.snapshots.index
+	s.Committed, s.SnapshotIndex = basic.GetCommit(), m.snapshots.index
 	s.Problem = m.links.problem()
 	if m.lead != raft.None {
 		s.Stranded = m.links.strandedNames()
@@ -68,7 +68,7 @@ func (m *member) memberStatus() (all []MemberStatus) {
 
 // addProgress adds the verdicts, and how much of the log each member has.
 func (l *leader) addProgress(members []MemberStatus) {
-	last := l.store.lastIndex()
+	last := l.store.LastIndex()
 	for i := range members {
 		s := &members[i]
 		if s.RaftID == l.id {
@@ -83,16 +83,16 @@ func (l *leader) addProgress(members []MemberStatus) {
 
 // completeStatus implements role.
 func (m *member) completeStatus(s *Status) {
-	s.Problem = cmp.Or(s.Problem, m.store.logProblem.String(), m.store.snapshotProblem.String())
-	s.DiskFull = m.store.logProblem.String() != ""
-	if m.store.wal == nil {
+	s.Problem = cmp.Or(s.Problem, m.store.Shortage(), m.snapshotProblem.String())
+	s.DiskFull = m.store.Shortage() != ""
+	if m.store.InMemory() {
 		return
 	}
 
-	stats := m.store.wal.Stats()
+	stats := m.store.Stats()
 	s.LogBytes, s.SyncP50, s.SyncP99 = stats.DiskBytes, stats.SyncP50, stats.SyncP99
 	s.Syncs, s.SyncTime = stats.Syncs, stats.SyncTime
-	if meta, ok := m.store.snaps.Latest(); ok {
+	if meta, ok := m.store.Snapshots().Latest(); ok {
 		s.SnapshotBytes = meta.Size
 	}
 }

@@ -41,9 +41,10 @@ type observer struct {
 	self    *statepb.Observer
 	seekAny func(ctx context.Context) (net.Conn, link.Identity, error)
 
-	began  time.Duration // by the replica's clock
-	busy   bool          // since the last tick
-	pinged uint64        // the tick of the last ping
+	nextTick *time.Timer
+	began    time.Duration // by the replica's clock
+	busy     bool          // since the last tick
+	pinged   uint64        // the tick of the last ping
 
 	voters        map[uint64]*voterLink // by Raft ID
 	configuration uint64                // the index of the one that has these voters
@@ -74,9 +75,10 @@ func Observe(cfg Config, own ObserverConfig) *Replica {
 			Addr:        own.Addr,
 			MessagePort: uint32(own.MessagePort),
 		},
-		seekAny: own.Seek,
-		began:   cfg.Clock(),
-		voters:  make(map[uint64]*voterLink),
+		seekAny:  own.Seek,
+		nextTick: time.NewTimer(tickInterval),
+		began:    cfg.Clock(),
+		voters:   make(map[uint64]*voterLink),
 	}
 
 	o.driver = o
@@ -95,35 +97,21 @@ func Observe(cfg Config, own ObserverConfig) *Replica {
 
 // loop processes the inbox whenever there is work.
 func (o *observer) loop() {
-	defer o.publish()
-	defer o.endCalls()
-	timer := time.NewTimer(tickInterval)
-	defer timer.Stop()
-
-	for fast := true; ; {
-		tick := false
+	for o.ctx.Err() == nil {
 		select {
 		case <-o.ctx.Done():
-		case <-timer.C:
-			tick = true
+		case <-o.nextTick.C:
+			o.processTick()
 		case <-o.inbox.ready:
+			o.tryProcess()
 		}
-		o.raftMu <- struct{}{}
-		if o.ctx.Err() != nil {
-			return // and keep raftMu locked
-		}
-		o.process(tick)
-
-		switch busy := o.busy; {
-		case busy && (tick || !fast):
-			fast = true
-			timer.Reset(tickInterval)
-		case tick:
-			fast = false
-			timer.Reset(pingInterval - time.Duration(o.tick-o.pinged)*tickInterval)
-		}
-		<-o.raftMu
 	}
+
+	o.raftMu.Lock()
+	defer o.raftMu.Unlock()
+	o.nextTick.Stop()
+	o.endCalls()
+	o.publish()
 }
 
 // pass implements driver.
@@ -153,8 +141,11 @@ func (o *observer) pass(tick bool) {
 
 	waits := o.feed == nil || o.proposals.IsWaiting() || len(o.reads.rounds) > 0
 	o.busy = waits || o.applied != applied || o.busy && !tick
-	if o.busy && !wasBusy && !tick {
-		o.inbox.wake() // the loop sleeps long, and this may be another goroutine
+	switch {
+	case o.busy && (tick || !wasBusy):
+		o.nextTick.Reset(tickInterval)
+	case tick:
+		o.nextTick.Reset(pingInterval - time.Duration(o.tick-o.pinged)*tickInterval)
 	}
 }
 
@@ -253,6 +244,7 @@ func (o *observer) hintCommit(link.CommitHint)                {}
 func (o *observer) handover(context.Context) error            { return nil }
 func (o *observer) askToRaise() error                         { return nil }
 func (o *observer) entryApplied(*pb.Entry, []state.Answer)    {}
+func (o *observer) diskBusy() time.Duration                   { return 0 }
 func (o *observer) diskProblem() string                       { return "" }
 
 // publish updates what Status and others read without raftMu.

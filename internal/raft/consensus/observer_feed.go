@@ -145,7 +145,7 @@ func (o *observer) apply(entries []*pb.Entry) error {
 
 // receiveSnapshot restores a snapshot while it arrives, and continues with it if it is newer.
 func (o *observer) receiveSnapshot(in *inbound, chunks io.Reader) error {
-	machine, err := o.restoreState(chunks)
+	machine, err := state.RestoreSharing(chunks, o.currentKeys())
 	if errors.Is(err, state.ErrNewer) {
 		o.fail(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtest/memdisk"
@@ -48,7 +49,7 @@ func TestReadState(t *testing.T) {
 		t.Errorf("read %d keys at revision %d, the replica had %d at %d", m.Len(), m.Revision(), r.machine.Len(), r.machine.Revision())
 	}
 	other := memdisk.New()
-	if err := CreateState(other.Mount(), "/state", m, cfg.Log); err != nil {
+	if err := store.CreateState(other.Mount(), "/state", m, cfg.Log); err != nil {
 		t.Fatal(err)
 	}
 	again := startSingle(t, other, func() time.Duration { return time.Since(origin) }, 5*time.Second, slog.New(slog.DiscardHandler))

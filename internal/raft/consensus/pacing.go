@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -116,7 +117,7 @@ func (l *leader) hold(to *follower, app *pb.Message) {
 	}
 
 	for _, e := range app.GetEntries() {
-		p.heldSize += entrySize(e)
+		p.heldSize += store.Size(e)
 	}
 	if p.commit < p.needs || p.heldSize >= chunkBytes {
 		l.sendHeld(to)

@@ -12,7 +12,7 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 )
 
-// A node can be connected and still not work: its Raft loop waits for the disk, entries arrive more
+// A node can be connected and still not work: its disk hangs, entries arrive more
 // slowly than they are written, or its proposals are lost. This file finds that out without the
 // Raft loop. The status then says so. renewals.go decides what that means for sessions.
 
@@ -97,13 +97,13 @@ func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
 // isStuck implements sessionHost.
 func (c *core) isStuck() bool {
 	unchanged := time.Since(c.created) - time.Duration(c.advanced.Load())
-	return min(unchanged, c.backlog.age(c.lastApplied.Load(), c.clock())) >= staleAfter
+	return c.driver.diskBusy() >= staleAfter || min(unchanged, c.backlog.age(c.lastApplied.Load(), c.clock())) >= staleAfter
 }
 
 // checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with
 // pending entries and committed none. It is called on each tick.
 func (c *core) checkWrites(commitWait time.Duration) {
-	// By the clock: a slow disk swallows ticks.
+	// By the clock: a busy process misses ticks.
 	wait := time.Duration(c.proposals.Overdue(uint64(c.clock()/tickInterval))) * tickInterval
 	if commitWait > commitOverdue {
 		wait = max(wait, commitWait)
@@ -126,7 +126,7 @@ func (m *member) checkCommits() time.Duration {
 		return 0
 	}
 
-	last := m.store.lastIndex()
+	last := m.store.LastIndex()
 	flowing := len(m.voters()) > 1 && m.links.isMajority(m.links.count(m.links.flowsTo))
 	if l.waitingAt != m.applied || m.applied == last || flowing {
 		l.waitingAt, l.waitingSince = m.applied, now
@@ -157,14 +157,16 @@ func (c *core) isStranded() bool {
 	return c.lead == raft.None && c.tick-c.leaderLost >= patience
 }
 
-// noteRun notes that the Raft loop has finished some work. Ticks alone do not show that: a busy loop
-// with a slow disk misses them for seconds.
+// noteRun notes that the Raft loop has finished some work. Ticks alone do not show that: one pass
+// can apply entries for seconds.
 func (c *core) noteRun() { c.ran.Store(int64(time.Since(c.created))) }
 
-// idle returns how long the Raft loop has finished nothing. It does not need raftMu.
-func (c *core) idle() time.Duration { return time.Since(c.created) - time.Duration(c.ran.Load()) }
+// idle returns how long the Raft loop or the disk has finished nothing. It does not need raftMu.
+func (c *core) idle() time.Duration {
+	return max(time.Since(c.created)-time.Duration(c.ran.Load()), c.driver.diskBusy())
+}
 
-// isStalled reports whether the Raft loop has not run for a while. It does not need raftMu.
+// isStalled reports whether that has lasted for a while. It does not need raftMu.
 func (c *core) isStalled() bool { return c.idle() >= staleAfter }
 
 // currentStatus returns the status of the last tick, corrected by what has not happened since.

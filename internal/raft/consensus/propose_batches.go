@@ -29,7 +29,7 @@ func (m *member) proposeBatches(received [][]byte) {
 	switch {
 	case m.leader != nil:
 		m.leader.proposeBatches(received, m.registration())
-	case m.lead != raft.None:
+	case m.lead != raft.None && !m.hung:
 		m.forwardProposals(m.registration())
 	}
 }
@@ -54,11 +54,13 @@ func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 }
 
 // proposeDelay returns how long the leader waits before it proposes the next entry, and false if
-// there is none or raft accepts none.
+// there is none or it cannot be taken now.
 func (l *leader) proposeDelay() (time.Duration, bool) {
 	q, own := &l.queue, l.proposals.Queued()
 	switch {
 	case l.refused || own == 0 && q.next() == nil:
+		return 0, false
+	case l.member.hung || l.store.IsFull(): // a pass follows the write
 		return 0, false
 	case q.batches.Bytes() >= q.entryBytes():
 		return 0, true
@@ -146,16 +148,6 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	l.inFlight++
 	l.proposedAt = l.clock()
 	return true
-}
-
-// adaptWindows is called after this node has synced entries.
-func (m *member) adaptWindows(entries []*pb.Entry, took time.Duration) {
-	var bytes int64
-	for _, e := range entries {
-		bytes += entrySize(e)
-	}
-	m.proposals.Synced(bytes, took)
-	m.ifLeading(func(l *leader) { l.queue.window.Synced(bytes, took) })
 }
 
 // entryApplied accounts for an entry with commands, and notes the nodes that wait for it.

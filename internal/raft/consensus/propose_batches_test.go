@@ -111,7 +111,7 @@ func TestNoSpinDuringHandover(t *testing.T) {
 	acked := func() {
 		m := message(pb.MsgAppResp, 2, 2)
 		var last uint64
-		inLoop(t, r, func() { last = r.store.lastIndex() })
+		inLoop(t, r, func() { last = r.store.LastIndex() })
 		m.Index = &last
 		step(m)
 	}

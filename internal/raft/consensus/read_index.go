@@ -146,6 +146,9 @@ func (q *reads) retryNow() { q.urgent, q.retries = len(q.rounds) > 0, 0 }
 
 // startReads asks raft for a read index if a round is due.
 func (m *member) startReads() {
+	if m.hung {
+		return
+	}
 	if m.lead == m.id && !m.isEstablishedLeader() {
 		return // it does not know yet what is committed
 	}
@@ -230,7 +233,7 @@ func (q *reads) removeUnneeded() {
 func (m *member) confirmReads(states []raft.ReadState) {
 	for _, s := range states {
 		if what := m.reads.contradiction(s.RequestCtx, s.Index); what != "" {
-			m.store.diverge(m.lead, what)
+			m.diverge(m.lead, what)
 			return
 		}
 		m.reads.confirm(s.RequestCtx, s.Index)

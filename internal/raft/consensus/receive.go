@@ -36,7 +36,7 @@ func (m *member) serve(conn net.Conn, hello link.Hello) {
 
 	select {
 	case <-done:
-	case <-link.HungUp(conn): // the reader may be processing the inbox and wait for the disk
+	case <-link.HungUp(conn): // the reader may be in a long pass, or wait for room in the inbox
 	case <-p.gone: // the member learns of its removal when it connects again
 	}
 }

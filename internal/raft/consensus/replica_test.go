@@ -64,17 +64,25 @@ func startMemberWith(t *testing.T, d *memdisk.Disk, dial func(context.Context, *
 
 func closeMember(m *member) error { return (&Replica{core: m.core, role: m}).Close() }
 
-// inLoop runs fn in the Raft loop, and waits until the loop has done what follows from it.
+// inLoop runs fn in the Raft loop, and waits until the loop and the disk have done what follows from
+// it.
 func inLoop(t *testing.T, r *member, fn func()) {
 	t.Helper()
-	for _, do := range []func(){fn, func() {}} {
-		done := make(chan struct{})
-		r.inbox.do(func() { do(); close(done) })
-		select {
-		case <-done:
-		case <-r.ctx.Done():
-			t.Fatalf("the replica has stopped: %v", context.Cause(r.ctx))
-		}
+	inPass(t, r, fn)
+	for quiet := 0; quiet < 2; { // the first time may be in the middle of the pass after a write
+		inPass(t, r, func() {
+			if quiet++; !r.store.IsSynced() {
+				quiet = 0
+			}
+		})
+	}
+}
+
+// inPass runs fn in the Raft loop, and waits only for that.
+func inPass(t *testing.T, r *member, fn func()) {
+	t.Helper()
+	if err := r.call(context.Background(), fn); err != nil {
+		t.Fatalf("the replica has stopped: %v", err)
 	}
 }
 
@@ -89,7 +97,7 @@ func TestOneVotePerTerm(t *testing.T) {
 		m := message(pb.MsgVote, from, 5)
 		m.Index, m.LogTerm = new(uint64(1)), new(uint64(1))
 		inLoop(t, r, func() { r.step(m) })
-		inLoop(t, r, func() { vote, term = r.store.hard.GetVote(), r.store.hard.GetTerm() })
+		inLoop(t, r, func() { vote, term = r.store.Hard().Vote, r.store.Hard().Term })
 		return vote, term
 	}
 	first := startMember(t, d)

@@ -14,8 +14,7 @@ import (
 // proposals on the bulk connection. A node that does not vote sends reports only while it cannot
 // use the leader, or receives much. Releases up to 0.4.0 send neither, and ignore both.
 
-// reportInterval is the time between two reports. It is not counted in ticks, of which a slow disk
-// swallows most.
+// reportInterval is the time between two reports.
 const reportInterval = 500 * time.Millisecond
 
 // report describes the links of its sender.

@@ -6,43 +6,27 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 )
 
-// needsSync reports whether m may only be sent after the log is on disk: acknowledgements and votes
-// (raft's documentation of AsyncStorageWrites; Ongaro's thesis, 10.2.1). So a slow disk delays
-// neither heartbeats nor reads.
-func needsSync(m *pb.Message) bool {
-	switch m.GetType() {
-	case pb.MsgAppResp, pb.MsgVoteResp, pb.MsgPreVoteResp, pb.MsgSnap:
-		return true
-	}
-	return false
-}
-
-func (m *member) sendBeforeSync(messages []*pb.Message) {
-	answered := false
-	for _, msg := range messages {
-		if !needsSync(msg) {
-			answered = answered || msg.GetType() == pb.MsgHeartbeatResp
-			if m.leader != nil {
-				m.leader.sendOrHold(msg)
+// dispatch takes a message of a Ready whose changes are in the store.
+func (m *member) dispatch(msg *pb.Message) {
+	switch kind := msg.GetType(); {
+	case kind == pb.MsgStorageAppend:
+		for _, response := range msg.GetResponses() {
+			if response.GetType() == pb.MsgStorageAppendResp {
+				// Raft may read the entries from the store, and apply those that are committed. It
+				// counts this node towards a majority only after a MsgAppResp.
+				m.stepRaft(response)
 			} else {
-				m.sendMessage(msg)
+				m.deliverAfterSync(response)
 			}
 		}
-	}
-	if answered {
-		m.timing.heartbeat = 0
-	}
-}
-
-func (m *member) sendAfterSync(messages []*pb.Message) {
-	for _, msg := range messages {
-		switch {
-		case !needsSync(msg):
-		case msg.GetType() == pb.MsgSnap:
-			m.transfers.sendSnapshot(msg)
-		default:
-			m.sendMessage(msg)
-		}
+	case kind == pb.MsgStorageApply:
+		m.unapplied = append(m.unapplied, msg)
+	case kind == pb.MsgSnap:
+		m.transfers.sendSnapshot(msg)
+	case m.leader != nil:
+		m.leader.sendOrHold(msg)
+	default:
+		m.sendMessage(msg)
 	}
 }
 
@@ -54,9 +38,10 @@ func (m *member) sendMessage(msg *pb.Message) bool {
 		return false
 	}
 
-	m.store.addFingerprint(msg)
+	m.withholdCommit(msg)
+	m.addFingerprint(msg)
 	if msg.GetType() != pb.MsgApp {
-		m.store.addCommitHint(msg)
+		m.addCommitHint(msg)
 		m.addTiming(msg, to)
 		return m.connect(to).fast.Send(link.KindRaft, encodeMessage(msg))
 	}

@@ -259,6 +259,7 @@ func TestShortSessionAfterSuspend(t *testing.T) {
 		})
 		defer c.cancel(nil)
 		c.status.Store(new(Status))
+		c.driver = &observer{core: c}
 
 		s := c.newSession(1, time.Second)
 		s.renewed(0)

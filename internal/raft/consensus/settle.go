@@ -184,10 +184,10 @@ func (s *settling) roleAnswered(questions []roleQuestion) {
 
 // isSettled reports whether this leader has no change of the voters to make that concerns a member.
 func (l *leader) isSettled(id uint64) bool {
-	if l.store.wal == nil {
+	if l.store.InMemory() {
 		return true // a cluster in memory has one member
 	}
-	if !l.termCommitted || len(l.conf.GetVotersOutgoing()) > 0 || l.store.proposedConfChange() {
+	if !l.termCommitted || len(l.conf.GetVotersOutgoing()) > 0 || l.proposedConfChange() {
 		return false
 	}
 	l.judge()

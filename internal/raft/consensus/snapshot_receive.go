@@ -22,7 +22,7 @@ import (
 // receiveSnapshot receives and restores a snapshot of the leader before raft hears of it.
 func (s *transfers) receiveSnapshot(conn net.Conn, hello link.Hello) {
 	err := errors.New("this node keeps no snapshots")
-	if s.member.store.snaps != nil {
+	if !s.member.store.InMemory() {
 		select {
 		case <-s.receiving:
 			err = s.tryReceiveSnapshot(conn, hello)
@@ -70,9 +70,9 @@ func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 		return fmt.Errorf("%w: the snapshot is not for this node", errMessage) // S2
 	}
 	meta := snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm(), Size: size}
-	machine, err := s.member.store.receiveChunks(conn, frames, hello.RaftID, meta)
+	machine, err := s.receiveChunks(conn, frames, hello.RaftID, meta)
 	if disk.IsTemporary(err) { // the leader tries again
-		s.member.store.snapshotProblem.set("cannot write a snapshot from %s: %v", hello.Name, err)
+		s.member.snapshotProblem.Set("cannot write a snapshot from %s: %v", hello.Name, err)
 	}
 	if err != nil {
 		return err
@@ -81,10 +81,10 @@ func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 	if !sameConfState(of.GetConfState(), confState(machine.Cluster())) {
 		return fmt.Errorf("%w: the snapshot has another configuration than raft's message", errMessage)
 	}
-	s.member.store.snapshotProblem.clear()
+	s.member.snapshotProblem.Clear()
 	done := make(chan error, 1)
 	s.inbox.do(func() {
-		s.member.store.snapshots.received = machine
+		s.member.snapshots.received = machine
 		if inConfState(of.GetConfState(), s.id) {
 			s.member.step(msg)
 			done <- nil
@@ -103,32 +103,26 @@ func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 // beginWith installs a snapshot that was written before this node joined. Raft would ignore it, so
 // Raft starts again with it.
 func (m *member) beginWith(s *pb.Snapshot) error {
-	if s.GetMetadata().GetIndex() <= m.store.lastIndex() {
+	if s.GetMetadata().GetIndex() <= m.store.LastIndex() {
 		return errors.New("this node's log is newer than the snapshot")
 	}
 
-	m.store.hard = &pb.HardState{
-		Term:   new(max(m.store.hard.GetTerm(), s.GetMetadata().GetTerm())),
-		Vote:   m.store.hard.Vote,
-		Commit: s.GetMetadata().Index,
-	}
-
-	err := m.installSnapshot(raft.Ready{Snapshot: s})
+	err := m.installSnapshot(s)
 	if err == nil {
-		_ = m.store.storage.SetHardState(m.store.hard) // never fails
+		m.unapplied = nil
 		err = m.startRaft()
 	}
 	if err != nil {
 		m.fail(err)
 	}
-	m.limits.update(m.term, m.lead, m.store.lastIndex(), raft.Ready{})
+	m.limits.update(m.term, m.lead, m.store.LastIndex(), raft.Ready{})
 	return err
 }
 
 // receiveChunks receives a snapshot and restores it while it arrives. It is stored with the others
 // only after that, because the next start relies on them.
-func (s *store) receiveChunks(conn net.Conn, frames *link.FrameReader, from uint64, meta snapshot.Meta) (*state.Machine, error) {
-	w, err := s.snaps.Receive(meta)
+func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, from uint64, meta snapshot.Meta) (*state.Machine, error) {
+	w, err := s.member.store.Snapshots().Receive(meta)
 	if err != nil {
 		return nil, err
 	}
@@ -137,15 +131,15 @@ func (s *store) receiveChunks(conn net.Conn, frames *link.FrameReader, from uint
 	restored := make(chan error, 1)
 	go func() {
 		var err error
-		machine, err = s.read(w.Content(), meta)
+		machine, err = s.member.store.ReadSnapshot(w.Content(), meta, s.currentKeys())
 		restored <- err
 	}()
-	err = s.receiveFile(conn, frames, w, meta.Size)
+	err = receiveFile(conn, frames, w, meta.Size)
 	if err != nil {
 		w.Abort()
 	}
 	if err = cmp.Or(err, <-restored); err == nil {
-		err = s.compare(machine, func(what string) { s.diverge(from, what) })
+		err = s.compare(machine, func(what string) { s.member.diverge(from, what) })
 	}
 	if err != nil {
 		w.Abort()
@@ -155,7 +149,7 @@ func (s *store) receiveChunks(conn net.Conn, frames *link.FrameReader, from uint
 }
 
 // receiveFile writes the chunks of a snapshot to w.
-func (s *store) receiveFile(conn net.Conn, frames *link.FrameReader, w io.Writer, size int64) error {
+func receiveFile(conn net.Conn, frames *link.FrameReader, w io.Writer, size int64) error {
 	buf := make([]byte, min(size, chunkBytes))
 	for left := size; left > 0; {
 		conn.SetDeadline(time.Now().Add(chunkTimeout))

@@ -60,7 +60,7 @@ type transfer struct {
 // any more.
 func (s *transfers) sendSnapshot(msg *pb.Message) {
 	to := s.member.peer(msg.GetTo())
-	if to == nil || s.member.store.snaps == nil || to.transfer != nil {
+	if to == nil || s.member.store.InMemory() || to.transfer != nil {
 		return
 	}
 
@@ -68,7 +68,7 @@ func (s *transfers) sendSnapshot(msg *pb.Message) {
 	t := &transfer{index: of.GetIndex()}
 	// A member of a former release ignores a snapshot that was written before it joined.
 	ignored := !inConfState(of.GetConfState(), msg.GetTo()) && to.snapshotIndex == t.index
-	if store := s.member.store; ignored || !store.canSendFile() || t.index != store.snapshots.index {
+	if ignored || !s.member.canSendFile() || t.index != s.member.snapshots.index {
 		t.copied = s.copyState()
 		t.index, msg.Snapshot = s.applied, newSnapshot(s.applied, t.copied.Term(), confState(t.copied.Cluster()))
 	}
@@ -105,7 +105,7 @@ func (s *transfers) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 		return
 	}
 
-	file, err := s.member.store.snaps.Open(snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm()})
+	file, err := s.member.store.Snapshots().Open(snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm()})
 	if err == nil {
 		_, err = io.Copy(io.Discard, file)
 		file.Close()
@@ -116,10 +116,10 @@ func (s *transfers) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 
 	s.inbox.do(func() {
 		// Nothing is needed if there is a newer one.
-		if s.member.store.snapshots.index == of.GetIndex() && !s.member.store.snapshots.writing {
+		if s.member.snapshots.index == of.GetIndex() && !s.member.snapshots.writing {
 			s.log.Error("the newest snapshot cannot be read, writing another one; check the disk", "error", err)
 			s.recordDisk("it cannot read its newest snapshot, and writes another one", err)
-			s.member.store.snapshots.wanted = true
+			s.member.snapshots.wanted = true
 		}
 	})
 }
@@ -143,7 +143,7 @@ func (s *transfers) open(t *transfer, term uint64) (io.ReadCloser, int64, error)
 	if t.copied != nil {
 		return snapshot.Stream(meta, t.copied)
 	}
-	return s.member.store.snaps.Raw(meta)
+	return s.member.store.Snapshots().Raw(meta)
 }
 
 // transferSnapshot sends a snapshot to a member. If waits is set, it waits for a turn after it has

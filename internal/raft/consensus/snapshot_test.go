@@ -1,50 +1,21 @@
 package consensus
 
 import (
-	"runtime"
 	"testing"
 
-	"github.com/kith-go/kith/internal/storage/wal"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
-
-// entrySize is about what small entries take in memory, which decides when snapshots are due.
-func TestEntrySize(t *testing.T) {
-	const n = 10_000
-	heap := func() int64 {
-		runtime.GC()
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
-	before := heap()
-	found := make([]wal.Entry, n)
-	for i := range found {
-		found[i] = wal.Entry{Index: uint64(i + 1), Term: 1, Data: make([]byte, 20)}
-	}
-	entries := raftEntries(found)
-	var counted int64
-	for _, e := range entries {
-		counted += entrySize(e)
-	}
-	clear(found)
-	found = nil
-	if used := heap() - before; used > 2*counted || counted > 3*used {
-		t.Errorf("%d bytes in memory, %d counted", used, counted)
-	}
-	runtime.KeepAlive(entries)
-}
 
 // The log of a small state is short.
 func TestSnapshotThreshold(t *testing.T) {
 	r := startMember(t, memdisk.New())
 	inLoop(t, r, func() {
 		r.cfg.SnapshotBytes = 64 << 20
-		if due := r.store.snapshotThreshold(); due != minSnapshotBytes {
+		if due := r.snapshotThreshold(); due != minSnapshotBytes {
 			t.Errorf("an empty state: after %d bytes", due)
 		}
 		r.cfg.SnapshotBytes = 1 << 10
-		if due := r.store.snapshotThreshold(); due != 1<<10 {
+		if due := r.snapshotThreshold(); due != 1<<10 {
 			t.Errorf("configured to be 1 KiB: after %d bytes", due)
 		}
 	})

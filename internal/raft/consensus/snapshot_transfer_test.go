@@ -95,7 +95,7 @@ func TestSnapshotReachesMovedMember(t *testing.T) {
 		})
 		synctest.Wait()
 
-		file, err := r.store.snaps.Create(100, 3)
+		file, err := r.store.Snapshots().Create(100, 3)
 		if err == nil {
 			err = file.Commit()
 		}

@@ -27,9 +27,8 @@ type timing struct {
 	// announced in the term leadersTerm.
 	own, leaders time.Duration
 	leadersTerm  uint64
-	// response is how long a majority takes to answer the leader, sync how long the last synced
-	// writes took here.
-	response, sync time.Duration
+	// response is how long a majority takes to answer the leader.
+	response time.Duration
 	// redials: a connection was lost, and no heartbeat has been measured since. The next one takes
 	// up to three round trips longer.
 	redials bool
@@ -37,10 +36,8 @@ type timing struct {
 	patientUntil uint64
 	// since is the tick at which the leader was lost, or at which a member has reconnected since.
 	since uint64
-	// parts is the progress towards raft's next tick, which is due at tickParts. stepped is the time
-	// of the latest step.
-	parts   int
-	stepped time.Duration
+	// parts is the progress towards raft's next tick, which is due at tickParts.
+	parts int
 	// nextTick is when the replica's next tick is due.
 	nextTick time.Time
 	// heartbeat is the clock in the first unanswered heartbeat, leader its sender.
@@ -78,7 +75,7 @@ func (t *timing) tickIsDue(now time.Time) bool {
 // stretch returns what becomes of an election timeout. It grows by itself when answers take almost
 // half of it, and while there is no leader, since elections fail if votes take longer.
 func (t *timing) stretch(timeout time.Duration, now uint64, noLeader bool) time.Duration {
-	round := t.round()
+	round := t.response
 	if t.redials && !noLeader {
 		round += t.response
 	}
@@ -110,11 +107,6 @@ func (m *member) electionTimeout() time.Duration {
 	return t.stretch(DefaultElectionTimeout, m.tick, false)
 }
 
-// round returns how long a majority takes to answer if each side has to write something first.
-func (t *timing) round() time.Duration { return max(t.response, 2*t.sync) }
-
-func (t *timing) synced(took time.Duration) { t.sync = slowest(t.sync, took) }
-
 // slowest returns an estimate that follows slow samples at once and fast ones gradually.
 func slowest(estimate, sample time.Duration) time.Duration {
 	sample = min(sample, 2*time.Second)
@@ -128,12 +120,12 @@ func (m *member) addTiming(msg *pb.Message, to *peer) {
 	case msg.GetType() == pb.MsgHeartbeat && to.measured != m.tick:
 		to.measured = m.tick
 		msg.Index = new(uint64(m.clock()/time.Microsecond) + 1)
-		msg.RejectHint = new(uint64(m.timing.round() / time.Microsecond))
+		msg.RejectHint = new(uint64(m.timing.response / time.Microsecond))
 		if m.timing.own < DefaultElectionTimeout {
 			msg.Vote = new(uint64(m.timing.own / time.Microsecond))
 		}
 	case msg.GetType() == pb.MsgHeartbeatResp && m.timing.heartbeat != 0 && m.timing.leader == msg.GetTo():
-		msg.Index = new(m.timing.heartbeat)
+		msg.Index, m.timing.heartbeat = new(m.timing.heartbeat), 0
 	}
 }
 
@@ -200,24 +192,18 @@ func (m *member) majorityTime(of func(*peer) time.Duration) time.Duration {
 
 // tickRaft is called on each step.
 func (m *member) tickRaft() {
-	t, now := &m.timing, m.clock()
-	if m.lead == m.id {
-		// After a slow write, during which there were no steps, a heartbeat is due.
-		steps := 1 + max(0, now-t.stepped)/(2*t.step())
-		t.parts = min(tickParts, t.parts+int(min(steps, tickParts))*tickParts/int(m.tickRatio()))
-	} else {
+	t := &m.timing
+	switch {
+	case m.lead == m.id:
+		t.parts += tickParts / int(m.tickRatio())
+	case m.lead == raft.None && !m.store.IsSynced():
+		// The election goes on when this node's vote is on disk.
+	default:
 		t.parts += int(tickParts * time.Duration(t.raftTicks()) * t.step() / m.electionTimeout())
 	}
 
-	t.stepped = now
 	for ; t.parts >= tickParts; t.parts -= tickParts {
 		m.node.Tick()
 	}
-}
-
-// forgetSlowWrite is called on each tick, because no other write may follow.
-func (t *timing) forgetSlowWrite(tick uint64) {
-	if tick%retryTicks == 0 {
-		t.sync -= t.sync / 4
-	}
+	m.ifLeading((*leader).continueTransfer)
 }

@@ -8,20 +8,20 @@ import (
 // Raft's ticks grow with the time that a majority takes, and while there is no leader.
 func TestTickRatio(t *testing.T) {
 	for _, c := range []struct {
-		response, sync time.Duration
-		leaderless     uint64 // ticks
-		want           uint64
+		response   time.Duration
+		leaderless uint64 // ticks
+		want       uint64
 	}{
-		{0, 0, 0, 1},
-		{150 * time.Millisecond, 0, 0, 1},
-		{300 * time.Millisecond, 0, 0, 2},
-		{300 * time.Millisecond, 500 * time.Millisecond, 0, 6},
-		{time.Minute, 0, 0, 8},
-		{0, 0, electionTicks, 1},
-		{0, 0, 4 * electionTicks, 3},
-		{0, 0, 1000 * electionTicks, 8},
+		{0, 0, 1},
+		{150 * time.Millisecond, 0, 1},
+		{300 * time.Millisecond, 0, 2},
+		{time.Second, 0, 6},
+		{time.Minute, 0, 8},
+		{0, electionTicks, 1},
+		{0, 4 * electionTicks, 3},
+		{0, 1000 * electionTicks, 8},
 	} {
-		p := timing{response: c.response, sync: c.sync, since: 100}
+		p := timing{response: c.response, since: 100}
 		if got := p.ratio(100+c.leaderless, c.leaderless > 0); got != c.want {
 			t.Errorf("%+v: %d ticks for one of raft's", c, got)
 		}

@@ -118,6 +118,26 @@ func (l *leader) transferLeadership(to uint64) bool {
 	best := slices.MaxFunc(able, func(a, b *follower) int {
 		return cmp.Or(cmp.Compare(a.Verdict, b.Verdict), cmp.Compare(a.match, b.match), cmp.Compare(a.link.heard, b.link.heard))
 	})
+	if !l.isTransferring() {
+		l.transferBegan = l.clock()
+	}
+	l.successor = best
 	l.member.node.TransferLeader(best.GetRaftId())
 	return true
+}
+
+func (l *leader) isTransferring() bool { return l.successor != nil }
+
+// continueTransfer is called after raft's ticks. Raft gives a transfer up after an election timeout.
+// A successor that answers gets longer, because its disk may need that for the last entries.
+func (l *leader) continueTransfer() {
+	if !l.isTransferring() || l.member.node.BasicStatus().LeadTransferee != raft.None {
+		return
+	}
+
+	if l.clock()-l.transferBegan < slowWrite && l.links.silence(l.successor.peer) < DefaultElectionTimeout/2 {
+		l.member.node.TransferLeader(l.successor.GetRaftId())
+	} else {
+		l.successor = nil
+	}
 }

@@ -174,7 +174,7 @@ func (m *member) claimLost(err error) {
 		c.since = m.tick
 	}
 	if c.count >= 3 && m.tick-c.since >= electionTicks {
-		m.store.writeDamaged(err)
+		m.wg.Go(func() { m.store.MarkDamaged(err) })
 		m.fail(err)
 	}
 }

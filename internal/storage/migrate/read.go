@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/snapshot"
 	"github.com/kith-go/kith/internal/storage/wal"
@@ -22,19 +22,19 @@ const (
 )
 
 // readState reads the snapshot and the log of a member, and converts them.
-func (d directory) readState(id *identity) (consensus.Stored, error) {
+func (d directory) readState(id *identity) (store.Stored, error) {
 	m, err := d.readSnapshot(id.Record)
 	if err != nil {
-		return consensus.Stored{}, markDamage(err)
+		return store.Stored{}, markDamage(err)
 	}
 	entries, hard, err := d.readLog(m)
 	if err != nil {
-		return consensus.Stored{}, markDamage(err)
+		return store.Stored{}, markDamage(err)
 	}
 
 	stored, err := convertState(id.Record, m, entries, hard)
 	if err != nil {
-		return consensus.Stored{}, fmt.Errorf("%w: %s: %w", ErrDamaged, d.join(logDir), err)
+		return store.Stored{}, fmt.Errorf("%w: %s: %w", ErrDamaged, d.join(logDir), err)
 	}
 	return stored, nil
 }
@@ -122,7 +122,7 @@ func termAt(log *wal.Recovered, index uint64) uint64 {
 
 // convertState applies the entries to m. It returns the state at the commit index, and the effects
 // of the later entries.
-func convertState(r *record, m *machine, entries []wal.Entry, hard wal.State) (stored consensus.Stored, err error) {
+func convertState(r *record, m *machine, entries []wal.Entry, hard wal.State) (stored store.Stored, err error) {
 	committed := hard.Commit - m.index
 	for _, e := range entries[:committed] {
 		if err := m.apply(e); err != nil {

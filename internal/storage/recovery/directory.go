@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/migrate"
@@ -85,7 +86,7 @@ func checkEmpty(path string) error {
 // was set aside or a restore was interrupted.
 func isOfNode(name string) bool {
 	name, _, _ = strings.Cut(name, ".lost-")
-	return name == identityFile || name == newDir || slices.Contains(consensus.StateFiles(), name)
+	return name == identityFile || name == newDir || slices.Contains(store.StateFiles(), name)
 }
 
 func (b *Backup) directory(path, name string, replace bool) (*Directory, error) {
@@ -150,7 +151,7 @@ func (d *Directory) read() error {
 		return nil
 	}
 
-	id, ok, err := bootstrap.InDirectory(disk.System{}, d.Path, consensus.StateFiles()...).Load()
+	id, ok, err := bootstrap.InDirectory(disk.System{}, d.Path, store.StateFiles()...).Load()
 	if err != nil {
 		return err
 	}
@@ -197,7 +198,7 @@ func (d *Directory) create(dir string, now time.Time) error {
 	if err := d.State.StartCluster(id.Record.InitialState(), uint64(now.UnixMicro())); err != nil {
 		return err
 	}
-	if err := consensus.CreateState(disk.System{}, dir, d.State, slog.New(slog.DiscardHandler)); err != nil {
+	if err := store.CreateState(disk.System{}, dir, d.State, slog.New(slog.DiscardHandler)); err != nil {
 		return err
 	}
 	if err := d.savePeers(dir); err != nil {
@@ -244,7 +245,7 @@ func (d *Directory) install() (former string, err error) {
 		return "", err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == identityFile })
-	replaced := slices.Concat(names, consensus.MarkerFiles())
+	replaced := slices.Concat(names, store.MarkerFiles())
 	if slices.ContainsFunc(replaced, func(name string) bool { return exists(filepath.Join(d.Path, name)) }) {
 		mark, err := bootstrap.InDirectory(disk.System{}, d.Path, replaced...).SetAside()
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/node/raftnode"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
@@ -234,7 +235,7 @@ func TestInterrupted(t *testing.T) {
 
 // A node that must not take part any more, after a failed fsync or a divergence, can be recovered from.
 func TestRecoverMarkedDirectory(t *testing.T) {
-	for _, marker := range consensus.MarkerFiles() {
+	for _, marker := range store.MarkerFiles() {
 		t.Run(marker, func(t *testing.T) {
 			dir, _ := newMember(t)
 			must(t, os.WriteFile(filepath.Join(dir, marker), []byte("input/output error"), 0o600))

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/raft/bootstrap"
-	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/statedir"
 )
@@ -21,7 +21,7 @@ import (
 // an interruption, another call completes the change.
 func Reset(path string, confirm func() error) (former string, err error) {
 	// An interrupted restore is state, too: OpenDirectory would complete it.
-	names := append(consensus.StateFiles(), identityFile, newDir)
+	names := append(store.StateFiles(), identityFile, newDir)
 	if !slices.ContainsFunc(names, func(name string) bool { return exists(filepath.Join(path, name)) }) {
 		return "", fmt.Errorf("%s has no state of a node: nothing was changed", path)
 	}
@@ -40,7 +40,7 @@ func Reset(path string, confirm func() error) (former string, err error) {
 	}
 
 	// With its base, the node would take its peers file for an edit of the new cluster's list (S18).
-	state := append([]string{statedir.PeersBaseFile}, consensus.StateFiles()...)
+	state := append([]string{statedir.PeersBaseFile}, store.StateFiles()...)
 	mark, err := bootstrap.InDirectory(disk.System{}, path, state...).SetAside()
 	if err != nil {
 		return "", err

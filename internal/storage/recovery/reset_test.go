@@ -10,7 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
-	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/peers"
 )
@@ -18,7 +18,7 @@ import (
 // clusterOf returns the ID of the cluster in a state directory, "" if the directory is unused.
 func clusterOf(t *testing.T, dir string) string {
 	t.Helper()
-	id, found, err := bootstrap.InDirectory(disk.System{}, dir, consensus.StateFiles()...).Load()
+	id, found, err := bootstrap.InDirectory(disk.System{}, dir, store.StateFiles()...).Load()
 	must(t, err)
 	if !found {
 		return ""

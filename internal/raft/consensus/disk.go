@@ -1,0 +1,136 @@
+package consensus
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
+	"github.com/kith-go/kith/internal/timeline"
+)
+
+// The Raft loop never waits for the disk. The store has each change in memory at once, where raft
+// reads it, and one goroutine writes the changes in batches. Only these wait for a batch (S4, S5):
+//
+//   - votes and acknowledgements, including those that this node gives to itself;
+//   - the votes of others, so that a node leads only in a term that is on its disk;
+//   - the commit of a configuration change, before it is applied or passed on;
+//   - the results for this node's callers.
+//
+// So a leader commits, applies and feeds entries as soon as any majority has stored them.
+
+// slowWrite is how long a write may take before a leader considers handing over.
+const slowWrite = 1250 * time.Millisecond
+
+// writeBatches writes the store's batches until the Raft loop ends.
+func (m *member) writeBatches() {
+	for b := range m.batches {
+		if err := m.store.Write(b); err != nil {
+			m.fail(err)
+			return
+		}
+		m.inbox.add(func() { m.batchWritten(b) })
+		m.tryProcess()
+	}
+}
+
+// startWrite passes the next batch to the disk, unless that is busy.
+func (m *member) startWrite() {
+	if b := m.store.Next(); b != nil {
+		m.batches <- b // has room for the one batch that is not done
+	}
+}
+
+// batchWritten releases what has waited for a batch.
+func (m *member) batchWritten(b *store.Batch) {
+	m.store.Done()
+	for _, msg := range b.Messages {
+		m.deliver(msg)
+	}
+	m.sendWithheldCommits()
+	m.answerDurable()
+
+	if b.SyncTime > 0 {
+		m.proposals.Synced(b.Bytes, b.SyncTime)
+		m.ifLeading(func(l *leader) { l.queue.window.Synced(b.Bytes, b.SyncTime) })
+	}
+}
+
+// deliverAfterSync delivers a message when this node's present log, term and vote are on disk.
+func (m *member) deliverAfterSync(msg *pb.Message) {
+	if skipsSync(msg, m.id) || !m.store.Hold(msg) {
+		m.deliver(msg)
+	}
+}
+
+// skipsSync reports whether a deliberate bug concerns the message.
+func skipsSync(msg *pb.Message, self uint64) bool {
+	switch {
+	case msg.GetType() == pb.MsgAppResp:
+		return mutation.Bug(mutation.AcknowledgeBeforeSync)
+	case msg.GetFrom() == self:
+		return mutation.Bug(mutation.VoteBeforeSync)
+	}
+	return mutation.Bug(mutation.LeadBeforeSync)
+}
+
+// deliver passes a message to its receiver, which may be this node's raft.
+func (m *member) deliver(msg *pb.Message) {
+	if msg.GetTo() == m.id {
+		m.stepRaft(msg)
+	} else {
+		m.sendMessage(msg)
+	}
+}
+
+// withholdCommit lowers the commit index of an append or a heartbeat to the usable one (S5).
+func (m *member) withholdCommit(msg *pb.Message) {
+	usable := m.store.UsableCommit()
+	if msg.GetCommit() <= usable {
+		return
+	}
+
+	// Raft announces a commit once, and sends no more heartbeats to a member that it removes.
+	if msg.GetType() == pb.MsgApp {
+		empty := &pb.Message{Type: msg.Type, From: msg.From, To: msg.To, Term: msg.Term, Commit: msg.Commit}
+		empty.Index, empty.LogTerm = msg.Index, msg.LogTerm
+		if n := len(msg.Entries); n > 0 {
+			empty.Index, empty.LogTerm = msg.Entries[n-1].Index, msg.Entries[n-1].Term
+		}
+		m.withheld[msg.GetTo()] = empty
+	}
+	msg.Commit = new(usable)
+}
+
+func (m *member) sendWithheldCommits() {
+	if len(m.withheld) == 0 || m.store.UsableCommit() < m.store.Hard().Commit {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(m.withheld)) {
+		m.sendMessage(m.withheld[id])
+	}
+	clear(m.withheld)
+}
+
+// diskHangs reports whether this member is stalled by its disk. It then falls silent, so that no
+// other node counts on it: it has no ticks, and neither proposes, reads nor answers heartbeats.
+func (m *member) diskHangs() bool { return m.store.Busy() >= staleAfter }
+
+// leaveSlowDisk hands leadership over if a majority has stored what this node's disk is long in
+// storing. That saves the election which follows a stall. It is called on each tick.
+func (l *leader) leaveSlowDisk() {
+	busy, commit, moves := l.store.Busy(), l.store.Hard().Commit, &l.member.moves
+	behind := !l.store.IsDurable(commit) || l.store.UsableCommit() < commit
+	if !behind || busy < slowWrite+moves.delay(l.clock()) || l.isTransferring() || !l.transferLeadership(raft.None) {
+		return
+	}
+
+	moves.spend(l.clock())
+	cause := l.member.describeStall(busy.Truncate(tickInterval))
+	l.log.Warn("transferring leadership to a voter with a faster disk", "reason", cause)
+	l.cfg.Timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})
+}
