@@ -183,6 +183,14 @@ func (m *member) step(msg *pb.Message) {
 
 // stepRaft passes a message to raft that was checked, or is this node's own.
 func (m *member) stepRaft(msg *pb.Message) {
+	switch kind := msg.GetType(); {
+	case kind == pb.MsgPreVote || kind == pb.MsgVote:
+		m.meetRival(msg)
+	case kind == pb.MsgPreVoteResp && !msg.GetReject() && m.campaign.outranked && msg.GetFrom() != m.id:
+		m.takeCommitHint(msg)
+		return
+	}
+
 	if err := m.node.Step(msg); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
 		m.log.Debug("raft refused a message", "type", msg.GetType(), "from", m.name(msg.GetFrom()), "error", err)
 	}

@@ -21,6 +21,9 @@ func (m *member) dispatch(msg *pb.Message) {
 		}
 	case kind == pb.MsgStorageApply:
 		m.unapplied = append(m.unapplied, msg)
+	case kind == pb.MsgPreVote || kind == pb.MsgVote:
+		m.campaign.outranked = false
+		m.sendMessage(msg)
 	case kind == pb.MsgSnap:
 		m.transfers.sendSnapshot(msg)
 	case m.leader != nil:

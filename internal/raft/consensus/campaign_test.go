@@ -1,0 +1,70 @@
+package consensus
+
+import (
+	"testing"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/testutil/bubble"
+)
+
+// rivals are other voters of a member with the lowest ID, whose log ends at index 1.
+var rivals = map[string]struct {
+	last   uint64
+	better bool
+}{
+	"the same log": {1, false},
+	"a longer log": {2, true},
+}
+
+// Of two voters whose pre-votes cross, only the better one becomes a candidate (S15).
+func TestCrossedPreVotes(t *testing.T) {
+	for name, rival := range rivals {
+		bubble.Test(t, func(t *testing.T) {
+			g := newGatedMember(t)
+			g.do(func() { g.node.Campaign() })
+			g.receive(voteRequest(pb.MsgPreVote, 2, 2, rival.last))
+			g.receive(message(pb.MsgPreVoteResp, 3, 2))
+			if runs := len(g.take(pb.MsgVote)) > 0; runs == rival.better {
+				t.Errorf("against %s it asks for votes: %v", name, runs)
+			}
+
+			if g.runForTerm2(); rival.better && len(g.take(pb.MsgVote)) == 0 {
+				t.Error("it still gives way in its next campaign")
+			}
+		})
+	}
+}
+
+// After a split vote, only the better candidate campaigns before the election timeout (S15).
+func TestSplitVote(t *testing.T) {
+	for name, rival := range rivals {
+		bubble.Test(t, func(t *testing.T) {
+			g := newGatedMember(t)
+			g.runForTerm2()
+			g.take(pb.MsgPreVote)
+			g.receive(voteRequest(pb.MsgVote, 2, 2, rival.last))
+
+			time.Sleep(DefaultElectionTimeout / 2)
+			if again := len(g.take(pb.MsgPreVote)) > 0; again == rival.better {
+				t.Errorf("against %s it campaigns again: %v", name, again)
+			}
+		})
+	}
+}
+
+// After a crash of the leader, a candidate leaves the voters time to write their votes.
+func TestEarlyCampaignsAwaitVotes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := newGatedMember(t)
+		g.receive(message(pb.MsgHeartbeat, 3, 1))
+		g.do(func() { g.memberCrashed(3, "it refuses connections") })
+		g.receive(message(pb.MsgPreVoteResp, 2, 2))
+
+		time.Sleep(DefaultElectionTimeout / 2)
+		if g.receive(message(pb.MsgVoteResp, 2, 2)); len(g.take(pb.MsgApp)) == 0 {
+			t.Error("a late vote does not elect it")
+		}
+	})
+}
