@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -21,8 +22,6 @@ import (
 // also answers reads and renewals on this connection, and removes observers that have gone.
 
 const (
-	// goneTicks is how long an observer without a session may be silent before it is removed.
-	goneTicks = uint64(5 * time.Second / tickInterval)
 	// verifyTicks is the time between two attempts to reach an observer at its address.
 	verifyTicks = 10 * retryTicks
 	// maxObserverReads limits the requests of one observer that wait for a read index.
@@ -60,7 +59,7 @@ type attachment struct {
 
 // serveObserver implements role.
 func (m *member) serveObserver(conn net.Conn, hello link.Hello) {
-	d := newDuplex(m.ctx, conn, hello.Route().Back(), memberPatience)
+	d := newDuplex(m.ctx, conn, hello.Route().Back(), timeouts.MemberPatience)
 	defer d.fail(errHungUp)
 	if hello.ClusterID != m.cfg.Cluster.GetId() || hello.ToID != 0 && hello.ToID != m.id {
 		return // the observer has seen that in the handshake
@@ -287,7 +286,7 @@ func (s *servedObservers) checkObservers() {
 			s.forgetObserver(id)
 		case c.probing || !s.machine.HasSession(id):
 		case c.lost && s.tick-c.probed >= retryTicks,
-			c.answered && (s.tick-a.detached < electionTicks || s.tick-c.probed >= retryTicks):
+			c.answered && (s.tick-a.detached < timeouts.ElectionTicks || s.tick-c.probed >= retryTicks):
 			// Reports expire; and a process that answered may have been about to end.
 			s.member.detector.probe(id)
 		}
@@ -315,7 +314,7 @@ func (l *leader) removeGoneObservers() {
 		if a := l.member.served.attached[o.GetId()]; a != nil {
 			heard, crashed = max(heard, a.heard), a.contact.lost && a.contact.reported != 0
 		}
-		if (crashed || l.tick-heard >= goneTicks) && !l.machine.HasSession(o.GetId()) {
+		if (crashed || l.tick-heard >= timeouts.Ticks(timeouts.ObserverGone)) && !l.machine.HasSession(o.GetId()) {
 			gone = append(gone, o.GetId())
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/timeline"
 )
 
@@ -19,9 +20,6 @@ const (
 	stagger = 15 * time.Millisecond
 	// maxCampaigns limits the early campaigns. After them raft's election timeout applies.
 	maxCampaigns = 12
-	// noLeaderTicks is how long there is no leader before that is logged. By then elections are
-	// over, unless a majority of the voters is missing.
-	noLeaderTicks = uint64(3 * time.Second / tickInterval)
 )
 
 // campaign makes this node campaign early after a crash of the leader or a split vote (S15). Silence
@@ -138,7 +136,7 @@ func (m *member) tryCampaign() {
 
 // warnNoLeader logs once that this node has had no leader for a while.
 func (m *member) warnNoLeader() {
-	if m.lead != raft.None || m.tick != m.leaderLost+noLeaderTicks {
+	if m.lead != raft.None || m.tick != m.leaderLost+timeouts.Ticks(timeouts.NoLeader) {
 		return
 	}
 	var missing []string

@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
@@ -46,7 +47,7 @@ func TestSplitVote(t *testing.T) {
 			g.take(pb.MsgPreVote)
 			g.receive(voteRequest(pb.MsgVote, 2, 2, rival.last))
 
-			time.Sleep(DefaultElectionTimeout / 2)
+			time.Sleep(timeouts.Election / 2)
 			if again := len(g.take(pb.MsgPreVote)) > 0; again == rival.better {
 				t.Errorf("against %s it campaigns again: %v", name, again)
 			}
@@ -62,7 +63,7 @@ func TestEarlyCampaignsAwaitVotes(t *testing.T) {
 		g.do(func() { g.memberCrashed(3, "it refuses connections") })
 		g.receive(message(pb.MsgPreVoteResp, 2, 2))
 
-		time.Sleep(DefaultElectionTimeout / 2)
+		time.Sleep(timeouts.Election / 2)
 		if g.receive(message(pb.MsgVoteResp, 2, 2)); len(g.take(pb.MsgApp)) == 0 {
 			t.Error("a late vote does not elect it")
 		}

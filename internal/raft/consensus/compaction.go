@@ -5,6 +5,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // The log on disk goes back to the newest snapshot, for the next start. Other nodes get entries only
@@ -94,7 +96,7 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 		case other == nil:
 		case other.transfer != nil:
 			keep(max(p.Match, other.snapshotIndex, other.transfer.index))
-		case other.contact.connected && l.links.silence(other.peer) < staleAfter: // it may wait for its disk
+		case other.contact.connected && l.links.silence(other.peer) < timeouts.Stale: // it may wait for its disk
 			keep(max(p.Match, other.snapshotIndex))
 		}
 	})

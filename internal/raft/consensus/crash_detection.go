@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
@@ -31,14 +32,6 @@ import (
 // that refusals are forged here, and from then on sessions in this cluster end by time-out only.
 //
 // Everything here but dialIncarnation belongs to the Raft loop.
-
-const (
-	// probeTimeout limits each attempt of a probe.
-	probeTimeout = time.Second
-	// reportTicks is how long a crash report counts. Voters repeat it every retryTicks while it
-	// matters.
-	reportTicks = 3 * retryTicks
-)
 
 // probePauses precede the attempts of a probe. There are several because a dying process may close
 // its connections before its listener, whose backlog then accepts the first attempts.
@@ -202,7 +195,7 @@ func (d *crashDetector) dialIncarnation(p *peer, addr string) (incarnation uint6
 		if !wakeup.Sleep(d.ctx, pause) {
 			return 0, false
 		}
-		ctx, cancel := context.WithTimeout(d.ctx, probeTimeout)
+		ctx, cancel := context.WithTimeout(d.ctx, timeouts.CrashProbe)
 		_, id, err := d.cfg.Dial(ctx, p.Member, addr, link.Probe)
 		silent := ctx.Err() != nil
 		cancel()

@@ -3,6 +3,8 @@ package consensus
 import (
 	"maps"
 	"slices"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // crashReport says that an incarnation of a member has crashed, as seen by one voter.
@@ -32,7 +34,7 @@ func (l *leader) crashRefuted(id uint64) {
 // forgetCrashReports removes those that are too old to count.
 func (l *leader) forgetCrashReports() {
 	maps.DeleteFunc(l.crashes, func(_ crashReport, by map[uint64]uint64) bool {
-		maps.DeleteFunc(by, func(_, tick uint64) bool { return l.tick-tick > reportTicks })
+		maps.DeleteFunc(by, func(_, tick uint64) bool { return l.tick-tick > timeouts.Ticks(timeouts.CrashReport) })
 		return len(by) == 0
 	})
 }

@@ -3,13 +3,13 @@ package consensus
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/timeline"
 )
 
@@ -22,9 +22,6 @@ import (
 //   - the results for this node's callers.
 //
 // So a leader commits, applies and feeds entries as soon as any majority has stored them.
-
-// slowWrite is how long a write may take before a leader considers handing over.
-const slowWrite = 1250 * time.Millisecond
 
 // writeBatches writes the store's batches until the Raft loop ends.
 func (m *member) writeBatches() {
@@ -118,19 +115,19 @@ func (m *member) sendWithheldCommits() {
 
 // diskHangs reports whether this member is stalled by its disk. It then falls silent, so that no
 // other node counts on it: it has no ticks, and neither proposes, reads nor answers heartbeats.
-func (m *member) diskHangs() bool { return m.store.Busy() >= staleAfter }
+func (m *member) diskHangs() bool { return m.store.Busy() >= timeouts.Stale }
 
 // leaveSlowDisk hands leadership over if a majority has stored what this node's disk is long in
 // storing. That saves the election which follows a stall. It is called on each tick.
 func (l *leader) leaveSlowDisk() {
 	busy, commit, moves := l.store.Busy(), l.store.Hard().Commit, &l.member.moves
 	behind := !l.store.IsDurable(commit) || l.store.UsableCommit() < commit
-	if !behind || busy < slowWrite+moves.delay(l.clock()) || l.isTransferring() || !l.transferLeadership(raft.None) {
+	if !behind || busy < timeouts.SlowWrite+moves.delay(l.clock()) || l.isTransferring() || !l.transferLeadership(raft.None) {
 		return
 	}
 
 	moves.spend(l.clock())
-	cause := l.member.describeStall(busy.Truncate(tickInterval))
+	cause := l.member.describeStall(busy.Truncate(timeouts.Tick))
 	l.log.Warn("transferring leadership to a voter with a faster disk", "reason", cause)
 	l.cfg.Timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})
 }

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
@@ -225,7 +226,7 @@ func TestChangeFollowsSync(t *testing.T) {
 		release := g.holdSyncs()
 		change := g.acknowledge(2)
 		announces := func(msg *pb.Message) bool { return msg.GetCommit() >= change }
-		time.Sleep(2 * heartbeatTicks * tickInterval)
+		time.Sleep(2 * timeouts.HeartbeatTicks * timeouts.Tick)
 		beats := g.take(pb.MsgHeartbeat)
 		if sent := append(g.take(pb.MsgApp), beats...); len(beats) == 0 || slices.ContainsFunc(sent, announces) || g.Applied().Index >= change {
 			t.Errorf("the change is at %d; before the fsync it applied %d and sent %v", change, g.Applied().Index, sent)

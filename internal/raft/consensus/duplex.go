@@ -11,17 +11,11 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
 const (
-	// pingInterval is the longest time without a frame on a connection that an observer reads, and
-	// observerSilence how long the observer waits for one before it dials again.
-	pingInterval    = time.Second
-	observerSilence = 2500 * time.Millisecond
-	// memberPatience is how long a member waits for an observer to send or to read something.
-	memberPatience = 30 * time.Second
-
 	// maxDuplexQueue limits the bytes that wait to be written.
 	maxDuplexQueue = 64 << 20
 	// keptBuffer is the size of the largest buffer that an idle connection keeps.
@@ -69,7 +63,7 @@ func newDuplex(ctx context.Context, conn net.Conn, route link.Route, silence tim
 func (d *duplex) close() {
 	d.closeOnce.Do(func() {
 		if cause := context.Cause(d.ctx); link.TimedOut(cause) || cause == link.ErrReplaced {
-			d.conn.SetWriteDeadline(time.Now().Add(tickInterval))
+			d.conn.SetWriteDeadline(time.Now().Add(timeouts.Tick))
 			last := link.AppendFrame(nil, d.route, link.KindSilence, nil)
 			_, _ = d.conn.Write(last) // without room, the end does not arrive either
 		}
@@ -156,7 +150,7 @@ func (d *duplex) pump() {
 // the connection.
 func (d *duplex) write(frames []byte) error {
 	for len(frames) > 0 {
-		d.conn.SetWriteDeadline(time.Now().Add(memberPatience))
+		d.conn.SetWriteDeadline(time.Now().Add(timeouts.MemberPatience))
 		n, err := d.conn.Write(frames[:min(len(frames), chunkBytes)])
 		if err != nil {
 			d.fail(err)

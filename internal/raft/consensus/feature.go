@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -46,7 +47,7 @@ func (l *leader) raiseFeature() {
 		l.featureSince = l.tick
 		return
 	}
-	if time.Duration(l.tick-l.featureSince)*tickInterval < raiseAfter {
+	if time.Duration(l.tick-l.featureSince)*timeouts.Tick < raiseAfter {
 		return
 	}
 
@@ -86,7 +87,7 @@ func (r *Replica) AdmitObserver(ctx context.Context) error {
 		if errors.Is(reason, ErrNoObservers) {
 			return reason
 		}
-		if !wakeup.Sleep(ctx, tickInterval/2) {
+		if !wakeup.Sleep(ctx, timeouts.Tick/2) {
 			return fmt.Errorf("observers need feature level %d, and the cluster has not reached it yet: %w",
 				state.ObserverFeature, reason)
 		}

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -96,7 +97,7 @@ func (f *feed) offer(applied uint64) {
 
 // run writes to the connection until that fails.
 func (f *feed) run(request feedRequest) error {
-	idle := time.NewTimer(pingInterval)
+	idle := time.NewTimer(timeouts.Ping)
 	defer idle.Stop()
 
 	for continues := false; ; {
@@ -116,7 +117,7 @@ func (f *feed) run(request feedRequest) error {
 			return err
 		}
 
-		idle.Reset(pingInterval)
+		idle.Reset(timeouts.Ping)
 		select {
 		case <-f.wake:
 		case <-idle.C:

@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/wal"
 	"github.com/kith-go/kith/internal/testutil/bubble"
@@ -66,7 +67,7 @@ func TestHardStateIsWritten(t *testing.T) {
 		check("the next entry", 2, 2)
 		step(appended(3, 0, 3))
 		check("that is committed", 2, 3)
-		time.Sleep(2 * tickInterval)
+		time.Sleep(2 * timeouts.Tick)
 		check("a tick", 3, 3)
 		step(appended(3, 4, 4))
 		check("an entry that is committed already", 4, 4)

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
@@ -159,11 +160,11 @@ func (e *env) campaign(name string) {
 	e.candidate.Store(e.node(name).id)
 	defer e.candidate.Store(0)
 
-	for range 3 * maxElectionTimeout / tickInterval { // more than the longest election timeout
+	for range 3 * timeouts.MaxElection / timeouts.Tick { // more than the longest election timeout
 		if e.running(name).Status().State == "leader" {
 			return
 		}
-		time.Sleep(tickInterval)
+		time.Sleep(timeouts.Tick)
 	}
 }
 

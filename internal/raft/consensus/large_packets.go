@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // On a path with a wrong MTU the first large entry or proposal stops the bulk connection, and the
@@ -17,8 +18,6 @@ import (
 // their links: a link that has carried nothing large must not make a voter look better.
 
 const (
-	// largeProbeTimeout limits a probe, beside five round trips.
-	largeProbeTimeout = 2 * time.Second
 	// The pauses after a probe that has failed, and after one that has passed.
 	blockedPause = time.Second
 	passedPause  = 5 * time.Second
@@ -49,7 +48,7 @@ func (s *links) probe(p *peer) {
 	}
 
 	l.probing, l.competed = true, false
-	addr, timeout := p.contact.addr, largeProbeTimeout+5*max(s.timing.response, p.response)
+	addr, timeout := p.contact.addr, timeouts.LargeProbe+5*max(s.timing.response, p.response)
 	s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, timeout)
 		defer cancel()
@@ -105,12 +104,12 @@ func (s *links) probeLead() time.Duration {
 
 // flowsFrom reports whether much has just arrived from a member.
 func (s *links) flowsFrom(p *peer) bool {
-	return p.link.flowed != 0 && s.now-p.link.flowed < markSilence
+	return p.link.flowed != 0 && s.now-p.link.flowed < timeouts.MarkSilence
 }
 
 // flowsTo reports whether a member has just reported the same of this node.
 func (s *links) flowsTo(p *peer) bool {
-	return p.link.report.Flowing && s.now-p.link.reportedAt < staleAfter
+	return p.link.report.Flowing && s.now-p.link.reportedAt < timeouts.Stale
 }
 
 // isIsolated reports whether this voter's large packets are lost, and it reaches no majority.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 )
@@ -193,7 +194,7 @@ func (l *leader) judge() {
 		f := l.follower(id)
 		e := l.links.evidence(f.peer)
 		if f.paced {
-			e.Patience += 2 * pacedHeartbeatTicks * tickInterval
+			e.Patience += 2 * timeouts.PacedHeartbeat
 		}
 
 		p, takesPart := progress[id]

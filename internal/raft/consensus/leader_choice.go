@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/timeline"
 )
 
@@ -17,16 +18,12 @@ import (
 // voter is cut off from it. So the leader compares its links (links.go) with those that the other
 // voters report, and hands over to one that more voters reach. If none is better, nothing moves.
 
-const (
-	// moveCost is how long the cluster takes to forget one move of leadership.
-	moveCost = 5 * time.Minute
-	// maxAbstention is how long a voter with blocked links leaves an election to the others.
-	maxAbstention = 10 * time.Second
-)
+// moveCost is how long the cluster takes to forget one move of leadership.
+const moveCost = 5 * time.Minute
 
 // moveDelays says how long another voter must be the better leader, by the number of recent moves.
 // Each move interrupts writes, and gives dead holders a new TTL (S11).
-var moveDelays = [...]time.Duration{reportInterval / 2, reportInterval / 2, 7 * time.Second, 30 * time.Second, moveCost}
+var moveDelays = [...]time.Duration{timeouts.Report / 2, timeouts.Report / 2, 7 * time.Second, 30 * time.Second, moveCost}
 
 // moveBudget counts the recent moves of the whole cluster. Reports carry it to the next leader.
 type moveBudget struct {
@@ -142,7 +139,7 @@ func (l *leader) describeReach() string {
 // entries that it could not commit make its log the longest: it would win, and fail again.
 func (m *member) abstains() bool {
 	links := &m.links
-	if m.lead != raft.None || links.now-links.leaderSeen > maxAbstention || links.describeBlocked() == "" {
+	if m.lead != raft.None || links.now-links.leaderSeen > timeouts.Abstention || links.describeBlocked() == "" {
 		return false
 	}
 

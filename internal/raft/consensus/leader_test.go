@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
@@ -92,7 +93,7 @@ func (l *testLeader) confirmRounds() {
 		m := message(pb.MsgHeartbeatResp, 2, l.term)
 		inLoop(l.t, l.member, func() { m.Context = binary.LittleEndian.AppendUint64(nil, l.reads.counter-l.rounds) })
 		l.receive(m)
-		time.Sleep(tickInterval * readRetryTicks)
+		time.Sleep(timeouts.Tick * readRetryTicks)
 	}
 }
 
@@ -142,7 +143,7 @@ func (l *testLeader) crash() { l.disconnect(io.EOF) }
 
 // stayLeader lets time pass in which member 2 answers heartbeats.
 func (l *testLeader) stayLeader(d time.Duration) {
-	const interval = electionTicks / 2 * tickInterval
+	const interval = timeouts.ElectionTicks / 2 * timeouts.Tick
 	for range d / interval {
 		time.Sleep(interval)
 		l.receive(message(pb.MsgHeartbeatResp, 2, l.term))

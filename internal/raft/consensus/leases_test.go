@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
@@ -108,7 +109,7 @@ func TestRenewalsInFlight(t *testing.T) {
 		renew := func() {
 			inLoop(t, c.member, func() { c.leader.renew(2, c.clock(), []renewal{{Session: id, Nonce: 1}}) })
 		}
-		time.Sleep(2 * tickInterval) // new sessions get a lease with the next tick
+		time.Sleep(2 * timeouts.Tick) // new sessions get a lease with the next tick
 		first := deadline()
 		time.Sleep(time.Second / 4)
 		renew()

@@ -11,20 +11,11 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 )
 
 const (
-	// linkSilence is how long a member may be silent before its link counts as broken. It is more
-	// where a majority is slow.
-	linkSilence = 1250 * time.Millisecond
-	// freshReport is the age up to which a report proves a link. It is less than linkSilence and
-	// does not grow, so no voter seems to reach a dead member that the leader has given up.
-	freshReport = time.Second
-	// markSilence is how long reports may arrive without marks before this node reports a gap.
-	markSilence = 3 * reportInterval
-	// complaintAge is how long the report of a stranded node counts. Observers send one per second.
-	complaintAge = 1500 * time.Millisecond
 	// busyBytes is more than the beats of an idle connection add up to between two reports.
 	busyBytes = 1 << 10
 	// flowingBytes is more than arrives within three reports while large packets are lost.
@@ -97,7 +88,9 @@ type peerLink struct {
 func (p *peer) sendsReports() bool { return p.link.incarnation != 0 && p.link.incarnation == p.newest }
 
 // patience returns how long a member may be silent.
-func (s *links) patience() time.Duration { return max(linkSilence, freshReport+2*s.timing.response) }
+func (s *links) patience() time.Duration {
+	return max(timeouts.LinkSilence, timeouts.FreshReport+2*s.timing.response)
+}
 
 func (s *links) silence(p *peer) time.Duration { return s.now - p.link.heard }
 
@@ -105,7 +98,7 @@ func (s *links) silence(p *peer) time.Duration { return s.now - p.link.heard }
 func (s *links) hears(p *peer) bool { return s.silence(p) < s.patience() }
 
 func (s *links) hasFreshReport(p *peer) bool {
-	return p.sendsReports() && s.now-p.link.reportedAt < freshReport
+	return p.sendsReports() && s.now-p.link.reportedAt < timeouts.FreshReport
 }
 
 // evidence returns what the link to a member adds to its verdict.
@@ -160,7 +153,7 @@ func (s *links) isUp(p *peer) bool {
 // pause of this node's Raft loop that says nothing about the network.
 func (s *links) isUnheard() bool {
 	p := s.host.peer(s.host.leaderID())
-	return p != nil && p.link.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > linkSilence
+	return p != nil && p.link.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > timeouts.LinkSilence
 }
 
 // problem returns "" unless a link keeps this node from working.
@@ -177,15 +170,15 @@ func (s *links) problem() string {
 func (s *links) onTick() bool {
 	clock := s.clock()
 	elapsed := clock - s.ticked
-	s.now, s.ticked = s.now+min(elapsed, reportInterval), clock
-	if elapsed > reportInterval {
+	s.now, s.ticked = s.now+min(elapsed, timeouts.Report), clock
+	if elapsed > timeouts.Report {
 		s.paused = s.now
 	}
 	if s.host.leaderID() != raft.None {
 		s.leaderSeen = s.now
 	}
 
-	if s.now-s.reported < reportInterval-tickInterval/2 {
+	if s.now-s.reported < timeouts.Report-timeouts.Tick/2 {
 		return false
 	}
 	s.reported = s.now
@@ -194,7 +187,7 @@ func (s *links) onTick() bool {
 }
 
 func (s *links) sendReports() {
-	maps.DeleteFunc(s.stranded, func(_ uint64, c complaint) bool { return s.now-c.at > complaintAge })
+	maps.DeleteFunc(s.stranded, func(_ uint64, c complaint) bool { return s.now-c.at > timeouts.Complaint })
 
 	own := s.host.newReport()
 	for id, p := range s.host.allPeers() {
@@ -239,7 +232,7 @@ func (s *links) sendReport(to *peer) {
 	r.Linked, r.Flowing, r.Unsure = s.hears(to) && !l.blocked, s.flowsFrom(to), s.isUnsure(to)
 	if s.host.votes(s.id) {
 		r.Reach, r.Blocked = uint8(max(1, s.count(s.surelyReaches))), len(s.blockedVoters()) > 0
-		r.Gap = l.arrivals.skipped.Swap(false) || l.reportedAt-l.bulkHeard >= markSilence
+		r.Gap = l.arrivals.skipped.Swap(false) || l.reportedAt-l.bulkHeard >= timeouts.MarkSilence
 	}
 	to.pipes.Load().send(link.KindReport, encodeValues(r))
 }

@@ -9,11 +9,12 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/ticker"
 )
 
-// retryTicks is the shortest time before most things without an answer are sent again: one second.
-const retryTicks = 20
+// retryTicks is timeouts.Retry in ticks.
+const retryTicks = uint64(timeouts.Retry / timeouts.Tick)
 
 // loop processes the inbox whenever there is work.
 func (m *member) loop() {

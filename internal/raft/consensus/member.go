@@ -15,15 +15,10 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 const (
-	// tickInterval is the unit of time here, and by default that of raft (timing.go). A leader that
-	// is silent for electionTicks is replaced; sessions must outlast three such periods (S11).
-	tickInterval   = 50 * time.Millisecond
-	heartbeatTicks = 2
-	electionTicks  = 10
-
 	maxAppendBytes      = 1 << 20  // of entries in one MsgApp
 	maxUncommittedBytes = 64 << 20 // of entries that are proposed and not committed
 	maxInflightAppends  = 256      // to one follower, not acknowledged
@@ -110,7 +105,7 @@ func Start(cfg Config) (*Replica, error) {
 
 func newMember(c *core) *member {
 	m := &member{core: c, batches: make(chan *store.Batch, 1), withheld: make(map[uint64]*pb.Message)}
-	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, DefaultElectionTimeout)
+	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, timeouts.Election)
 	m.transfers = newTransfers(m)
 	m.detector = crashDetector{core: c, member: m}
 	m.links = links{scope: c.scope, host: m, inbox: c.inbox, timing: &m.timing, stranded: make(map[uint64]complaint)}
@@ -188,7 +183,7 @@ func (m *member) startRaft() (err error) {
 	m.node, err = raft.NewRawNode(&raft.Config{
 		ID:                        m.id,
 		ElectionTick:              m.timing.raftTicks(),
-		HeartbeatTick:             heartbeatTicks,
+		HeartbeatTick:             timeouts.HeartbeatTicks,
 		Storage:                   raftStorage{m.store.Log(), m},
 		AsyncStorageWrites:        true,
 		Applied:                   m.applied,

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 )
@@ -13,7 +14,7 @@ import (
 // publish updates what Status and others read without raftMu.
 func (m *member) publish() {
 	basic := m.node.BasicStatus()
-	if m.memberList == nil || !m.manyLearners.Load() || m.tick%electionTicks == 0 {
+	if m.memberList == nil || !m.manyLearners.Load() || m.tick%timeouts.ElectionTicks == 0 {
 		m.memberList = m.memberStatus()
 		if m.leader != nil && basic.RaftState == raft.StateLeader {
 			m.leader.addProgress(m.memberList)

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -19,9 +20,6 @@ import (
 // An observer has no Raft node and no log. It applies the committed entries that the
 // leader feeds it (feed.go), and shares all else with members: proposals, reads, sessions and the
 // notifier. Its loop sleeps between pings while it has nothing to wait for.
-
-// saturatedFor is how long a link counts as saturated after the feed has shown that.
-const saturatedFor = 5 * time.Second
 
 // ObserverConfig is what an observer needs besides Config.
 type ObserverConfig struct {
@@ -76,7 +74,7 @@ func Observe(cfg Config, own ObserverConfig) *Replica {
 			MessagePort: uint32(own.MessagePort),
 		},
 		seekAny:  own.Seek,
-		nextTick: time.NewTimer(tickInterval),
+		nextTick: time.NewTimer(timeouts.Tick),
 		began:    cfg.Clock(),
 		voters:   make(map[uint64]*voterLink),
 	}
@@ -116,7 +114,7 @@ func (o *observer) loop() {
 
 // pass implements driver.
 func (o *observer) pass(tick bool) {
-	o.tick = max(o.tick, uint64((o.clock()-o.began)/tickInterval))
+	o.tick = max(o.tick, uint64((o.clock()-o.began)/timeouts.Tick))
 	wasBusy, applied := o.busy, o.applied
 	if tick {
 		o.onTick()
@@ -143,14 +141,14 @@ func (o *observer) pass(tick bool) {
 	o.busy = waits || o.applied != applied || o.busy && !tick
 	switch {
 	case o.busy && (tick || !wasBusy):
-		o.nextTick.Reset(tickInterval)
+		o.nextTick.Reset(timeouts.Tick)
 	case tick:
-		o.nextTick.Reset(pingInterval - time.Duration(o.tick-o.pinged)*tickInterval)
+		o.nextTick.Reset(timeouts.Ping - time.Duration(o.tick-o.pinged)*timeouts.Tick)
 	}
 }
 
 func (o *observer) onTick() {
-	if o.tick-o.pinged >= uint64(pingInterval/tickInterval)-1 {
+	if o.tick-o.pinged >= timeouts.Ticks(timeouts.Ping)-1 {
 		o.pinged = o.tick
 		o.checkSaturation()
 		o.pingVoters()
@@ -170,7 +168,7 @@ func (o *observer) checkSaturation() {
 
 	o.noteAdvance()
 	if o.lags() || !o.HasState() {
-		o.saturatedUntil.Store(int64(o.clock() + saturatedFor))
+		o.saturatedUntil.Store(int64(o.clock() + timeouts.Saturated))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -93,7 +94,7 @@ func (o *observer) peerConfig(v *voterLink) link.PeerConfig {
 
 // duplexTo takes over a connection to the member with this Raft ID, which is 0 if any was dialled.
 func (o *observer) duplexTo(ctx context.Context, conn net.Conn, to uint64) *duplex {
-	return newDuplex(ctx, conn, link.Route{Tag: link.TagOf(o.cfg.Cluster.GetId()), To: to}, observerSilence)
+	return newDuplex(ctx, conn, link.Route{Tag: link.TagOf(o.cfg.Cluster.GetId()), To: to}, timeouts.ObserverSilence)
 }
 
 // openDuplex is duplexTo, and sends the first frame.
@@ -167,7 +168,7 @@ func (o *observer) seekIfLost() {
 		return
 	}
 
-	pause := min(uint64(seekTicks)<<min(o.search.seeks, 8), maxSeekTicks)
+	pause := min(seekTicks<<min(o.search.seeks, 8), maxSeekTicks)
 	if o.lead != raft.None {
 		o.search.seeks = 0
 	} else if !o.search.seeking && o.tick-max(o.search.sought, o.leaderLost) >= pause {

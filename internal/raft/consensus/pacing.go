@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/raft/consensus/store"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -26,8 +27,6 @@ const (
 	spareLearners = 4
 	// pacedPerTick is the number of paced nodes for each of which the interval grows by a tick.
 	pacedPerTick = 64
-	// pacedHeartbeatTicks is the time between two heartbeats to a paced learner.
-	pacedHeartbeatTicks = electionTicks
 )
 
 // pace is how entries are sent to a learner. It belongs to the Raft loop.
@@ -96,7 +95,7 @@ func (l *leader) skipsHeartbeat(to *follower) bool {
 
 	interval := uint64(1)
 	if to.paced {
-		interval = pacedHeartbeatTicks
+		interval = timeouts.Ticks(timeouts.PacedHeartbeat)
 	}
 	if last := to.pace.heartbeat; last != 0 && l.tick+1 < last+interval {
 		return true

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // Two members keep connections only if one of them votes. A node that lags may be wrong about that,
@@ -96,7 +97,7 @@ func (m *member) checkPipes() {
 			m.disconnect(p)
 		}
 	}
-	if m.lead == raft.None && m.tick-m.leaderLost >= noLeaderTicks && len(unconnected) > 0 {
+	if m.lead == raft.None && m.tick-m.leaderLost >= timeouts.Ticks(timeouts.NoLeader) && len(unconnected) > 0 {
 		m.connect(unconnected[rand.IntN(len(unconnected))])
 	}
 }

@@ -10,23 +10,15 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // A node can be connected and still not work: its disk hangs, entries arrive more
 // slowly than they are written, or its proposals are lost. This file finds that out without the
 // Raft loop. The status then says so. renewals.go decides what that means for sessions.
 
-const (
-	// staleAfter is the delay, of the Raft loop or of entries, from which the status reports it.
-	staleAfter = 3 * time.Second
-	// commitOverdue is the same for a leader that commits nothing.
-	commitOverdue = 5 * time.Second
-	// normalLag is how long a node may take to apply a grant before its renewals wait. With slow
-	// disks under load, followers lag by some fsyncs, and renewals have no time to spare.
-	normalLag = 2 * time.Second
-	// maxNotices limits the committed indexes that a backlog remembers.
-	maxNotices = 256
-)
+// maxNotices limits the committed indexes that a backlog remembers.
+const maxNotices = 256
 
 // backlog has indexes or revisions that this node knows of and has not applied. It is safe
 // for concurrent use.
@@ -81,7 +73,7 @@ func (b *backlog) age(applied uint64, now time.Duration) time.Duration {
 func (c *core) noteReport(r report) {
 	c.backlog.add(notice{r.Committed, c.clock()}, c.lastApplied.Load())
 	if r.Overloaded {
-		c.overloadedUntil.Store(int64(c.clock() + commitOverdue))
+		c.overloadedUntil.Store(int64(c.clock() + timeouts.Stuck))
 	}
 }
 
@@ -89,7 +81,7 @@ func (c *core) noteReport(r report) {
 func (c *core) lags() bool { return c.backlog.age(c.lastApplied.Load(), c.clock()) > time.Second }
 
 // dueIndex implements sessionHost.
-func (c *core) dueIndex() uint64 { return c.backlog.knownAt(c.clock() - normalLag) }
+func (c *core) dueIndex() uint64 { return c.backlog.knownAt(c.clock() - timeouts.Lag) }
 
 // noteAdvance notes that the Raft loop has applied entries, or has seen their bytes arrive.
 func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
@@ -97,22 +89,22 @@ func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
 // isStuck implements sessionHost.
 func (c *core) isStuck() bool {
 	unchanged := time.Since(c.created) - time.Duration(c.advanced.Load())
-	return c.driver.diskBusy() >= staleAfter || min(unchanged, c.backlog.age(c.lastApplied.Load(), c.clock())) >= staleAfter
+	return c.driver.diskBusy() >= timeouts.Stale || min(unchanged, c.backlog.age(c.lastApplied.Load(), c.clock())) >= timeouts.Stale
 }
 
 // checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with
 // pending entries and committed none. It is called on each tick.
 func (c *core) checkWrites(commitWait time.Duration) {
 	// By the clock: a busy process misses ticks.
-	wait := time.Duration(c.proposals.Overdue(uint64(c.clock()/tickInterval))) * tickInterval
-	if commitWait > commitOverdue {
+	wait := time.Duration(c.proposals.Overdue(uint64(c.clock()/timeouts.Tick))) * timeouts.Tick
+	if commitWait > timeouts.Stuck {
 		wait = max(wait, commitWait)
 	}
 	if c.lead == raft.None {
 		wait = 0
 	}
 	c.writeWait.Store(int64(wait))
-	c.noteReport(report{Overloaded: c.proposals.IsOverloaded(staleAfter)})
+	c.noteReport(report{Overloaded: c.proposals.IsOverloaded(timeouts.Stale)})
 }
 
 func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
@@ -135,8 +127,8 @@ func (m *member) checkCommits() time.Duration {
 
 	l.proposed.add(notice{last, now}, m.applied)
 	oldest := max(l.queue.batches.Delay(time.Now()), l.proposed.age(m.applied, now))
-	long := oldest-wait >= staleAfter || m.proposals.IsOverloaded(staleAfter)
-	m.queued.Store(long && wait < staleAfter)
+	long := oldest-wait >= timeouts.Stale || m.proposals.IsOverloaded(timeouts.Stale)
+	m.queued.Store(long && wait < timeouts.Stale)
 	m.noteReport(report{Overloaded: m.queued.Load()})
 	return wait
 }
@@ -150,7 +142,7 @@ func (c *core) renewsBehindWrites() bool {
 // isStranded reports whether this node has had no leader for longer than an election or a start
 // takes.
 func (c *core) isStranded() bool {
-	patience := uint64(retryTicks)
+	patience := retryTicks
 	if !c.HadLeader() {
 		patience = 5 * retryTicks
 	}
@@ -167,7 +159,7 @@ func (c *core) idle() time.Duration {
 }
 
 // isStalled reports whether that has lasted for a while. It does not need raftMu.
-func (c *core) isStalled() bool { return c.idle() >= staleAfter }
+func (c *core) isStalled() bool { return c.idle() >= timeouts.Stale }
 
 // currentStatus returns the status of the last tick, corrected by what has not happened since.
 func (c *core) currentStatus() Status {
@@ -180,12 +172,12 @@ func (c *core) currentStatus() Status {
 	if !s.Overloaded || mutation.Bug(mutation.LoadIsFault) {
 		s.WriteWait = time.Duration(c.writeWait.Load())
 	}
-	if behind := c.backlog.age(c.lastApplied.Load(), c.clock()); behind >= staleAfter {
+	if behind := c.backlog.age(c.lastApplied.Load(), c.clock()); behind >= timeouts.Stale {
 		s.Behind = behind
 	}
 
 	switch idle := c.idle(); {
-	case idle >= staleAfter && !mutation.Bug(mutation.HideStall):
+	case idle >= timeouts.Stale && !mutation.Bug(mutation.HideStall):
 		s.State, s.Leader, s.Feeder, s.Stalled = "stalled", "", "", idle
 		s.Problem = c.driver.describeStall(idle.Truncate(time.Second))
 	case s.Leader == "": // that explains the rest

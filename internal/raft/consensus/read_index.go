@@ -13,13 +13,14 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 const (
 	// readRetryTicks is how long a round waits for its answer before another one is begun. The time
 	// doubles with each round, up to maxReadRetryTicks.
 	readRetryTicks    = 2
-	maxReadRetryTicks = 20
+	maxReadRetryTicks = retryTicks
 	// maxRounds is how many may be in progress before those that no caller needs are removed.
 	maxRounds = 256
 
@@ -207,7 +208,7 @@ func (c *core) startRound() []byte {
 	round.key, round.started, round.sent, round.applied = string(key), c.tick, now, c.applied
 	q.rounds = append(q.rounds, round)
 
-	gap := min(max(minRoundGap, now.Sub(q.rounds[0].sent)/overlappingRounds), tickInterval)
+	gap := min(max(minRoundGap, now.Sub(q.rounds[0].sent)/overlappingRounds), timeouts.Tick)
 	unused := min(max(0, now.Sub(q.overlapAt)), (roundBurst-1)*minRoundGap)
 	q.overlapAt = now.Add(gap - unused)
 	return key

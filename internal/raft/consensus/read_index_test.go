@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
@@ -76,7 +77,7 @@ func lateAnswer(t *testing.T) {
 	inLoop(t, r, func() { r.step(message(pb.MsgHeartbeat, 2, 1)) })
 	begun := func(not string) (key string) {
 		for key == "" || key == not {
-			time.Sleep(tickInterval)
+			time.Sleep(timeouts.Tick)
 			inLoop(t, r, func() {
 				if n := len(r.reads.rounds); n > 0 && r.reads.rounds[n-1].callers.Load() > 0 {
 					key = lastRound(r)
@@ -135,7 +136,7 @@ func TestAnswerToAnyReadAttempt(t *testing.T) {
 		go func() { done <- r.Barrier(t.Context()) }()
 		var first string
 		for attempts := 0; attempts < 3; {
-			time.Sleep(tickInterval)
+			time.Sleep(timeouts.Tick)
 			inLoop(t, r, func() {
 				r.step(message(pb.MsgHeartbeat, 2, 1))
 				if attempts = len(r.reads.rounds); attempts > 0 {

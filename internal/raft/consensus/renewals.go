@@ -11,16 +11,10 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
-)
-
-const (
-	// A renewal is requested again after minRenewRetry, and each time after twice as long, up to
-	// maxRenewRetry.
-	minRenewRetry = 250 * time.Millisecond
-	maxRenewRetry = time.Second
 )
 
 // renewal is a request to renew a session, and its confirmation.
@@ -56,7 +50,7 @@ const (
 func (s *Session) Renew(ctx context.Context) error {
 	host := s.all.host
 	for s.ctx.Err() == nil && !s.mayRenew() {
-		if !wakeup.Sleep(ctx, tickInterval) {
+		if !wakeup.Sleep(ctx, timeouts.Tick) {
 			return host.failed(host.timedOut(ctx), outcome.NotDone)
 		}
 	}
@@ -84,7 +78,7 @@ func (s *Session) mayRenew() bool {
 	}
 
 	index, revision := s.all.position()
-	return index >= s.owed.Load() && s.grants.age(revision, s.all.clock()) < normalLag
+	return index >= s.owed.Load() && s.grants.age(revision, s.all.clock()) < timeouts.Lag
 }
 
 // position returns what this node has applied.
@@ -110,7 +104,7 @@ func (s *Session) ask(ctx context.Context, question uint64) (answer uint64, err 
 	defer s.all.renewals.remove(nonce)
 
 	host, sent := s.all.host, false
-	backoff := retry.Backoff{Min: minRenewRetry, Max: maxRenewRetry}
+	backoff := retry.Backoff{Min: timeouts.RenewRetry, Max: timeouts.Retry}
 	for s.ctx.Err() == nil {
 		sent = host.sendRenewal(renewal{question, nonce}) || sent
 		select {

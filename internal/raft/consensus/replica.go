@@ -43,7 +43,7 @@ type Config struct {
 	Timeline *timeline.Log
 
 	// ElectionTimeout is how long a leader may be silent where nothing is slow: from 100 ms to
-	// DefaultElectionTimeout, which 0 means.
+	// timeouts.Election, which 0 means.
 	ElectionTimeout time.Duration
 	// SessionTTL is how long the cluster keeps the session of a silent node. The node gives it up
 	// SessionGrace earlier.

@@ -7,15 +7,13 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // Raft's heartbeats show only that small packets pass between the leader and a follower. So the Raft
 // loop of each voter sends each other voter a report, and a numbered mark behind the entries and
 // proposals on the bulk connection. A node that does not vote sends reports only while it cannot
 // use the leader, or receives much. Releases up to 0.4.0 send neither, and ignore both.
-
-// reportInterval is the time between two reports.
-const reportInterval = 500 * time.Millisecond
 
 // report describes the links of its sender.
 type report struct {
@@ -90,7 +88,7 @@ func (m *member) checkLinks() {
 	case p == nil:
 	case m.links.flowsFrom(p):
 		m.noteAdvance()
-	case !m.votes(m.id) && m.links.silence(p) > m.links.patience()+2*pacedHeartbeatTicks*tickInterval:
+	case !m.votes(m.id) && m.links.silence(p) > m.links.patience()+2*timeouts.PacedHeartbeat:
 		// Raft has this time-out only for voters.
 		m.history.lost = p.GetName() + " did not answer"
 		_ = m.node.ForgetLeader() // fails only for messages of other nodes

@@ -134,7 +134,7 @@ type sessionHost interface {
 	sendRenewal(request renewal) bool
 	// isStuck reports whether the node has lacked committed entries for a while, and none arrive.
 	isStuck() bool
-	// dueIndex returns the highest index that the node knew to be committed normalLag ago.
+	// dueIndex returns the highest index that the node knew to be committed timeouts.Lag ago.
 	dueIndex() uint64
 
 	currentStatus() Status

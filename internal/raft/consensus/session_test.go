@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
@@ -58,7 +59,7 @@ func TestClientSession(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-s.Context().Done()
-		if took := time.Since(before); took < longest(ttl) || took > longest(ttl)+3*tickInterval {
+		if took := time.Since(before); took < longest(ttl) || took > longest(ttl)+3*timeouts.Tick {
 			t.Errorf("the session ended %v after its last renewal, its TTL is %v", took, ttl)
 		}
 		err = s.Renew(t.Context())
@@ -167,7 +168,7 @@ func TestEndRacesExpiry(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := startSingleInBubble(t)
 		const ttl = time.Second
-		for early := -3 * tickInterval; early <= 3*tickInterval; early += tickInterval / 5 {
+		for early := -3 * timeouts.Tick; early <= 3*timeouts.Tick; early += timeouts.Tick / 5 {
 			s, err := r.ClientSession(t.Context(), "client", ttl)
 			if err != nil {
 				t.Fatal(err)
@@ -193,7 +194,7 @@ func TestSessionOpensSlowly(t *testing.T) {
 		alive := func(until time.Time) {
 			for time.Now().Before(until) {
 				c.receive(message(pb.MsgHeartbeatResp, 2, c.term)) // it still leads, and nothing is committed
-				time.Sleep(tickInterval)
+				time.Sleep(timeouts.Tick)
 			}
 		}
 		opened := make(chan *Session, 1)

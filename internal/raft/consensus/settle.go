@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -100,7 +101,7 @@ func (m *member) handover(ctx context.Context) error {
 // call.
 func (s *settling) awaitRole(ctx context.Context) error {
 	var first uint64
-	backoff := retry.Backoff{Min: time.Millisecond, Max: tickInterval / 2}
+	backoff := retry.Backoff{Min: time.Millisecond, Max: timeouts.Tick / 2}
 	for {
 		var settled bool
 		err := s.call(ctx, func() {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 const (
@@ -28,9 +30,9 @@ type turns chan struct{}
 func newTurns() turns { return make(turns, maxTransfers) }
 
 // await blocks until a snapshot may be sent, or ctx ends. Meanwhile it calls waiting, unless that
-// is nil, every pingInterval; an error of it ends the wait.
+// is nil, every timeouts.Ping; an error of it ends the wait.
 func (t turns) await(ctx context.Context, waiting func() error) (*turn, error) {
-	ticker := time.NewTicker(pingInterval)
+	ticker := time.NewTicker(timeouts.Ping)
 	defer ticker.Stop()
 
 	for {

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // timing decides when raft's ticks happen. Raft counts them: a follower that hears nothing for its
@@ -45,29 +46,25 @@ type timing struct {
 }
 
 const (
-	// DefaultElectionTimeout is the default and the highest value of Config.ElectionTimeout.
-	DefaultElectionTimeout = electionTicks * tickInterval
-	// maxElectionTimeout limits its growth: elections then begin after 4 to 8 seconds of silence.
-	maxElectionTimeout = 8 * DefaultElectionTimeout
 	// patientTicks is how long a late heartbeat suspends a short timeout.
-	patientTicks = uint64(10 * time.Second / tickInterval)
+	patientTicks = uint64(10 * time.Second / timeouts.Tick)
 	// tickParts is one tick of raft. All numbers up to 8 divide it.
 	tickParts = 840
 )
 
 // step returns the interval of the Raft loop's ticker, which is a tick of a leader's raft.
-func (t *timing) step() time.Duration { return t.own / electionTicks }
+func (t *timing) step() time.Duration { return t.own / timeouts.ElectionTicks }
 
 // raftTicks returns the election timeout in raft's configuration.
-func (t *timing) raftTicks() int { return int(DefaultElectionTimeout / t.step()) }
+func (t *timing) raftTicks() int { return int(timeouts.Election / t.step()) }
 
 // tickIsDue reports whether a step is also a tick of the replica.
 func (t *timing) tickIsDue(now time.Time) bool {
-	if t.step() < tickInterval && now.Add(t.step()/2).Before(t.nextTick) {
+	if t.step() < timeouts.Tick && now.Add(t.step()/2).Before(t.nextTick) {
 		return false
 	}
-	if t.nextTick = t.nextTick.Add(tickInterval); t.nextTick.Before(now) {
-		t.nextTick = now.Add(tickInterval)
+	if t.nextTick = t.nextTick.Add(timeouts.Tick); t.nextTick.Before(now) {
+		t.nextTick = now.Add(timeouts.Tick)
 	}
 	return true
 }
@@ -82,14 +79,14 @@ func (t *timing) stretch(timeout time.Duration, now uint64, noLeader bool) time.
 
 	n := 1 + round/(timeout*2/5)
 	if noLeader {
-		n += time.Duration(now-t.since) * tickInterval / (2 * timeout)
+		n += time.Duration(now-t.since) * timeouts.Tick / (2 * timeout)
 	}
-	return min(n*timeout, maxElectionTimeout)
+	return min(n*timeout, timeouts.MaxElection)
 }
 
 // ratio returns by which factor the default election timeout is stretched.
 func (t *timing) ratio(now uint64, noLeader bool) uint64 {
-	return uint64(t.stretch(DefaultElectionTimeout, now, noLeader) / DefaultElectionTimeout)
+	return uint64(t.stretch(timeouts.Election, now, noLeader) / timeouts.Election)
 }
 
 func (m *member) tickRatio() uint64 { return m.timing.ratio(m.tick, m.lead == raft.None) }
@@ -104,7 +101,7 @@ func (m *member) electionTimeout() time.Duration {
 	case t.leadersTerm == m.term && m.tick >= t.patientUntil:
 		return t.stretch(max(t.own, t.leaders), m.tick, false)
 	}
-	return t.stretch(DefaultElectionTimeout, m.tick, false)
+	return t.stretch(timeouts.Election, m.tick, false)
 }
 
 // slowest returns an estimate that follows slow samples at once and fast ones gradually.
@@ -121,7 +118,7 @@ func (m *member) addTiming(msg *pb.Message, to *peer) {
 		to.measured = m.tick
 		msg.Index = new(uint64(m.clock()/time.Microsecond) + 1)
 		msg.RejectHint = new(uint64(m.timing.response / time.Microsecond))
-		if m.timing.own < DefaultElectionTimeout {
+		if m.timing.own < timeouts.Election {
 			msg.Vote = new(uint64(m.timing.own / time.Microsecond))
 		}
 	case msg.GetType() == pb.MsgHeartbeatResp && m.timing.heartbeat != 0 && m.timing.leader == msg.GetTo():
@@ -139,8 +136,8 @@ func (m *member) measure(msg *pb.Message) {
 			t.leader, t.heartbeat = msg.GetFrom(), msg.GetIndex()
 		}
 		t.redials = false
-		t.response = min(time.Duration(msg.GetRejectHint())*time.Microsecond, maxElectionTimeout*2/5)
-		if micros := msg.GetVote(); micros != 0 && micros < uint64(DefaultElectionTimeout/time.Microsecond) {
+		t.response = min(time.Duration(msg.GetRejectHint())*time.Microsecond, timeouts.MaxElection*2/5)
+		if micros := msg.GetVote(); micros != 0 && micros < uint64(timeouts.Election/time.Microsecond) {
 			t.leaders, t.leadersTerm = time.Duration(micros)*time.Microsecond, msg.GetTerm()
 		}
 	case msg.GetType() == pb.MsgHeartbeatResp && m.lead == m.id && !m.isPaced(msg.GetFrom()):
@@ -159,7 +156,7 @@ func (m *member) measure(msg *pb.Message) {
 func (m *member) noteHeartbeat(from *peer) {
 	now := m.clock()
 	gap := now - cmp.Or(from.heartbeat, now)
-	if gap > m.timing.own && gap < DefaultElectionTimeout && !mutation.Bug(mutation.StayImpatient) {
+	if gap > m.timing.own && gap < timeouts.Election && !mutation.Bug(mutation.StayImpatient) {
 		m.timing.patientUntil = m.tick + patientTicks
 	}
 	from.heartbeat = now
@@ -172,7 +169,7 @@ func (l *leader) measureDistance(from uint64, took time.Duration) {
 		f.distance = max(took, 1)
 	}
 	l.distance = l.member.majorityTime(func(p *peer) time.Duration {
-		return cmp.Or(l.follower(p.GetRaftId()).distance, maxElectionTimeout)
+		return cmp.Or(l.follower(p.GetRaftId()).distance, timeouts.MaxElection)
 	})
 }
 

@@ -3,6 +3,8 @@ package consensus
 import (
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // Raft's ticks grow with the time that a majority takes, and while there is no leader.
@@ -17,9 +19,9 @@ func TestTickRatio(t *testing.T) {
 		{300 * time.Millisecond, 0, 2},
 		{time.Second, 0, 6},
 		{time.Minute, 0, 8},
-		{0, electionTicks, 1},
-		{0, 4 * electionTicks, 3},
-		{0, 1000 * electionTicks, 8},
+		{0, timeouts.ElectionTicks, 1},
+		{0, 4 * timeouts.ElectionTicks, 3},
+		{0, 1000 * timeouts.ElectionTicks, 8},
 	} {
 		p := timing{response: c.response, since: 100}
 		if got := p.ratio(100+c.leaderless, c.leaderless > 0); got != c.want {

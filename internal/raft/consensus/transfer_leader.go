@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -30,7 +31,7 @@ func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 		if s.Leader != "" && (s.Leader == name || name == "" && s.Leader != former) {
 			return nil
 		}
-		if asked && s.Leader == "" && r.ctx.Err() == nil && wakeup.Sleep(ctx, tickInterval) {
+		if asked && s.Leader == "" && r.ctx.Err() == nil && wakeup.Sleep(ctx, timeouts.Tick) {
 			// The election is in progress, and no voter counts as connected until it is heard
 			// again.
 			continue
@@ -49,7 +50,7 @@ func (r *Replica) TransferLeader(ctx context.Context, name string) error {
 				r.role.requestTransfer(to)
 			}
 		})
-		if !wakeup.Sleep(ctx, tickInterval) {
+		if !wakeup.Sleep(ctx, timeouts.Tick) {
 			err := r.timedOut(ctx)
 			if !errors.Is(err, outcome.ErrNoQuorum) && name != "" {
 				err = fmt.Errorf("%w: %s has not taken over: it does not answer %s, or lacks a part of the log",
@@ -135,7 +136,7 @@ func (l *leader) continueTransfer() {
 		return
 	}
 
-	if l.clock()-l.transferBegan < slowWrite && l.links.silence(l.successor.peer) < DefaultElectionTimeout/2 {
+	if l.clock()-l.transferBegan < timeouts.SlowWrite && l.links.silence(l.successor.peer) < timeouts.Election/2 {
 		l.member.node.TransferLeader(l.successor.GetRaftId())
 	} else {
 		l.successor = nil

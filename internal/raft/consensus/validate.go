@@ -8,6 +8,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 const (
@@ -173,7 +175,7 @@ func (m *member) claimLost(err error) {
 	if c.count++; c.count == 1 {
 		c.since = m.tick
 	}
-	if c.count >= 3 && m.tick-c.since >= electionTicks {
+	if c.count >= 3 && m.tick-c.since >= timeouts.ElectionTicks {
 		m.wg.Go(func() { m.store.MarkDamaged(err) })
 		m.fail(err)
 	}

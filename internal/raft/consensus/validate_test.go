@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/kithtest/memdisk"
 )
@@ -154,7 +155,7 @@ func TestHeartbeatBeyondTheLog(t *testing.T) {
 			m.Commit = &commit
 			err := r.accept(link.KindRaft, encodeMessage(m), 2)
 			r.inbox.wake()
-			time.Sleep(4 * tickInterval)
+			time.Sleep(4 * timeouts.Tick)
 			return err
 		}
 		for range 20 {

@@ -6,13 +6,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/mutation"
-)
-
-const (
-	// A member lags if it lacks an entry that was committed one to two times lagInterval ago.
-	lagInterval = 2 * time.Second
-	// stuckAfter is how long a member may lack committed entries without receiving any.
-	stuckAfter = 5 * time.Second
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
 // Verdict is how well a member does its part. A higher one is better.
@@ -57,7 +51,7 @@ type Judgement struct {
 	match   uint64
 	sound   time.Duration // when it last did its part
 	waiting time.Duration // since when it has answered without advancing
-	// due is the index that it must have. next replaces that lagInterval after the time noted.
+	// due is the index that it must have. next replaces that timeouts.Lag after the time noted.
 	due, next uint64
 	noted     time.Duration
 }
@@ -67,7 +61,7 @@ func Judge(j Judgement, e Evidence) Judgement {
 	if !j.begun {
 		j = Judgement{begun: true, sound: e.Now, waiting: e.Now, due: e.Committed, next: e.Committed, noted: e.Now}
 	}
-	if e.Now-j.noted >= lagInterval {
+	if e.Now-j.noted >= timeouts.Lag {
 		j.due, j.next, j.noted = j.next, e.Committed, e.Now
 	}
 
@@ -82,7 +76,7 @@ func Judge(j Judgement, e Evidence) Judgement {
 		j.Verdict = Silent
 	case e.Blocked:
 		j.Verdict, j.Cause = Stuck, "it does not answer large packets from the leader: check the MTU of that path"
-	case e.Now-j.waiting >= stuckAfter:
+	case e.Now-j.waiting >= timeouts.Stuck:
 		j.Verdict, j.Cause = Stuck, "it stores no entries: check its disk, and the MTU of the path from the leader"
 	case !e.Replicating || e.Match < j.due:
 		j.Verdict = Lags

@@ -1,0 +1,91 @@
+// Package timeouts has the time-outs of consensus that depend on each other. They derive from a few
+// base values, and the package's test lists the inequalities that they must keep.
+package timeouts
+
+import "time"
+
+// The base values.
+const (
+	// Tick is the interval of a replica's periodic work, and by default that of raft's ticks.
+	Tick = 50 * time.Millisecond
+	// Retry is the shortest time before most things without an answer are sent again.
+	Retry = time.Second
+	// Report is the time between two reports of a voter about its links.
+	Report = 500 * time.Millisecond
+	// Ping is the longest time without a frame on a connection that an observer reads.
+	Ping = time.Second
+	// SlowSync is the longest fsync with which a node is guaranteed to count as sound.
+	SlowSync = 500 * time.Millisecond
+)
+
+// Elections.
+const (
+	// HeartbeatTicks is the number of raft's ticks between two heartbeats.
+	HeartbeatTicks = 2
+	// ElectionTicks is the number of raft's ticks in an election timeout.
+	ElectionTicks = 10
+	// Election is the default election timeout, and the highest that can be configured.
+	Election = ElectionTicks * Tick
+	// MaxElection limits its growth in a slow cluster.
+	MaxElection = 8 * Election
+	// NoLeader is how long there is no leader before that is logged. By then elections are over,
+	// unless a majority of the voters is missing.
+	NoLeader = 6 * Election
+	// Abstention is how long a voter with blocked links leaves an election to the others.
+	Abstention = 20 * Election
+	// PacedHeartbeat is the time between two heartbeats to a paced learner.
+	PacedHeartbeat = Election
+)
+
+// Disks and progress (S21).
+const (
+	// SlowWrite is more than an entry takes to reach a sound disk. A leader waits as long for its
+	// own disk before it hands over, and for that of its successor.
+	SlowWrite = 5 * SlowSync / 2
+	// Lag is how far a sound node may be behind the commit: with slow disks under load, some fsyncs.
+	Lag = 4 * SlowSync
+	// Stale is the delay of the Raft loop, the disk or entries from which a node reports it.
+	Stale = 6 * SlowSync
+	// Stuck is how long a member may receive no missing entry, and a leader may commit none.
+	Stuck = 10 * SlowSync
+)
+
+// Links.
+const (
+	// FreshReport is the age up to which a report proves a link. It does not grow.
+	FreshReport = 2 * Report
+	// LinkSilence is how long a member may be silent before its link counts as broken. It is more
+	// where a majority is slow.
+	LinkSilence = FreshReport + Report/2
+	// MarkSilence is how long reports may arrive without marks before a node reports a gap.
+	MarkSilence = 3 * Report
+	// LargeProbe limits a probe with large packets, beside five round trips.
+	LargeProbe = 2 * Retry
+)
+
+// Observers.
+const (
+	// Complaint is how long the report of a node without a vote and a leader counts.
+	Complaint = 3 * Ping / 2
+	// ObserverSilence is how long an observer waits for a frame before it dials again.
+	ObserverSilence = 5 * Ping / 2
+	// ObserverGone is how long an observer without a session may be silent before it is removed.
+	ObserverGone = 2 * ObserverSilence
+	// Saturated is how long an observer's link counts as saturated after the feed has shown that.
+	Saturated = 2 * ObserverSilence
+	// MemberPatience is how long a member waits for an observer to send or to read something.
+	MemberPatience = 30 * Ping
+)
+
+// Sessions and crashes.
+const (
+	// RenewRetry is the time after which a renewal is requested again. It doubles, up to Retry.
+	RenewRetry = Retry / 4
+	// CrashProbe limits each attempt to reach a node that may have crashed.
+	CrashProbe = Retry
+	// CrashReport is how long a crash report counts. Voters repeat it after Retry while it matters.
+	CrashReport = 3 * Retry
+)
+
+// Ticks returns the number of whole ticks in d, which must not be negative.
+func Ticks(d time.Duration) uint64 { return uint64(d / Tick) }
