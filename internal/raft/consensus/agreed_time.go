@@ -1,6 +1,10 @@
 package consensus
 
-import "time"
+import (
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/consensus/session"
+)
 
 // agreedClock estimates agreed time (S17): the latest one that was applied, advanced by this node's
 // own clock. A leader proposes what its estimate shows, so a change of leader costs no time. It
@@ -22,7 +26,7 @@ func (c *agreedClock) update(agreed uint64, clock time.Duration) {
 		return
 	}
 	c.heard = agreed
-	drift := uint64(max(0, float64(clock-c.at)*2*clockError) / float64(time.Millisecond))
+	drift := uint64(max(0, float64(clock-c.at)*2*session.ClockError) / float64(time.Millisecond))
 	if agreed+drift >= c.now(clock) {
 		c.base, c.at = agreed, clock
 	}

@@ -109,7 +109,7 @@ func (c *core) replaceState(machine *state.Machine) {
 	c.updateObservers()
 
 	c.proposals.Retry(c.tick) // their results may be in the snapshot (S8)
-	c.sessions.endMissing(machine)
+	c.sessions.EndMissing(machine)
 	c.cfg.Notifier.WakeAll()
 	c.log.Info("installed a snapshot", "index", c.applied, "keys", machine.Len())
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 )
 
 // No body of a frame makes decodeMessage or the checks panic.
@@ -20,9 +22,9 @@ func FuzzDecodeMessage(f *testing.F) {
 }
 
 func FuzzDecodeValues(f *testing.F) {
-	f.Add(encodeValues(renewal{1, 2}, renewal{3, 1 << 63}))
+	f.Add(encodeValues(session.Renewal{Session: 1, Nonce: 2}, session.Renewal{Session: 3, Nonce: 1 << 63}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		values, err := decodeValues[renewal](b)
+		values, err := decodeValues[session.Renewal](b)
 		if (err == nil) != (len(b)%16 == 0) {
 			t.Errorf("%d bytes: %v", len(b), err)
 		}

@@ -16,7 +16,9 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/backlog"
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
@@ -40,17 +42,17 @@ type scope struct {
 // node's sessions. It lives as long as the replica. It has neither Raft nor a log.
 type core struct {
 	*scope
-	*sessions
-	driver  driver
-	cancel  context.CancelCauseFunc
-	created time.Time
+	sessions *session.Manager
+	driver   driver
+	cancel   context.CancelCauseFunc
+	created  time.Time
 
 	passDue, tickDue atomic.Bool // see tryProcess
 
 	inbox     *inbox
 	proposals *proposal.Pending
 	reads     reads
-	backlog   backlog
+	backlog   backlog.Backlog
 	// obstacle is the leader's last reason not to raise the feature level.
 	obstacle atomic.Pointer[obstacle]
 
@@ -107,7 +109,7 @@ type driver interface {
 
 	// requestRenewal asks the leader to renew a session. It returns false if there is none, or no
 	// connection to it. It does not need raftMu.
-	requestRenewal(request renewal) bool
+	requestRenewal(request session.Renewal) bool
 	// diskProblem says why the node cannot write at present, "" if it can. It does not need raftMu.
 	diskProblem() string
 	// diskBusy returns the age of the write in progress, or 0. It does not need raftMu.
@@ -125,7 +127,7 @@ func newCore(cfg Config) *core {
 		proposals: proposal.NewPending(cfg.Incarnation),
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	c.sessions = newSessions(c.scope, c)
+	c.sessions = session.NewManager(c.ctx, c.sessionConfig(), sessionHost{c})
 	c.observers.Store(&observerList{})
 	return c
 }

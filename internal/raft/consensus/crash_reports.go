@@ -54,12 +54,11 @@ func (l *leader) endCrashedSessions(id uint64) {
 		return
 	}
 
-	l.addLeases(l.clock())
+	l.leases.Track(l.machine, l.clock())
 	ended := false
 	for s := range l.machine.SessionsOf(id) {
-		if l.leases.end(s.ID) {
+		if l.leases.End(s.ID, "its process has died: connections to it are refused") {
 			l.log.Info("session of a crashed node ended", "node", l.machine.NodeName(id), "session", s.ID, "reports", len(by))
-			l.leases.sessions[s.ID].why = "its process has died: connections to it are refused"
 			ended = true
 		}
 	}

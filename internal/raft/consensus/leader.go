@@ -7,7 +7,9 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
+	"github.com/kith-go/kith/internal/raft/consensus/backlog"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
@@ -32,7 +34,7 @@ type leader struct {
 	// Its pending entries have waited since waitingSince, after the index waitingAt.
 	waitingAt    uint64
 	waitingSince time.Duration
-	proposed     backlog // when they were in the log
+	proposed     backlog.Backlog // when they were in the log
 
 	queue       batchQueue
 	refused     bool          // raft accepts no proposals until the next tick
@@ -46,9 +48,10 @@ type leader struct {
 	successor     *follower // of the transfer of leadership in progress, nil without one
 	transferBegan time.Duration
 
-	reach   int // the voters that it reached at the last tick
-	leases  leases
-	crashes crashReports
+	reach    int // the voters that it reached at the last tick
+	leases   session.Leases
+	deferred []renewals // until the next tick
+	crashes  crashReports
 
 	followers     map[uint64]*follower // by Raft ID
 	feeds         map[uint64]*feed     // by the observer's ID
@@ -90,6 +93,7 @@ func newLeader(m *member) *leader {
 		member:       m,
 		store:        m.store,
 		links:        &m.links,
+		leases:       session.Leases{Grace: m.cfg.SessionGrace},
 		crashes:      make(crashReports),
 		followers:    make(map[uint64]*follower),
 		feeds:        make(map[uint64]*feed),
@@ -161,7 +165,7 @@ func (l *leader) onTick() {
 
 // afterApply is called when entries up to last were applied, and this node's callers were answered.
 func (l *leader) afterApply(last *pb.Entry, out state.Outcome) {
-	l.leases.remove(out.Ended)
+	l.leases.Remove(out.Ended)
 	if l.paces() {
 		l.hurryCallers(out.Changes)
 	}
@@ -174,7 +178,7 @@ func (l *leader) afterApply(last *pb.Entry, out state.Outcome) {
 // everything that was committed before.
 func (l *leader) beginLeading() {
 	l.termCommitted, l.ledSince = true, l.tick
-	l.addLeases(l.clock())
+	l.leases.Track(l.machine, l.clock())
 	l.inbox.do(func() { // reports may have arrived before
 		if !l.isCurrent() {
 			return

@@ -2,91 +2,15 @@ package consensus
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
-
-// Each session expires once, when its deadline has passed.
-func TestLeasesModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var ls leases
-		model := make(map[uint64]time.Duration)
-		ending := make(map[uint64]bool)
-		var now time.Duration
-		some := func() uint64 {
-			if len(model) == 0 {
-				return 0
-			}
-			return rapid.SampledFrom(slices.Sorted(maps.Keys(model))).Draw(t, "session")
-		}
-		t.Repeat(map[string]func(*rapid.T){
-			"open": func(t *rapid.T) {
-				ttl := rapid.SampledFrom([]time.Duration{time.Second, 5 * time.Second, time.Hour}).Draw(t, "ttl")
-				id := ls.newest + 1
-				ls.add(id, ttl, now+ttl)
-				model[id] = now + ttl
-			},
-			"renew": func(t *rapid.T) {
-				id := some()
-				if l := ls.sessions[id]; l != nil && !l.ending {
-					l.deadline = max(l.deadline, now+l.ttl)
-					model[id] = max(model[id], now+l.ttl)
-				}
-			},
-			"end": func(t *rapid.T) {
-				id := some()
-				ls.remove([]uint64{id, id + 1000})
-				delete(model, id)
-				delete(ending, id)
-			},
-			"crash": func(t *rapid.T) {
-				if id := some(); id != 0 {
-					ls.end(id)
-					ending[id] = true
-				}
-			},
-			"expire": func(t *rapid.T) {
-				now += time.Duration(rapid.IntRange(0, 3000).Draw(t, "ms")) * time.Millisecond
-				want := make(map[uint64]bool)
-				for id, deadline := range model {
-					if now > deadline && !ending[id] {
-						want[id] = true
-					}
-				}
-				got := make(map[uint64]bool)
-				for _, id := range ls.expired(now) {
-					got[id], ending[id] = true, true
-					ls.end(id)
-				}
-				if !maps.Equal(got, want) {
-					t.Fatalf("overdue at %v: %v, want %v", now, got, want)
-				}
-			},
-			"": func(t *rapid.T) {
-				if len(ls.sessions) != len(model) {
-					t.Fatalf("%d leases, %d sessions", len(ls.sessions), len(model))
-				}
-				for id, l := range ls.sessions {
-					if l.deadline != model[id] || l.ending != ending[id] {
-						t.Fatalf("lease %+v of session %d, its deadline is %v", l, id, model[id])
-					}
-				}
-				if proposed := len(slices.Compact(slices.Sorted(slices.Values(ls.ending)))); proposed != len(ls.ending) {
-					t.Fatalf("proposed twice: %v", ls.ending)
-				}
-			},
-		})
-	})
-}
 
 // A leader confirms a renewal only after a majority has confirmed it in the same term (S11), and
 // not while the session ends.
@@ -96,18 +20,14 @@ func TestRenewalsInFlight(t *testing.T) {
 		id := c.openSession(7)
 		deadline := func() (at time.Duration) {
 			t.Helper()
-			inLoop(t, c.member, func() {
-				if l := c.leader.leases.sessions[id]; l != nil {
-					at = l.deadline
-				}
-			})
+			inLoop(t, c.member, func() { at = c.leader.leases.Deadline(id) })
 			if at == 0 {
 				t.Fatalf("no lease; leader %d, termCommitted %v", c.lead, c.isEstablishedLeader())
 			}
 			return at
 		}
 		renew := func() {
-			inLoop(t, c.member, func() { c.leader.renew(2, c.clock(), []renewal{{Session: id, Nonce: 1}}) })
+			inLoop(t, c.member, func() { c.leader.renew(2, c.clock(), []session.Renewal{{Session: id, Nonce: 1}}) })
 		}
 		time.Sleep(2 * timeouts.Tick) // new sessions get a lease with the next tick
 		first := deadline()
@@ -133,7 +53,7 @@ func TestRenewalsInFlight(t *testing.T) {
 			t.Error("not confirmed by the leader")
 		}
 		renew()
-		inLoop(t, c.member, func() { c.leader.leases.end(id) })
+		inLoop(t, c.member, func() { c.leader.leases.End(id, "") })
 		c.confirmRounds()
 		if deadline() != renewed {
 			t.Error("confirmed while the session ends")
@@ -149,8 +69,10 @@ func BenchmarkIdleSessions(b *testing.B) {
 			m.machine = machineWithSessions(b, n)
 			r := newLeader(m)
 			r.beginLeading()
-			if len(r.leases.sessions) != n {
-				b.Fatalf("%d leases", len(r.leases.sessions))
+			for s := range m.machine.Sessions() {
+				if r.leases.Deadline(s.ID) == 0 {
+					b.Fatalf("session %d has no lease", s.ID)
+				}
 			}
 			b.ReportAllocs()
 			for b.Loop() {

@@ -48,7 +48,7 @@ func (m *member) apply(entries []*pb.Entry) error {
 	m.stateChanged(m.machine.Cluster() != before)
 	m.recordEvents(out.Events, before, m.endCause)
 
-	m.sessions.end(out.Ended) // before callers here learn that locks are free
+	m.sessions.Ended(out.Ended) // before callers here learn that locks are free
 	if len(out.Answers) > 0 {
 		m.results = append(m.results, results{m.applied, out.Answers})
 		m.answerDurable()

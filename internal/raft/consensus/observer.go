@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -200,7 +201,7 @@ func (o *observer) sendToLeader(kind link.Kind, body []byte) bool {
 }
 
 // requestRenewal implements driver.
-func (o *observer) requestRenewal(request renewal) bool {
+func (o *observer) requestRenewal(request session.Renewal) bool {
 	if !o.renewsBehindWrites() {
 		return o.control.Load().send(link.KindRenew, encodeValues(request))
 	}

@@ -137,7 +137,7 @@ func (o *observer) apply(entries []*pb.Entry) error {
 	o.agreedTime.update(o.machine.Time(), o.clock())
 	o.recordEvents(out.Events, before, func(state.Event) string { return "" })
 
-	o.sessions.end(out.Ended) // before callers here learn that locks are free
+	o.sessions.Ended(out.Ended) // before callers here learn that locks are free
 	o.followRegistration(out.Answers)
 	o.notifySubscribers(out)
 	return nil

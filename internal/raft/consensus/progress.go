@@ -3,8 +3,6 @@ package consensus
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -15,81 +13,26 @@ import (
 
 // A node can be connected and still not work: its disk hangs, entries arrive more
 // slowly than they are written, or its proposals are lost. This file finds that out without the
-// Raft loop. The status then says so. renewals.go decides what that means for sessions.
-
-// maxNotices limits the committed indexes that a backlog remembers.
-const maxNotices = 256
-
-// backlog has indexes or revisions that this node knows of and has not applied. It is safe
-// for concurrent use.
-type backlog struct {
-	mu      sync.Mutex
-	notices []notice // by index
-}
-
-type notice struct {
-	index uint64
-	at    time.Duration
-}
-
-func (b *backlog) add(n notice, applied uint64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	b.notices = slices.DeleteFunc(b.notices, func(n notice) bool { return n.index <= applied })
-	count := len(b.notices)
-	if n.index > applied && (count == 0 || n.index > b.notices[count-1].index) {
-		b.notices = append(b.notices[:min(count, maxNotices-1)], n)
-	}
-}
-
-// knownAt returns the highest index that was reported until a time, 0 if there is none.
-func (b *backlog) knownAt(then time.Duration) (index uint64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	for _, n := range b.notices {
-		if n.at <= then {
-			index = n.index
-		}
-	}
-	return index
-}
-
-// age returns the time since the oldest notice that is not applied, 0 if there is none.
-func (b *backlog) age(applied uint64, now time.Duration) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	for _, n := range b.notices {
-		if n.index > applied {
-			return now - n.at
-		}
-	}
-	return 0
-}
+// Raft loop. The status then says so. Package session decides what that means for sessions.
 
 // noteReport takes what any voter's report says about the log. It does not need raftMu.
 func (c *core) noteReport(r report) {
-	c.backlog.add(notice{r.Committed, c.clock()}, c.lastApplied.Load())
+	c.backlog.Add(r.Committed, c.clock(), c.lastApplied.Load())
 	if r.Overloaded {
 		c.overloadedUntil.Store(int64(c.clock() + timeouts.Stuck))
 	}
 }
 
 // lags reports whether entries take more than a second to reach this node.
-func (c *core) lags() bool { return c.backlog.age(c.lastApplied.Load(), c.clock()) > time.Second }
-
-// dueIndex implements sessionHost.
-func (c *core) dueIndex() uint64 { return c.backlog.knownAt(c.clock() - timeouts.Lag) }
+func (c *core) lags() bool { return c.backlog.Age(c.lastApplied.Load(), c.clock()) > time.Second }
 
 // noteAdvance notes that the Raft loop has applied entries, or has seen their bytes arrive.
 func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
 
-// isStuck implements sessionHost.
+// isStuck reports whether the disk hangs, or committed entries are missing and none arrive.
 func (c *core) isStuck() bool {
 	unchanged := time.Since(c.created) - time.Duration(c.advanced.Load())
-	return c.driver.diskBusy() >= timeouts.Stale || min(unchanged, c.backlog.age(c.lastApplied.Load(), c.clock())) >= timeouts.Stale
+	return c.driver.diskBusy() >= timeouts.Stale || min(unchanged, c.backlog.Age(c.lastApplied.Load(), c.clock())) >= timeouts.Stale
 }
 
 // checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with
@@ -125,8 +68,8 @@ func (m *member) checkCommits() time.Duration {
 	}
 	wait := now - l.waitingSince
 
-	l.proposed.add(notice{last, now}, m.applied)
-	oldest := max(l.queue.batches.Delay(time.Now()), l.proposed.age(m.applied, now))
+	l.proposed.Add(last, now, m.applied)
+	oldest := max(l.queue.batches.Delay(time.Now()), l.proposed.Age(m.applied, now))
 	long := oldest-wait >= timeouts.Stale || m.proposals.IsOverloaded(timeouts.Stale)
 	m.queued.Store(long && wait < timeouts.Stale)
 	m.noteReport(report{Overloaded: m.queued.Load()})
@@ -172,7 +115,7 @@ func (c *core) currentStatus() Status {
 	if !s.Overloaded || mutation.Bug(mutation.LoadIsFault) {
 		s.WriteWait = time.Duration(c.writeWait.Load())
 	}
-	if behind := c.backlog.age(c.lastApplied.Load(), c.clock()); behind >= timeouts.Stale {
+	if behind := c.backlog.Age(c.lastApplied.Load(), c.clock()); behind >= timeouts.Stale {
 		s.Behind = behind
 	}
 

@@ -129,7 +129,7 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	for _, b := range batches {
 		size += len(b) + 8
 	}
-	data := state.AppendEntryHeader(make([]byte, 0, size), l.term, now, l.leases.ending)
+	data := state.AppendEntryHeader(make([]byte, 0, size), l.term, now, l.leases.Ending())
 	for _, b := range batches {
 		data = state.AppendBatch(data, b)
 	}
@@ -143,7 +143,7 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 		return false
 	}
 
-	l.leases.ending = nil
+	l.leases.Proposed()
 	l.queue.proposed()
 	l.inFlight++
 	l.proposedAt = l.clock()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -94,7 +95,7 @@ func (m *member) accept(kind link.Kind, body []byte, from uint64) error {
 		return m.acceptBatch(body)
 
 	case link.KindRenew:
-		requests, err := decodeValues[renewal](body)
+		requests, err := decodeValues[session.Renewal](body)
 		if err != nil {
 			return err
 		}

@@ -5,38 +5,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/testutil/bubble"
-	"github.com/kith-go/kith/kithtest/memdisk"
 )
 
-// Each request gets the first answer with its own nonce.
-func TestRenewalsAreConfirmed(t *testing.T) {
-	q := newPendingRenewals()
-	a, forA := q.add()
-	b, forB := q.add()
-
-	q.confirm([]renewal{{9 | grantFlag, b}, {1, b}, {1, b + 1}})
-	if len(forA) != 0 || len(forB) != 1 || <-forB != 9|grantFlag {
-		t.Error("the answers have reached the wrong requests")
-	}
-
-	q.remove(a)
-	if q.confirm([]renewal{{1, a}}); len(forA) != 0 || len(q.answers) != 0 {
-		t.Error("a request that was given up is still pending")
-	}
-	if second := newPendingRenewals(); second.nonce-q.nonce < 1<<20 || q.nonce-second.nonce < 1<<20 {
-		t.Errorf("the nonces of two processes begin at %d and at %d", q.nonce, second.nonce)
-	}
-}
+// grantFlag marks a confirmation with the revision of the last grant, on the wire.
+const grantFlag = 1 << 62
 
 // scriptedLeader confirms each renewal at once, with a fixed answer.
 type scriptedLeader struct {
-	*core
+	sessionHost
+	all    *session.Manager
 	answer uint64
 }
 
-func (l scriptedLeader) sendRenewal(request renewal) bool {
-	l.renewals.confirm([]renewal{{l.answer, request.Nonce}})
+func (l *scriptedLeader) SendRenewal(request session.Renewal) bool {
+	l.all.Confirm([]session.Renewal{{Session: l.answer, Nonce: request.Nonce}})
 	return true
 }
 
@@ -53,13 +37,18 @@ func TestRenewalsOfNodeThatIsBehind(t *testing.T) {
 		{"the leader is of an earlier release", 1, true, 3},
 	} {
 		bubble.Test(t, func(t *testing.T) {
-			c := startMember(t, memdisk.New()).core
-			c.host = scriptedLeader{c, test.answer}
+			c := startSingleInBubble(t).core
+			leader := &scriptedLeader{sessionHost: sessionHost{c}, answer: test.answer}
+			leader.all = session.NewManager(c.ctx, c.sessionConfig(), leader)
+			s, err := leader.all.ClientSession(t.Context(), "client", time.Hour)
+			if err != nil {
+				t.Fatal(err)
+			}
 			c.noteReport(report{Committed: 100})
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			s, renewed := c.newSession(1, 5*time.Second), 0
+			renewed := 0
 			for ; renewed < 10 && s.Renew(ctx) == nil; renewed++ {
 				if time.Sleep(time.Second); test.receiving {
 					c.noteAdvance()

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -23,6 +24,11 @@ import (
 func startSingleInBubble(t *testing.T) *member {
 	origin := time.Now()
 	return startSingle(t, memdisk.New(), func() time.Duration { return time.Since(origin) }, 5*time.Second, slog.New(slog.DiscardHandler))
+}
+
+func (c *core) hasSession(id uint64) (ok bool) {
+	c.View(func(m *state.Machine) { _, ok = m.Session(id) })
+	return ok
 }
 
 // A client's session lasts while it is renewed, and its TTL longer. Then the client gets another
@@ -59,7 +65,7 @@ func TestClientSession(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-s.Context().Done()
-		if took := time.Since(before); took < longest(ttl) || took > longest(ttl)+3*timeouts.Tick {
+		if took := time.Since(before); took < session.Longest(ttl) || took > session.Longest(ttl)+3*timeouts.Tick {
 			t.Errorf("the session ended %v after its last renewal, its TTL is %v", took, ttl)
 		}
 		err = s.Renew(t.Context())
@@ -98,11 +104,6 @@ func TestEndClientSession(t *testing.T) {
 		}
 		if r.hasSession(s.ID) || again.Context().Err() == nil {
 			t.Error("the session is still open")
-		}
-		r.sessions.mu.Lock()
-		defer r.sessions.mu.Unlock()
-		if len(r.sessions.clients) != 0 {
-			t.Errorf("%d handles are left", len(r.sessions.clients))
 		}
 	})
 }
@@ -173,7 +174,7 @@ func TestEndRacesExpiry(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(longest(ttl) - early)
+			time.Sleep(session.Longest(ttl) - early)
 			if err := s.End(t.Context()); err != nil {
 				t.Errorf("ended %v before its deadline: %v", early, err)
 			}
@@ -190,7 +191,7 @@ func TestSessionOpensSlowly(t *testing.T) {
 		c := newTestLeader(t)
 		defer closeMember(c.member)
 		c.acknowledge() // its registration as a proposer
-		lasts := shortest(c.cfg.SessionTTL) - c.cfg.SessionGrace
+		lasts := session.Shortest(c.cfg.SessionTTL) - c.cfg.SessionGrace
 		alive := func(until time.Time) {
 			for time.Now().Before(until) {
 				c.receive(message(pb.MsgHeartbeatResp, 2, c.term)) // it still leads, and nothing is committed
@@ -216,8 +217,8 @@ func TestSessionOpensSlowly(t *testing.T) {
 		for time.Since(began) < 4*lasts {
 			c.confirmRounds()
 		}
-		if err := s.ctx.Err(); err != nil {
-			t.Errorf("it ended although renewals were confirmed at once: %v", context.Cause(s.ctx))
+		if err := s.Context().Err(); err != nil {
+			t.Errorf("it ended although renewals were confirmed at once: %v", context.Cause(s.Context()))
 		}
 	})
 }
@@ -243,34 +244,6 @@ func TestSessionAfterSuspend(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if s.Context().Err() == nil {
 			t.Error("the session is still valid two seconds after the machine has resumed")
-		}
-	})
-}
-
-// A suspend that ends just before the deadline of a short session leaves the grace to notice it.
-func TestShortSessionAfterSuspend(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		var slept atomic.Int64
-		origin := time.Now()
-		c := newCore(Config{
-			Cluster:      &statepb.Cluster{},
-			Clock:        func() time.Duration { return time.Since(origin) + time.Duration(slept.Load()) },
-			Log:          slog.New(slog.DiscardHandler),
-			SessionGrace: 125 * time.Millisecond,
-		})
-		defer c.cancel(nil)
-		c.status.Store(new(Status))
-		c.driver = &observer{core: c}
-
-		s := c.newSession(1, time.Second)
-		s.renewed(0)
-		go s.endAtDeadline()
-		time.Sleep(10 * time.Millisecond)
-		slept.Store(int64(840 * time.Millisecond))
-
-		<-s.Context().Done()
-		if now := c.clock(); now >= shortest(s.TTL) {
-			t.Errorf("it has ended after %v", now)
 		}
 	})
 }

@@ -80,10 +80,7 @@ func (m *member) endCause(e state.Event) string {
 	if m.leader == nil || e.Queue != "" || e.End != state.SessionLost {
 		return ""
 	}
-	if ended := m.leader.leases.sessions[e.Session]; ended != nil {
-		return ended.why
-	}
-	return ""
+	return m.leader.leases.Cause(e.Session)
 }
 
 // recordConfiguration records the voters and learners once a change of them is complete.

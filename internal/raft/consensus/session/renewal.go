@@ -1,4 +1,4 @@
-package consensus
+package session
 
 import (
 	"context"
@@ -6,10 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"go.etcd.io/raft/v3"
-
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -17,15 +14,15 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// renewal is a request to renew a session, and its confirmation.
-type renewal struct {
+// Renewal is a request to renew a session, and its confirmation.
+type Renewal struct {
 	Session uint64
 	// Nonce is different for each request of a node. The first one of a process is random, so that
 	// a confirmation for a former process is not mistaken for one of this process.
 	Nonce uint64
 }
 
-// Flags in renewal.Session give its other bits another meaning. Releases that do not know a flag
+// Flags in Renewal.Session give its other bits another meaning. Releases that do not know a flag
 // see an unknown session, and ignore the value.
 const (
 	// ageFlag asks how long ago the session was renewed. The answer has that age in microseconds.
@@ -51,11 +48,11 @@ func (s *Session) Renew(ctx context.Context) error {
 	host := s.all.host
 	for s.ctx.Err() == nil && !s.mayRenew() {
 		if !wakeup.Sleep(ctx, timeouts.Tick) {
-			return host.failed(host.timedOut(ctx), outcome.NotDone)
+			return host.Failed(host.TimedOut(ctx), outcome.NotDone)
 		}
 	}
 
-	requested := s.all.clock()
+	requested := s.all.cfg.Clock()
 	answer, err := s.ask(ctx, s.ID)
 	if err != nil {
 		return err
@@ -63,26 +60,26 @@ func (s *Session) Renew(ctx context.Context) error {
 
 	s.renewed(requested)
 	if answer&grantFlag == 0 || mutation.Bug(mutation.LagEndsSession) {
-		s.owed.Store(host.dueIndex())
+		s.owed.Store(host.DueIndex())
 	} else if !mutation.Bug(mutation.RenewWithoutGrant) {
 		_, revision := s.all.position()
-		s.grants.add(notice{answer &^ grantFlag, s.all.clock()}, revision)
+		s.grants.Add(answer&^grantFlag, s.all.cfg.Clock(), revision)
 	}
 	return nil
 }
 
 // mayRenew reports whether this node does what others expect of the session's owner.
 func (s *Session) mayRenew() bool {
-	if s.all.host.isStuck() && !mutation.Bug(mutation.RenewWithoutApplying) {
+	if s.all.host.IsStuck() && !mutation.Bug(mutation.RenewWithoutApplying) {
 		return false
 	}
 
 	index, revision := s.all.position()
-	return index >= s.owed.Load() && s.grants.age(revision, s.all.clock()) < timeouts.Lag
+	return index >= s.owed.Load() && s.grants.Age(revision, s.all.cfg.Clock()) < timeouts.Lag
 }
 
 // position returns what this node has applied.
-func (all *sessions) position() (index, revision uint64) {
+func (all *Manager) position() (index, revision uint64) {
 	all.host.View(func(m *state.Machine) { index, revision = m.Index(), m.Revision() })
 	return index, revision
 }
@@ -90,7 +87,7 @@ func (all *sessions) position() (index, revision uint64) {
 // Refresh asks the leader about renewals through other nodes, so that Left counts them. It does not
 // renew the session. It blocks and fails as Renew does, but always with the outcome NotDone.
 func (s *Session) Refresh(ctx context.Context) error {
-	requested := s.all.clock()
+	requested := s.all.cfg.Clock()
 	answer, err := s.ask(ctx, s.ID|ageFlag)
 	if err == nil { // the leader got the question after requested (S11)
 		s.renewed(requested - time.Duration(answer&^ageFlag)*time.Microsecond)
@@ -98,7 +95,7 @@ func (s *Session) Refresh(ctx context.Context) error {
 	return err
 }
 
-// ask repeats a request until the leader answers. Both are values of renewal.Session.
+// ask repeats a request until the leader answers. Both are values of Renewal.Session.
 func (s *Session) ask(ctx context.Context, question uint64) (answer uint64, err error) {
 	nonce, answered := s.all.renewals.add()
 	defer s.all.renewals.remove(nonce)
@@ -106,17 +103,20 @@ func (s *Session) ask(ctx context.Context, question uint64) (answer uint64, err 
 	host, sent := s.all.host, false
 	backoff := retry.Backoff{Min: timeouts.RenewRetry, Max: timeouts.Retry}
 	for s.ctx.Err() == nil {
-		sent = host.sendRenewal(renewal{question, nonce}) || sent
+		sent = host.SendRenewal(Renewal{question, nonce}) || sent
 		select {
 		case answer := <-answered:
 			return answer, nil
 		case <-ctx.Done():
-			return 0, host.failed(host.timedOut(ctx), unknownIf(sent && question&ageFlag == 0))
+			if sent && question&ageFlag == 0 {
+				return 0, host.Failed(host.TimedOut(ctx), outcome.Unknown)
+			}
+			return 0, host.Failed(host.TimedOut(ctx), outcome.NotDone)
 		case <-s.ctx.Done():
 		case <-time.After(backoff.Next()):
 		}
 	}
-	return 0, host.failed(context.Cause(s.ctx), outcome.NotDone)
+	return 0, host.Failed(context.Cause(s.ctx), outcome.NotDone)
 }
 
 // pendingRenewals are this node's requests that the leader has not answered yet.
@@ -145,7 +145,7 @@ func (p *pendingRenewals) remove(nonce uint64) {
 	delete(p.answers, nonce)
 }
 
-func (p *pendingRenewals) confirm(answers []renewal) {
+func (p *pendingRenewals) confirm(answers []Renewal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, answer := range answers {
@@ -156,32 +156,5 @@ func (p *pendingRenewals) confirm(answers []renewal) {
 	}
 }
 
-// sendRenewal implements sessionHost.
-func (c *core) sendRenewal(request renewal) bool { return c.driver.requestRenewal(request) }
-
-// acceptRenewed takes the body of a frame with the leader's confirmations.
-func (c *core) acceptRenewed(body []byte) error {
-	confirmed, err := decodeValues[renewal](body)
-	c.renewals.confirm(confirmed)
-	return err
-}
-
-// requestRenewal implements driver.
-func (m *member) requestRenewal(request renewal) bool {
-	switch lead := m.knownLeader.Load(); lead {
-	case raft.None:
-		return false
-	case m.id:
-		received := m.clock()
-		m.inbox.do(func() {
-			m.ifLeading(func(l *leader) { l.renew(m.id, received, []renewal{request}) })
-		})
-		return true
-	default:
-		if p := m.peer(lead); p != nil && m.renewsBehindWrites() {
-			pipes := p.pipes.Load()
-			return pipes != nil && pipes.bulk.Send(link.KindRenew, encodeValues(request))
-		}
-		return m.send(lead, link.KindRenew, encodeValues(request))
-	}
-}
+// Confirm takes the leader's answers. It does not block.
+func (all *Manager) Confirm(answers []Renewal) { all.renewals.confirm(answers) }

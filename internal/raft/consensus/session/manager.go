@@ -1,0 +1,333 @@
+// Package session keeps sessions alive, and decides when they end (S11). [Manager] is the side of
+// the holders, on each node. [Leases] is the side of the leader.
+//
+// The deadlines of sessions are not in the log. The leader keeps them by its own clock, and confirms
+// a renewal only after a majority has confirmed that it still leads. The holder counts from when it
+// sent the renewal. Clocks run through suspend, and may be wrong by [ClockError].
+package session
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/leasectx"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// Host is what sessions need of their replica. Its methods must be safe for concurrent use. Only
+// Propose and Wait block.
+type Host interface {
+	// Propose returns the result of a command when this node has applied it.
+	Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error)
+	// View calls fn with the local state.
+	View(fn func(*state.Machine))
+	// SendRenewal returns false if there is no leader, or no connection to it.
+	SendRenewal(request Renewal) bool
+
+	// IsStuck reports whether the node has not advanced for a while, although the cluster has.
+	IsStuck() bool
+	// DueIndex returns the highest index that the node knew to be committed timeouts.Lag ago.
+	DueIndex() uint64
+	// Problem says what keeps the node from working, "" if nothing is known.
+	Problem() string
+
+	// Go runs fn in a goroutine that the replica waits for, or returns false if that is closed.
+	Go(fn func()) bool
+	// Wait blocks until ready delivers, or ctx or the replica ends.
+	Wait(ctx context.Context, ready <-chan struct{}) error
+	// Failed returns the error of a call.
+	Failed(err error, result outcome.Outcome) error
+	// TimedOut returns the cause for a call whose context has ended.
+	TimedOut(ctx context.Context) error
+}
+
+// Config describes the sessions of a node.
+type Config struct {
+	Self uint64 // the node's ID
+	// TTL is that of the node's own session. The node gives the session up Grace earlier.
+	TTL, Grace time.Duration
+	// Clock returns the time since any moment, including suspend.
+	Clock    func() time.Duration
+	Log      *slog.Logger
+	Timeline *timeline.Log // may be nil
+}
+
+// Manager has this node's own session and its handles of clients' sessions. It is safe for
+// concurrent use.
+type Manager struct {
+	ctx      context.Context
+	cfg      Config
+	host     Host
+	renewals pendingRenewals
+
+	// opening is a mutex, held while the node's own session is opened: it contains a token while
+	// unlocked.
+	opening chan struct{}
+
+	mu      sync.Mutex // guards the fields below
+	own     *Session   // the latest
+	clients map[uint64]*Session
+	leaving bool // the node opens no other session of its own
+}
+
+// NewManager returns a manager whose sessions end with ctx.
+func NewManager(ctx context.Context, cfg Config, host Host) *Manager {
+	all := &Manager{
+		ctx:      ctx,
+		cfg:      cfg,
+		host:     host,
+		renewals: newPendingRenewals(),
+		opening:  make(chan struct{}, 1),
+		clients:  make(map[uint64]*Session),
+	}
+	all.opening <- struct{}{}
+	return all
+}
+
+// current returns the node's own session unless it has ended, and whether the node is leaving.
+func (all *Manager) current(now time.Duration) (own *Session, leaving bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.own == nil || all.own.ctx.Err() != nil {
+		return nil, all.leaving
+	}
+	if int64(now) >= all.own.until.Load() { // the machine was suspended, or the process
+		all.own.cancel(outcome.ErrSessionEnded)
+		return nil, all.leaving
+	}
+	return all.own, all.leaving
+}
+
+// Ended ends the handles of sessions that the cluster has ended.
+func (all *Manager) Ended(ended []uint64) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, id := range ended {
+		if all.own != nil && all.own.ID == id {
+			all.own.cancel(outcome.ErrSessionEnded)
+		}
+		if c := all.clients[id]; c != nil {
+			c.cancel(outcome.ErrSessionEnded)
+			delete(all.clients, id)
+		}
+	}
+}
+
+// EndMissing ends the handles of sessions that m does not have.
+func (all *Manager) EndMissing(m *state.Machine) {
+	all.mu.Lock()
+	var missing []uint64
+	if all.own != nil {
+		missing = append(missing, all.own.ID)
+	}
+	for id := range all.clients {
+		missing = append(missing, id)
+	}
+	all.mu.Unlock()
+	all.Ended(slices.DeleteFunc(missing, func(id uint64) bool { _, ok := m.Session(id); return ok }))
+}
+
+func (all *Manager) hasSession(id uint64) (ok bool) {
+	all.host.View(func(m *state.Machine) { _, ok = m.Session(id) })
+	return ok
+}
+
+// Session returns this node's session and opens it if there is none. It blocks until then, or until
+// ctx or the replica ends. The errors are those of Propose, outcome.ErrClosed after EndSession, and
+// outcome.ErrSessionEnded if the new one has already ended.
+func (all *Manager) Session(ctx context.Context) (*Session, error) {
+	if s, _ := all.current(all.cfg.Clock()); s != nil {
+		return s, nil
+	}
+	if err := all.host.Wait(ctx, all.opening); err != nil {
+		return nil, err
+	}
+	defer func() { all.opening <- struct{}{} }()
+	s, leaving := all.current(all.cfg.Clock())
+	if s != nil {
+		return s, nil
+	}
+
+	if leaving {
+		return nil, all.host.Failed(outcome.ErrClosed, outcome.NotDone)
+	}
+	if err := all.waitFormerSession(ctx); err != nil {
+		return nil, err
+	}
+	return all.openSession(ctx)
+}
+
+// openSession opens a session for this node and keeps it renewed. The caller holds
+// Manager.opening.
+func (all *Manager) openSession(ctx context.Context) (*Session, error) {
+	requested := all.cfg.Clock()
+	id, err := all.proposeSession(ctx, "", all.cfg.TTL)
+	if err != nil {
+		return nil, err
+	}
+
+	s := all.newSession(id, all.cfg.TTL)
+	s.holder = leasectx.New(s.ctx, s.expire)
+	if s.renewed(requested); s.Left() < s.TTL/2 {
+		// The command has waited, and the leader counts only from its commit. Nothing is held yet.
+		renewing, cancel := context.WithTimeout(ctx, s.TTL)
+		_ = s.Renew(renewing) // the deadline decides
+		cancel()
+	}
+
+	all.mu.Lock()
+	all.own = s
+	all.mu.Unlock()
+	if !all.host.Go(func() { all.keepSession(s) }) {
+		return nil, all.host.Failed(outcome.ErrClosed, outcome.NotDone)
+	}
+
+	if !all.hasSession(id) { // it ended before the handle existed
+		s.cancel(outcome.ErrSessionEnded)
+	}
+	if current, _ := all.current(all.cfg.Clock()); current == nil {
+		return nil, all.host.Failed(fmt.Errorf("%w: it took too long to open it", outcome.ErrSessionEnded), outcome.NotDone)
+	}
+	return s, nil
+}
+
+// EndSession ends this node's session before the node shuts down, and blocks as Propose does. No
+// other session begins after it. It returns the errors of Propose; after an error the session times
+// out.
+func (all *Manager) EndSession(ctx context.Context) error {
+	all.mu.Lock()
+	all.leaving = true
+	all.mu.Unlock()
+	if err := all.host.Wait(ctx, all.opening); err != nil {
+		return err
+	}
+	all.opening <- struct{}{}
+	if s, _ := all.current(all.cfg.Clock()); s != nil {
+		return s.End(ctx)
+	}
+	return all.waitFormerSession(ctx)
+}
+
+// waitFormerSession blocks until the cluster has ended the node's last session, if there was one.
+func (all *Manager) waitFormerSession(ctx context.Context) error {
+	all.mu.Lock()
+	former := all.own
+	all.mu.Unlock()
+	if former == nil {
+		return nil
+	}
+	return all.host.Wait(ctx, former.ended)
+}
+
+// proposeSession opens a session and returns its ID.
+func (all *Manager) proposeSession(ctx context.Context, client string, ttl time.Duration) (uint64, error) {
+	result, err := all.host.Propose(ctx, &statepb.Command{Op: &statepb.Command_OpenSession{OpenSession: &statepb.OpenSession{
+		Member: all.cfg.Self, Client: client, TtlMs: uint64(max(ttl, 0) / time.Millisecond),
+	}}})
+	if err != nil {
+		return 0, err
+	}
+	switch result.GetCode() {
+	case statepb.Result_OK:
+		return result.GetRevision(), nil
+	case statepb.Result_TOO_MANY_SESSIONS, statepb.Result_QUOTA:
+		err = fmt.Errorf("%w: the cluster opens no more sessions: %s", outcome.ErrOverloaded, result.GetDetail())
+	case statepb.Result_INVALID:
+		err = fmt.Errorf("%w: %s", outcome.ErrInvalid, result.GetDetail())
+	case statepb.Result_TOO_LARGE:
+		err = fmt.Errorf("%w: %s", outcome.ErrTooLarge, result.GetDetail())
+	default:
+		err = fmt.Errorf("the cluster refuses to open a session: %v %s", result.GetCode(), result.GetDetail())
+	}
+	return 0, all.host.Failed(err, outcome.NotDone)
+}
+
+// keepSession renews the node's own session until it ends. If it was lost, the node then ends it in
+// the cluster too, so that locks and ephemeral keys need not wait for the time-out, which each new
+// leader restarts.
+func (all *Manager) keepSession(s *Session) {
+	defer close(s.ended)
+	all.host.Go(s.endAtDeadline)
+	var pending atomic.Int32
+	for s.ctx.Err() == nil {
+		pending.Add(1)
+		all.host.Go(func() {
+			defer pending.Add(-1)
+			_ = s.Renew(s.ctx) // fails only when the session ends
+		})
+		interval := s.TTL / 5
+		if pending.Load() > 1 { // a confirmation is overdue
+			interval /= 4
+		}
+		wakeup.Sleep(s.ctx, interval)
+	}
+
+	// Users of the session need the grace period to stop, as before a time-out (S11).
+	for all.hasSession(s.ID) && wakeup.Sleep(all.ctx, all.cfg.Grace) {
+		if all.hasSession(s.ID) {
+			_ = s.End(all.ctx) // repeated until it succeeds
+		}
+	}
+}
+
+// ClientSession returns the session of a remote client, which is a program that uses the cluster
+// through a node. If the client has no session it opens one. Another node finds the same session if
+// the client moves there.
+//
+// Only the client renews it, with [Session.Renew]. A session that existed already keeps its TTL and
+// the time since its last renewal. ClientSession blocks as Propose does, but not for a session that
+// this node's state has; since that may lag behind, the Context of the session may end soon.
+//
+// Errors are those of Propose, outcome.ErrOverloaded if the cluster has too many sessions,
+// outcome.ErrSessionEnded if it ended before it could be used, and others for an invalid client ID
+// or TTL.
+func (all *Manager) ClientSession(ctx context.Context, client string, ttl time.Duration) (*Session, error) {
+	if client == "" {
+		return nil, all.host.Failed(fmt.Errorf("%w: a remote client needs an ID", outcome.ErrInvalid), outcome.NotDone)
+	}
+	var found state.Session
+	var ok bool
+	all.host.View(func(m *state.Machine) { found, ok = m.ClientSession(client) })
+	if !ok {
+		id, err := all.proposeSession(ctx, client, ttl)
+		if err != nil {
+			return nil, err
+		}
+		all.host.View(func(m *state.Machine) { found, ok = m.Session(id) })
+	}
+
+	if ok {
+		s := all.clientHandle(found)
+		if !all.hasSession(s.ID) { // it ended before the handle existed
+			all.Ended([]uint64{s.ID})
+		}
+		if s.ctx.Err() == nil {
+			return s, nil
+		}
+	}
+
+	if all.ctx.Err() != nil {
+		return nil, all.host.Failed(context.Cause(all.ctx), outcome.NotDone)
+	}
+	return nil, all.host.Failed(outcome.ErrSessionEnded, outcome.NotDone)
+}
+
+func (all *Manager) clientHandle(found state.Session) *Session {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	s := all.clients[found.ID]
+	if s == nil || s.ctx.Err() != nil { // End failed, and the client still has the session
+		s = all.newSession(found.ID, time.Duration(found.TTL)*time.Millisecond)
+		all.clients[found.ID] = s
+	}
+	return s
+}

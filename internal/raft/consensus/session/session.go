@@ -1,0 +1,125 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/backlog"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// Session is a lease in the cluster: locks and ephemeral keys that belong to it stay until it ends.
+// Its methods are safe for concurrent use.
+//
+// The node renews its own session ([Manager.Session]) and learns that it has ended before the
+// cluster acts on it (S11). A remote client renews its session itself ([Manager.ClientSession]).
+type Session struct {
+	// ID is the revision at which the session was opened.
+	ID  uint64
+	TTL time.Duration
+
+	all    *Manager
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	holder context.Context // ctx; for the node's own session, it looks at the clock
+
+	// For the node's own session: until is the holder's deadline by the replica's clock, and ended
+	// is closed when the cluster has ended the session too.
+	until atomic.Int64
+	ended chan struct{}
+
+	// grants has the revisions of grants and revocations that leaders have reported. Those up to
+	// release 0.5.0 report none: then owed is the index that the next renewal waits for.
+	grants backlog.Backlog
+	owed   atomic.Uint64
+}
+
+func (all *Manager) newSession(id uint64, ttl time.Duration) *Session {
+	s := &Session{ID: id, TTL: ttl, all: all, ended: make(chan struct{})}
+	s.ctx, s.cancel = context.WithCancelCause(all.ctx)
+	s.holder = s.ctx
+	return s
+}
+
+// Context ends with outcome.ErrSessionEnded as its cause as soon as the node's own session may have
+// ended, and with outcome.ErrClosed when the replica is closed. Its Err and Done look at the clock.
+//
+// The context of a client's session ends when this node has applied its end, or after
+// [Session.End]: other nodes may renew it, so its end is not this node's decision. Holders use
+// [Session.Left].
+func (s *Session) Context() context.Context { return s.holder }
+
+// renewed moves the holder's deadline after a renewal that was requested at the given time (S11).
+func (s *Session) renewed(requested time.Duration) {
+	until := int64(requested + Shortest(s.TTL) - s.all.cfg.Grace)
+	for before := s.until.Load(); before < until && !s.until.CompareAndSwap(before, until); {
+		before = s.until.Load()
+	}
+}
+
+// Left returns how long the cluster keeps the session at least, unless it is ended on purpose. It
+// counts the calls of Renew and Refresh on this node, and is not positive before the first one.
+func (s *Session) Left() time.Duration {
+	now := s.all.cfg.Clock() // first; see untilDeadline
+	until := time.Duration(s.until.Load())
+	if until == 0 {
+		return 0
+	}
+	return until + s.all.cfg.Grace - now
+}
+
+// maxSleep returns the longest time between two looks at the clock. Timers do not run while the
+// machine is suspended, so it is less than the grace.
+func (s *Session) maxSleep() time.Duration {
+	return min(max(s.all.cfg.Grace/2, time.Millisecond), 250*time.Millisecond)
+}
+
+// untilDeadline returns the time until the holder's deadline. It reads the clock first: a goroutine
+// that loses its CPU in between must not compare an old deadline with a new time.
+func (s *Session) untilDeadline() time.Duration {
+	now := s.all.cfg.Clock()
+	return time.Duration(s.until.Load()) - now
+}
+
+// errNotRenewed is in the cause of a session that has reached the holder's deadline.
+var errNotRenewed = fmt.Errorf("%w: it was not renewed through this node", outcome.ErrSessionEnded)
+
+// expire ends the node's own session if it was not renewed in time.
+func (s *Session) expire() {
+	if s.untilDeadline() <= 0 {
+		s.cancel(fmt.Errorf("%w within %v", errNotRenewed, s.TTL))
+	}
+}
+
+// endAtDeadline calls expire for holders that only wait, and reports a session that has expired.
+func (s *Session) endAtDeadline() {
+	for s.expire(); s.ctx.Err() == nil; s.expire() {
+		wakeup.Sleep(s.ctx, min(s.untilDeadline(), s.maxSleep()))
+	}
+	if !errors.Is(context.Cause(s.ctx), errNotRenewed) {
+		return
+	}
+
+	cause := cmp.Or(s.all.host.Problem(), fmt.Sprintf("no leader has renewed it within %v", s.TTL))
+	s.all.cfg.Log.Warn("session was not renewed in time", "session", s.ID, "cause", cause)
+	s.all.cfg.Timeline.Add(timeline.Event{
+		Kind:  timeline.Session,
+		Text:  "it has given up its session, with its locks",
+		Cause: cause,
+	})
+}
+
+// End ends the session: first its Context, then what belongs to it. It blocks as Propose does and
+// returns its errors. After an error the session times out. Ending a session twice is no error.
+func (s *Session) End(ctx context.Context) error {
+	s.cancel(outcome.ErrSessionEnded)
+	_, err := s.all.host.Propose(ctx, &statepb.Command{Op: &statepb.Command_EndSession{EndSession: &statepb.EndSession{Session: s.ID}}})
+	return err
+}
