@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -53,6 +54,7 @@ type attachment struct {
 	pinged    atomic.Bool // since the last tick
 	heard     uint64      // the tick of its last frame
 	verifying bool
+	verified  uint64 // the tick at which that last began
 	detached  uint64 // the tick at which conn ended
 	closed    bool   // by the other side
 }
@@ -170,7 +172,7 @@ func (s *servedObservers) attach(d *duplex, id uint64, hello link.Hello) *attach
 	if a == nil {
 		a = &attachment{addr: hello.Addr.String()}
 		a.Member = &statepb.Member{RaftId: id, Name: hello.Name}
-		a.contact.incarnation, a.feature = hello.Incarnation, hello.Feature
+		a.contact.Incarnation, a.feature = hello.Incarnation, hello.Feature
 		s.attached[id] = a
 	}
 
@@ -178,8 +180,8 @@ func (s *servedObservers) attach(d *duplex, id uint64, hello link.Hello) *attach
 		a.conn.fail(errHungUp)
 	}
 
-	a.conn, a.closed, a.heard, a.contact.connected = d, false, s.tick, true
-	s.member.detector.heardOf(id, hello.Incarnation)
+	a.conn, a.closed, a.heard, a.contact.Connected = d, false, s.tick, true
+	s.member.detector.HeardOf(id, hello.Incarnation)
 	s.verifyAddr(a)
 	d.send(link.KindView, s.encodeView())
 	return a
@@ -190,33 +192,30 @@ func (s *servedObservers) detach(a *attachment, d *duplex, err error) {
 		return
 	}
 
-	a.conn, a.detached, a.contact.connected = nil, s.tick, false
+	a.conn, a.detached, a.contact.Connected = nil, s.tick, false
 	a.closed = !errors.Is(err, errHungUp) && !link.TimedOut(err)
 	if a.closed {
-		s.member.detector.connectionLost(a.GetRaftId(), err)
+		s.member.connectionLost(a.GetRaftId(), err)
 	}
 }
 
 // verifyAddr dials an observer, unless that has succeeded before. A refusal proves something only
 // at an address where the same process has answered (S12).
 func (s *servedObservers) verifyAddr(a *attachment) {
-	if a.verifying || a.contact.addr != "" {
+	if a.verifying || a.contact.Addr != "" {
 		return
 	}
 
-	a.verifying, a.contact.probed = true, s.tick
-	s.wg.Go(func() {
-		incarnation, _ := s.member.detector.dialIncarnation(&a.peer, a.addr)
-		s.inbox.do(func() {
-			a.verifying = false
-			if incarnation == 0 || incarnation != a.contact.incarnation {
-				return
-			}
-			a.contact.addr = a.addr
-			if a.closed {
-				s.member.detector.connectionLost(a.GetRaftId(), nil)
-			}
-		})
+	a.verifying, a.verified = true, s.tick
+	crashHost{s.member}.Probe(a.GetRaftId(), a.addr, func(answer crash.Answer) {
+		a.verifying = false
+		if answer.Incarnation == 0 || answer.Incarnation != a.contact.Incarnation {
+			return
+		}
+		a.contact.Addr = a.addr
+		if a.closed {
+			s.member.connectionLost(a.GetRaftId(), nil)
+		}
 	})
 }
 
@@ -243,7 +242,7 @@ func (s *servedObservers) encodeView() []byte {
 	for _, id := range slices.Compact(ids) {
 		voter := viewVoter{ID: id, Name: s.name(id)}
 		if p := s.member.peer(id); p != nil {
-			voter.Addr = p.contact.addr
+			voter.Addr = p.contact.Addr
 		}
 		v.Voters = append(v.Voters, voter)
 	}
@@ -277,24 +276,21 @@ func (s *servedObservers) checkObservers() {
 			a.heard = s.tick
 		}
 
-		switch c := &a.contact; {
+		switch {
 		case a.conn != nil:
-			if c.addr == "" && s.tick-c.probed >= verifyTicks {
+			if a.contact.Addr == "" && s.tick-a.verified >= verifyTicks {
 				s.verifyAddr(a)
 			}
 		case s.machine.ProposerOf(id) == 0 || !s.votes(s.id):
 			s.forgetObserver(id)
-		case c.probing || !s.machine.HasSession(id):
-		case c.lost && s.tick-c.probed >= retryTicks,
-			c.answered && (s.tick-a.detached < timeouts.ElectionTicks || s.tick-c.probed >= retryTicks):
-			// Reports expire; and a process that answered may have been about to end.
-			s.member.detector.probe(id)
+		case s.machine.HasSession(id):
+			s.member.detector.Follow(id, a.detached)
 		}
 	}
 }
 
 func (s *servedObservers) forgetObserver(id uint64) {
-	if a, reported := s.attached[id], s.reported; a.contact.reported != 0 {
+	if a, reported := s.attached[id], s.reported; a.contact.IsReported() {
 		s.reported = append(slices.Delete(reported, 0, max(0, len(reported)+1-keptReports)), a)
 	}
 	delete(s.attached, id)
@@ -312,7 +308,7 @@ func (l *leader) removeGoneObservers() {
 	for _, o := range l.machine.Observers() {
 		heard, crashed := l.ledSince, false
 		if a := l.member.served.attached[o.GetId()]; a != nil {
-			heard, crashed = max(heard, a.heard), a.contact.lost && a.contact.reported != 0
+			heard, crashed = max(heard, a.heard), a.contact.IsLost() && a.contact.IsReported()
 		}
 		if (crashed || l.tick-heard >= timeouts.Ticks(timeouts.ObserverGone)) && !l.machine.HasSession(o.GetId()) {
 			gone = append(gone, o.GetId())

@@ -48,7 +48,7 @@ func (l *testLeader) crashCommand(line string) (err error) {
 		l.connect(incarnation)
 	case "heard-of":
 		_, err = fmt.Sscan(arg, &incarnation)
-		inLoop(l.t, l.member, func() { l.detector.heardOf(2, incarnation) })
+		inLoop(l.t, l.member, func() { l.detector.HeardOf(2, incarnation) })
 	case "report":
 		_, err = fmt.Sscanf(arg, "voter=%d incarnation=%d", &voter, &incarnation)
 		l.reportCrash(voter, incarnation)
@@ -58,10 +58,10 @@ func (l *testLeader) crashCommand(line string) (err error) {
 		l.disconnect(syscall.ETIMEDOUT)
 	case "no-answer": // its connection is closed, and new ones are not answered
 		l.setDialError(context.DeadlineExceeded)
-		inLoop(l.t, l.member, func() { l.detector.disconnected(2, io.EOF) })
+		inLoop(l.t, l.member, func() { l.disconnected(2, io.EOF) })
 	case "refuse": // new connections are refused, and the present one, if any, stays
 		l.setDialError(errConnRefused)
-		inLoop(l.t, l.member, func() { l.detector.connectionLost(2, io.EOF) })
+		inLoop(l.t, l.member, func() { l.connectionLost(2, io.EOF) })
 	case "new-term":
 		l.depose()
 		l.elect()

@@ -48,7 +48,7 @@ func (s *links) probe(p *peer) {
 	}
 
 	l.probing, l.competed = true, false
-	addr, timeout := p.contact.addr, timeouts.LargeProbe+5*max(s.timing.response, p.response)
+	addr, timeout := p.contact.Addr, timeouts.LargeProbe+5*max(s.timing.response, p.response)
 	s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, timeout)
 		defer cancel()

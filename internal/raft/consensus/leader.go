@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/raft/consensus/backlog"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
@@ -51,7 +52,7 @@ type leader struct {
 	reach    int // the voters that it reached at the last tick
 	leases   session.Leases
 	deferred []renewals // until the next tick
-	crashes  crashReports
+	crashes  crash.Reports
 
 	followers     map[uint64]*follower // by Raft ID
 	feeds         map[uint64]*feed     // by the observer's ID
@@ -94,7 +95,7 @@ func newLeader(m *member) *leader {
 		store:        m.store,
 		links:        &m.links,
 		leases:       session.Leases{Grace: m.cfg.SessionGrace},
-		crashes:      make(crashReports),
+		crashes:      make(crash.Reports),
 		followers:    make(map[uint64]*follower),
 		feeds:        make(map[uint64]*feed),
 		pending:      []string{"a majority must confirm the new leader, and the changes of the voters that are under way"},
@@ -151,7 +152,7 @@ func (l *leader) forget(id uint64) {
 
 func (l *leader) onTick() {
 	l.refused = false
-	l.forgetCrashReports()
+	l.crashes.Expire(l.tick)
 	l.renewDeferred()
 	l.expireSessions()
 	l.judge()
@@ -213,7 +214,7 @@ func (l *leader) judge() {
 		}
 
 		f.Judgement, f.match = verdict.Judge(f.Judgement, e), p.Match
-		f.history.Observe(e.Now, f.Verdict >= verdict.Lags && !l.member.settling.isStopping(f.peer), f.contact.incarnation)
+		f.history.Observe(e.Now, f.Verdict >= verdict.Lags && !l.member.settling.isStopping(f.peer), f.contact.Incarnation)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtest/memdisk"
@@ -129,13 +130,13 @@ func (l *testLeader) openSession(incarnation uint64) (id uint64) {
 
 // connect reports a connection to member 2, in the given incarnation.
 func (l *testLeader) connect(incarnation uint64) {
-	inLoop(l.t, l.member, func() { l.detector.connected(2, "10.0.0.2:7000", incarnation) })
+	inLoop(l.t, l.member, func() { l.connected(2, "10.0.0.2:7000", incarnation) })
 }
 
 // disconnect reports the end of that connection. Afterwards member 2 refuses connections.
 func (l *testLeader) disconnect(err error) {
 	l.setDialError(errConnRefused)
-	inLoop(l.t, l.member, func() { l.detector.disconnected(2, err) })
+	inLoop(l.t, l.member, func() { l.disconnected(2, err) })
 	synctest.Wait()
 }
 
@@ -152,5 +153,5 @@ func (l *testLeader) stayLeader(d time.Duration) {
 
 // reportCrash reports that an incarnation of member 2 has crashed.
 func (l *testLeader) reportCrash(voter, incarnation uint64) {
-	inLoop(l.t, l.member, func() { l.leader.crashReported(voter, crashReport{2, incarnation}) })
+	inLoop(l.t, l.member, func() { l.leader.crashReported(voter, crash.Report{Member: 2, Incarnation: incarnation}) })
 }

@@ -85,7 +85,9 @@ type peerLink struct {
 }
 
 // sendsReports reports whether the member's process is known to be of a release that sends them.
-func (p *peer) sendsReports() bool { return p.link.incarnation != 0 && p.link.incarnation == p.newest }
+func (p *peer) sendsReports() bool {
+	return p.link.incarnation != 0 && p.link.incarnation == p.contact.Newest
+}
 
 // patience returns how long a member may be silent.
 func (s *links) patience() time.Duration {
@@ -106,7 +108,7 @@ func (s *links) evidence(p *peer) verdict.Evidence {
 	deaf := s.hasFreshReport(p) && p.link.unlinked > 1 && !p.link.report.Blocked
 	return verdict.Evidence{
 		Now:       s.now,
-		Connected: p.contact.connected && !deaf,
+		Connected: p.contact.Connected && !deaf,
 		Silence:   s.silence(p),
 		Patience:  s.patience() + p.response,
 		Blocked:   p.link.blocked,
@@ -240,7 +242,7 @@ func (s *links) sendReport(to *peer) {
 // takeReport takes the report of a member.
 func (s *links) takeReport(p *peer, r report) {
 	isNew := !p.sendsReports() || !s.hears(p)
-	p.link.record(r, p.newest, s.now)
+	p.link.record(r, p.contact.Newest, s.now)
 	switch {
 	case !s.host.votes(s.id):
 	case r.Reach == 0: // it takes itself for a learner, and needs an answer to know of the link

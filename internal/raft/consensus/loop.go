@@ -106,9 +106,7 @@ func (m *member) onTick() {
 	if m.lead != m.id { // what a leader has put into its log needs no repetition
 		m.proposals.RetryOverdue(m.tick)
 	}
-	if m.lead != raft.None {
-		m.detector.probeLost(false)
-	}
+	m.repeatCrashReports()
 
 	m.checkWrites(m.checkCommits())
 	m.checkLinks()
@@ -253,7 +251,7 @@ func (m *member) followLeader(rd raft.Ready) {
 		m.log.Info("leader", "term", term, "leader", m.name(lead), "self", lead == m.id)
 		m.recordLeader()
 		m.campaign.stop()
-		m.detector.probeLost(true)
+		m.probeLost()
 		m.inbox.wake()
 	}
 	m.publish()

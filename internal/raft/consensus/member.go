@@ -14,6 +14,7 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -59,7 +60,7 @@ type member struct {
 
 	timing     timing
 	campaign   campaign
-	detector   crashDetector
+	detector   crash.Detector
 	links      links
 	moves      moveBudget
 	settling   settling
@@ -107,7 +108,7 @@ func newMember(c *core) *member {
 	m := &member{core: c, batches: make(chan *store.Batch, 1), withheld: make(map[uint64]*pb.Message)}
 	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, timeouts.Election)
 	m.transfers = newTransfers(m)
-	m.detector = crashDetector{core: c, member: m}
+	m.detector = crash.NewDetector(crashHost{m})
 	m.links = links{scope: c.scope, host: m, inbox: c.inbox, timing: &m.timing, stranded: make(map[uint64]complaint)}
 	m.settling = settling{core: c, member: m}
 	m.served = servedObservers{core: c, member: m, attached: make(map[uint64]*attachment)}

@@ -55,7 +55,7 @@ func (m *member) memberStatus() (all []MemberStatus) {
 			s.Connected, s.FeatureLevel = true, state.Feature
 		} else {
 			s.Connected = m.links.isUp(p)
-			if p.contact.connected {
+			if p.contact.Connected {
 				s.FeatureLevel = max(p.feature, 1)
 			}
 			if t := p.transfer; t != nil {

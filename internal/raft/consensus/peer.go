@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -22,11 +23,10 @@ type peer struct {
 	used   uint64                // the tick at which they were needed last
 	urgent atomic.Bool           // see markUrgent
 
-	// bulkIncarnation is the one that the bulk pipe was connected to last, newest the highest that
-	// this node has heard of.
-	bulkIncarnation, newest uint64
-	contact                 contact
-	link                    peerLink
+	// bulkIncarnation is the one that the bulk pipe was connected to last.
+	bulkIncarnation uint64
+	contact         crash.Contact
+	link            peerLink
 
 	// feature is the feature level in its last handshake, 0 for release 0.3.0.
 	feature uint64

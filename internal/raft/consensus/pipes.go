@@ -57,9 +57,9 @@ func (m *member) connect(to *peer) *pipes {
 	id, p := to.GetRaftId(), &pipes{}
 	p.fast = m.newPipe(to, p, func(addr string, other link.Identity) {
 		to.feature, to.greeted = other.Feature, true
-		m.detector.connected(id, addr, other.Incarnation)
+		m.connected(id, addr, other.Incarnation)
 		m.settling.sendStops(id)
-	}, func(err error) { m.detector.disconnected(id, err) })
+	}, func(err error) { m.disconnected(id, err) })
 	p.bulk = m.newPipe(to, p, func(_ string, other link.Identity) {
 		to.bulkIncarnation = other.Incarnation
 		m.ifLeading(func(l *leader) { l.allowResend(id) })
@@ -75,7 +75,7 @@ func (m *member) connect(to *peer) *pipes {
 // disconnect closes the pipes to a member. That says nothing about its process.
 func (m *member) disconnect(other *peer) {
 	if p := other.pipes.Swap(nil); p != nil {
-		other.contact.addr, other.contact.connected, other.contact.lost, other.contact.answered = "", false, false, false
+		other.contact.HangUp()
 		m.wg.Go(p.close)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -51,7 +52,7 @@ func (m *member) receive(conn net.Conn, hello link.Hello) {
 			p.feature, p.greeted = hello.Feature, true
 			m.nudge(from)
 			m.connect(p)
-			m.detector.heardOf(from, hello.Incarnation)
+			m.detector.HeardOf(from, hello.Incarnation)
 		}
 	})
 
@@ -73,7 +74,7 @@ func (m *member) receive(conn net.Conn, hello link.Hello) {
 		}
 		switch {
 		case err != nil:
-			m.inbox.do(func() { m.detector.connectionLost(from, err) })
+			m.inbox.do(func() { m.connectionLost(from, err) })
 			return
 		case frames.More(): // at least a part of another frame
 			m.inbox.wake()
@@ -149,7 +150,7 @@ func (m *member) accept(kind link.Kind, body []byte, from uint64) error {
 		return m.acceptObstacle(body)
 
 	case link.KindCrashed:
-		reports, err := decodeValues[crashReport](body)
+		reports, err := decodeValues[crash.Report](body)
 		if err != nil {
 			return err
 		}

@@ -44,7 +44,7 @@ type settling struct {
 // isStopping reports whether a member has announced an orderly stop and has not started again.
 func (s *settling) isStopping(p *peer) bool {
 	stopped, ok := s.stops[p.GetRaftId()]
-	return ok && (p.contact.incarnation == stopped || p.contact.incarnation == 0)
+	return ok && (p.contact.Incarnation == stopped || p.contact.Incarnation == 0)
 }
 
 func (s *settling) addStops(stops ...stop) {
@@ -137,7 +137,7 @@ func (s *settling) askRole() bool {
 		return s.member.leader.isSettled(s.id)
 	case other == nil:
 		return s.stopping && !s.reachesMajority()
-	case other.contact.connected && other.feature == 0: // release 0.3.0 does not answer
+	case other.contact.Connected && other.feature == 0: // release 0.3.0 does not answer
 		return s.stopping || !s.awaitsVote()
 	}
 	return false
@@ -147,7 +147,7 @@ func (s *settling) askRole() bool {
 func (s *settling) reachesMajority() bool {
 	voters, reached := s.conf.GetVoters(), 0
 	for _, id := range voters {
-		if p := s.member.peer(id); id == s.id || p != nil && p.contact.connected {
+		if p := s.member.peer(id); id == s.id || p != nil && p.contact.Connected {
 			reached++
 		}
 	}

@@ -72,8 +72,8 @@ func (s *transfers) sendSnapshot(msg *pb.Message) {
 		t.copied = s.copyState()
 		t.index, msg.Snapshot = s.applied, newSnapshot(s.applied, t.copied.Term(), confState(t.copied.Cluster()))
 	}
-	if to.contact.connected {
-		t.connectedAt = to.contact.addr
+	if to.contact.Connected {
+		t.connectedAt = to.contact.Addr
 	}
 	to.transfer = t
 	failures, waits := to.snapshotFailures, s.member.isPaced(to.GetRaftId())

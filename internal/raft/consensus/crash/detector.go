@@ -1,0 +1,197 @@
+// Package crash finds out that the process of another node has died.
+//
+// The kernel of a host closes the connections of a process that has died, and refuses new ones at
+// its port. A node that shuts down ends its session before it closes its port. So a node that was
+// connected to an incarnation of another one, and is refused afterwards at the very same address,
+// knows that this incarnation holds nothing any more (S12).
+//
+// A single voter may have been refused by a firewall. The leader ends the sessions of a node only
+// if itself and a majority of the voters have seen both, in its term and recently, and none has
+// heard of the node since. Sessions of remote clients are never ended like that: the client is
+// another process.
+//
+// If a firewall answers in the name of live nodes, all of that proves nothing. It shows when a
+// voter later reaches the incarnation that it has reported as crashed: the voter records in the log
+// that refusals are forged here, and from then on sessions in this cluster end by time-out only.
+//
+// Its types are not safe for concurrent use, and their methods do not block.
+package crash
+
+import (
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/raft/state"
+)
+
+// Contact is what this node knows about the process of another node. The zero value knows nothing.
+type Contact struct {
+	// Addr is where the last connection to it ended, Incarnation the one that answered there.
+	Addr        string
+	Incarnation uint64
+	Connected   bool
+	// Newest is the highest incarnation that this node has heard of.
+	Newest uint64
+
+	// lost: the connection was closed, and this node has not heard of the incarnation since.
+	lost bool
+	// answered: the connection was closed, and a probe has reached the same incarnation since. It
+	// may be shutting down, and refuse connections a moment later.
+	answered bool
+	// reported is the incarnation that this node has reported as crashed, 0 if there is none.
+	reported uint64
+
+	probing, probeAgain bool
+	probed              uint64 // tick of the last probe
+}
+
+// IsLost reports whether the connection was closed, and the process was not heard of since.
+func (c *Contact) IsLost() bool { return c.lost }
+
+// IsReported reports whether this node has reported a crash that no probe has refuted.
+func (c *Contact) IsReported() bool { return c.reported != 0 }
+
+// HangUp records that this node has closed the connection itself, which proves nothing.
+func (c *Contact) HangUp() { c.Addr, c.Connected, c.lost, c.answered = "", false, false, false }
+
+// Host is the member for which a Detector works. IDs are those of members or observers.
+type Host interface {
+	// Contact returns nil for a node that is unknown or has left.
+	Contact(id uint64) *Contact
+	// Tick returns the time in units of timeouts.Tick.
+	Tick() uint64
+	// Probe runs [Probe] for an address in the background, and calls done where the Detector may be
+	// used.
+	Probe(id uint64, addr string, done func(Answer))
+
+	// Alive says that a node has proved to be alive, Restarted that it has a newer incarnation, and
+	// Refuses that it refuses connections, which alone ends no session.
+	Alive(id uint64)
+	Restarted(id, incarnation uint64)
+	Refuses(id uint64)
+	// Report passes a crash to the leader. It returns false if refusals prove nothing here.
+	Report(Report) bool
+	// Refuted says that a process which this node has reported is alive.
+	Refuted(id uint64)
+}
+
+// Detector follows a member's connections to other nodes, and probes those that it has lost. Its
+// state is in their contacts, which must exist.
+type Detector struct{ host Host }
+
+// NewDetector returns a detector for a member.
+func NewDetector(host Host) Detector { return Detector{host} }
+
+// Connected records a new connection to a node.
+func (d Detector) Connected(id uint64, addr string, incarnation uint64) {
+	c := d.host.Contact(id)
+	c.Addr, c.Incarnation, c.Connected = addr, incarnation, true
+	d.HeardOf(id, incarnation)
+}
+
+// Refused records that a node to which there was no connection has refused one.
+func (d Detector) Refused(id uint64) {
+	if d.host.Refuses(id); d.host.Contact(id).answered {
+		d.Probe(id)
+	}
+}
+
+// Lost records the end of a connection to a node, or of one from it. A time-out is no evidence of a
+// crash: the host may have left the address, and another one may refuse connections there.
+func (d Detector) Lost(id uint64, err error) {
+	if c := d.host.Contact(id); !c.Connected && c.Addr != "" && !link.TimedOut(err) {
+		c.lost = true
+	}
+	d.Probe(id)
+}
+
+// HeardOf records that a node has proved to be alive. That refutes crash reports: the node lives, or
+// it has restarted and will register. A newer incarnation proves that the old one has ended.
+func (d Detector) HeardOf(id, incarnation uint64) {
+	c := d.host.Contact(id)
+	c.lost, c.answered = false, false
+	d.host.Alive(id)
+	if c.reported != 0 && c.reported == incarnation {
+		d.Probe(id) // the proof may be older than the report
+	}
+
+	before := c.Newest
+	c.Newest = max(before, incarnation)
+	if before != 0 && incarnation > before {
+		d.host.Restarted(id, incarnation)
+	}
+}
+
+// Repeat probes a lost node unless it was probed recently, because reports expire.
+func (d Detector) Repeat(id uint64) {
+	if c := d.host.Contact(id); c.lost && d.isDue(c) {
+		d.Probe(id)
+	}
+}
+
+// Follow is Repeat for a node that this one does not dial, and whose connection ended at the given
+// tick. It also probes a process that has answered since, which may have been about to end.
+func (d Detector) Follow(id, ended uint64) {
+	c := d.host.Contact(id)
+	recent := d.host.Tick()-ended < timeouts.ElectionTicks
+	if !c.probing && (c.lost && d.isDue(c) || c.answered && (recent || d.isDue(c))) {
+		d.Probe(id)
+	}
+}
+
+func (d Detector) isDue(c *Contact) bool {
+	return d.host.Tick()-c.probed >= timeouts.Ticks(timeouts.Retry)
+}
+
+// Probe dials the address of a node's last connection. During a probe another call starts one more
+// after it.
+func (d Detector) Probe(id uint64) {
+	c := d.host.Contact(id)
+	if c.probing {
+		c.probeAgain = true
+		return
+	}
+
+	c.probing, c.probeAgain, c.probed = true, false, d.host.Tick()
+	c.lost, c.answered = c.lost || c.answered, false
+	before := *c
+	d.host.Probe(id, before.Addr, func(a Answer) {
+		if c.probing = false; d.host.Contact(id) != c {
+			return // it has left the cluster
+		}
+
+		// An observer has one incarnation. Another one at its address has taken over its port.
+		if a.Refused || state.IsObserverID(id) && a.Incarnation != 0 && a.Incarnation != before.Incarnation {
+			d.probeRefused(id, before)
+		} else if a.Incarnation != 0 {
+			d.probeAnswered(id, before, a.Incarnation)
+		}
+		if c.probeAgain {
+			d.Probe(id)
+		}
+	})
+}
+
+func (d Detector) probeAnswered(id uint64, before Contact, incarnation uint64) {
+	c := d.host.Contact(id)
+	if incarnation == c.reported {
+		c.reported = 0
+		d.host.Refuted(id)
+	}
+
+	lost := c.lost
+	d.HeardOf(id, incarnation)
+	c.answered = lost && !c.Connected && incarnation == before.Incarnation
+}
+
+// probeRefused reports a crash if the connection had been lost before the probe and nothing was
+// heard since.
+func (d Detector) probeRefused(id uint64, before Contact) {
+	d.host.Refuses(id)
+	c := d.host.Contact(id)
+	if !before.lost || !c.lost || c.Addr != before.Addr || c.Incarnation != before.Incarnation {
+		return
+	}
+	if d.host.Report(Report{id, c.Incarnation}) {
+		c.reported = c.Incarnation
+	}
+}
