@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -139,7 +140,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link
 
 	switch kind {
 	case link.KindPing:
-		d.send(link.KindReport, encodeValues(report{Committed: s.lastApplied.Load(), Overloaded: s.member.queued.Load()}))
+		d.send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.queued.Load()}.Encode())
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:

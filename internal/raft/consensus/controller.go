@@ -83,7 +83,7 @@ func (l *leader) mayPromote(ids []uint64) bool {
 	tested := true
 	for _, id := range ids {
 		f := l.follower(id)
-		if l.links.probe(f.peer); f.link.probing || f.match < l.promotion {
+		if l.links.Probe(f.link); f.link.IsProbing() || f.match < l.promotion {
 			l.pending, tested = append(l.pending, l.name(id)+" must show that it works before it votes"), false
 		}
 	}
@@ -116,8 +116,8 @@ func (l *leader) candidates(c *statepb.Cluster) []planner.Member {
 
 		if f := l.follower(candidate.ID); f != nil {
 			candidate.Role, candidate.Verdict, candidate.Failing = f.role, f.Verdict, f.Failing
-			candidate.Stopping, candidate.Probation = l.member.settling.isStopping(f.peer), f.history.Probation(l.links.now)
-			candidate.Unsteady = f.history.Unsteady(l.links.now)
+			candidate.Stopping, candidate.Probation = l.member.settling.isStopping(f.peer), f.history.Probation(l.links.Now())
+			candidate.Unsteady = f.history.Unsteady(l.links.Now())
 		} else if candidate.ID == l.id {
 			candidate.Role, candidate.Verdict, candidate.Stopping = planner.Voter, verdict.Works, l.member.settling.stopping
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/consensus/backlog"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
@@ -27,7 +28,7 @@ type leader struct {
 	*core
 	member *member
 	store  *store.Store
-	links  *links
+	links  *links.Monitor
 
 	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
 	termCommitted bool
@@ -93,7 +94,7 @@ func newLeader(m *member) *leader {
 		core:         m.core,
 		member:       m,
 		store:        m.store,
-		links:        &m.links,
+		links:        m.links,
 		leases:       session.Leases{Grace: m.cfg.SessionGrace},
 		crashes:      make(crash.Reports),
 		followers:    make(map[uint64]*follower),
@@ -123,8 +124,8 @@ func (l *leader) follower(id uint64) *follower {
 
 	if p := l.member.peer(id); p != nil {
 		f = &follower{peer: p}
-		if l.links.now-p.recordedAt < recordLife {
-			f.history = p.record.Resume(l.links.now)
+		if l.links.Now()-p.recordedAt < recordLife {
+			f.history = p.record.Resume(l.links.Now())
 		}
 		l.followers[id] = f
 	}
@@ -197,7 +198,10 @@ func (l *leader) judge() {
 
 	for id := range l.member.allPeers() {
 		f := l.follower(id)
-		e := l.links.evidence(f.peer)
+		e := l.links.Evidence(f.link)
+		e.Connected, e.Patience = e.Connected && f.contact.Connected, e.Patience+f.response
+		// Snapshots that keep failing bring a member nothing.
+		e.Receiving = (e.Receiving || f.transfer != nil && f.transfer.sent.Load() > 0) && f.snapshotFailures < 2
 		if f.paced {
 			e.Patience += 2 * timeouts.PacedHeartbeat
 		}
@@ -223,7 +227,7 @@ func (l *leader) judge() {
 func (l *leader) reportToLearners() {
 	for _, f := range l.followers {
 		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || l.member.queued.Load()) {
-			l.links.sendReport(f.peer)
+			l.links.SendReport(f.link)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Raft keeps a leader while a majority answers its heartbeats, even if its entries are lost or a
-// voter is cut off from it. So the leader compares its links (links.go) with those that the other
+// voter is cut off from it. So the leader compares its links with those that the other
 // voters report, and hands over to one that more voters reach. If none is better, nothing moves.
 
 // moveCost is how long the cluster takes to forget one move of leadership.
@@ -51,31 +51,31 @@ func (b *moveBudget) delay(now time.Duration) time.Duration {
 // A later report decides. It is called on each tick.
 func (l *leader) watchReach() {
 	before := l.reach
-	if l.reach = l.links.count(l.links.mayReach); l.reach >= before {
+	if l.reach = l.links.Count(l.links.MayReach); l.reach >= before {
 		return
 	}
 
 	for _, f := range l.followers {
-		if int(f.link.report.Reach) > l.reach {
-			f.betterSince = cmp.Or(f.betterSince, l.links.now)
+		if int(f.link.Report().Reach) > l.reach {
+			f.betterSince = cmp.Or(f.betterSince, l.links.Now())
 		}
 	}
 }
 
 // compareReach is called with each report of a member. steady is false if it follows a silence.
 func (l *leader) compareReach(f *follower, steady bool) {
-	own, committed := l.links.count(l.links.mayReach), f.committedAtReport
+	own, committed := l.links.Count(l.links.MayReach), f.committedAtReport
 	f.committedAtReport = l.applied
-	if !steady || int(f.link.report.Reach) <= own || !l.couldLead(f, committed) || mutation.Bug(mutation.KeepLeader) {
+	if !steady || int(f.link.Report().Reach) <= own || !l.couldLead(f, committed) || mutation.Bug(mutation.KeepLeader) {
 		f.betterSince = 0
 		return
 	}
 
-	f.betterSince = cmp.Or(f.betterSince, l.links.now)
-	switch better := l.links.now - f.betterSince; {
-	case !l.links.isMajority(own) && better >= moveDelays[0]: // it cannot commit
+	f.betterSince = cmp.Or(f.betterSince, l.links.Now())
+	switch better := l.links.Now() - f.betterSince; {
+	case !l.links.IsMajority(own) && better >= moveDelays[0]: // it cannot commit
 		l.moveTo(f, false)
-	case better >= l.member.moves.delay(l.clock())+l.links.probeLead():
+	case better >= l.member.moves.delay(l.clock())+l.links.ProbeLead():
 		l.member.moves.spend(l.clock())
 		l.moveTo(f, true)
 	}
@@ -84,10 +84,10 @@ func (l *leader) compareReach(f *follower, steady bool) {
 // couldLead reports whether a voter has the same voters as this node and the log up to an index,
 // reaches a majority, and does not stop.
 func (l *leader) couldLead(f *follower, index uint64) bool {
-	r := f.link.report
+	r := f.link.Report()
 	return r.Configuration == l.machine.Cluster().GetConfiguration().GetIndex() &&
 		f.match >= index &&
-		l.links.isMajority(int(r.Reach)) &&
+		l.links.IsMajority(int(r.Reach)) &&
 		!l.member.settling.isStopping(f.peer)
 }
 
@@ -105,7 +105,7 @@ func (l *leader) moveTo(to *follower, hasMajority bool) {
 		Cause: cause,
 	})
 
-	if hasMajority && l.links.mayReach(to.peer) {
+	if hasMajority && l.links.MayReach(to.link) {
 		l.transferLeadership(to.GetRaftId())
 		return
 	}
@@ -126,9 +126,9 @@ func (l *leader) describeReach() string {
 	for _, id := range l.conf.GetVoters() {
 		switch p := l.member.peer(id); {
 		case p == nil:
-		case p.link.blocked:
+		case p.link.IsBlocked():
 			missed = append(missed, "its large packets to "+l.name(id)+" are lost")
-		case !l.links.mayReach(p):
+		case !l.links.MayReach(p.link):
 			missed = append(missed, "its link to "+l.name(id)+" does not work")
 		}
 	}
@@ -138,13 +138,12 @@ func (l *leader) describeReach() string {
 // abstains reports whether this voter keeps its pre-votes back. Its small packets arrive, and the
 // entries that it could not commit make its log the longest: it would win, and fail again.
 func (m *member) abstains() bool {
-	links := &m.links
-	if m.lead != raft.None || links.now-links.leaderSeen > timeouts.Abstention || links.describeBlocked() == "" {
+	if m.lead != raft.None || m.links.Leaderless() > timeouts.Abstention || m.links.DescribeBlocked() == "" {
 		return false
 	}
 
 	return slices.ContainsFunc(m.conf.GetVoters(), func(id uint64) bool {
 		p := m.peer(id)
-		return p != nil && links.hears(p) && links.isMajority(int(p.link.report.Reach))
+		return p != nil && m.links.Hears(p.link) && m.links.IsMajority(int(p.link.Report().Reach))
 	})
 }

@@ -81,8 +81,6 @@ func (c *core) votes(id uint64) bool {
 
 func (c *core) voters() []uint64 { return c.conf.GetVoters() }
 
-func (c *core) leaderID() uint64 { return c.lead }
-
 func (c *core) isLearner() bool { return c.learns(c.id) }
 
 func (c *core) learns(id uint64) bool {

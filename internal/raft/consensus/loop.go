@@ -129,7 +129,7 @@ func (m *member) step(msg *pb.Message) {
 		return // their senders repeat them
 	}
 
-	from.link.heard = m.links.now
+	m.links.Heard(from.link)
 	if index := m.contradicts(msg); index != 0 {
 		m.diverge(msg.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
 	}

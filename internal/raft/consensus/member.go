@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -61,7 +62,7 @@ type member struct {
 	timing     timing
 	campaign   campaign
 	detector   crash.Detector
-	links      links
+	links      *links.Monitor
 	moves      moveBudget
 	settling   settling
 	lostClaims lostClaims
@@ -84,7 +85,7 @@ func Start(cfg Config) (*Replica, error) {
 	}
 
 	m.lastApplied.Store(m.applied)
-	m.links.ticked = m.clock()
+	m.links = links.NewMonitor(m.id, linkHost{m}, m.log, m.clock())
 	m.rememberPeers()
 	m.agreedTime = agreedClock{base: m.machine.Time(), at: m.clock(), heard: m.machine.Time()}
 	if err := m.startRaft(); err != nil {
@@ -109,7 +110,6 @@ func newMember(c *core) *member {
 	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, timeouts.Election)
 	m.transfers = newTransfers(m)
 	m.detector = crash.NewDetector(crashHost{m})
-	m.links = links{scope: c.scope, host: m, inbox: c.inbox, timing: &m.timing, stranded: make(map[uint64]complaint)}
 	m.settling = settling{core: c, member: m}
 	m.served = servedObservers{core: c, member: m, attached: make(map[uint64]*attachment)}
 	m.peers.Store(new(make(map[uint64]*peer)))

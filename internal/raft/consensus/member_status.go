@@ -24,9 +24,9 @@ func (m *member) publish() {
 	s := m.newStatus()
 	s.State, s.RaftID, s.Members = m.describeState(basic.RaftState), m.id, m.memberList
 	s.Committed, s.SnapshotIndex = basic.GetCommit(), m.snapshots.index
-	s.Problem = m.links.problem()
+	s.Problem = m.links.Problem()
 	if m.lead != raft.None {
-		s.Stranded = m.links.strandedNames()
+		s.Stranded = m.links.StrandedNames()
 	}
 	if m.leader != nil {
 		s.Pending = m.leader.pending
@@ -54,7 +54,7 @@ func (m *member) memberStatus() (all []MemberStatus) {
 		if p := m.peer(s.RaftID); p == nil { // this node
 			s.Connected, s.FeatureLevel = true, state.Feature
 		} else {
-			s.Connected = m.links.isUp(p)
+			s.Connected = p.pipes.Load().up() && m.links.IsUp(p.link)
 			if p.contact.Connected {
 				s.FeatureLevel = max(p.feature, 1)
 			}

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -163,7 +164,7 @@ func (o *observer) onTick() {
 
 // checkSaturation notes if the feed brings much, and if this observer still lags.
 func (o *observer) checkSaturation() {
-	if o.feed == nil || o.feed.conn.received.Swap(0) < flowingBytes {
+	if o.feed == nil || o.feed.conn.received.Swap(0) < links.FlowingBytes {
 		return
 	}
 
@@ -179,7 +180,7 @@ func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUnt
 
 // pingVoters pings each voter, and adds a report if this observer cannot use the leader.
 func (o *observer) pingVoters() {
-	r := report{Linked: true, Gap: o.writesOverdue()}
+	r := links.Report{Linked: true, Gap: o.writesOverdue()}
 	if o.isStranded() && !o.isSaturated() {
 		r.Stranded = 1
 	}
@@ -187,7 +188,7 @@ func (o *observer) pingVoters() {
 	for _, v := range o.voters {
 		v.conn.send(link.KindPing, nil)
 		if r.Stranded > 0 || r.Gap {
-			v.conn.send(link.KindReport, encodeValues(r))
+			v.conn.send(link.KindReport, r.Encode())
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -258,7 +259,7 @@ func (o *observer) acceptFromVoter(from process, kind link.Kind, body []byte) er
 	case link.KindObstacle:
 		return o.acceptObstacle(body)
 	case link.KindReport:
-		r, err := decodeReport(body)
+		r, err := links.DecodeReport(body)
 		o.noteReport(r)
 		return err
 	case link.KindRead:

@@ -8,6 +8,7 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -26,7 +27,7 @@ type peer struct {
 	// bulkIncarnation is the one that the bulk pipe was connected to last.
 	bulkIncarnation uint64
 	contact         crash.Contact
-	link            peerLink
+	link            *links.Link // nil for an observer
 
 	// feature is the feature level in its last handshake, 0 for release 0.3.0.
 	feature uint64
@@ -36,7 +37,7 @@ type peer struct {
 	heartbeat time.Duration // when its last heartbeat arrived
 	measured  uint64        // tick of the last heartbeat that was timed
 
-	// record is its history of failures as a leader last reported it. recordedAt is in links.now.
+	// record is its history of failures as a leader last reported it. recordedAt is in links.Now().
 	record     planner.Record
 	recordedAt time.Duration
 
@@ -83,7 +84,24 @@ func (m *member) updatePeers() {
 	m.markUrgent()
 }
 
-func newPeer(mb *statepb.Member) *peer { return &peer{Member: mb, gone: make(chan struct{})} }
+func newPeer(mb *statepb.Member) *peer {
+	p := &peer{Member: mb, gone: make(chan struct{})}
+	p.link = &links.Link{Peer: p}
+	return p
+}
+
+// Incarnation implements links.Peer.
+func (p *peer) Incarnation() uint64 { return p.contact.Newest }
+
+// Send implements links.Peer.
+func (p *peer) Send(kind link.Kind, body []byte) { p.pipes.Load().send(kind, body) }
+
+// RenewBulk implements links.Peer.
+func (p *peer) RenewBulk() {
+	if pipes := p.pipes.Load(); pipes != nil {
+		pipes.bulk.Renew()
+	}
+}
 
 // maxStrangers is how many members a node accepts that its copy of the state does not have yet.
 const maxStrangers = 64

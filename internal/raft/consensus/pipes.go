@@ -30,7 +30,7 @@ func (p *pipes) send(kind link.Kind, body []byte) bool {
 	switch {
 	case p == nil:
 		return false
-	case kind == link.KindPropose || kind == link.KindInterests:
+	case kind == link.KindPropose || kind == link.KindInterests || kind == link.KindMark:
 		return p.bulk.Send(kind, body)
 	}
 	return p.fast.Send(kind, body)

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
@@ -16,7 +17,7 @@ import (
 // Raft loop. The status then says so. Package session decides what that means for sessions.
 
 // noteReport takes what any voter's report says about the log. It does not need raftMu.
-func (c *core) noteReport(r report) {
+func (c *core) noteReport(r links.Report) {
 	c.backlog.Add(r.Committed, c.clock(), c.lastApplied.Load())
 	if r.Overloaded {
 		c.overloadedUntil.Store(int64(c.clock() + timeouts.Stuck))
@@ -47,7 +48,7 @@ func (c *core) checkWrites(commitWait time.Duration) {
 		wait = 0
 	}
 	c.writeWait.Store(int64(wait))
-	c.noteReport(report{Overloaded: c.proposals.IsOverloaded(timeouts.Stale)})
+	c.noteReport(links.Report{Overloaded: c.proposals.IsOverloaded(timeouts.Stale)})
 }
 
 func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
@@ -62,7 +63,7 @@ func (m *member) checkCommits() time.Duration {
 	}
 
 	last := m.store.LastIndex()
-	flowing := len(m.voters()) > 1 && m.links.isMajority(m.links.count(m.links.flowsTo))
+	flowing := len(m.voters()) > 1 && m.links.IsMajority(m.links.Count(m.links.FlowsTo))
 	if l.waitingAt != m.applied || m.applied == last || flowing {
 		l.waitingAt, l.waitingSince = m.applied, now
 	}
@@ -72,7 +73,7 @@ func (m *member) checkCommits() time.Duration {
 	oldest := max(l.queue.batches.Delay(time.Now()), l.proposed.Age(m.applied, now))
 	long := oldest-wait >= timeouts.Stale || m.proposals.IsOverloaded(timeouts.Stale)
 	m.queued.Store(long && wait < timeouts.Stale)
-	m.noteReport(report{Overloaded: m.queued.Load()})
+	m.noteReport(links.Report{Overloaded: m.queued.Load()})
 	return wait
 }
 

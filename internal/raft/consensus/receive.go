@@ -26,7 +26,7 @@ func (m *member) serve(conn net.Conn, hello link.Hello) {
 		return
 	}
 
-	link.CountArrivals(conn, &p.link.arrivals.bytes) // a large frame on a slow link must not look like silence
+	link.CountArrivals(conn, p.link.Arrivals()) // a large frame on a slow link must not look like silence
 	if hello.Purpose == link.Snapshot {
 		m.transfers.receiveSnapshot(conn, hello)
 		return

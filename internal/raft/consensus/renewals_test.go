@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
@@ -44,7 +45,7 @@ func TestRenewalsOfNodeThatIsBehind(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.noteReport(report{Committed: 100})
+			c.noteReport(links.Report{Committed: 100})
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()

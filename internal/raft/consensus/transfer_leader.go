@@ -117,7 +117,11 @@ func (l *leader) transferLeadership(to uint64) bool {
 	}
 
 	best := slices.MaxFunc(able, func(a, b *follower) int {
-		return cmp.Or(cmp.Compare(a.Verdict, b.Verdict), cmp.Compare(a.match, b.match), cmp.Compare(a.link.heard, b.link.heard))
+		return cmp.Or(
+			cmp.Compare(a.Verdict, b.Verdict),
+			cmp.Compare(a.match, b.match),
+			cmp.Compare(l.links.Silence(b.link), l.links.Silence(a.link)),
+		)
 	})
 	if !l.isTransferring() {
 		l.transferBegan = l.clock()
@@ -136,7 +140,7 @@ func (l *leader) continueTransfer() {
 		return
 	}
 
-	if l.clock()-l.transferBegan < timeouts.SlowWrite && l.links.silence(l.successor.peer) < timeouts.Election/2 {
+	if l.clock()-l.transferBegan < timeouts.SlowWrite && l.links.Silence(l.successor.link) < timeouts.Election/2 {
 		l.member.node.TransferLeader(l.successor.GetRaftId())
 	} else {
 		l.successor = nil

@@ -1,0 +1,134 @@
+package links
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+)
+
+// On a path with a wrong MTU the first large entry or proposal stops the bulk connection, and the
+// marks behind it. When the receiver reports that, the sender probes the path with large packets. If
+// those are lost too, the link counts as blocked until a probe passes. Meanwhile all voters probe all
+// their links: a link that has carried nothing large must not make a voter look better.
+
+const (
+	// The pauses after a probe that has failed, and after one that has passed.
+	blockedPause = time.Second
+	passedPause  = 5 * time.Second
+)
+
+// recheck finds out when a blocked link works again.
+func (s *Monitor) recheck(p *Link) {
+	matters := s.host.Leader() == s.id || s.host.Votes(s.id) && s.host.Votes(p.GetRaftId())
+	if p.blocked = p.blocked && matters && s.Hears(p); p.blocked {
+		s.Probe(p)
+	}
+}
+
+// probeAll probes the links to the other voters.
+func (s *Monitor) probeAll() {
+	for _, id := range s.host.Voters() {
+		if p := s.host.Link(id); p != nil && p.sendsReports() && s.Hears(p) {
+			s.Probe(p)
+		}
+	}
+}
+
+// Probe checks on a new connection whether large packets reach a member, unless it is too early.
+func (s *Monitor) Probe(p *Link) {
+	if p.probing || s.now < p.nextProbe || mutation.Bug(mutation.TrustHeartbeats) {
+		return
+	}
+
+	p.probing, p.competed = true, false
+	s.host.ProbeLarge(p.GetRaftId(), func(err error) { s.probed(p, err) })
+}
+
+func (s *Monitor) probed(p *Link, err error) {
+	was, unsure := p.blocked, s.isUnsure(p)
+	switch p.probing = false; {
+	case link.FailureOf(err) != link.FailureSilent, !s.Hears(p), s.FlowsTo(p), p.competed:
+		p.blocked = false
+	case s.FlowsFrom(p) && s.host.Lags(): // the answers have waited behind the entries for this node
+	default:
+		p.blocked = true
+	}
+
+	p.nextProbe = s.now + passedPause
+	if p.blocked {
+		p.nextProbe = s.now + blockedPause
+	}
+
+	switch {
+	case p.blocked && !was:
+		s.log.Warn("large packets do not arrive; check the MTU", "to", p.GetName(), "error", err)
+		s.probeAll()
+		s.sendReports() // so that the others probe before the leader compares
+	case !p.blocked && was:
+		s.log.Info("large packets arrive again", "to", p.GetName())
+	case err == nil && p.gaps > 1: // the path works, and this connection does not
+		p.RenewBulk()
+	case unsure: // the member counts this link again only after a report without Unsure
+		s.SendReport(p)
+	}
+}
+
+// isUnsure reports whether a probe is under way that does not just repeat a recent one.
+func (s *Monitor) isUnsure(p *Link) bool {
+	return p.probing && (p.nextProbe == 0 || s.now-p.nextProbe > passedPause)
+}
+
+// ProbeLead returns how much earlier than the other voters this node may have found a blocked link.
+// They probe their own links when its report has arrived.
+func (s *Monitor) ProbeLead() time.Duration {
+	if len(s.blockedVoters()) == 0 {
+		return 0
+	}
+	return s.host.Response()
+}
+
+// FlowsFrom reports whether much has just arrived from a member.
+func (s *Monitor) FlowsFrom(p *Link) bool {
+	return p.flowed != 0 && s.now-p.flowed < timeouts.MarkSilence
+}
+
+// FlowsTo reports whether a member has just reported the same of this node.
+func (s *Monitor) FlowsTo(p *Link) bool {
+	return p.report.Flowing && s.now-p.reportedAt < timeouts.Stale
+}
+
+// IsIsolated reports whether this voter's large packets are lost, and it reaches no majority.
+func (s *Monitor) IsIsolated() bool {
+	return len(s.blockedVoters()) > 0 && !s.IsMajority(s.Count(s.MayReach))
+}
+
+// blockedVoters returns the Raft IDs of the voters that this node's large packets do not reach.
+func (s *Monitor) blockedVoters() (blocked []uint64) {
+	for _, id := range s.host.Voters() {
+		if p := s.host.Link(id); p != nil && p.blocked {
+			blocked = append(blocked, id)
+		}
+	}
+	return blocked
+}
+
+// DescribeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
+func (s *Monitor) DescribeBlocked() string {
+	ids := s.blockedVoters()
+	if len(ids) == 0 || !slices.Contains(ids, s.host.Leader()) && !s.IsIsolated() {
+		return ""
+	}
+
+	var blocked []string
+	for _, id := range ids {
+		blocked = append(blocked, s.host.Name(id))
+	}
+	slices.Sort(blocked)
+	return fmt.Sprintf("large packets from this node to %s are lost, and small ones arrive: "+
+		"check the MTU of that path", strings.Join(blocked, ", "))
+}
