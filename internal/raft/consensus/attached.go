@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -47,10 +48,10 @@ type servedObservers struct {
 
 // attachment is an observer that is attached to this member, or was and may have crashed.
 type attachment struct {
-	peer          // for crash detection; it has no pipes
-	addr  string  // where it says that it listens
-	conn  *duplex // nil after its end
-	reads int     // that wait for a read index
+	peer             // for crash detection; it has no pipes
+	addr  string     // where it says that it listens
+	conn  *feed.Conn // nil after its end
+	reads int        // that wait for a read index
 
 	pinged    atomic.Bool // since the last tick
 	heard     uint64      // the tick of its last frame
@@ -62,8 +63,8 @@ type attachment struct {
 
 // serveObserver implements role.
 func (m *member) serveObserver(conn net.Conn, hello link.Hello) {
-	d := newDuplex(m.ctx, conn, hello.Route().Back(), timeouts.MemberPatience)
-	defer d.fail(errHungUp)
+	d := feed.NewConn(m.ctx, conn, hello.Route().Back(), timeouts.MemberPatience)
+	defer d.Fail(feed.ErrHungUp)
 	if hello.ClusterID != m.cfg.Cluster.GetId() || hello.ToID != 0 && hello.ToID != m.id {
 		return // the observer has seen that in the handshake
 	}
@@ -84,8 +85,8 @@ func (m *member) serveObserver(conn net.Conn, hello link.Hello) {
 }
 
 // serveRequest serves a connection according to its first frame.
-func (s *servedObservers) serveRequest(d *duplex, hello link.Hello) error {
-	kind, body, err := d.frames.Read()
+func (s *servedObservers) serveRequest(d *feed.Conn, hello link.Hello) error {
+	kind, body, err := d.Read()
 	if err != nil {
 		return err
 	}
@@ -93,13 +94,13 @@ func (s *servedObservers) serveRequest(d *duplex, hello link.Hello) error {
 	switch kind {
 	case link.KindSeek:
 		var encoded []byte
-		if err := s.call(d.ctx, func() { encoded = s.encodeView() }); err != nil {
+		if err := s.call(d.Context(), func() { encoded = s.encodeView() }); err != nil {
 			return err
 		}
-		if err := d.write(link.AppendFrame(nil, d.route, link.KindView, encoded)); err != nil {
+		if err := d.Write(link.KindView, encoded); err != nil {
 			return err
 		}
-		_, _, err := d.frames.Read() // until the observer has read it
+		_, _, err := d.Read() // until the observer has read it
 		return err
 	case link.KindAttach:
 		id, n := binary.Uvarint(body)
@@ -108,7 +109,7 @@ func (s *servedObservers) serveRequest(d *duplex, hello link.Hello) error {
 		}
 		return s.serveAttached(d, id, hello)
 	case link.KindFeed:
-		requests, err := decodeValues[feedRequest](body)
+		requests, err := decodeValues[feed.Request](body)
 		if err != nil || len(requests) != 1 || !state.IsObserverID(requests[0].Observer) {
 			return errFrame
 		}
@@ -117,15 +118,15 @@ func (s *servedObservers) serveRequest(d *duplex, hello link.Hello) error {
 	return errFrame
 }
 
-func (s *servedObservers) serveAttached(d *duplex, id uint64, hello link.Hello) error {
+func (s *servedObservers) serveAttached(d *feed.Conn, id uint64, hello link.Hello) error {
 	attached := make(chan *attachment, 1)
 	if err := s.call(s.ctx, func() { attached <- s.attach(d, id, hello) }); err != nil {
 		return err
 	}
 
 	a := <-attached
-	s.wg.Go(d.pump)
-	err := d.readAll(func(kind link.Kind, body []byte) error {
+	s.wg.Go(d.Pump)
+	err := d.ReadAll(func(kind link.Kind, body []byte) error {
 		a.pinged.Store(true)
 		return s.acceptFromObserver(a, d, kind, body)
 	})
@@ -133,14 +134,14 @@ func (s *servedObservers) serveAttached(d *duplex, id uint64, hello link.Hello) 
 	return err
 }
 
-func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link.Kind, body []byte) error {
+func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind link.Kind, body []byte) error {
 	if s.isStalled() {
 		return errStalled
 	}
 
 	switch kind {
 	case link.KindPing:
-		d.send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.queued.Load()}.Encode())
+		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.queued.Load()}.Encode())
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:
@@ -148,7 +149,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link
 		if err != nil || len(requests) != 1 {
 			return errFrame
 		}
-		s.inbox.put(d.ctx.Done(), len(body), func(w *work) {
+		s.inbox.put(d.Context().Done(), len(body), func(w *work) {
 			w.calls = append(w.calls, func() {
 				s.member.ifLeading(func(l *leader) { l.readForObserver(a, d, requests[0]) })
 			})
@@ -163,7 +164,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *duplex, kind link
 	return nil
 }
 
-func (s *servedObservers) attach(d *duplex, id uint64, hello link.Hello) *attachment {
+func (s *servedObservers) attach(d *feed.Conn, id uint64, hello link.Hello) *attachment {
 	a := s.attached[id]
 	if i := slices.IndexFunc(s.reported, func(a *attachment) bool { return a.GetRaftId() == id }); i >= 0 {
 		a, s.attached[id] = s.reported[i], s.reported[i]
@@ -178,23 +179,23 @@ func (s *servedObservers) attach(d *duplex, id uint64, hello link.Hello) *attach
 	}
 
 	if a.conn != nil {
-		a.conn.fail(errHungUp)
+		a.conn.Fail(feed.ErrHungUp)
 	}
 
 	a.conn, a.closed, a.heard, a.contact.Connected = d, false, s.tick, true
 	s.member.detector.HeardOf(id, hello.Incarnation)
 	s.verifyAddr(a)
-	d.send(link.KindView, s.encodeView())
+	d.Send(link.KindView, s.encodeView())
 	return a
 }
 
-func (s *servedObservers) detach(a *attachment, d *duplex, err error) {
+func (s *servedObservers) detach(a *attachment, d *feed.Conn, err error) {
 	if a.conn != d {
 		return
 	}
 
 	a.conn, a.detached, a.contact.Connected = nil, s.tick, false
-	a.closed = !errors.Is(err, errHungUp) && !link.TimedOut(err)
+	a.closed = !errors.Is(err, feed.ErrHungUp) && !link.TimedOut(err)
 	if a.closed {
 		s.member.connectionLost(a.GetRaftId(), err)
 	}
@@ -221,7 +222,7 @@ func (s *servedObservers) verifyAddr(a *attachment) {
 }
 
 // readForObserver answers with a read index, from a round that begins after the request (S10).
-func (l *leader) readForObserver(a *attachment, d *duplex, request readRequest) {
+func (l *leader) readForObserver(a *attachment, d *feed.Conn, request readRequest) {
 	if a.reads >= maxObserverReads {
 		return // the observer asks again
 	}
@@ -230,7 +231,7 @@ func (l *leader) readForObserver(a *attachment, d *duplex, request readRequest) 
 	_ = l.reads.add(&read{done: func(index uint64, err error) { // fails only when the replica ends
 		a.reads--
 		if err == nil {
-			d.send(link.KindRead, encodeValues(readRequest{request.Round, index}))
+			d.Send(link.KindRead, encodeValues(readRequest{request.Round, index}))
 			l.hurry(a.GetRaftId(), index)
 		}
 	}})
@@ -265,7 +266,7 @@ func (s *servedObservers) sendViews() {
 
 	encoded := s.encodeView()
 	for _, a := range s.attached {
-		a.conn.send(link.KindView, encoded)
+		a.conn.Send(link.KindView, encoded)
 	}
 }
 

@@ -7,11 +7,13 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 )
 
 var (
 	errMessage = errors.New("invalid raft message")
-	errFrame   = errors.New("invalid frame")
+	errFrame   = feed.ErrFrame
 )
 
 // encodeMessage returns the body of a frame with a raft message.

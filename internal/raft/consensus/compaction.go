@@ -89,7 +89,7 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 	}
 
 	for _, f := range l.feeds {
-		keep(f.has.Load())
+		keep(f.Has())
 	}
 	l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		switch other := l.follower(id); {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -12,12 +13,8 @@ import (
 // immediately, and withdraws unused names every few seconds, so that acquiring the same lock again
 // costs no frame.
 
-const (
-	// maxInterests is the number of names beyond which a node is interested in everything.
-	maxInterests = 1 << 15
-	// withdrawTicks is the time between two looks for names that no caller waits for any more.
-	withdrawTicks = 5 * retryTicks
-)
+// withdrawTicks is the time between two looks for names that no caller waits for any more.
+const withdrawTicks = 5 * retryTicks
 
 // announced is what this node has told the leader. It belongs to the Raft loop.
 type announced struct {
@@ -55,13 +52,13 @@ func (c *core) announceInterests(connected bool) {
 		}
 	}
 
-	replace := a.names == nil || len(a.names) > maxInterests
+	replace := a.names == nil || len(a.names) > feed.MaxInterests
 	if !replace && len(a.pending) == 0 || !connected {
 		return
 	}
 	if replace {
 		*a = announced{names: make(map[string]bool), pending: c.cfg.Notifier.Names(), checked: c.tick}
-		if len(a.pending) > maxInterests {
+		if len(a.pending) > feed.MaxInterests {
 			a.pending = []string{""}
 		}
 		for _, name := range a.pending {
@@ -69,7 +66,7 @@ func (c *core) announceInterests(connected bool) {
 		}
 	}
 
-	if !c.driver.sendToLeader(link.KindInterests, encodeInterests(replace, a.pending)) {
+	if !c.driver.sendToLeader(link.KindInterests, feed.EncodeInterests(replace, a.pending)) {
 		a.names = nil
 	}
 	a.pending = nil
@@ -79,31 +76,6 @@ func (c *core) announceInterests(connected bool) {
 func (m *member) canPropose() bool {
 	to := m.peer(m.lead)
 	return to != nil && to.pipes.Load() != nil && to.pipes.Load().bulk.Up()
-}
-
-// encodeInterests returns the body of a frame: whether the names replace the former ones, and the
-// names.
-func encodeInterests(replace bool, names []string) []byte {
-	body := []byte{0}
-	if replace {
-		body[0] = 1
-	}
-	for _, name := range names {
-		body = appendSized(body, name)
-	}
-	return body
-}
-
-func decodeInterests(body []byte) (replace bool, names []string, err error) {
-	f := fields{rest: body}
-	replace = f.number() != 0
-	for f.err == nil && len(f.rest) > 0 {
-		names = append(names, string(f.sized()))
-	}
-	if len(names) > maxInterests {
-		return false, nil, errFrame
-	}
-	return replace, names, f.err
 }
 
 // interests are those of another node, as subscriptions to leader.interested.
@@ -127,7 +99,7 @@ func (l *leader) takeInterests(from uint64, replace bool, names []string) {
 		return
 	}
 
-	if len(*all)+len(names) > 2*maxInterests {
+	if len(*all)+len(names) > 2*feed.MaxInterests {
 		replace, names = true, []string{""}
 	}
 	if replace {

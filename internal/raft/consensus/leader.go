@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/consensus/backlog"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
@@ -55,8 +56,8 @@ type leader struct {
 	deferred []renewals // until the next tick
 	crashes  crash.Reports
 
-	followers     map[uint64]*follower // by Raft ID
-	feeds         map[uint64]*feed     // by the observer's ID
+	followers     map[uint64]*follower   // by Raft ID
+	feeds         map[uint64]*servedFeed // by the observer's ID
 	pacedLearners int
 	interested    Notifier // has the interests of paced nodes
 	proposing     []uint64 // nodes whose commands are in the entries that are being applied
@@ -98,7 +99,7 @@ func newLeader(m *member) *leader {
 		leases:       session.Leases{Grace: m.cfg.SessionGrace},
 		crashes:      make(crash.Reports),
 		followers:    make(map[uint64]*follower),
-		feeds:        make(map[uint64]*feed),
+		feeds:        make(map[uint64]*servedFeed),
 		pending:      []string{"a majority must confirm the new leader, and the changes of the voters that are under way"},
 		featureSince: m.tick,
 		waitingSince: m.clock(),
@@ -108,7 +109,7 @@ func newLeader(m *member) *leader {
 // resign ends the feeds. Their observers continue with the next leader.
 func (l *leader) resign() {
 	for _, f := range l.feeds {
-		f.conn.fail(errHungUp)
+		f.conn.Fail(feed.ErrHungUp)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
@@ -50,7 +51,7 @@ type observer struct {
 	configuration uint64                // the index of the one that has these voters
 	search        search
 	// control is the connection to the leader for reads and renewals, nil without one.
-	control atomic.Pointer[duplex]
+	control atomic.Pointer[feed.Conn]
 
 	feeder *feeder  // the latest leader, nil before the first
 	feed   *inbound // the connection to it, nil without one
@@ -164,7 +165,7 @@ func (o *observer) onTick() {
 
 // checkSaturation notes if the feed brings much, and if this observer still lags.
 func (o *observer) checkSaturation() {
-	if o.feed == nil || o.feed.conn.received.Swap(0) < links.FlowingBytes {
+	if o.feed == nil || o.feed.conn.Received.Swap(0) < links.FlowingBytes {
 		return
 	}
 
@@ -186,9 +187,9 @@ func (o *observer) pingVoters() {
 	}
 
 	for _, v := range o.voters {
-		v.conn.send(link.KindPing, nil)
+		v.conn.Send(link.KindPing, nil)
 		if r.Stranded > 0 || r.Gap {
-			v.conn.send(link.KindReport, r.Encode())
+			v.conn.Send(link.KindReport, r.Encode())
 		}
 	}
 }
@@ -196,24 +197,24 @@ func (o *observer) pingVoters() {
 // sendToLeader implements driver.
 func (o *observer) sendToLeader(kind link.Kind, body []byte) bool {
 	if kind == link.KindPropose || kind == link.KindInterests {
-		return o.feed != nil && o.feed.conn.send(kind, body)
+		return o.feed != nil && o.feed.conn.Send(kind, body)
 	}
-	return o.control.Load().send(kind, body)
+	return o.control.Load().Send(kind, body)
 }
 
 // requestRenewal implements driver.
 func (o *observer) requestRenewal(request session.Renewal) bool {
 	if !o.renewsBehindWrites() {
-		return o.control.Load().send(link.KindRenew, encodeValues(request))
+		return o.control.Load().Send(link.KindRenew, encodeValues(request))
 	}
 
 	o.inbox.do(func() {
 		switch leader := o.voters[o.lead]; {
 		case leader == nil:
 		case !leader.sendsReports.Load(): // up to release 0.4.0, renewals on the feed are ignored
-			leader.conn.send(link.KindRenew, encodeValues(request))
+			leader.conn.Send(link.KindRenew, encodeValues(request))
 		case o.feed != nil:
-			o.feed.conn.send(link.KindRenew, encodeValues(request))
+			o.feed.conn.Send(link.KindRenew, encodeValues(request))
 		}
 	})
 	return true

@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 )
 
 // An observer notices a fork by the same means as a member (divergence.go), although it has no log.
@@ -44,9 +45,9 @@ func (t *logTail) add(previousTerm uint64, entries []*pb.Entry) {
 
 // feedRequest returns a request whose answer begins with something to compare. For an empty tail it
 // names term 0, which no entry has, so a snapshot follows.
-func (o *observer) feedRequest() feedRequest {
+func (o *observer) feedRequest() feed.Request {
 	before := o.applied - uint64(len(o.tail.entries))
-	return feedRequest{Observer: o.id, Index: before, Term: o.tail.previousTerm}
+	return feed.Request{Observer: o.id, Index: before, Term: o.tail.previousTerm}
 }
 
 // checkEntry compares an entry of the leader, at an index that was applied, with the tail.

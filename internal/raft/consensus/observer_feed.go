@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -27,7 +28,7 @@ type feeder struct {
 
 // inbound is one such connection. Apart from conn it belongs to the loop.
 type inbound struct {
-	conn *duplex
+	conn *feed.Conn
 	from process
 	// checked: the leader's log continues the observer's state; see observer_divergence.go.
 	checked bool
@@ -62,8 +63,8 @@ func (o *observer) chooseFeeder(v *voterLink) {
 
 // receiveFeed applies what the leader sends, until the connection ends.
 func (o *observer) receiveFeed(ctx context.Context, conn net.Conn, other link.Identity) error {
-	in := &inbound{conn: o.duplexTo(ctx, conn, other.RaftID), from: processOf(other)}
-	o.wg.Go(in.conn.pump)
+	in := &inbound{conn: o.connTo(ctx, conn, other.RaftID), from: processOf(other)}
+	o.wg.Go(in.conn.Pump)
 
 	o.inbox.do(func() {
 		if ctx.Err() == nil { // else there is another feeder
@@ -75,13 +76,13 @@ func (o *observer) receiveFeed(ctx context.Context, conn net.Conn, other link.Id
 			o.feed = nil
 		}
 	})
-	return in.conn.readAll(func(kind link.Kind, body []byte) error { return o.acceptFed(in, kind, body) })
+	return in.conn.ReadAll(func(kind link.Kind, body []byte) error { return o.acceptFed(in, kind, body) })
 }
 
 // beginFeed requests entries on a new connection. From now on no other one changes the state.
 func (o *observer) beginFeed(in *inbound) {
 	o.feed = in
-	in.conn.send(link.KindFeed, encodeValues(o.feedRequest()))
+	in.conn.Send(link.KindFeed, encodeValues(o.feedRequest()))
 	if o.HasState() {
 		o.reads.ensureRound() // a leader that lacks committed entries sends nothing
 	}
@@ -94,14 +95,14 @@ func (o *observer) beginFeed(in *inbound) {
 func (o *observer) acceptFed(in *inbound, kind link.Kind, body []byte) error {
 	switch kind {
 	case link.KindEntries:
-		entries, err := decodeEntries(body)
+		entries, err := feed.DecodeEntries(body)
 		if err != nil {
 			return err
 		}
 		o.later(len(body), func() { o.takeEntries(in, entries) })
 		o.tryProcess()
 	case link.KindSnapshot:
-		return o.receiveSnapshot(in, &chunkReader{frames: in.conn.frames, rest: body, ended: len(body) == 0})
+		return o.receiveSnapshot(in, in.conn.Snapshot(body))
 	}
 	return nil
 }
@@ -120,7 +121,7 @@ func (o *observer) takeEntries(in *inbound, entries []*pb.Entry) {
 	}
 
 	if !in.checked || entries[0].GetIndex() != o.applied+1 {
-		in.conn.fail(errFrame)
+		in.conn.Fail(errFrame)
 	} else if err := o.apply(entries); err != nil {
 		o.fail(err)
 	}
@@ -179,35 +180,4 @@ func (o *observer) installSnapshot(machine *state.Machine) {
 	o.showState()
 	o.followRegistration(nil)
 	o.publish()
-}
-
-// chunkReader reads a snapshot from frames, up to an empty one.
-type chunkReader struct {
-	frames *link.FrameReader
-	chunk  []byte // the last one; the next one reuses its memory
-	rest   []byte
-	ended  bool
-}
-
-func (c *chunkReader) Read(p []byte) (int, error) {
-	for len(c.rest) == 0 {
-		if c.ended {
-			return 0, io.EOF
-		}
-
-		kind, chunk, err := c.frames.ReadInto(c.chunk)
-		switch {
-		case errors.Is(err, io.EOF):
-			return 0, io.ErrUnexpectedEOF
-		case err != nil:
-			return 0, err
-		case kind != link.KindSnapshot:
-			return 0, errFrame
-		}
-		c.chunk, c.rest, c.ended = chunk, chunk, len(chunk) == 0
-	}
-
-	n := copy(p, c.rest)
-	c.rest = c.rest[n:]
-	return n, nil
 }

@@ -1,37 +1,35 @@
 package consensus
 
 import (
-	"context"
 	"io"
 	"log"
 	"slices"
 	"testing"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
 // FuzzObserverFrames: whatever decodes is decoded the same way after it was encoded again.
 func FuzzObserverFrames(f *testing.F) {
-	f.Add(appendEntries(nil, []*pb.Entry{{Index: new(uint64(7)), Term: new(uint64(2)), Data: []byte("data")}, {}}))
-	f.Add(encodeInterests(true, []string{"", "jobs/"}))
+	f.Add(feed.AppendEntries(nil, []*pb.Entry{{Index: new(uint64(7)), Term: new(uint64(2)), Data: []byte("data")}, {}}))
+	f.Add(feed.EncodeInterests(true, []string{"", "jobs/"}))
 	f.Add([]byte(`{"term":3,"leader":1,"voters":[{"id":1,"name":"alpha"}]}`))
 
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if entries, err := decodeEntries(body); err == nil && len(entries) > 0 {
-			again, err := decodeEntries(appendEntries(nil, entries))
+		if entries, err := feed.DecodeEntries(body); err == nil && len(entries) > 0 {
+			again, err := feed.DecodeEntries(feed.AppendEntries(nil, entries))
 			if err != nil || !slices.EqualFunc(entries, again, func(a, b *pb.Entry) bool { return proto.Equal(a, b) }) {
 				t.Errorf("entries %v became %v: %v", entries, again, err)
 			}
 		}
-		if replace, names, err := decodeInterests(body); err == nil {
-			replaceAgain, again, err := decodeInterests(encodeInterests(replace, names))
+		if replace, names, err := feed.DecodeInterests(body); err == nil {
+			replaceAgain, again, err := feed.DecodeInterests(feed.EncodeInterests(replace, names))
 			if err != nil || replaceAgain != replace || !slices.Equal(names, again) {
 				t.Errorf("interests %q became %q: %v", names, again, err)
 			}
@@ -74,36 +72,6 @@ func TestObserverComputesConfigurationsAsRaftDoes(t *testing.T) {
 			if apply(encodeConfChange(&c)); len(conf.GetVotersOutgoing()) > 0 {
 				apply(&pb.ConfChangeV2{})
 			}
-		}
-	})
-}
-
-func TestSnapshotsTakeTurns(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		turns := newTurns()
-		await := func(limit time.Duration) *turn {
-			ctx, cancel := context.WithTimeout(t.Context(), limit)
-			defer cancel()
-			turn, _ := turns.await(ctx, nil)
-			return turn
-		}
-
-		first, second := await(time.Millisecond), await(time.Millisecond)
-		for range 10 {
-			if await(sliceTime/2) != nil {
-				t.Fatal("a third transfer began while two made progress")
-			}
-			first.progress(sliceBytes)
-			second.progress(sliceBytes)
-		}
-
-		first.end()
-		third := await(time.Millisecond)
-		time.Sleep(sliceTime / 2)
-		second.progress(sliceBytes / 4)
-		third.progress(sliceBytes)
-		if fourth := await(sliceTime/2 + time.Millisecond); third == nil || fourth == nil {
-			t.Errorf("after one has ended and one is slow: %v, %v", third, fourth)
 		}
 	})
 }

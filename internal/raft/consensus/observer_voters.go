@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -52,7 +53,7 @@ type voterLink struct {
 	sendsReports atomic.Bool
 	end          context.CancelFunc
 
-	conn  *duplex       // nil while there is none
+	conn  *feed.Conn    // nil while there is none
 	other link.Identity // of the process at the other end
 	view  view          // the last one on conn
 }
@@ -93,15 +94,15 @@ func (o *observer) peerConfig(v *voterLink) link.PeerConfig {
 	}
 }
 
-// duplexTo takes over a connection to the member with this Raft ID, which is 0 if any was dialled.
-func (o *observer) duplexTo(ctx context.Context, conn net.Conn, to uint64) *duplex {
-	return newDuplex(ctx, conn, link.Route{Tag: link.TagOf(o.cfg.Cluster.GetId()), To: to}, timeouts.ObserverSilence)
+// connTo takes over a connection to the member with this Raft ID, which is 0 if any was dialled.
+func (o *observer) connTo(ctx context.Context, conn net.Conn, to uint64) *feed.Conn {
+	return feed.NewConn(ctx, conn, link.Route{Tag: link.TagOf(o.cfg.Cluster.GetId()), To: to}, timeouts.ObserverSilence)
 }
 
-// openDuplex is duplexTo, and sends the first frame.
-func (o *observer) openDuplex(ctx context.Context, conn net.Conn, to uint64, kind link.Kind, body []byte) (*duplex, error) {
-	d := o.duplexTo(ctx, conn, to)
-	return d, d.write(link.AppendFrame(nil, d.route, kind, body))
+// openConn is connTo, and sends the first frame.
+func (o *observer) openConn(ctx context.Context, conn net.Conn, to uint64, kind link.Kind, body []byte) (*feed.Conn, error) {
+	d := o.connTo(ctx, conn, to)
+	return d, d.Write(kind, body)
 }
 
 // seek asks another node who the voters are.
@@ -129,13 +130,13 @@ func (o *observer) askAnyMember() (v view, err error) {
 		return v, err
 	}
 
-	d, err := o.openDuplex(o.ctx, conn, 0, link.KindSeek, nil)
+	d, err := o.openConn(o.ctx, conn, 0, link.KindSeek, nil)
 	if err != nil {
 		return v, err
 	}
-	defer d.fail(errHungUp)
+	defer d.Fail(feed.ErrHungUp)
 
-	_, body, err := d.frames.Read()
+	_, body, err := d.Read()
 	if err == nil {
 		v, err = decodeView(body)
 	}
@@ -218,19 +219,19 @@ func (o *observer) stayAttached(to viewVoter) *voterLink {
 
 // attachTo serves a connection to a voter until that ends.
 func (o *observer) attachTo(ctx context.Context, v *voterLink, conn net.Conn, other link.Identity) error {
-	d, err := o.openDuplex(ctx, conn, other.RaftID, link.KindAttach, binary.AppendUvarint(nil, o.id))
+	d, err := o.openConn(ctx, conn, other.RaftID, link.KindAttach, binary.AppendUvarint(nil, o.id))
 	if err != nil {
 		return err
 	}
 
-	d.excused = o.isSaturated
+	d.Excused = o.isSaturated
 	v.sendsReports.Store(false)
-	o.wg.Go(d.pump)
+	o.wg.Go(d.Pump)
 	defer o.inbox.do(func() {
 		v.conn, v.view = nil, view{}
 		o.chooseLeader()
 	})
-	return d.readAll(func(kind link.Kind, body []byte) error {
+	return d.ReadAll(func(kind link.Kind, body []byte) error {
 		if kind == link.KindReport {
 			v.sendsReports.Store(true)
 		}
@@ -283,7 +284,7 @@ func (o *observer) chooseLeader() {
 		}
 	}
 
-	lead, control := raft.None, (*duplex)(nil)
+	lead, control := raft.None, (*feed.Conn)(nil)
 	if v := o.voters[newest.Leader]; v != nil && v.view.Leader == newest.Leader && v.view.Term == newest.Term {
 		lead, control = newest.Leader, v.conn
 	}

@@ -136,7 +136,7 @@ func (l *leader) sendHeld(to *follower) {
 // hurry sends a member or an observer the entries up to a committed index without delay.
 func (l *leader) hurry(node, index uint64) {
 	if f := l.feeds[node]; f != nil {
-		f.offer(l.applied)
+		f.Offer(l.applied)
 	} else if p := l.follower(node); p != nil && p.paced && p.pace.commit < index {
 		p.pace.needs = max(p.pace.needs, index)
 		l.sendHeld(p)
@@ -151,7 +151,7 @@ func (l *leader) sendPaced() {
 	}
 
 	for _, f := range l.feeds {
-		f.offer(l.applied)
+		f.Offer(l.applied)
 	}
 	if l.pacedLearners > 0 {
 		for _, p := range l.followers {

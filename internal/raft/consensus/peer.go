@@ -148,7 +148,7 @@ func (m *member) send(to uint64, kind link.Kind, body []byte) bool {
 		return p.pipes.Load().send(kind, body)
 	case state.IsObserverID(to):
 		a := m.served.attached[to]
-		return a != nil && a.conn.send(kind, body)
+		return a != nil && a.conn.Send(kind, body)
 	}
 	return false
 }

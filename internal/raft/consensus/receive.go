@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/proposal"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -137,7 +138,7 @@ func (m *member) accept(kind link.Kind, body []byte, from uint64) error {
 		later(func() { m.settling.addStops(stops...) })
 
 	case link.KindInterests:
-		replace, names, err := decodeInterests(body)
+		replace, names, err := feed.DecodeInterests(body)
 		if err != nil {
 			return err
 		}

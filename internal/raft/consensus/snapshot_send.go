@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/snapshot"
@@ -35,11 +36,11 @@ type transfers struct {
 	member *member
 
 	receiving chan struct{} // a mutex: contains a token while no snapshot is received
-	turns     turns
+	turns     feed.Turns
 }
 
 func newTransfers(m *member) transfers {
-	t := transfers{core: m.core, member: m, receiving: make(chan struct{}, 1), turns: newTurns()}
+	t := transfers{core: m.core, member: m, receiving: make(chan struct{}, 1), turns: feed.NewTurns()}
 	t.receiving <- struct{}{}
 	return t
 }
@@ -53,7 +54,7 @@ type transfer struct {
 	connectedAt string
 	// unreachable is set if the transfer has failed before the file was read.
 	unreachable bool
-	turn        *turn
+	turn        *feed.Turn
 }
 
 // sendSnapshot sends a snapshot to a member that lacks entries which the log does not have
@@ -155,10 +156,10 @@ func (s *transfers) transferSnapshot(to *peer, t *transfer, msg *pb.Message, wai
 	}
 	defer file.Close()
 	if waits {
-		if t.turn, err = s.turns.await(s.ctx, nil); err != nil {
+		if t.turn, err = s.turns.Await(s.ctx, nil); err != nil {
 			return err
 		}
-		defer t.turn.end()
+		defer t.turn.End()
 	}
 
 	conn, err := s.dialForSnapshot(to, t)
@@ -197,7 +198,7 @@ func (s *transfers) sendChunks(conn net.Conn, t *transfer, msg *pb.Message, file
 			err = send(chunk)
 		}
 		t.sent.Add(int64(len(chunk)))
-		t.turn.progress(len(chunk))
+		t.turn.Progress(len(chunk))
 	}
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package consensus
+package feed
 
 import (
 	"context"
@@ -17,21 +17,22 @@ const (
 	sliceBytes = 4 << 20
 )
 
-// turn is the right to send a snapshot. The nil turn is that of a member which need not wait.
-type turn struct {
+// Turn is the right to send a snapshot. The nil turn is that of a member which need not wait.
+type Turn struct {
 	slow    *time.Timer
 	release func()
 	sent    int // bytes of the current slice
 }
 
-// turns limits the snapshots that are sent at a time. It contains a token for each of them.
-type turns chan struct{}
+// Turns limits the snapshots that are sent at a time. It contains a token for each of them.
+type Turns chan struct{}
 
-func newTurns() turns { return make(turns, maxTransfers) }
+// NewTurns returns turns of which none is taken. They are safe for concurrent use.
+func NewTurns() Turns { return make(Turns, maxTransfers) }
 
-// await blocks until a snapshot may be sent, or ctx ends. Meanwhile it calls waiting, unless that
+// Await blocks until a snapshot may be sent, or ctx ends. Meanwhile it calls waiting, unless that
 // is nil, every timeouts.Ping; an error of it ends the wait.
-func (t turns) await(ctx context.Context, waiting func() error) (*turn, error) {
+func (t Turns) Await(ctx context.Context, waiting func() error) (*Turn, error) {
 	ticker := time.NewTicker(timeouts.Ping)
 	defer ticker.Stop()
 
@@ -39,7 +40,7 @@ func (t turns) await(ctx context.Context, waiting func() error) (*turn, error) {
 		select {
 		case t <- struct{}{}:
 			release := sync.OnceFunc(func() { <-t })
-			return &turn{slow: time.AfterFunc(sliceTime, release), release: release}, nil
+			return &Turn{slow: time.AfterFunc(sliceTime, release), release: release}, nil
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-ticker.C:
@@ -53,8 +54,8 @@ func (t turns) await(ctx context.Context, waiting func() error) (*turn, error) {
 	}
 }
 
-// progress is called after each chunk.
-func (t *turn) progress(bytes int) {
+// Progress records that a chunk was sent.
+func (t *Turn) Progress(bytes int) {
 	if t == nil {
 		return
 	}
@@ -65,7 +66,8 @@ func (t *turn) progress(bytes int) {
 	}
 }
 
-func (t *turn) end() {
+// End gives the turn to the next transfer.
+func (t *Turn) End() {
 	if t != nil {
 		t.slow.Stop()
 		t.release()

@@ -1,0 +1,184 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+const (
+	// maxQueue limits the bytes that wait to be written.
+	maxQueue = 64 << 20
+	// keptBuffer is the size of the largest buffer that an idle connection keeps.
+	keptBuffer = 4 << 10
+)
+
+// ErrHungUp means that this side has ended a connection.
+var ErrHungUp = errors.New("this node has closed the connection")
+
+// Conn is a connection between an observer and a member. One goroutine reads it. It is written
+// either with Send, by any number of goroutines while Pump runs, or with Write, by one.
+type Conn struct {
+	conn   net.Conn
+	route  link.Route // of the frames that are sent
+	frames *link.FrameReader
+	// Silence is how long a read may wait for the next byte, 0 for no limit. It belongs to the
+	// reader.
+	Silence time.Duration
+	// Excused reports whether silence is no sign of a failure at present. It may be nil, and belongs
+	// to the reader.
+	Excused func() bool
+	// Received counts the bytes that were read.
+	Received atomic.Uint64
+
+	ctx       context.Context // ends with the connection; the cause is the first error
+	fail      context.CancelCauseFunc
+	wake      chan struct{}
+	closeOnce sync.Once
+
+	mu    sync.Mutex // guards queue
+	queue []byte     // encoded frames
+}
+
+// NewConn takes over conn, which is closed when ctx ends or after Fail.
+func NewConn(ctx context.Context, conn net.Conn, route link.Route, silence time.Duration) *Conn {
+	c := &Conn{conn: conn, route: route, Silence: silence, wake: make(chan struct{}, 1)}
+	c.frames = link.NewSmallFrameReader(patientReader{c}, route.Back())
+	c.ctx, c.fail = context.WithCancelCause(ctx)
+	context.AfterFunc(c.ctx, c.close)
+	return c
+}
+
+// Context ends with the connection. Its cause is the first error.
+func (c *Conn) Context() context.Context { return c.ctx }
+
+// Fail ends the connection. It does not block, and is safe for concurrent use.
+func (c *Conn) Fail(cause error) { c.fail(cause) }
+
+// Read blocks until it can return the next frame.
+func (c *Conn) Read() (link.Kind, []byte, error) { return c.frames.Read() }
+
+// close closes the connection. If the reason is silence it says so first: the other side must not
+// take the end of the connection for a sign of a crash (S12).
+func (c *Conn) close() {
+	c.closeOnce.Do(func() {
+		if cause := context.Cause(c.ctx); link.TimedOut(cause) || cause == link.ErrReplaced {
+			c.conn.SetWriteDeadline(time.Now().Add(timeouts.Tick))
+			last := link.AppendFrame(nil, c.route, link.KindSilence, nil)
+			_, _ = c.conn.Write(last) // without room, the end does not arrive either
+		}
+		link.HangUp(c.conn)
+	})
+}
+
+// patientReader limits the time between two bytes, and not that of a frame, which may be large.
+type patientReader struct{ *Conn }
+
+func (r patientReader) Read(p []byte) (int, error) {
+	for {
+		var deadline time.Time
+		if r.Silence > 0 {
+			deadline = time.Now().Add(r.Silence)
+		}
+		r.conn.SetReadDeadline(deadline)
+
+		n, err := r.conn.Read(p)
+		r.Received.Add(uint64(n))
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || r.Excused == nil || !r.Excused() {
+			return n, err
+		}
+	}
+}
+
+// ReadAll passes frames to accept until the connection ends or accept returns an error, which ends
+// it. It returns the reason.
+func (c *Conn) ReadAll(accept func(kind link.Kind, body []byte) error) error {
+	for {
+		kind, body, err := c.frames.Read()
+		if err == nil {
+			if err = accept(kind, body); err != nil {
+				err = fmt.Errorf("%w: %w", ErrHungUp, err)
+			}
+		}
+		if err != nil {
+			c.fail(err)
+			c.close()
+			return context.Cause(c.ctx)
+		}
+	}
+}
+
+// Send queues a frame. It does not block, and returns false if c is nil, has ended, or has no room.
+func (c *Conn) Send(kind link.Kind, body []byte) bool {
+	if c == nil || c.ctx.Err() != nil {
+		return false
+	}
+
+	c.mu.Lock()
+	room := len(c.queue) < maxQueue
+	if room {
+		c.queue = link.AppendFrame(c.queue, c.route, kind, body)
+	}
+	c.mu.Unlock()
+
+	wakeup.Signal(c.wake)
+	return room
+}
+
+// Pump writes what Send has queued, until the connection ends.
+func (c *Conn) Pump() {
+	var frames []byte
+	for {
+		select {
+		case <-c.wake:
+		case <-c.ctx.Done():
+			return
+		}
+
+		c.mu.Lock()
+		frames, c.queue = c.queue, frames
+		c.mu.Unlock()
+
+		if c.writeEncoded(frames) != nil {
+			return
+		}
+		frames = reuse(frames)
+	}
+}
+
+// Write blocks until a frame is written, or the connection has ended.
+func (c *Conn) Write(kind link.Kind, body []byte) error {
+	return c.writeEncoded(link.AppendFrame(nil, c.route, kind, body))
+}
+
+// writeEncoded blocks until encoded frames are written. A slow reader is fine; one that reads nothing ends
+// the connection.
+func (c *Conn) writeEncoded(frames []byte) error {
+	for len(frames) > 0 {
+		c.conn.SetWriteDeadline(time.Now().Add(timeouts.MemberPatience))
+		n, err := c.conn.Write(frames[:min(len(frames), chunkBytes)])
+		if err != nil {
+			c.fail(err)
+			return err
+		}
+		frames = frames[n:]
+	}
+	return nil
+}
+
+// reuse empties a buffer, and lets go of a large one.
+func reuse(buffer []byte) []byte {
+	if cap(buffer) > keptBuffer {
+		return nil
+	}
+	return buffer[:0]
+}
