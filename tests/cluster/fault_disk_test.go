@@ -51,6 +51,7 @@ func TestDiskFull(t *testing.T) {
 				if took := writeLatency(t, writer); took > time.Second {
 					t.Errorf("with one disk full a write took %v", took)
 				}
+				time.Sleep(2 * time.Second) // a leader works on until it hands over
 				if now := writer.Status().Consensus.Leader; now == victim.Name() || now == "" {
 					t.Errorf("the leader is %q while the disk of %s is full", now, victim.Name())
 				}
