@@ -24,8 +24,9 @@ import (
 	"github.com/kith-go/kith/internal/timeline"
 )
 
-// scope is the configuration and the lifetime of a replica. It gives no access to its state.
-type scope struct {
+// core is what members and observers share: the state machine, pending proposals, reads and this
+// node's sessions. It lives as long as the replica. It has neither Raft nor a log.
+type core struct {
 	cfg   Config
 	id    uint64
 	log   *slog.Logger
@@ -36,12 +37,7 @@ type scope struct {
 	// closeMu guards closed: after it is set, spawn starts no goroutine.
 	closeMu sync.Mutex
 	closed  bool
-}
 
-// core is what members and observers share: the state machine, pending proposals, reads and this
-// node's sessions. It lives as long as the replica. It has neither Raft nor a log.
-type core struct {
-	*scope
 	sessions *session.Manager
 	driver   driver
 	cancel   context.CancelCauseFunc
@@ -121,7 +117,10 @@ type driver interface {
 // newCore returns a core without a state and a driver.
 func newCore(cfg Config) *core {
 	c := &core{
-		scope:     &scope{cfg: cfg, id: cfg.Self, log: cfg.Log, clock: cfg.Clock},
+		cfg:       cfg,
+		id:        cfg.Self,
+		log:       cfg.Log,
+		clock:     cfg.Clock,
 		created:   time.Now(),
 		inbox:     newInbox(),
 		proposals: proposal.NewPending(cfg.Incarnation),
@@ -196,7 +195,7 @@ func (c *core) endCalls() {
 }
 
 // spawn runs fn in a goroutine that Close waits for. After Close it does nothing and returns false.
-func (c *scope) spawn(fn func()) bool {
+func (c *core) spawn(fn func()) bool {
 	c.closeMu.Lock()
 	defer c.closeMu.Unlock()
 	if !c.closed {

@@ -2,49 +2,55 @@
 // disk and connections to the other members, and the rest of kith a few calls: [Replica.Propose],
 // [Replica.Barrier], [Replica.View], [Replica.Session] and [Replica.ClientSession].
 //
+// # The path of a write
+//
+//	where     what happens                                              file
+//	caller    Propose queues the command, and wakes the loop            propose.go
+//	its loop  numbers the commands, and sends a batch to the leader     propose.go
+//	leader    combines the batches of all nodes into an entry           propose_batches.go
+//	          puts it into the store, and sends it to the followers     loop.go, send.go
+//	follower  checks the append, and puts the entry into its store      receive.go, loop.go
+//	each disk writes all that has collected, with one fsync             disk.go
+//	voter     acknowledges the entry; the leader does so to itself      disk.go
+//	leader    commits with any majority, and announces that             send.go
+//	each node applies the entry; the leader feeds it to observers       member_apply.go
+//	its loop  answers the caller, when its own disk has the entry too   member_apply.go
+//
+// # The Raft loop
+//
+// The loop decides, and never waits for a disk, a peer or the program. Goroutines put work into the
+// inbox, and a pass takes all of it. The goroutine that has just read a frame, finished a write or
+// seen a tick does the pass itself, unless another one is in a pass (core.tryProcess). Where comments
+// say that something belongs to the Raft loop, they mean the goroutine that holds raftMu.
+//
+// The mutex core.mu lets other goroutines read the state machine; a writer takes it after raftMu.
+// The inbox, proposals, reads and sessions each have a mutex that is taken last.
+//
 // # Parts
 //
-// A [Replica] is a core and one of two roles, member or observer:
+// A [Replica] is a core and one of two drivers, member or observer:
 //
 //	part      owns                                          lives
 //	core      state machine, pending proposals, reads,      as long as the replica
 //	          this node's sessions
-//	member    Raft, peers, campaigns, crash detection,      on voters and learners
+//	member    Raft, store, peers, campaigns, snapshots,     on voters and learners
 //	          attached observers
-//	store     log, hard state, snapshots                    as long as its member
 //	leader    batch queue, leases, crash reports, changes   from an election to its loss
 //	          of the voters, feeds, pacing
 //	observer  connections to the voters, the feed           on observers
 //
-// Each is a type with a file of that name, and embeds the core. The core calls its role only
-// through the interface driver, so neither it nor an observer has a path to Raft or the log. A
-// member creates a new leader for each election that it wins, and never resets one. It leaves five
-// jobs to types of their own: crashDetector, links, transfers (of snapshots), settling (of roles at
-// a start or stop) and servedObservers. Links and sessions see only linkHost and sessionHost.
+// Each is a type with a file of that name. The core calls only the interface driver, so neither it
+// nor an observer has a path to Raft or the log. A member creates a new leader for each election
+// that it wins, and never resets one. These packages cannot see the core:
 //
-// What needs none of their fields is in packages: verdict judges members, planner decides about the
-// voters, proposal keeps pending proposals, notify calls subscribers, and describe writes the texts
-// of the timeline. All lasting connections are dialled, checked and replaced by link.PeerConn.
+//	store     the log, hard state and snapshots     timeouts  time-outs that depend on each other
+//	session   holders and leases (S11)              crash     evidence that a process died (S12)
+//	links     which links work (S21)                verdict   how well a member works
+//	feed      the log for observers (S20)           planner   who votes next
+//	proposal  pending proposals                     backlog   how long a node has been behind
+//	notify    calls subscribers                     describe  the texts of the timeline
 //
-// # Locks
-//
-// The mutex raftMu guards all parts, except for fields that say otherwise. The mutex core.mu lets
-// other goroutines read the state machine; a writer takes it after raftMu. The inbox, proposals,
-// reads, sessions and renewals each have a mutex that is taken last, so callers never wait for the
-// disk.
-//
-// # The Raft loop
-//
-// The Raft loop holds raftMu, or a goroutine that has just read a frame from another node and
-// processes the inbox itself (core.tryProcess). All others put work into the inbox. The loop takes
-// all of it at once: proposals that arrive while the disk is written become one entry, with one
-// fdatasync and one frame per follower. Where comments say that something belongs to the Raft loop,
-// they mean the goroutine that holds raftMu.
-//
-// For each Ready of Raft the loop first sends all messages but votes and acknowledgements. Then it
-// writes the log and the hard state, and syncs them if votes or entries require it (S4). Then it
-// sends votes and acknowledgements, applies committed entries, answers their callers, and ends the
-// reads whose index was applied.
+// All lasting connections are dialled, checked and replaced by link.PeerConn.
 //
 // # Proposals
 //
@@ -63,15 +69,9 @@
 // # Slow networks and disks
 //
 // There are two connections to each member: entries and proposals can occupy one of them for
-// seconds, everything else uses the other. Only acknowledgements and votes wait for the disk of
-// their sender (send.go). Raft's ticks become longer where a majority answers slowly (timing.go),
-// and messages without an answer are repeated at growing intervals.
-//
-// # Sessions
-//
-// The deadlines of sessions are not in the log. The leader keeps them by its own clock, and
-// confirms a renewal only after a majority has confirmed that it still leads. The holder counts
-// from when it sent the renewal (S11). Clocks run through suspend and may be wrong by 1 %.
+// seconds, everything else uses the other. A slow disk delays no heartbeat, read or renewal
+// (disk.go). Raft's ticks become longer where a majority answers slowly (timing.go), and messages
+// without an answer are repeated at growing intervals.
 //
 // # Crashes
 //
@@ -81,10 +81,10 @@
 //
 // # Half failures
 //
-// Voters exchange reports about their links (report.go, links.go, large_packets.go). The leader
+// Voters exchange reports about their links (report.go). The leader
 // forms one verdict for each member (leader.judge), and hands over to a voter that more voters reach
 // (leader_choice.go). A node finds out by itself whether it is stuck (progress.go). It then renews no
-// session, nor one whose grant it does not apply in time (renewals.go).
+// session, nor one whose grant it does not apply in time.
 //
 // # Nodes that do not vote
 //
@@ -96,7 +96,7 @@
 //
 // A failed write or sync, a damaged file, an entry that cannot be decoded, or a panic in Raft stops
 // the replica, not the process: calls fail with outcome.ErrStateLost. If disk space, a quota, file
-// descriptors or memory run out, the node waits (disk_problem.go). A message that cannot be true
+// descriptors or memory run out, the node waits. A message that cannot be true
 // ends its connection (validate.go).
 //
 // # Tests
