@@ -13,6 +13,7 @@ import (
 	"runtime/debug"
 	"runtime/pprof"
 	"slices"
+	"time"
 )
 
 // The benchmark runs its own binary as a child process for each server and each load generator. The
@@ -125,6 +126,8 @@ const (
 	methodLeader  = "leader"
 	methodApplied = "applied"
 	methodGC      = "gc"
+
+	methodDelaySyncs = "delay-syncs"
 )
 
 // nodeArg is the body of requests to a Prober.
@@ -195,6 +198,13 @@ func (r Registry[C]) handle(ctx context.Context, s Spec, q request, client C) (a
 	if q.Method == methodGC {
 		debug.FreeOSMemory()
 		return nil, nil
+	}
+	if q.Method == methodDelaySyncs {
+		var d time.Duration
+		if err := json.Unmarshal(q.Body, &d); err != nil {
+			return nil, fmt.Errorf("%s: %w", q.Method, err)
+		}
+		return nil, delaySyncs(d)
 	}
 	if any(client) == nil {
 		return nil, errors.New("this process runs no jobs")

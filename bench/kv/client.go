@@ -26,6 +26,7 @@ var registry = harness.Registry[client]{
 	Jobs: map[string]func() harness.Job[client]{
 		"load":     func() harness.Job[client] { return new(loadJob) },
 		"arrivals": func() harness.Job[client] { return new(arrivalsJob) },
+		"mixed":    func() harness.Job[client] { return new(mixedJob) },
 		"kill":     func() harness.Job[client] { return new(failoverJob) },
 		"snapshot": func() harness.Job[client] { return new(snapshotJob) },
 		"watch":    func() harness.Job[client] { return new(watchJob) },

@@ -55,6 +55,9 @@
 // the relay, twice that at a follower, plus one fsync for a put. A baseline must be built with the
 // relay; copy this directory's module into the tree of an older release.
 //
+// For "slow leader disk", the kernel holds each fsync of the leader's process for 200 ms. At a follower,
+// 100 puts and 100 reads arrive per second, at random times. "sound" is kith without the delay.
+//
 // The "limit for one caller" is the median time of a write of 512 bytes with fdatasync, plus that of a
 // round trip over loopback within one process. No system that replicates durably can be faster.
 //

@@ -41,6 +41,10 @@ func TestSmoke(t *testing.T) {
 			`zones: read p99 at a follower: kith \S+ ms limit \S+ ms ratio \S+`,
 			`idle CPU of three nodes: kith \S+ % etcd \S+ % ratio \S+`,
 		}},
+		{"kith,etcd", `^slow leader disk`, []string{
+			`slow leader disk: put p50 at a follower: kith \S+ ms etcd \S+ ms ratio \S+`,
+			`slow leader disk: read p50 at a follower: kith \S+ ms sound \S+ ms ratio \S+`,
+		}},
 		{"kith,nats", `puts leader c=1$|local reads .*c=1$`, []string{
 			`puts leader c=1: kith \d+/s nats \d+/s ratio \d+\.\d`,
 			`local reads follower c=1: kith \d+/s nats \d+/s ratio \d+\.\d`,
