@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
 )
@@ -27,6 +28,10 @@ var (
 	ErrKeyMalformed = clusterkey.ErrMalformed
 	// ErrKeyExposed is returned if other users can read the key file.
 	ErrKeyExposed = secret.ErrExposed
+	// ErrInUse is returned if another process has the node's state directory or one of its ports.
+	// That may be the node's predecessor, which is still leaving: call Start again after a pause.
+	// httpapi.Start returns it for its ports, too.
+	ErrInUse = retry.ErrInUse
 	// ErrNameTaken is returned if another live node had this node's name first. It wraps a
 	// *membership.NameTakenError with both addresses. A running node ends with it; see
 	// [Node.Context]. If that node has a copy of this node's state directory, the text says so.

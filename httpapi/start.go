@@ -53,8 +53,8 @@ type Server struct {
 // server runs until [Server.Close], or until the node ends. Close it before the node leaves, so
 // that requests in progress can finish.
 //
-// Errors are a [*ConfigError], which may match [ErrExposed], or say that there is no directory for
-// the token. After an error nothing keeps running.
+// Errors are a [*ConfigError], which may match [ErrExposed] or [kith.ErrInUse], or say that there
+// is no directory for the token. After an error nothing keeps running.
 func Start(ctx context.Context, node *kith.Node, cfg Config) (*Server, error) {
 	s := &Server{
 		node:    node,

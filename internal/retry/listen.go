@@ -12,7 +12,7 @@ const inUseTimeout = 250 * time.Millisecond
 
 // Listen calls listen, and again for a quarter of a second while the address is in use. It returns
 // the last result. A socket that this process has just closed may still be open in a child process
-// that has not loaded its program yet.
+// that has not loaded its program yet. If the address stays in use, the error matches ErrInUse.
 func Listen[T any](ctx context.Context, listen func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, inUseTimeout)
 	defer cancel()
@@ -20,8 +20,11 @@ func Listen[T any](ctx context.Context, listen func() (T, error)) (T, error) {
 	delays := Backoff{Min: time.Millisecond, Max: 20 * time.Millisecond}
 	for {
 		socket, err := listen()
-		if !errors.Is(err, syscall.EADDRINUSE) || !delays.Sleep(ctx) {
+		if !errors.Is(err, syscall.EADDRINUSE) {
 			return socket, err
+		}
+		if !delays.Sleep(ctx) {
+			return socket, InUse(err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/transport"
@@ -67,7 +68,7 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		return m, nil
 	case errors.Is(err, syscall.EADDRINUSE):
 		return nil, fmt.Errorf("kith: %s cannot listen for messages: %w; this node, or another program, runs there already (see: ss -lntp); "+
-			"a program that has its own sockets at the peer's port sets Config.Messages.Off", cfg.Name, err)
+			"a program that has its own sockets at the peer's port sets Config.Messages.Off", cfg.Name, retry.InUse(err))
 	}
 	return nil, fmt.Errorf("kith: %s cannot carry messages: %w", cfg.Name, err)
 }
