@@ -71,7 +71,8 @@ func firstExisting(paths []string, stat func(string) (fs.FileInfo, error)) (stri
 			// Services often run with the home directory of another user.
 			closed = append(closed, err.Error())
 		default:
-			return "", fmt.Errorf("peers: cannot look for a peers file: %w", redact.Error(err))
+			return "", fmt.Errorf("peers: cannot look for a peers file: %w; give this user access to that directory, "+
+				"or name another file with $%s or Config.PeersPath (kith agent --peers)", redact.Error(err), envPath)
 		}
 	}
 	text := "peers: no peers file: create one of " + strings.Join(missing, ", ")

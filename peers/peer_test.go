@@ -252,7 +252,7 @@ func TestFindClosedHome(t *testing.T) {
 	}
 	for _, path := range []string{paths[0], paths[len(paths)-1]} {
 		closed[path] = true
-		if _, err := firstExisting(paths, stat); !errors.Is(err, fs.ErrPermission) {
+		if _, err := firstExisting(paths, stat); !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "$PEERS_PATH") {
 			t.Errorf("%s is closed: error is %v", path, err)
 		}
 		delete(closed, path)

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,11 @@ type SyncerConfig struct {
 	// that is used where Path is empty or cannot be written. If both are empty nothing is kept.
 	Path        string
 	FallbackDir string
+	// Paths, if not nil, replaces Path and FallbackDir, for hosts where a file may belong to another
+	// cluster. It returns the files that may hold the copy, the preferred one first. NewSyncer calls
+	// it with nil, and [Syncer.Once] with each valid answer until one is accepted. It must not change
+	// the answer or call the Syncer.
+	Paths func(answer *Peers) []string
 
 	// AllowShrink accepts a list with less than half the peers of the one before. It must still
 	// overlap with that one; see [Peers.CheckOverlap].
@@ -75,11 +81,12 @@ type SyncState struct {
 type Syncer struct {
 	interval    time.Duration
 	allowShrink atomic.Bool
-	copies      []string // where the copy on disk may be, the preferred path first
 	log         *slog.Logger
 	turn        chan struct{} // holds one token, taken for each attempt
 
 	// Owned by the holder of the token.
+	copies  []string                     // where the copy on disk may be, the preferred path first
+	paths   func(answer *Peers) []string // see SyncerConfig; nil after the first accepted answer
 	fetcher *fetcher
 	members func(current *Peers) *Peers // see SetMembers
 	saved   *Peers                      // what the copy on disk held when it was read or written last
@@ -120,13 +127,17 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 	if cfg.FallbackDir != "" {
 		s.copies = append(s.copies, filepath.Join(cfg.FallbackDir, fileName))
 	}
+	if s.paths = cfg.Paths; s.paths != nil {
+		s.copies = s.paths(nil)
+	}
 	s.turn <- struct{}{}
-	s.loadCopy()
+	s.saved, s.state.Path, s.since = s.newestCopy()
+	s.current = s.saved
 	return s, nil
 }
 
-// loadCopy makes the newest valid copy the current list.
-func (s *Syncer) loadCopy() {
+// newestCopy returns the newest valid copy, nil if there is none.
+func (s *Syncer) newestCopy() (newest *Peers, at string, written time.Time) {
 	for _, path := range s.copies {
 		info, err := os.Stat(path)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -138,9 +149,25 @@ func (s *Syncer) loadCopy() {
 		}
 		if err != nil {
 			s.log.Warn("ignoring the copy of the peers list", "path", path, "error", err)
-		} else if s.current == nil || info.ModTime().After(s.since) {
-			s.current, s.since, s.state.Path, s.saved = list, info.ModTime(), path, list
+		} else if newest == nil || info.ModTime().After(written) {
+			newest, at, written = list, path, info.ModTime()
 		}
+	}
+	return newest, at, written
+}
+
+// chooseCopies applies SyncerConfig.Paths to an answer. It drops a list from a file that has turned
+// out to be another cluster's.
+func (s *Syncer) chooseCopies(answer *Peers) {
+	if s.paths == nil || answer.Validate() != nil {
+		return
+	}
+
+	if copies := s.paths(answer); !slices.Equal(copies, s.copies) {
+		s.copies = copies
+		list, path, written := s.newestCopy()
+		s.saved = list
+		s.publish(func() { s.current, s.state.Path, s.since = list, path, written })
 	}
 }
 
@@ -203,10 +230,10 @@ func (s *Syncer) Once(ctx context.Context) error {
 	defer func() { s.turn <- struct{}{} }()
 
 	started := time.Now()
-	last := s.list()
 	list, err := s.fetcher.fetch(ctx)
 	if err == nil && list != nil {
-		if err = s.acceptable(list, last); err != nil {
+		s.chooseCopies(list)
+		if err = s.acceptable(list, s.list()); err != nil {
 			s.fetcher.etag = "" // or the next answer would be "not modified"
 		}
 	}
@@ -220,7 +247,8 @@ func (s *Syncer) Once(ctx context.Context) error {
 		}
 		return err
 	}
-	if list == nil || last.same(list) {
+	s.paths = nil
+	if last := s.list(); list == nil || last.same(list) {
 		list = last
 	} else {
 		s.log.Info("new peers list from the server", "url", s.state.URL, "peers", len(list.Peers))

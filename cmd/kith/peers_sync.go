@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/internal/net/secret"
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/peers"
@@ -77,6 +78,9 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 		if len(fetched.Peers)*2 < len(list.Peers) && !sf.force {
 			return fmt.Errorf("the server's list has %s, the present one has %d: refused as a likely mistake, unless --force is given",
 				phrase.Count(len(fetched.Peers), "peer"), len(list.Peers))
+		}
+		if sf.output == "" && !sf.force && peerlist.Foreign(list, fetched) {
+			return fmt.Errorf("%s has the list of another cluster: name the right file with --output, or replace this one with --force", path)
 		}
 		*list = *fetched
 		return nil

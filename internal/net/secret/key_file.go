@@ -90,11 +90,13 @@ func exposed(path string, info fs.FileInfo) bool {
 }
 
 // IsKeyFile reports whether there is a cluster key at path, whether or not Load accepts it. A
-// file that cannot be read for lack of permission counts as one.
+// file that cannot be read for lack of permission counts as one, but not a path in a directory that
+// the process may not enter.
 func IsKeyFile(path string) bool {
 	text, err := read(path, func(string, fs.FileInfo) bool { return false })
 	if err != nil {
-		return errors.Is(err, fs.ErrPermission)
+		_, hidden := os.Lstat(path)
+		return errors.Is(err, fs.ErrPermission) && hidden == nil
 	}
 
 	lines, _ := textfile.SecretLines([]byte(text))

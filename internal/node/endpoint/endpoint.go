@@ -41,6 +41,7 @@ type Config struct {
 	OwnsEntry  bool        // the node has joined, so it may change the address in its entry
 	Observer   *peers.Peer // the entry that an observer runs with, which is in no list; set by Observe
 	Joined     string      // the ID of the cluster that has accepted this node; set by Join and Observe
+	Server     string      // see peerlist.Source
 	Standalone bool        // the list was made for this node alone
 	Durable    bool        // the node needs a state directory even if it is the only peer
 	Feature    uint64      // see link.Identity
@@ -67,6 +68,7 @@ type Endpoint struct {
 
 	cfg         Config
 	provisional bool       // Advertise is not known to be right; see FollowName
+	guessed     bool       // the name resolves to loopback, so Advertise is a guess; see FollowMachine
 	stale       netip.Addr // of an earlier run, to which the name has resolved; see Recall
 }
 
@@ -95,7 +97,7 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 		return nil, fmt.Errorf("%w: refusing to listen on %s, where anyone could join: run `kith keygen --output %s` and copy that file to every peer, or set Config.Insecure (kith agent --insecure)",
 			ErrNoKey, e.Self.ControlEndpoint(), where)
 	}
-	if e.Advertise, err = e.resolve(ctx); err != nil {
+	if e.Advertise, err = e.resolve(ctx, list); err != nil {
 		return nil, err
 	}
 	bind := "" // all addresses: the one that others dial may not be known to this machine (NAT)
@@ -139,7 +141,8 @@ func findKey(configured, peersPath string) (clusterkey.Key, error) {
 		return clusterkey.Key{}, nil
 	}
 	k, err := secret.Load(keyBeside(peersPath))
-	if errors.Is(err, os.ErrNotExist) {
+	// A home directory that is closed to this user has no key for it.
+	if _, hidden := os.Lstat(keyBeside(peersPath)); errors.Is(hidden, os.ErrPermission) || errors.Is(err, os.ErrNotExist) {
 		return clusterkey.Key{}, nil
 	}
 	if err != nil {
@@ -150,12 +153,12 @@ func findKey(configured, peersPath string) (clusterkey.Key, error) {
 
 // resolve returns the IP address that other nodes dial. In some networks a name resolves only once its
 // node runs: then one of this machine's addresses must do.
-func (e *Endpoint) resolve(ctx context.Context) (netip.Addr, error) {
+func (e *Endpoint) resolve(ctx context.Context, list *peers.Peers) (netip.Addr, error) {
 	if ip := e.cfg.advertised(); ip.IsValid() {
 		return ip, nil
 	}
 
-	ips, err := e.lookUp(ctx)
+	ips, err := e.lookUp(ctx, e.Self.Host())
 	if ctx.Err() != nil {
 		return netip.Addr{}, context.Cause(ctx)
 	}
@@ -168,6 +171,12 @@ func (e *Endpoint) resolve(ctx context.Context) (netip.Addr, error) {
 	}
 
 	addr := e.choose(ips)
+	if addr.IsLoopback() && !e.Self.IsLoopback() {
+		outward := e.outwardAddress(ctx, list, addr)
+		e.guessed = outward != addr
+		return outward, nil
+	}
+
 	_, notIP := netip.ParseAddr(e.Self.Host())
 	e.provisional = notIP != nil && !e.IsOwn(addr)
 	return addr, nil

@@ -64,7 +64,8 @@ func (e *Endpoint) FollowName(ctx context.Context, ask func(netip.Addr) Reach, m
 			pause = natPause
 		}
 
-		ips, err := e.lookUp(ctx)
+		ips, err := e.lookUp(ctx, e.Self.Host())
+		ips = slices.DeleteFunc(ips, netip.Addr.IsLoopback) // useless to other hosts
 		if err != nil || len(ips) == 0 {
 			continue
 		}
@@ -139,12 +140,12 @@ func commonBits(a, b netip.Addr) (n int) {
 	return n
 }
 
-// lookUp resolves this node's host name, in three seconds at most.
-func (e *Endpoint) lookUp(ctx context.Context) ([]netip.Addr, error) {
+// lookUp resolves a host name, in three seconds at most.
+func (e *Endpoint) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 
-	records, err := e.cfg.Network.Resolve(ctx, e.Self.Host())
+	records, err := e.cfg.Network.Resolve(ctx, host)
 	var ips []netip.Addr
 	for _, ip := range records {
 		ips = append(ips, ip.Unmap())
@@ -156,6 +157,7 @@ func (e *Endpoint) lookUp(ctx context.Context) ([]netip.Addr, error) {
 // that all nodes choose the same.
 func (e *Endpoint) choose(ips []netip.Addr) netip.Addr {
 	for _, good := range []func(netip.Addr) bool{
+		func(ip netip.Addr) bool { return ip.Is4() && e.IsOwn(ip) && !ip.IsLoopback() },
 		func(ip netip.Addr) bool { return ip.Is4() && e.IsOwn(ip) },
 		netip.Addr.Is4,
 		e.IsOwn,

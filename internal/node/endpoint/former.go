@@ -114,9 +114,21 @@ func (c *Config) LastRead(peersPath string) *peers.Peers {
 		dirs = c.dirsOfFile(peersPath)
 	}
 
-	var found []*peers.Peers
+	// Several services may have found the same file.
+	var runs, sameSource []formerRun
 	for _, dir := range dirs {
-		run := c.runIn(dir)
+		if run := c.runIn(dir); run.owner.Server == c.Server {
+			sameSource = append(sameSource, run)
+		} else if !c.isNeighbour(run) {
+			runs = append(runs, run)
+		}
+	}
+	if sameSource != nil {
+		runs = sameSource
+	}
+
+	var found []*peers.Peers
+	for _, run := range runs {
 		// The cluster may have the proposed edits, which the earlier content would undo.
 		list := cmp.Or(run.base.Proposed, run.base.Read)
 		if run.clusterID == "" || list == nil {
@@ -125,7 +137,7 @@ func (c *Config) LastRead(peersPath string) *peers.Peers {
 
 		// If the list does not identify this node, Recognise takes the name from the directory.
 		self, err := c.self(list)
-		if c.Dir != "" || err == nil && self.Name == run.owner.Name || !c.Named && err != nil && len(dirs) == 1 {
+		if c.Dir != "" || err == nil && self.Name == run.owner.Name || !c.Named && err != nil && len(runs) == 1 {
 			found = append(found, list)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/migrate"
 	"github.com/kith-go/kith/internal/storage/safefile"
@@ -22,6 +23,10 @@ func (e *Endpoint) OpenStateDir(list *peers.Peers) (dir string, lock io.Closer, 
 		return "", nil, nil
 	}
 	if e.cfg.Dir == "" && len(list.Peers) < 2 && (e.cfg.Standalone || !e.cfg.Durable && !e.mayHaveState(list)) {
+		if !e.cfg.Standalone {
+			e.cfg.Log.Warn("a cluster of one keeps its state in memory: a restart loses all keys, and fencing tokens repeat",
+				"remedy", "set Config.Dir (kith agent --dir)")
+		}
 		return "", nil, nil
 	}
 	const remedy = "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
@@ -35,7 +40,7 @@ func (e *Endpoint) OpenStateDir(list *peers.Peers) (dir string, lock io.Closer, 
 	}
 	lock, err = fs.Lock(filepath.Join(dir, "lock"))
 	if held, ok := errors.AsType[*disk.LockedError](err); ok {
-		return "", nil, fmt.Errorf("kith: the state directory %s is in use: %w; stop that process, or give this node a directory of its own (Config.Dir, kith agent --dir)", dir, held)
+		return "", nil, fmt.Errorf("kith: the state directory %s is in use: %w; stop that process, or give this node a directory of its own (Config.Dir, kith agent --dir)", dir, retry.InUse(held))
 	}
 	if err != nil {
 		return "", nil, fmt.Errorf("kith: state directory: %w; %s", err, remedy)
@@ -56,7 +61,7 @@ func (e *Endpoint) OpenStateDir(list *peers.Peers) (dir string, lock io.Closer, 
 
 // dirOwner returns what a peer's state directory is recognised by.
 func (e *Endpoint) dirOwner(p *peers.Peer, list *peers.Peers) statedir.Node {
-	n := statedir.Node{Cluster: givenName(e.cfg.Cluster, list), Name: p.Name, Address: p.ControlEndpoint()}
+	n := statedir.Node{Cluster: givenName(e.cfg.Cluster, list), Server: e.cfg.Server, Name: p.Name, Address: p.ControlEndpoint()}
 	if e.PeersPath != "" {
 		n.Peers, _ = filepath.Abs(e.PeersPath) // relative paths of two projects may be equal
 	}

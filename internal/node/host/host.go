@@ -26,7 +26,7 @@ type Host struct {
 	Clock func() time.Duration
 	// Now is the wall clock, for timestamps only.
 	Now func() time.Time
-	// Addresses are this machine's IP addresses, empty if the system does not report them.
+	// Addresses are this machine's IP addresses at the start, empty if the system does not report them.
 	Addresses []netip.Addr
 	// Engine creates the engine that carries messages between nodes.
 	Engine func(zmtp.Config) transport.Engine
@@ -45,14 +45,21 @@ type Host struct {
 // Real returns the operating system, for a node that opens its sockets with network.
 func Real(network link.Network) Host {
 	h := Host{Name: systemName(), FS: disk.System{}, Clock: boottime.Clock(), Now: time.Now, Engine: newEngine}
+	h.Addresses = h.PresentAddresses(network)
+	return h
+}
 
+// PresentAddresses returns the IP addresses that the machine has now, none if the system does not
+// report them. The caller must not change them.
+func (h Host) PresentAddresses(network link.Network) []netip.Addr {
 	// The documentation of kith.Network describes this optional method.
 	if virtual, ok := network.(interface{ Addr() netip.Addr }); ok {
-		h.Addresses = []netip.Addr{virtual.Addr()}
-	} else {
-		h.Addresses = systemAddresses()
+		return []netip.Addr{virtual.Addr()}
 	}
-	return h
+	if h.Simulated {
+		return h.Addresses
+	}
+	return systemAddresses()
 }
 
 // Simulate returns a machine with a disk in memory, one IP address and Go's clocks. The caller may

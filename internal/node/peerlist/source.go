@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -23,6 +25,9 @@ import (
 // ErrNoPeers means that there is no peers list, although the node belongs to a cluster.
 var ErrNoPeers = errors.New("kith: no peers list")
 
+// searchRemedy follows an error about a file that was found by searching.
+const searchRemedy = "if that file belongs to another program, name the peers file with Config.PeersPath (kith agent --peers) or $PEERS_PATH"
+
 // InvalidFileError is the error of a peers file that exists, and cannot be read or has no valid list.
 type InvalidFileError struct {
 	Path string
@@ -34,8 +39,7 @@ type InvalidFileError struct {
 // Error implements error.
 func (e *InvalidFileError) Error() string {
 	if e.searched {
-		return fmt.Sprintf("kith: %v\nif that file belongs to another program, "+
-			"name the peers file with Config.PeersPath (kith agent --peers) or $PEERS_PATH", e.Err)
+		return fmt.Sprintf("kith: %v\n%s", e.Err, searchRemedy)
 	}
 	return "kith: " + e.Err.Error()
 }
@@ -47,12 +51,13 @@ func (e *InvalidFileError) Unwrap() error { return e.Err }
 type Config struct {
 	Peers *peers.Peers // the list itself; then nothing else matters
 	Path  string       // of the peers file, "" for the usual paths
-	Dir   string       // keeps a copy of a server's list if the peers file cannot be written
+	Dir   string       // keeps a copy of a server's list if no peers file can
 	// Standalone permits a node without a list in spite of signs that it belongs to a cluster; ClusterSign names
 	// the configuration field that is such a sign, "" if there is none.
 	Standalone  bool
 	ClusterSign string
 	Name        string // of a standalone node, "" for the host's
+	Self        Self
 	FS          disk.FS
 	Client      *http.Client // for a server, nil for the default
 	Log         *slog.Logger
@@ -62,7 +67,12 @@ type Config struct {
 
 // Source is where the list comes from.
 type Source struct {
-	Path       string // of the peers file, "" without one
+	// Path is that of the peers file, "" without one. The node finds its key and its state directory
+	// by it. With a server, the file may be missing or another cluster's.
+	Path string
+	// Server identifies the server, and Copy is the preferred file for its list. Both are "" without one.
+	Server, Copy string
+
 	Syncer     *peers.Syncer
 	Standalone bool
 	changes    iter.Seq2[peers.Change, error] // nil if the source never changes by itself
@@ -84,16 +94,50 @@ func Open(ctx, running context.Context, cfg Config) (Source, *peers.Peers, error
 	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
 		return Source{}, nil, fmt.Errorf("kith: %w", missing)
 	}
+	if err := cfg.checkFound(path); err != nil {
+		return Source{}, nil, err
+	}
+
 	url, apikey, err := peers.SyncEnv()
 	switch {
+	case url != "" && path == "" && cfg.wantsNoList():
+		cfg.Log.Warn("ignoring $PEERS_SYNC_URL, because Config.Standalone is set and Config.PeersPath names a missing file")
 	case url != "" && err != nil:
 		return Source{}, nil, fmt.Errorf("kith: %w", err)
 	case url != "":
-		return cfg.openServer(ctx, running, url, apikey, cmp.Or(path, cfg.Path))
+		return cfg.openServer(ctx, running, url, apikey, path)
 	case path != "":
 		return cfg.openFile(running, path)
 	}
 	return cfg.openStandalone(missing)
+}
+
+// namedPath returns the peers file that the user has named, "" if the node searches for one.
+func (cfg Config) namedPath() string {
+	if paths := peers.SearchPaths(); cfg.Path == "" && len(paths) == 1 { // $PEERS_PATH
+		return paths[0]
+	}
+	return cfg.Path
+}
+
+// checkFound is checkFile for the node's peers file, "" if there is none.
+func (cfg Config) checkFound(path string) error {
+	if path == "" {
+		return nil
+	}
+
+	err := checkFile(path)
+	if err != nil && cfg.namedPath() == "" {
+		err = fmt.Errorf("%w\n%s", err, searchRemedy)
+	}
+	return err
+}
+
+// wantsNoList reports whether a missing peers file was named to keep the node alone, as unit tests
+// do. A node that has run with that file and a list has only lost its copy.
+func (cfg Config) wantsNoList() bool {
+	return cfg.Standalone && cfg.Path != "" &&
+		!slices.ContainsFunc(cfg.Self.Runs(), func(r Run) bool { return r.used(cfg.Path) })
 }
 
 // File returns the file at path as a source.
@@ -102,9 +146,6 @@ func File(running context.Context, path string) Source {
 }
 
 func (cfg Config) openFile(running context.Context, path string) (Source, *peers.Peers, error) {
-	if err := checkFile(path); err != nil {
-		return Source{}, nil, err
-	}
 	list, err := peers.LoadFrom(path)
 	if err == nil {
 		err = list.Validate()
@@ -182,33 +223,32 @@ func standaloneList(name string) (*peers.Peers, error) {
 	return list, nil
 }
 
-// openServer reads the list from a server. The peers file is its last good copy, which serves while the server
-// is unavailable.
-func (cfg Config) openServer(ctx, running context.Context, url, apikey, path string) (Source, *peers.Peers, error) {
-	if path == "" {
-		path = peers.Path()
+// openServer reads the list from a server, or from its last good copy while the server is
+// unavailable. found is the peers file, "" if there is none.
+func (cfg Config) openServer(ctx, running context.Context, url, apikey, found string) (Source, *peers.Peers, error) {
+	runs := cfg.Self.Runs()
+	source := Source{Server: serverID(url, apikey)}
+	source.Path = cmp.Or(cfg.namedPath(), homePath(found, source.Server, runs))
+	copies := cfg.newCopies(source, found, runs)
+	if dir := filepath.Dir(copies.private); copies.named == "" && safefile.CheckLinks(dir) == nil {
+		_ = cfg.FS.MkdirAll(dir) // with the mode of a state directory; the Syncer reports a failure
 	}
-	if err := checkFile(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Source{}, nil, err
-	}
-	fallback := cfg.Dir
-	if fallback == "" {
-		fallback, _ = statedir.Parent(os.Geteuid()) // without one there is no fallback
-	}
+
 	s, err := peers.NewSyncer(peers.SyncerConfig{
-		URL:         url,
-		APIKey:      apikey,
-		Path:        path,
-		FallbackDir: fallback,
-		Client:      cfg.Client,
-		Logger:      cfg.Log,
+		URL:    url,
+		APIKey: apikey,
+		Paths:  copies.paths,
+		Client: cfg.Client,
+		Logger: cfg.Log,
 	})
 	if err != nil {
 		return Source{}, nil, fmt.Errorf("kith: %w", err)
 	}
 	s.SetMembers(cfg.Members)
 	err = s.Once(ctx)
-	source, list := Source{Path: path, Syncer: s, changes: s.Updates(running)}, s.Current()
+
+	list := s.Current()
+	source.Syncer, source.changes, source.Copy = s, s.Updates(running), cmp.Or(copies.paths(list)...)
 	if list == nil {
 		return source, nil, fmt.Errorf("kith: no peers list: the server failed and there is no earlier copy: %w", err)
 	}

@@ -117,7 +117,7 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 // isOtherVersion reports whether list is of this cluster, and has other peers than the current one.
 func (s *FileSearch) isOtherVersion(list *peers.Peers) bool {
 	current := s.Current()
-	return list.CheckOverlap(current) == nil && !current.Diff(list).Empty()
+	return list.CheckOverlap(current) == nil && !Foreign(list, current) && !current.Diff(list).Empty()
 }
 
 // hidden describes a file with other peers. newer means that it was written after the node's own.

@@ -52,6 +52,11 @@ func Open(ctx, running context.Context, cfg Config, self *endpoint.Config) (List
 	if err != nil && !errors.Is(err, peerlist.ErrNoPeers) {
 		return Lists{}, err
 	}
+	if l.Source.Syncer != nil {
+		if err := self.SearchKey(l.First, l.Source.Path, cfg.files()); err != nil {
+			return Lists{}, err
+		}
+	}
 
 	switch {
 	case cfg.Observer:
@@ -79,7 +84,9 @@ func Open(ctx, running context.Context, cfg Config, self *endpoint.Config) (List
 // openOwn reads the node's own list. A member whose source is invalid or missing takes the last
 // valid content, as it would if it had kept running.
 func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (Lists, error) {
+	cfg.Own.Self = self
 	source, own, err := peerlist.Open(ctx, running, cfg.Own)
+	self.Server = source.Server
 	if err == nil && source.Path != "" && source.Syncer == nil {
 		if _, fault := endpoint.ClusterName(self.Cluster, own); fault != nil {
 			err = &peerlist.InvalidFileError{Path: source.Path, Err: fmt.Errorf("%s: info.cluster: %w", source.Path, errors.Unwrap(fault))}

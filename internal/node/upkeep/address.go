@@ -10,7 +10,7 @@ import (
 )
 
 // maintainAddress corrects and checks the address at which other nodes reach this one. It blocks
-// until the address is settled or ctx ends.
+// until ctx ends.
 func (n Node) maintainAddress(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -18,12 +18,27 @@ func (n Node) maintainAddress(ctx context.Context) {
 	if n.Endpoint.FormerHost != "" {
 		wg.Go(func() { n.Raft.PublishAddress(ctx) })
 	}
-	if n.Endpoint.IsDoubtful() {
-		wg.Go(func() { n.Raft.CheckAddress(ctx) })
-	}
 
-	ask := func(ip netip.Addr) endpoint.Reach { return n.askReach(ctx, ip) }
-	n.Endpoint.FollowName(ctx, ask, func(ip netip.Addr) { n.readvertise(ctx, ip) })
+	doubts := make(chan struct{}, 1)
+	doubt := func() { wakeup.Signal(doubts) }
+	if n.Endpoint.IsDoubtful() {
+		doubt()
+	}
+	wg.Go(func() {
+		ask := func(ip netip.Addr) endpoint.Reach { return n.askReach(ctx, ip) }
+		moved := func(ip netip.Addr) { n.readvertise(ctx, ip) }
+		n.Endpoint.FollowName(ctx, ask, moved)
+		n.Endpoint.FollowMachine(ctx, n.Link.Addr().Addr(), ask, moved, doubt)
+	})
+
+	for {
+		select {
+		case <-doubts:
+			n.Raft.CheckAddress(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 func (n Node) askReach(ctx context.Context, ip netip.Addr) endpoint.Reach {

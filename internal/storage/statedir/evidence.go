@@ -48,6 +48,15 @@ func Former(fs disk.FS, parent, name, key string) string {
 	return all[0].dir
 }
 
+// All returns the state directories below parent.
+func All(fs disk.FS, parent string) (dirs []string) {
+	all, _ := candidates(fs, parent) // none if they cannot be listed
+	for _, c := range all {
+		dirs = append(dirs, c.dir)
+	}
+	return dirs
+}
+
 // WithPeersFile returns the directories below parent whose nodes have last run with the peers file
 // at this absolute path.
 func WithPeersFile(fs disk.FS, parent, path string) (dirs []string) {

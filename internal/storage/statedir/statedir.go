@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -35,6 +36,8 @@ type Node struct {
 	Cluster string `json:"cluster,omitempty"`
 	Key     string `json:"key,omitempty"`
 	Peers   string `json:"peers,omitempty"`
+	// Server identifies the server that provides the list, "" without one and up to release 0.6.0.
+	Server string `json:"server,omitempty"`
 	// Address is host:port of the control port.
 	Name    string `json:"name"`
 	Address string `json:"address"`
@@ -57,12 +60,23 @@ func (n Node) sameCluster(o Node) bool {
 	switch {
 	case n.Cluster != "" && o.Cluster != "":
 		return n.Cluster == o.Cluster
+	case n.isNeighbour(o):
+		return false
 	case n.Key != "" && n.Key == o.Key:
 		return true
 	case n.Peers != "" || o.Peers != "":
 		return n.Peers == o.Peers
 	}
 	return n.Address == o.Address
+}
+
+// isNeighbour reports whether two nodes are different services, although they may have found the
+// same peers file or key: they differ in the source of their lists, in their ports, and in label or
+// key. One node does not change all of that at once.
+func (n Node) isNeighbour(o Node) bool {
+	_, port, errN := net.SplitHostPort(n.Address)
+	_, other, errO := net.SplitHostPort(o.Address)
+	return errN == nil && errO == nil && port != other && n.Server != o.Server && (n.Cluster != o.Cluster || n.Key != o.Key)
 }
 
 // ownerFile is the name of the file in each directory.
@@ -100,7 +114,8 @@ func Find(fs disk.FS, parent string, self Node, others []Node) (string, error) {
 		return dir, err
 	}
 	for _, c := range all {
-		if !c.node.sameCluster(self) && c.node.Address == self.Address && c.node.Peers != "" && !exists(c.node.Peers) {
+		otherFile := c.node.Peers != "" && c.node.Peers != self.Peers
+		if !c.node.sameCluster(self) && c.node.Address == self.Address && otherFile && !exists(c.node.Peers) {
 			return "", fmt.Errorf("%w: %s belongs to %s, a node at the same address, whose peers file %s is missing: "+
 				"to use that state, set Config.Dir (kith agent --dir) to the directory; to start without it, remove it",
 				ErrUnclear, c.dir, c.node.Name, c.node.Peers)
