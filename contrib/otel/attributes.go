@@ -26,22 +26,23 @@ const (
 const (
 	// shardPrefix and the name of a set are the subject of its calls.
 	shardPrefix = "kith/shards/"
-	// maxKeyBytes is how much of a shard's key a span has.
-	maxKeyBytes = 256
+	// systemName is rpc.system.name, and the name of spans whose method is unknown.
+	systemName = "kith"
+	// maxTextBytes is how much of a shard's key, or of an unknown subject, a span has.
+	maxTextBytes = 256
 )
 
 // requestAttributes returns the attributes that the client span and the server span share.
 func requestAttributes(request transport.Message) []attribute.KeyValue {
 	attributes := []attribute.KeyValue{
-		semconv.RPCSystemNameKey.String("kith"),
+		semconv.RPCSystemNameKey.String(systemName),
 		semconv.RPCMethod(validText(request.Subject)),
 	}
 
 	set, hasPrefix := strings.CutPrefix(request.Subject, shardPrefix)
 	key, hasKey := request.Header[transport.ShardKey]
 	if hasPrefix && hasKey {
-		key = key[:min(len(key), maxKeyBytes)]
-		attributes = append(attributes, shardSetKey.String(set), shardKeyKey.String(validText(key)))
+		attributes = append(attributes, shardSetKey.String(set), shardKeyKey.String(shortText(key)))
 	}
 	return attributes
 }
@@ -90,6 +91,9 @@ func errorType(err error) string {
 	}
 	return "error" // the code that the caller gets for a handler's error
 }
+
+// shortText returns the beginning of a text that the caller has chosen, as valid UTF-8.
+func shortText(text string) string { return validText(text[:min(len(text), maxTextBytes)]) }
 
 // validText returns text as valid UTF-8. One invalid string makes the OTLP export of a whole batch
 // of spans fail.

@@ -63,9 +63,10 @@ func (m *middleware) caller(next transport.Caller) transport.Caller {
 		if server := cmp.Or(reply.Peer, peer); server != "" {
 			span.SetAttributes(semconv.ServerAddress(validText(server)))
 		}
-		if errors.Is(err, transport.ErrNoHandler) && kith.OutcomeOf(err) == kith.NotDone {
-			// Clients of the HTTP API can name any subject, and rpc.method must have few values.
-			span.SetAttributes(semconv.RPCMethod("_OTHER"), semconv.RPCMethodOriginal(validText(request.Subject)))
+		if isUnknownMethod(err) {
+			// Clients of the HTTP API can name any subject, and names and methods must have few values.
+			span.SetName(systemName)
+			span.SetAttributes(semconv.RPCMethod("_OTHER"), semconv.RPCMethodOriginal(shortText(request.Subject)))
 		}
 		if err != nil {
 			span.SetAttributes(outcomeKey.String(kith.OutcomeOf(err).String()))
@@ -73,6 +74,13 @@ func (m *middleware) caller(next transport.Caller) transport.Caller {
 		}
 		return reply, err
 	}
+}
+
+// isUnknownMethod reports whether a request has failed because its subject is invalid, or because its
+// handler or its peer does not exist.
+func isUnknownMethod(err error) bool {
+	return kith.OutcomeOf(err) == kith.NotDone &&
+		(errors.Is(err, transport.ErrNoHandler) || errors.Is(err, transport.ErrNoPeer) || errors.Is(err, transport.ErrSubject))
 }
 
 // inject returns a copy of header with the trace context of ctx.

@@ -97,7 +97,8 @@ func TestEachAttemptHasSpan(t *testing.T) {
 		ctx, span := c.tracer.Start(t.Context(), "work")
 		c.call(ctx, "alpha", "f")
 		span.End()
-		c.wantTree("internal work", "  client f", "    server f", "  client f", "    server f")
+		// The caller cannot tell a refusal from a missing handler.
+		c.wantTree("internal work", "  client kith", "    server f", "  client f", "    server f")
 	})
 }
 
@@ -184,17 +185,20 @@ func TestErrors(t *testing.T) {
 			{"unlisted", toNobody, "no_peer", "not done", false},
 			{"kith/shards/idle", alpha.Shards("idle", 4).Call, "no_owner", "not done", false},
 		} {
+			c.recorder.Reset()
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			if _, err := tt.call(ctx, tt.name, nil); err == nil {
 				t.Errorf("%s has succeeded", tt.name)
 			}
 			cancel()
 
-			if tt.errorType == "no_handler" {
-				wantAttributes(t, c.span(client, tt.name), "rpc.method=_OTHER", "rpc.method_original=absent")
+			name := tt.name
+			if tt.errorType == "no_handler" || tt.errorType == "no_peer" {
+				name = "kith"
+				wantAttributes(t, c.span(client, name), "rpc.method=_OTHER", "rpc.method_original="+tt.name)
 			}
-			wantFailure(t, c.span(client, tt.name), tt.errorType)
-			wantAttributes(t, c.span(client, tt.name), "kith.outcome="+tt.outcome)
+			wantFailure(t, c.span(client, name), tt.errorType)
+			wantAttributes(t, c.span(client, name), "kith.outcome="+tt.outcome)
 			if tt.serverFails {
 				wantFailure(t, c.span(server, tt.name), tt.errorType)
 			}
@@ -233,7 +237,8 @@ func TestCanceledRequestIsNoError(t *testing.T) {
 			must(t, err)
 		}
 		span.End()
-		c.wantTree("internal work", "  client f", "    server f", "  client f", "    server f")
+		// The caller cannot tell a refusal from a missing handler.
+		c.wantTree("internal work", "  client kith", "    server f", "  client f", "    server f")
 
 		canceled := 0
 		for _, span := range c.recorder.Ended() {
