@@ -11,11 +11,13 @@ docs/wire.md explains the format.
 import os
 import struct
 import sys
+import time
 
 import zmq
 
 REQUEST, REPLY, ERROR, PUBLICATION, SUBSCRIBE, SUBSCRIBED, LAG = 1, 2, 3, 6, 7, 9, 10
 REFUSAL, OURS = 132, 128  # 128 and above are internal to nodes
+RENEW = 1.0  # seconds between two repetitions of a subscription
 
 
 class Failed(Exception):
@@ -27,7 +29,8 @@ class Node:
         self.timeout = timeout
         self.socket = zmq.Context.instance().socket(zmq.DEALER)
         self.socket.linger = 0
-        self.socket.rcvtimeo = int(timeout * 1000)
+        # Queue nothing without a connection, or a request would run long after its caller gave up.
+        self.socket.immediate = 1
         if "KITH_SERVER_KEY" in os.environ:
             self.socket.curve_serverkey = os.environ["KITH_SERVER_KEY"].encode()
             self.socket.curve_publickey = os.environ["KITH_CLIENT_KEY"].encode()
@@ -35,16 +38,26 @@ class Node:
         self.socket.connect(endpoint)
         self.last = 0
 
-    def send(self, kind, subject, body=b"", value=0):
+    def wait(self, event, deadline):
+        """Waits until the socket can send or receive, and returns the milliseconds that are left."""
+        left = deadline - time.monotonic()
+        if left <= 0 or not self.socket.poll(int(left * 1000) + 1, event):
+            raise zmq.Again()
+        return max(1, int((deadline - time.monotonic()) * 1000))
+
+    def send(self, kind, subject, deadline, body=b""):
+        left = self.wait(zmq.POLLOUT, deadline)
+        value = left if kind == REQUEST else 0
         self.last += 1
         name = subject.encode()
         head = struct.pack(">BBQIH", kind, 0, self.last, value, len(name)) + name
-        self.socket.send_multipart([head, body])
+        self.socket.send_multipart([head, body], zmq.NOBLOCK)
         return self.last
 
-    def receive(self):
+    def receive(self, deadline):
         while True:
-            head, *body = self.socket.recv_multipart()
+            self.wait(zmq.POLLIN, deadline)
+            head, *body = self.socket.recv_multipart(zmq.NOBLOCK)
             if head[0] == REFUSAL:
                 raise Failed("refused: " + head[2:].decode())
             if head[0] < OURS:
@@ -53,10 +66,11 @@ class Node:
         return kind, id, value, head[16:16 + length].decode(), b"".join(body)
 
     def call(self, subject, body=b""):
-        """Sends a request and returns the reply."""
-        sent = self.send(REQUEST, subject, body, value=int(self.timeout * 1000))
+        """Sends a request and returns the reply. After zmq.Again, the handler may have run."""
+        deadline = time.monotonic() + self.timeout
+        sent = self.send(REQUEST, subject, deadline, body)
         while True:
-            kind, id, status, code, reply = self.receive()
+            kind, id, status, code, reply = self.receive(deadline)
             if id == sent and kind == REPLY:
                 return reply
             if id == sent and kind == ERROR:
@@ -64,15 +78,38 @@ class Node:
 
     def subscribe(self, prefix):
         """Yields the topic and body of each publication; the topic is None if some were lost."""
-        sent = self.send(SUBSCRIBE, prefix)
-        while True:
-            kind, id, _, topic, body = self.receive()
-            if kind == PUBLICATION:
-                yield topic, body
-            elif kind == LAG:
-                yield None, str(id).encode()
-            elif kind == SUBSCRIBED and id == sent:
-                print("subscribed", flush=True)
+        disconnects = self.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED)
+        give_up, subscribed = time.monotonic() + self.timeout, False
+        while subscribed or time.monotonic() < give_up:
+            # A subscription ends with its connection, which ZeroMQ replaces silently. Repeating the
+            # subscription also reveals a connection to a host that has lost power.
+            renewal = time.monotonic() + RENEW
+            try:
+                self.send(SUBSCRIBE, prefix, renewal)
+                while True:
+                    kind, id, _, topic, body = self.receive(renewal)
+                    if kind == PUBLICATION:
+                        yield topic, body
+                    elif kind == LAG:
+                        yield None, str(id).encode()
+                    elif kind == SUBSCRIBED:
+                        if drain(disconnects) and subscribed:
+                            yield None, b"connection"
+                        elif not subscribed:
+                            print("subscribed", flush=True)
+                        subscribed = True
+            except zmq.Again:
+                pass
+        raise zmq.Again()
+
+
+def drain(socket):
+    """Discards the waiting messages, and returns whether there were any."""
+    found = False
+    while socket.poll(0):
+        socket.recv_multipart()
+        found = True
+    return found
 
 
 def main(endpoint, verb, subject, extra=None):
@@ -92,6 +129,6 @@ if __name__ == "__main__":
     try:
         main(*sys.argv[1:])
     except zmq.Again:
-        sys.exit("timeout: wrong address, wrong keys, or no messages")
+        sys.exit("timeout: wrong address, wrong keys, or no answer")
     except Failed as failure:
         sys.exit(str(failure))
