@@ -67,9 +67,12 @@ export function name(text) {
 	return el("bdi", { class: "name" }, text);
 }
 
+/** command matches a text in backquotes. Names and errors can contain single backquotes, which enclose nothing. */
+const command = /(?<=^|[\s(])`([^\s`](?:[^`]*[^\s`(])?)`(?![\p{L}\p{N}])/u;
+
 /** prose returns a sentence of the API, whose commands are in backquotes. The names of nodes stand out. */
 export function prose(text, nodes = []) {
-	return text.split("`").map((part, i) => (i % 2 ? el("code", {}, part) : words(part).map((word) => (nodes.includes(word) ? el("strong", {}, name(word)) : word))));
+	return text.split(command).map((part, i) => (i % 2 ? el("code", {}, part) : words(part).map((word) => (nodes.includes(word) ? el("strong", {}, name(word)) : word))));
 }
 
 /** words splits a text into names, or paths, and what is between them. */

@@ -49,6 +49,15 @@ export function verdict({ status, nodes, diagnosis, lost, unconfirmed }) {
 /** differences returns how the configuration, gossip and consensus differ about a node that runs. For others, the diagnosis says more. */
 const differences = (peer) => (peer.gossip === "alive" ? peer.differences ?? [] : []);
 
+/** maxClause is how many characters of a finding fit into the headline. */
+const maxClause = 120;
+
+/** firstClause returns a cause without its details, such as an error of the program. A colon in a quoted name does not end it. */
+function firstClause(cause) {
+	const clause = [...cause.match(/^(?:"(?:\\.|[^"\\])*"|(?![:;] ).)*/u)[0]];
+	return clause.slice(0, maxClause).join("") + (clause.length > maxClause ? " …" : "");
+}
+
 /** headline sums up the findings, of which those of the agent's own node matter most. */
 function headline(found, { status, nodes, unconfirmed }) {
 	const own = (code) => status.findings?.some((finding) => finding.code === code);
@@ -75,7 +84,7 @@ function headline(found, { status, nodes, unconfirmed }) {
 	}
 	const problems = found.filter(({ level }) => level === "problem");
 	if (problems.length && problems.every(({ about }) => about === "shards")) {
-		return ["The cluster works, but ", problems[0].cause];
+		return ["The cluster works, but ", firstClause(problems[0].cause)];
 	}
 	const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
 	const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];

@@ -2,6 +2,7 @@ package web
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/kith-go/kith"
@@ -25,6 +26,22 @@ func TestPageFollowsFindings(t *testing.T) {
 	page.awaitText("#findings", "not ready: cache: empty")
 	page.screenshots("unready")
 
+	checkRawError(page)
+
 	remove()
 	page.awaitText("#verdict", "The node is healthy")
+}
+
+// checkRawError: an error of the program neither fills the headline nor turns prose into code.
+func checkRawError(page *tab) {
+	const clause = `shard 3 of "a: b" is in quarantine`
+	const cause = clause + ": unexpected `x in the input"
+
+	page.await(fmt.Sprintf(`(Promise.all([import("/ui/dom.js"), import("/ui/health.js")]).then(([dom, health]) => {
+		const findings = [{level: "problem", about: "shards", cause: %q}];
+		window.headline = health.verdict({status: {consensus: {}, findings}, nodes: []}).text.join("");
+		window.commands = [...dom.el("p", {}, dom.prose(%q)).querySelectorAll("code")].map((c) => c.textContent).join();
+	}), true)`, cause, cause+"; run `kith status` (`ss -l`)"))
+	page.await(fmt.Sprintf(`window.headline === %q`, "The cluster works, but "+clause))
+	page.await(`window.commands === "kith status,ss -l"`)
 }
