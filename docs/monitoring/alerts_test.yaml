@@ -10,7 +10,15 @@ tests:
       - {series: 'kith_findings{instance="a", code="shard-loading", level="problem", subject="jobs"}', values: "1x2 stale"}
       - {series: 'kith_findings{instance="a", code="shard-unowned", level="problem", subject="jobs"}', values: "_x3 1x17"}
       - {series: 'kith_consensus_behind_seconds{instance="a"}', values: "9x20"} # only its findings count
+      - {series: 'kith_findings{instance="a", code="disk-low", level="warning", subject="alpha"}', values: "1x20"}
     alert_rule_test:
+      - alertname: KithDiskLow
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The disk of a is almost full"
+              description: "When the disk is full, the node stops writing. Free some space, or enlarge the volume."
       - {alertname: KithBehind, eval_time: 8m, exp_alerts: []}
       - alertname: KithZoneAtRisk
         eval_time: 8m

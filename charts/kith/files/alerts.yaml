@@ -79,6 +79,13 @@ groups:
         annotations:
           summary: "One in a hundred fsyncs on {{ $labels.instance }} takes more than 100 ms"
           description: "Each write waits for the disks of a majority. Look for other programs that write to the same disk."
+      - alert: KithDiskLow
+        expr: sum without (code, level, subject) (kith_findings{code="disk-low"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is almost full"
+          description: "When the disk is full, the node stops writing. Free some space, or enlarge the volume."
       - alert: KithQuota
         expr: sum without (code, level, subject) (kith_findings{code=~"quota-low|quota-full"})
         for: 10m

@@ -15,7 +15,7 @@ func FreeSpace(dir string) (free int64, ok bool) {
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0, false
 	}
-	return int64(s.Bavail) * int64(s.Bsize), true
+	return int64(s.Bavail) * blockSize(&s), true
 }
 
 // Descriptors returns how many file descriptors this process uses, and how many it may use; 0 means unknown.

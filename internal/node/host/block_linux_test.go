@@ -1,0 +1,14 @@
+package host
+
+import (
+	"syscall"
+	"testing"
+)
+
+func TestBlockSize(t *testing.T) {
+	for _, s := range []syscall.Statfs_t{{Bsize: 1 << 20, Frsize: 4096}, {Bsize: 4096}} {
+		if got := blockSize(&s); got != 4096 {
+			t.Errorf("Bsize %d and Frsize %d: %d, want 4096", s.Bsize, s.Frsize, got)
+		}
+	}
+}
