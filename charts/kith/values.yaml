@@ -26,7 +26,8 @@ resources:
 # memory request has beyond 128Mi.
 quota: ""
 
-# The volume of each agent. It needs four times the quota, and 1Gi more.
+# The volume of each agent. It needs four times the quota, and 1Gi more. To change it after the
+# installation, see "Enlarge the volumes" in docs/kubernetes.md.
 storage:
   size: 4Gi
   className: "" # default: that of the Kubernetes cluster

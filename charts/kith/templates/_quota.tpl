@@ -36,7 +36,7 @@ size, and as much again for garbage. 128 MiB are for the process, and for the lo
 {{- $volume := add 1024 (mul 4 $quota) -}}
 {{- if not (regexMatch "Ti?$" (toString .Values.storage.size)) -}}
 {{- if lt (include "kith.mebibytes" (list "storage.size" .Values.storage.size) | int64) $volume -}}
-{{- fail (printf "a quota of %dMi needs storage.size of %dMi: raise that before the installation, or lower quota" $quota $volume) -}}
+{{- fail (printf "a quota of %dMi needs storage.size of %dMi: lower quota, or raise the size (after the installation, see \"Enlarge the volumes\" in docs/kubernetes.md)" $quota $volume) -}}
 {{- end -}}
 {{- end -}}
 {{- $quota -}}

@@ -1,5 +1,6 @@
 {{- /* The pod template must not depend on replicas or on the observers: a change restarts the quorum. */ -}}
 {{- $name := include "kith.name" . -}}
+{{- include "kith.checkStorage" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
