@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 )
 
@@ -295,7 +296,7 @@ func (s *Syncer) acceptable(list, last *Peers) error {
 		s.log.Info("the copy on disk allows the new peers list", "path", path, "before", len(last.entries()), "peers", len(list.Peers))
 		return nil
 	}
-	return fmt.Errorf("peers: %w: if that is right, run kith peers sync --force --output %s", refusal, path)
+	return fmt.Errorf("peers: %w: if that is right, run kith peers sync --force --output %s", refusal, phrase.Word(path))
 }
 
 // checkSuccessor returns an error if list has lost more than half of the last one and of the members,

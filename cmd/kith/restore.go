@@ -206,7 +206,7 @@ func (n *newCluster) start(ctx context.Context, d *recovery.Directory, warning s
 			n.say("its former state is now %s", former)
 		}
 		n.say("\nNext:\n  1. On all other nodes, remove the state directory, or run kith reset: it belongs to the former cluster.\n"+
-			"  2. Start %s with --dir %s.\n  3. Start the others. They join as new members.", d.Name, d.Path)
+			"  2. Start %s with --dir %s.\n  3. Start the others. They join as new members.", d.Name, phrase.Word(d.Path))
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
@@ -56,7 +57,7 @@ func read(path string, exposed func(string, fs.FileInfo) bool) (string, error) {
 		return "", fmt.Errorf("secret: key file %s is a directory", path)
 	}
 	if exposed(path, info) {
-		return "", fmt.Errorf("%w: %s has mode %04o; fix it with: chmod 600 %s", ErrExposed, path, info.Mode().Perm(), path)
+		return "", fmt.Errorf("%w: %s has mode %04o; fix it with: chmod 600 %s", ErrExposed, path, info.Mode().Perm(), phrase.Operands(path))
 	}
 
 	text, err := textfile.ReadRaw(f, maxFileSize)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
 
@@ -29,7 +30,7 @@ func LoadToken(path string) (string, error) {
 func LoadTokenFile(path string) (string, error) {
 	token, err := LoadToken(path)
 	if errors.Is(err, ErrEmpty) {
-		return "", fmt.Errorf("token file %w; fill it with a long random word, such as: kith keygen --force --output %s", err, path)
+		return "", fmt.Errorf("token file %w; fill it with a long random word, such as: kith keygen --force --output %s", err, phrase.Word(path))
 	}
 	if err != nil {
 		return "", fmt.Errorf("token file: %w", err)

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/kith-go/kith/internal/node/health"
@@ -24,6 +23,7 @@ func countsOf(m *state.Machine) health.Counts {
 		Sessions:  health.Count{Used: m.Counts().Sessions, Limit: int(m.Limits().GetSessions())},
 		Observers: health.Count{Used: len(m.Observers()), Limit: state.MaxObservers},
 		Slots:     health.Count{Used: len(longest.Slots), Limit: int(m.Limits().GetQueueSlots())},
-		Queue:     fmt.Sprintf("%s %q", strings.ToLower(longest.Kind.String()), longest.Name),
+		QueueKind: strings.ToLower(longest.Kind.String()),
+		QueueName: longest.Name,
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -90,12 +91,12 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 		return nil, err
 	}
 	if e.Key.IsZero() && !cfg.Insecure && !e.Self.IsLoopback() {
-		where := "a file and set Config.Key or $KITH_KEY_FILE"
-		if path != "" {
-			where = keyBeside(path)
+		create := "`kith keygen --output FILE`, name the file in $KITH_KEY_FILE or set Config.Key,"
+		if _, err := os.Stat(filepath.Dir(path)); path != "" && err == nil {
+			create = "`kith keygen --output " + phrase.Word(keyBeside(path)) + "`"
 		}
-		return nil, fmt.Errorf("%w: refusing to listen on %s, where anyone could join: run `kith keygen --output %s` and copy that file to every peer, or set Config.Insecure (kith agent --insecure)",
-			ErrNoKey, e.Self.ControlEndpoint(), where)
+		return nil, fmt.Errorf("%w: refusing to listen on %s, where anyone could join: run %s and copy that file to every peer, or set Config.Insecure (kith agent --insecure)",
+			ErrNoKey, e.Self.ControlEndpoint(), create)
 	}
 	if e.Advertise, err = e.resolve(ctx, list); err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kithtype"
@@ -190,10 +191,12 @@ func (n *Report) keyDiffers() (names []string) {
 
 // keyFile returns where the cluster key of a node is by default.
 func (n *Report) keyFile() string {
-	if !filepath.IsAbs(n.Status.PeersPath) { // none, or one that depends on the working directory
+	// A relative path depends on the working directory, and a copy beside the state has no key.
+	path := n.Status.PeersPath
+	if !filepath.IsAbs(path) || strings.HasPrefix(filepath.Base(path), "peers-") && strings.HasPrefix(n.Status.Dir, filepath.Dir(path)) {
 		return "/etc/kith/key"
 	}
-	return filepath.Join(filepath.Dir(n.Status.PeersPath), "key")
+	return filepath.Join(filepath.Dir(path), "key")
 }
 
 // mostSpecific returns the failed view that says most: another key or program more than a silence.
@@ -223,7 +226,7 @@ func (d *diagnosis) down(all []view) {
 	case v.Control.Failure == "key":
 		d.add(keyMismatch, v.Name, "%s at %s has another cluster key than %s", v.Name, v.Control.Address, origins(all)).
 			remedy(": copy the right one with `scp %s %s:%s`, and restart the node there",
-				v.from.keyFile(), v.Name, v.from.keyFile())
+				phrase.Word(v.from.keyFile()), v.Name, phrase.Word(v.from.keyFile()))
 	case v.Control.Failure == "program":
 		d.add(portTaken, v.Name, "another program listens at %s, the control port of %s", v.Control.Address, v.Name).
 			remedy(": find it there with `ss -lntup`, and stop it or change the port in the peers list")

@@ -3,6 +3,8 @@ package health
 import (
 	"strings"
 	"time"
+
+	"github.com/kith-go/kith/internal/phrase"
 )
 
 var (
@@ -52,7 +54,7 @@ func (d *diagnosis) jobs(jobs []Job) {
 			if j.HasLeader {
 				f.remedy("; `kith cron` names its leader: check the clock and the log of that node")
 			} else {
-				f.remedy("; start a node that has the job or, if you have removed it, run: kith rm cron/%s", j.Name)
+				f.remedy("; start a node that has the job or, if you have removed it, run: kith rm %s", phrase.Word("cron/"+j.Name))
 			}
 		case j.Skipped && overdue < maxJobFindings:
 			overdue++

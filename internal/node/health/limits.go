@@ -1,5 +1,7 @@
 package health
 
+import "github.com/kith-go/kith/internal/phrase"
+
 var (
 	// More than 80 % of the sessions are open.
 	sessionsLow = kind{"sessions-low", warning, aboutNodes, 0}
@@ -13,9 +15,9 @@ var (
 type Counts struct {
 	Sessions, Observers Count
 
-	// Slots are those of the longest queue, and Queue is its kind and name, as in `lock "job"`.
-	Slots Count
-	Queue string
+	// Slots are those of the longest queue, whose kind is "lock" or "group".
+	Slots                Count
+	QueueKind, QueueName string
 }
 
 // Count is a number and its limit.
@@ -31,8 +33,8 @@ func (d *diagnosis) counts(c Counts) {
 	}
 
 	if n := c.Slots; n.isHigh() {
-		d.add(slotsLow, "", "the %s has %d of %d slots, and refuses more at the limit", c.Queue, n.Used, n.Limit).
-			remedy(": list them with `kith explain %s`, or raise it with `kith limits queue_slots=VALUE`", c.Queue)
+		d.add(slotsLow, "", "the %s %q has %d of %d slots, and refuses more at the limit", c.QueueKind, c.QueueName, n.Used, n.Limit).
+			remedy(": list them with `kith explain %s`, or raise it with `kith limits queue_slots=VALUE`", phrase.Operands(c.QueueKind, c.QueueName))
 	}
 
 	if n := c.Observers; n.isHigh() {

@@ -78,7 +78,7 @@ func (d *diagnosis) ofMachine(m *Machine) {
 func (d *diagnosis) peersFile(f *PeersFile) {
 	if f.Error != "" {
 		d.add(peersFileUnusable, "", "%s; no node can start with it", f.Error).
-			remedy(": correct it, and check it with `kith peers validate %s`", f.Path)
+			remedy(": correct it, and check it with `kith peers validate %s`", phrase.Operands(f.Path))
 	}
 	for _, w := range f.Warnings {
 		d.add(peersFileWarning, "", "%s: %s", f.Path, w)

@@ -81,7 +81,7 @@ func (d *diagnosis) disks() {
 			d.add(diskLow, n.Status.Name,
 				"the disk of %s has %d MiB left, and the node may need %d MiB: when it is full, the node stops writing",
 				n.Status.Name, n.DiskFree>>20, need>>20).
-				remedy("; free some (`du -x %s | sort -n`)", filepath.Dir(n.Status.Dir))
+				remedy("; free some (`du -x %s | sort -n`)", phrase.Word(filepath.Dir(n.Status.Dir)))
 		}
 		if least < 0 || n.DiskFree < least {
 			least = n.DiskFree

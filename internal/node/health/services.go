@@ -24,6 +24,6 @@ func (d *diagnosis) services(views []service.View) {
 		all := phrase.Count(len(view.Instances)+len(withdrawn), "instance")
 		d.add(instanceWithdrawn, view.Name, "%s has %s, of which %d withdrew, such as %s: %s",
 			view.Name, all, len(withdrawn), withdrawn[0].Address, withdrawn[0].Reason).
-			remedy("; `kith services %s` lists them", view.Name)
+			remedy("; `kith services %s` lists them", phrase.Operands(view.Name))
 	}
 }
