@@ -26,7 +26,7 @@ func TestRetryAfter(t *testing.T) {
 	refused := errors.New("refused")
 	for n, most := range map[int]time.Duration{
 		1: 250 * time.Millisecond, 2: 500 * time.Millisecond, 3: time.Second, 4: 2 * time.Second,
-		5: 4 * time.Second, 6: 8 * time.Second, 7: 15 * time.Second, 8: 15 * time.Second, 1 << 40: 15 * time.Second,
+		5: 4 * time.Second, 6: 8 * time.Second, 7: 15 * time.Second, 8: 15 * time.Second, 1 << 30: 15 * time.Second,
 	} {
 		for range 100 {
 			if d := retryAfter(n, refused); d > most || d <= most*3/4 {

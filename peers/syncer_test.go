@@ -436,7 +436,7 @@ func TestRetryDelay(t *testing.T) {
 		{4, 45 * s, 75 * s},
 		{6, 180 * s, 300 * s},
 		{7, 180 * s, 300 * s},
-		{1 << 40, 180 * s, 300 * s},
+		{1 << 30, 180 * s, 300 * s},
 	} {
 		if low, high := retryDelay(time.Minute, test.failures, 0), retryDelay(time.Minute, test.failures, 1); low != test.shortest || high != test.longest {
 			t.Errorf("after %d failures the delay is %v to %v, want %v to %v", test.failures, low, high, test.shortest, test.longest)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -79,6 +80,9 @@ type Limits struct {
 
 const mebi = 1 << 20
 
+// maxBytes bounds the limits on waiting bytes. Two such amounts fit into an int, also with 32 bits.
+const maxBytes = min(1<<40, math.MaxInt/2)
+
 func (l Limits) withDefaults() (Limits, error) {
 	for _, f := range []struct {
 		name                string
@@ -86,10 +90,10 @@ func (l Limits) withDefaults() (Limits, error) {
 		preset, least, most int
 	}{
 		{"Message", &l.Message, 64 * mebi, 1, 1 << 30},
-		{"Backlog", &l.Backlog, 64 * mebi, MaxHead, 1 << 40},
-		{"PublishBacklog", &l.PublishBacklog, 8 * mebi, 1, 1 << 40},
+		{"Backlog", &l.Backlog, 64 * mebi, MaxHead, maxBytes},
+		{"PublishBacklog", &l.PublishBacklog, 8 * mebi, 1, maxBytes},
 		{"InFlight", &l.InFlight, 1 << 16, 1, 1 << 24},
-		{"Inbound", &l.Inbound, 256 * mebi, 1, 1 << 40},
+		{"Inbound", &l.Inbound, 256 * mebi, 1, maxBytes},
 		{"StreamWindow", &l.StreamWindow, mebi, 1 << 10, 1 << 30},
 		{"Streams", &l.Streams, 1 << 10, 1, 1 << 20},
 		{"Prefixes", &l.Prefixes, 100_000, 1, 1 << 24},

@@ -90,7 +90,7 @@ func (c *peerConn) serveStream(h head) error {
 		return nil
 	}
 	s := newStream(c, h.id, Message{Peer: c.remote.Name, Subject: service.subject, Header: h.header()})
-	s.credit = int(h.value)
+	s.credit = int64(h.value)
 	r := &call{conn: c, service: service, request: s.request, stream: s}
 	r.parent = c.m.handlers
 	s.cancel = r.end

@@ -38,9 +38,9 @@ type Stream struct {
 	readClosed   bool
 	readDeadline deadline
 
-	credit        int  // bytes that may be sent
-	writing       bool // a Write or CloseWrite is in progress
-	stopped       bool // the other side reads no more
+	credit        int64 // bytes that may be sent
+	writing       bool  // a Write or CloseWrite is in progress
+	stopped       bool  // the other side reads no more
 	writeClosed   bool
 	endSent       bool
 	writeDeadline deadline
@@ -133,7 +133,7 @@ func (s *Stream) Write(p []byte) (written int, err error) {
 			s.changed.Wait()
 			continue
 		}
-		chunk := p[written:][:min(len(p)-written, s.credit, maxChunk)]
+		chunk := p[written:][:min(int64(len(p)-written), s.credit, maxChunk)]
 		s.mu.Unlock()
 		err := s.conn.send(packet{kind: kindData, id: s.id, body: chunk})
 		if errors.Is(err, ErrFull) {
@@ -143,7 +143,7 @@ func (s *Stream) Write(p []byte) (written int, err error) {
 		switch {
 		case err == nil:
 			written += len(chunk)
-			s.credit -= len(chunk)
+			s.credit -= int64(len(chunk))
 			wait = retryDelay{}
 		case !errors.Is(err, ErrFull) && s.err == nil:
 			return written, err
@@ -278,7 +278,7 @@ func (s *Stream) receive(h head, body []byte) error {
 		s.forgetLocked()
 	case kindCredit:
 		s.accepted = true
-		s.credit = min(s.credit+int(h.value), 1<<40) // keeps the sum from overflowing
+		s.credit = min(s.credit+int64(h.value), 1<<40) // keeps the sum from overflowing
 	case kindReset:
 		s.stopped = true
 	}

@@ -97,7 +97,7 @@ func (s *source) next() ([]byte, error) {
 		return nil, err
 	}
 	length := int(binary.LittleEndian.Uint32(prefix))
-	if length > maxBlock {
+	if length < 0 || length > maxBlock {
 		return nil, s.damage(fmt.Sprintf("invalid block length %d", length))
 	}
 	whole := prefixBytes + length

@@ -108,7 +108,7 @@ func readHeader(f disk.File, path string, version, generation uint32) (sectors i
 		return 0, fmt.Errorf("wal: %w", err)
 	}
 	sectors = int(binary.LittleEndian.Uint32(h[16:]))
-	if sectors > maxSectors {
+	if sectors < 0 || sectors > maxSectors {
 		return 0, damage(fmt.Sprintf("the header claims %d sectors", sectors))
 	}
 	if size < int64(sectors)*sectorSize {

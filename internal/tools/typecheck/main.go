@@ -1,19 +1,20 @@
 // Typecheck reports the errors for which the modules in the given directories would not compile for
 // another system, without cgo. It generates no code, and so takes a tenth of the compiler's time.
 //
-//	typecheck GOOS DIR...
+//	typecheck GOOS[/GOARCH] DIR...
 package main
 
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"golang.org/x/tools/go/packages"
 )
 
 func main() {
 	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: typecheck GOOS DIR...")
+		fmt.Fprintln(os.Stderr, "usage: typecheck GOOS[/GOARCH] DIR...")
 		os.Exit(2)
 	}
 
@@ -26,10 +27,12 @@ func main() {
 }
 
 func check(system, dir string) error {
+	goos, goarch, _ := strings.Cut(system, "/")
 	loaded, err := packages.Load(&packages.Config{
-		Mode: packages.LoadAllSyntax, // from source: export data would need the compiler
-		Dir:  dir,
-		Env:  append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0"),
+		Mode:  packages.LoadAllSyntax, // from source: export data would need the compiler
+		Dir:   dir,
+		Tests: goos == "linux", // many tests need Linux
+		Env:   append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0"),
 	}, "./...")
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package peering
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/kith-go/kith/transport"
 )
@@ -105,7 +106,7 @@ func (a *assembler) single(frame []byte) error {
 	if len(frame) < 4 {
 		return fmt.Errorf("%w: packet without its size", errFrame)
 	}
-	size, head := int(binary.BigEndian.Uint32(frame)), frame[4:]
+	size, head := int(min(binary.BigEndian.Uint32(frame), math.MaxInt32)), frame[4:] // an int may have 32 bits
 	if err := a.check(head, size); err != nil {
 		return err
 	}
