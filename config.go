@@ -157,7 +157,8 @@ type Config struct {
 	// Timing configures failure detection by gossip.
 	Timing Timing
 
-	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for handlers that are running.
+	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for running handlers, queued
+	// messages, the functions of Lead and the holders of locks, all together.
 	// The HTTP server and the gateways of this node give their calls at least as long when they
 	// stop. 0 means [DefaultDrainTimeout], and a negative value that Leave does not wait.
 	// HTTP requests get at least 3 s, and calls through Redis and unix sockets 5 s.
