@@ -64,11 +64,11 @@ type ConsensusStatus struct {
 	Counts
 
 	// Ticked is when this node's Raft loop last ran, zero before there is a replica. The loop runs
-	// 20 times per second, unless it waits for the disk.
+	// 20 times per second, unless the node is stalled.
 	Ticked time.Time `json:"-"`
-	// Stalled is how long the loop has finished no work, 0 if that is less than three seconds.
-	// Otherwise State is "stalled", Leader is "", Problem names the cause, and the other fields are
-	// that old.
+	// Stalled is how long the loop or the disk has finished no work, 0 if that is less than three
+	// seconds. Otherwise State is "stalled", Leader is "", Problem names the cause, and the other
+	// fields can be that old.
 	Stalled time.Duration `json:"stalled_ns,omitzero"`
 	// Behind is how long this node has known of committed entries that it has not applied, 0 if
 	// that is less than three seconds. Its local reads and watches are at least that old.

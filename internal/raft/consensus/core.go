@@ -76,7 +76,7 @@ type core struct {
 	// raftMu guards the fields below, and the member, leader or observer; see tryProcess.
 	raftMu sync.Mutex
 
-	tick       uint64 // counts tickIntervals
+	tick       uint64 // in units of timeouts.Tick
 	term       uint64
 	lead       uint64 // the leader's Raft ID, raft.None if there is none
 	leaderLost uint64 // the tick at which the last leader was lost

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/retry"
@@ -103,7 +104,7 @@ func (c *core) awaitLevel(ctx context.Context, level uint64, what string) error 
 		return nil
 	}
 
-	backoff := retry.Backoff{Min: time.Millisecond, Max: tickInterval}
+	backoff := retry.Backoff{Min: time.Millisecond, Max: timeouts.Tick}
 	began, earlier := c.clock(), c.obstacle.Load()
 	for {
 		// This waits for a leader, and brings the level to nodes that get their entries in batches.
