@@ -13,6 +13,7 @@ import (
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/api/origin"
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
@@ -354,8 +355,8 @@ func (w *shardWorker) handle(e ShardEvent) {
 // own runs the function for a shard, and then releases it.
 func (w *shardWorker) own(e ShardEvent) {
 	s := &Shard{set: w.name, index: e.Index, token: e.Token, count: w.count, client: w.session.Client(), worker: w}
-	s.ctx, s.cancel = context.WithCancelCause(w.ctx)
-	s.draining, s.drain = context.WithCancel(s.ctx)
+	s.ctx, s.cancel = leasectx.WithCancelCause(w.ctx)
+	s.draining, s.drain = leasectx.WithCancel(s.ctx)
 	if e.LoadedID != "" {
 		w.reportLoading(s, e.LoadedID)
 	}
@@ -444,7 +445,7 @@ func (w *shardWorker) call(s *Shard, e ShardEvent) {
 		request.Body = *e.Body
 	}
 
-	ctx, cancel := context.WithCancel(origin.With(s.ctx, origin.Stamp(e.Origin)))
+	ctx, cancel := leasectx.WithCancel(origin.With(s.ctx, origin.Stamp(e.Origin)))
 	w.calls.Store(e.ID, cancel)
 	w.running.Go(func() {
 		defer s.calls.Done()

@@ -21,7 +21,7 @@ func ExampleOpenMachine() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
+	defer node.Leave(context.Background())
 
 	type Counts map[string]int
 	type Hit struct{ Tenant string }

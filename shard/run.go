@@ -251,6 +251,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 		before = entry.Load()
 	}
 	w.setRunning(s.index, true)
+	returned := s.slot.BeginFunction(s.slot.Context()) // slow drains and loads have findings of their own
 
 	finish := func(err error) {
 		if err != nil {
@@ -259,6 +260,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 
 		s.setStarted()
 		<-s.idle
+		returned()
 		s.journal.Drain(w.set.drainTimeout)
 		s.cancel(queue.ErrLeft)
 		s.journal.Close()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/api/origin"
+	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/transport"
 )
@@ -58,8 +59,8 @@ func newShard(parent context.Context, index int, lock string, slot *queue.Slot, 
 		idle:     make(chan struct{}),
 		done:     make(chan struct{}),
 	}
-	s.ctx, s.cancel = context.WithCancelCause(parent)
-	s.calls, s.endCalls = context.WithCancelCause(s.ctx)
+	s.ctx, s.cancel = leasectx.WithCancelCause(parent)
+	s.calls, s.endCalls = leasectx.WithCancelCause(s.ctx)
 	s.signalDraining = sync.OnceFunc(func() { close(s.draining) })
 
 	context.AfterFunc(s.ctx, func() {
@@ -89,6 +90,10 @@ func (s *Shard) Fence() (kind, name string, token, first uint64) {
 // handlers may still be running.
 func (s *Shard) Draining() <-chan struct{} {
 	s.signal()
+	if s.ctx.Err() != nil { // the goroutine that does this may still wait for a CPU
+		s.refuseCalls()
+		s.signalDraining()
+	}
 	return s.draining
 }
 

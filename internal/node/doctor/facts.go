@@ -25,6 +25,7 @@ func (m *Monitor) facts() *health.Node {
 	f.ElectionTimeout, f.SessionTTL = m.ElectionTimeout, m.SessionTTL
 	f.Log, f.DNS, f.Problems = m.Log(), m.DNS(), m.Problems.Report()
 	f.Load = m.load.get()
+	f.Stragglers = m.Stragglers.Overdue()
 	f.Unmet = m.Conditions.failures()
 	if jobs := m.jobs.Load(); jobs != nil {
 		f.Jobs = *jobs

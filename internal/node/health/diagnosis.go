@@ -43,6 +43,7 @@ func (d *diagnosis) ofNode(n *Node) {
 	d.peersList(n)
 	d.consensus(n)
 	d.reported(n)
+	d.stragglers(n)
 	d.backups(n)
 	d.jobs(n.Jobs)
 	d.journals(n.Probes.Journals)

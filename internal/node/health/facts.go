@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/service"
 	"github.com/kith-go/kith/shard"
@@ -28,6 +29,7 @@ type Node struct {
 	Live         []LivePeer
 	StuckTo      string // the leader that large packets have not reached since writes were stuck
 	MakesBackups bool
+	Stragglers   []straggler.Work
 	Jobs         []Job
 	Shards       []shard.Status // at least the sets that have a finding
 	Unmet        []string       // the conditions for readiness that failed when they were last checked
