@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
@@ -143,6 +144,7 @@ type Shard struct {
 	draining context.Context // a child of ctx
 	drain    context.CancelFunc
 	loaded   func() // nil unless the worker reports loads
+	isLoaded atomic.Bool
 
 	mu       sync.Mutex // guards finished, and calls of calls.Add
 	finished bool       // no more calls are started
@@ -171,6 +173,7 @@ func (s *Shard) Draining() <-chan struct{} { return s.draining.Done() }
 // Loaded reports that the function has loaded the shard's state, so that calls can begin. It does
 // not block. It has no effect without [ShardOptions].ReportsLoaded, or a second time.
 func (s *Shard) Loaded() {
+	s.isLoaded.Store(true)
 	if s.loaded != nil {
 		s.loaded()
 	}
@@ -359,6 +362,8 @@ func (w *shardWorker) own(e ShardEvent) {
 	s.draining, s.drain = leasectx.WithCancel(s.ctx)
 	if e.LoadedID != "" {
 		w.reportLoading(s, e.LoadedID)
+	} else {
+		s.Loaded()
 	}
 
 	w.mu.Lock()
@@ -368,7 +373,7 @@ func (w *shardWorker) own(e ShardEvent) {
 	w.running.Go(func() {
 		var err error
 		if s.ctx.Err() == nil {
-			err = w.fn(s.ctx, s)
+			err = w.fn(origin.Loading(s.ctx, &s.isLoaded), s)
 		}
 		if err == nil {
 			s.Loaded()

@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"testing"
@@ -69,6 +70,58 @@ func TestFastLoadsAreTakenOverAtOnce(t *testing.T) {
 		s.Kill("bravo")
 		if time.Sleep(150 * time.Millisecond); db.active.Load() != 150 {
 			t.Errorf("%d shards load, want 150", db.active.Load())
+		}
+	})
+}
+
+func TestLoadsThatWorkAreNotLimited(t *testing.T) {
+	withService(t, 3, 100, func(t *testing.T, s *service) {
+		db := &store{takes: time.Second, capacity: 100}
+		s.runAll(db.serve)
+		time.Sleep(2 * time.Second)
+
+		s.Partition([]string{"alpha"}, []string{"bravo"}, []string{"charlie"})
+		s.Await("all shards to stop", func() bool { return s.running() == 0 })
+		s.Heal()
+		s.Await("more than 16 loads for each worker", func() bool { return db.active.Load() > 3*16 })
+	})
+}
+
+// Each shard needs its neighbor towards the middle, which waits behind it from either end.
+func TestLoadThatIsCalledNeedsNoTurn(t *testing.T) {
+	withService(t, 1, 9, func(t *testing.T, s *service) {
+		set := s.set("alpha")
+		s.run("alpha", func(ctx context.Context, owned *shard.Shard) error {
+			if step := cmp.Compare(s.count/2, owned.Index()); step != 0 {
+				if _, err := set.At(owned.Index()+step).Call(ctx, "key", nil); err != nil {
+					return err
+				}
+			}
+			return echo(ctx, owned)
+		}, shard.MaxLoads(1))
+
+		if time.Sleep(3 * time.Second); s.served() != s.count {
+			t.Errorf("%d shards are served", s.served())
+		}
+	})
+}
+
+func TestCallsOfLoadedShardsKeepTheLimit(t *testing.T) {
+	withService(t, 1, 4, func(t *testing.T, s *service) {
+		db, set := &store{takes: time.Second, capacity: 1}, s.set("alpha")
+		s.run("alpha", func(ctx context.Context, owned *shard.Shard) error {
+			for i := range s.count {
+				s.wg.Go(func() {
+					if wakeup.Sleep(ctx, db.takes+time.Millisecond) {
+						set.At(i).Call(ctx, "key", nil)
+					}
+				})
+			}
+			return db.serve(ctx, owned)
+		}, shard.MaxLoads(1))
+
+		if time.Sleep(6 * time.Second); s.served() != s.count || db.failures.Load() > 0 {
+			t.Errorf("%d shards are served, and %d loads have failed", s.served(), db.failures.Load())
 		}
 	})
 }

@@ -63,10 +63,12 @@ func LoadTimeout(d time.Duration) Option {
 
 // MaxLoads limits how many shards this worker loads at a time, to protect what they load from. The
 // others wait, and so do their calls. The function must call [Shard.Handle] or [Shard.Draining].
+// A shard starts beyond the limit if a function calls it while it loads, with the context it was given.
 //
-// The default is 16, and two more for each load in a row that has taken at most 250 ms. Loads that
-// are reported as slow do not count towards it. It applies only once a function of the set has called
-// one of these methods, or while loads fail, so functions that call neither all start at once.
+// By default there is no limit until three shards have failed to load on this node within ten minutes.
+// Then it is 16, and two more for each load in a row that has taken at most 250 ms. Loads that are
+// reported as slow do not count towards it. Functions that call neither method are limited only while
+// they fail.
 func MaxLoads(n int) Option {
 	return func(s *Set) {
 		s.maxLoads = n

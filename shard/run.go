@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/origin"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -281,7 +282,7 @@ func (w *worker) start(s *Shard, entry *atomic.Pointer[Shard]) {
 		}()
 
 		s.standstill = w.standstill(s.index)
-		err = w.fn(s.ctx, s)
+		err = w.fn(origin.Loading(s.ctx, &s.started), s)
 	})
 }
 

@@ -39,6 +39,7 @@ type server struct {
 	hangs   journal.Hangs
 	budget  journal.Budget
 	batcher batcher
+	loads   nodeLoads
 	meter   *usage.Meter
 }
 
@@ -87,6 +88,12 @@ func (s *server) admit(ctx context.Context, request transport.Message, next tran
 		return transport.Message{}, err
 	}
 
+	stamp, header := origin.Take(request.Header)
+	if stamp == origin.Load {
+		stamp = 0
+		s.loads.need(to)
+	}
+
 	shard := s.find(to)
 	if shard == nil {
 		return transport.Message{}, errNotOwned
@@ -94,7 +101,6 @@ func (s *server) admit(ctx context.Context, request transport.Message, next tran
 
 	s.meter.Shards.Sample(strings.TrimPrefix(shard.lock, state.ShardPrefix), len(body))
 
-	stamp, header := origin.Take(request.Header)
 	handler, err := shard.beginCall(stamp)
 	if err != nil {
 		return transport.Message{}, err
