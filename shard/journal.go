@@ -76,7 +76,9 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 // By default an owner replays its stored events on a copy of the state: after 4 and 16 events,
 // and before snapshots with pauses that grow to an hour. If the state or a result differs, it saves
 // its own state, and kith doctor names the field. Events wait meanwhile, so an owner omits a
-// rehearsal of more than 4 MiB, or one that would take more than a tenth of a second.
+// rehearsal of more than 4 MiB, or one that would take more than a tenth of a second. A function
+// that blocks only in a rehearsal holds them up for a minute, once for each owner. In the virtual time
+// of package kithtest, an idle owner replays its first events up to 32 times.
 func NoRehearsals() Option {
 	return func(s *Set) { s.rehearsals = journal.RehearseNever }
 }

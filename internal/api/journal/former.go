@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -134,17 +135,18 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 
 	// Journals of one count cannot exist twice. Meanwhile a key that no release can read takes their
 	// place, so that neither a worker nor Reshard starts with empty states.
+	effect := outcome.NotDone
 	if s.Count = m.Count; s.stored == m.Count || s.stored == 0 {
-		s.stored = m.Count + 1
+		s.stored, effect = m.Count+1, outcome.Unknown
 		blocker := Op{Kind: OpSet, Key: keysOf(a.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")}
 		if err := s.commit(ctx, []Op{keepCopies, {Kind: OpDeletePrefix, Key: SetPrefix(a.Set)}, blocker}); err != nil {
 			return 0, err
 		}
 	}
 	if err := s.replaceAll(ctx, former, keepCopies); err != nil {
-		return 0, err
+		return 0, outcome.AtLeast(err, effect)
 	}
-	return m.Count, Discard(ctx, a)
+	return m.Count, outcome.AtLeast(Discard(ctx, a), outcome.Done)
 }
 
 // keepCopies makes a transaction fail at the quota, instead of displacing the former copies.

@@ -44,6 +44,10 @@ type Host struct {
 	MinRecords int
 }
 
+func (h *Host) inform(message, reason string) {
+	h.Log.Info(message, "shards", h.Set, "shard", h.Index, "reason", reason)
+}
+
 // Store is the cluster's keys, on a node or over HTTP. Its errors are *outcome.Error.
 type Store interface {
 	// List returns the keys with a prefix in order, up to limit if that is not 0. It sees all changes

@@ -37,6 +37,7 @@ type log struct {
 	recordLimit int // for records of more than one event
 
 	committed kv.Revision // of the last transaction, 0 if its reply was lost
+	explained string      // see explain
 }
 
 // readLog reads a journal, and writes nothing.
@@ -309,9 +310,12 @@ func (l *log) report(message string, err error) {
 	l.host.Log.Error(message, "shards", l.host.Set, "shard", l.host.Index, "error", err)
 }
 
-// explain logs a decision that is not a fault.
+// explain logs a decision that is not a fault, unless it is the same as the last one.
 func (l *log) explain(message, reason string) {
-	l.host.Log.Info(message, "shards", l.host.Set, "shard", l.host.Index, "reason", reason)
+	if l.explained != message {
+		l.explained = message
+		l.host.inform(message, reason)
+	}
 }
 
 // lost returns the error of a call that had no effect, because the shard's context has ended.

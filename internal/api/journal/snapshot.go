@@ -182,7 +182,7 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 		case j.encodeTime < limit && j.host.Budget.drain.take(j.snapshotSize(), drainRate, drainBurst):
 			j.save()
 		default:
-			j.log.explain(drainsUnsaved, "the states are too large")
+			j.host.inform(drainsUnsaved, "the states are too large")
 		}
 	})
 
@@ -190,7 +190,7 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 	case <-done:
 	case <-j.host.Context.Done():
 	case <-time.After(limit):
-		j.log.explain(drainsUnsaved, "it takes longer than "+limit.String())
+		j.host.inform(drainsUnsaved, "it takes longer than "+limit.String())
 	}
 }
 
