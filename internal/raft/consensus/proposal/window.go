@@ -19,13 +19,14 @@ const (
 	// maxGrowth is how many times a window can be larger than what it has ever carried.
 	maxGrowth = 4
 	// After drainRounds rounds with a full window, one uses a quarter of it. That shows whether the
-	// latency without a queue has fallen.
+	// latency without a queue has changed, and costs a fiftieth of the throughput.
 	drainRounds = 32
 	// slack is the queueing that is always allowed. It hides the jitter of a fast cluster.
 	slack = 25 * time.Millisecond
 	// syncsInLine is for how many fsyncs of others a command may wait in a busy cluster, however little
-	// is in flight. Up to plainSyncBytes, the time of an fsync hardly depends on its size.
-	syncsInLine    = 3
+	// is in flight: one at each step from its node to the leader, to a follower, and back.
+	// Up to plainSyncBytes, the time of an fsync hardly depends on its size.
+	syncsInLine    = 5
 	plainSyncBytes = 128 << 10
 )
 
@@ -42,7 +43,9 @@ type Window struct {
 	limit        int              // 0 means initialWindow
 	bytes, small int              // in flight: all, and those of small items
 	base         time.Duration    // the latency without a queue, 0 if it is unknown
-	syncs        [2]time.Duration // the last ones of this node
+	drained      time.Duration    // the latency in the last round that drained the queue
+	syncs        [2]time.Duration // the last two estimates of Synced
+	item         int              // the size of the last item that was not small
 	round        round
 	fullRounds   int
 }
@@ -91,6 +94,8 @@ func (w *Window) Send(size int, now time.Time) Flight {
 	w.round.loaded = w.round.loaded || loaded
 	if w.bytes += size; size <= SmallBytes {
 		w.small += size
+	} else {
+		w.item = size
 	}
 	w.round.full = w.round.full || !w.hasRoom(size)
 	return f
@@ -103,12 +108,13 @@ func (w *Window) Forget(f Flight) {
 	}
 }
 
-// Synced takes the time in which this node has stored so many bytes. Large writes cannot raise the
-// target, or a large window would justify itself.
+// Synced takes the time in which this node has stored so many bytes. It estimates the time of a
+// write that no smaller window would shorten: a plain one, or a single item. A larger write only
+// bounds that time from both sides, or a large window would justify itself.
 func (w *Window) Synced(bytes int64, took time.Duration) {
-	if bytes <= plainSyncBytes || took < w.syncs[1] {
-		w.syncs = [2]time.Duration{w.syncs[1], took}
-	}
+	least := int64(max(plainSyncBytes, w.item))
+	share := time.Duration(float64(took) * float64(least) / float64(max(bytes, least)))
+	w.syncs = [2]time.Duration{w.syncs[1], min(max(w.syncs[1], share), took)}
 }
 
 // Done ends a flight that has its result, and adapts the window.
@@ -125,22 +131,34 @@ func (w *Window) Done(f Flight, now time.Time) {
 		w.base = r.fastest
 	}
 
-	target := w.base + w.base/2 + syncsInLine*min(w.syncs[0], w.syncs[1]) + slack
+	// If the cluster slows down within the target, no result is late, and w.base stays too low. The
+	// disk and a drained queue still show it.
+	sync := min(w.syncs[0], w.syncs[1])
+	base := max(w.base, sync-slack)
+	target := base + base/2 + syncsInLine*sync + slack
+	latency := max(base, min(w.drained, target)-slack)
+
 	gain := float64(target) / float64(took)
 	if took < target { // without any queue, the window at least doubles
-		gain = max(gain, 1+float64(target-took)/float64(target-w.base))
+		gain = max(gain, 1+float64(target-took)/float64(target-base))
 	}
 	carried := float64(f.ahead+f.size) * min(gain, maxGrowth)
-	ceiling := min(max(w.base.Seconds()*maxRate, nearWindow), maxWindow)
+	ceiling := min(max(latency.Seconds()*maxRate, nearWindow), maxWindow)
 	r.carried = max(r.carried, int(min(carried, ceiling)), minWindow)
 	if r.carried > w.size() || ends && r.fastest > target {
 		w.limit = r.carried
 	}
 	w.limit = min(w.limit, int(ceiling))
 	if ends {
-		if r.full || w.fullRounds == drainRounds {
-			w.fullRounds = (w.fullRounds + 1) % (drainRounds + 1)
-		}
-		*r = round{number: r.number + 1}
+		w.endRound()
 	}
+}
+
+func (w *Window) endRound() {
+	if w.fullRounds == drainRounds {
+		w.drained, w.fullRounds = w.round.fastest, 0
+	} else if w.round.full {
+		w.fullRounds++
+	}
+	w.round = round{number: w.round.number + 1}
 }
