@@ -14,6 +14,7 @@ type model struct {
 	run     func() time.Duration
 	aborts  bool // work ends when its caller leaves
 	stalled bool
+	limit   int // of the queue; 0 is none
 
 	now     time.Time
 	queue   Queue[int, *modelCall]
@@ -54,6 +55,11 @@ func (m *model) after(d time.Duration, fn func()) {
 }
 
 func (m *model) call(timeout time.Duration, then func(ok bool)) {
+	if m.limit > 0 && m.queue.Len() == m.limit {
+		then(false)
+		return
+	}
+
 	c := &modelCall{then: then}
 	c.item = Item[int, *modelCall]{Value: c, Size: 1, Arrived: m.now}
 	m.queue.Push(&c.item)
@@ -176,6 +182,24 @@ func TestHastyCallersCostOthersNothing(t *testing.T) {
 			*seen = tally{}
 			if m.pass(10 * time.Second); seen.failed > 0 {
 				t.Errorf("after a stall: %+v", *seen)
+			}
+		})
+	}
+}
+
+// A full queue refuses most calls, and the others wait for about as long as their callers do.
+func TestGoodputOfFullQueue(t *testing.T) {
+	for _, limit := range []int{70, 85, 100, 130} {
+		eachServer(t, fmt.Sprint("limit ", limit), func(t *testing.T, m *model) {
+			chance, mean := rand.New(rand.NewPCG(1, 1)), m.run()
+			m.limit, m.run = limit, func() time.Duration { return mean/2 + time.Duration(chance.Int64N(int64(mean))) }
+			seen := m.arrivals(500, 15*time.Second, oneSecond)
+			m.pass(3 * time.Second)
+
+			*seen = tally{}
+			m.pass(trialEvery * time.Second)
+			if seen.done < 90*trialEvery {
+				t.Errorf("%d calls per second succeed", seen.done/trialEvery)
 			}
 		})
 	}
