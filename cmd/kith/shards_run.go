@@ -107,7 +107,7 @@ as the command of "kith serve" does. It also gets $KITH_SHARD_KEY and $KITH_CALL
 	f.StringVar(&r.onCall, "on-call", "", "answer calls by key with this shell `command`")
 	f.StringVar(&r.ready, "ready", "", "a shard has loaded when this shell `command` succeeds")
 	timeFlag(f, &r.load, "load-timeout", "how long a shard may load, a `time`; needs --ready")
-	numberFlag(f, &r.maxLoads, "max-loads", "load at most this `number` of shards at a time; needs --ready; 0: 16, or more while loads are fast")
+	numberFlag(f, &r.maxLoads, "max-loads", "load at most this `number` of shards at a time; needs --ready; 0: no limit until loads fail")
 	numberFlag(f, &r.maxShards, "max-shards", "take at most this `number` of shards; 0: any")
 	numberFlag(f, &r.minWorkers, "min-workers", "start the set only with this `number` of workers (default 1)")
 	a.agentFlags(f)
