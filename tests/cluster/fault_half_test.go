@@ -18,10 +18,13 @@ import (
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
+// rolesNetwork is the network of withRoles.
+var rolesNetwork = memnet.Conditions{Delay: time.Millisecond}
+
 // withRoles runs fn with three voters, a learner and an observer.
 func withRoles(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster)) {
 	opts := kithtest.Options{
-		Conditions: memnet.Conditions{Delay: time.Millisecond},
+		Conditions: rolesNetwork,
 		Patience:   time.Minute,
 		HostNames:  true,
 		Logger:     faultsLogger(),
@@ -54,7 +57,7 @@ func TestHalfFailures(t *testing.T) {
 		for _, pair := range pairs {
 			t.Run(fmt.Sprintf("%s/%s,%s", fault.name, pair[0], pair[1]), func(t *testing.T) {
 				withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
-					halfFailure{fault, nodeByRole(t, c, pair[0]), nodeByRole(t, c, pair[1])}.check(t, c)
+					halfFailure{fault, nodeByRole(t, c, pair[0]), nodeByRole(t, c, pair[1])}.check(t, c, newBudget(rolesNetwork))
 				})
 			})
 		}

@@ -14,15 +14,22 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"
 )
 
-// recoveryTime is how long a half failure may impair the sound nodes, and stay unreported.
-const recoveryTime = 15 * time.Second
+const (
+	// recoveryTime is how long a half failure may impair the sound nodes, and stay unreported.
+	recoveryTime = 15 * time.Second
+	// cleanTime is how long doctor may report a fault that has healed.
+	cleanTime = 2 * recoveryTime
+	// callTime is the time that a write or an acquisition may take on a slow cluster.
+	callTime = 6 * time.Second
+)
 
 // halfFault is a way in which a node, or its link to another one, works in part.
 type halfFault struct {
@@ -123,6 +130,14 @@ var halfFaults = []halfFault{
 	},
 }
 
+// inject applies the fault, and notes it in the budget.
+func (f halfFault) inject(c *kithtest.Cluster, b *budget, node, other string) {
+	f.apply(c, node, other)
+	if f.disk {
+		b.stalled[node] = true
+	}
+}
+
 // provokeWarning makes a node log that it has rejected a connection. The caller has another address
 // each time, because a node warns of each host only once a minute.
 func provokeWarning(c *kithtest.Cluster, node string) {
@@ -154,13 +169,13 @@ func (f halfFailure) String() string {
 
 // checkHalfFailure checks Progress, Truth and No harm in a cluster of randomCluster whose other
 // faults have ended: under a random strain, or a random half failure.
-func checkHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
+func checkHalfFailure(t *testing.T, c *kithtest.Cluster, b *budget, chance *rand.Rand) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		c.SetWallClock(n.Name(), 0)
 	}
 
-	awaitCleanDoctor(t, c, c.Nodes()[0])
+	awaitCleanDoctor(t, c, b, c.Nodes()[0], grace{})
 	if t.Failed() {
 		return
 	}
@@ -168,28 +183,27 @@ func checkHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
 	node := c.Nodes()[chance.IntN(len(c.Nodes()))]
 	switch kind := chance.IntN(20); {
 	case kind == 0: // it takes longest
-		checkLossyFollower(t, c)
-		// The simulation keeps the delays of segments that are under way, and doctor rightly
-		// reports a member that must work steadily for a minute or two before it votes again.
-		awaitCleanDoctorWithin(t, c, node, 3*time.Minute)
-		return
+		checkLossyFollower(t, c, b)
+		awaitCleanDoctor(t, c, b, node, probationGrace)
 	case kind < 8:
-		strains[chance.IntN(len(strains))].check(t, c, node)
+		strains[chance.IntN(len(strains))].check(t, c, b, node)
+		awaitCleanDoctor(t, c, b, node, grace{})
 	default:
-		checkRandomHalfFailure(t, c, chance)
-		return
+		checkRandomHalfFailure(t, c, b, chance)
 	}
-	awaitCleanDoctor(t, c, node)
 }
 
 // checkLossyFollower checks that leadership and votes settle while the links of a voter keep
 // failing and recovering.
-func checkLossyFollower(t *testing.T, c *kithtest.Cluster) {
+func checkLossyFollower(t *testing.T, c *kithtest.Cluster, b *budget) {
 	t.Helper()
 	lossy := nodeByRole(t, c, "follower")
 	t.Logf("%s (follower): it loses packets", lossy.Name())
 	// It loses its vote, gets it back once, and loses it again (S6). Each change moves two votes.
-	may := tolerance{sound: outlastingElection(t, awaitLeader(t, c), otherNodes(c, lossy)), elections: 4, votes: 6}
+	may := tolerance{sound: otherNodes(c, lossy), elections: 4, votes: 6, clients: true, exempt: make(map[*kith.Node]exemption)}
+	for _, n := range may.sound {
+		may.exempt[n] = b.lossInElection(n.Name())
+	}
 	harm := watchHarm(t, c)
 
 	setPathsOf(c, lossy, memnet.Conditions{Delay: 50 * time.Millisecond, Loss: 0.4})
@@ -200,10 +214,10 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster) {
 	harm.check(t, may)
 }
 
-func checkRandomHalfFailure(t *testing.T, c *kithtest.Cluster, chance *rand.Rand) {
+func checkRandomHalfFailure(t *testing.T, c *kithtest.Cluster, b *budget, chance *rand.Rand) {
 	t.Helper()
 	f := randomHalfFailure(t, c, chance)
-	witness, heal := f.endure(t, c)
+	witness, heal := f.endure(t, c, b)
 	defer heal()
 
 	if f.stuck && len(c.Peers().Peers) == sizeWithSpare {
@@ -236,174 +250,191 @@ func votes(n *kith.Node) bool {
 	return slices.Contains([]string{"leader", "follower", "candidate"}, n.Status().Consensus.State)
 }
 
-// sound returns the nodes that must keep working. Leadership moves only for the sake of voters, so
-// a node without a vote depends on its link to the leader.
-func (f halfFailure) sound(c *kithtest.Cluster, leader *kith.Node) []*kith.Node {
-	return slices.DeleteFunc(c.Nodes(), func(n *kith.Node) bool {
-		if f.link {
-			return f.hits(leader) && f.hits(n) && !votes(n)
-		}
-		return n == f.node && !f.harmless
-	})
-}
-
 func (f halfFailure) hits(n *kith.Node) bool { return n == f.node || f.link && n == f.other }
 
+// deposes reports whether the fault calls for another leader.
+func (f halfFailure) deposes(leader *kith.Node) bool {
+	if f.link {
+		return f.hits(leader) && votes(f.node) && votes(f.other)
+	}
+	return f.node == leader && !f.harmless
+}
+
 // tolerance returns what the fault may cost.
-func (f halfFailure) tolerance(t *testing.T, c *kithtest.Cluster, leader *kith.Node) tolerance {
-	may := tolerance{sound: f.sound(c, leader)}
-	if !f.link && f.harmless {
-		if f.uncallable {
-			may.uncallable = f.node.Name()
+func (f halfFailure) tolerance(c *kithtest.Cluster, b *budget, leader *kith.Node) tolerance {
+	may := tolerance{sound: c.Nodes(), exempt: make(map[*kith.Node]exemption), clients: f.link || !f.harmless}
+	if f.uncallable {
+		may.uncallable = f.node.Name()
+	}
+	if !f.link && !f.harmless {
+		may.sound = otherNodes(c, f.node)
+		if votes(f.node) {
+			may.votes = 2 // a spare takes its place
 		}
-		return may
+	}
+	if f.deposes(leader) {
+		may.elections = 2 // the former leader can win once more, with the longer log
 	}
 
-	if votes(f.node) && !f.link {
-		may.votes = 2 // a spare takes its place
-	}
-	if f.hits(leader) && (!f.link || votes(f.node) && votes(f.other)) {
-		may.elections = 2 // the former leader can win once more, with the longer log
-		may.sound = outlastingElection(t, leader, may.sound)
+	for _, n := range may.sound {
+		if f.staysOut(n, leader) {
+			may.exempt[n] = noRelay
+		} else if f.deposes(leader) {
+			may.exempt[n] = b.lossInElection(n.Name())
+		}
 	}
 	return may
 }
 
 // check applies the fault to a cluster in which all is well, checks Progress, Truth and No harm,
-// and heals it.
-func (f halfFailure) check(t *testing.T, c *kithtest.Cluster) {
+// heals it, and checks the recovery.
+func (f halfFailure) check(t *testing.T, c *kithtest.Cluster, b *budget) {
 	t.Helper()
-	_, heal := f.endure(t, c)
+	_, heal := f.endure(t, c, b)
 	heal()
 }
 
 // endure is check, but the fault and the load last until heal is called. witness is a sound node.
-func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster) (witness *kith.Node, heal func()) {
+func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witness *kith.Node, heal func()) {
 	t.Helper()
 	t.Log(f)
 	leader := awaitLeader(t, c)
-	sound, may := f.sound(c, leader), f.tolerance(t, c, leader)
-	witness = sound[slices.IndexFunc(sound, func(n *kith.Node) bool { return n != f.node })]
+	may := f.tolerance(c, b, leader)
+	witness = may.sound[slices.IndexFunc(may.sound, func(n *kith.Node) bool { return n != f.node && !f.staysOut(n, leader) })]
+	bystander := may.sound[slices.IndexFunc(may.sound, func(n *kith.Node) bool { return !f.hits(n) })]
 	harm, locks := watchHarm(t, c), holdAndAwait(t, c, f.node, witness)
 
-	limit := recoveryTime
-	if hasSlowDisks(c, 250*time.Millisecond) && may.elections > 0 { // it takes up to eight seconds
-		limit *= 2
+	var election grace
+	if f.deposes(leader) {
+		election = b.electionGrace()
 	}
 
-	f.apply(c, f.node.Name(), f.other.Name())
+	f.inject(c, b, f.node.Name(), f.other.Name())
 	began := time.Now()
-	stop := writeOnAllNodes(t, c)
+	load := startLoad(t, c, randomBytes(largeValue))
+	resume := load.addRequests(t, f.node, bystander)
 	time.Sleep(time.Second)
 	locks.release(t)
 
 	var checks sync.WaitGroup
-	time.Sleep(time.Until(began.Add(limit - callTime)))
-	for _, n := range sound {
+	time.Sleep(time.Until(began.Add(recoveryTime - callTime)))
+	for _, n := range may.sound {
+		g := election
+		if f.link && f.hits(n) {
+			g = g.plus(b.backlogGrace(recoveryTime))
+		}
 		checks.Go(func() {
-			err := tryWrite(t, n)
-			if err != nil && f.hits(n) && n.Status().Consensus.Behind > 0 { // results follow what it has missed
-				err = tryWrite(t, n)
-			}
-			if err != nil {
-				t.Errorf("Progress: %s cannot write within %v: %v", n.Name(), limit, err)
+			if may.exempt[n] == noRelay {
+				noRelay.excuse(t, tryWrite(t, n))
+			} else {
+				checkWrite(t, n, g)
 			}
 		})
 	}
-	impaired := true
-	if f.latent {
-		checks.Go(func() { impaired = tryWrite(t, f.node) != nil || f.link && tryWrite(t, f.other) != nil })
-	}
+	checks.Go(func() { f.checkTruth(t, c, b, witness, election) })
 
-	time.Sleep(time.Until(began.Add(limit)))
-	checks.Go(func() { locks.check(t, witness) })
-	findings := findFaults(t, c, witness)
+	time.Sleep(callTime)
+	checkNow(t, election, func() error { return locks.check(bystander) })
 	checks.Wait()
-
-	if impaired && !blames(findings, f.node.Name()) && !(f.link && blames(findings, f.other.Name())) {
-		t.Errorf("Truth: doctor on %s does not name %s:\n%s", witness.Name(), f.node.Name(), faultsText(findings))
-	}
 	harm.check(t, may)
 
 	return witness, func() {
-		stop()
 		c.Heal()
+		resume()
+		load.checkRecovery(t, f.node, b.backlogGrace(time.Since(began)))
 		locks.end()
-		awaitCleanDoctor(t, c, witness)
+		awaitCleanDoctor(t, c, b, witness, grace{})
 	}
 }
 
-// callTime is the time that a write or an acquisition may take on a slow cluster.
-const callTime = 6 * time.Second
+// checkNow fails the test unless check passes now, or within the grace.
+func checkNow(t *testing.T, g grace, check func() error) {
+	t.Helper()
+	due := time.Now()
+	failure := check()
+	if failure == nil {
+		return
+	}
+
+	for pause := time.Second; time.Since(due) < g.extra; pause = min(2*pause, 8*time.Second) {
+		time.Sleep(min(pause, g.extra-time.Since(due)))
+		if late := time.Since(due); check() == nil {
+			g.exemption.excuse(t, fmt.Errorf("for up to %v: %w", late, failure))
+			return
+		}
+	}
+	t.Error(failure)
+}
+
+// checkWrite fails the test unless a write returns within callTime and the grace.
+func checkWrite(t *testing.T, n *kith.Node, g grace) {
+	due := time.Now().Add(callTime)
+	if _, err := n.KV().Set(withTimeout(t, callTime+g.extra), "half/progress", nil); err != nil {
+		t.Errorf("Progress: %s cannot write within %v: %v", n.Name(), recoveryTime+g.extra, err)
+	} else if late := time.Since(due); late > 0 {
+		g.exemption.excuse(t, fmt.Errorf("against Progress: %s writes %v late", n.Name(), late))
+	}
+}
 
 func tryWrite(t *testing.T, n *kith.Node) error {
 	_, err := n.KV().Set(withTimeout(t, callTime), "half/progress", nil)
 	return err
 }
 
-// hasSlowDisks reports whether most fsyncs of some node take so long.
-func hasSlowDisks(c *kithtest.Cluster, sync time.Duration) bool {
-	return slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Status().Consensus.SyncP50 >= sync })
-}
+// checkTruth fails the test unless doctor names the fault after callTime.
+func (f halfFailure) checkTruth(t *testing.T, c *kithtest.Cluster, b *budget, witness *kith.Node, g grace) {
+	due := time.Now().Add(callTime)
+	if f.latent && tryWrite(t, f.node) == nil && (!f.link || tryWrite(t, f.other) == nil) {
+		return
+	}
 
-// findFaults returns the findings of doctor, without the warnings about what a seed has chosen:
-// disks that are or were slow, and a mixture of election timeouts.
-func findFaults(t *testing.T, c *kithtest.Cluster, on *kith.Node) []kithtype.Finding {
-	t.Helper()
-	slow := slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Status().Consensus.SyncP99 >= 50*time.Millisecond })
-	return slices.DeleteFunc(diagnose(t, c, on), func(f kithtype.Finding) bool {
-		return (slow && f.About == "disks" || f.About == "sessions") && f.Level == kithtype.LevelWarning
+	time.Sleep(time.Until(due))
+	checkNow(t, g, func() error {
+		findings, _ := findFaults(t, c, b, witness)
+		if blames(findings, f.node.Name()) || f.link && blames(findings, f.other.Name()) {
+			return nil
+		}
+		return fmt.Errorf("against Truth: doctor on %s does not name %s:\n%s", witness.Name(), f.node.Name(), faultsText(findings))
 	})
 }
 
-// awaitCleanDoctor fails the test unless doctor finds nothing soon.
-func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, on *kith.Node) {
+// findFaults returns the findings of doctor that the cluster's setup does not explain.
+func findFaults(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node) (current, outdated []kithtype.Finding) {
 	t.Helper()
-	awaitCleanDoctorWithin(t, c, on, 2*recoveryTime)
-}
-
-func awaitCleanDoctorWithin(t *testing.T, c *kithtest.Cluster, on *kith.Node, limit time.Duration) {
-	t.Helper()
-	deadline := time.Now().Add(limit)
-	for pause := time.Second; ; pause = min(2*pause, 8*time.Second) {
-		time.Sleep(pause)
-		faults := faultsText(findFaults(t, c, on))
-		if faults == "" {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Errorf("Truth: all is well, and doctor on %s finds:\n%s", on.Name(), faults)
-			return
+	for _, f := range diagnose(t, c, on) {
+		switch {
+		case f.Level == kithtype.LevelOK || b.explains(c, f):
+		case b.outdated(f) != notExempt:
+			outdated = append(outdated, f)
+		default:
+			current = append(current, f)
 		}
 	}
+	return current, outdated
 }
 
-// writeOnAllNodes writes up to 50 KiB per second, in values that need several packets.
-func writeOnAllNodes(t *testing.T, c *kithtest.Cluster) (stop func()) {
-	return writeInTurns(t, c, randomBytes(10<<10))
-}
-
-// writeInTurns writes a value up to five times per second, through one node after the other.
-func writeInTurns(t *testing.T, c *kithtest.Cluster, value []byte) (stop func()) {
-	ctx, cancel := context.WithCancel(t.Context())
-	nodes := c.Nodes()
-
-	var writers sync.WaitGroup
-	for i, n := range nodes {
-		writers.Go(func() {
-			for time.Sleep(time.Duration(i) * 200 * time.Millisecond); ctx.Err() == nil; {
-				next := time.Now().Add(time.Duration(len(nodes)) * 200 * time.Millisecond)
-				call, cancel := context.WithTimeout(ctx, callTime)
-				_, _ = n.KV().Set(call, "half/load", value)
-				cancel()
-				wakeup.Sleep(ctx, time.Until(next))
-			}
-		})
+// awaitCleanDoctor fails the test unless doctor finds nothing within cleanTime and the grace.
+func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node, g grace) {
+	t.Helper()
+	clean := func() error {
+		current, outdated := findFaults(t, c, b, on)
+		if len(current) > 0 {
+			return fmt.Errorf("against Truth: all is well, and doctor on %s finds:\n%s", on.Name(), faultsText(current))
+		}
+		for _, f := range outdated {
+			b.outdated(f).excuse(t, errors.New(f.Text))
+		}
+		return nil
 	}
-	return func() {
-		cancel()
-		writers.Wait()
+
+	due := time.Now().Add(cleanTime)
+	for pause := time.Second; pause < time.Until(due); pause = min(2*pause, 8*time.Second) {
+		if time.Sleep(pause); clean() == nil {
+			return
+		}
 	}
+	time.Sleep(time.Until(due))
+	checkNow(t, g, clean)
 }
 
 // halfLocks are two locks that a failing node could keep from all others: it cannot release the
@@ -413,14 +444,12 @@ type halfLocks struct {
 	granted atomic.Pointer[lock.Held]
 	cancel  context.CancelFunc
 	ctx     context.Context
-	session context.Context // of the witness
 	calls   sync.WaitGroup
 }
 
 func holdAndAwait(t *testing.T, c *kithtest.Cluster, failing, witness *kith.Node) *halfLocks {
 	t.Helper()
 	l := &halfLocks{held: [2]*lock.Held{mustAcquire(t, failing, "half/released"), mustAcquire(t, witness, "half/granted")}}
-	l.session = sessionContext(t, witness)
 	l.ctx, l.cancel = context.WithCancel(t.Context())
 
 	l.calls.Go(func() {
@@ -440,31 +469,24 @@ func (l *halfLocks) release(t *testing.T) {
 	}
 }
 
-// check fails the test unless each lock is in use or free.
-func (l *halfLocks) check(t *testing.T, witness *kith.Node) {
-	timeout := callTime
-	if l.session.Err() != nil { // a new one is a further write
-		timeout *= 2
+// check returns an error unless each lock is in use or free. It reads the state of a sound node,
+// which takes no time.
+func (l *halfLocks) check(on *kith.Node) error {
+	names := []string{"half/released"}
+	if held := l.granted.Load(); held == nil || held.Context().Err() != nil {
+		names = append(names, "half/granted")
 	}
 
-	for _, name := range []string{"half/released", "half/granted"} {
-		if held := l.granted.Load(); name == "half/granted" && held != nil && held.Context().Err() == nil {
-			continue
+	for _, name := range names {
+		var taken bool
+		if err := on.Sys().View(func(m *state.Machine) { _, taken = m.Queue(statepb.QueueName_LOCK, name) }); err != nil {
+			return err
 		}
-
-		ctx := withTimeout(t, timeout)
-		held, err := witness.Lock(name).Acquire(ctx)
-		if errors.Is(err, kith.ErrSessionEnded) && hasShortSession(witness) { // on a slow link to the leader
-			if all := lockQueue(t, witness, name); len(all) == 0 || all[0].Node == witness.Name() {
-				continue
-			}
+		if taken {
+			return fmt.Errorf("against Progress: %s is neither in use nor free after %v", name, recoveryTime)
 		}
-		if err != nil {
-			t.Errorf("Progress: %s is neither in use nor free: %v", name, err)
-			continue
-		}
-		_ = held.Release(ctx) // it goes on in the background
 	}
+	return nil
 }
 
 func (l *halfLocks) end() {

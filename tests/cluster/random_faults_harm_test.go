@@ -37,6 +37,10 @@ type tolerance struct {
 	uncallable string       // this node hands its shards over
 	elections  int          // new leaders
 	votes      int          // votes that are given or taken
+
+	exempt        map[*kith.Node]exemption // for sound nodes that lose their session
+	moreElections allowance[int]
+	clients       bool // renewals through some node can fail, or outlast a client's session
 }
 
 // duties are what one node holds.
@@ -126,8 +130,9 @@ func (w *harmWatch) check(t *testing.T, may tolerance) {
 	}
 
 	w.stop()
-	if len(w.elections) > may.elections {
-		t.Errorf("No harm: %d new leaders, want at most %d: %q", len(w.elections), may.elections, w.elections)
+	if excess := len(w.elections) - may.elections; excess > 0 {
+		may.moreElections.covering(excess).excuse(t,
+			fmt.Errorf("against No harm: %d new leaders, want at most %d: %q", len(w.elections), may.elections, w.elections))
 	}
 	if len(w.votes) > may.votes {
 		t.Errorf("No harm: %d changes of votes, want at most %d: %q", len(w.votes), may.votes, w.votes)
@@ -136,9 +141,9 @@ func (w *harmWatch) check(t *testing.T, may tolerance) {
 	var releases sync.WaitGroup
 	defer releases.Wait()
 	for _, d := range w.duties {
-		if err := d.lost(may); err != nil && slices.Contains(may.sound, d.node) {
-			t.Errorf("No harm: %s (%s) is sound, and has lost %v; new leaders: %q",
-				d.node.Name(), d.node.Status().Consensus.State, err, w.elections)
+		if e, err := d.lost(may); err != nil && slices.Contains(may.sound, d.node) {
+			e.excuse(t, fmt.Errorf("against No harm: %s (%s) is sound, and has lost %w; new leaders: %q",
+				d.node.Name(), d.node.Status().Consensus.State, err, w.elections))
 		}
 
 		// They go on in the background.
@@ -147,68 +152,58 @@ func (w *harmWatch) check(t *testing.T, may tolerance) {
 	}
 }
 
-// lost returns the first duty that the node no longer has.
-func (d *duties) lost(may tolerance) error {
+// lost returns the first duty that the node no longer has, and what excuses that.
+func (d *duties) lost(may tolerance) (exemption, error) {
 	if err := context.Cause(d.held.Context()); err != nil {
-		return fmt.Errorf("its lock: %w", err)
+		return may.exempt[d.node], fmt.Errorf("its lock: %w", err)
 	}
 	if err := context.Cause(d.slot.Context()); err != nil {
-		return fmt.Errorf("its slot: %w", err)
+		return may.exempt[d.node], fmt.Errorf("its slot: %w", err)
+	}
+	if d.node.Name() == may.uncallable {
+		return notExempt, nil
 	}
 
 	sets, _ := d.node.ShardSets() // a node without state has none
 	for _, before := range d.sets {
 		i := slices.IndexFunc(sets, func(s shard.Status) bool { return s.Name == before.Name })
 		if i < 0 {
-			return fmt.Errorf("the set %s", before.Name)
+			return notExempt, fmt.Errorf("the set %s", before.Name)
 		}
-		if lost := lostShards(d.node.Name(), before, sets[i], may); len(lost) > 0 {
-			return fmt.Errorf("the shards %v of %s", lost, before.Name)
+		if loss := lostShards(d.node.Name(), before, sets[i], may); len(loss.shards) > 0 {
+			return loss.exemption(may), fmt.Errorf("shards of %s: %+v", before.Name, loss)
 		}
 	}
-	return nil
+	return notExempt, nil
 }
 
-// lostShards returns the shards that a node's worker should have kept. When other workers come or
-// go, the planner restores the balance, and the node need only keep its share.
-func lostShards(node string, before, now shard.Status, may tolerance) (lost []int) {
-	if slices.ContainsFunc(before.Workers, func(w shard.Worker) bool { return w.Node == node && w.Client != "" }) {
-		return nil // a client has a session of its own
-	}
+// shardLoss describes the shards that a node's worker should have kept.
+type shardLoss struct {
+	shards      []int
+	ofClient    bool // the worker has a client's session
+	workerEnded bool
+	hasShare    bool // it still has its part of an even distribution
+	displaced   int  // the shards of the workers that have ended or cannot be called
+}
 
-	if node == may.uncallable {
-		return nil
-	}
-
-	sameWorkers := slices.EqualFunc(before.Workers, now.Workers, func(a, b shard.Worker) bool { return a.Token == b.Token })
-	hasShare := func(w shard.Worker) bool { return w.Node == node && w.Planned >= now.Count/len(before.Workers) }
-	if (may.uncallable != "" || !sameWorkers) && slices.ContainsFunc(now.Workers, hasShare) {
-		return nil
-	}
-
+func lostShards(node string, before, now shard.Status, may tolerance) (loss shardLoss) {
 	for i, s := range before.Shards {
 		if s.Owner == node && !s.Moving && now.Shards[i].Token != s.Token && !slices.Contains(may.shards, i) {
-			lost = append(lost, i)
+			loss.shards = append(loss.shards, i)
 		}
 	}
-	return lost
-}
 
-// hasShortSession reports whether a node's session is too short to outlast a slow round or a
-// handover. docs/guarantees.md states that limit.
-func hasShortSession(n *kith.Node) bool {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // no probes
-	return n.Checkup(ctx).SessionTTL < kith.MinSessionTTL
-}
-
-// outlastingElection returns the nodes whose sessions outlast the replacement of a failed leader.
-// On a slow cluster none does: its time-outs grow, and docs/guarantees.md says to raise SessionTTL.
-func outlastingElection(t *testing.T, leader *kith.Node, nodes []*kith.Node) []*kith.Node {
-	if writeLatency(t, leader) > 100*time.Millisecond {
-		return nil
+	for _, w := range before.Workers {
+		i := slices.IndexFunc(now.Workers, func(other shard.Worker) bool { return other.Token == w.Token && !other.Leaving })
+		switch {
+		case w.Node == node:
+			loss.ofClient, loss.workerEnded = w.Client != "", i < 0
+			loss.hasShare = i >= 0 && now.Workers[i].Planned >= now.Count/len(before.Workers)
+		case i < 0 || w.Node == may.uncallable:
+			loss.displaced += w.Owned
+		}
 	}
-	return slices.DeleteFunc(nodes, hasShortSession)
+	return loss
 }
 
 // anyReady returns nil if one of the nodes passes its readiness probe, and otherwise all errors.

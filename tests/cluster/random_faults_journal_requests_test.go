@@ -34,12 +34,12 @@ func TestRandomFaultsWithRequests(t *testing.T) {
 
 func randomRequestFaults(t *testing.T, seed uint64) {
 	chance := rand.New(rand.NewPCG(seed, 1))
-	size, opts, slowDisk := randomCluster(t, seed, chance)
+	size, opts, b := randomCluster(t, seed, chance)
 
 	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		names := kithtest.Names(size)
-		slowSyncs(c, names, slowDisk)
+		slowSyncs(c, names, b.sync)
 		agents, stopAgents := newAgents(t, c, names)
 		defer stopAgents()
 		api := agents.connect(0)
@@ -52,7 +52,7 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 
 		// A worker needs many writes until it serves, so on a slow cluster it must live longer.
 		const callTime = 15 * time.Second
-		workTime := callTime + 200*(slowDisk+opts.Conditions.Delay)
+		workTime := callTime + 200*(b.sync+opts.Conditions.Delay)
 
 		// repeat calls fn during the faults, each time with a random time limit up to longest.
 		repeat := func(longest time.Duration, fn func(context.Context, *rand.Rand)) {
@@ -94,7 +94,7 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 			}
 
 			before := history.answers.Load()
-			(&nemesis{c: c, names: names, chance: chance}).run(withTimeout(t, 25*time.Second))
+			(&nemesis{c: c, names: names, chance: chance, budget: b}).run(withTimeout(t, 25*time.Second))
 			answers += history.answers.Load() - before
 			t.Logf("%d answers during faults", answers)
 			healAll(t, c, names)

@@ -33,7 +33,7 @@ func TestRandomFaultsWithShards(t *testing.T) {
 
 func randomShardFaults(t *testing.T, seed uint64) {
 	chance := rand.New(rand.NewPCG(seed, 1))
-	size, opts, slowDisk := randomCluster(t, seed, chance)
+	size, opts, b := randomCluster(t, seed, chance)
 
 	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
@@ -43,7 +43,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 				names = append(names, observer.Name())
 			}
 		}
-		slowSyncs(c, names, slowDisk)
+		slowSyncs(c, names, b.sync)
 
 		faults, endFaults := context.WithTimeout(t.Context(), 25*time.Second)
 		defer endFaults()
@@ -52,7 +52,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			c:       c,
 			count:   []int{2, 7, 12}[chance.IntN(3)],
 			faults:  faults,
-			shared:  newSharedClient(c, seed, slowDisk),
+			shared:  newSharedClient(c, seed, b.sync),
 			chance:  rand.New(rand.NewPCG(seed, 2)),
 			stopped: make(map[*kith.Node]bool),
 		}
@@ -88,7 +88,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			wg.Go(func() { s.call(name) })
 		}
 
-		(&nemesis{c: c, names: names, chance: chance, onStop: s.nodeStopped}).run(faults)
+		(&nemesis{c: c, names: names, chance: chance, budget: b, onStop: s.nodeStopped}).run(faults)
 		healAll(t, c, names)
 		s.shared.end(t)
 		if released {
@@ -99,7 +99,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			s.containBadShards(defects, names, handles == 0)
 			s.awaitBalance(len(names), "contained-")
 		}
-		checkHalfFailure(t, c, chance)
+		checkHalfFailure(t, c, b, chance)
 		s.awaitBalance(len(names), "last-")
 
 		stopWorking()

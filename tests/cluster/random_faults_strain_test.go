@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -82,51 +81,55 @@ func TestStrains(t *testing.T) {
 
 		for _, role := range roles {
 			t.Run(s.name+"/"+role, func(t *testing.T) {
-				withRoles(t, func(t *testing.T, c *kithtest.Cluster) { s.check(t, c, nodeByRole(t, c, role)) })
+				withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
+					s.check(t, c, newBudget(rolesNetwork), nodeByRole(t, c, role))
+				})
 			})
 		}
 	}
 }
 
-// tolerance returns what the strain may cost. A leader that suddenly takes longer than an election
-// time-out looks silent, until the time-outs have adapted.
-func (s strain) tolerance(t *testing.T, c *kithtest.Cluster, node *kith.Node) tolerance {
-	may := tolerance{sound: c.Nodes()}
-	switch {
-	case s.slow && slices.ContainsFunc(may.sound, hasShortSession): // with short time-outs, each voter may have a turn
-		may.sound, may.elections = slices.DeleteFunc(may.sound, hasShortSession), len(voterNames(node))
-	case s.syncs && (s.shared || node == awaitLeader(t, c)):
-		may.elections = 1
+// tolerance returns what the strain may cost.
+func (s strain) tolerance(c *kithtest.Cluster, b *budget, node, leader *kith.Node) tolerance {
+	may := tolerance{
+		sound:         c.Nodes(),
+		exempt:        make(map[*kith.Node]exemption),
+		moreElections: b.electionsUnder(s, node, leader),
+		clients:       s.slow,
+	}
+	for _, n := range may.sound {
+		may.exempt[n] = b.lossUnder(s, n.Name())
 	}
 	return may
 }
 
-// check applies the strain to a cluster in which all is well, checks No harm, and ends it. Disks
-// and paths that it has slowed down are fast afterwards.
-func (s strain) check(t *testing.T, c *kithtest.Cluster, node *kith.Node) {
+// check applies the strain to a cluster in which all is well, checks No harm, ends it, and checks
+// the recovery. Disks and paths that it has slowed down are fast afterwards.
+func (s strain) check(t *testing.T, c *kithtest.Cluster, b *budget, node *kith.Node) {
 	t.Helper()
 	t.Logf("%s (%s): %s", node.Name(), node.Status().Consensus.State, s.name)
-	may, harm := s.tolerance(t, c, node), watchHarm(t, c)
+	may, harm := s.tolerance(c, b, node, awaitLeader(t, c)), watchHarm(t, c)
 
 	ctx, cancel := context.WithCancel(t.Context())
-	run := &strained{ctx: ctx, c: c, node: node}
+	run := &strained{ctx: ctx, c: c, budget: b, node: node}
 	s.apply(run)
-	stop := writeInTurns(t, c, nil)
+	load := startLoad(t, c, nil)
 	time.Sleep(strainTime)
 	harm.check(t, may)
 
-	stop()
 	cancel()
 	run.wg.Wait()
 	c.Heal()
+	load.checkRecovery(t, node, grace{})
 }
 
 // strained is a cluster under a strain.
 type strained struct {
-	ctx  context.Context // ends with the strain
-	wg   sync.WaitGroup
-	c    *kithtest.Cluster
-	node *kith.Node
+	ctx    context.Context // ends with the strain
+	wg     sync.WaitGroup
+	c      *kithtest.Cluster
+	budget *budget
+	node   *kith.Node
 }
 
 // atEnd calls undo when the strain ends.
@@ -185,6 +188,7 @@ func (s *strained) moveFar(nodes ...*kith.Node) {
 func (s *strained) slowDown(nodes ...*kith.Node) {
 	for _, n := range nodes {
 		slowSyncs(s.c, []string{n.Name()}, slowestSync)
+		s.budget.stalled[n.Name()] = true
 		s.atEnd(func() { slowSyncs(s.c, []string{n.Name()}, 0) })
 	}
 }

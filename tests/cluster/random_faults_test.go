@@ -64,7 +64,7 @@ func seedCommand(t *testing.T, seed uint64) string {
 const sizeWithSpare = 4
 
 // randomCluster chooses the size of a cluster, its zones, network and clocks, and how long an fsync takes.
-func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts kithtest.Options, slowDisk time.Duration) {
+func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts kithtest.Options, b *budget) {
 	size = []int{3, 3, 3, sizeWithSpare, 5}[chance.IntN(5)]
 	if seed%50 == 25 {
 		size = 11
@@ -73,6 +73,7 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 		Loss: []float64{0, 0.01, 0.1}[chance.IntN(3)], Delay: time.Millisecond, Jitter: 3 * time.Millisecond, Duplicate: 0.01,
 	}}
 	// Every other seed has a slow network, slow disks or both.
+	var slowDisk time.Duration
 	if slow := chance.IntN(6); slow < 3 {
 		opts.Conditions.Loss = min(opts.Conditions.Loss, 0.01)
 		if slow != 0 {
@@ -110,7 +111,10 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 	}
 	opts.Logger = faultsLogger()
 	t.Logf("%d nodes, %+v, syncs take %v, zones: %v", size, opts.Conditions, slowDisk, zoned)
-	return size, opts, slowDisk
+
+	b = newBudget(opts.Conditions)
+	b.sync, b.short = slowDisk, short
+	return size, opts, b
 }
 
 // zoneOf gives the last two peers zones of their own. They must get votes, or doctor warns.
@@ -142,7 +146,7 @@ func faultsLogger() *slog.Logger {
 
 func randomFaults(t *testing.T, seed uint64) {
 	chance := rand.New(rand.NewPCG(seed, 0))
-	size, opts, slowDisk := randomCluster(t, seed, chance)
+	size, opts, b := randomCluster(t, seed, chance)
 	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		h := check.NewRecorder()
@@ -152,7 +156,7 @@ func randomFaults(t *testing.T, seed uint64) {
 				names = append(names, observer.Name())
 			}
 		}
-		slowSyncs(c, names, slowDisk)
+		slowSyncs(c, names, b.sync)
 		running := func(name string) func() *kith.Node {
 			return func() *kith.Node { return runningNode(c, name) }
 		}
@@ -175,12 +179,19 @@ func randomFaults(t *testing.T, seed uint64) {
 		queuers := &queueClients{h: h, seed: seed, names: names, node: running, think: 100 * time.Millisecond}
 		wg.Go(func() { queuers.run(ctx, 2) })
 
-		shared := newSharedClient(c, seed, slowDisk)
+		shared := newSharedClient(c, seed, b.sync)
 		wg.Go(func() { queuers.runHandles(ctx, shared) })
 		agents, stopAgents := newAgents(t, c, names)
 		wg.Go(func() { runHTTPHolders(ctx, h, agents, seed, shared.ttl) })
 
-		(&nemesis{c: c, names: names, chance: chance, onStop: queuers.nodeStopped}).run(ctx)
+		slow := newSlowHolders(t, seed)
+		wg.Go(func() { slow.run(ctx, c, names) })
+		onStop := func(name string) {
+			queuers.nodeStopped(name)
+			slow.nodeKilled(c.Node(name))
+		}
+
+		(&nemesis{c: c, names: names, chance: chance, budget: b, onStop: onStop}).run(ctx)
 		stop()
 		wg.Wait()
 		stopAgents()
@@ -193,7 +204,7 @@ func randomFaults(t *testing.T, seed uint64) {
 		readAllKeys(t, c, h)
 		stopWatching()
 		watchers.Wait()
-		checkHalfFailure(t, c, chance)
+		checkHalfFailure(t, c, b, chance)
 		t.Log(h.History().Summary())
 		check.Verify(t, seedCommand(t, seed), h)
 	})
@@ -204,6 +215,7 @@ type nemesis struct {
 	c      *kithtest.Cluster
 	names  []string
 	chance *rand.Rand
+	budget *budget
 	onStop func(name string) // called before a process ends, if not nil
 }
 
@@ -292,7 +304,7 @@ func (m *nemesis) injectFault() {
 func (m *nemesis) failInPart(name string) {
 	fault, other := halfFaults[m.chance.IntN(len(halfFaults))], m.randomNode()
 	if m.running(name) && other != name {
-		fault.apply(m.c, name, other)
+		fault.inject(m.c, m.budget, name, other)
 		time.Sleep(time.Duration(m.chance.IntN(3000)) * time.Millisecond)
 		m.afterWhile(m.c.Heal)
 	}

@@ -17,11 +17,11 @@ import (
 func TestRandomStops(t *testing.T) {
 	forSeeds(t, max(*faultsSeeds/2, 1), func(t *testing.T, seed uint64) {
 		chance := rand.New(rand.NewPCG(seed, 0))
-		size, opts, slowDisk := randomCluster(t, seed, chance)
+		size, opts, b := randomCluster(t, seed, chance)
 		kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
 			awaitReady(t, c)
 			names := kithtest.Names(size)
-			slowSyncs(c, names, slowDisk)
+			slowSyncs(c, names, b.sync)
 
 			var wg sync.WaitGroup
 			defer wg.Wait()

@@ -18,6 +18,7 @@ var suites = []suite{
 	{"faults", "./tests/cluster", "TestRandomFaults", "faults"},
 	{"shards", "./tests/cluster", "TestRandomFaultsWithShards", "faults"},
 	{"requests", "./tests/cluster", "TestRandomFaultsWithRequests", "faults"},
+	{"stops", "./tests/cluster", "TestRandomStops", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},
 }
 

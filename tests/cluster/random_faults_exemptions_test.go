@@ -1,0 +1,162 @@
+package cluster_test
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtype"
+)
+
+// This file has every case in which the checks of half failures accept less than the promise. Each
+// is a limit in docs/guarantees.md, and depends on what the test has injected. If a seed fails on
+// something else, fix kith: do not add it here.
+
+// An exemption excuses a check that has failed.
+type exemption string
+
+const (
+	notExempt       exemption = ""
+	noRelay         exemption = "no relay"
+	shortSession    exemption = "short session"
+	slowReplacement exemption = "session in a slow election"
+	slowElection    exemption = "election on slow disks"
+	suddenDelay     exemption = "sudden delay"
+	missedWrites    exemption = "missed writes"
+	formerStall     exemption = "former stall of a disk"
+	probation       exemption = "probation"
+	rebalance       exemption = "rebalance"
+	clientWorker    exemption = "worker of a client"
+)
+
+// statedLimits has the words with which docs/guarantees.md states each exemption.
+var statedLimits = map[exemption]string{
+	noRelay:         "A learner or observer that misses the leader stays out",
+	shortSession:    "A session shorter than eight election timeouts can end",
+	slowReplacement: "default sessions where a write takes more than 100 ms",
+	slowElection:    "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
+	suddenDelay:     "Sudden delays beyond the election timeout cause elections",
+	missedWrites:    "A node that has missed writes must receive them",
+	formerStall:     "reports a slow disk for up to 1,024 further fsyncs",
+	probation:       "a member that has failed repeatedly for up to three minutes",
+	rebalance:       "restoring the balance can move shards of sound nodes",
+	clientWorker:    "A client that renews through a node with a fault",
+}
+
+func TestExemptionsAreStatedLimits(t *testing.T) {
+	text := strings.Join(strings.Fields(string(noError(os.ReadFile("../../docs/guarantees.md")))), " ")
+	for e, limit := range statedLimits {
+		if !strings.Contains(text, limit) {
+			t.Errorf("docs/guarantees.md lacks the limit of the exemption %q: %q", e, limit)
+		}
+	}
+}
+
+// excuse logs a failed check in the form that tests/repeat counts. It fails the test unless e is a
+// stated limit. A nil failure does nothing.
+func (e exemption) excuse(t *testing.T, failure error) {
+	t.Helper()
+	switch {
+	case failure == nil:
+	case statedLimits[e] == "":
+		t.Error(failure)
+	default:
+		t.Logf("exemption %q: %v", e, failure)
+	}
+}
+
+// An allowance is an exemption for a limited excess of time or elections. The zero value allows none.
+type allowance[T int | time.Duration] struct {
+	exemption exemption
+	extra     T
+}
+
+// covering returns the exemption for an excess.
+func (a allowance[T]) covering(excess T) exemption {
+	if excess > a.extra {
+		return notExempt
+	}
+	return a.exemption
+}
+
+// plus returns both allowances, under the name of the first that applies.
+func (a allowance[T]) plus(other allowance[T]) allowance[T] {
+	return allowance[T]{cmp.Or(a.exemption, other.exemption), a.extra + other.extra}
+}
+
+// grace is further time for a check.
+type grace = allowance[time.Duration]
+
+// staysOut reports whether n has the exemption noRelay. Leadership moves only for the sake of voters.
+func (f halfFailure) staysOut(n, leader *kith.Node) bool {
+	return f.link && f.hits(leader) && f.hits(n) && !votes(n)
+}
+
+// lossInElection excuses the end of a node's session while a failed leader is replaced.
+func (b *budget) lossInElection(node string) exemption {
+	switch {
+	case b.short(node):
+		return shortSession
+	case b.write() > 100*time.Millisecond:
+		return slowReplacement
+	}
+	return notExempt
+}
+
+// lossUnder excuses the end of a node's session under a strain.
+func (b *budget) lossUnder(s strain, node string) exemption {
+	if s.slow && b.short(node) {
+		return shortSession
+	}
+	return notExempt
+}
+
+// electionsUnder excuses elections under a strain: a leader that is suddenly slow looks silent.
+func (b *budget) electionsUnder(s strain, node, leader *kith.Node) allowance[int] {
+	switch voters := voterNames(leader); {
+	case s.slow && slices.ContainsFunc(voters, b.short): // each may have a turn
+		return allowance[int]{suddenDelay, len(voters)}
+	case s.syncs && (s.shared || node == leader):
+		return allowance[int]{suddenDelay, 1}
+	}
+	return allowance[int]{}
+}
+
+// electionGrace is for Progress and Truth while a failed leader is replaced.
+func (b *budget) electionGrace() grace {
+	if b.sync < 250*time.Millisecond {
+		return grace{}
+	}
+	return grace{slowElection, recoveryTime}
+}
+
+// backlogGrace is for the calls of a node that has missed the load for some time.
+func (b *budget) backlogGrace(missed time.Duration) grace {
+	return grace{missedWrites, b.backlog(missed)}
+}
+
+// probationGrace is for doctor, after the links of a member have kept failing and recovering.
+var probationGrace = grace{probation, 3*time.Minute - cleanTime}
+
+// outdated excuses a finding whose cause has ended.
+func (b *budget) outdated(f kithtype.Finding) exemption {
+	if f.Code == "disk-slow" && b.stalled[f.Subject] {
+		return formerStall
+	}
+	return notExempt
+}
+
+// exemption excuses the loss of shards on a sound node that has kept its session.
+func (l shardLoss) exemption(may tolerance) exemption {
+	switch {
+	case l.workerEnded && l.ofClient && may.clients:
+		return clientWorker
+	case !l.workerEnded && l.hasShare && len(l.shards) <= l.displaced:
+		return rebalance
+	}
+	return notExempt
+}
