@@ -217,7 +217,7 @@ func writeFromManyCallers(t *testing.T, c *kithtest.Cluster) (stop func()) {
 	}
 }
 
-// A busy Raft loop with a slow disk misses most of its ticks, but it runs, and serves observers.
+// Nodes whose disks are slow and always busy are not stalled, and serve observers.
 func TestSlowDisksAreNotStalled(t *testing.T) {
 	long.Test(t)
 	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {

@@ -239,7 +239,7 @@ func (m *nemesis) run(ctx context.Context) {
 
 func (m *nemesis) injectFault() {
 	name := m.randomNode()
-	switch m.chance.IntN(21) {
+	switch m.chance.IntN(22) {
 	case 0, 1:
 		m.stop(name, m.c.Kill)
 	case 2, 3:
@@ -285,6 +285,8 @@ func (m *nemesis) injectFault() {
 		m.failInPart(name)
 	case 20:
 		m.replaceBehindStaleDNS(name)
+	case 21:
+		m.losePowerBehindCommit()
 	}
 	for _, n := range m.names {
 		switch {

@@ -181,6 +181,7 @@ var procedures = []procedure{
 	{"shrink", 4, (*operator).shrink},
 	{"roll out", 4, (*operator).rollOut},
 	{"replace", 2, (*operator).replace},
+	{"replace all", 6, (*operator).replaceAll},
 	{"rename or move", 3, (*operator).renameOrMove},
 	{"move all", 1, (*operator).moveAll},
 	{"retired machine returns", 3, (*operator).retiredReturns},
