@@ -70,6 +70,7 @@ test-all: tools hosts-tools
 build-all: tools
 	cd bench && $(GO) vet ./... && $(GO) test -count=1 ./performance ./harness
 	for os in darwin windows; do $(GO) -C internal/tools run ./typecheck $$os $(abspath . $(PINNED)) || exit 1; done
+	for arch in 386 arm; do $(GO) -C internal/tools run ./typecheck linux/$$arch $(abspath .) || exit 1; done
 
 # A cluster on several hosts, which are network namespaces of this machine, with random faults.
 # Needs root. Tests SEEDS seeds, starting with SEED, for MINUTES each.
