@@ -108,12 +108,24 @@ func (l *lease) endAtDeadline() {
 
 // refresh asks the leader about renewals through other nodes, more often as the deadline comes
 // closer. It asks nothing while the client renews through this node in good time.
+//
+// The questions overlap: on a slow cluster, the time that an answer leaves is too short for the next.
 func (l *lease) refresh() {
+	var questions sync.WaitGroup
+	defer questions.Wait()
+
 	for wakeup.Sleep(l.ctx, max(l.left()/4, l.minPause())) {
 		if l.left() < l.session.TTL/2 {
-			_ = l.session.Refresh(l.ctx) // fails only when the lease ends
+			questions.Go(l.ask)
 		}
 	}
+}
+
+// ask asks the leader once. An answer after the TTL could not extend the lease.
+func (l *lease) ask() {
+	ctx, cancel := context.WithTimeout(l.ctx, l.session.TTL)
+	defer cancel()
+	_ = l.session.Refresh(ctx) // without an answer the deadline stays
 }
 
 // stayRegistered has a slot in the queue of handles from before the lease is ready until after its

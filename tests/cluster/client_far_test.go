@@ -1,0 +1,39 @@
+package cluster_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/kithtest"
+)
+
+// A follower needs two round trips to learn of a renewal through another node. That is a large part
+// of this TTL, so it must ask again before it has the last answer.
+func TestFarHandleFollowsRenewalsElsewhere(t *testing.T) {
+	const ttl = 2 * time.Second
+	withSlowVoters(t, farDelay, 0, func(t *testing.T, c *kithtest.Cluster) {
+		renewer, holder := awaitLeader(t, c).Client("far", ttl), nodeByRole(t, c, "follower").Client("far", ttl)
+		defer renewer.Close()
+		defer holder.Close()
+
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		ctx := withTimeout(t, 15*ttl)
+		wg.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(ttl / 3) {
+				wg.Go(func() { _, _, _ = renewer.Renew(ctx) }) // a failure costs the lock
+			}
+		})
+
+		held, err := holder.Lock("job").Acquire(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-ctx.Done()
+		if err := context.Cause(held.Context()); err != nil {
+			t.Errorf("the handle has lost its lock: %v", err)
+		}
+	})
+}
