@@ -1,0 +1,85 @@
+package cluster_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/straggler"
+	"github.com/kith-go/kith/kithtest"
+)
+
+// stragglersOf returns the causes of the node's findings about work that has not stopped.
+func stragglersOf(n *kith.Node) (causes []string) {
+	for _, f := range n.Status().Findings {
+		if f.Code == "work-not-stopped" {
+			causes = append(causes, f.Cause)
+		}
+	}
+	return causes
+}
+
+func TestWorkThatDoesNotStopIsReported(t *testing.T) {
+	type order func(*testing.T, *kithtest.Cluster, context.CancelFunc)
+	signal := func(_ *testing.T, _ *kithtest.Cluster, cancel context.CancelFunc) { cancel() }
+	cutOff := func(t *testing.T, c *kithtest.Cluster, _ context.CancelFunc) {
+		session := sessionContext(t, c.Node("bravo"))
+		c.Partition([]string{"bravo"})
+		<-session.Done()
+		c.Heal()
+	}
+	revokeLock := func(t *testing.T, c *kithtest.Cluster, _ context.CancelFunc) {
+		alpha := c.Node("alpha")
+		must(t, alpha.Lock("duty").Revoke(t.Context(), lockQueue(t, alpha, "duty")[0].Token))
+	}
+	revokeLeader := func(name string) order {
+		return func(t *testing.T, c *kithtest.Cluster, _ context.CancelFunc) {
+			g := c.Node("alpha").Group(name)
+			leader, err := g.Leader(t.Context())
+			must(t, err)
+			must(t, g.Revoke(t.Context(), leader.Token))
+		}
+	}
+
+	for name, tt := range map[string]struct {
+		how  holding
+		tell order
+		want string
+	}{
+		"canceled leader": {asLeader, signal, `the leader of group "duty"`},
+		"lost leader":     {asLeader, cutOff, `the leader of group "duty"`},
+		"revoked leader":  {asLeader, revokeLeader("duty"), `the leader of group "duty"`},
+		"revoked member":  {asMember, revokeLeader("duty-members"), `a member of group "duty-members"`},
+		"revoked lock":    {asHolder, revokeLock, `the holder of lock "duty"`},
+		"lost shard":      {asShard, cutOff, `a shard of "duty"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStopLog(t, 2, func(t *testing.T, c *kithtest.Cluster, log *stopLog) {
+				bravo := c.Node("bravo")
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				wrong, stop := context.WithCancel(t.Context())
+				go tt.how.run(ctx, bravo, func(context.Context, func() <-chan struct{}) { <-wrong.Done() })
+				time.Sleep(3 * time.Second)
+
+				tt.tell(t, c, cancel)
+				time.Sleep(straggler.MinPatience - time.Second)
+				if got := stragglersOf(bravo); got != nil {
+					t.Errorf("too early: %q", got)
+				}
+
+				time.Sleep(2 * time.Second)
+				if got := stragglersOf(bravo); len(got) != 1 || !strings.HasPrefix(got[0], tt.want) {
+					t.Errorf("got %q, want one finding about %s", got, tt.want)
+				}
+				log.want(t, "work was told to stop and has not")
+				must(t, bravo.CheckReady(withTimeout(t, time.Minute)))
+
+				stop()
+				c.Await("the finding is gone", func() bool { return stragglersOf(bravo) == nil })
+			})
+		})
+	}
+}
