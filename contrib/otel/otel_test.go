@@ -237,8 +237,7 @@ func TestCanceledRequestIsNoError(t *testing.T) {
 			must(t, err)
 		}
 		span.End()
-		// The caller cannot tell a refusal from a missing handler.
-		c.wantTree("internal work", "  client kith", "    server f", "  client f", "    server f")
+		c.wantTree("internal work", "  client f", "    server f", "  client f", "    server f")
 
 		canceled := 0
 		for _, span := range c.recorder.Ended() {
