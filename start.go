@@ -25,6 +25,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/membership"
@@ -51,7 +52,7 @@ import (
 // ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
 // turns out to have its name first; see [Node.Context].
 //
-// Errors: [ErrNoPeers], [ErrNoMatchingPeer], [ErrNoKey], [ErrNameTaken], [ErrKeyMalformed],
+// Errors: [ErrNoPeers], [ErrNoMatchingPeer], [ErrNoKey], [ErrInUse], [ErrNameTaken], [ErrKeyMalformed],
 // [ErrKeyExposed], a *peers.InvalidError with all faults of the list, errors of files and sockets,
 // or the cause of ctx. After an error nothing keeps running.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
@@ -296,7 +297,7 @@ func (n *Node) listenForControl(ctx context.Context) error {
 		Log:         n.log,
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("kith: %s cannot listen: %w; this node, or another program, already listens there (see: ss -lntup)", e.Self.Name, err)
+		return fmt.Errorf("kith: %s cannot listen: %w; this node, or another program, already listens there (see: ss -lntup)", e.Self.Name, retry.InUse(err))
 	}
 	if err != nil {
 		return fmt.Errorf("kith: %s cannot listen: %w", e.Self.Name, err)

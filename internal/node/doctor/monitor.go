@@ -71,6 +71,7 @@ type Monitor struct {
 	Greetings Greetings
 
 	files       Guard[fileCheckup]
+	disk        diskWatch
 	stuckWrites stuckWrites
 	load        loadWatch
 	jobs        atomic.Pointer[[]health.Job] // nil before the first reading
@@ -81,6 +82,9 @@ func (m *Monitor) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { m.watchJobs(ctx) })
+	if m.Dir != "" && !m.Host.Simulated {
+		watching.Go(func() { m.disk.run(ctx, func() (int64, bool) { return host.FreeSpace(m.Dir) }) })
+	}
 
 	for wakeup.Sleep(ctx, watchPause) {
 		raft := m.Raft.Status()
@@ -91,7 +95,11 @@ func (m *Monitor) Run(ctx context.Context) {
 }
 
 // Status returns the part of a checkup that needs no probes. It does not block.
-func (m *Monitor) Status() kithtype.Checkup { return judge(m.facts()) }
+func (m *Monitor) Status() kithtype.Checkup {
+	f := m.facts()
+	f.DiskFree = m.disk.free()
+	return judge(f)
+}
 
 // judge returns the checkup in f, with all fields that derive from the findings.
 func judge(f *health.Node) kithtype.Checkup {

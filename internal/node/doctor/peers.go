@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kith-go/kith/internal/node/health"
@@ -11,7 +12,7 @@ import (
 // describePeersList states the facts about the current peers list and its source.
 func (m *Monitor) describePeersList(f *health.Node, list *peers.Peers) {
 	s, state := &f.Status, m.List.State()
-	s.PeersPath = m.Endpoint.PeersPath
+	s.PeersPath = cmp.Or(m.Source.Copy, m.Endpoint.PeersPath)
 	s.PeersPending = state.Pending
 	if !m.Source.Standalone {
 		s.PeersLoaded = state.Loaded
