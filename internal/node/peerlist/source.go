@@ -249,6 +249,10 @@ func (cfg Config) openServer(ctx, running context.Context, url, apikey, found st
 
 	list := s.Current()
 	source.Syncer, source.changes, source.Copy = s, s.Updates(running), cmp.Or(copies.paths(list)...)
+	if found != "" && found != source.Copy {
+		cfg.Log.Warn("ignoring a peers file that is invalid or belongs to another cluster", "path", found, "copy", source.Copy,
+			"remedy", "correct the file, or name this node's own file with $PEERS_PATH")
+	}
 	if list == nil {
 		return source, nil, fmt.Errorf("kith: no peers list: the server failed and there is no earlier copy: %w", err)
 	}
