@@ -1,6 +1,9 @@
 package health
 
-import "github.com/kith-go/kith/internal/api/journal"
+import (
+	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/phrase"
+)
 
 var (
 	// The function of a journal gives another state or result when it runs again.
@@ -19,7 +22,7 @@ var (
 func (d *diagnosis) journals(reports []journal.Report) {
 	for _, r := range reports {
 		add := func(k kind, remedy string) {
-			d.add(k, r.Set, "the journals of %q: %s", r.Set, r.Text).remedy("; %s, then run `kith rm %s`", remedy, r.Key())
+			d.add(k, r.Set, "the journals of %q: %s", r.Set, r.Text).remedy("; %s, then run `kith rm %s`", remedy, phrase.Word(r.Key()))
 		}
 
 		switch r.Kind {
@@ -33,7 +36,7 @@ func (d *diagnosis) journals(reports []journal.Report) {
 			add(journalReshard, "check the data, and undo the reshard if it is wrong")
 		case journal.FormerCopy:
 			d.add(journalCopy, r.Set, "the journals of %q have a former copy from before their reshard", r.Set).
-				remedy("; check the data, then run `kith shards journal discard %s`, or go back with `kith shards journal restore %[1]s`", r.Set)
+				remedy("; check the data, then run `kith shards journal discard %s`, or go back with `kith shards journal restore %[1]s`", phrase.Operands(r.Set))
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (d *diagnosis) suspectShards(set shard.Status) {
 	for _, s := range set.Shards {
 		if s.Quarantine != "" {
 			d.add(shardQuarantined, set.Name, "shard %d of %q is in quarantine: %s", s.Index, set.Name, s.Quarantine).
-				remedy("; fix the cause, then run `kith shards retry %s %d`", set.Name, s.Index)
+				remedy("; fix the cause, then run `kith shards retry %s %d`", phrase.Operands(set.Name), s.Index)
 		}
 		if s.Suspect {
 			suspects = append(suspects, s.Index)
