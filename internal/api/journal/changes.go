@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,12 +87,16 @@ func canonicals(values []FileValue) (texts []string, counts map[string]int) {
 // CheckNumbers returns an error if the text of f has a number of the stored journal in the form that
 // a tool with 64-bit floats gives it: rounded, or as an integer with an exponent, which Go refuses.
 func (f File) CheckNumbers(text []byte, stored File) error {
-	surplus := make(map[json.Number]int) // of f
-	f.countNumbers(surplus, 1)
-	stored.countNumbers(surplus, -1)
+	surplus, before := make(map[json.Number]int), stored.numbers()
+	for _, n := range f.numbers() {
+		surplus[n]++
+	}
+	for _, n := range before {
+		surplus[n]--
+	}
 
-	missing := make(map[float64]json.Number)
-	for _, n := range slices.Sorted(maps.Keys(surplus)) {
+	missing := make(map[float64]json.Number) // the first one that rounds to each float
+	for _, n := range slices.Backward(before) {
 		if float, err := n.Float64(); err == nil && surplus[n] < 0 {
 			missing[float] = n
 		}
@@ -109,14 +112,15 @@ func (f File) CheckNumbers(text []byte, stored File) error {
 	return nil
 }
 
-func (f File) countNumbers(counts map[json.Number]int, weight int) {
+func (f File) numbers() (all []json.Number) {
 	for _, v := range slices.Concat([]FileValue{f.Snapshot}, f.Events, f.Results) {
 		for _, token := range tokens(v.Value) {
 			if n, ok := token.(json.Number); ok {
-				counts[n] += weight
+				all = append(all, n)
 			}
 		}
 	}
+	return all
 }
 
 // isRounded reports whether now is a damaged form of stored. float is closest to both.
