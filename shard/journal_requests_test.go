@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/wakeup"
+	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/transport"
 )
 
 func TestResultsAreDroppedBeforeTheirIDs(t *testing.T) {
@@ -162,5 +166,40 @@ func TestQuarantineEndsWithAWorkerThatHasTheFix(t *testing.T) {
 		if took := time.Since(began); took > 20*time.Second {
 			t.Errorf("it took %v", took)
 		}
+	})
+}
+
+// TestRollingRestartWithStateFailsNoCall uses Set.Call, which does not retry after an unknown outcome.
+func TestRollingRestartWithStateFailsNoCall(t *testing.T) {
+	long.Test(t)
+	withService(t, 4, 6, func(t *testing.T, s *service) {
+		workers, set := kithtest.Names(3), s.set("delta")
+		for _, name := range workers {
+			s.run(name, serveTally())
+		}
+
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		restarts, stop := context.WithCancel(t.Context())
+		defer stop()
+		for index := range s.count {
+			callers.Go(func() {
+				for want := 1; wakeup.Sleep(restarts, 20*time.Millisecond); want++ {
+					if got, err := transport.TypedCall[int](within(t, 2*time.Second), set.At(index).Call, "", hit{}); got != want {
+						t.Errorf("shard %d: got %d and %v, want %d", index, got, err, want)
+						return
+					}
+				}
+			})
+		}
+
+		for _, name := range workers {
+			s.awaitBalanced(len(workers))
+			if err := s.Node(name).Leave(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			s.runOn(s.Restart(name), serveTally())
+		}
+		s.awaitBalanced(len(workers))
 	})
 }

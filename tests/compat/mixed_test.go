@@ -45,6 +45,7 @@ func TestMixedFleet(t *testing.T) {
 
 	t.Run("upgrade", testFleetUpgrade)
 	t.Run("workers", testMixedWorkers)
+	t.Run("journals", testMixedJournals)
 }
 
 // testFleetUpgrade upgrades voters and observers one by one. After each step, functions, shards and
