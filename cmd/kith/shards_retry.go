@@ -46,7 +46,7 @@ has no workers.`,
 				a.say("nothing to retry: none of these shards is in quarantine")
 			}
 			for _, index := range retried {
-				a.say("shard %d is tried again", index)
+				a.say("%s: shard %d is tried again", args[0], index)
 			}
 		})
 	})
