@@ -24,7 +24,7 @@ func TestInequalities(t *testing.T) {
 	)
 
 	for _, c := range []struct {
-		why string
+		why             string
 		shorter, longer time.Duration
 	}{
 		{"lost heartbeats begin no election", 3 * heartbeat, to.Election},
