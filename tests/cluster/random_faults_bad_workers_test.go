@@ -135,11 +135,15 @@ func (s *shardService) surviveBadRelease(tight bool) {
 
 // fillQuota leaves little of the quota of locks, until free is called.
 func (s *shardService) fillQuota(node *kith.Node) (free func()) {
+	s.must(node.SetLimits(s.t.Context(), kith.Limits{StateBytes: 8 << 20}))
+
+	// The bad workers will restart. Without a good one the set would end, and have no room to start again.
+	good := func(w shard.Worker) bool { return w.Node == node.Name() && !w.Leaving }
 	s.c.Await("the set to run", func() bool {
 		status, err := s.set(node).Status()
-		return err == nil && !slices.ContainsFunc(status.Shards, func(i shard.Info) bool { return i.Owner == "" })
+		return err == nil && slices.ContainsFunc(status.Workers, good) &&
+			!slices.ContainsFunc(status.Shards, func(i shard.Info) bool { return i.Owner == "" })
 	})
-	s.must(node.SetLimits(s.t.Context(), kith.Limits{StateBytes: 8 << 20}))
 
 	var usage state.Usage
 	s.must(node.Sys().View(func(m *state.Machine) { usage = m.Usage() }))
