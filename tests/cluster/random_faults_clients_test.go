@@ -21,8 +21,9 @@ type sharedClient struct {
 	chance *rand.Rand // of renew
 }
 
-func newSharedClient(c *kithtest.Cluster, seed uint64, slowDisk time.Duration) *sharedClient {
-	return &sharedClient{c: c, ttl: 2*time.Second + 8*slowDisk, chance: rand.New(rand.NewPCG(seed, 3))}
+// newSharedClient chooses a TTL that fits the cluster: the session of a client does not adapt.
+func newSharedClient(c *kithtest.Cluster, seed uint64, b *budget) *sharedClient {
+	return &sharedClient{c: c, ttl: 2*time.Second + 8*b.write(), chance: rand.New(rand.NewPCG(seed, 3))}
 }
 
 // handle returns a new handle. The caller closes it.

@@ -52,7 +52,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			c:       c,
 			count:   []int{2, 7, 12}[chance.IntN(3)],
 			faults:  faults,
-			shared:  newSharedClient(c, seed, b.sync),
+			shared:  newSharedClient(c, seed, b),
 			chance:  rand.New(rand.NewPCG(seed, 2)),
 			stopped: make(map[*kith.Node]bool),
 		}

@@ -179,7 +179,7 @@ func randomFaults(t *testing.T, seed uint64) {
 		queuers := &queueClients{h: h, seed: seed, names: names, node: running, think: 100 * time.Millisecond}
 		wg.Go(func() { queuers.run(ctx, 2) })
 
-		shared := newSharedClient(c, seed, b.sync)
+		shared := newSharedClient(c, seed, b)
 		wg.Go(func() { queuers.runHandles(ctx, shared) })
 		agents, stopAgents := newAgents(t, c, names)
 		wg.Go(func() { runHTTPHolders(ctx, h, agents, seed, shared.ttl) })
