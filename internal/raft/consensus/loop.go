@@ -164,7 +164,7 @@ func (m *member) step(msg *pb.Message) {
 		if msg.GetIndex() == 0 && !msg.GetReject() && msg.GetTerm() == m.term {
 			return
 		}
-		m.ifLeading(func(l *leader) { l.allowResend(msg.GetFrom()) })
+		m.ifLeading(func(l *leader) { l.appendAnswered(msg) })
 	case pb.MsgTimeoutNow:
 		m.history.lost = m.name(msg.GetFrom()) + " has handed leadership over"
 	}

@@ -1,7 +1,9 @@
 package consensus
 
 import (
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/kith-go/kith/internal/net/link"
 )
@@ -81,6 +83,26 @@ func (l *leader) sendAppend(to *follower, msg *pb.Message) {
 	if to.unanswered.filter(msg, l.tick) && !l.member.sendMessage(msg) {
 		to.unanswered = unanswered{}
 	}
+}
+
+// appendAnswered takes a MsgAppResp before raft does.
+func (l *leader) appendAnswered(answer *pb.Message) {
+	stale := false
+	if answer.GetReject() {
+		l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+			stale = stale || id == answer.GetFrom() && precedesProbe(answer.GetIndex(), p)
+		})
+	}
+	if !stale {
+		l.allowResend(answer.GetFrom())
+	}
+}
+
+// precedesProbe reports whether a rejected append was sent before the current probe. After a gap, a
+// member rejects all appends that are on their way. The first rejection starts the probe, and the
+// others do not mean that it has arrived.
+func precedesProbe(rejected uint64, p tracker.Progress) bool {
+	return p.State == tracker.StateProbe && rejected != p.Next-1
 }
 
 // allowResend is called when the last append to a member cannot be on its way any more: the member

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 )
 
 // Entries that are in flight are not sent again with each answer to a heartbeat.
@@ -33,5 +34,23 @@ func TestUnansweredAppend(t *testing.T) {
 	*u = unanswered{} // as after an answer or a new connection
 	if n := sent(app(11, 1), 10, 11); n != 1 {
 		t.Error("after an answer it was not sent")
+	}
+}
+
+// A member has the entries up to 10, and rejects the appends after 12 to 20.
+func TestRejectionsOfOneGapAllowOneResend(t *testing.T) {
+	p := tracker.Progress{State: tracker.StateReplicate, Match: 10, Next: 22, Inflights: tracker.NewInflights(1, 0)}
+	if precedesProbe(12, p) {
+		t.Error("the first rejection was ignored")
+	}
+
+	p.BecomeProbe()
+	for rejected := uint64(13); rejected <= 20; rejected++ {
+		if !precedesProbe(rejected, p) {
+			t.Errorf("the rejection of %d would repeat the probe's entries", rejected)
+		}
+	}
+	if precedesProbe(10, p) {
+		t.Error("the rejection of the probe was ignored")
 	}
 }
