@@ -45,8 +45,10 @@ func (m *member) startWrite() {
 // batchWritten releases what has waited for a batch.
 func (m *member) batchWritten(b *store.Batch) {
 	m.store.Done()
-	for _, msg := range b.Messages {
-		m.deliver(msg)
+	for i, msg := range b.Messages {
+		if i+1 == len(b.Messages) || !supersedes(b.Messages[i+1], msg) {
+			m.deliver(msg)
+		}
 	}
 	m.sendWithheldCommits()
 	m.answerDurable()
@@ -55,6 +57,14 @@ func (m *member) batchWritten(b *store.Batch) {
 		m.proposals.Synced(b.Bytes, b.SyncTime)
 		m.ifLeading(func(l *leader) { l.queue.window.Synced(b.Bytes, b.SyncTime) })
 	}
+}
+
+// supersedes reports whether an acknowledgement makes an earlier one needless. Dozens wait for a slow
+// fsync. Together they would be a large packet, whose loss stops the connection for heartbeats.
+func supersedes(later, earlier *pb.Message) bool {
+	acknowledges := func(msg *pb.Message) bool { return msg.GetType() == pb.MsgAppResp && !msg.GetReject() }
+	return acknowledges(later) && acknowledges(earlier) &&
+		later.GetTo() == earlier.GetTo() && later.GetTerm() == earlier.GetTerm() && later.GetIndex() >= earlier.GetIndex()
 }
 
 // deliverAfterSync delivers a message when this node's present log, term and vote are on disk.

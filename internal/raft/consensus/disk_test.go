@@ -136,8 +136,12 @@ func TestPromisesFollowSync(t *testing.T) {
 			}
 
 			release()
-			if sent := g.take(answer); len(sent) != 2 || sent[0].GetReject() {
-				t.Errorf("after the fsync it sent %v, want two of %v", sent, answer)
+			want := 2
+			if answer == pb.MsgAppResp { // the second supersedes the first
+				want = 1
+			}
+			if sent := g.take(answer); len(sent) != want || sent[0].GetReject() {
+				t.Errorf("after the fsync it sent %v, want %d of %v", sent, want, answer)
 			}
 		})
 	}

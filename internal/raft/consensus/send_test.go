@@ -54,3 +54,29 @@ func TestRejectionsOfOneGapAllowOneResend(t *testing.T) {
 		t.Error("the rejection of the probe was ignored")
 	}
 }
+
+func TestSupersededAcknowledgements(t *testing.T) {
+	ack := func(to, term, index uint64) *pb.Message {
+		return &pb.Message{Type: pb.MsgAppResp.Enum(), To: &to, Term: &term, Index: &index}
+	}
+	first, rejection, vote := ack(1, 2, 7), ack(1, 2, 7), ack(1, 2, 7)
+	rejection.Reject, vote.Type = new(true), pb.MsgVoteResp.Enum()
+
+	for _, test := range []struct {
+		later, earlier *pb.Message
+		want           bool
+	}{
+		{ack(1, 2, 7), first, true},
+		{ack(1, 2, 8), first, true},
+		{ack(1, 2, 6), first, false},
+		{ack(1, 3, 7), first, false},
+		{ack(2, 2, 7), first, false},
+		{rejection, first, false},
+		{first, rejection, false},
+		{first, vote, false},
+	} {
+		if got := supersedes(test.later, test.earlier); got != test.want {
+			t.Errorf("%v after %v: %v, want %v", test.later, test.earlier, got, test.want)
+		}
+	}
+}
