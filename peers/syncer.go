@@ -42,10 +42,8 @@ type SyncerConfig struct {
 	Path        string
 	FallbackDir string
 	// Paths, if not nil, replaces Path and FallbackDir, for hosts where a file may belong to another
-	// cluster. It returns the files that may hold the copy, the preferred one first. NewSyncer calls
-	// it with nil, and [Syncer.Once] with each valid answer until one is accepted. It must not change
-	// the answer or call the Syncer.
-	Paths func(answer *Peers) []string
+	// cluster.
+	Paths PathChooser
 
 	// AllowShrink accepts a list with less than half the peers of the one before. It must still
 	// overlap with that one; see [Peers.CheckOverlap].
@@ -57,6 +55,14 @@ type SyncerConfig struct {
 	Client *http.Client
 
 	Logger *slog.Logger // nil means no log
+}
+
+// PathChooser chooses the files for the copy of a server's list.
+type PathChooser interface {
+	// Paths returns the files that may hold the copy, the preferred one first. NewSyncer calls it
+	// with nil, and [Syncer.Once] with each valid answer until one is accepted. It must not change
+	// the answer or call the Syncer.
+	Paths(answer *Peers) []string
 }
 
 // SyncState describes the synchronization of a [Syncer].
@@ -86,8 +92,8 @@ type Syncer struct {
 	turn        chan struct{} // holds one token, taken for each attempt
 
 	// Owned by the holder of the token.
-	copies  []string                     // where the copy on disk may be, the preferred path first
-	paths   func(answer *Peers) []string // see SyncerConfig; nil after the first accepted answer
+	copies  []string    // where the copy on disk may be, the preferred path first
+	paths   PathChooser // see SyncerConfig; nil after the first accepted answer
 	fetcher *fetcher
 	members func(current *Peers) *Peers // see SetMembers
 	saved   *Peers                      // what the copy on disk held when it was read or written last
@@ -129,7 +135,7 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 		s.copies = append(s.copies, filepath.Join(cfg.FallbackDir, fileName))
 	}
 	if s.paths = cfg.Paths; s.paths != nil {
-		s.copies = s.paths(nil)
+		s.copies = s.paths.Paths(nil)
 	}
 	s.turn <- struct{}{}
 	s.saved, s.state.Path, s.since = s.newestCopy()
@@ -164,7 +170,7 @@ func (s *Syncer) chooseCopies(answer *Peers) {
 		return
 	}
 
-	if copies := s.paths(answer); !slices.Equal(copies, s.copies) {
+	if copies := s.paths.Paths(answer); !slices.Equal(copies, s.copies) {
 		s.copies = copies
 		list, path, written := s.newestCopy()
 		s.saved = list

@@ -81,8 +81,8 @@ func (cfg Config) newCopies(source Source, found string, runs []Run) copies {
 	return c
 }
 
-// paths implements peers.SyncerConfig.Paths.
-func (c copies) paths(answer *peers.Peers) (paths []string) {
+// Paths implements peers.PathChooser.
+func (c copies) Paths(answer *peers.Peers) (paths []string) {
 	if c.named != "" {
 		list, err := loadFile(c.named)
 		if err != nil || c.isOwn(c.named, list, answer) || !c.isDisproved(list, answer) {

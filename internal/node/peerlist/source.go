@@ -237,7 +237,7 @@ func (cfg Config) openServer(ctx, running context.Context, url, apikey, found st
 	s, err := peers.NewSyncer(peers.SyncerConfig{
 		URL:    url,
 		APIKey: apikey,
-		Paths:  copies.paths,
+		Paths:  copies,
 		Client: cfg.Client,
 		Logger: cfg.Log,
 	})
@@ -248,7 +248,7 @@ func (cfg Config) openServer(ctx, running context.Context, url, apikey, found st
 	err = s.Once(ctx)
 
 	list := s.Current()
-	source.Syncer, source.changes, source.Copy = s, s.Updates(running), cmp.Or(copies.paths(list)...)
+	source.Syncer, source.changes, source.Copy = s, s.Updates(running), cmp.Or(copies.Paths(list)...)
 	if found != "" && found != source.Copy {
 		cfg.Log.Warn("ignoring a peers file that is invalid or belongs to another cluster", "path", found, "copy", source.Copy,
 			"remedy", "correct the file, or name this node's own file with $PEERS_PATH")
