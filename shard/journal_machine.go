@@ -25,7 +25,7 @@ type Machine[State, Event, Result any] struct {
 type MachineOption func(*machineOptions)
 
 type machineOptions struct {
-	journal.Options
+	journal journal.Options
 	invalid error
 }
 
@@ -36,7 +36,7 @@ type machineOptions struct {
 // times n, or times 10,000 if n is less, the oldest IDs lose their results; see [ErrNoResult].
 func KeepRequests(d time.Duration, n int) MachineOption {
 	return func(o *machineOptions) {
-		if o.Keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
+		if o.journal.Keep = (journal.Retention{Time: d, Count: n}); d <= 0 || n <= 0 {
 			o.invalid = fmt.Errorf("%w: KeepRequests(%v, %d): both must be positive", ErrInvalid, d, n)
 		}
 	}
@@ -45,7 +45,7 @@ func KeepRequests(d time.Duration, n int) MachineOption {
 // StrictRequestIDs makes a machine refuse a call of [Do] whose [RequestID] it has seen with another
 // key, with [ErrInvalid]. By default that call gets the first result, and kith doctor reports it.
 func StrictRequestIDs() MachineOption {
-	return func(o *machineOptions) { o.StrictIDs = true }
+	return func(o *machineOptions) { o.journal.StrictIDs = true }
 }
 
 // OpenMachine is [OpenJournal] for a function that returns a result, and blocks and fails as that
@@ -54,7 +54,7 @@ func StrictRequestIDs() MachineOption {
 // Result has the rules of State and Event, so it cannot be an error: put a refusal into a field.
 // Callers get a copy that was decoded from its JSON, so it may point into the state.
 func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply func(state *State, event Event) Result, options ...MachineOption) (*Machine[State, Event, Result], error) {
-	o := machineOptions{Options: journal.Options{Result: reflect.TypeFor[Result]()}}
+	o := machineOptions{journal: journal.Options{Result: reflect.TypeFor[Result]()}}
 	for _, option := range options {
 		if option != nil {
 			option(&o)
@@ -64,7 +64,7 @@ func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply f
 		return nil, notDone(openOp, "", err)
 	}
 
-	j, err := openJournal(ctx, s, withEncodedResult(apply), o.Options)
+	j, err := openJournal(ctx, s, withEncodedResult(apply), o.journal)
 	if err != nil {
 		return nil, err
 	}
