@@ -106,12 +106,15 @@ func apiBreaks(t *testing.T, old, current string, known []*packages.Package) []s
 	var breaks []string
 	for _, change := range apidiff.Changes(before, after).Changes {
 		notCompiled := strings.HasPrefix(change.Message, "Transport_zmq_") && !hasLibzmq()
-		if !change.Compatible && !notCompiled && !nowPublic.MatchString(change.Message) {
+		if !change.Compatible && !notCompiled && !nowPublic.MatchString(change.Message) && !unsafeDecoder.MatchString(change.Message) {
 			breaks = append(breaks, change.Message)
 		}
 	}
 	return breaks
 }
+
+// unsafeDecoder matches a generated method of internal types, of which programs get no values.
+var unsafeDecoder = regexp.MustCompile(`internal_\w*statepb_\w+\)\.UnmarshalVTUnsafe: removed`)
 
 const sampleAPI = `
 -- internal/raft --

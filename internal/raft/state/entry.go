@@ -31,7 +31,7 @@ func AppendBatch(dst, batch []byte) []byte {
 // newer release, so that Apply would stop every node. It is safe for concurrent use.
 func CheckBatch(data []byte) error {
 	var b statepb.Batch
-	if err := b.UnmarshalVTUnsafe(data); err != nil {
+	if err := b.UnmarshalVT(data); err != nil {
 		return err
 	}
 	return checkBatch(&b)
