@@ -28,7 +28,7 @@ func ExampleServers_Follow() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Leave(context.Background())
+	defer node.Leave(ctx)
 }
 
 // A server without the metadata joins the cluster of those that have it.
@@ -47,7 +47,7 @@ func ExampleServers_Contacts() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Leave(context.Background())
+	defer node.Leave(ctx)
 }
 
 // One replica serves at the address 203.0.113.7. If it dies, the address moves to another one.
