@@ -79,11 +79,16 @@ func (m *member) advance() (err error) {
 		}
 
 		m.startWrite()
-		if !m.canApply() {
-			break
+		switch {
+		case m.canApply():
+			err = m.applyNext()
+			m.noteRun()
+		case m.timeoutNow != nil && len(m.unapplied) == 0:
+			m.stepRaft(m.timeoutNow)
+			m.timeoutNow = nil
+		default:
+			return nil
 		}
-		err = m.applyNext()
-		m.noteRun()
 	}
 	return err
 }
@@ -175,6 +180,9 @@ func (m *member) step(msg *pb.Message) {
 		// Raft lets a candidate win without its own vote. After a power loss it could then win the
 		// same term again, with other entries (S4). Pre-votes must not overtake the votes.
 		m.deliverAfterSync(msg)
+	case pb.MsgTimeoutNow:
+		// Raft drops it while a committed change of the configuration waits for the disk.
+		m.timeoutNow = msg
 	default:
 		m.stepRaft(msg)
 	}

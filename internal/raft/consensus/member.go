@@ -52,9 +52,10 @@ type member struct {
 
 	hung bool // diskHangs at the beginning of this pass
 	// These wait for the disk; see disk.go.
-	unapplied []*pb.Message // raft's requests to apply entries
-	results   []results
-	withheld  map[uint64]*pb.Message // appends that announce a commit, by receiver
+	unapplied  []*pb.Message // raft's requests to apply entries
+	timeoutNow *pb.Message   // a handover to this node that waits for them
+	results    []results
+	withheld   map[uint64]*pb.Message // appends that announce a commit, by receiver
 
 	snapshots snapshots
 	sizes     logSizes

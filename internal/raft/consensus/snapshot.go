@@ -55,6 +55,9 @@ func (m *member) maybeSnapshot() {
 	if s.writing || s.logBytes < m.snapshotThreshold() && !s.wanted || m.tick < s.notBefore {
 		return
 	}
+	if m.machine.Term() < m.term && !m.store.IsSynced() {
+		return // the term that has committed these entries must reach the disk first
+	}
 
 	s.logBytes, s.wanted = 0, false
 	if m.store.InMemory() {

@@ -176,7 +176,7 @@ func (m *member) claimLost(err error) {
 		c.since = m.tick
 	}
 	if c.count >= 3 && m.tick-c.since >= timeouts.ElectionTicks {
-		m.wg.Go(func() { m.store.MarkDamaged(err) })
+		m.store.MarkDamaged(err) // first, as in diverge
 		m.fail(err)
 	}
 }
