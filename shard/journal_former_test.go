@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -100,6 +101,11 @@ func TestRollBackKeepsTheFormerCopy(t *testing.T) {
 			t.Fatal("it was not interrupted")
 		}
 		wantNotDone(t, reshard(t, s.set("alpha")), shard.ErrUnreadable, "restore --force")
+
+		// The copy is the only one now, and does not give way.
+		s.setJournalLimits(kith.Limits{StateBytes: 64 << 10})
+		_, err := s.Node("alpha").KV().Set(t.Context(), "large", make([]byte, 64<<10))
+		wantNotDone(t, err, kv.ErrQuota, "")
 
 		s.undoReshard(true)
 		s.visitKeys(2)

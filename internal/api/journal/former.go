@@ -22,6 +22,9 @@ const manifestPrefix, copyPrefix = state.FormerPrefix + "sets/", state.FormerPre
 // manifestKey ends with a slash, so that it is not a prefix of that of another set.
 func manifestKey(set string) string { return manifestPrefix + url.PathEscape(set) + "/" }
 
+// restoringKey exists while the former copy is the only one.
+func restoringKey(set string) string { return state.RestoringPrefix + url.PathEscape(set) + "/" }
+
 // copyOf returns the prefix that stands for SetPrefix in the former copy.
 func copyOf(set string) string { return copyPrefix + url.PathEscape(set) + "/" }
 
@@ -66,7 +69,11 @@ func (a Admin) readManifest(ctx context.Context) (m manifest, _ error) {
 }
 
 func (a Admin) dropCopy() []Op {
-	return []Op{{Kind: OpDeletePrefix, Key: manifestKey(a.Set)}, {Kind: OpDeletePrefix, Key: copyOf(a.Set)}}
+	return []Op{
+		{Kind: OpDeletePrefix, Key: manifestKey(a.Set)},
+		{Kind: OpDeletePrefix, Key: copyOf(a.Set)},
+		{Kind: OpDeletePrefix, Key: restoringKey(a.Set)},
+	}
 }
 
 func (a Admin) dropReport() Op {
@@ -139,7 +146,8 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 	if s.Count = m.Count; s.stored == m.Count || s.stored == 0 {
 		s.stored, effect = m.Count+1, outcome.Unknown
 		blocker := Op{Kind: OpSet, Key: keysOf(a.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")}
-		if err := s.commit(ctx, []Op{keepCopies, {Kind: OpDeletePrefix, Key: SetPrefix(a.Set)}, blocker}); err != nil {
+		pin := Op{Kind: OpSet, Key: restoringKey(a.Set)}
+		if err := s.commit(ctx, []Op{keepCopies, {Kind: OpDeletePrefix, Key: SetPrefix(a.Set)}, pin, blocker}); err != nil {
 			return 0, err
 		}
 	}

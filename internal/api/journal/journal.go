@@ -53,6 +53,8 @@ type Journal[State, Event any] struct {
 	nextSave   time.Time     // of an idle journal, at the earliest
 	encodeTime time.Duration // of the state, when it was last encoded
 	reported   map[ReportKind]time.Time
+
+	replayDiffers bool // a rehearsal has shown that
 }
 
 // Options are those of a machine. The zero value is for a journal without results.

@@ -129,7 +129,7 @@ func (j *Journal[State, Event]) rehearse(limit, replays int) {
 	}
 
 	found, _ := untilLost(j.host.Context, func() (Report, error) { return r.run(ctx, replays), nil })
-	j.schedule.over = found.Kind != ""
+	j.schedule.over, j.replayDiffers = found.Kind != "", found.Kind == ReplayDiffers
 	if found.Kind != "" {
 		j.report(found.Kind, found.Text)
 		j.save()

@@ -96,9 +96,20 @@ func (s stopped) convert(ctx context.Context, journals []Op, loss string) error 
 	}
 
 	// A release that is rolled back reshards again, and must not replace the only complete copy.
-	earlier, _ := s.readManifest(ctx)
+	earlier, err := s.readManifest(ctx)
+	if err != nil && !errors.Is(err, ErrNoCopy) {
+		return refused(err)
+	}
+
 	m := manifest{Count: s.stored, Digest: digestOf(former), Successor: digestOf(journals), Lossy: loss != ""}
-	copied := !(earlier.Lossy && earlier.Count == s.Count) && s.writeCopy(ctx, m, former) == nil
+	copied := false
+	if !earlier.Lossy || earlier.Count != s.Count {
+		err := s.writeCopy(ctx, m, former)
+		if errors.Is(err, outcome.ErrNoQuorum) || errors.Is(err, outcome.ErrUnknown) { // it may well fit
+			return refused(err)
+		}
+		copied = err == nil
+	}
 
 	err = s.replaceAll(ctx, journals, keepCopies)
 	if errors.Is(err, outcome.ErrQuota) && s.commit(ctx, s.dropCopy()) == nil {

@@ -110,7 +110,8 @@ func (j *Journal[State, Event]) snapshotFailed(err error) {
 	}
 }
 
-// save writes a snapshot that is not due, unless that would change the state.
+// save writes a snapshot that is not due, unless that would change the state. Once a replay has
+// differed, keeping the events changes it too, and only a severe loss prevents the snapshot.
 func (j *Journal[State, Event]) save() {
 	if j.tail.unsaved = false; j.crowded { // it would not fit
 		return
@@ -122,7 +123,7 @@ func (j *Journal[State, Event]) save() {
 	switch {
 	case err != nil:
 		j.snapshotFailed(err)
-	case e.loss.text != "":
+	case e.loss.severe, e.loss.text != "" && !j.replayDiffers:
 		j.log.explain("keeping the events of a journal, because a snapshot would change its state", e.loss.text)
 	default:
 		if err := j.replace(e.data, e.decoded, nil); err != nil && j.host.Context.Err() == nil {

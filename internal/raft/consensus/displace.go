@@ -18,12 +18,13 @@ func (c *core) proposeDisplacing(ctx context.Context, cmd *statepb.Command) (*st
 	helps := false
 	c.View(func(m *state.Machine) {
 		since, _, _ := m.Changes(state.FormerPrefix, result.GetRevision(), 1) // another write may have been faster
-		helps = len(since) > 0 || m.HasKeys(state.FormerPrefix)
+		helps = (len(since) > 0 || m.HasKeys(state.FormerPrefix)) && !m.HasKeys(state.RestoringPrefix)
 	})
 	if !helps {
 		return result, err
 	}
 
+	c.log.Warn("deleting the former journals of all sets, because the quota is full")
 	remove := &statepb.Txn{Then: []*statepb.Op{{Kind: statepb.Op_DELETE_PREFIX, Key: state.FormerPrefix}}}
 	if _, failed := c.propose(ctx, &statepb.Command{Op: &statepb.Command_Txn{Txn: remove}}); failed != nil {
 		return result, err

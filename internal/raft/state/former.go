@@ -11,6 +11,10 @@ import (
 // command, and so no feature level.
 const FormerPrefix = "kith/former-journals/"
 
+// RestoringPrefix has a key for each set whose former journals are its only ones, because a restore
+// is unfinished. While one exists, no former journals give way.
+const RestoringPrefix = FormerPrefix + "restoring/"
+
 // HasKeys reports whether any key begins with prefix.
 func (m *Machine) HasKeys(prefix string) bool {
 	for range m.Range(prefix, "") {
