@@ -88,7 +88,8 @@ type Config struct {
 	// a state directory from a run with peers. Without it Start then fails with [ErrNoPeers], so
 	// that replicas which all miss their file do not become as many leaders. It has no effect if
 	// there is a list. A file that appears later is ignored. If PeersPath names a missing file with
-	// which the node has never run, $PEERS_SYNC_URL is ignored too, so that a unit test stays alone.
+	// which the node has never run, and Name, PID and Dir are not set, $PEERS_SYNC_URL is ignored
+	// too, so that a unit test stays alone.
 	Standalone bool
 	// StandaloneUntilListed is Standalone, except that the node keeps looking for a peers file, as
 	// a node without any configuration does. When a file lists it with others, it halts until it is

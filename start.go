@@ -149,6 +149,7 @@ func (n *Node) listConfig(self *endpoint.Config) startlist.Config {
 			Dir:         n.cfg.Dir,
 			Name:        n.cfg.Name,
 			Standalone:  n.cfg.mayBeStandalone(),
+			Anonymous:   n.cfg.Standalone && n.cfg.Name == "" && n.cfg.PID == 0 && n.cfg.Dir == "",
 			ClusterSign: n.cfg.clusterSign(),
 			FS:          n.host.FS,
 			Client:      n.host.SyncClient,

@@ -176,17 +176,21 @@ func TestCopyKeepsStateDirectoryPrivate(t *testing.T) {
 func TestStandaloneWithMissingFileIgnoresServer(t *testing.T) {
 	path := filepath.Join(isolatedEnv(t), "missing.json")
 	serveList(t, labelledPair(t, ""))
-	cfg := kith.Config{Name: "alpha", Standalone: true, PeersPath: path}
+	cfg := kith.Config{Standalone: true, PeersPath: path}
 	if s := startNode(t, cfg).Status(); s.Sync != nil {
 		t.Fatalf("the node follows %s", s.Sync.URL)
 	}
 
-	startNode(t, kith.Config{Name: "alpha", PeersPath: path}).Close()
+	named := startNode(t, kith.Config{Name: "alpha", Standalone: true, PeersPath: path})
+	if named.Status().Sync == nil {
+		t.Fatal("a node with a name ignores its server")
+	}
+	named.Close()
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	if startNode(t, cfg).Status().Sync == nil {
-		t.Error("a node that has lost its copy is standalone")
+	if _, err := kith.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "alpha (pid 1") { // it needs a name
+		t.Errorf("a node that has lost its copy does not use the list of the server: %v", err)
 	}
 }
 

@@ -56,6 +56,7 @@ type Config struct {
 	// the configuration field that is such a sign, "" if there is none.
 	Standalone  bool
 	ClusterSign string
+	Anonymous   bool   // standalone for good, and without a name, a PID or a directory
 	Name        string // of a standalone node, "" for the host's
 	Self        Self
 	FS          disk.FS
@@ -136,7 +137,7 @@ func (cfg Config) checkFound(path string) error {
 // wantsNoList reports whether a missing peers file was named to keep the node alone, as unit tests
 // do. A node that has run with that file and a list has only lost its copy.
 func (cfg Config) wantsNoList() bool {
-	return cfg.Standalone && cfg.Path != "" &&
+	return cfg.Anonymous && cfg.Path != "" &&
 		!slices.ContainsFunc(cfg.Self.Runs(), func(r Run) bool { return r.used(cfg.Path) })
 }
 
