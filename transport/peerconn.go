@@ -33,8 +33,8 @@ type peerConn struct {
 	takesRelayed atomic.Bool                    // accepted: the subscriber understands kindRelay
 	hasRelayed   atomic.Bool                    // accepted: the peer has sent publications to be passed on
 
-	gotOneWay  atomic.Bool // accepted: it has carried messages from Send
-	unflushed  atomic.Bool // both: this node has sent something that Drain waits for
+	gotOneWay  lastUse     // accepted: it has carried messages from Send
+	unflushed  lastUse     // both: this node has sent something that Drain waits for
 	peerDrains atomic.Bool // dialed: see announceDrain
 
 	delayed   atomic.Int32 // answers that wait for room outside of handlers

@@ -167,7 +167,7 @@ func (c *peerConn) sendPublished(p Packet) error {
 
 	err := c.sendEncoded(Published, p)
 	if c.remote.Name != "" { // a client that reads slowly must not delay a stop
-		c.unflushed.Store(true)
+		c.unflushed.note(c.m)
 	}
 	return err
 }

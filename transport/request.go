@@ -202,7 +202,7 @@ func (m *Messenger) Send(ctx context.Context, peer, subject string, body []byte,
 				return m.draining.Load(), notDone(ErrUnreachable, "%s is stopping", peer)
 			}
 			err = c.send(packet{kind: kindSend, subject: subject, header: msg.Header, body: body})
-			c.unflushed.Store(true)
+			c.unflushed.note(c.m)
 			return false, notSent(err)
 		})
 	}

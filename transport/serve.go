@@ -46,7 +46,7 @@ func (c *call) Value(key any) any {
 func (c *peerConn) serveRequest(h head, body []byte) error {
 	if h.kind == kindSend {
 		h.id, h.value = 0, 0
-		c.gotOneWay.Store(true)
+		c.gotOneWay.note(c.m)
 	}
 	s := c.m.services.find(h.subject)
 	if s == nil || s.handler == nil {
@@ -199,7 +199,7 @@ func (c *call) answer(reply Message, err error) {
 	}
 	err = c.conn.sendWaiting(c.conn.m.closing, p)
 	if !c.service.isBuiltin() {
-		c.conn.unflushed.Store(true)
+		c.conn.unflushed.note(c.conn.m)
 	}
 	if err != nil && !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrFull) { // invalid or too large headers
 		c.conn.sendFromReceiver(packet{kind: kindError, id: c.id, value: uint32(statusTooLarge), body: truncate(err.Error())})

@@ -218,6 +218,10 @@ func TestDrainHandlesAcceptedMessages(t *testing.T) {
 
 func TestIdleDrainTakesNoTime(t *testing.T) {
 	onSlowLink(t, func(t *testing.T, alpha, bravo *transport.Messenger) {
+		fetch(t, alpha, bravo, 1, 1)()
+		noError(t, alpha.Send(t.Context(), "bravo", "fetch", nil))
+		time.Sleep(time.Minute)
+
 		begun := time.Now()
 		bravo.Drain(t.Context())
 		if took := time.Since(begun); took != 0 {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,10 +21,25 @@ func (m *Messenger) Drain(ctx context.Context) {
 		c.announceDrain()
 	}
 
-	m.flush(ctx, func(c *peerConn) bool { return c.gotOneWay.Load() })
+	m.flush(ctx, func(c *peerConn) bool { return c.gotOneWay.take(c) })
 	m.services.close(refuseNew)
 	m.awaitHandlers(ctx)
-	m.flush(ctx, func(c *peerConn) bool { return c.unflushed.Swap(false) })
+	m.flush(ctx, func(c *peerConn) bool { return c.unflushed.take(c) })
+}
+
+// recentUse is how long after its last use a connection with an empty backlog may still have data in
+// the kernel or on the link. Drain skips the others, so that a silent peer does not delay it.
+const recentUse = 30 * time.Second
+
+// lastUse records when a connection was last used in some way. The zero value means never.
+type lastUse struct{ recentUntil atomic.Int64 } // on the clock of Messenger.uptime
+
+func (u *lastUse) note(m *Messenger) { u.recentUntil.Store(int64(m.uptime() + recentUse)) }
+
+// take forgets the use, and reports whether its data may still be on the way.
+func (u *lastUse) take(c *peerConn) bool {
+	until := time.Duration(u.recentUntil.Swap(0))
+	return until > c.m.uptime() || until > 0 && c.conn.Backlog() > MaxHead // more than the announcement
 }
 
 // announceDrain asks a node that has dialed this one to send no more one-way messages. The packet is
