@@ -60,8 +60,8 @@ func (n *Node) Close() error { return n.end(ErrClosed) }
 // If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds,
 // of which the program's work gets half. If that cuts a step short, Leave returns the cause of ctx.
 //
-// Handlers must not call Leave. A function of Lead may: pass context.WithoutCancel of the function's
-// context, or Leave waits the whole DrainTimeout for its own caller.
+// Handlers must not call Leave. A function of Lead may: pass the function's context, or Leave
+// waits the whole DrainTimeout for its own caller.
 func (n *Node) Leave(ctx context.Context) error {
 	return n.leave(ctx, func(ctx context.Context) error {
 		n.raft.Leave(ctx)
@@ -85,6 +85,8 @@ func (n *Node) DrainTimeout() time.Duration { return n.cfg.DrainTimeout }
 // leave is the sequence of an orderly stop. handOver ends the node's part in consensus.
 func (n *Node) leave(ctx context.Context, handOver func(context.Context) error) error {
 	n.leaving.Store(true)
+	ctx, cancel := outlastHolder(ctx)
+	defer cancel()
 	steps := drain.NewOvertime(ctx)
 	defer steps.Close()
 
@@ -112,6 +114,25 @@ func (n *Node) leave(ctx context.Context, handOver func(context.Context) error) 
 	return errors.Join(raftErr, cmp.Or(lateShards, lateWork, gossipErr, lateHandlers), n.closeErr)
 }
 
+// outlastHolder returns ctx without a future end by ErrSessionEnded. Leave itself ends the context of
+// a holder in that way, which is no reason to hurry. A context with a deadline stays as it is.
+func outlastHolder(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, hasDeadline := ctx.Deadline(); hasDeadline || ctx.Err() != nil {
+		return ctx, func() {}
+	}
+
+	detached, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	forget := context.AfterFunc(ctx, func() {
+		if cause := context.Cause(ctx); !errors.Is(cause, ErrSessionEnded) {
+			cancel(cause)
+		}
+	})
+	return detached, func() {
+		forget()
+		cancel(nil)
+	}
+}
+
 // drainShards withdraws the services, and hands the shards over.
 func (n *Node) drainShards(ctx context.Context) {
 	n.services.Withdraw(ctx)
@@ -137,7 +158,7 @@ func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime) {
 		n.messages.Drain(ctx)
 	}()
 
-	functions := n.queues.StopFunctions().Except(ctx)
+	functions := n.queues.StopFunctions(handled).Except(ctx)
 	defer time.AfterFunc(slowStop, func() { n.logWork(slog.LevelInfo, "waiting for work to finish", functions) }).Stop()
 	steps.Run(finishOvertime, func(ctx context.Context) {
 		ctx, cancel := n.whileRunning(ctx, n.DrainTimeout()-n.sessionGrace())

@@ -41,6 +41,7 @@ const (
 // ones wait for half of their time, and are then sent anyway. They fail with [ErrOverloaded] instead
 // if the client has more than eight times its limit to do. A request that an overloaded agent has
 // refused is sent again after one to two times its Retry-After, if the context leaves time for that.
+// A call of a handler is not sent again.
 // A call of a handler whose queue is full fails at once.
 //
 // A client with several addresses uses the agent that replied last. If that cannot be reached, is

@@ -23,8 +23,9 @@ const (
 // return soon after that. The group keeps the position until fn has returned, if the session lasts that long. [MemberOf] returns the
 // member from the context, for example for kv.IfHeld.
 //
-// Node.Leave also ends that context, and keeps the position until fn has returned, within the node's
-// DrainTimeout. A function that runs on for ten seconds, and longer than that timeout, is reported
+// Node.Leave also ends that context, and keeps the position until fn and the node's handlers have
+// returned, within the node's DrainTimeout.
+// A function that runs on for ten seconds, and longer than that timeout, is reported
 // as the finding work-not-stopped.
 //
 // If the position is lost while fn runs, because the session ended or because of Revoke, Lead waits until fn returns, whatever it
@@ -99,6 +100,9 @@ func (m *Member) lead(ctx context.Context, n int, fn func(context.Context) error
 			return // the next Join continues the member
 		}
 
+		if ran {
+			m.slot.AwaitHandlers()
+		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		m.Leave(ctx)

@@ -80,7 +80,8 @@ func (m *Member) Token() uint64 { return m.slot.Token() }
 func (m *Member) Context() context.Context { return m.slot.Context() }
 
 // Position returns the member's position, as far as this node knows: 0 is the leader's, and -1 means that it is not in the group
-// any more. It does not block.
+// any more. It does not block. Node.Leave waits for a member behind position 0 only if Wait or Leading has shown
+// that it leads.
 func (m *Member) Position() int {
 	position, _ := m.slot.Position()
 	return position

@@ -191,6 +191,30 @@ func TestFinishingWorkKeepsItsLocks(t *testing.T) {
 	})
 }
 
+func TestHandlersOfLeaderFinishFirst(t *testing.T) {
+	for _, inside := range []bool{false, true} {
+		withStopLog(t, 1, func(t *testing.T, c *kithtest.Cluster, _ *stopLog) {
+			node, written, left := c.Node("alpha"), make(chan error, 1), make(chan error, 1)
+			node.Group("duty").Lead(t.Context(), 1, func(ctx context.Context) error {
+				startHandler(t, node, "work", func(call context.Context) {
+					time.Sleep(1800 * time.Millisecond)
+					_, err := node.KV().Set(call, "result", nil, kv.IfHeld(group.MemberOf(ctx)))
+					written <- err
+				})
+
+				if inside {
+					left <- node.Leave(ctx)
+				} else {
+					go func() { left <- node.Leave(t.Context()) }()
+				}
+				<-ctx.Done()
+				return nil
+			})
+			must(t, errors.Join(<-written, <-left))
+		})
+	}
+}
+
 func TestStopDoesNotWaitForWaiters(t *testing.T) {
 	withStopLog(t, 2, func(t *testing.T, c *kithtest.Cluster, _ *stopLog) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")

@@ -16,7 +16,8 @@ const holderPoll = 2 * time.Millisecond
 
 // stopState says how far the orderly stop of a manager has come.
 type stopState struct {
-	functions, all atomic.Bool // StopFunctions and StopAll were called
+	functions, all atomic.Bool                     // StopFunctions and StopAll were called
+	handled        atomic.Pointer[<-chan struct{}] // see StopFunctions
 
 	over   context.Context // ends with FinishStop
 	finish context.CancelFunc
@@ -24,8 +25,10 @@ type stopState struct {
 
 // StopFunctions begins an orderly stop. It ends the contexts of the slots that have functions (see
 // [Slot.BeginFunction]) with ErrSessionEnded, and returns those slots. They keep their positions.
-// Other slots continue to work, because work that is finishing may need them.
-func (m *Manager) StopFunctions() Holders {
+// Other slots continue to work, because work that is finishing may need them. The caller closes
+// handled when it no longer waits for the handlers of messages.
+func (m *Manager) StopFunctions(handled <-chan struct{}) Holders {
+	m.stop.handled.Store(&handled)
 	m.stop.functions.Store(true)
 
 	slots := slices.DeleteFunc(m.slots(), func(s *Slot) bool { return !s.hasFunction.Load() })
@@ -33,6 +36,14 @@ func (m *Manager) StopFunctions() Holders {
 		s.cancel(outcome.ErrSessionEnded)
 	}
 	return slots
+}
+
+// AwaitHandlers blocks during an orderly stop until the node's handlers have finished, or their time
+// is over. They may be working on behalf of a function that has returned.
+func (s *Slot) AwaitHandlers() {
+	if handled := s.manager.stop.handled.Load(); handled != nil {
+		<-*handled
+	}
 }
 
 // StopAll ends the contexts of all slots with ErrSessionEnded, and refuses new ones with ErrClosed.
