@@ -35,7 +35,7 @@ const (
 
 // statedLimits has the words with which docs/guarantees.md states each exemption.
 var statedLimits = map[exemption]string{
-	noRelay:         "A learner or observer that misses the leader stays out",
+	noRelay:         "A learner or observer that cannot reach the leader stays out",
 	shortSession:    "A session shorter than eight election timeouts can end",
 	slowReplacement: "default sessions where a write takes more than 100 ms",
 	slowElection:    "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
