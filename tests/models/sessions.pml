@@ -177,7 +177,7 @@ inline newLease(l) {
 
 // One tick of real time passes. The holder notices its deadline at once: a process that is paused
 // just then is a documented limit.
-// Go: boottime.Clock, consensus.endAtDeadline
+// Go: boottime.Clock, session.endAtDeadline
 inline tick(holderTicks, leaderTicks) {
 	printf("tick: %d at the holder, %d at the leaders\n", holderTicks, leaderTicks)
 #if DRIFT > 0
@@ -211,7 +211,7 @@ inline tick(holderTicks, leaderTicks) {
 // how long ago the session was renewed through another node. The model keeps the latest request.
 // A node sends none while it is late with a grant. Other entries that it lacks do not matter. That
 // a stuck node sends none either only removes behaviours.
-// Go: consensus.Renew, consensus.mayRenew, consensus.Refresh, consensus.requestRenewal
+// Go: session.Renew, session.mayRenew, session.Refresh, consensus.requestRenewal
 #ifdef RENEW_WITHOUT_APPLYING
 #define mayRenew holds
 #else
@@ -240,7 +240,7 @@ inline answerRound(l) {
 }
 
 // The leader gets those answers, perhaps after it was deposed.
-// Go: consensus.confirmRenewals, consensus.answerAge, state.LastGrant
+// Go: consensus.confirmRenewals, session.answerAge, state.LastGrant
 inline confirmRenewal(l) {
 	printf("leader[%d] completes the round\n", l)
 	when (!leader[l].ending)
@@ -261,7 +261,7 @@ inline confirmOtherRenewal() {
 	leader[CURRENT].deadline = LONGEST
 }
 
-// Go: consensus.Renew, consensus.renewed
+// Go: session.Renew, session.renewed
 inline receiveConfirmation() {
 	printf("the holder receives the confirmation\n")
 	until = max(until, requested - age)
@@ -301,7 +301,7 @@ inline proposeEnd(l) {
 }
 
 // A holder that has lost its session ends it with a command, after the grace.
-// Go: consensus.keepSession
+// Go: session.keepSession
 inline endLostSession() {
 	printf("the holder proposes the end\n")
 	endProposed = true
@@ -349,7 +349,7 @@ inline crash() {
 
 // The holder starts again, registers, and takes the lock with a new session. The registration ends
 // the former session, and entries about that one have no effect on the new one.
-// Go: state.register, consensus.openSession, consensus.addLeases
+// Go: state.register, session.openSession, session.Track
 inline restart() {
 	printf("the holder restarts\n")
 	incarnation++
@@ -363,7 +363,7 @@ inline restart() {
 }
 
 // Voter v is connected to the holder again. At the leader that refutes all reports.
-// Go: consensus.connected, consensus.attach, consensus.heardOf, consensus.crashRefuted
+// Go: consensus.connected, consensus.attach, crash.HeardOf, crash.Refute
 inline reconnect(v) {
 	printf("voter %d is connected\n", v)
 	contact[v].incarnation = incarnation
@@ -394,7 +394,7 @@ inline connectionTimedOut(v) {
 }
 
 // The holder is an observer, hears nothing from voter v, says so, and closes the connection.
-// Go: consensus.readAll, consensus.detach
+// Go: feed.ReadAll, consensus.detach
 inline observerHangsUp(v) {
 	printf("voter %d: the observer hangs up\n", v)
 	contact[v].connected = false
@@ -404,7 +404,7 @@ inline observerHangsUp(v) {
 }
 
 // A probe at the address of the lost connection is refused, or finds another incarnation there.
-// Go: consensus.probe, consensus.probeRefused
+// Go: crash.Probe, crash.probeRefused
 inline probeRefused(v) {
 	printf("voter %d: probe refused\n", v)
 	contact[v].report = contact[v].incarnation

@@ -286,7 +286,7 @@ inline proposeWrite(n) {
 
 // Node m receives the commit index of leader n, alone or with the next entry. A message that would
 // only raise its term is left out.
-// Go: consensus.sendAppend, consensus.step, consensus.contradicts, consensus.persist
+// Go: consensus.sendAppend, consensus.step, consensus.contradicts, consensus.batchWritten
 inline replicate(n, m, withEntry) {
 	a = 0 // the last index at which both logs agree
 	do
@@ -364,7 +364,7 @@ inline learnRemoval(n) {
 // A node loses power and starts again from its log, where a refusal has left no trace. A leader
 // sends an entry before it syncs it, so it may lose its last one. Power losses that lose nothing
 // are left out: they have the effect of lost messages.
-// Go: consensus.handle, consensus.persist, consensus.sendBeforeSync, raftnode.runMember
+// Go: consensus.handle, consensus.batchWritten, consensus.dispatch, raftnode.runMember
 #ifdef COMMIT_NOT_SYNCED
 #define hasUnsyncedCommit(n) (node[n].conf > 0)
 #else
