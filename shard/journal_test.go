@@ -87,7 +87,7 @@ func TestFormerOwnerCannotAppend(t *testing.T) {
 		if _, err := deliver(); err != nil {
 			t.Fatal(err)
 		}
-		second.release()
+		second.crash() // a snapshot would hide the late write
 
 		wantNotes(t, s.hold("alpha").open(), "a", "b")
 	})
