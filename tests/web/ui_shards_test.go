@@ -65,7 +65,8 @@ func TestShardMap(t *testing.T) {
 	letDrain()
 	page.await(`/^alpha \d,\d,\d;bravo \d,\d,\d$/.test(` + shown + `)`)
 
-	page.awaitText("#verdict", "on purpose")
+	page.awaitText("#verdict", "is in quarantine")
+	page.awaitText("#findings", "on purpose")
 
 	cluster.Kill("alpha")
 	page.await(shown + ` === "bravo 0,1,2,3,4,5"`)
