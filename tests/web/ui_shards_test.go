@@ -65,7 +65,7 @@ func TestShardMap(t *testing.T) {
 	letDrain()
 	page.await(`/^alpha \d,\d,\d;bravo \d,\d,\d$/.test(` + shown + `)`)
 
-	page.awaitText("#verdict", "is in quarantine")
+	page.awaitText("#verdict", "The cluster works, but")
 	page.awaitText("#findings", "on purpose")
 
 	cluster.Kill("alpha")
