@@ -38,12 +38,50 @@ var errStalled = errors.New("the Raft loop of this node is stalled")
 
 // servedObservers are the observers that a member serves. It belongs to the Raft loop.
 type servedObservers struct {
-	*core
-	member *member
+	*facts
+	member   observersHost
+	inbox    *inbox
+	detector *crash.Detector
+	prober   crash.Host
+	source   feed.Source
 
 	attached map[uint64]*attachment // by the observer's ID
 	lastView view                   // the last one that was sent, without the voters
 	reported []*attachment          // forgotten after a crash report, which they may still refute
+}
+
+// observersHost is what servedObservers asks of its member.
+type observersHost interface {
+	leading() *leader
+	ifLeading(fn func(*leader))
+	peer(id uint64) *peer
+	connectionLost(id uint64, err error)
+
+	// These are for the goroutines that read connections.
+	Context() context.Context
+	spawn(fn func()) bool
+	call(ctx context.Context, fn func()) error
+	accept(kind link.Kind, body []byte, from uint64) error
+	tryProcess()
+	isStalled() bool
+	isOverloaded() bool
+}
+
+func newServedObservers(m *member) servedObservers {
+	return servedObservers{
+		facts:    &m.facts,
+		member:   m,
+		inbox:    m.inbox,
+		detector: &m.detector,
+		prober:   crashHost{m},
+		source: feed.Source{
+			Log:      m.store.Log(),
+			Applied:  m.lastApplied.Load,
+			Snapshot: m.Snapshot,
+			Turns:    m.transfers.turns,
+		},
+		attached: make(map[uint64]*attachment),
+	}
 }
 
 // attachment is an observer that is attached to this member, or was and may have crashed.
@@ -94,7 +132,7 @@ func (s *servedObservers) serveRequest(d *feed.Conn, hello link.Hello) error {
 	switch kind {
 	case link.KindSeek:
 		var encoded []byte
-		if err := s.call(d.Context(), func() { encoded = s.encodeView() }); err != nil {
+		if err := s.member.call(d.Context(), func() { encoded = s.encodeView() }); err != nil {
 			return err
 		}
 		if err := d.Write(link.KindView, encoded); err != nil {
@@ -120,12 +158,12 @@ func (s *servedObservers) serveRequest(d *feed.Conn, hello link.Hello) error {
 
 func (s *servedObservers) serveAttached(d *feed.Conn, id uint64, hello link.Hello) error {
 	attached := make(chan *attachment, 1)
-	if err := s.call(s.ctx, func() { attached <- s.attach(d, id, hello) }); err != nil {
+	if err := s.member.call(s.member.Context(), func() { attached <- s.attach(d, id, hello) }); err != nil {
 		return err
 	}
 
 	a := <-attached
-	s.wg.Go(d.Pump)
+	s.member.spawn(d.Pump)
 	err := d.ReadAll(func(kind link.Kind, body []byte) error {
 		a.pinged.Store(true)
 		return s.acceptFromObserver(a, d, kind, body)
@@ -135,13 +173,13 @@ func (s *servedObservers) serveAttached(d *feed.Conn, id uint64, hello link.Hell
 }
 
 func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind link.Kind, body []byte) error {
-	if s.isStalled() {
+	if s.member.isStalled() {
 		return errStalled
 	}
 
 	switch kind {
 	case link.KindPing:
-		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.queued.Load()}.Encode())
+		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.isOverloaded()}.Encode())
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:
@@ -154,12 +192,12 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind l
 				s.member.ifLeading(func(l *leader) { l.readForObserver(a, d, requests[0]) })
 			})
 		})
-		s.tryProcess()
+		s.member.tryProcess()
 	case link.KindRenew, link.KindTransfer, link.KindReport, link.KindRequire:
 		if err := s.member.accept(kind, body, a.GetRaftId()); err != nil {
 			return fmt.Errorf("%w: %w", errFrame, err)
 		}
-		s.tryProcess()
+		s.member.tryProcess()
 	}
 	return nil
 }
@@ -183,7 +221,7 @@ func (s *servedObservers) attach(d *feed.Conn, id uint64, hello link.Hello) *att
 	}
 
 	a.conn, a.closed, a.heard, a.contact.Connected = d, false, s.tick, true
-	s.member.detector.HeardOf(id, hello.Incarnation)
+	s.detector.HeardOf(id, hello.Incarnation)
 	s.verifyAddr(a)
 	d.Send(link.KindView, s.encodeView())
 	return a
@@ -209,7 +247,7 @@ func (s *servedObservers) verifyAddr(a *attachment) {
 	}
 
 	a.verifying, a.verified = true, s.tick
-	crashHost{s.member}.Probe(a.GetRaftId(), a.addr, func(answer crash.Answer) {
+	s.prober.Probe(a.GetRaftId(), a.addr, func(answer crash.Answer) {
 		a.verifying = false
 		if answer.Incarnation == 0 || answer.Incarnation != a.contact.Incarnation {
 			return
@@ -286,7 +324,7 @@ func (s *servedObservers) checkObservers() {
 		case s.machine.ProposerOf(id) == 0 || !s.votes(s.id):
 			s.forgetObserver(id)
 		case s.machine.HasSession(id):
-			s.member.detector.Follow(id, a.detached)
+			s.detector.Follow(id, a.detached)
 		}
 	}
 }
@@ -309,7 +347,7 @@ func (l *leader) removeGoneObservers() {
 	var gone []uint64
 	for _, o := range l.machine.Observers() {
 		heard, crashed := l.ledSince, false
-		if a := l.member.served.attached[o.GetId()]; a != nil {
+		if a := l.attached[o.GetId()]; a != nil {
 			heard, crashed = max(heard, a.heard), a.contact.IsLost() && a.contact.IsReported()
 		}
 		if (crashed || l.tick-heard >= timeouts.Ticks(timeouts.ObserverGone)) && !l.machine.HasSession(o.GetId()) {
@@ -322,11 +360,11 @@ func (l *leader) removeGoneObservers() {
 	}
 
 	l.removing = true
-	l.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(l.ctx, time.Second)
+	l.member.spawn(func() {
+		ctx, cancel := context.WithTimeout(l.member.Context(), time.Second)
 		defer cancel()
 
-		_ = l.removeObservers(ctx, gone...) // a later tick tries again
+		_ = l.member.removeObservers(ctx, gone...) // a later tick tries again
 		l.inbox.do(func() { l.removing = false })
 	})
 }

@@ -91,7 +91,7 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 	for _, f := range l.feeds {
 		keep(f.Has())
 	}
-	l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+	l.member.rawNode().WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		switch other := l.follower(id); {
 		case other == nil:
 		case other.transfer != nil:

@@ -62,7 +62,7 @@ func (l *leader) controlMembers() {
 	default:
 		l.pending, l.promotion = append(l.pending, awaitsMajority), 0
 		next.Change.Expected = cluster.GetConfiguration().GetIndex()
-		if err := l.member.node.ProposeConfChange(encodeConfChange(next.Change)); err != nil {
+		if err := l.member.rawNode().ProposeConfChange(encodeConfChange(next.Change)); err != nil {
 			l.log.Debug("raft refused a configuration change", "error", err)
 		}
 	}
@@ -97,7 +97,7 @@ func (l *leader) plannerInput() planner.Cluster {
 		Self:         l.id,
 		Peers:        cluster.GetPeers(),
 		Members:      l.candidates(cluster),
-		ReplaceAfter: l.cfg.ReplaceAfter,
+		ReplaceAfter: l.replaceAfter,
 		Removals:     l.machine.Removals(),
 	}
 }
@@ -111,15 +111,15 @@ func (l *leader) candidates(c *statepb.Cluster) []planner.Member {
 	var all []planner.Member
 	for _, mb := range c.GetMembers() {
 		candidate := planner.Member{ID: mb.GetRaftId(), Name: mb.GetName(), PID: mb.GetPid()}
-		zone, known := l.zone(mb.GetName())
+		zone, known := l.member.zone(mb.GetName())
 		candidate.Zone, candidate.ZoneUnknown = zone, !known
 
 		if f := l.follower(candidate.ID); f != nil {
 			candidate.Role, candidate.Verdict, candidate.Failing = f.role, f.Verdict, f.Failing
-			candidate.Stopping, candidate.Probation = l.member.settling.isStopping(f.peer), f.history.Probation(l.links.Now())
+			candidate.Stopping, candidate.Probation = l.settling.isStopping(f.peer), f.history.Probation(l.links.Now())
 			candidate.Unsteady = f.history.Unsteady(l.links.Now())
 		} else if candidate.ID == l.id {
-			candidate.Role, candidate.Verdict, candidate.Stopping = planner.Voter, verdict.Works, l.member.settling.stopping
+			candidate.Role, candidate.Verdict, candidate.Stopping = planner.Voter, verdict.Works, l.settling.stopping
 		}
 		all = append(all, candidate)
 	}

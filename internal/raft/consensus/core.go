@@ -27,10 +27,9 @@ import (
 // core is what members and observers share: the state machine, pending proposals, reads and this
 // node's sessions. It lives as long as the replica. It has neither Raft nor a log.
 type core struct {
-	cfg   Config
-	id    uint64
-	log   *slog.Logger
-	clock func() time.Duration
+	facts
+	cfg Config
+	log *slog.Logger
 
 	ctx context.Context // ends with the replica; the cause says why
 	wg  sync.WaitGroup
@@ -53,15 +52,12 @@ type core struct {
 	obstacle atomic.Pointer[obstacle]
 
 	// The Raft loop publishes these for other goroutines.
-	status      atomic.Pointer[Status]
 	knownLeader atomic.Uint64 // a copy of lead
-	cluster     atomic.Pointer[statepb.Cluster]
 	observers   atomic.Pointer[observerList]
 	announces   atomic.Bool // this node may be paced, so it announces its interests
 	hasState    atomic.Bool // see HasState
 	hadLeader   atomic.Bool
-	lastApplied atomic.Uint64 // a copy of applied
-	writeWait   atomic.Int64  // see Status.WriteWait
+	writeWait   atomic.Int64 // see Status.WriteWait
 	// isolated: this voter's large packets are lost, and it reaches no majority.
 	isolated atomic.Bool
 	// overloadedUntil is the time, by the clock, until which the leader counts as overloaded.
@@ -69,20 +65,13 @@ type core struct {
 	ran             atomic.Int64 // see noteRun; nanoseconds since created
 	advanced        atomic.Int64 // the same for noteAdvance
 
-	mu         sync.RWMutex // guards the two fields below, which only change while raftMu is held
-	machine    *state.Machine
+	mu         sync.RWMutex       // guards machine and peersLists, which only change while raftMu is held
 	peersLists []*statepb.Cluster // see PeersLists
 
 	// raftMu guards the fields below, and the member, leader or observer; see tryProcess.
 	raftMu sync.Mutex
 
-	tick       uint64 // in units of timeouts.Tick
-	term       uint64
-	lead       uint64 // the leader's Raft ID, raft.None if there is none
 	leaderLost uint64 // the tick at which the last leader was lost
-	applied    uint64
-	conf       *pb.ConfState
-	agreedTime agreedClock
 	announced  announced
 	// live: this node has applied everything that was committed before it started. The timeline
 	// begins there, because other nodes have recorded the rest with the right time.
@@ -117,10 +106,9 @@ type driver interface {
 // newCore returns a core without a state and a driver.
 func newCore(cfg Config) *core {
 	c := &core{
+		facts:     facts{id: cfg.Self, clock: cfg.Clock},
 		cfg:       cfg,
-		id:        cfg.Self,
 		log:       cfg.Log,
-		clock:     cfg.Clock,
 		created:   time.Now(),
 		inbox:     newInbox(),
 		proposals: proposal.NewPending(cfg.Incarnation),

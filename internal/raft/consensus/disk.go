@@ -130,14 +130,14 @@ func (m *member) diskHangs() bool { return m.store.Busy() >= timeouts.Stale }
 // leaveSlowDisk hands leadership over if a majority has stored what this node's disk is long in
 // storing. That saves the election which follows a stall. It is called on each tick.
 func (l *leader) leaveSlowDisk() {
-	busy, commit, moves := l.store.Busy(), l.store.Hard().Commit, &l.member.moves
+	busy, commit := l.store.Busy(), l.store.Hard().Commit
 	behind := !l.store.IsDurable(commit) || l.store.UsableCommit() < commit
-	if !behind || busy < timeouts.SlowWrite+moves.delay(l.clock()) || l.isTransferring() || !l.transferLeadership(raft.None) {
+	if !behind || busy < timeouts.SlowWrite+l.moves.delay(l.clock()) || l.isTransferring() || !l.transferLeadership(raft.None) {
 		return
 	}
 
-	moves.spend(l.clock())
+	l.moves.spend(l.clock())
 	cause := l.member.describeStall(busy.Truncate(timeouts.Tick))
 	l.log.Warn("transferring leadership to a voter with a faster disk", "reason", cause)
-	l.cfg.Timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})
+	l.timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})
 }

@@ -41,7 +41,8 @@
 //
 // Each is a type with a file of that name. The core calls only the interface driver, so neither it
 // nor an observer has a path to Raft or the log. A member creates a new leader for each election
-// that it wins, and never resets one. These packages cannot see the core:
+// that it wins, and never resets one. Only the drivers see the core. The parts of a member get the
+// facts (facts.go), and an interface with the calls that they need. These parts are packages:
 //
 //	store     the log, hard state and snapshots     timeouts  time-outs that depend on each other
 //	session   holders and leases (S11)              crash     evidence that a process died (S12)

@@ -52,7 +52,7 @@ func (l *leader) raiseFeature() {
 	}
 
 	l.featureSince = l.tick
-	l.wg.Go(func() { l.proposeFeature(level) })
+	l.member.spawn(func() { l.member.proposeFeature(level) })
 }
 
 func (c *core) proposeFeature(level uint64) {
@@ -128,8 +128,8 @@ func (l *leader) raiseNow(level uint64) *obstacle {
 	}
 
 	l.raising = true
-	l.wg.Go(func() {
-		l.proposeFeature(level)
+	l.member.spawn(func() {
+		l.member.proposeFeature(level)
 		l.inbox.do(func() { l.raising = false })
 	})
 	return nil
@@ -147,6 +147,3 @@ func (c *core) checkFeature(cmd *statepb.Command) error {
 	}
 	return nil
 }
-
-// Feature returns the feature level of the cluster, as far as this node knows.
-func (c *core) Feature() uint64 { return c.cluster.Load().GetFeature() }

@@ -21,19 +21,14 @@ func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 		return ErrNoObservers // its registration would halt members (S9)
 	}
 
-	source := feed.Source{
-		Log:      s.member.store.Log(),
-		Applied:  s.lastApplied.Load,
-		Snapshot: s.Snapshot,
-		Turns:    s.member.transfers.turns,
-	}
-	f := &servedFeed{Sender: feed.NewSender(source, d, request), conn: d}
+	f := &servedFeed{Sender: feed.NewSender(s.source, d, request), conn: d}
 	s.inbox.do(func() {
-		if s.member.leader == nil {
+		l := s.member.leading()
+		if l == nil {
 			d.Fail(feed.ErrHungUp) // the observer is about to learn who leads
 			return
 		}
-		s.member.leader.startFeed(f, request)
+		l.startFeed(f, request)
 	})
 	defer s.inbox.do(func() { s.member.ifLeading(func(l *leader) { l.removeFeed(request.Observer, f) }) })
 
@@ -45,7 +40,7 @@ func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 		if err := s.member.accept(kind, body, request.Observer); err != nil {
 			return fmt.Errorf("%w: %w", errFrame, err)
 		}
-		s.tryProcess()
+		s.member.tryProcess()
 		return nil
 	})
 }
@@ -54,7 +49,7 @@ func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 func (l *leader) startFeed(f *servedFeed, request feed.Request) {
 	l.endFeed(request.Observer)
 	l.feeds[request.Observer] = f
-	l.wg.Go(func() { f.conn.Fail(f.Run()) })
+	l.member.spawn(func() { f.conn.Fail(f.Run()) })
 }
 
 // endFeed closes the connection of an observer's feed, if it has one.

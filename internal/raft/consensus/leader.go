@@ -10,10 +10,8 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/backlog"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
-	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
-	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -26,10 +24,7 @@ const recordLife = time.Minute
 // leadership drops it, so nothing is carried from one term into another. It belongs to the Raft
 // loop.
 type leader struct {
-	*core
-	member *member
-	store  *store.Store
-	links  *links.Monitor
+	leaderInputs
 
 	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
 	termCommitted bool
@@ -92,10 +87,7 @@ type follower struct {
 
 func newLeader(m *member) *leader {
 	return &leader{
-		core:         m.core,
-		member:       m,
-		store:        m.store,
-		links:        m.links,
+		leaderInputs: m.leaderInputs(),
 		leases:       session.Leases{Grace: m.cfg.SessionGrace},
 		crashes:      make(crash.Reports),
 		followers:    make(map[uint64]*follower),
@@ -114,7 +106,7 @@ func (l *leader) resign() {
 }
 
 // isCurrent reports whether l still leads. Work that l has put off must check that before it acts.
-func (l *leader) isCurrent() bool { return l.member.leader == l }
+func (l *leader) isCurrent() bool { return l.member.leading() == l }
 
 // follower returns another member, nil if this node has not heard of it or it has left the cluster.
 func (l *leader) follower(id uint64) *follower {
@@ -195,7 +187,7 @@ func (l *leader) beginLeading() {
 // judge updates the verdicts of the other members (S21).
 func (l *leader) judge() {
 	progress := make(map[uint64]tracker.Progress)
-	l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { progress[id] = p })
+	l.member.rawNode().WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { progress[id] = p })
 
 	for id := range l.member.allPeers() {
 		f := l.follower(id)
@@ -219,7 +211,7 @@ func (l *leader) judge() {
 		}
 
 		f.Judgement, f.match = verdict.Judge(f.Judgement, e), p.Match
-		f.history.Observe(e.Now, f.Verdict >= verdict.Lags && !l.member.settling.isStopping(f.peer), f.contact.Incarnation)
+		f.history.Observe(e.Now, f.Verdict >= verdict.Lags && !l.settling.isStopping(f.peer), f.contact.Incarnation)
 	}
 }
 
@@ -227,7 +219,7 @@ func (l *leader) judge() {
 // to all during an overload. Raft's messages show a learner none of these.
 func (l *leader) reportToLearners() {
 	for _, f := range l.followers {
-		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || l.member.queued.Load()) {
+		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || l.member.isOverloaded()) {
 			l.links.SendReport(f.link)
 		}
 	}

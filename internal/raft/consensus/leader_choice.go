@@ -75,8 +75,8 @@ func (l *leader) compareReach(f *follower, steady bool) {
 	switch better := l.links.Now() - f.betterSince; {
 	case !l.links.IsMajority(own) && better >= moveDelays[0]: // it cannot commit
 		l.moveTo(f, false)
-	case better >= l.member.moves.delay(l.clock())+l.links.ProbeLead():
-		l.member.moves.spend(l.clock())
+	case better >= l.moves.delay(l.clock())+l.links.ProbeLead():
+		l.moves.spend(l.clock())
 		l.moveTo(f, true)
 	}
 }
@@ -88,7 +88,7 @@ func (l *leader) couldLead(f *follower, index uint64) bool {
 	return r.Configuration == l.machine.Cluster().GetConfiguration().GetIndex() &&
 		f.match >= index &&
 		l.links.IsMajority(int(r.Reach)) &&
-		!l.member.settling.isStopping(f.peer)
+		!l.settling.isStopping(f.peer)
 }
 
 // moveTo hands leadership over to a voter that more voters reach.
@@ -99,7 +99,7 @@ func (l *leader) moveTo(to *follower, hasMajority bool) {
 
 	cause := l.describeReach()
 	l.log.Warn("transferring leadership to a voter that more voters reach", "to", to.GetName(), "reason", cause)
-	l.cfg.Timeline.Add(timeline.Event{
+	l.timeline.Add(timeline.Event{
 		Kind:  timeline.Election,
 		Text:  l.name(l.id) + " hands leadership over to " + l.name(to.GetRaftId()),
 		Cause: cause,

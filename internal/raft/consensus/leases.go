@@ -36,7 +36,7 @@ func (l *leader) expireSessions() {
 // renew confirms the renewals that a node has requested, after a read round: only a node that still
 // leads may promise anything (S11).
 func (l *leader) renew(from uint64, received time.Duration, requests []session.Renewal) {
-	if !l.termCommitted || l.member.hung {
+	if !l.termCommitted || l.member.isHung() {
 		return // the node asks again
 	}
 	if mutation.Bug(mutation.RenewAlone) {

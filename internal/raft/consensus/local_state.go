@@ -57,35 +57,9 @@ func (c *core) Snapshot(ctx context.Context) (*state.Snapshot, error) {
 	return copied, nil
 }
 
-// IsRemoved reports whether the member with this Raft ID was removed from the cluster, as far as
-// this node knows.
-func (c *core) IsRemoved(id uint64) bool {
-	cluster := c.cluster.Load()
-	// A joint change still needs the votes of its outgoing members.
-	return id < cluster.GetNextMember() && state.FindMember(cluster, id) == nil &&
-		!slices.Contains(cluster.GetConfiguration().GetOutgoing(), id)
-}
-
-// name returns the present name of a member, "" for raft.None.
-func (c *core) name(id uint64) string { return state.FindMember(c.cluster.Load(), id).GetName() }
-
 // IsOnlyVoter reports whether no other member votes, as far as this node knows.
 func (c *core) IsOnlyVoter() bool {
 	return slices.Equal(c.cluster.Load().GetConfiguration().GetVoters(), []uint64{c.id})
-}
-
-// votes reports whether a member is a voter, also in one half of a joint change.
-func (c *core) votes(id uint64) bool {
-	return slices.Contains(c.conf.GetVoters(), id) || slices.Contains(c.conf.GetVotersOutgoing(), id)
-}
-
-func (c *core) voters() []uint64 { return c.conf.GetVoters() }
-
-func (c *core) isLearner() bool { return c.learns(c.id) }
-
-func (c *core) learns(id uint64) bool {
-	_, found := slices.BinarySearch(c.machine.Cluster().GetConfiguration().GetLearners(), id)
-	return found
 }
 
 // zone returns the zone of a node, and false if that is not known yet.

@@ -85,6 +85,8 @@ func Start(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 
+	m.transfers = newTransfers(m)
+	m.served = newServedObservers(m)
 	m.lastApplied.Store(m.applied)
 	m.links = links.NewMonitor(m.id, linkHost{m}, m.log, m.clock())
 	m.rememberPeers()
@@ -109,10 +111,8 @@ func Start(cfg Config) (*Replica, error) {
 func newMember(c *core) *member {
 	m := &member{core: c, batches: make(chan *store.Batch, 1), withheld: make(map[uint64]*pb.Message)}
 	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, timeouts.Election)
-	m.transfers = newTransfers(m)
 	m.detector = crash.NewDetector(crashHost{m})
-	m.settling = settling{core: c, member: m}
-	m.served = servedObservers{core: c, member: m, attached: make(map[uint64]*attachment)}
+	m.settling = settling{facts: &c.facts, member: m, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
 	m.peers.Store(new(make(map[uint64]*peer)))
 	c.driver = m
 	return m

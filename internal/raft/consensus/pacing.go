@@ -62,7 +62,7 @@ func (l *leader) choosePaced() {
 		case spare >= spareLearners && p.feature >= state.ObserverFeature:
 			// Members of a lower level announce no interests.
 			paced[p] = true
-		case p.Verdict >= verdict.Lags && !l.member.settling.isStopping(p.peer):
+		case p.Verdict >= verdict.Lags && !l.settling.isStopping(p.peer):
 			spare++
 		}
 	}

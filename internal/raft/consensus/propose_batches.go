@@ -60,7 +60,7 @@ func (l *leader) proposeDelay() (time.Duration, bool) {
 	switch {
 	case l.refused || own == 0 && q.next() == nil:
 		return 0, false
-	case l.member.hung || l.store.IsFull(): // a pass follows the write
+	case l.member.isHung() || l.store.IsFull(): // a pass follows the write
 		return 0, false
 	case q.batches.Bytes() >= q.entryBytes():
 		return 0, true
@@ -79,7 +79,7 @@ func (l *leader) schedulePropose() {
 	case delay == 0:
 		l.inbox.wake()
 	default:
-		l.member.proposeNext.Reset(delay)
+		l.proposeNext.Reset(delay)
 	}
 }
 
@@ -135,7 +135,7 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	}
 
 	// Raft refuses proposals while this node transfers leadership.
-	if err := l.member.node.Propose(data); err != nil {
+	if err := l.member.rawNode().Propose(data); err != nil {
 		l.log.Debug("raft refused a proposal", "error", err)
 		l.proposals.Retry(l.tick) // other nodes send theirs to the next leader
 		l.queue.refused()

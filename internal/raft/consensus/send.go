@@ -27,7 +27,7 @@ func (m *member) dispatch(msg *pb.Message) {
 		m.campaign.outranked = false
 		m.sendMessage(msg)
 	case kind == pb.MsgSnap:
-		m.transfers.sendSnapshot(msg)
+		m.sendSnapshot(msg)
 	case m.leader != nil:
 		m.leader.sendOrHold(msg)
 	default:
@@ -89,7 +89,7 @@ func (l *leader) sendAppend(to *follower, msg *pb.Message) {
 func (l *leader) appendAnswered(answer *pb.Message) {
 	stale := false
 	if answer.GetReject() {
-		l.member.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		l.member.rawNode().WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 			stale = stale || id == answer.GetFrom() && precedesProbe(answer.GetIndex(), p)
 		})
 	}

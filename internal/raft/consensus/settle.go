@@ -33,12 +33,22 @@ type stop struct{ Member, Incarnation uint64 }
 
 // settling asks and answers these questions for a member. It belongs to the Raft loop.
 type settling struct {
-	*core
-	member *member
+	*facts
+	member      settlingHost
+	ownName     string
+	incarnation uint64
 
 	stopping        bool              // this node
 	asked, answered uint64            // numbers of its latest questions
 	stops           map[uint64]uint64 // incarnations, by member
+}
+
+// settlingHost is what settling asks of its member.
+type settlingHost interface {
+	leading() *leader
+	peer(id uint64) *peer
+	allPeers() map[uint64]*peer
+	send(to uint64, kind link.Kind, body []byte) bool
 }
 
 // isStopping reports whether a member has announced an orderly stop and has not started again.
@@ -78,7 +88,7 @@ func (m *member) awaitReady(ctx context.Context) error {
 	if hasSettledVote(m.cluster.Load(), m.id) {
 		return nil
 	}
-	if err := m.settling.awaitRole(ctx); err != nil {
+	if err := m.awaitRole(ctx); err != nil {
 		return err
 	}
 	return m.Barrier(ctx) // this node, and a majority, apply the change that the leader has applied
@@ -94,17 +104,18 @@ func (m *member) handover(ctx context.Context) error {
 	if err := m.call(ctx, func() { m.settling.stopping = true }); err != nil {
 		return err
 	}
-	return m.settling.awaitRole(ctx)
+	return m.awaitRole(ctx)
 }
 
 // awaitRole blocks until the leader has called this node's role settled, at some time after the
 // call.
-func (s *settling) awaitRole(ctx context.Context) error {
+func (m *member) awaitRole(ctx context.Context) error {
+	s := &m.settling
 	var first uint64
 	backoff := retry.Backoff{Min: time.Millisecond, Max: timeouts.Tick / 2}
 	for {
 		var settled bool
-		err := s.call(ctx, func() {
+		err := m.call(ctx, func() {
 			if first == 0 {
 				first = s.asked + 1
 			}
@@ -115,7 +126,7 @@ func (s *settling) awaitRole(ctx context.Context) error {
 		}
 
 		if !wakeup.Sleep(ctx, backoff.Next()) {
-			return &outcome.Error{Op: "consensus", Err: s.timedOut(ctx), Hint: "this node waits for a change of the voters"}
+			return &outcome.Error{Op: "consensus", Err: m.timedOut(ctx), Hint: "this node waits for a change of the voters"}
 		}
 	}
 }
@@ -123,18 +134,18 @@ func (s *settling) awaitRole(ctx context.Context) error {
 // askRole sends the next question. It returns true if there is no need to wait for an answer.
 func (s *settling) askRole() bool {
 	s.asked++
-	question := encodeValues(roleQuestion{s.cfg.Incarnation, s.asked, s.stopping})
+	question := encodeValues(roleQuestion{s.incarnation, s.asked, s.stopping})
 	for id := range s.member.allPeers() {
 		if id == s.lead || s.stopping {
 			s.member.send(id, link.KindRole, question)
 		}
 	}
 
-	switch other := s.member.peer(s.lead); {
-	case s.member.leader != nil && s.stopping && s.member.leader.transferLeadership(raft.None):
+	switch l, other := s.member.leading(), s.member.peer(s.lead); {
+	case l != nil && s.stopping && l.transferLeadership(raft.None):
 		return false
-	case s.member.leader != nil:
-		return s.member.leader.isSettled(s.id)
+	case l != nil:
+		return l.isSettled(s.id)
 	case other == nil:
 		return s.stopping && !s.reachesMajority()
 	case other.contact.Connected && other.feature == 0: // release 0.3.0 does not answer
@@ -157,7 +168,7 @@ func (s *settling) reachesMajority() bool {
 // awaitsVote is what this node can tell without the leader: it does not take part yet, the voters
 // are changing, or its former member still has the vote.
 func (s *settling) awaitsVote() bool {
-	former := func(id uint64) bool { return id != s.id && s.name(id) == s.cfg.Name }
+	former := func(id uint64) bool { return id != s.id && s.name(id) == s.ownName }
 	return !inConfState(s.conf, s.id) || len(s.conf.GetVotersOutgoing()) > 0 || slices.ContainsFunc(s.conf.GetVoters(), former)
 }
 
@@ -169,7 +180,7 @@ func (s *settling) answerRole(from uint64, questions []roleQuestion) {
 			delete(s.stops, from)
 			s.addStops(stop{from, q.Incarnation})
 		}
-		if s.member.leader != nil && s.member.leader.isSettled(from) {
+		if l := s.member.leading(); l != nil && l.isSettled(from) {
 			s.member.send(from, link.KindSettled, encodeValues(q))
 		}
 	}
@@ -177,7 +188,7 @@ func (s *settling) answerRole(from uint64, questions []roleQuestion) {
 
 func (s *settling) roleAnswered(questions []roleQuestion) {
 	for _, q := range questions {
-		if q.Incarnation == s.cfg.Incarnation && q.Number <= s.asked {
+		if q.Incarnation == s.incarnation && q.Number <= s.asked {
 			s.answered = max(s.answered, q.Number)
 		}
 	}

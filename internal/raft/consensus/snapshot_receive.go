@@ -22,7 +22,7 @@ import (
 // receiveSnapshot receives and restores a snapshot of the leader before raft hears of it.
 func (s *transfers) receiveSnapshot(conn net.Conn, hello link.Hello) {
 	err := errors.New("this node keeps no snapshots")
-	if !s.member.store.InMemory() {
+	if !s.store.InMemory() {
 		select {
 		case <-s.receiving:
 			err = s.tryReceiveSnapshot(conn, hello)
@@ -59,7 +59,7 @@ func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 	}
 	msg, err := decodeMessage(body[8:])
 	if err == nil {
-		err = s.member.limits.get().check(msg, s.id)
+		err = s.limits.get().check(msg, s.id)
 	}
 	if err != nil {
 		return err
@@ -70,9 +70,9 @@ func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 		return fmt.Errorf("%w: the snapshot is not for this node", errMessage) // S2
 	}
 	meta := snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm(), Size: size}
-	machine, err := s.receiveChunks(conn, frames, hello.RaftID, meta)
+	machine, err := s.receiveChunks(conn, frames, msg, meta)
 	if disk.IsTemporary(err) { // the leader tries again
-		s.member.snapshotProblem.Set("cannot write a snapshot from %s: %v", hello.Name, err)
+		s.problem.Set("cannot write a snapshot from %s: %v", hello.Name, err)
 	}
 	if err != nil {
 		return err
@@ -81,22 +81,32 @@ func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 	if !sameConfState(of.GetConfState(), confState(machine.Cluster())) {
 		return fmt.Errorf("%w: the snapshot has another configuration than raft's message", errMessage)
 	}
-	s.member.snapshotProblem.Clear()
+	s.problem.Clear()
+	return s.member.offerSnapshot(msg, machine)
+}
+
+// checkSnapshot returns an error if a received snapshot must not be stored. It blocks.
+func (m *member) checkSnapshot(msg *pb.Message, received *state.Machine) error {
+	return m.compare(received, func(what string) { m.diverge(msg.GetFrom(), what) })
+}
+
+// offerSnapshot passes a stored snapshot to raft, and waits for the Raft loop.
+func (m *member) offerSnapshot(msg *pb.Message, received *state.Machine) error {
 	done := make(chan error, 1)
-	s.inbox.do(func() {
-		s.member.snapshots.received = machine
-		if inConfState(of.GetConfState(), s.id) {
-			s.member.step(msg)
+	m.inbox.do(func() {
+		m.snapshots.received = received
+		if inConfState(msg.GetSnapshot().GetMetadata().GetConfState(), m.id) {
+			m.step(msg)
 			done <- nil
 		} else {
-			done <- s.member.beginWith(msg.GetSnapshot())
+			done <- m.beginWith(msg.GetSnapshot())
 		}
 	})
 	select {
 	case err := <-done:
 		return err
-	case <-s.ctx.Done():
-		return context.Cause(s.ctx)
+	case <-m.ctx.Done():
+		return context.Cause(m.ctx)
 	}
 }
 
@@ -121,8 +131,8 @@ func (m *member) beginWith(s *pb.Snapshot) error {
 
 // receiveChunks receives a snapshot and restores it while it arrives. It is stored with the others
 // only after that, because the next start relies on them.
-func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, from uint64, meta snapshot.Meta) (*state.Machine, error) {
-	w, err := s.member.store.Snapshots().Receive(meta)
+func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, msg *pb.Message, meta snapshot.Meta) (*state.Machine, error) {
+	w, err := s.store.Snapshots().Receive(meta)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +141,7 @@ func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, from 
 	restored := make(chan error, 1)
 	go func() {
 		var err error
-		machine, err = s.member.store.ReadSnapshot(w.Content(), meta, s.currentKeys())
+		machine, err = s.store.ReadSnapshot(w.Content(), meta, s.member.currentKeys())
 		restored <- err
 	}()
 	err = receiveFile(conn, frames, w, meta.Size)
@@ -139,7 +149,7 @@ func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, from 
 		w.Abort()
 	}
 	if err = cmp.Or(err, <-restored); err == nil {
-		err = s.compare(machine, func(what string) { s.member.diverge(from, what) })
+		err = s.member.checkSnapshot(msg, machine)
 	}
 	if err != nil {
 		w.Abort()

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,9 @@ import (
 
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
+	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/snapshot"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -30,17 +33,43 @@ const (
 	chunkTimeout = 30 * time.Second
 )
 
-// transfers sends and receives the snapshots of a member. Each transfer has a goroutine.
+// transfers moves snapshots between a member's store and its connections. Each transfer has a
+// goroutine, outside the Raft loop.
 type transfers struct {
-	*core
-	member *member
+	ctx     context.Context
+	id      uint64
+	log     *slog.Logger
+	dial    func(context.Context, *statepb.Member, string, link.Purpose) (net.Conn, link.Identity, error)
+	store   *store.Store
+	limits  *messageLimits
+	problem *store.Problem
+	member  transfersHost
 
 	receiving chan struct{} // a mutex: contains a token while no snapshot is received
 	turns     feed.Turns
 }
 
+// transfersHost is what transfers asks of its member.
+type transfersHost interface {
+	route(to uint64) link.Route
+	currentKeys() state.FrozenKeys
+	checkSnapshot(msg *pb.Message, received *state.Machine) error
+	offerSnapshot(msg *pb.Message, received *state.Machine) error
+}
+
 func newTransfers(m *member) transfers {
-	t := transfers{core: m.core, member: m, receiving: make(chan struct{}, 1), turns: feed.NewTurns()}
+	t := transfers{
+		ctx:       m.ctx,
+		id:        m.id,
+		log:       m.log,
+		dial:      m.cfg.Dial,
+		store:     m.store,
+		limits:    &m.limits,
+		problem:   &m.snapshotProblem,
+		member:    m,
+		receiving: make(chan struct{}, 1),
+		turns:     feed.NewTurns(),
+	}
 	t.receiving <- struct{}{}
 	return t
 }
@@ -59,9 +88,9 @@ type transfer struct {
 
 // sendSnapshot sends a snapshot to a member that lacks entries which the log does not have
 // any more.
-func (s *transfers) sendSnapshot(msg *pb.Message) {
-	to := s.member.peer(msg.GetTo())
-	if to == nil || s.member.store.InMemory() || to.transfer != nil {
+func (m *member) sendSnapshot(msg *pb.Message) {
+	to := m.peer(msg.GetTo())
+	if to == nil || m.store.InMemory() || to.transfer != nil {
 		return
 	}
 
@@ -69,44 +98,44 @@ func (s *transfers) sendSnapshot(msg *pb.Message) {
 	t := &transfer{index: of.GetIndex()}
 	// A member of a former release ignores a snapshot that was written before it joined.
 	ignored := !inConfState(of.GetConfState(), msg.GetTo()) && to.snapshotIndex == t.index
-	if ignored || !s.member.canSendFile() || t.index != s.member.snapshots.index {
-		t.copied = s.copyState()
-		t.index, msg.Snapshot = s.applied, newSnapshot(s.applied, t.copied.Term(), confState(t.copied.Cluster()))
+	if ignored || !m.canSendFile() || t.index != m.snapshots.index {
+		t.copied = m.copyState()
+		t.index, msg.Snapshot = m.applied, newSnapshot(m.applied, t.copied.Term(), confState(t.copied.Cluster()))
 	}
 	if to.contact.Connected {
 		t.connectedAt = to.contact.Addr
 	}
 	to.transfer = t
-	failures, waits := to.snapshotFailures, s.member.isPaced(to.GetRaftId())
-	s.wg.Go(func() {
-		err := s.transferSnapshot(to, t, msg, waits)
+	failures, waits := to.snapshotFailures, m.isPaced(to.GetRaftId())
+	m.wg.Go(func() {
+		err := m.transfers.transferSnapshot(to, t, msg, waits)
 		if err != nil {
-			s.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
-			s.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
-			wakeup.Sleep(s.ctx, time.Second<<min(failures, 5)) // raft asks for it again at once
+			m.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
+			m.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
+			wakeup.Sleep(m.ctx, time.Second<<min(failures, 5)) // raft asks for it again at once
 		}
-		s.inbox.do(func() {
+		m.inbox.do(func() {
 			to.transfer = nil
 			if err != nil {
 				to.snapshotFailures++
-				s.member.node.ReportSnapshot(to.GetRaftId(), raft.SnapshotFailure)
+				m.node.ReportSnapshot(to.GetRaftId(), raft.SnapshotFailure)
 				return
 			}
 			to.snapshotFailures = 0
 			to.snapshotIndex = t.index
-			s.member.node.ReportSnapshot(to.GetRaftId(), raft.SnapshotFinish)
+			m.node.ReportSnapshot(to.GetRaftId(), raft.SnapshotFinish)
 		})
 	})
 }
 
 // replaceIfDamaged reads a snapshot whose transfer has failed. If the file is damaged or missing,
 // the state in memory is written again: the member needs that, and so does this node's next start.
-func (s *transfers) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
-	if t.unreachable || t.copied != nil || s.ctx.Err() != nil {
+func (m *member) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
+	if t.unreachable || t.copied != nil || m.ctx.Err() != nil {
 		return
 	}
 
-	file, err := s.member.store.Snapshots().Open(snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm()})
+	file, err := m.store.Snapshots().Open(snapshot.Meta{Index: of.GetIndex(), Term: of.GetTerm()})
 	if err == nil {
 		_, err = io.Copy(io.Discard, file)
 		file.Close()
@@ -115,12 +144,12 @@ func (s *transfers) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 		return
 	}
 
-	s.inbox.do(func() {
+	m.inbox.do(func() {
 		// Nothing is needed if there is a newer one.
-		if s.member.snapshots.index == of.GetIndex() && !s.member.snapshots.writing {
-			s.log.Error("the newest snapshot cannot be read, writing another one; check the disk", "error", err)
-			s.recordDisk("it cannot read its newest snapshot, and writes another one", err)
-			s.member.snapshots.wanted = true
+		if m.snapshots.index == of.GetIndex() && !m.snapshots.writing {
+			m.log.Error("the newest snapshot cannot be read, writing another one; check the disk", "error", err)
+			m.recordDisk("it cannot read its newest snapshot, and writes another one", err)
+			m.snapshots.wanted = true
 		}
 	})
 }
@@ -131,9 +160,9 @@ func (s *transfers) dialForSnapshot(to *peer, t *transfer) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, chunkTimeout)
 	defer cancel()
 
-	conn, _, err := s.cfg.Dial(ctx, to.Member, "", link.Snapshot)
+	conn, _, err := s.dial(ctx, to.Member, "", link.Snapshot)
 	if err != nil && t.connectedAt != "" {
-		conn, _, err = s.cfg.Dial(ctx, to.Member, t.connectedAt, link.Snapshot)
+		conn, _, err = s.dial(ctx, to.Member, t.connectedAt, link.Snapshot)
 	}
 	return conn, err
 }
@@ -144,7 +173,7 @@ func (s *transfers) open(t *transfer, term uint64) (io.ReadCloser, int64, error)
 	if t.copied != nil {
 		return snapshot.Stream(meta, t.copied)
 	}
-	return s.member.store.Snapshots().Raw(meta)
+	return s.store.Snapshots().Raw(meta)
 }
 
 // transferSnapshot sends a snapshot to a member. If waits is set, it waits for a turn after it has
@@ -181,7 +210,7 @@ func (s *transfers) transferSnapshot(to *peer, t *transfer, msg *pb.Message, wai
 }
 
 func (s *transfers) sendChunks(conn net.Conn, t *transfer, msg *pb.Message, file io.Reader) error {
-	route := s.route(msg.GetTo())
+	route := s.member.route(msg.GetTo())
 	var frame []byte
 	send := func(body []byte) error {
 		conn.SetDeadline(time.Now().Add(chunkTimeout))

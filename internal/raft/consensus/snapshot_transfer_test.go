@@ -107,7 +107,7 @@ func TestSnapshotReachesMovedMember(t *testing.T) {
 		m.Snapshot = newSnapshot(100, 3, &pb.ConfState{Voters: []uint64{1, 2, 3}})
 		inLoop(t, r, func() {
 			r.connected(2, present, 1)
-			r.transfers.sendSnapshot(m)
+			r.sendSnapshot(m)
 		})
 
 		there.SetReadDeadline(time.Now().Add(time.Minute))

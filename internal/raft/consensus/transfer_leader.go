@@ -108,7 +108,7 @@ func (l *leader) transferLeadership(to uint64) bool {
 		if f == nil || to != raft.None && to != id {
 			continue
 		}
-		if f.match > 0 && f.Verdict != verdict.Silent && !l.member.settling.isStopping(f.peer) {
+		if f.match > 0 && f.Verdict != verdict.Silent && !l.settling.isStopping(f.peer) {
 			able = append(able, f)
 		}
 	}
@@ -127,7 +127,7 @@ func (l *leader) transferLeadership(to uint64) bool {
 		l.transferBegan = l.clock()
 	}
 	l.successor = best
-	l.member.node.TransferLeader(best.GetRaftId())
+	l.member.rawNode().TransferLeader(best.GetRaftId())
 	return true
 }
 
@@ -136,12 +136,12 @@ func (l *leader) isTransferring() bool { return l.successor != nil }
 // continueTransfer is called after raft's ticks. Raft gives a transfer up after an election timeout.
 // A successor that answers gets longer, because its disk may need that for the last entries.
 func (l *leader) continueTransfer() {
-	if !l.isTransferring() || l.member.node.BasicStatus().LeadTransferee != raft.None {
+	if !l.isTransferring() || l.member.rawNode().BasicStatus().LeadTransferee != raft.None {
 		return
 	}
 
 	if l.clock()-l.transferBegan < timeouts.SlowWrite && l.links.Silence(l.successor.link) < timeouts.Election/2 {
-		l.member.node.TransferLeader(l.successor.GetRaftId())
+		l.member.rawNode().TransferLeader(l.successor.GetRaftId())
 	} else {
 		l.successor = nil
 	}

@@ -1,0 +1,62 @@
+package consensus
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+)
+
+// facts are what a replica knows about itself and the cluster. The core and its driver change them;
+// the parts of a member only read them.
+type facts struct {
+	id    uint64
+	clock func() time.Duration
+
+	// The Raft loop publishes these for other goroutines.
+	status      atomic.Pointer[Status]
+	cluster     atomic.Pointer[statepb.Cluster]
+	lastApplied atomic.Uint64 // a copy of applied
+
+	// These belong to the Raft loop.
+	tick       uint64 // in units of timeouts.Tick
+	term       uint64
+	lead       uint64 // the leader's Raft ID, raft.None if there is none
+	applied    uint64
+	conf       *pb.ConfState
+	agreedTime agreedClock
+	machine    *state.Machine // other goroutines read it under core.mu
+}
+
+// IsRemoved reports whether the member with this Raft ID was removed from the cluster, as far as
+// this node knows.
+func (f *facts) IsRemoved(id uint64) bool {
+	cluster := f.cluster.Load()
+	// A joint change still needs the votes of its outgoing members.
+	return id < cluster.GetNextMember() && state.FindMember(cluster, id) == nil &&
+		!slices.Contains(cluster.GetConfiguration().GetOutgoing(), id)
+}
+
+// name returns the present name of a member, "" for raft.None.
+func (f *facts) name(id uint64) string { return state.FindMember(f.cluster.Load(), id).GetName() }
+
+// votes reports whether a member is a voter, also in one half of a joint change.
+func (f *facts) votes(id uint64) bool {
+	return slices.Contains(f.conf.GetVoters(), id) || slices.Contains(f.conf.GetVotersOutgoing(), id)
+}
+
+func (f *facts) voters() []uint64 { return f.conf.GetVoters() }
+
+func (f *facts) isLearner() bool { return f.learns(f.id) }
+
+func (f *facts) learns(id uint64) bool {
+	_, found := slices.BinarySearch(f.machine.Cluster().GetConfiguration().GetLearners(), id)
+	return found
+}
+
+// Feature returns the feature level of the cluster, as far as this node knows.
+func (f *facts) Feature() uint64 { return f.cluster.Load().GetFeature() }
