@@ -178,6 +178,14 @@ type Config struct {
 	// [DefaultSessionTTL]. It is at least eight of them, by default [MinSessionTTL], at least one
 	// second, and at most [MaxSessionTTL].
 	SessionTTL time.Duration
+	// LongestSessionTTL is how far this node's session stretches while the program keeps all
+	// processors busy, here or on a voter, or while links or disks are slow. The node then keeps its
+	// locks, and the takeover after a silent failure takes that much longer. A crash is still detected
+	// at once.
+	//
+	// 0 means [DefaultLongestSessionTTL], unless SessionTTL or ElectionTimeout is set: then the
+	// session does not stretch. Other values are between the SessionTTL and [MaxSessionTTL].
+	LongestSessionTTL time.Duration
 	// NoCrashDetection makes the cluster wait for the SessionTTL after a crash, too.
 	//
 	// By default, the session of a crashed process ends within milliseconds: when the leader and a
@@ -252,6 +260,8 @@ const (
 	MinElectionTimeout = 100 * time.Millisecond
 	// DefaultSessionTTL is used if Config.SessionTTL and Config.ElectionTimeout are 0.
 	DefaultSessionTTL = 5 * time.Second
+	// DefaultLongestSessionTTL is used if Config.LongestSessionTTL is 0, too.
+	DefaultLongestSessionTTL = time.Minute
 	// MinSessionTTL is the time that three slow elections take with the default ElectionTimeout, and
 	// half a second to stop work.
 	MinSessionTTL = 4 * time.Second

@@ -83,6 +83,7 @@ func (c Config) validate() error {
 		check("ElectionTimeout", fmt.Errorf("%v is not between %v and %v", d, MinElectionTimeout, DefaultElectionTimeout))
 	} else {
 		check("SessionTTL", c.checkSessionTTL())
+		check("LongestSessionTTL", c.checkLongestTTL())
 	}
 
 	for _, name := range c.Messages.Clients {
@@ -159,11 +160,22 @@ func (c Config) withDefaults() Config {
 	}
 
 	c.resolveDeprecated()
+	if c.ElectionTimeout == 0 && c.SessionTTL == 0 {
+		c.LongestSessionTTL = cmp.Or(c.LongestSessionTTL, DefaultLongestSessionTTL)
+	}
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, DefaultElectionTimeout)
 	c.SessionTTL = cmp.Or(c.SessionTTL, 10*c.ElectionTimeout)
 	c.DrainTimeout = max(0, cmp.Or(c.DrainTimeout, DefaultDrainTimeout))
 	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
 	return c
+}
+
+func (c Config) checkLongestTTL() error {
+	ttl := cmp.Or(c.SessionTTL, 10*c.ElectionTimeout, DefaultSessionTTL)
+	if d := c.LongestSessionTTL; d != 0 && (d < ttl || d > MaxSessionTTL) {
+		return fmt.Errorf("%v is not between the TTL of the session, %v, and %v", d, ttl, MaxSessionTTL)
+	}
+	return nil
 }
 
 // checkSessionTTL returns an error unless a session outlasts three slow elections (S11).

@@ -79,6 +79,12 @@ type ConsensusStatus struct {
 	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
 	// than a majority stores them. That is no fault of this node, and WriteWait is 0 meanwhile.
 	Overloaded bool `json:"overloaded,omitempty"`
+	// SchedulingDelay is how long this node waits for a processor each time that a message arrives,
+	// usually because the program keeps all processors busy. It is 0 below 15 ms.
+	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
+	// StretchedTTL is how long the takeover of this node's locks can take after a silent failure,
+	// while that is more than its SessionTTL. Otherwise it is 0.
+	StretchedTTL time.Duration `json:"stretched_ttl_ns,omitzero"`
 	// Queue describes the writes that wait on this node.
 	Queue kithtype.WriteQueue `json:"-"`
 	// Stranded names the learners and observers that reach this voter and not the leader, sorted.
@@ -162,6 +168,8 @@ type ConsensusMember struct {
 	Cause string `json:"cause,omitempty"`
 	// Failing is how long the member has been stuck or silent under this leader.
 	Failing time.Duration `json:"failing_ns,omitzero"`
+	// SchedulingDelay is that of the member, as far as it has reported one to the answering node.
+	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
 	// SnapshotSent is how many bytes of a snapshot the member has received so far.
 	SnapshotSent int64 `json:"snapshot_sent,omitzero"`
 	// SnapshotTotal is the size of that snapshot, 0 if the member is not receiving one.
@@ -182,42 +190,44 @@ func newConsensusStatus(s *kithtype.ConsensusStatus) *ConsensusStatus {
 	}
 
 	return &ConsensusStatus{
-		ClusterID:      s.ClusterID,
-		State:          s.State,
-		Waiting:        slices.Clone(s.Waiting),
-		Term:           s.Term,
-		Leader:         s.Leader,
-		RaftID:         s.RaftID,
-		Members:        members,
-		Observer:       s.Observer,
-		Feeder:         s.Feeder,
-		Observers:      observers,
-		Applied:        s.Applied,
-		Committed:      s.Committed,
-		Revision:       s.Revision,
-		Keys:           s.Keys,
-		StateBytes:     s.StateBytes,
-		LogBytes:       s.LogBytes,
-		SnapshotBytes:  s.SnapshotBytes,
-		SnapshotIndex:  s.SnapshotIndex,
-		SyncP50:        s.SyncP50,
-		SyncP99:        s.SyncP99,
-		Syncs:          s.Syncs,
-		SyncTime:       s.SyncTime,
-		StateQuota:     s.StateQuota,
-		Counts:         Counts(s.Counts),
-		Ticked:         s.Ticked,
-		Stalled:        s.Stalled,
-		Behind:         s.Behind,
-		WriteWait:      s.WriteWait,
-		Overloaded:     s.Overloaded,
-		Queue:          s.Queue,
-		Stranded:       slices.Clone(s.Stranded),
-		DiskFull:       s.DiskFull,
-		AgreedTime:     s.AgreedTime,
-		Pending:        slices.Clone(s.Pending),
-		RefusalsForged: s.RefusalsForged,
-		FeatureLevel:   s.FeatureLevel,
-		Problem:        s.Problem,
+		ClusterID:       s.ClusterID,
+		State:           s.State,
+		Waiting:         slices.Clone(s.Waiting),
+		Term:            s.Term,
+		Leader:          s.Leader,
+		RaftID:          s.RaftID,
+		Members:         members,
+		Observer:        s.Observer,
+		Feeder:          s.Feeder,
+		Observers:       observers,
+		Applied:         s.Applied,
+		Committed:       s.Committed,
+		Revision:        s.Revision,
+		Keys:            s.Keys,
+		StateBytes:      s.StateBytes,
+		LogBytes:        s.LogBytes,
+		SnapshotBytes:   s.SnapshotBytes,
+		SnapshotIndex:   s.SnapshotIndex,
+		SyncP50:         s.SyncP50,
+		SyncP99:         s.SyncP99,
+		Syncs:           s.Syncs,
+		SyncTime:        s.SyncTime,
+		StateQuota:      s.StateQuota,
+		Counts:          Counts(s.Counts),
+		Ticked:          s.Ticked,
+		Stalled:         s.Stalled,
+		Behind:          s.Behind,
+		WriteWait:       s.WriteWait,
+		Overloaded:      s.Overloaded,
+		SchedulingDelay: s.SchedulingDelay,
+		StretchedTTL:    s.StretchedTTL,
+		Queue:           s.Queue,
+		Stranded:        slices.Clone(s.Stranded),
+		DiskFull:        s.DiskFull,
+		AgreedTime:      s.AgreedTime,
+		Pending:         slices.Clone(s.Pending),
+		RefusalsForged:  s.RefusalsForged,
+		FeatureLevel:    s.FeatureLevel,
+		Problem:         s.Problem,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/autobackup"
@@ -41,6 +42,7 @@ type Node struct {
 	host host.Host
 	log  *slog.Logger // Config.Logger behind logs
 	logs *logqueue.Queue
+	late *late.Meter
 
 	// Set by Start, in this order, and not changed afterwards.
 	gossip     *membership.Gossip

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/detach"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
@@ -77,6 +78,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.stragglers = straggler.New(n.log, max(straggler.MinPatience, cfg.DrainTimeout))
 	n.ctx, n.cancel = context.WithCancelCause(context.Background())
 	n.running, n.stop = context.WithCancel(n.ctx)
+	n.late = late.NewMeter(n.host.AwaitProcessor)
+	n.wg.Go(func() { n.late.Run(n.running) })
 
 	if err := n.start(ctx); err != nil {
 		n.end(err)
@@ -236,10 +239,12 @@ func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
 		Dir:              n.dir,
 		Clock:            n.host.Clock,
 		Now:              n.host.Now,
+		Late:             n.late,
 		Log:              n.log,
 		Timeline:         n.timeline,
 		ElectionTimeout:  n.cfg.ElectionTimeout,
 		SessionTTL:       n.cfg.SessionTTL,
+		LongestTTL:       n.cfg.LongestSessionTTL,
 		SessionGrace:     n.sessionGrace(),
 		NoCrashDetection: n.cfg.NoCrashDetection,
 		ReplaceAfter:     n.cfg.ReplaceAfter,

@@ -74,6 +74,12 @@ type ConsensusStatus struct {
 	// Overloaded reports whether writes wait for seconds at the leader, because they arrive faster
 	// than a majority stores them. That is no fault of this node, and WriteWait is 0 meanwhile.
 	Overloaded bool `json:"overloaded,omitempty"`
+	// SchedulingDelay is how long this node waits for a processor each time that a message arrives,
+	// usually because the program keeps all processors busy. It is 0 below 15 ms.
+	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
+	// StretchedTTL is how long the takeover of this node's locks can take after a silent failure,
+	// while that is more than its SessionTTL. Otherwise it is 0.
+	StretchedTTL time.Duration `json:"stretched_ttl_ns,omitzero"`
 	// Queue describes the writes that wait on this node.
 	Queue WriteQueue `json:"-"`
 	// Stranded names the learners and observers that reach this voter and not the leader, sorted.
@@ -157,6 +163,8 @@ type ConsensusMember struct {
 	Cause string `json:"cause,omitempty"`
 	// Failing is how long the member has been stuck or silent under this leader.
 	Failing time.Duration `json:"failing_ns,omitzero"`
+	// SchedulingDelay is that of the member, as far as it has reported one to the answering node.
+	SchedulingDelay time.Duration `json:"scheduling_delay_ns,omitzero"`
 	// SnapshotSent is how many bytes of a snapshot the member has received so far.
 	SnapshotSent int64 `json:"snapshot_sent,omitzero"`
 	// SnapshotTotal is the size of that snapshot, 0 if the member is not receiving one.

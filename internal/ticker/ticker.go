@@ -49,6 +49,10 @@ func (t Timer) SleepUntil(at time.Time) bool {
 	return t.ctx.Err() == nil
 }
 
+// UsesPoller reports whether a sleep ends as the wait for a packet does: in a busy process, behind
+// all runnable goroutines.
+func (t Timer) UsesPoller() bool { return t.kernel != nil }
+
 // Close releases the timer.
 func (t Timer) Close() {
 	if t.kernel != nil {

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/netip"
@@ -34,6 +35,9 @@ type Host struct {
 	SyncClient *http.Client
 	// Simulated means that FS is a small disk in memory.
 	Simulated bool
+	// AwaitProcessor blocks for as long as a goroutine of a simulated machine waits for a processor,
+	// or until its context ends. It is nil on a real machine.
+	AwaitProcessor func(context.Context)
 	// Pristine means that no cluster has ever existed on the network, so that a node need not
 	// listen for one.
 	Pristine bool

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
@@ -72,12 +73,14 @@ type Config struct {
 	Dir   string
 	Clock func() time.Duration
 	Now   func() time.Time
+	Late  *late.Meter
 	Log   *slog.Logger
 	// Timeline: see consensus.Config.
 	Timeline *timeline.Log
 
 	ElectionTimeout          time.Duration // see consensus.Config
 	SessionTTL, SessionGrace time.Duration
+	LongestTTL               time.Duration // see consensus.Config
 	NoCrashDetection         bool
 	ReplaceAfter             time.Duration // see consensus.Config; negative: never
 	// Zone: see consensus.Config.
@@ -411,6 +414,7 @@ func (n *Node) replicaConfig(cluster *statepb.Cluster, self uint64) consensus.Co
 		FS: cfg.FS, Dir: cfg.Dir, Dial: n.dial, Notifier: &n.notifier, Clock: cfg.Clock, Log: cfg.Log, Timeline: cfg.Timeline,
 		SessionTTL: cfg.SessionTTL, SessionGrace: cfg.SessionGrace, NoCrashDetection: cfg.NoCrashDetection,
 		ElectionTimeout: cfg.ElectionTimeout, ReplaceAfter: cfg.ReplaceAfter, Zone: cfg.Zone,
+		LongestTTL: cfg.LongestTTL, Late: cfg.Late,
 		SegmentBytes: cfg.SegmentBytes, SnapshotBytes: cfg.SnapshotBytes, TrailBytes: cfg.SnapshotBytes / 4,
 	}
 }

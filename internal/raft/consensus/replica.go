@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -38,7 +39,9 @@ type Config struct {
 	Notifier *Notifier
 	// Clock returns the time since any moment, including suspend (S11); required.
 	Clock func() time.Duration
-	Log   *slog.Logger
+	// Late has the scheduling delay of this node, and gets those that others report. It may be nil.
+	Late *late.Meter
+	Log  *slog.Logger
 	// Timeline records what people may want to know later; nil discards it.
 	Timeline *timeline.Log
 
@@ -48,6 +51,8 @@ type Config struct {
 	// SessionTTL is how long the cluster keeps the session of a silent node. The node gives it up
 	// SessionGrace earlier.
 	SessionTTL, SessionGrace time.Duration
+	// LongestTTL is how far the session stretches while the cluster is slow; 0: not at all.
+	LongestTTL time.Duration
 	// NoCrashDetection keeps the sessions of crashed nodes until they time out (S12).
 	NoCrashDetection bool
 	// ReplaceAfter is how long a voter may be stuck or silent before a learner replaces it; 0 or

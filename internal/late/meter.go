@@ -1,0 +1,126 @@
+// Package late measures how late the nodes of a cluster run.
+//
+// kith shares Go's scheduler with its program, and that scheduler has no priorities. A goroutine
+// that the network wakes, or that returns from a long system call, queues behind all runnable ones:
+// up to 20 ms for each that computes. That wait is the scheduling delay. A goroutine that a timer
+// wakes often skips the queue, so a time-out can fire while its answer waits to be read. Time-outs
+// therefore allow one delay for each hop: each time that the answer needs a goroutine to wake (S22).
+package late
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kith-go/kith/internal/ticker"
+)
+
+const (
+	// Noise is the delay below which a node counts as punctual.
+	Noise = 15 * time.Millisecond
+	// Max limits all delays, so that every time-out ends.
+	Max = 30 * time.Second
+
+	// The pauses between two probes, while all recent ones were punctual and otherwise.
+	calmPause = 500 * time.Millisecond
+	latePause = 50 * time.Millisecond
+	// window is the number of probes that count.
+	window = 8
+)
+
+// Meter has the scheduling delay of one node, and what other nodes have reported. It is safe for
+// concurrent use, and only Run, Queue and Yield block. A nil Meter knows of no delay.
+type Meter struct {
+	simulated func(context.Context)
+	created   time.Time
+
+	due             atomic.Int64 // of the next probe, since created; 0 unless Run is running
+	highest, second atomic.Int64 // of the probes in the window
+
+	mu    sync.Mutex // guards peers
+	peers map[string]report
+}
+
+// NewMeter returns a meter. On a real machine simulated is nil. Otherwise it blocks for as long as a
+// goroutine would wait for a processor, or until its context ends.
+func NewMeter(simulated func(context.Context)) *Meter {
+	return &Meter{simulated: simulated, created: time.Now(), peers: make(map[string]report)}
+}
+
+// Run measures the delay until ctx ends. Call it once.
+func (m *Meter) Run(ctx context.Context) {
+	timer := ticker.NewTimer(ctx)
+	defer timer.Close()
+	defer m.due.Store(0)
+
+	var probes [window]time.Duration
+	for i, pause := 0, latePause; ; i = (i + 1) % window {
+		due := time.Now().Add(pause)
+		m.due.Store(int64(due.Sub(m.created)))
+		if !timer.SleepUntil(due) {
+			return
+		}
+		if m.Queue(ctx); !timer.UsesPoller() {
+			runtime.Gosched()
+		}
+
+		probes[i] = m.overdue()
+		m.due.Store(0) // or the probe would count twice
+		sorted := probes
+		slices.Sort(sorted[:])
+		m.highest.Store(int64(sorted[window-1]))
+		m.second.Store(int64(sorted[window-2]))
+
+		if pause = calmPause; sorted[window-1] > 0 {
+			pause = latePause
+		}
+	}
+}
+
+// overdue returns how late the probe in progress is.
+func (m *Meter) overdue() time.Duration {
+	now := time.Since(m.created)
+	due := time.Duration(m.due.Load())
+	if due == 0 || now-due < Noise {
+		return 0
+	}
+	return min(now-due, Max)
+}
+
+// Peak returns this node's highest recent delay: the time for which it may not have listened. It
+// rises within half a second of a sudden load. It includes a pause of the process, and is 0 again
+// half a second after a pause or a load.
+func (m *Meter) Peak() time.Duration {
+	if m == nil {
+		return 0
+	}
+	return max(m.overdue(), time.Duration(m.highest.Load()))
+}
+
+// Delay returns this node's scheduling delay: the highest that two recent probes have shown. So one
+// pause of the process does not count.
+func (m *Meter) Delay() time.Duration {
+	if m == nil {
+		return 0
+	}
+	highest := time.Duration(m.highest.Load())
+	return max(time.Duration(m.second.Load()), min(highest, m.overdue()))
+}
+
+// Queue makes a goroutine that a timer has woken late, on a simulated machine. On a real one it does
+// nothing.
+func (m *Meter) Queue(ctx context.Context) {
+	if m != nil && m.simulated != nil {
+		m.simulated(ctx)
+	}
+}
+
+// Yield lets other goroutines run first, unless that would cost a scheduling delay.
+func (m *Meter) Yield() {
+	if m == nil || m.highest.Load() == 0 {
+		runtime.Gosched()
+	}
+}
