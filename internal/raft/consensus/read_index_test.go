@@ -75,55 +75,52 @@ func TestLateReadIndexAnswer(t *testing.T) { bubble.Test(t, lateAnswer) }
 func lateAnswer(t *testing.T) {
 	r := startMember(t, memdisk.New())
 	inLoop(t, r, func() { r.step(message(pb.MsgHeartbeat, 2, 1)) })
-	begun := func(not string) (key string) {
-		for key == "" || key == not {
-			time.Sleep(timeouts.Tick)
-			inLoop(t, r, func() {
-				if n := len(r.reads.rounds); n > 0 && r.reads.rounds[n-1].callers.Load() > 0 {
-					key = lastRound(r)
-				} else {
-					r.step(message(pb.MsgHeartbeat, 2, 1)) // it still leads
-				}
-			})
-			if t.Context().Err() != nil {
-				t.Fatal("no round")
-			}
-		}
-		return key
-	}
 	answer := func(key string) {
 		m := message(pb.MsgReadIndexResp, 2, 1)
 		m.Index = new(uint64(1))
 		m.Entries = []*pb.Entry{{Data: []byte(key)}}
 		inLoop(t, r, func() { r.step(m) })
 	}
-	read := func() chan error {
-		done := make(chan error, 1)
+	// No time passes in this test, so no tick repeats a round.
+	read := func() (done chan error, key string) {
+		done = make(chan error, 1)
 		go func() { done <- r.Barrier(t.Context()) }()
-		return done
+		synctest.Wait()
+		inLoop(t, r, func() { key = lastRound(r) })
+		return done, key
 	}
-	one := read()
-	lost := begun("")
+	hasEnded := func(done chan error) bool {
+		synctest.Wait()
+		select {
+		case err := <-done:
+			if err != nil {
+				t.Fatal(err)
+			}
+			return true
+		default:
+			return false
+		}
+	}
+
+	one, lost := read()
 	inLoop(t, r, func() { r.reads.retryNow(); r.startReads() }) // as if it was lost
 	var repeated string
 	inLoop(t, r, func() { repeated = lastRound(r) })
 	answer(repeated)
-	if err := <-one; err != nil {
-		t.Fatal(err)
+	if !hasEnded(one) {
+		t.Fatal("the answer to the repeated round has not ended the first read")
 	}
-	two := read()
-	begun("")
+
+	two, key := read()
 	answer(lost)
 	answer(lost) // each attempt may be answered
-	select {
-	case err := <-two:
-		t.Errorf("the late answer to the first read has ended the second one (%v)", err)
-	default:
+	if hasEnded(two) {
+		t.Fatal("the late answer to the first read has ended the second one")
 	}
-	inLoop(t, r, func() { repeated = lastRound(r) })
-	answer(repeated)
-	if err := <-two; err != nil {
-		t.Fatal(err)
+
+	answer(key)
+	if !hasEnded(two) {
+		t.Error("its own answer has not ended the second read")
 	}
 }
 
