@@ -17,6 +17,7 @@ import (
 type fleet struct {
 	t                     *testing.T
 	key                   []byte
+	timing                Timing
 	packets, bytes, dials atomic.Int64
 
 	mu    sync.Mutex // guards the fields below
@@ -30,6 +31,7 @@ type fleetNode struct {
 	fleet *fleet
 	id    Greeting
 	cut   atomic.Bool
+	deaf  atomic.Bool // it receives no packets, but streams work
 	// lacks is the error with which its system refuses new sockets, 0 for none.
 	lacks atomic.Uintptr
 }
@@ -59,7 +61,7 @@ func listOf(n int) (list []SeedPeer) {
 
 // add returns a node at the next address. It is not started.
 func (f *fleet) add(name string) *fleetNode {
-	g, err := New(Config{})
+	g, err := New(Config{Timing: f.timing})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -135,12 +137,24 @@ func (f *fleet) disagreement() string {
 }
 
 // awaitAgreement waits until each node lists the running nodes as alive, and no others.
-func (f *fleet) awaitAgreement(limit time.Duration) {
+//
+// Gossip usually takes seconds, but it picks its receivers at random. A node that it misses needs a
+// regular exchange with a node that it has not missed, so the limit allows for several of them.
+func (f *fleet) awaitAgreement() {
 	f.t.Helper()
+	limit := 10 * syncInterval(len(f.running()))
 	for start := time.Now(); f.disagreement() != ""; time.Sleep(250 * time.Millisecond) {
 		if time.Since(start) > limit {
 			f.t.Fatalf("after %v: %s", limit, f.disagreement())
 		}
+	}
+}
+
+// checkAgreement is awaitAgreement without the wait.
+func (f *fleet) checkAgreement() {
+	f.t.Helper()
+	if text := f.disagreement(); text != "" {
+		f.t.Fatal(text)
 	}
 }
 
@@ -170,7 +184,7 @@ func (n *fleetNode) Addr() netip.AddrPort { return n.id.Addr }
 func (n *fleetNode) WritePacket(b []byte, to netip.AddrPort) error {
 	n.fleet.packets.Add(1)
 	n.fleet.bytes.Add(int64(len(b)))
-	if other := n.fleet.at(to); other != nil && !n.cut.Load() && !other.cut.Load() {
+	if other := n.fleet.at(to); other != nil && !n.cut.Load() && !other.cut.Load() && !other.deaf.Load() {
 		other.HandlePacket(slices.Clone(b), n.id.Addr, time.Now().Add(time.Millisecond))
 	}
 	return nil

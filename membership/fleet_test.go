@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/bubble"
@@ -19,7 +20,7 @@ func startFleet(t *testing.T, n int) (f *fleet, listed, observers []*fleetNode) 
 	f = newFleet(t)
 	listed = f.start(listOf(3), numbered("peer", 3)...)
 	observers = f.start(listOf(3), numbered("observer", n)...)
-	f.awaitAgreement(30 * time.Second)
+	f.awaitAgreement()
 	return f, listed, observers
 }
 
@@ -70,7 +71,7 @@ func TestLongListIsSearchedTogether(t *testing.T) {
 		const listed, up = 300, 20
 		f := newFleet(t)
 		f.start(listOf(listed), numbered("peer", up)...)
-		f.awaitAgreement(10 * time.Second)
+		f.awaitAgreement()
 		if cost := f.idleCost(10 * time.Second); cost.dials > 1.2 {
 			t.Errorf("each node dials %.1f times per second", cost.dials)
 		}
@@ -80,7 +81,7 @@ func TestLongListIsSearchedTogether(t *testing.T) {
 		const n = 40
 		f := newFleet(t)
 		f.start(listOf(n), numbered("peer", n)...)
-		f.awaitAgreement(10 * time.Second)
+		f.awaitAgreement()
 		if dials := f.dials.Load(); dials > n*n {
 			t.Errorf("%d nodes have opened %d connections to meet", n, dials)
 		}
@@ -120,30 +121,44 @@ func TestObserversDisappear(t *testing.T) {
 			t.Errorf("not an observer: %+v", m)
 		}
 
-		r := &reader{wake: make(chan struct{}, 1)}
-		listed[0].members.addReader(r)
-
 		f.leaveAll(observers[:8])
-		f.awaitAgreement(time.Second)
 		observers[8].kill()
-		f.awaitAgreement(20 * time.Second)
+		f.awaitAgreement()
+	})
+}
 
-		view, _ := listed[0].members.next(canceled(), r)
-		for name, want := range map[string][]ChangeKind{
-			"observer-0": {Leaving, Left, Forgotten},
-			"observer-8": {Failed, Forgotten},
-		} {
-			var got []ChangeKind
-			for _, c := range view.Changes {
-				if c.Member.Name == name {
+// TestChangesOfDepartingObserver has only two nodes, so that gossip cannot miss the one that watches.
+func TestChangesOfDepartingObserver(t *testing.T) {
+	for name, tt := range map[string]struct {
+		depart func(*fleetNode)
+		want   []ChangeKind
+	}{
+		"leaves":  {func(n *fleetNode) { n.fleet.leaveAll([]*fleetNode{n}) }, []ChangeKind{Leaving, Left, Forgotten}},
+		"crashes": {func(n *fleetNode) { n.kill(); time.Sleep(10 * time.Second) }, []ChangeKind{Failed, Forgotten}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				f := newFleet(t)
+				nodes := f.start(listOf(1), "peer-0", "observer")
+				f.awaitAgreement()
+
+				r := &reader{wake: make(chan struct{}, 1)}
+				nodes[0].members.addReader(r)
+				tt.depart(nodes[1])
+				synctest.Wait()
+				f.checkAgreement()
+
+				var got []ChangeKind
+				view, _ := nodes[0].members.next(canceled(), r)
+				for _, c := range view.Changes {
 					got = append(got, c.Kind)
 				}
-			}
-			if !slices.Equal(got, want) {
-				t.Errorf("changes of %s: %v, want %v", name, got, want)
-			}
-		}
-	})
+				if !slices.Equal(got, tt.want) {
+					t.Errorf("changes: %v, want %v", got, tt.want)
+				}
+			})
+		})
+	}
 }
 
 func TestObserverNameMoves(t *testing.T) {
@@ -152,12 +167,12 @@ func TestObserverNameMoves(t *testing.T) {
 
 		f.leaveAll(observers[:1])
 		again := f.start(listOf(3), "observer-0")
-		f.awaitAgreement(30 * time.Second) // a node that gossip has missed needs the regular exchange
+		f.awaitAgreement()
 
-		// After a crash, the name is free as soon as the failure is detected.
+		// After a crash, the name is free once the failure is detected.
 		again[0].kill()
 		f.start(listOf(3), "observer-0")
-		f.awaitAgreement(30 * time.Second)
+		f.awaitAgreement()
 	})
 }
 
@@ -176,15 +191,40 @@ func TestObserverReturns(t *testing.T) {
 				time.Sleep(away)
 
 				observers[0].cut.Store(false)
-				f.awaitAgreement(40 * time.Second)
+				f.awaitAgreement()
 			})
 		})
 	}
 }
 
-// TestUnprobedNodeIntroducesItself: an observer that was declared failed returns long before the
-// regular exchange of a large cluster, although it believes that all is well.
+// TestUnprobedNodeIntroducesItself: an observer that was declared failed returns before the first
+// regular exchange, although it believes that all is well.
 func TestUnprobedNodeIntroducesItself(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.timing.ProbeInterval = 200 * time.Millisecond // it notices the silence after 4 to 8 s
+		beforeExchange := time.After(minSyncInterval - time.Millisecond)
+		nodes := f.start(listOf(1), "peer-0", "observer")
+		f.awaitAgreement()
+
+		peer, observer := nodes[0], nodes[1]
+		observer.deaf.Store(true)
+		if err := peer.declareDead("observer"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second) // until the peer no longer repeats that
+		observer.deaf.Store(false)
+		if _, known := peer.Member("observer"); known {
+			t.Fatal("the observer was not declared failed")
+		}
+
+		<-beforeExchange
+		f.checkAgreement()
+	})
+}
+
+// TestObserversReturnTogether: they still probe each other, so they may notice no silence.
+func TestObserversReturnTogether(t *testing.T) {
 	long.Test(t)
 	bubble.Test(t, func(t *testing.T) {
 		f, listed, observers := startFleet(t, 47)
@@ -201,7 +241,7 @@ func TestUnprobedNodeIntroducesItself(t *testing.T) {
 		for _, n := range observers[:5] {
 			n.cut.Store(false)
 		}
-		f.awaitAgreement(20 * time.Second)
+		f.awaitAgreement()
 	})
 }
 
@@ -221,7 +261,7 @@ func TestMemoryIsFlatUnderChurn(t *testing.T) {
 				f.leaveAll(nodes[1:])
 			}
 			time.Sleep(2 * time.Minute)
-			f.awaitAgreement(0)
+			f.checkAgreement()
 
 			var stats runtime.MemStats
 			runtime.GC()

@@ -43,7 +43,7 @@ func TestMalformedStreams(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		peer := f.start(listOf(1), "peer-0", "a")[0]
-		f.awaitAgreement(5 * time.Second)
+		f.awaitAgreement()
 
 		for _, tt := range []struct {
 			message []byte
@@ -72,7 +72,7 @@ func TestMalformedStreams(t *testing.T) {
 			}
 			near.Close()
 		}
-		f.awaitAgreement(0)
+		f.checkAgreement()
 	})
 }
 

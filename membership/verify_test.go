@@ -15,7 +15,7 @@ func TestVerifyWithoutSockets(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		peer := f.start(listOf(1), "peer-0", "a")[0]
-		f.awaitAgreement(5 * time.Second)
+		f.awaitAgreement()
 		m, _ := peer.Member("a")
 
 		for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL} {
@@ -41,7 +41,7 @@ func TestVerify(t *testing.T) {
 				f := newFleet(t)
 				f.key = key
 				nodes := f.start(listOf(1), "peer-0", "a", "b", "c")
-				f.awaitAgreement(5 * time.Second)
+				f.awaitAgreement()
 
 				peer, suspect := nodes[0], nodes[1]
 				m, _ := peer.Member("a")
@@ -68,7 +68,7 @@ func TestVerify(t *testing.T) {
 						t.Error("a member that is cut off is still alive")
 					}
 					suspect.cut.Store(false)
-					f.awaitAgreement(time.Minute)
+					f.awaitAgreement()
 				}
 
 				suspect.kill()
@@ -78,12 +78,12 @@ func TestVerify(t *testing.T) {
 				if survives(m) {
 					t.Error("a dead member is still alive")
 				}
-				f.awaitAgreement(time.Second)
+				f.awaitAgreement()
 
 				// The name is free, and the report does not outlast its next holder's refutation.
 				f.start(listOf(1), "a")
 				time.Sleep(30 * time.Second)
-				f.awaitAgreement(0)
+				f.checkAgreement()
 
 				peer.kill()
 				if err := peer.Verify(t.Context(), m); !errors.Is(err, ErrClosed) {
