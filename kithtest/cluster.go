@@ -63,6 +63,7 @@ type Cluster struct {
 	poll     time.Duration
 	started  atomic.Bool // the first nodes have started
 	logs     logGates
+	delays   *schedulingDelays
 
 	mu      sync.Mutex // guards the fields below
 	list    *peers.Peers
@@ -168,6 +169,7 @@ func newCluster(t testing.TB, opts Options) *Cluster {
 		nodes:     make(map[string]*kith.Node),
 		observers: make(map[string]netip.Addr),
 		machines:  make(map[string]netip.Addr),
+		delays:    newSchedulingDelays(),
 		dns:       newDNSFaults(),
 		lastAddr:  netip.AddrFrom4([4]byte{10, 0, 0, 0}),
 	}
@@ -184,6 +186,7 @@ const closePatience = 30 * time.Second
 
 func (c *Cluster) close() {
 	c.healDisks() // nodes wait for them
+	c.delays.heal()
 
 	c.logs.openAll()
 	defer c.logs.held.Wait() // the test's output ends with the test

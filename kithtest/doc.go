@@ -35,6 +35,7 @@
 //   - network: [Cluster.DropLargePackets], [Cluster.SlowLink], [Cluster.CutBoth],
 //     [Cluster.BlockControlPort] and [Cluster.BlockMessagePort]
 //   - disk: [Cluster.HangDisk] and [Cluster.FillDisk]
+//   - processors: [Cluster.SetSchedulingDelay]
 //   - log: [Cluster.BlockLog], which also works on loopback
 //   - DNS, with [Options.HostNames]: [Cluster.SilenceDNS], [Cluster.FailDNS] and [Cluster.FreezeDNS]
 //

@@ -119,6 +119,7 @@ func (c *Cluster) Heal() {
 	c.messages.Heal()
 	c.setDNS(memnet.DNS{}, nil)
 	c.healDisks()
+	c.delays.heal()
 }
 
 // SetWallClock sets the wall clock of the node called name ahead of the others, or behind if ahead is

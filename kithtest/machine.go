@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
@@ -29,7 +30,11 @@ func newMessageNetwork(o Options) *inproc.Network {
 func (c *Cluster) simulate(name string) *kith.Simulation {
 	addr, origin, drift := c.Addr(name), time.Now(), c.opts.Drift[name]
 
-	h := host.Simulate(c.Disk(name).Mount(), addr)
+	disk, runQueue := c.Disk(name), new(late.RunQueue)
+	c.delays.attach(name, runQueue.SetDelay, disk.SetSchedulingDelay, c.network.Host(addr).SetSchedulingDelay)
+
+	h := host.Simulate(disk.Mount(), addr)
+	h.AwaitProcessor = runQueue.Wait
 	h.SnapshotBytes = c.opts.SnapshotBytes
 	h.Pristine = !c.started.Load()
 	h.Now = func() time.Time { return c.wall(name) }
@@ -40,6 +45,7 @@ func (c *Cluster) simulate(name string) *kith.Simulation {
 	h.Engine = func(cfg zmtp.Config) transport.Engine {
 		engine := c.messages.Engine(publicEndpoint(addr, cfg.Endpoint))
 		engine.SetResolver(cfg.Resolve)
+		engine.SetScheduler(runQueue.Wait)
 		return engine
 	}
 	return kith.NewSimulation(h)

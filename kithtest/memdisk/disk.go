@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/storage/disk"
 )
 
@@ -51,6 +52,8 @@ type Op struct {
 
 // Disk is a device. It is safe for concurrent use.
 type Disk struct {
+	runQueue late.RunQueue
+
 	mu     sync.Mutex // guards the fields below; not held while the hook runs
 	life   int        // number of kills and crashes; older mounts are dead
 	ops    int
@@ -91,6 +94,7 @@ func (d *Disk) killLocked() {
 	d.life++
 	clear(d.locks)
 	d.releaseHungLocked()
+	d.runQueue.Release()
 }
 
 // Crash is a loss of power; see the package's documentation. rng decides what of the unsynced changes survives.
@@ -156,6 +160,10 @@ func (d *Disk) do(life int, kind Kind, path string, effect func(fault error) err
 	if err := d.admit(life, kind); err != nil {
 		return err
 	}
+	if kind == Sync || kind == SyncDir {
+		defer d.awaitProcessor(life) // after the effect, and without the mutex
+	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.life != life {

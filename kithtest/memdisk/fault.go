@@ -1,6 +1,10 @@
 package memdisk
 
-import "syscall"
+import (
+	"context"
+	"syscall"
+	"time"
+)
 
 // Hang makes all writes and syncs block, as a device does that has stopped answering. They continue
 // after Heal. After Kill or Crash they fail with ErrGone, and those of the next mount block again.
@@ -17,6 +21,22 @@ func (d *Disk) Fill() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = true
+}
+
+// SetSchedulingDelay makes each sync return one delay after its data is durable, as in a program that
+// keeps all processors busy. A delay of 0 ends that. It also ends the waits in progress, and so do
+// Kill and Crash.
+func (d *Disk) SetSchedulingDelay(delay time.Duration) { d.runQueue.SetDelay(delay) }
+
+// awaitProcessor blocks for one scheduling delay, unless the mount is dead.
+func (d *Disk) awaitProcessor(life int) {
+	d.mu.Lock()
+	gone := d.life != life
+	d.mu.Unlock()
+
+	if !gone {
+		d.runQueue.Wait(context.Background())
+	}
 }
 
 // Heal ends Hang and Fill.

@@ -46,11 +46,11 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) read(b []byte) (int, error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	for {
+	for woken := false; ; {
 		switch in := &c.peer.out; {
 		case c.closed:
 			return 0, net.ErrClosed
-		case c.reads.expired():
+		case c.reads.expired() && !woken:
 			return 0, os.ErrDeadlineExceeded
 		case len(b) == 0:
 			return 0, nil
@@ -63,6 +63,7 @@ func (c *conn) read(b []byte) (int, error) {
 			return 0, os.NewSyscallError("read", syscall.ECONNRESET)
 		}
 		c.reads.wait()
+		woken = c.host.resumeLateLocked(&c.reads, !c.closed && (c.peer.out.ready > 0 || c.eof || c.reset))
 	}
 }
 
@@ -78,7 +79,7 @@ func (c *conn) write(b []byte) (written int, err error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	for c.writing {
-		if err := c.writeError(); err != nil {
+		if err := c.writeError(false); err != nil {
 			return 0, err
 		}
 		c.writes.wait()
@@ -88,22 +89,24 @@ func (c *conn) write(b []byte) (written int, err error) {
 		c.writing = false
 		c.writes.cond.Broadcast()
 	}()
-	for {
-		if err := c.writeError(); err != nil {
+	for woken := false; ; {
+		if err := c.writeError(woken); err != nil {
 			return written, err
 		}
 		if written += c.out.write(b[written:]); written == len(b) {
 			return written, nil
 		}
 		c.writes.wait()
+		woken = c.host.resumeLateLocked(&c.writes, !c.closed && (c.out.room() > 0 || c.reset))
 	}
 }
 
-func (c *conn) writeError() error {
+// writeError returns why a write fails. One that the network has woken has met its deadline.
+func (c *conn) writeError(woken bool) error {
 	switch {
 	case c.closed:
 		return net.ErrClosed
-	case c.writes.expired():
+	case c.writes.expired() && !woken:
 		return os.ErrDeadlineExceeded
 	case c.shutDown, c.reset && c.eof:
 		return os.NewSyscallError("write", syscall.EPIPE)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"syscall"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // Host is a machine on a network, with one address besides its loopback addresses, and one program.
@@ -14,8 +16,9 @@ import (
 //
 // Errors are like those of package net: *net.OpError around net.ErrClosed, os.ErrDeadlineExceeded or a syscall.Errno.
 type Host struct {
-	net  *Network
-	addr netip.Addr
+	net      *Network
+	addr     netip.Addr
+	runQueue late.RunQueue
 
 	// The network's mutex guards the fields below.
 	tcp     ports[*listener]

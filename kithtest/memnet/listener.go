@@ -30,8 +30,8 @@ func (l *listener) opError(op string, err error) error {
 func (l *listener) Accept() (net.Conn, error) {
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
-	for !l.closed {
-		if l.accepts.expired() {
+	for woken := false; !l.closed; {
+		if l.accepts.expired() && !woken {
 			return nil, l.opError("accept", os.ErrDeadlineExceeded)
 		}
 		if !l.host.paused && len(l.queue) > 0 {
@@ -40,6 +40,7 @@ func (l *listener) Accept() (net.Conn, error) {
 			return c, nil
 		}
 		l.accepts.wait()
+		woken = l.host.resumeLateLocked(&l.accepts, len(l.queue) > 0)
 	}
 	return nil, l.opError("accept", net.ErrClosed)
 }
@@ -143,6 +144,9 @@ func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
 			return nil, os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		}
 		c.reads.wait()
+		if !h.paused && (c.established || c.reset) {
+			h.awaitProcessorLocked(ctx)
+		}
 	}
 }
 

@@ -51,11 +51,11 @@ func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 func (c *packetConn) read() (*packet, error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	for {
+	for woken := false; ; {
 		switch {
 		case c.closed:
 			return nil, net.ErrClosed
-		case c.reads.expired():
+		case c.reads.expired() && !woken:
 			return nil, os.ErrDeadlineExceeded
 		case !c.host.paused && len(c.queue) > 0:
 			p := c.queue[0]
@@ -63,6 +63,7 @@ func (c *packetConn) read() (*packet, error) {
 			return p, nil
 		}
 		c.reads.wait()
+		woken = c.host.resumeLateLocked(&c.reads, len(c.queue) > 0)
 	}
 }
 

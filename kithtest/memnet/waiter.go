@@ -1,6 +1,7 @@
 package memnet
 
 import (
+	"context"
 	"sync"
 	"time"
 )
@@ -11,6 +12,9 @@ type waiter struct {
 	cond     sync.Cond // L is the network's mutex
 	deadline time.Time
 	timer    *time.Timer // set to the deadline while a call waits
+
+	open   context.Context // see untilClosed; nil until it is needed
+	cancel context.CancelFunc
 }
 
 func (w *waiter) init(mu *sync.Mutex) { w.cond.L = mu }
@@ -44,10 +48,21 @@ func (w *waiter) setDeadline(t time.Time) {
 	w.cond.Broadcast()
 }
 
+// untilClosed returns a context that ends at the next call of close.
+func (w *waiter) untilClosed() context.Context {
+	if w.open == nil {
+		w.open, w.cancel = context.WithCancel(context.Background())
+	}
+	return w.open
+}
+
 // close wakes all waiting calls and stops the timer.
 func (w *waiter) close() {
 	if w.timer != nil {
 		w.timer.Stop()
+	}
+	if w.open != nil {
+		w.cancel()
 	}
 	w.cond.Broadcast()
 }

@@ -117,6 +117,13 @@ func (c *conn) take() (p parcel, wait time.Duration, ok bool) {
 	return p, 0, true
 }
 
+// hasDue reports whether take would return a packet.
+func (c *conn) hasDue() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.queue) > 0 && time.Until(c.queue[0].due) <= 0
+}
+
 // deliver passes on the packets that are due, and returns how long the next one will take.
 func (c *conn) deliver(to transport.Receiver) time.Duration {
 	for {
@@ -134,6 +141,7 @@ func (c *conn) deliver(to transport.Receiver) time.Duration {
 
 // run receives until this end notices that the connection has ended.
 func (c *conn) run() {
+	c.engine.awaitProcessor(c.engine.ctx)
 	receiver := c.engine.setup.OnOpen(c, c.remote)
 	var silence <-chan time.Time
 	for {
@@ -166,6 +174,7 @@ func (c *conn) run() {
 			receiver.Closed(context.Cause(c.ctx))
 			return
 		case <-ended:
+			c.engine.awaitProcessor(c.engine.ctx)
 			if context.Cause(c.ctx) == errHungUp && path == working { // after what was sent before
 				for wait := c.deliver(receiver); wait > 0; wait = c.deliver(receiver) {
 					time.Sleep(wait)
@@ -173,6 +182,9 @@ func (c *conn) run() {
 			}
 			receiver.Closed(context.Cause(c.ctx))
 			return
+		}
+		if path == working && c.other.hasDue() {
+			c.engine.awaitProcessor(c.engine.ctx)
 		}
 	}
 }

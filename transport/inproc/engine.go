@@ -16,13 +16,14 @@ import (
 
 // Engine is the engine of one node in a Network.
 type Engine struct {
-	net      *Network
-	endpoint string
-	setup    transport.Setup
-	resolve  func(ctx context.Context, host string) ([]netip.Addr, error) // may be nil
-	ctx      context.Context                                              // ends with Close
-	cancel   context.CancelFunc
-	work     sync.WaitGroup
+	net            *Network
+	endpoint       string
+	setup          transport.Setup
+	resolve        func(ctx context.Context, host string) ([]netip.Addr, error) // may be nil
+	awaitProcessor func(context.Context)                                        // see SetScheduler
+	ctx            context.Context                                              // ends with Close
+	cancel         context.CancelFunc
+	work           sync.WaitGroup
 
 	dead, off, frozen bool // faults; guarded by Network.mu
 
@@ -36,8 +37,16 @@ type Engine struct {
 // Engine returns an engine that will listen at the endpoint, which may be any text.
 func (n *Network) Engine(endpoint string) *Engine {
 	e := &Engine{net: n, endpoint: endpoint, dials: map[string]context.CancelFunc{}, conns: map[*conn]struct{}{}}
+	e.awaitProcessor = func(context.Context) {}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
+}
+
+// SetScheduler simulates a program that keeps all processors busy. The engine calls awaitProcessor
+// whenever the network wakes one of its goroutines, so it is called concurrently. It must return when
+// its context ends. SetScheduler must be called before Start.
+func (e *Engine) SetScheduler(awaitProcessor func(context.Context)) {
+	e.awaitProcessor = awaitProcessor
 }
 
 // Start implements transport.Engine.
@@ -151,6 +160,7 @@ func (e *Engine) keepConnected(ctx context.Context, to transport.Address) {
 // dial makes one attempt to connect.
 func (e *Engine) dial(ctx context.Context, to transport.Address) (*conn, error) {
 	sleep(ctx, e.net.delay()+e.net.delay())
+	e.awaitProcessor(ctx)
 	var silence <-chan time.Time
 	for {
 		remote, path, changed, err := e.net.find(e, to.Name, to.Endpoint)

@@ -1,0 +1,66 @@
+package kithtest
+
+import (
+	"sync"
+	"time"
+)
+
+// SetSchedulingDelay makes the node called name late in all it does, as a program does that keeps
+// all processors busy. Go's scheduler causes about 20 ms for each goroutine that computes on a
+// processor: a second for 50.
+//
+// A goroutine of the node that waits for the network, a message or an fsync continues one delay
+// after the event, and then finds all that has arrived meanwhile. Go's timers and channels stay
+// punctual, and so do the goroutines of the test.
+//
+// It lasts through restarts, until Heal or a delay of 0, which also end the waits in progress. It
+// needs a virtual cluster.
+func (c *Cluster) SetSchedulingDelay(name string, delay time.Duration) {
+	c.t.Helper()
+	c.Network()  // fails the test on loopback
+	c.Addr(name) // or if there is no such node
+	c.delays.set(name, delay)
+}
+
+// delayable is a part of a machine in which goroutines wait for a processor.
+type delayable func(delay time.Duration)
+
+// schedulingDelays has the delay of each node, and passes it on to the node's latest machine.
+type schedulingDelays struct {
+	mu    sync.Mutex
+	delay map[string]time.Duration
+	parts map[string][]delayable
+}
+
+func newSchedulingDelays() *schedulingDelays {
+	return &schedulingDelays{delay: make(map[string]time.Duration), parts: make(map[string][]delayable)}
+}
+
+// attach replaces the machine of a node.
+func (s *schedulingDelays) attach(name string, parts ...delayable) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.parts[name] = parts
+	s.setLocked(name, s.delay[name])
+}
+
+func (s *schedulingDelays) set(name string, delay time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.setLocked(name, delay)
+}
+
+func (s *schedulingDelays) heal() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name := range s.delay {
+		s.setLocked(name, 0)
+	}
+}
+
+func (s *schedulingDelays) setLocked(name string, delay time.Duration) {
+	s.delay[name] = delay
+	for _, setDelay := range s.parts[name] {
+		setDelay(delay)
+	}
+}
