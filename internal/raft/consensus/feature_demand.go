@@ -76,6 +76,12 @@ func (m *member) obstacleTo(level uint64) (unknown *obstacle) {
 // awaitFeature blocks until the cluster has the feature level that cmd needs. It fails as Propose
 // does, and with ErrInvalid if a node is in the way.
 func (c *core) awaitFeature(ctx context.Context, cmd *statepb.Command) error {
+	// Load must not end the way back to an earlier release, so this command raises no level.
+	if cmd.GetSetSessionTtl() != nil && c.Feature() < state.StretchFeature {
+		return c.failed(fmt.Errorf("%w: changing the TTL of a session needs feature level %d",
+			outcome.ErrInvalid, state.StretchFeature), outcome.NotDone)
+	}
+
 	level, what := state.RequiredFeature(cmd)
 	return c.awaitLevel(ctx, level, what)
 }

@@ -155,3 +155,20 @@ func TestRefusalRaisesFeature(t *testing.T) {
 		want(statepb.Result_OK, put(state.DrainedPrefix+"a", ""), state.ReserveFeature)
 	})
 }
+
+// Below its level the command would halt nodes of 0.6.0, and it does not raise the level.
+func TestSessionTTLRaisesNoFeature(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		e := startAtLevel2(t)
+		set := &statepb.Command_SetSessionTtl{SetSessionTtl: &statepb.SetSessionTTL{Session: 1, TtlMs: 10_000}}
+		for _, via := range []string{"a", "b", "o"} {
+			_, err := e.running(via).Propose(t.Context(), &statepb.Command{Op: set})
+			if !errors.Is(err, outcome.ErrInvalid) || outcome.Of(err) != outcome.NotDone {
+				t.Errorf("%s: %v", via, err)
+			}
+		}
+
+		e.run("wait 5s")
+		e.wantLevel(2)
+	})
+}

@@ -9,7 +9,7 @@ import (
 // Feature is the newest feature level that this release can apply (S9). A release that adds a
 // command, a field or a rule to the log or to snapshots raises it, and uses the addition only in
 // clusters that have reached that level.
-const Feature = 4
+const Feature = 5
 
 // ObserverFeature is the feature level from which a cluster can have observers.
 const ObserverFeature = 2
@@ -21,9 +21,12 @@ const PrefixFeature = 3
 // give way. It changes no format.
 const ReserveFeature = 4
 
+// StretchFeature is the feature level from which the TTL of a node's session can change (S11).
+const StretchFeature = 5
+
 // RequiredFeature returns the feature level that a command needs, and what needs it, in the plural.
 // Below that level it must not be proposed, since it would halt nodes of earlier releases. It returns
-// 0 for commands that all nodes can send at any time.
+// 0 for commands that all nodes can send at any time, and for those that never raise the level.
 func RequiredFeature(cmd *statepb.Command) (level uint64, what string) {
 	for _, c := range cmd.GetTxn().GetConditions() {
 		if c.Test == statepb.Condition_PREFIX_UNCHANGED {

@@ -224,6 +224,10 @@ func openSession(member uint64, client string, ttl uint64) *statepb.Command {
 	}}}
 }
 
+func setSessionTTL(id, ttl uint64) *statepb.Command {
+	return &statepb.Command{Op: &statepb.Command_SetSessionTtl{SetSessionTtl: &statepb.SetSessionTTL{Session: id, TtlMs: ttl}}}
+}
+
 func endSession(id uint64) *statepb.Command {
 	return &statepb.Command{Op: &statepb.Command_EndSession{EndSession: &statepb.EndSession{Session: id}}}
 }

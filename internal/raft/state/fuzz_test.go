@@ -24,6 +24,7 @@ func FuzzApply(f *testing.F) {
 		log = data
 	}
 	f.Add(log, []byte{0xff})
+	f.Add(stretchingEntry(everything(f)), []byte{})
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		a := everything(t).m
 		b := restored(t, snapshotBytes(t, a.Snapshot()))

@@ -120,7 +120,7 @@ func TestGolden(t *testing.T) {
 // somewhere.
 func TestGoldenIsComplete(t *testing.T) {
 	set := map[protoreflect.FullName]bool{}
-	for _, e := range slices.Concat(goldenEntries(), goldenObservers(), []*statepb.Entry{goldenImport()}) {
+	for _, e := range slices.Concat(goldenEntries(), goldenObservers(), []*statepb.Entry{goldenImport(), goldenSessionTTL()}) {
 		note(e.ProtoReflect(), set)
 	}
 	for _, part := range append(split(t, storedOne(t, goldenSnapshot)), split(t, storedOne(t, goldenObserverSnapshot))...) {

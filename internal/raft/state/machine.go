@@ -174,6 +174,8 @@ func (m *Machine) execute(c *statepb.Command, maxRead int) *statepb.Result {
 			return m.noSession(op.EndSession.Session)
 		}
 		return m.ok()
+	case *statepb.Command_SetSessionTtl:
+		return m.setSessionTTL(op.SetSessionTtl)
 	case *statepb.Command_Enter:
 		return m.enter(op.Enter)
 	case *statepb.Command_Leave:

@@ -314,7 +314,7 @@ func (p *pair) command() *statepb.Command {
 	if queue.Kind == statepb.QueueName_GROUP {
 		usual = map[string]uint64{"a": 0, "q": 2}[queue.Name]
 	}
-	switch n := rapid.IntRange(0, 19).Draw(p.T, "command"); n {
+	switch n := rapid.IntRange(0, 21).Draw(p.T, "command"); n {
 	case 0:
 		return fireIf(p.name("event"), rapid.SampledFrom([]uint64{0, p.model.events["a"]}).Draw(p.T, "if"))
 	case 1, 2:
@@ -341,6 +341,10 @@ func (p *pair) command() *statepb.Command {
 			OnlyIfHeld: rapid.IntRange(0, 3).Draw(p.T, "only if held") == 0,
 			Precedence: rapid.Uint64Range(0, 3).Draw(p.T, "precedence"),
 		})
+	case 14:
+		return openSession(rapid.Uint64Range(1, 3).Draw(p.T, "member"), "", 10_000)
+	case 15:
+		return setSessionTTL(p.session("session"), rapid.SampledFrom([]uint64{60_000, 5000, 1}).Draw(p.T, "ttl"))
 	}
 	t := &statepb.Txn{}
 	for range rapid.IntRange(0, 2).Draw(p.T, "conditions") {

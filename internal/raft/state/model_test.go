@@ -283,6 +283,15 @@ func (m *model) attempt(c *statepb.Command) *statepb.Result {
 			return m.result(statepb.Result_NO_SESSION)
 		}
 		m.end(op.EndSession.Session)
+	case *statepb.Command_SetSessionTtl:
+		s, ok := m.sessions[op.SetSessionTtl.Session]
+		if !ok {
+			return m.result(statepb.Result_NO_SESSION)
+		}
+		if s.TTL = op.SetSessionTtl.TtlMs; s.Client != "" || s.TTL < m.limits.MinTtlMs {
+			return m.result(statepb.Result_INVALID)
+		}
+		m.sessions[s.ID] = s
 	case *statepb.Command_SetLimits:
 		if proto.Equal(m.set, op.SetLimits.Limits) {
 			return m.result(statepb.Result_OK)

@@ -131,7 +131,6 @@ func (m *Machine) noSession(id uint64) *statepb.Result {
 }
 
 func (m *Machine) openSession(o *statepb.OpenSession) *statepb.Result {
-	l := m.limits
 	if !m.hasNode(o.Member) {
 		return m.refuse(statepb.Result_NO_MEMBER, "member %d", o.Member)
 	}
@@ -141,8 +140,8 @@ func (m *Machine) openSession(o *statepb.OpenSession) *statepb.Result {
 	if s, ok := m.ClientSession(o.Client); ok {
 		return &statepb.Result{Revision: s.ID} // opened through another node, or by an attempt whose result was lost
 	}
-	if o.TtlMs < l.MinTtlMs || o.TtlMs > l.MaxTtlMs {
-		return m.refuse(statepb.Result_INVALID, "ttl_ms: %d is not between %d and %d", o.TtlMs, l.MinTtlMs, l.MaxTtlMs)
+	if refused := m.checkSessionTTL(o.TtlMs); refused != nil {
+		return refused
 	}
 	s := Session{Member: o.Member, Client: o.Client, TTL: o.TtlMs}
 	if m.isFull(m.sessionGauge(), s.isClient()) {
@@ -153,6 +152,34 @@ func (m *Machine) openSession(o *statepb.OpenSession) *statepb.Result {
 	}
 	s.ID = m.nextRevision()
 	m.addSession(s)
+	return m.ok()
+}
+
+func (m *Machine) checkSessionTTL(ttl uint64) *statepb.Result {
+	if l := m.limits; ttl < l.MinTtlMs || ttl > l.MaxTtlMs {
+		return m.refuse(statepb.Result_INVALID, "ttl_ms: %d is not between %d and %d", ttl, l.MinTtlMs, l.MaxTtlMs)
+	}
+	return nil
+}
+
+// setSessionTTL changes the TTL of a node's own session (S11). It takes no revision and no space.
+func (m *Machine) setSessionTTL(c *statepb.SetSessionTTL) *statepb.Result {
+	s, ok := m.sessions.Get(c.Session)
+	switch {
+	case m.cluster.Feature < StretchFeature:
+		return m.refuse(statepb.Result_INVALID, "changing the TTL of a session needs feature level %d", StretchFeature)
+	case !ok:
+		return m.noSession(c.Session)
+	case s.isClient():
+		return m.refuse(statepb.Result_INVALID, "session %d belongs to a client", s.ID)
+	}
+	if refused := m.checkSessionTTL(c.TtlMs); refused != nil {
+		return refused
+	}
+
+	changed := *s // snapshots share s
+	changed.TTL = c.TtlMs
+	m.sessions.Set(s.ID, &changed)
 	return m.ok()
 }
 

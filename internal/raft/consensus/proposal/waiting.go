@@ -30,7 +30,7 @@ const (
 	// Control commands change sessions, locks, groups and the cluster. Small ones are urgent: they
 	// pass all others, and need no room in the window.
 	Control
-	// Release commands are urgent, and never refused.
+	// Release commands are urgent, and never refused. They give something up, or keep a session.
 	Release
 )
 
@@ -39,7 +39,7 @@ func ClassOf(cmd *statepb.Command) Class {
 	switch cmd.GetOp().(type) {
 	case *statepb.Command_Txn, *statepb.Command_Fire:
 		return Data
-	case *statepb.Command_Leave, *statepb.Command_EndSession:
+	case *statepb.Command_Leave, *statepb.Command_EndSession, *statepb.Command_SetSessionTtl:
 		return Release
 	}
 	return Control

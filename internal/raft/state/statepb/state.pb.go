@@ -179,7 +179,7 @@ func (x QueueName_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QueueName_Kind.Descriptor instead.
 func (QueueName_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type Result_Code int32
@@ -270,7 +270,7 @@ func (x Result_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Result_Code.Descriptor instead.
 func (Result_Code) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type Change_Kind int32
@@ -325,7 +325,7 @@ func (x Change_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Change_Kind.Descriptor instead.
 func (Change_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{40, 0}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{41, 0}
 }
 
 // Entry is the data of one Raft entry. The leader builds it from the batches that
@@ -809,6 +809,7 @@ type Command struct {
 	//	*Command_SetRefusalsForged
 	//	*Command_SetPeers
 	//	*Command_RemoveObservers
+	//	*Command_SetSessionTtl
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -984,6 +985,15 @@ func (x *Command) GetRemoveObservers() *RemoveObservers {
 	return nil
 }
 
+func (x *Command) GetSetSessionTtl() *SetSessionTTL {
+	if x != nil {
+		if x, ok := x.Op.(*Command_SetSessionTtl); ok {
+			return x.SetSessionTtl
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -1044,6 +1054,10 @@ type Command_RemoveObservers struct {
 	RemoveObservers *RemoveObservers `protobuf:"bytes,15,opt,name=remove_observers,json=removeObservers,proto3,oneof"`
 }
 
+type Command_SetSessionTtl struct {
+	SetSessionTtl *SetSessionTTL `protobuf:"bytes,16,opt,name=set_session_ttl,json=setSessionTtl,proto3,oneof"`
+}
+
 func (*Command_Txn) isCommand_Op() {}
 
 func (*Command_Fire) isCommand_Op() {}
@@ -1071,6 +1085,8 @@ func (*Command_SetRefusalsForged) isCommand_Op() {}
 func (*Command_SetPeers) isCommand_Op() {}
 
 func (*Command_RemoveObservers) isCommand_Op() {}
+
+func (*Command_SetSessionTtl) isCommand_Op() {}
 
 // Txn executes then if all conditions hold, else otherwise. Either is one change with
 // one revision.
@@ -1461,6 +1477,60 @@ func (x *EndSession) GetSession() uint64 {
 	return 0
 }
 
+// SetSessionTTL changes the TTL of a node's own session, which a new leader gives it (S11). It
+// takes no revision, and needs feature level 5.
+type SetSessionTTL struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	TtlMs         uint64                 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSessionTTL) Reset() {
+	*x = SetSessionTTL{}
+	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSessionTTL) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSessionTTL) ProtoMessage() {}
+
+func (x *SetSessionTTL) ProtoReflect() protoreflect.Message {
+	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSessionTTL.ProtoReflect.Descriptor instead.
+func (*SetSessionTTL) Descriptor() ([]byte, []int) {
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SetSessionTTL) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *SetSessionTTL) GetTtlMs() uint64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
 type QueueName struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          QueueName_Kind         `protobuf:"varint,1,opt,name=kind,proto3,enum=kith.state.v1.QueueName_Kind" json:"kind,omitempty"`
@@ -1471,7 +1541,7 @@ type QueueName struct {
 
 func (x *QueueName) Reset() {
 	*x = QueueName{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	mi := &file_kith_state_v1_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1553,7 @@ func (x *QueueName) String() string {
 func (*QueueName) ProtoMessage() {}
 
 func (x *QueueName) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[13]
+	mi := &file_kith_state_v1_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1566,7 @@ func (x *QueueName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueName.ProtoReflect.Descriptor instead.
 func (*QueueName) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{13}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *QueueName) GetKind() QueueName_Kind {
@@ -1530,7 +1600,7 @@ type Enter struct {
 
 func (x *Enter) Reset() {
 	*x = Enter{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[14]
+	mi := &file_kith_state_v1_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1612,7 @@ func (x *Enter) String() string {
 func (*Enter) ProtoMessage() {}
 
 func (x *Enter) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[14]
+	mi := &file_kith_state_v1_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1625,7 @@ func (x *Enter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enter.ProtoReflect.Descriptor instead.
 func (*Enter) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Enter) GetQueue() *QueueName {
@@ -1621,7 +1691,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[15]
+	mi := &file_kith_state_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1703,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[15]
+	mi := &file_kith_state_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1716,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Leave) GetQueue() *QueueName {
@@ -1688,7 +1758,7 @@ type UpdateSlot struct {
 
 func (x *UpdateSlot) Reset() {
 	*x = UpdateSlot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[16]
+	mi := &file_kith_state_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +1770,7 @@ func (x *UpdateSlot) String() string {
 func (*UpdateSlot) ProtoMessage() {}
 
 func (x *UpdateSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[16]
+	mi := &file_kith_state_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +1783,7 @@ func (x *UpdateSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSlot.ProtoReflect.Descriptor instead.
 func (*UpdateSlot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UpdateSlot) GetQueue() *QueueName {
@@ -1749,7 +1819,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[17]
+	mi := &file_kith_state_v1_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1761,7 +1831,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[17]
+	mi := &file_kith_state_v1_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1774,7 +1844,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Revoke) GetQueue() *QueueName {
@@ -1805,7 +1875,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[18]
+	mi := &file_kith_state_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1887,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[18]
+	mi := &file_kith_state_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1900,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Admit) GetName() string {
@@ -1866,7 +1936,7 @@ type SetPeers struct {
 
 func (x *SetPeers) Reset() {
 	*x = SetPeers{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[19]
+	mi := &file_kith_state_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1948,7 @@ func (x *SetPeers) String() string {
 func (*SetPeers) ProtoMessage() {}
 
 func (x *SetPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[19]
+	mi := &file_kith_state_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +1961,7 @@ func (x *SetPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPeers.ProtoReflect.Descriptor instead.
 func (*SetPeers) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetPeers) GetPeersRevision() uint64 {
@@ -1927,7 +1997,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[20]
+	mi := &file_kith_state_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2009,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[20]
+	mi := &file_kith_state_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2022,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Peer) GetName() string {
@@ -1985,7 +2055,7 @@ type SetLimits struct {
 
 func (x *SetLimits) Reset() {
 	*x = SetLimits{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[21]
+	mi := &file_kith_state_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2067,7 @@ func (x *SetLimits) String() string {
 func (*SetLimits) ProtoMessage() {}
 
 func (x *SetLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[21]
+	mi := &file_kith_state_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2080,7 @@ func (x *SetLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimits.ProtoReflect.Descriptor instead.
 func (*SetLimits) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetLimits) GetLimits() *Limits {
@@ -2029,7 +2099,7 @@ type RaiseFeature struct {
 
 func (x *RaiseFeature) Reset() {
 	*x = RaiseFeature{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[22]
+	mi := &file_kith_state_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2111,7 @@ func (x *RaiseFeature) String() string {
 func (*RaiseFeature) ProtoMessage() {}
 
 func (x *RaiseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[22]
+	mi := &file_kith_state_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2124,7 @@ func (x *RaiseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseFeature.ProtoReflect.Descriptor instead.
 func (*RaiseFeature) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RaiseFeature) GetLevel() uint64 {
@@ -2076,7 +2146,7 @@ type SetRefusalsForged struct {
 
 func (x *SetRefusalsForged) Reset() {
 	*x = SetRefusalsForged{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[23]
+	mi := &file_kith_state_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2158,7 @@ func (x *SetRefusalsForged) String() string {
 func (*SetRefusalsForged) ProtoMessage() {}
 
 func (x *SetRefusalsForged) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[23]
+	mi := &file_kith_state_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2171,7 @@ func (x *SetRefusalsForged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRefusalsForged.ProtoReflect.Descriptor instead.
 func (*SetRefusalsForged) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetRefusalsForged) GetForged() bool {
@@ -2133,7 +2203,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[24]
+	mi := &file_kith_state_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2215,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[24]
+	mi := &file_kith_state_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2228,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Limits) GetKeyBytes() uint64 {
@@ -2265,7 +2335,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[25]
+	mi := &file_kith_state_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2347,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[25]
+	mi := &file_kith_state_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2360,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Result) GetCode() Result_Code {
@@ -2385,7 +2455,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[26]
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2467,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[26]
+	mi := &file_kith_state_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2480,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OpResult) GetPrevious() uint64 {
@@ -2482,7 +2552,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2564,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[27]
+	mi := &file_kith_state_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2577,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Snapshot) GetPart() isSnapshot_Part {
@@ -2715,7 +2785,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +2797,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[28]
+	mi := &file_kith_state_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +2810,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Header) GetFormat() uint64 {
@@ -2794,7 +2864,7 @@ type Trailer struct {
 
 func (x *Trailer) Reset() {
 	*x = Trailer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +2876,7 @@ func (x *Trailer) String() string {
 func (*Trailer) ProtoMessage() {}
 
 func (x *Trailer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[29]
+	mi := &file_kith_state_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +2889,7 @@ func (x *Trailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trailer.ProtoReflect.Descriptor instead.
 func (*Trailer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Trailer) GetParts() uint64 {
@@ -2849,7 +2919,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2861,7 +2931,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[30]
+	mi := &file_kith_state_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2874,7 +2944,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Cluster) GetId() string {
@@ -2963,7 +3033,7 @@ type Configuration struct {
 
 func (x *Configuration) Reset() {
 	*x = Configuration{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3045,7 @@ func (x *Configuration) String() string {
 func (*Configuration) ProtoMessage() {}
 
 func (x *Configuration) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[31]
+	mi := &file_kith_state_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3058,7 @@ func (x *Configuration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
 func (*Configuration) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Configuration) GetIndex() uint64 {
@@ -3038,7 +3108,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3050,7 +3120,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[32]
+	mi := &file_kith_state_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3063,7 +3133,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Member) GetRaftId() uint64 {
@@ -3108,7 +3178,7 @@ type Item struct {
 
 func (x *Item) Reset() {
 	*x = Item{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3120,7 +3190,7 @@ func (x *Item) String() string {
 func (*Item) ProtoMessage() {}
 
 func (x *Item) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[33]
+	mi := &file_kith_state_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3133,7 +3203,7 @@ func (x *Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Item.ProtoReflect.Descriptor instead.
 func (*Item) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Item) GetKey() string {
@@ -3188,7 +3258,7 @@ type Queue struct {
 
 func (x *Queue) Reset() {
 	*x = Queue{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3200,7 +3270,7 @@ func (x *Queue) String() string {
 func (*Queue) ProtoMessage() {}
 
 func (x *Queue) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[34]
+	mi := &file_kith_state_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3213,7 +3283,7 @@ func (x *Queue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queue.ProtoReflect.Descriptor instead.
 func (*Queue) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Queue) GetName() *QueueName {
@@ -3247,7 +3317,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3259,7 +3329,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[35]
+	mi := &file_kith_state_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3272,7 +3342,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Slot) GetToken() uint64 {
@@ -3350,7 +3420,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3362,7 +3432,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[36]
+	mi := &file_kith_state_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3375,7 +3445,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Session) GetId() uint64 {
@@ -3416,7 +3486,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3428,7 +3498,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[37]
+	mi := &file_kith_state_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3441,7 +3511,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Event) GetName() string {
@@ -3470,7 +3540,7 @@ type Proposer struct {
 
 func (x *Proposer) Reset() {
 	*x = Proposer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[38]
+	mi := &file_kith_state_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3552,7 @@ func (x *Proposer) String() string {
 func (*Proposer) ProtoMessage() {}
 
 func (x *Proposer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[38]
+	mi := &file_kith_state_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3565,7 @@ func (x *Proposer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposer.ProtoReflect.Descriptor instead.
 func (*Proposer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Proposer) GetId() uint64 {
@@ -3536,7 +3606,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[39]
+	mi := &file_kith_state_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3618,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[39]
+	mi := &file_kith_state_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3631,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{39}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Answer) GetSeq() uint64 {
@@ -3596,7 +3666,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_kith_state_v1_state_proto_msgTypes[40]
+	mi := &file_kith_state_v1_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3678,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_kith_state_v1_state_proto_msgTypes[40]
+	mi := &file_kith_state_v1_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3691,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{40}
+	return file_kith_state_v1_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Change) GetRevision() uint64 {
@@ -3725,7 +3795,7 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\x04addr\x18\x04 \x01(\tR\x04addr\x12!\n" +
 	"\fmessage_port\x18\x05 \x01(\rR\vmessagePort\"#\n" +
 	"\x0fRemoveObservers\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\x04R\x03ids\"\xc4\x06\n" +
+	"\x03ids\x18\x01 \x03(\x04R\x03ids\"\x8c\a\n" +
 	"\aCommand\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12&\n" +
 	"\x03txn\x18\x02 \x01(\v2\x12.kith.state.v1.TxnH\x00R\x03txn\x12)\n" +
@@ -3745,7 +3815,8 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\rraise_feature\x18\f \x01(\v2\x1b.kith.state.v1.RaiseFeatureH\x00R\fraiseFeature\x12R\n" +
 	"\x13set_refusals_forged\x18\r \x01(\v2 .kith.state.v1.SetRefusalsForgedH\x00R\x11setRefusalsForged\x126\n" +
 	"\tset_peers\x18\x0e \x01(\v2\x17.kith.state.v1.SetPeersH\x00R\bsetPeers\x12K\n" +
-	"\x10remove_observers\x18\x0f \x01(\v2\x1e.kith.state.v1.RemoveObserversH\x00R\x0fremoveObserversB\x04\n" +
+	"\x10remove_observers\x18\x0f \x01(\v2\x1e.kith.state.v1.RemoveObserversH\x00R\x0fremoveObservers\x12F\n" +
+	"\x0fset_session_ttl\x18\x10 \x01(\v2\x1c.kith.state.v1.SetSessionTTLH\x00R\rsetSessionTtlB\x04\n" +
 	"\x02op\"\x97\x01\n" +
 	"\x03Txn\x128\n" +
 	"\n" +
@@ -3792,7 +3863,10 @@ const file_kith_state_v1_state_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x03 \x01(\x04R\x05ttlMs\"&\n" +
 	"\n" +
 	"EndSession\x12\x18\n" +
-	"\asession\x18\x01 \x01(\x04R\asession\"o\n" +
+	"\asession\x18\x01 \x01(\x04R\asession\"@\n" +
+	"\rSetSessionTTL\x12\x18\n" +
+	"\asession\x18\x01 \x01(\x04R\asession\x12\x15\n" +
+	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\"o\n" +
 	"\tQueueName\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.kith.state.v1.QueueName.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x1b\n" +
@@ -4020,7 +4094,7 @@ func file_kith_state_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_kith_state_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_kith_state_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_kith_state_v1_state_proto_goTypes = []any{
 	(Condition_Test)(0),       // 0: kith.state.v1.Condition.Test
 	(Op_Kind)(0),              // 1: kith.state.v1.Op.Kind
@@ -4040,41 +4114,42 @@ var file_kith_state_v1_state_proto_goTypes = []any{
 	(*Fire)(nil),              // 15: kith.state.v1.Fire
 	(*OpenSession)(nil),       // 16: kith.state.v1.OpenSession
 	(*EndSession)(nil),        // 17: kith.state.v1.EndSession
-	(*QueueName)(nil),         // 18: kith.state.v1.QueueName
-	(*Enter)(nil),             // 19: kith.state.v1.Enter
-	(*Leave)(nil),             // 20: kith.state.v1.Leave
-	(*UpdateSlot)(nil),        // 21: kith.state.v1.UpdateSlot
-	(*Revoke)(nil),            // 22: kith.state.v1.Revoke
-	(*Admit)(nil),             // 23: kith.state.v1.Admit
-	(*SetPeers)(nil),          // 24: kith.state.v1.SetPeers
-	(*Peer)(nil),              // 25: kith.state.v1.Peer
-	(*SetLimits)(nil),         // 26: kith.state.v1.SetLimits
-	(*RaiseFeature)(nil),      // 27: kith.state.v1.RaiseFeature
-	(*SetRefusalsForged)(nil), // 28: kith.state.v1.SetRefusalsForged
-	(*Limits)(nil),            // 29: kith.state.v1.Limits
-	(*Result)(nil),            // 30: kith.state.v1.Result
-	(*OpResult)(nil),          // 31: kith.state.v1.OpResult
-	(*Snapshot)(nil),          // 32: kith.state.v1.Snapshot
-	(*Header)(nil),            // 33: kith.state.v1.Header
-	(*Trailer)(nil),           // 34: kith.state.v1.Trailer
-	(*Cluster)(nil),           // 35: kith.state.v1.Cluster
-	(*Configuration)(nil),     // 36: kith.state.v1.Configuration
-	(*Member)(nil),            // 37: kith.state.v1.Member
-	(*Item)(nil),              // 38: kith.state.v1.Item
-	(*Queue)(nil),             // 39: kith.state.v1.Queue
-	(*Slot)(nil),              // 40: kith.state.v1.Slot
-	(*Session)(nil),           // 41: kith.state.v1.Session
-	(*Event)(nil),             // 42: kith.state.v1.Event
-	(*Proposer)(nil),          // 43: kith.state.v1.Proposer
-	(*Answer)(nil),            // 44: kith.state.v1.Answer
-	(*Change)(nil),            // 45: kith.state.v1.Change
+	(*SetSessionTTL)(nil),     // 18: kith.state.v1.SetSessionTTL
+	(*QueueName)(nil),         // 19: kith.state.v1.QueueName
+	(*Enter)(nil),             // 20: kith.state.v1.Enter
+	(*Leave)(nil),             // 21: kith.state.v1.Leave
+	(*UpdateSlot)(nil),        // 22: kith.state.v1.UpdateSlot
+	(*Revoke)(nil),            // 23: kith.state.v1.Revoke
+	(*Admit)(nil),             // 24: kith.state.v1.Admit
+	(*SetPeers)(nil),          // 25: kith.state.v1.SetPeers
+	(*Peer)(nil),              // 26: kith.state.v1.Peer
+	(*SetLimits)(nil),         // 27: kith.state.v1.SetLimits
+	(*RaiseFeature)(nil),      // 28: kith.state.v1.RaiseFeature
+	(*SetRefusalsForged)(nil), // 29: kith.state.v1.SetRefusalsForged
+	(*Limits)(nil),            // 30: kith.state.v1.Limits
+	(*Result)(nil),            // 31: kith.state.v1.Result
+	(*OpResult)(nil),          // 32: kith.state.v1.OpResult
+	(*Snapshot)(nil),          // 33: kith.state.v1.Snapshot
+	(*Header)(nil),            // 34: kith.state.v1.Header
+	(*Trailer)(nil),           // 35: kith.state.v1.Trailer
+	(*Cluster)(nil),           // 36: kith.state.v1.Cluster
+	(*Configuration)(nil),     // 37: kith.state.v1.Configuration
+	(*Member)(nil),            // 38: kith.state.v1.Member
+	(*Item)(nil),              // 39: kith.state.v1.Item
+	(*Queue)(nil),             // 40: kith.state.v1.Queue
+	(*Slot)(nil),              // 41: kith.state.v1.Slot
+	(*Session)(nil),           // 42: kith.state.v1.Session
+	(*Event)(nil),             // 43: kith.state.v1.Event
+	(*Proposer)(nil),          // 44: kith.state.v1.Proposer
+	(*Answer)(nil),            // 45: kith.state.v1.Answer
+	(*Change)(nil),            // 46: kith.state.v1.Change
 }
 var file_kith_state_v1_state_proto_depIdxs = []int32{
 	7,  // 0: kith.state.v1.Entry.batches:type_name -> kith.state.v1.Batch
 	6,  // 1: kith.state.v1.Entry.import:type_name -> kith.state.v1.Import
-	29, // 2: kith.state.v1.Import.limits:type_name -> kith.state.v1.Limits
-	38, // 3: kith.state.v1.Import.items:type_name -> kith.state.v1.Item
-	42, // 4: kith.state.v1.Import.events:type_name -> kith.state.v1.Event
+	30, // 2: kith.state.v1.Import.limits:type_name -> kith.state.v1.Limits
+	39, // 3: kith.state.v1.Import.items:type_name -> kith.state.v1.Item
+	43, // 4: kith.state.v1.Import.events:type_name -> kith.state.v1.Event
 	11, // 5: kith.state.v1.Batch.commands:type_name -> kith.state.v1.Command
 	8,  // 6: kith.state.v1.Batch.registration:type_name -> kith.state.v1.Registration
 	9,  // 7: kith.state.v1.Registration.observer:type_name -> kith.state.v1.Observer
@@ -4082,57 +4157,58 @@ var file_kith_state_v1_state_proto_depIdxs = []int32{
 	15, // 9: kith.state.v1.Command.fire:type_name -> kith.state.v1.Fire
 	16, // 10: kith.state.v1.Command.open_session:type_name -> kith.state.v1.OpenSession
 	17, // 11: kith.state.v1.Command.end_session:type_name -> kith.state.v1.EndSession
-	19, // 12: kith.state.v1.Command.enter:type_name -> kith.state.v1.Enter
-	20, // 13: kith.state.v1.Command.leave:type_name -> kith.state.v1.Leave
-	21, // 14: kith.state.v1.Command.update_slot:type_name -> kith.state.v1.UpdateSlot
-	22, // 15: kith.state.v1.Command.revoke:type_name -> kith.state.v1.Revoke
-	23, // 16: kith.state.v1.Command.admit:type_name -> kith.state.v1.Admit
-	26, // 17: kith.state.v1.Command.set_limits:type_name -> kith.state.v1.SetLimits
-	27, // 18: kith.state.v1.Command.raise_feature:type_name -> kith.state.v1.RaiseFeature
-	28, // 19: kith.state.v1.Command.set_refusals_forged:type_name -> kith.state.v1.SetRefusalsForged
-	24, // 20: kith.state.v1.Command.set_peers:type_name -> kith.state.v1.SetPeers
+	20, // 12: kith.state.v1.Command.enter:type_name -> kith.state.v1.Enter
+	21, // 13: kith.state.v1.Command.leave:type_name -> kith.state.v1.Leave
+	22, // 14: kith.state.v1.Command.update_slot:type_name -> kith.state.v1.UpdateSlot
+	23, // 15: kith.state.v1.Command.revoke:type_name -> kith.state.v1.Revoke
+	24, // 16: kith.state.v1.Command.admit:type_name -> kith.state.v1.Admit
+	27, // 17: kith.state.v1.Command.set_limits:type_name -> kith.state.v1.SetLimits
+	28, // 18: kith.state.v1.Command.raise_feature:type_name -> kith.state.v1.RaiseFeature
+	29, // 19: kith.state.v1.Command.set_refusals_forged:type_name -> kith.state.v1.SetRefusalsForged
+	25, // 20: kith.state.v1.Command.set_peers:type_name -> kith.state.v1.SetPeers
 	10, // 21: kith.state.v1.Command.remove_observers:type_name -> kith.state.v1.RemoveObservers
-	13, // 22: kith.state.v1.Txn.conditions:type_name -> kith.state.v1.Condition
-	14, // 23: kith.state.v1.Txn.then:type_name -> kith.state.v1.Op
-	14, // 24: kith.state.v1.Txn.otherwise:type_name -> kith.state.v1.Op
-	0,  // 25: kith.state.v1.Condition.test:type_name -> kith.state.v1.Condition.Test
-	2,  // 26: kith.state.v1.Condition.queue:type_name -> kith.state.v1.QueueName.Kind
-	1,  // 27: kith.state.v1.Op.kind:type_name -> kith.state.v1.Op.Kind
-	2,  // 28: kith.state.v1.QueueName.kind:type_name -> kith.state.v1.QueueName.Kind
-	18, // 29: kith.state.v1.Enter.queue:type_name -> kith.state.v1.QueueName
-	18, // 30: kith.state.v1.Leave.queue:type_name -> kith.state.v1.QueueName
-	18, // 31: kith.state.v1.UpdateSlot.queue:type_name -> kith.state.v1.QueueName
-	18, // 32: kith.state.v1.Revoke.queue:type_name -> kith.state.v1.QueueName
-	25, // 33: kith.state.v1.SetPeers.peers:type_name -> kith.state.v1.Peer
-	29, // 34: kith.state.v1.SetLimits.limits:type_name -> kith.state.v1.Limits
-	3,  // 35: kith.state.v1.Result.code:type_name -> kith.state.v1.Result.Code
-	31, // 36: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
-	40, // 37: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
-	33, // 38: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
-	35, // 39: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
-	9,  // 40: kith.state.v1.Snapshot.observer:type_name -> kith.state.v1.Observer
-	41, // 41: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
-	38, // 42: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
-	39, // 43: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
-	40, // 44: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
-	42, // 45: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
-	43, // 46: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
-	44, // 47: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
-	45, // 48: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
-	34, // 49: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
-	37, // 50: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
-	29, // 51: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
-	36, // 52: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
-	25, // 53: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
-	18, // 54: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
-	30, // 55: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
-	4,  // 56: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
-	2,  // 57: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	18, // 22: kith.state.v1.Command.set_session_ttl:type_name -> kith.state.v1.SetSessionTTL
+	13, // 23: kith.state.v1.Txn.conditions:type_name -> kith.state.v1.Condition
+	14, // 24: kith.state.v1.Txn.then:type_name -> kith.state.v1.Op
+	14, // 25: kith.state.v1.Txn.otherwise:type_name -> kith.state.v1.Op
+	0,  // 26: kith.state.v1.Condition.test:type_name -> kith.state.v1.Condition.Test
+	2,  // 27: kith.state.v1.Condition.queue:type_name -> kith.state.v1.QueueName.Kind
+	1,  // 28: kith.state.v1.Op.kind:type_name -> kith.state.v1.Op.Kind
+	2,  // 29: kith.state.v1.QueueName.kind:type_name -> kith.state.v1.QueueName.Kind
+	19, // 30: kith.state.v1.Enter.queue:type_name -> kith.state.v1.QueueName
+	19, // 31: kith.state.v1.Leave.queue:type_name -> kith.state.v1.QueueName
+	19, // 32: kith.state.v1.UpdateSlot.queue:type_name -> kith.state.v1.QueueName
+	19, // 33: kith.state.v1.Revoke.queue:type_name -> kith.state.v1.QueueName
+	26, // 34: kith.state.v1.SetPeers.peers:type_name -> kith.state.v1.Peer
+	30, // 35: kith.state.v1.SetLimits.limits:type_name -> kith.state.v1.Limits
+	3,  // 36: kith.state.v1.Result.code:type_name -> kith.state.v1.Result.Code
+	32, // 37: kith.state.v1.Result.ops:type_name -> kith.state.v1.OpResult
+	41, // 38: kith.state.v1.Result.holder:type_name -> kith.state.v1.Slot
+	34, // 39: kith.state.v1.Snapshot.header:type_name -> kith.state.v1.Header
+	36, // 40: kith.state.v1.Snapshot.cluster:type_name -> kith.state.v1.Cluster
+	9,  // 41: kith.state.v1.Snapshot.observer:type_name -> kith.state.v1.Observer
+	42, // 42: kith.state.v1.Snapshot.session:type_name -> kith.state.v1.Session
+	39, // 43: kith.state.v1.Snapshot.item:type_name -> kith.state.v1.Item
+	40, // 44: kith.state.v1.Snapshot.queue:type_name -> kith.state.v1.Queue
+	41, // 45: kith.state.v1.Snapshot.slot:type_name -> kith.state.v1.Slot
+	43, // 46: kith.state.v1.Snapshot.event:type_name -> kith.state.v1.Event
+	44, // 47: kith.state.v1.Snapshot.proposer:type_name -> kith.state.v1.Proposer
+	45, // 48: kith.state.v1.Snapshot.answer:type_name -> kith.state.v1.Answer
+	46, // 49: kith.state.v1.Snapshot.change:type_name -> kith.state.v1.Change
+	35, // 50: kith.state.v1.Snapshot.trailer:type_name -> kith.state.v1.Trailer
+	38, // 51: kith.state.v1.Cluster.members:type_name -> kith.state.v1.Member
+	30, // 52: kith.state.v1.Cluster.limits:type_name -> kith.state.v1.Limits
+	37, // 53: kith.state.v1.Cluster.configuration:type_name -> kith.state.v1.Configuration
+	26, // 54: kith.state.v1.Cluster.peers:type_name -> kith.state.v1.Peer
+	19, // 55: kith.state.v1.Queue.name:type_name -> kith.state.v1.QueueName
+	31, // 56: kith.state.v1.Answer.result:type_name -> kith.state.v1.Result
+	4,  // 57: kith.state.v1.Change.kind:type_name -> kith.state.v1.Change.Kind
+	2,  // 58: kith.state.v1.Change.queue:type_name -> kith.state.v1.QueueName.Kind
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_kith_state_v1_state_proto_init() }
@@ -4155,8 +4231,9 @@ func file_kith_state_v1_state_proto_init() {
 		(*Command_SetRefusalsForged)(nil),
 		(*Command_SetPeers)(nil),
 		(*Command_RemoveObservers)(nil),
+		(*Command_SetSessionTtl)(nil),
 	}
-	file_kith_state_v1_state_proto_msgTypes[27].OneofWrappers = []any{
+	file_kith_state_v1_state_proto_msgTypes[28].OneofWrappers = []any{
 		(*Snapshot_Header)(nil),
 		(*Snapshot_Cluster)(nil),
 		(*Snapshot_Observer)(nil),
@@ -4176,7 +4253,7 @@ func file_kith_state_v1_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kith_state_v1_state_proto_rawDesc), len(file_kith_state_v1_state_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
