@@ -66,6 +66,8 @@ type report struct {
 	Doubt string `json:"doubt,omitempty"`
 	// Voter is set by the empty learner of a list with one voter.
 	Voter *soleVoter `json:"voter,omitempty"`
+	// Feature is the highest feature level that the sender supports. Release 0.6.0 leaves it out too.
+	Feature uint64 `json:"feature,omitempty"`
 }
 
 // soleVoter is the node to which a learner's list leads under the name of the only voter. No promise
