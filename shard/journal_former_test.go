@@ -2,10 +2,16 @@ package shard_test
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
 )
@@ -103,9 +109,9 @@ func TestRollBackKeepsTheFormerCopy(t *testing.T) {
 		wantNotDone(t, reshard(t, s.set("alpha")), shard.ErrUnreadable, "restore --force")
 
 		// The copy is the only one now, and does not give way.
-		s.setJournalLimits(kith.Limits{StateBytes: 64 << 10})
-		_, err := s.Node("alpha").KV().Set(t.Context(), "large", make([]byte, 64<<10))
-		wantNotDone(t, err, kv.ErrQuota, "")
+		s.leaveRoom(0)
+		wantNotDone(t, s.put(1), kv.ErrQuota, "")
+		wantNotDone(t, shard.DiscardFormerJournals(t.Context(), s.set("alpha")), shard.ErrInvalid, "restore is unfinished")
 
 		s.undoReshard(true)
 		s.visitKeys(2)
@@ -139,4 +145,178 @@ func TestFormerCopyGivesWay(t *testing.T) {
 		wantNotDone(t, err, shard.ErrNoFormerJournals, "")
 		s.wantWarnings()
 	})
+}
+
+// leaveRoom sets the quota so that so many bytes are free.
+func (s *service) leaveRoom(bytes int64) {
+	if err := s.Node("alpha").Sys().View(func(m *state.Machine) { bytes += m.Usage().Keys }); err != nil {
+		s.t.Fatal(err)
+	}
+	s.setJournalLimits(kith.Limits{StateBytes: uint64(bytes)})
+}
+
+// put writes a key of the program.
+func (s *service) put(size int) error {
+	_, err := s.Node("alpha").KV().Set(s.t.Context(), "key", make([]byte, size))
+	return err
+}
+
+// withFormerCopy runs a test on three shards, whose former copy has two.
+func withFormerCopy(t *testing.T, test func(*testing.T, *service)) {
+	withService(t, 1, 2, func(t *testing.T, s *service) {
+		s.visitKeys(1)
+		s.reshardWith(3, (*tally).split)
+		test(t, s)
+	})
+}
+
+// wantCopyOf goes back to the former copy, and checks its count and its visits of each key.
+func (s *service) wantCopyOf(count, visits int) {
+	s.t.Helper()
+
+	s.leaveRoom(1 << 20)
+	if s.undoReshard(true); s.count != count {
+		s.t.Fatalf("the copy has %d shards, want %d", s.count, count)
+	}
+	s.visitKeys(visits + 1)
+}
+
+// interceptedAll is intercepted for all transactions.
+func interceptedAll(t *testing.T, set *shard.Set, intercept func(journal.Txn, func() (kv.TxnResult, error)) (kv.TxnResult, error)) faultyJournals {
+	f := faultyJournals(set.JournalAdmin())
+	f.Store = interceptedStore{f.Store, &heldShard{t: t, intercept: intercept}}
+	return f
+}
+
+func setsKeyWith(txn journal.Txn, text string) bool {
+	return slices.ContainsFunc(txn.Ops, func(op journal.Op) bool { return op.Kind == journal.OpSet && strings.Contains(op.Key, text) })
+}
+
+func TestFormerCopyOutlastsAWriteThatCannotFit(t *testing.T) {
+	withFormerCopy(t, func(t *testing.T, s *service) {
+		s.leaveRoom(0)
+		wantNotDone(t, s.put(64<<10), kv.ErrQuota, "")
+		s.wantCopyOf(2, 1)
+	})
+}
+
+func TestFormerCopyOutlastsOptionalWrites(t *testing.T) {
+	for name, apply := range map[string]func(*[]*int, int) int{
+		"snapshot": func(all *[]*int, _ int) int { *all = make([]*int, 300); return 0 },
+		"report":   func(all *[]*int, n int) int { *all = []*int{&n, &n}; return 0 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFormerCopy(t, func(t *testing.T, s *service) {
+				s.setJournalLimits(smallTxns)
+				other := s.Node("alpha").Shards("other", 1)
+				var worker sync.WaitGroup
+				worker.Go(func() { _ = other.Run(within(t, 10*time.Second), serveMachine(apply)) })
+				if _, err := shard.Do[int](t.Context(), other, "", 1); err != nil {
+					t.Fatal(err)
+				}
+
+				s.leaveRoom(0)
+				worker.Wait()
+				if err := other.DeleteJournals(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				s.wantCopyOf(2, 1)
+			})
+		})
+	}
+}
+
+// TestRestoreOfACopyThatGivesWay: the copy goes after the restore has read it.
+func TestRestoreOfACopyThatGivesWay(t *testing.T) {
+	withService(t, 1, 2, func(t *testing.T, s *service) {
+		s.visitKeys(1)
+		s.reshardWith(5, splitNothing)
+		s.reshardWith(2, (*tally).split)
+		s.leaveRoom(0)
+
+		late := interceptedAll(t, s.set("alpha"), func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+			if setsKeyWith(txn, "restoring") {
+				if err := s.put(1); err != nil {
+					t.Error(err)
+				}
+			}
+			return send()
+		})
+		_, err := shard.UndoReshard(t.Context(), late, true)
+		wantNotDone(t, err, shard.ErrNoFormerJournals, "")
+		s.wantOnlyCount()
+	})
+}
+
+// TestInterruptedReshardKeepsACopy: after a crash at any transaction, the copy precedes the journals.
+func TestInterruptedReshardKeepsACopy(t *testing.T) {
+	for n, done := 1, false; !done && !t.Failed(); n++ {
+		withFormerCopy(t, func(t *testing.T, s *service) {
+			s.visitKeys(2)
+			s.setJournalLimits(kith.Limits{TxnOps: 7})
+			if done = reshard(t, interceptedAll(t, s.Node("alpha").Shards(setName, 4), failAfter(n))) == nil; done {
+				s.wantCopyOf(3, 2)
+			} else {
+				s.wantCopyOf(2, 1)
+			}
+		})
+	}
+}
+
+func TestReshardBeyondTheQuotaKeepsTheEarlierCopy(t *testing.T) {
+	withFormerCopy(t, func(t *testing.T, s *service) {
+		s.setJournalLimits(smallTxns)
+		s.leaveRoom(0)
+		wantNotDone(t, reshard(t, s.Node("alpha").Shards(setName, 64)), kv.ErrQuota, "")
+		s.wantCopyOf(2, 1)
+	})
+}
+
+func TestReshardWithRoomForOneCopy(t *testing.T) {
+	withFormerCopy(t, func(_ *testing.T, s *service) {
+		s.leaveRoom(0)
+		s.reshardWith(1, (*tally).split)
+		s.wantCopyOf(3, 1)
+	})
+}
+
+func TestReshardNeedsACopyThatMayFit(t *testing.T) {
+	for cause, effect := range map[error]outcome.Outcome{outcome.ErrNoQuorum: outcome.NotDone, outcome.ErrUnknown: outcome.Unknown} {
+		withFormerCopy(t, func(t *testing.T, s *service) {
+			next := interceptedAll(t, s.Node("alpha").Shards(setName, 4), func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+				if setsKeyWith(txn, state.FormerPrefix) && !setsKeyWith(txn, journal.SetPrefix(setName)) {
+					return kv.TxnResult{}, &outcome.Error{Outcome: effect, Err: cause}
+				}
+				return send()
+			})
+			wantNotDone(t, reshard(t, next), cause, "")
+			s.wantOnlyCount()
+			s.wantCopyOf(2, 1)
+		})
+	}
+}
+
+// TestLossProtectsItsCopyWhileItIsReported: the set has new events, and returns to its old count.
+func TestLossProtectsItsCopyWhileItIsReported(t *testing.T) {
+	for _, reported := range []bool{true, false} {
+		withService(t, 1, 2, func(t *testing.T, s *service) {
+			s.visitKeys(1)
+			s.reshardWith(5, splitNothing)
+			stop := s.run("alpha", serveTally())
+			wantHit(t, s.set("alpha"), "new", 1)
+			stop()
+
+			want := 2
+			if !reported {
+				want = 5
+				if _, err := s.Node("alpha").KV().Commit(t.Context(), kv.Txn().Then(kv.OpDeletePrefix(journal.ReportPrefix(setName)))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			s.reshardWith(2, (*tally).split)
+			if s.undoReshard(reported); s.count != want {
+				t.Errorf("reported: %t: the copy has %d shards, want %d", reported, s.count, want)
+			}
+		})
+	}
 }

@@ -37,7 +37,8 @@ type Journals interface {
 // The old journals stay as the set's former copy, for [UndoReshard], until [DiscardFormerJournals],
 // the next conversion, or a write that needs their room in the quota. If split seems to have lost
 // data or to have used the wrong keys, Reshard still succeeds, and kith doctor reports that. A
-// conversion back to the old count then leaves the copy as it is.
+// conversion back to the old count then leaves the copy as it is, unless the set has new events and
+// the report has gone. A conversion that fails leaves it too.
 //
 // Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
 // old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also
@@ -80,7 +81,8 @@ func UndoReshard(ctx context.Context, set Journals, force bool) (count int, _ er
 }
 
 // DiscardFormerJournals deletes the former copy that [Reshard] has kept, if there is one, and its
-// report. The set may have workers. It blocks and fails as kv.Store.DeletePrefix does.
+// report. The set may have workers. It blocks and fails as kv.Store.DeletePrefix does, and fails
+// with [ErrInvalid] while an interrupted [UndoReshard] has left the set no other journals.
 func DiscardFormerJournals(ctx context.Context, set Journals) error {
 	admin, err := adminOf(set)
 	if err == nil {

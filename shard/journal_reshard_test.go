@@ -79,15 +79,13 @@ func (f faultyJournals) JournalAdmin() journal.Admin { return journal.Admin(f) }
 // intercepted returns the journals of a set with a heldShard.intercept, which does not get the
 // writes of the former copy.
 func intercepted(t *testing.T, set *shard.Set, intercept func(journal.Txn, func() (kv.TxnResult, error)) (kv.TxnResult, error)) faultyJournals {
-	f := faultyJournals(set.JournalAdmin())
 	filter := func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
 		if last := txn.Ops[len(txn.Ops)-1]; last.Kind == journal.OpSet && strings.HasPrefix(last.Key, state.FormerPrefix) {
 			return send()
 		}
 		return intercept(txn, send)
 	}
-	f.Store = interceptedStore{f.Store, &heldShard{t: t, intercept: filter}}
-	return f
+	return interceptedAll(t, set, filter)
 }
 
 // TestCrashInAReshard: after each crash the old count continues, and the new one cannot begin.

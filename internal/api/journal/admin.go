@@ -27,6 +27,8 @@ type Admin struct {
 // ErrWorkers refuses a change of all journals of a set that runs.
 var ErrWorkers = fmt.Errorf("%w: the set has workers: stop them first", outcome.ErrInvalid)
 
+var errFence = fmt.Errorf("%w: a worker may have started; try again", kv.ErrNotHeld)
+
 // StoredCount returns the count of shards that a set's journals are for, 0 if it has none. Each new
 // journal is checked against it, and workers with different counts never run together, so the first
 // key stands for all. See reshardKey for the time in which the count changes.
@@ -88,7 +90,7 @@ func commitAll(ctx context.Context, store Store, fence kv.Holder, txns ...[]Op) 
 		result, err := store.Commit(ctx, Txn{Fence: fence, Ops: ops})
 		switch {
 		case err == nil && !result.Succeeded:
-			return refused(fmt.Errorf("%w: a worker may have started; try again", kv.ErrNotHeld))
+			return refused(errFence)
 		case err != nil && i < len(txns)-1:
 			return refused(err)
 		case err != nil:

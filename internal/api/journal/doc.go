@@ -24,9 +24,13 @@
 //
 // Outside the prefix of the set, where earlier releases do not look:
 //
-//	kith/journal-reports/NAME/KIND    the text of the latest Report, for a week
-//	kith/former-journals/sets/NAME/   the manifest of the former copy, as JSON
-//	kith/former-journals/keys/NAME/…  the keys of the set before its last reshard
+//	kith/journal-reports/NAME/KIND       the text of the latest Report, for a week
+//	kith/former-journals/NAME/manifest   describes the former copy, as JSON
+//	kith/former-journals/NAME/AREA/…     the keys of the set before its last reshard
+//	kith/former-journals/NAME/restoring  exists while the former copy is the only one
+//
+// AREA is 0 or 1. Reshard writes its copy beside the earlier one, and replaces the manifest in the
+// same transaction as the journals.
 //
 // # Writes
 //

@@ -13,27 +13,35 @@ import (
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kv"
 )
 
-// Reshard keeps the keys that it replaces as the former copy of their set. A node deletes all
-// such copies when a write needs their room; see state.FormerPrefix.
-const manifestPrefix, copyPrefix = state.FormerPrefix + "sets/", state.FormerPrefix + "keys/"
+// formerPrefix begins the keys of a set's former copy, which has the keys that Reshard has replaced.
+// A node deletes it when a write needs its room; see state.FormerPrefix.
+func formerPrefix(set string) string { return state.FormerPrefix + url.PathEscape(set) + "/" }
 
-// manifestKey ends with a slash, so that it is not a prefix of that of another set.
-func manifestKey(set string) string { return manifestPrefix + url.PathEscape(set) + "/" }
+func manifestKey(set string) string { return formerPrefix(set) + "manifest" }
 
-// restoringKey exists while the former copy is the only one.
-func restoringKey(set string) string { return state.RestoringPrefix + url.PathEscape(set) + "/" }
+// pinKey exists while the former copy is the only one.
+func pinKey(set string) string { return formerPrefix(set) + state.FormerPin }
 
-// copyOf returns the prefix that stands for SetPrefix in the former copy.
-func copyOf(set string) string { return copyPrefix + url.PathEscape(set) + "/" }
+// areaPrefix stands for SetPrefix in a former copy.
+func areaPrefix(set string, area int) string { return fmt.Sprint(formerPrefix(set), area, "/") }
 
-// manifest describes a former copy. It is written first, so that doctor also names an incomplete one.
+// manifest describes a former copy.
 type manifest struct {
+	Area      int    `json:"area"` // 0 or 1
 	Count     int    `json:"count"`
 	Digest    string `json:"digest"`          // of the copy
 	Successor string `json:"successor"`       // the digest of the journals that have replaced it
 	Lossy     bool   `json:"lossy,omitempty"` // these seem to lack data
+}
+
+// formerCopy is a complete former copy. The zero value is none.
+type formerCopy struct {
+	manifest
+	journals []Op        // with the keys that they had
+	revision kv.Revision // of the manifest, if it was read
 }
 
 // Errors of Restore.
@@ -60,56 +68,81 @@ func (a Admin) list(ctx context.Context, prefix string) (ops []Op, _ error) {
 	return ops, err
 }
 
-func (a Admin) readManifest(ctx context.Context) (m manifest, _ error) {
+// readCopy fails with ErrNoCopy if the former copy is missing or incomplete.
+func (a Admin) readCopy(ctx context.Context) (c formerCopy, _ error) {
 	entries, err := a.Store.List(ctx, manifestKey(a.Set), 1)
-	if err != nil || len(entries) == 0 || json.Unmarshal(entries[0].Value, &m) != nil {
-		return manifest{}, cmp.Or(err, ErrNoCopy)
+	if err != nil || len(entries) == 0 || json.Unmarshal(entries[0].Value, &c.manifest) != nil {
+		return formerCopy{}, cmp.Or(err, ErrNoCopy)
 	}
-	return m, nil
+
+	c.revision = entries[0].Revision
+	if c.journals, err = a.list(ctx, areaPrefix(a.Set, c.Area)); err != nil || digestOf(c.journals) != c.Digest {
+		return formerCopy{}, cmp.Or(err, ErrNoCopy)
+	}
+	return c, nil
 }
 
-func (a Admin) dropCopy() []Op {
-	return []Op{
-		{Kind: OpDeletePrefix, Key: manifestKey(a.Set)},
-		{Kind: OpDeletePrefix, Key: copyOf(a.Set)},
-		{Kind: OpDeletePrefix, Key: restoringKey(a.Set)},
-	}
+func (a Admin) setManifest(m manifest) Op {
+	value, _ := json.Marshal(m) // numbers and text
+	return Op{Kind: OpSet, Key: manifestKey(a.Set), Value: value}
 }
+
+func (a Admin) dropCopy() Op { return Op{Kind: OpDeletePrefix, Key: formerPrefix(a.Set)} }
+
+func (a Admin) dropArea(area int) Op { return Op{Kind: OpDeletePrefix, Key: areaPrefix(a.Set, area)} }
 
 func (a Admin) dropReport() Op {
 	return Op{Kind: OpDeletePrefix, Key: Report{Set: a.Set, Kind: ReshardLoses}.Key()}
 }
 
-// writeCopy makes journals the former copy. If that fails, it removes what it has written.
-func (s stopped) writeCopy(ctx context.Context, m manifest, journals []Op) error {
-	value, _ := json.Marshal(m) // numbers and text
-	first := append(s.dropCopy(), Op{Kind: OpSet, Key: manifestKey(s.Set), Value: value})
-
-	var ops []Op
-	for _, op := range journals {
-		op.Key = copyOf(s.Set) + strings.TrimPrefix(op.Key, SetPrefix(s.Set))
+// writeArea writes the keys of a copy, and then commits the further transactions. If that fails, it
+// removes the keys.
+func (s stopped) writeArea(ctx context.Context, c formerCopy, further ...[]Op) error {
+	ops := []Op{s.dropArea(c.Area)}
+	for _, op := range c.journals {
+		op.Key = areaPrefix(s.Set, c.Area) + strings.TrimPrefix(op.Key, SetPrefix(s.Set))
 		ops = append(ops, op)
 	}
 
-	err := s.commit(ctx, slices.Insert(pack(ops, s.limits), 0, first)...)
-	if err == nil {
-		_, err = s.readManifest(ctx) // another write may have needed the room meanwhile
-	}
+	err := s.commit(ctx, append(pack(ops, s.limits), further...)...)
 	if err != nil {
-		_ = s.commit(ctx, s.dropCopy()) // or doctor names it
+		_ = s.commit(ctx, []Op{s.dropArea(c.Area)}) // or doctor names it
 	}
 	return err
 }
 
-// Discard deletes the former copy of a set, if it has one, and the report of its Reshard.
+// keepOnly makes c the former copy, and removes all other keys under formerPrefix. It writes c again
+// if that has had to give way.
+func (s stopped) keepOnly(ctx context.Context, c formerCopy) error {
+	switch stored, err := s.readCopy(ctx); {
+	case err == nil && stored.manifest == c.manifest:
+		return s.commit(ctx, []Op{s.dropArea(1 - c.Area), {Kind: OpDeletePrefix, Key: pinKey(s.Set)}})
+	case err != nil && !errors.Is(err, ErrNoCopy):
+		return err
+	}
+
+	if err := s.commit(ctx, []Op{s.dropCopy()}); err != nil || len(c.journals) == 0 {
+		return err
+	}
+	return s.writeArea(ctx, c, []Op{s.setManifest(c.manifest)})
+}
+
+var errRestoring = fmt.Errorf("%w: a restore is unfinished, and the former copy is the only one: restore it again with force", outcome.ErrInvalid)
+
+// Discard deletes the former copy of a set, if it has one, and the report of its Reshard. It refuses
+// to delete the only copy.
 func Discard(ctx context.Context, a Admin) error {
-	return commitAll(ctx, a.Store, nil, append(a.dropCopy(), a.dropReport()))
+	result, err := a.Store.Commit(ctx, Txn{Key: pinKey(a.Set), Ops: []Op{a.dropCopy(), a.dropReport()}})
+	if err == nil && !result.Succeeded {
+		return refused(errRestoring)
+	}
+	return err
 }
 
 // Delete deletes the journals of a set, with their former copy and their reports.
 func Delete(ctx context.Context, a Admin) error {
 	journals, reports := Op{Kind: OpDeletePrefix, Key: SetPrefix(a.Set)}, Op{Kind: OpDeletePrefix, Key: ReportPrefix(a.Set)}
-	return commitAll(ctx, a.Store, nil, append(a.dropCopy(), journals, reports))
+	return commitAll(ctx, a.Store, nil, []Op{a.dropCopy(), journals, reports})
 }
 
 // Restore replaces the journals of a set by its former copy, and returns their count. It ignores
@@ -128,33 +161,48 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 	}
 	defer s.release()
 
-	m, manifestErr := a.readManifest(ctx)
-	former, formerErr := a.list(ctx, copyOf(a.Set))
+	former, formerErr := a.readCopy(ctx)
 	current, err := a.list(ctx, SetPrefix(a.Set))
-	switch err = cmp.Or(err, manifestErr, formerErr); {
+	switch err = cmp.Or(err, formerErr); {
 	case err != nil:
 		return 0, err
-	case digestOf(former) != m.Digest:
-		return 0, ErrNoCopy
-	case digestOf(current) != m.Successor && !force:
+	case digestOf(current) != former.Successor && !force:
 		return 0, ErrNewEvents
 	}
 
-	// Journals of one count cannot exist twice. Meanwhile a key that no release can read takes their
-	// place, so that neither a worker nor Reshard starts with empty states.
 	effect := outcome.NotDone
-	if s.Count = m.Count; s.stored == m.Count || s.stored == 0 {
-		s.stored, effect = m.Count+1, outcome.Unknown
-		blocker := Op{Kind: OpSet, Key: keysOf(a.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")}
-		pin := Op{Kind: OpSet, Key: restoringKey(a.Set)}
-		if err := s.commit(ctx, []Op{keepCopies, {Kind: OpDeletePrefix, Key: SetPrefix(a.Set)}, pin, blocker}); err != nil {
+	if s.Count = former.Count; s.stored == s.Count || s.stored == 0 { // journals of one count cannot exist twice
+		s.stored, effect = s.Count+1, outcome.Unknown
+		if err := s.vacate(ctx, former); err != nil {
 			return 0, err
 		}
 	}
-	if err := s.replaceAll(ctx, former, keepCopies); err != nil {
+	if err := s.replaceAll(ctx, former.journals, []Op{keepCopies}, []Op{a.dropCopy()}); err != nil {
 		return 0, outcome.AtLeast(err, effect)
 	}
-	return m.Count, outcome.AtLeast(Discard(ctx, a), outcome.Done)
+	return s.Count, outcome.AtLeast(s.commit(ctx, []Op{a.dropReport()}), outcome.Done)
+}
+
+// vacate pins the former copy and deletes the journals, unless the copy has gone since it was read.
+// A key that no release can read takes their place, so that neither a worker nor Reshard starts with
+// empty states.
+func (s stopped) vacate(ctx context.Context, former formerCopy) error {
+	result, err := s.Store.Commit(ctx, Txn{
+		Fence:    s.fence,
+		Key:      manifestKey(s.Set),
+		Revision: former.revision,
+		Ops: []Op{
+			{Kind: OpSet, Key: pinKey(s.Set)},
+			{Kind: OpDeletePrefix, Key: SetPrefix(s.Set)},
+			{Kind: OpSet, Key: keysOf(s.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")},
+		},
+	})
+	if err != nil || result.Succeeded {
+		return err
+	}
+
+	_, err = s.readCopy(ctx)
+	return refused(cmp.Or(err, errFence))
 }
 
 // keepCopies makes a transaction fail at the quota, instead of displacing the former copies.

@@ -155,8 +155,8 @@ func (l *log) watched(t Txn) Txn {
 	return t
 }
 
-// writeGeneration replaces all keys by those of the next generation. Its last transaction also has
-// the extra operations.
+// writeGeneration replaces all keys by those of the next generation. Each of its transactions also
+// has the extra operations.
 func (l *log) writeGeneration(snapshot []byte, records [][]byte, extra ...Op) error {
 	if err := l.create(); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (l *log) writeGeneration(snapshot []byte, records [][]byte, extra ...Op) er
 	txns := l.keys.planGeneration(l.head.generation, snapshot, records, limits)
 	for _, ops := range txns[:len(txns)-1] {
 		l.garbage = true
-		if err := l.commit(append(ops, l.keys.setHead(l.head))...); err != nil {
+		if err := l.commit(slices.Concat(extra, ops, []Op{l.keys.setHead(l.head)})...); err != nil {
 			return refused(err) // chunks have no effect without their head
 		}
 	}

@@ -52,7 +52,7 @@ func (r Report) Key() string { return ReportPrefix(r.Set) + string(r.Kind) }
 
 func (r Report) store(ctx context.Context, store Store) error {
 	text := strings.ToValidUTF8(r.Text[:min(len(r.Text), maxReport)], "")
-	_, err := store.Commit(ctx, Txn{Ops: []Op{{Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: reportTTL}}})
+	_, err := store.Commit(ctx, Txn{Ops: []Op{keepCopies, {Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: reportTTL}}})
 	return err
 }
 
@@ -65,8 +65,8 @@ func Reports(m *state.Machine) (reports []Report) {
 		}
 	}
 
-	for item := range m.Range(manifestPrefix, "") {
-		if set, err := url.PathUnescape(strings.TrimSuffix(item.Key[len(manifestPrefix):], "/")); err == nil {
+	for prefix := range m.FormerCopies() {
+		if set, err := url.PathUnescape(strings.TrimSuffix(prefix[len(state.FormerPrefix):], "/")); err == nil {
 			reports = append(reports, Report{Set: set, Kind: FormerCopy})
 		}
 	}

@@ -90,49 +90,76 @@ func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[Stat
 // convert replaces the stored journals, and keeps them as the former copy if that fits. loss is what
 // the new journals seem to lack, or "".
 func (s stopped) convert(ctx context.Context, journals []Op, loss string) error {
-	former, err := s.list(ctx, SetPrefix(s.Set))
-	if err != nil {
-		return refused(err)
-	}
-
-	// A release that is rolled back reshards again, and must not replace the only complete copy.
-	earlier, err := s.readManifest(ctx)
+	earlier, err := s.readCopy(ctx)
 	if err != nil && !errors.Is(err, ErrNoCopy) {
 		return refused(err)
 	}
+	next, err := s.nextCopy(ctx, earlier, journals, loss)
+	if err != nil {
+		return refused(err)
+	}
 
-	m := manifest{Count: s.stored, Digest: digestOf(former), Successor: digestOf(journals), Lossy: loss != ""}
-	copied := false
-	if !earlier.Lossy || earlier.Count != s.Count {
-		err := s.writeCopy(ctx, m, former)
-		if errors.Is(err, outcome.ErrNoQuorum) || errors.Is(err, outcome.ErrUnknown) { // it may well fit
+	last := keepCopies
+	if next.manifest != earlier.manifest {
+		switch err := s.writeArea(ctx, next); {
+		case err == nil:
+			last = s.setManifest(next.manifest)
+		case errors.Is(err, outcome.ErrNoQuorum), errors.Is(err, outcome.ErrUnknown): // it may well fit
 			return refused(err)
 		}
-		copied = err == nil
 	}
 
-	err = s.replaceAll(ctx, journals, keepCopies)
-	if errors.Is(err, outcome.ErrQuota) && s.commit(ctx, s.dropCopy()) == nil {
-		err = s.replaceAll(ctx, journals)
+	err = s.replaceAll(ctx, journals, []Op{keepCopies}, []Op{last})
+	if errors.Is(err, outcome.ErrQuota) && s.commit(ctx, []Op{s.dropCopy()}) == nil {
+		err = s.replaceAll(ctx, journals, nil, nil)
 	}
-	if err != nil {
-		if copied && outcome.Of(err) == outcome.NotDone {
-			_ = s.commit(ctx, s.dropCopy()) // or doctor names it
-		}
+
+	switch {
+	case err == nil:
+		s.reportLoss(ctx, loss)
+	case outcome.Of(err) == outcome.NotDone:
+		next = earlier
+	default: // either copy may be the right one, and the manifest says which
 		return err
 	}
+	if err := s.keepOnly(ctx, next); err != nil {
+		s.Log.Warn("cannot update the former journals after a reshard", "shards", s.Set, "error", err)
+	}
+	return err
+}
 
+// nextCopy returns the former copy that the set is to have after convert.
+func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op, loss string) (formerCopy, error) {
+	current, err := s.list(ctx, SetPrefix(s.Set))
+	if err != nil {
+		return formerCopy{}, err
+	}
+	m := manifest{
+		Area:      1 - earlier.Area,
+		Count:     s.stored,
+		Digest:    digestOf(current),
+		Successor: digestOf(journals),
+		Lossy:     loss != "",
+	}
+
+	// A release that is rolled back reshards again, and must not replace the only complete copy. But
+	// a set that has new events, and whose report was removed or has expired, has accepted the loss.
+	if earlier.Lossy && earlier.Count == s.Count {
+		reports, err := s.Store.List(ctx, Report{Set: s.Set, Kind: ReshardLoses}.Key(), 1)
+		if err != nil || len(reports) > 0 || m.Digest == earlier.Successor {
+			return earlier, err
+		}
+	}
+	return formerCopy{manifest: m, journals: current}, nil
+}
+
+// reportLoss does nothing for "".
+func (s stopped) reportLoss(ctx context.Context, loss string) {
 	if loss != "" {
 		s.Log.Error("a reshard seems to have lost data", "shards", s.Set, "problem", loss)
 		text := fmt.Sprintf("the reshard from %d to %d seems to have lost data: %s", s.stored, s.Count, loss)
 		_ = Report{Set: s.Set, Kind: ReshardLoses, Text: text}.store(ctx, s.Store) // the log has it
 	}
-	if _, err := s.readManifest(ctx); errors.Is(err, ErrNoCopy) { // there may be room now
-		if err := s.writeCopy(ctx, m, former); err != nil {
-			s.Log.Warn("cannot keep the former journals after a reshard", "shards", s.Set, "error", err)
-		}
-	}
-	return nil
 }
 
 // inspect returns the stored count, and the operations that undo an interrupted Reshard.
@@ -269,14 +296,14 @@ func (s stopped) mark() Op {
 }
 
 // replaceAll replaces the stored journals by those of s.Count. Each transaction has room for one
-// extra operation.
-func (s stopped) replaceAll(ctx context.Context, journals []Op, extra ...Op) error {
+// extra operation: the last one gets last, and the others get early.
+func (s stopped) replaceAll(ctx context.Context, journals, early, last []Op) error {
 	txns := pack(journals, s.limits)
 	for i := range txns {
 		// Each transaction has the mark, because one without a reply can take effect after the cleanup.
-		end := []Op{s.mark()}
+		extra, end := early, []Op{s.mark()}
 		if i == len(txns)-1 {
-			end = s.finish(s.stored, s.stored)
+			extra, end = last, s.finish(s.stored, s.stored)
 		}
 		txns[i] = slices.Concat(extra, txns[i], end)
 	}

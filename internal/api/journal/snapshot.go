@@ -126,7 +126,11 @@ func (j *Journal[State, Event]) save() {
 	case e.loss.severe, e.loss.text != "" && !j.replayDiffers:
 		j.log.explain("keeping the events of a journal, because a snapshot would change its state", e.loss.text)
 	default:
-		if err := j.replace(e.data, e.decoded, nil); err != nil && j.host.Context.Err() == nil {
+		var extra []Op
+		if !j.replayDiffers { // otherwise nothing else has what was acknowledged
+			extra = []Op{keepCopies}
+		}
+		if err := j.replace(e.data, e.decoded, nil, extra...); err != nil && j.host.Context.Err() == nil {
 			j.tail.unsaved = !errors.Is(err, outcome.ErrQuota)
 			j.log.explain("keeping the events of a journal, because its snapshot has failed", err.Error())
 		}
@@ -201,10 +205,10 @@ const drainsUnsaved = "handing a journal over without a snapshot"
 // restore every value exactly, and later events must meet the same state here as on the next owner.
 //
 // While a snapshot is due and does not fit, the journal is crowded: more records would take the room
-// that the snapshot waits for.
-func (j *Journal[State, Event]) replace(state []byte, decoded *State, added []*receipt) error {
+// that the snapshot waits for. extra is as for log.replace.
+func (j *Journal[State, Event]) replace(state []byte, decoded *State, added []*receipt, extra ...Op) error {
 	snapshot := appendReceipts(j.requests.appendTo(state), added...)
-	err := j.log.replace(snapshot)
+	err := j.log.replace(snapshot, extra...)
 	if errors.Is(err, outcome.ErrQuota) && len(added) > 0 && len(state) < sizeOf(j.state) {
 		err = j.log.replace(snapshot, borrow) // the ID of a deletion may take more than that frees
 	}

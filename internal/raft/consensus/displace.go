@@ -7,27 +7,39 @@ import (
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// proposeDisplacing is propose. If the quota refuses a write while the keys under state.FormerPrefix
-// take room, it deletes them and proposes the write again.
+// proposeDisplacing is propose. If the quota refuses a write only because of the copies under
+// state.FormerPrefix, it deletes enough of them and proposes the write again.
 func (c *core) proposeDisplacing(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
-	result, err := c.propose(ctx, cmd)
-	if result.GetCode() != statepb.Result_QUOTA || !state.Displaces(cmd) {
-		return result, err
+	for {
+		result, err := c.propose(ctx, cmd)
+		if result.GetCode() != statepb.Result_QUOTA || !state.Displaces(cmd) || !c.makeRoom(ctx, cmd.GetTxn(), result.GetRevision()) {
+			return result, err
+		}
 	}
+}
 
-	helps := false
+// makeRoom deletes the copies that are in the way of a transaction, which was refused at a revision.
+// It reports whether another attempt can have another result.
+func (c *core) makeRoom(ctx context.Context, t *statepb.Txn, refusedAt uint64) bool {
+	var deletions []*statepb.Command
+	var fits, changed bool
 	c.View(func(m *state.Machine) {
-		since, _, _ := m.Changes(state.FormerPrefix, result.GetRevision(), 1) // another write may have been faster
-		helps = (len(since) > 0 || m.HasKeys(state.FormerPrefix)) && !m.HasKeys(state.RestoringPrefix)
+		since, _, _ := m.Changes(state.FormerPrefix, refusedAt, 1) // another write may have been faster
+		if len(since) > 0 || m.HasKeys(state.FormerPrefix) {
+			deletions, fits = m.RoomFor(t)
+			changed = m.Revision() > refusedAt
+		}
 	})
-	if !helps {
-		return result, err
-	}
 
-	c.log.Warn("deleting the former journals of all sets, because the quota is full")
-	remove := &statepb.Txn{Then: []*statepb.Op{{Kind: statepb.Op_DELETE_PREFIX, Key: state.FormerPrefix}}}
-	if _, failed := c.propose(ctx, &statepb.Command{Op: &statepb.Command_Txn{Txn: remove}}); failed != nil {
-		return result, err
+	for _, deletion := range deletions {
+		result, err := c.propose(ctx, deletion)
+		if err != nil {
+			return false
+		}
+		if ops := result.GetOps(); len(ops) > 0 && ops[0].Deleted > 0 {
+			c.log.Warn("deleted the former journals of a set, because the quota is full", "prefix", deletion.GetTxn().Then[0].Key)
+		}
+		changed = changed || result.GetRevision() > refusedAt
 	}
-	return c.propose(ctx, cmd)
+	return fits && changed
 }

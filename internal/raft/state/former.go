@@ -1,35 +1,133 @@
 package state
 
 import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
-// FormerPrefix begins the keys of the journals that a reshard has replaced. They only borrow their
-// room: a node whose write the quota refuses deletes them, and writes again. That takes an ordinary
-// command, and so no feature level.
+// FormerPrefix begins the keys of the journals that a reshard has replaced. The copy of each set has
+// a prefix below it, up to the next slash. These copies only borrow their room: a node whose write the
+// quota refuses deletes some, and writes again. That takes ordinary commands, and so no feature level.
 const FormerPrefix = "kith/former-journals/"
 
-// RestoringPrefix has a key for each set whose former journals are its only ones, because a restore
-// is unfinished. While one exists, no former journals give way.
-const RestoringPrefix = FormerPrefix + "restoring/"
+// FormerPin follows the prefix of a copy. While that key exists, the copy does not give way: a
+// restore is unfinished, and the set has no other journals.
+const FormerPin = "restoring"
 
 // HasKeys reports whether any key begins with prefix.
 func (m *Machine) HasKeys(prefix string) bool {
-	for range m.Range(prefix, "") {
-		return true
+	_, ok := m.firstKey(prefix, "")
+	return ok
+}
+
+func (m *Machine) firstKey(prefix, after string) (string, bool) {
+	for item := range m.Range(prefix, after) {
+		return item.Key, true
 	}
-	return false
+	return "", false
+}
+
+// FormerCopies returns the prefixes of the copies under FormerPrefix, in order.
+func (m *Machine) FormerCopies() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for key, ok := m.firstKey(FormerPrefix, ""); ok; key, ok = m.firstKey(FormerPrefix, key) {
+			if set, _, found := strings.Cut(key[len(FormerPrefix):], "/"); found {
+				prefix := FormerPrefix + set + "/"
+				if !yield(prefix) {
+					return
+				}
+				key = prefix + "\xff" // keys are UTF-8
+			}
+		}
+	}
 }
 
 // Displaces reports whether a command may take the room of the keys under FormerPrefix. A
 // transaction that names one of them may not.
 func Displaces(cmd *statepb.Command) bool {
-	for _, op := range cmd.GetTxn().GetThen() {
-		if strings.HasPrefix(op.Key, FormerPrefix) {
-			return false
+	isFormer := func(op *statepb.Op) bool { return strings.HasPrefix(op.Key, FormerPrefix) }
+	return cmd.GetTxn() != nil && !slices.ContainsFunc(cmd.GetTxn().Then, isFormer)
+}
+
+// RoomFor returns the commands that delete as few former copies as t needs to fit into the quota. If
+// it would not fit without them either, there are none, and fits is false.
+func (m *Machine) RoomFor(t *statepb.Txn) (deletions []*statepb.Command, fits bool) {
+	sizes := make(map[string]int64)
+	for prefix := range m.FormerCopies() {
+		if _, pinned := m.Get(prefix + FormerPin); !pinned {
+			for item := range m.Range(prefix, "") {
+				sizes[prefix] += item.size()
+			}
 		}
 	}
-	return cmd.GetTxn() != nil
+	largestFirst := func(a, b string) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) }
+
+	missing := m.missingBytes(t)
+	for _, prefix := range slices.SortedFunc(maps.Keys(sizes), largestFirst) {
+		if missing > 0 {
+			deletions, missing = append(deletions, deleteUnlessPinned(prefix)), missing-sizes[prefix]
+		}
+	}
+	if missing > 0 {
+		return nil, false
+	}
+	return deletions, true
+}
+
+func deleteUnlessPinned(prefix string) *statepb.Command {
+	return &statepb.Command{Op: &statepb.Command_Txn{Txn: &statepb.Txn{
+		Conditions: []*statepb.Condition{{Test: statepb.Condition_KEY_AT, Name: prefix + FormerPin}},
+		Then:       []*statepb.Op{{Kind: statepb.Op_DELETE_PREFIX, Key: prefix}},
+	}}}
+}
+
+// missingBytes returns how much room the quota lacks for t. That is not positive if t fits.
+func (m *Machine) missingBytes(t *statepb.Txn) int64 {
+	ops := t.Then
+	for _, c := range t.Conditions {
+		if holds, _ := m.evaluate(c); !holds {
+			ops = t.Otherwise
+		}
+	}
+
+	growth := m.growthOf(ops)
+	if growth <= 0 {
+		return 0
+	}
+	missing := m.keyBytes + growth - int64(m.limits.StateBytes)
+	if m.hasReserves() {
+		missing -= reserveOf(ops)
+	}
+	return missing
+}
+
+// growthOf returns the bytes that ops would add to the keys. It changes nothing.
+func (m *Machine) growthOf(ops []*statepb.Op) (growth int64) {
+	sizes := make(map[string]int64) // of the keys that change; 0 if they are deleted
+	for _, op := range ops {
+		switch op.Kind {
+		case statepb.Op_SET:
+			sizes[op.Key] = (&Item{Key: op.Key, Value: op.Value}).size()
+		case statepb.Op_DELETE:
+			sizes[op.Key] = 0
+		case statepb.Op_DELETE_PREFIX:
+			maps.DeleteFunc(sizes, func(key string, _ int64) bool { return strings.HasPrefix(key, op.Key) })
+			for item := range m.Range(op.Key, "") {
+				sizes[item.Key] = 0
+			}
+		}
+	}
+
+	for key, size := range sizes {
+		growth += size
+		if old, ok := m.Get(key); ok {
+			growth -= old.size()
+		}
+	}
+	return growth
 }
