@@ -78,7 +78,8 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 // its own state, and kith doctor names the field. Events wait meanwhile, so an owner omits a
 // rehearsal of more than 4 MiB, or one that would take more than a tenth of a second. A function
 // that blocks only in a rehearsal holds them up for a minute, once for each owner. In the virtual time
-// of package kithtest, an idle owner replays its first events up to 32 times.
+// of package kithtest, an idle owner replays its first events up to 32 times. After their first 64
+// events, the shards of one worker together rehearse about 32 KiB per second.
 func NoRehearsals() Option {
 	return func(s *Set) { s.rehearsals = journal.RehearseNever }
 }

@@ -209,6 +209,32 @@ func TestRehearsalsAreRare(t *testing.T) {
 	}
 }
 
+// TestShardsShareTheirRehearsals: many journals are past their first events, and fall idle together.
+func TestShardsShareTheirRehearsals(t *testing.T) {
+	const shards, events = 16, 65
+	withService(t, 1, shards, func(t *testing.T, s *service) {
+		var calls atomic.Int64
+		s.run("alpha", serveMachine(func(text *string, n int) int {
+			if n == 0 {
+				*text = strings.Repeat("x", 64<<10)
+			}
+			calls.Add(1)
+			return n
+		}))
+		for i := range shards * events {
+			if _, err := shard.Do[int](t.Context(), s.set("alpha").At(i%shards), "", i/shards); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		calls.Store(0)
+		time.Sleep(time.Minute)
+		if n := calls.Load(); n == 0 || n > shards/2 { // each has one event after its snapshot
+			t.Errorf("%d of %d shards have rehearsed", n, shards)
+		}
+	})
+}
+
 // slowSum takes half a minute to encode.
 type slowSum int
 

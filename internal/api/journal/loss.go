@@ -16,16 +16,16 @@ type loss struct {
 // lossOf compares a state with the one that was decoded from its JSON. It trusts values that encode
 // themselves.
 func lossOf[State any](live, decoded *State, of shape) loss {
-	f := lossFinder{targets: of.targets, copies: make(map[address]uintptr)}
+	f := lossFinder{shape: of, copies: make(map[address]uintptr)}
 	f.visit(reflect.ValueOf(live).Elem(), reflect.ValueOf(decoded).Elem())
 	return f.found
 }
 
 type lossFinder struct {
-	targets map[reflect.Type]bool
-	copies  map[address]uintptr // where the decoded state has each part of the live one
-	path    []step
-	found   loss
+	shape
+	copies map[address]uintptr // where the decoded state has each part of the live one
+	path   []step
+	found  loss
 }
 
 // address has a type, because a struct begins where its first field does.
@@ -54,6 +54,11 @@ func (f *lossFinder) visit(live, decoded reflect.Value) {
 		f.add(true, "is a shared map, which a snapshot splits into copies")
 	case kind == reflect.Slice && live.Len() > 0 && f.isSplit(live, decoded):
 		f.add(false, "is a shared slice, which a snapshot splits into copies")
+		return
+	}
+
+	// Flat elements lose nothing, unless a pointer leads to one. None can lead into a map.
+	if (t.Kind() == reflect.Map || t.Kind() == reflect.Slice && len(f.targets) == 0) && f.flat[t.Elem()] {
 		return
 	}
 

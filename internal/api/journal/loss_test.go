@@ -9,10 +9,15 @@ import (
 
 func TestLossOf(t *testing.T) {
 	type item struct{ N int }
+	type cached struct {
+		N int `json:"-"`
+	}
 	type state struct {
 		Items, More []item
 		A, B        *item
 		M, N        map[string]int `json:",omitempty"`
+		Nested      map[int][1]cached
+		Maps        map[int]map[string]int
 		From, To    *time.Time
 		X, Y        *struct{}
 		Cache       func() `json:"-"`
@@ -31,6 +36,8 @@ func TestLossOf(t *testing.T) {
 		{state{Items: items, More: items}, "state.More is a shared slice", false},
 		{state{From: &now, To: &now}, "state.To is a shared pointer", false},
 		{state{M: map[string]int{}}, "state.M is nil after a snapshot", false},
+		{state{Nested: map[int][1]cached{7: {{1}}}}, `state.Nested["7"][0].N is zero after a snapshot`, false},
+		{state{M: m, Maps: map[int]map[string]int{7: m}}, `state.Maps["7"] is a shared map`, true},
 		{state{Cache: func() {}}, "state.Cache is zero after a snapshot", false},
 	} {
 		_, decoded, err := encode(&c.state)

@@ -59,9 +59,11 @@ func (s *schedule) takeEarly() bool {
 	return true
 }
 
-// take is takeEarly for a rehearsal before a snapshot.
-func (s *schedule) take(now time.Time) bool {
-	if now.Before(s.next) {
+// takeRehearsal is takeEarly for a rehearsal before a snapshot. All shards of a set have the same
+// function, so they share a budget.
+func (j *Journal[State, Event]) takeRehearsal() bool {
+	s, now := &j.schedule, time.Now()
+	if now.Before(s.next) || !j.mayRehearse(maxRehearsal) || !j.host.Budget.rehearsals.take(j.replaySize(), rehearsalRate, rehearsalBurst) {
 		return false
 	}
 
@@ -97,16 +99,29 @@ func (j *Journal[State, Event]) rehearseBefore(batch []*pending[Event]) {
 	case !j.tail.unsaved:
 	case j.schedule.takeEarly():
 		j.rehearse(maxEarlyRehearsal, 1)
-	case j.log.isSnapshotDueAfter(1, size) && j.schedule.take(time.Now()):
+	case j.log.isSnapshotDueAfter(1, size) && j.takeRehearsal():
 		j.rehearse(maxRehearsal, 1)
 	}
+}
+
+// storedState returns the snapshot without its receipts.
+func (j *Journal[State, Event]) storedState() []byte {
+	state, _, _ := bytes.Cut(j.log.snapshot, []byte("\n#"))
+	return state
+}
+
+// replaySize returns the bytes that a rehearsal decodes.
+func (j *Journal[State, Event]) replaySize() int { return len(j.storedState()) + j.log.recordBytes }
+
+// mayRehearse reports whether there are events to rehearse, quickly and within limit bytes.
+func (j *Journal[State, Event]) mayRehearse(limit int) bool {
+	return !j.schedule.over && !j.crowded && j.tail.unsaved && j.tail.took+j.encodeTime <= maxRehearsalTime && j.replaySize() <= limit
 }
 
 // rehearse replays the stored journal up to so many times, unless it has more than limit bytes. It
 // reports a difference, and then saves the live state, which has what was acknowledged.
 func (j *Journal[State, Event]) rehearse(limit, replays int) {
-	snapshot, _, _ := bytes.Cut(j.log.snapshot, []byte("\n#"))
-	if j.schedule.over || j.crowded || !j.tail.unsaved || j.tail.took+j.encodeTime > maxRehearsalTime || len(snapshot)+j.log.recordBytes > limit {
+	if !j.mayRehearse(limit) {
 		return
 	}
 
@@ -122,7 +137,7 @@ func (j *Journal[State, Event]) rehearse(limit, replays int) {
 		apply:      j.apply,
 		resultType: j.options.Result,
 		hasMaps:    j.hasMaps,
-		snapshot:   snapshot,
+		snapshot:   j.storedState(),
 		records:    j.log.records,
 		live:       live,
 		results:    j.tail.results,

@@ -26,15 +26,17 @@ const (
 	// maxDrainTime is how long a shard that drains waits for its snapshot.
 	maxDrainTime = 2 * time.Second
 
-	// The Budget in bytes per second, and at once. Each snapshot counts snapshotOverhead on top.
-	idleRate, idleBurst   = 256 << 10, 4 << 20
-	drainRate, drainBurst = 16 << 20, 64 << 20
-	snapshotOverhead      = 2 << 10
+	// The Budget in bytes per second, and at once. Each snapshot or rehearsal counts snapshotOverhead on top.
+	idleRate, idleBurst           = 256 << 10, 4 << 20
+	drainRate, drainBurst         = 16 << 20, 64 << 20
+	rehearsalRate, rehearsalBurst = 32 << 10, 256 << 10
+	snapshotOverhead              = 2 << 10
 )
 
-// Budget limits the snapshots that the journals of one set in a process write before they are due.
-// The zero value is ready. It is safe for concurrent use.
-type Budget struct{ idle, drain bucket }
+// Budget limits the optional work of the journals of one set in a process: snapshots before they are
+// due, and rehearsals after an owner's first events. The zero value is ready. It is safe for concurrent
+// use.
+type Budget struct{ idle, drain, rehearsals bucket }
 
 // bucket is a leaky bucket of bytes.
 type bucket struct {
@@ -159,7 +161,7 @@ func (j *Journal[State, Event]) checkIdle() {
 	}
 
 	first := j.schedule.events < firstEvents
-	if j.idleAt != j.schedule.events && (first || j.schedule.take(time.Now())) {
+	if j.idleAt != j.schedule.events && (first || j.takeRehearsal()) {
 		replays := 1
 		if j.host.Rehearsals == RehearseOften && j.hasMaps && first {
 			replays = maxReplays

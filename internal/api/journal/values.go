@@ -73,10 +73,10 @@ func (s step) in(v reflect.Value) reflect.Value {
 
 // isHidden reports whether the step leads to a field that JSON omits.
 func (s step) isHidden() bool {
-	if s.from.Kind() != reflect.Struct {
-		return false
-	}
-	field := s.from.Type().Field(s.index)
+	return s.from.Kind() == reflect.Struct && isHidden(s.from.Type().Field(s.index))
+}
+
+func isHidden(field reflect.StructField) bool {
 	return field.Tag.Get("json") == "-" || field.Name == "_"
 }
 
@@ -97,17 +97,18 @@ func (s step) String() string {
 type shape struct {
 	maps    bool
 	targets map[reflect.Type]bool // of its pointers
+	flat    map[reflect.Type]bool // see isFlat
 }
 
 func shapeOf(t reflect.Type) shape {
-	s, seen := shape{targets: make(map[reflect.Type]bool)}, make(map[reflect.Type]bool)
+	s := shape{targets: make(map[reflect.Type]bool), flat: make(map[reflect.Type]bool)}
 
 	var visit func(reflect.Type)
 	visit = func(t reflect.Type) {
-		if seen[t] {
+		if _, seen := s.flat[t]; seen {
 			return
 		}
-		seen[t] = true
+		s.flat[t] = isFlat(t)
 
 		switch t.Kind() {
 		case reflect.Pointer:
@@ -127,4 +128,21 @@ func shapeOf(t reflect.Type) shape {
 
 	visit(t)
 	return s
+}
+
+// isFlat reports whether steps lead to no pointer, map, slice or hidden field in a value of type t.
+func isFlat(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Map, reflect.Slice:
+		return false
+	case reflect.Array:
+		return isFlat(t.Elem())
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if isHidden(field) || !isFlat(field.Type) {
+				return encodes(typeUse{t, false})
+			}
+		}
+	}
+	return true
 }
