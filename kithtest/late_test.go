@@ -1,6 +1,7 @@
 package kithtest_test
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/transport"
 )
 
 // takes fails the test unless call succeeds after exactly so long.
@@ -82,5 +84,25 @@ func TestSchedulingDelayOutlastsMachine(t *testing.T) {
 		time.AfterFunc(delay/2, func() { c.SetSchedulingDelay("alpha", 0) })
 		takes(t, "fsync until the delay ends", delay/2, sync)
 		takes(t, "punctual fsync", 0, sync)
+	})
+}
+
+func TestSchedulingDelayOfMessages(t *testing.T) {
+	const delay, link = 100 * time.Millisecond, time.Millisecond
+	kithtest.Virtual(t, 2, kithtest.Options{Conditions: memnet.Conditions{Delay: link}}, func(t *testing.T, c *kithtest.Cluster) {
+		echo := func(_ context.Context, m transport.Message) (transport.Message, error) { return m, nil }
+		if err := c.Node("bravo").Handle("echo", echo); err != nil {
+			t.Fatal(err)
+		}
+		request := func() error { _, err := c.Node("alpha").Request(t.Context(), "bravo", "echo", nil); return err }
+		c.Await("a reply", func() bool { return request() == nil })
+		time.Sleep(time.Second) // for the messages with which connections begin
+
+		c.SetSchedulingDelay("bravo", delay)
+		takes(t, "request to a late node", 2*link+delay, request)
+		c.SetSchedulingDelay("alpha", delay)
+		takes(t, "request between late nodes", 2*(link+delay), request)
+		c.Heal()
+		takes(t, "request after Heal", 2*link, request)
 	})
 }
