@@ -22,6 +22,14 @@ const (
 	TrustFeed Kind = "trust-feed"
 	// DropChange loses every 64th change from the history that watches read.
 	DropChange Kind = "drop-change"
+	// StretchBeforeCommit relies on a longer TTL that the next leader may not know.
+	StretchBeforeCommit Kind = "stretch-before-commit"
+	// ShortenEarly commits a shorter TTL while the holder still relies on a long one.
+	ShortenEarly Kind = "shorten-early"
+	// RenewInAnyTerm counts the sender of a renewal towards the majority, whatever its term.
+	RenewInAnyTerm Kind = "renew-in-any-term"
+	// StepDownAtOnce gives leadership up before a majority that is suddenly late can answer.
+	StepDownAtOnce Kind = "step-down-at-once"
 	// RenewAlone confirms renewals of sessions without asking a majority.
 	RenewAlone Kind = "renew-alone"
 	// GrantEarly ends a silent session before its holder gives it up.

@@ -65,6 +65,7 @@ type observersHost interface {
 	tryProcess()
 	isStalled() bool
 	isOverloaded() bool
+	ownDelays() links.Delays
 }
 
 func newServedObservers(m *member) servedObservers {
@@ -179,7 +180,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind l
 
 	switch kind {
 	case link.KindPing:
-		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.isOverloaded()}.Encode())
+		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.isOverloaded(), Delays: s.member.ownDelays()}.Encode())
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:
@@ -350,7 +351,8 @@ func (l *leader) removeGoneObservers() {
 		if a := l.attached[o.GetId()]; a != nil {
 			heard, crashed = max(heard, a.heard), a.contact.IsLost() && a.contact.IsReported()
 		}
-		if (crashed || l.tick-heard >= timeouts.Ticks(timeouts.ObserverGone)) && !l.machine.HasSession(o.GetId()) {
+		patience := timeouts.ObserverGone + timeouts.RoundHops*l.late.Of(o.GetName())
+		if (crashed || l.tick-heard >= timeouts.Ticks(patience)) && !l.machine.HasSession(o.GetId()) {
 			gone = append(gone, o.GetId())
 		}
 	}
@@ -361,7 +363,7 @@ func (l *leader) removeGoneObservers() {
 
 	l.removing = true
 	l.member.spawn(func() {
-		ctx, cancel := context.WithTimeout(l.member.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(l.member.Context(), l.allowWrite(time.Second))
 		defer cancel()
 
 		_ = l.member.removeObservers(ctx, gone...) // a later tick tries again

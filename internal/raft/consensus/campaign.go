@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/timeline"
 )
@@ -43,6 +44,7 @@ func (c *campaign) stop() {
 // the leader, this node forgets it, so that it grants its vote at once, and the voters campaign in
 // the order of their IDs.
 func (m *member) memberCrashed(id uint64, why string) {
+	m.late.Note(m.name(id), late.Report{})
 	if id != m.lead || id == m.id {
 		return
 	}

@@ -53,6 +53,8 @@ type core struct {
 
 	// The Raft loop publishes these for other goroutines.
 	knownLeader atomic.Uint64 // a copy of lead
+	knownTerm   atomic.Uint64 // a copy of term, which is set before a vote leaves this node
+	slowness    atomic.Int64  // see session.Host
 	observers   atomic.Pointer[observerList]
 	announces   atomic.Bool // this node may be paced, so it announces its interests
 	hasState    atomic.Bool // see HasState
@@ -94,7 +96,7 @@ type driver interface {
 
 	// requestRenewal asks the leader to renew a session. It returns false if there is none, or no
 	// connection to it. It does not need raftMu.
-	requestRenewal(request session.Renewal) bool
+	requestRenewal(request session.Request) bool
 	// diskProblem says why the node cannot write at present, "" if it can. It does not need raftMu.
 	diskProblem() string
 	// diskBusy returns the age of the write in progress, or 0. It does not need raftMu.
@@ -106,7 +108,7 @@ type driver interface {
 // newCore returns a core without a state and a driver.
 func newCore(cfg Config) *core {
 	c := &core{
-		facts:     facts{id: cfg.Self, clock: cfg.Clock},
+		facts:     facts{id: cfg.Self, clock: cfg.Clock, late: cfg.Late},
 		cfg:       cfg,
 		log:       cfg.Log,
 		created:   time.Now(),
@@ -152,6 +154,9 @@ func (c *core) process(tick bool) {
 			c.fail(fmt.Errorf("panic: %v", p))
 		}
 	}()
+	if c.late.Peak() > 0 {
+		c.sessions.Poll()
+	}
 	c.driver.pass(tick)
 }
 
@@ -163,6 +168,7 @@ func (c *core) setLeader(term, lead uint64) {
 	}
 	c.term, c.lead = term, lead
 	c.knownLeader.Store(lead)
+	c.knownTerm.Store(term)
 	if lead == raft.None {
 		return
 	}

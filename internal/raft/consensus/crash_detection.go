@@ -98,7 +98,7 @@ func (h crashHost) Contact(id uint64) *crash.Contact {
 func (h crashHost) Probe(id uint64, addr string, done func(crash.Answer)) {
 	m, to := h.m, h.m.other(id).Member
 	m.wg.Go(func() {
-		answer := crash.Probe(m.ctx, func(ctx context.Context) (link.Identity, error) {
+		answer := crash.Probe(m.ctx, m.hopWith(id), func(ctx context.Context) (link.Identity, error) {
 			_, other, err := m.cfg.Dial(ctx, to, addr, link.Probe)
 			return other, err
 		})

@@ -54,6 +54,7 @@ func (m *member) batchWritten(b *store.Batch) {
 	m.answerDurable()
 
 	if b.SyncTime > 0 {
+		m.syncs.add(b.SyncTime, m.clock())
 		m.proposals.Synced(b.Bytes, b.SyncTime)
 		m.ifLeading(func(l *leader) { l.queue.window.Synced(b.Bytes, b.SyncTime) })
 	}
@@ -125,14 +126,14 @@ func (m *member) sendWithheldCommits() {
 
 // diskHangs reports whether this member is stalled by its disk. It then falls silent, so that no
 // other node counts on it: it has no ticks, and neither proposes, reads nor answers heartbeats.
-func (m *member) diskHangs() bool { return m.store.Busy() >= timeouts.Stale }
+func (m *member) diskHangs() bool { return m.outlasts(m.store.Busy(), timeouts.Stale) }
 
 // leaveSlowDisk hands leadership over if a majority has stored what this node's disk is long in
 // storing. That saves the election which follows a stall. It is called on each tick.
 func (l *leader) leaveSlowDisk() {
 	busy, commit := l.store.Busy(), l.store.Hard().Commit
 	behind := !l.store.IsDurable(commit) || l.store.UsableCommit() < commit
-	if !behind || busy < timeouts.SlowWrite+l.moves.delay(l.clock()) || l.isTransferring() || !l.transferLeadership(raft.None) {
+	if !behind || !l.outlasts(busy, timeouts.SlowWrite+l.moves.delay(l.clock())) || l.isTransferring() || !l.transferLeadership(raft.None) {
 		return
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -16,6 +17,7 @@ import (
 type facts struct {
 	id    uint64
 	clock func() time.Duration
+	late  *late.Meter
 
 	// The Raft loop publishes these for other goroutines.
 	status      atomic.Pointer[Status]

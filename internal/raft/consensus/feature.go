@@ -57,7 +57,7 @@ func (l *leader) raiseFeature() {
 
 func (c *core) proposeFeature(level uint64) {
 	// After this time-out, members may have been downgraded.
-	ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(c.ctx, c.allowWrite(10*time.Second))
 	defer cancel()
 
 	raise := &statepb.Command_RaiseFeature{RaiseFeature: &statepb.RaiseFeature{Level: level}}

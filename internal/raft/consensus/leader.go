@@ -46,6 +46,10 @@ type leader struct {
 	successor     *follower // of the transfer of leadership in progress, nil without one
 	transferBegan time.Duration
 
+	patience patience
+	// lateSince is since when another voter has had more time than this node, or 0.
+	lateSince time.Duration
+
 	reach    int // the voters that it reached at the last tick
 	leases   session.Leases
 	deferred []renewals // until the next tick
@@ -67,12 +71,13 @@ type leader struct {
 // follower is what a leader knows about another member, voter or learner.
 type follower struct {
 	*peer
-	unanswered unanswered
-	paced      bool // see pacing.go
-	pace       pace
-	interests  interests
-	history    planner.History
-	distance   time.Duration // the shortest round trip to it, 0 before the first
+	unanswered  unanswered
+	paced       bool // see pacing.go
+	pace        pace
+	interests   interests
+	history     planner.History
+	activeUntil int           // in patience.ticks
+	distance    time.Duration // the shortest round trip to it, 0 before the first
 
 	// These are of the last call of judge.
 	verdict.Judgement
@@ -152,6 +157,7 @@ func (l *leader) onTick() {
 	l.judge()
 	l.watchReach()
 	l.leaveSlowDisk()
+	l.leaveBusyProcess()
 	l.controlMembers()
 	l.removeGoneObservers()
 	l.sendPaced()
@@ -216,10 +222,11 @@ func (l *leader) judge() {
 }
 
 // reportToLearners sends a report to the learners that lack committed entries or are not heard, and
-// to all during an overload. Raft's messages show a learner none of these.
+// to all during an overload or while a node is late. Raft's messages show a learner none of these.
 func (l *leader) reportToLearners() {
+	toAll := l.member.isOverloaded() || l.late.Cluster() > 0
 	for _, f := range l.followers {
-		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || l.member.isOverloaded()) {
+		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || toAll) {
 			l.links.SendReport(f.link)
 		}
 	}

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/timeline"
 )
 
@@ -99,11 +102,7 @@ func (l *leader) moveTo(to *follower, hasMajority bool) {
 
 	cause := l.describeReach()
 	l.log.Warn("transferring leadership to a voter that more voters reach", "to", to.GetName(), "reason", cause)
-	l.timeline.Add(timeline.Event{
-		Kind:  timeline.Election,
-		Text:  l.name(l.id) + " hands leadership over to " + l.name(to.GetRaftId()),
-		Cause: cause,
-	})
+	l.recordMove(to, cause)
 
 	if hasMajority && l.links.MayReach(to.link) {
 		l.transferLeadership(to.GetRaftId())
@@ -117,6 +116,62 @@ func (l *leader) moveTo(to *follower, hasMajority bool) {
 		From: new(l.id),
 		To:   new(to.GetRaftId()),
 		Term: new(l.term),
+	})
+}
+
+// leaveBusyProcess hands leadership over to a voter that has had more time for a while: each call of
+// each node waits for the leader's scheduling delay (S22). It is called on each tick.
+func (l *leader) leaveBusyProcess() {
+	own := l.late.Delay()
+	to := l.voterWithTime(own)
+	if to == nil || l.isTransferring() {
+		l.lateSince = 0
+		return
+	}
+
+	// An election that needs late voters must wait until the sessions have stretched.
+	election := l.member.majorityTime(func(p *peer) time.Duration {
+		if p == to.peer {
+			return own // as the successor sees the voters
+		}
+		return l.late.Of(l.name(p.GetRaftId()))
+	})
+	now := l.clock()
+	l.lateSince = cmp.Or(l.lateSince, now)
+	if now-l.lateSince < timeouts.Lasting+l.moves.delay(now)+2*timeouts.WriteHops*election || !l.transferLeadership(to.GetRaftId()) {
+		return
+	}
+
+	l.moves.spend(now)
+	cause := fmt.Sprintf("its program keeps all processors busy, so it runs %v late", own.Round(time.Millisecond))
+	l.log.Info("transferring leadership to a voter that has time", "to", to.GetName(), "reason", cause)
+	l.recordMove(to, cause)
+}
+
+// voterWithTime returns a voter that could lead as well as this node, with a quarter of its scheduling
+// delay at most. It returns nil if there is none, or if that delay is less than a tick.
+func (l *leader) voterWithTime(own time.Duration) *follower {
+	if own < timeouts.Tick {
+		return nil
+	}
+
+	for _, id := range l.voters() {
+		f := l.follower(id)
+		if f == nil || f.feature < state.StretchFeature { // earlier releases report no delay
+			continue
+		}
+		if l.late.Of(l.name(id)) <= own/4 && f.Verdict == verdict.Works && int(f.link.Report().Reach) >= l.reach && l.couldLead(f, 0) {
+			return f
+		}
+	}
+	return nil
+}
+
+func (l *leader) recordMove(to *follower, cause string) {
+	l.timeline.Add(timeline.Event{
+		Kind:  timeline.Election,
+		Text:  l.name(l.id) + " hands leadership over to " + l.name(to.GetRaftId()),
+		Cause: cause,
 	})
 }
 

@@ -21,9 +21,10 @@ type leaderInputs struct {
 	*facts
 	member leaderHost
 
-	log          *slog.Logger
-	timeline     *timeline.Log
-	replaceAfter time.Duration
+	log           *slog.Logger
+	timeline      *timeline.Log
+	replaceAfter  time.Duration
+	electionTicks int // of raft
 
 	inbox       *inbox
 	proposeNext *time.Timer
@@ -65,21 +66,22 @@ type leaderHost interface {
 
 func (m *member) leaderInputs() leaderInputs {
 	return leaderInputs{
-		facts:        &m.facts,
-		member:       m,
-		log:          m.log,
-		timeline:     m.cfg.Timeline,
-		replaceAfter: m.cfg.ReplaceAfter,
-		inbox:        m.inbox,
-		proposeNext:  m.proposeNext,
-		proposals:    m.proposals,
-		reads:        &m.reads,
-		sessions:     m.sessions,
-		store:        m.store,
-		links:        m.links,
-		moves:        &m.moves,
-		settling:     &m.settling,
-		attached:     m.served.attached,
+		facts:         &m.facts,
+		member:        m,
+		log:           m.log,
+		timeline:      m.cfg.Timeline,
+		replaceAfter:  m.cfg.ReplaceAfter,
+		electionTicks: m.timing.raftTicks(),
+		inbox:         m.inbox,
+		proposeNext:   m.proposeNext,
+		proposals:     m.proposals,
+		reads:         &m.reads,
+		sessions:      m.sessions,
+		store:         m.store,
+		links:         m.links,
+		moves:         &m.moves,
+		settling:      &m.settling,
+		attached:      m.served.attached,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -13,7 +14,7 @@ import (
 type renewals struct {
 	from     uint64
 	received time.Duration
-	requests []session.Renewal
+	requests []session.Request
 }
 
 // expireSessions proposes the end of sessions whose deadline has passed, and advances agreed time
@@ -24,7 +25,8 @@ func (l *leader) expireSessions() {
 	}
 	now := l.clock()
 	l.leases.Track(l.machine, now)
-	for _, id := range l.leases.Expire(now) {
+	unread := timeouts.RoundHops * l.late.Peak() // renewals of that time may still wait in this process
+	for _, id := range l.leases.Expire(now - unread) {
 		l.log.Info("session expired", "session", id)
 	}
 	due, any := l.machine.NextExpiry()
@@ -35,24 +37,34 @@ func (l *leader) expireSessions() {
 
 // renew confirms the renewals that a node has requested, after a read round: only a node that still
 // leads may promise anything (S11).
-func (l *leader) renew(from uint64, received time.Duration, requests []session.Renewal) {
+func (l *leader) renew(from uint64, received time.Duration, requests []session.Request) {
 	if !l.termCommitted || l.member.isHung() {
 		return // the node asks again
 	}
-	if mutation.Bug(mutation.RenewAlone) {
+	if l.isConfirmedBy(from, requests) || mutation.Bug(mutation.RenewAlone) {
 		l.confirmRenewals(from, received, requests)
 		return
 	}
-	if l.mayDefer(from, requests) {
+	if l.mayDefer(from, requests) && l.late.Peak() == 0 {
 		l.deferred = append(l.deferred, renewals{from, received, requests})
 		return
 	}
 	l.confirmAfterRound(renewals{from, received, requests})
 }
 
+// isConfirmedBy reports whether a request replaces the read round: this node and the sender are a
+// majority, and both were in this term after the sender had read its clock. So no later leader began
+// before that moment. This halves the hops of a renewal among three voters.
+func (l *leader) isConfirmedBy(from uint64, requests []session.Request) bool {
+	if len(requests) != 1 || requests[0].Term != l.term && !mutation.Bug(mutation.RenewInAnyTerm) {
+		return false
+	}
+	return from != l.id && l.votes(from) && l.votes(l.id) && l.links.IsMajority(2) && len(l.conf.GetVotersOutgoing()) == 0
+}
+
 // mayDefer reports whether no caller waits for the renewals: they are of the own session of a paced
 // node. Those of all such nodes share one round in each tick.
-func (l *leader) mayDefer(from uint64, requests []session.Renewal) bool {
+func (l *leader) mayDefer(from uint64, requests []session.Request) bool {
 	if p := l.follower(from); len(requests) != 1 || !state.IsObserverID(from) && (p == nil || !p.paced) {
 		return false
 	}
@@ -79,7 +91,7 @@ func (l *leader) confirmAfterRound(all ...renewals) {
 	}})
 }
 
-func (l *leader) confirmRenewals(from uint64, received time.Duration, requests []session.Renewal) {
+func (l *leader) confirmRenewals(from uint64, received time.Duration, requests []session.Request) {
 	l.leases.Track(l.machine, l.clock())
 	confirmed := l.leases.Renew(l.machine, received, requests)
 	if from == l.id {

@@ -3,7 +3,6 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -18,7 +17,12 @@ const retryTicks = uint64(timeouts.Retry / timeouts.Tick)
 
 // loop processes the inbox whenever there is work.
 func (m *member) loop() {
-	m.wg.Go(func() { ticker.Run(m.ctx, m.timing.step(), m.processTick) })
+	m.wg.Go(func() {
+		ticker.Run(m.ctx, m.timing.step(), func() {
+			m.late.Queue(m.ctx)
+			m.processTick()
+		})
+	})
 
 	for m.ctx.Err() == nil {
 		select {
@@ -26,7 +30,7 @@ func (m *member) loop() {
 		case <-m.proposeNext.C:
 		case <-m.inbox.ready:
 		}
-		runtime.Gosched() // callers that were just answered may propose again
+		m.late.Yield() // callers that were just answered may propose again
 		m.tryProcess()
 	}
 	m.stop()
@@ -114,6 +118,7 @@ func (m *member) onTick() {
 	m.repeatCrashReports()
 
 	m.checkWrites(m.checkCommits())
+	m.updateDelays()
 	m.checkLinks()
 	m.checkPipes()
 	m.served.checkObservers()
@@ -175,6 +180,7 @@ func (m *member) step(msg *pb.Message) {
 	}
 
 	m.measure(msg)
+	m.ifLeading(func(l *leader) { l.noteMessage(msg) })
 	switch msg.GetType() {
 	case pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVoteResp:
 		// Raft lets a candidate win without its own vote. After a power loss it could then win the

@@ -39,8 +39,9 @@ type member struct {
 	// peers has the other members, by Raft ID. The Raft loop replaces it, never modifies it.
 	peers        atomic.Pointer[map[uint64]*peer]
 	transfers    transfers
-	manyLearners atomic.Bool // the leader paces some learners
-	queued       atomic.Bool // it leads, and entries wait long for their commit
+	delays       atomic.Pointer[links.Delays] // for reports
+	manyLearners atomic.Bool                  // the leader paces some learners
+	queued       atomic.Bool                  // it leads, and entries wait long for their commit
 
 	node *raft.RawNode
 	// leader exists from this node's election until it loses that leadership.
@@ -61,6 +62,7 @@ type member struct {
 	sizes     logSizes
 
 	timing     timing
+	syncs      syncs
 	campaign   campaign
 	detector   crash.Detector
 	links      *links.Monitor
@@ -114,6 +116,7 @@ func newMember(c *core) *member {
 	m.detector = crash.NewDetector(crashHost{m})
 	m.settling = settling{facts: &c.facts, member: m, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
 	m.peers.Store(new(make(map[uint64]*peer)))
+	m.delays.Store(new(links.Delays))
 	c.driver = m
 	return m
 }

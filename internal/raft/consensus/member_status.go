@@ -30,6 +30,9 @@ func (m *member) publish() {
 	}
 	if m.leader != nil {
 		s.Pending = m.leader.pending
+		if m.leader.hasLostMajority() {
+			s.State, s.Leader = "candidate", ""
+		}
 	}
 	m.setStatus(s)
 }
@@ -77,7 +80,7 @@ func (l *leader) addProgress(members []MemberStatus) {
 		} else if f := l.follower(s.RaftID); f != nil && f.role != planner.Admitted {
 			s.Match, s.Lag = f.match, last-min(last, f.match)
 			s.Active, s.Verdict, s.Cause, s.Failing = f.Verdict != verdict.Silent, f.Verdict.String(), f.Cause, f.Failing
-			s.Connected = s.Connected && s.Active
+			s.Connected = s.Connected && s.Active && (!s.Voter || l.isActive(s.RaftID) || !l.hasLostMajority())
 		}
 	}
 }

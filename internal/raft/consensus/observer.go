@@ -154,6 +154,7 @@ func (o *observer) onTick() {
 	if o.tick-o.pinged >= timeouts.Ticks(timeouts.Ping)-1 {
 		o.pinged = o.tick
 		o.checkSaturation()
+		o.updateSlowness()
 		o.pingVoters()
 	}
 
@@ -179,16 +180,17 @@ func (o *observer) checkSaturation() {
 // absence is no reason to hang up, which would end the feed. It does not need raftMu.
 func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUntil.Load() }
 
-// pingVoters pings each voter, and adds a report if this observer cannot use the leader.
+// pingVoters pings each voter, and adds a report if this observer cannot use the leader or is late.
 func (o *observer) pingVoters() {
 	r := links.Report{Linked: true, Gap: o.writesOverdue()}
+	r.Late.Own = o.late.Delay()
 	if o.isStranded() && !o.isSaturated() {
 		r.Stranded = 1
 	}
 
 	for _, v := range o.voters {
 		v.conn.Send(link.KindPing, nil)
-		if r.Stranded > 0 || r.Gap {
+		if r.Stranded > 0 || r.Gap || r.Late.Own > 0 {
 			v.conn.Send(link.KindReport, r.Encode())
 		}
 	}
@@ -203,18 +205,18 @@ func (o *observer) sendToLeader(kind link.Kind, body []byte) bool {
 }
 
 // requestRenewal implements driver.
-func (o *observer) requestRenewal(request session.Renewal) bool {
+func (o *observer) requestRenewal(request session.Request) bool {
 	if !o.renewsBehindWrites() {
-		return o.control.Load().Send(link.KindRenew, encodeValues(request))
+		return o.control.Load().Send(link.KindRenew, encodeValues(request.Values()...))
 	}
 
 	o.inbox.do(func() {
 		switch leader := o.voters[o.lead]; {
 		case leader == nil:
 		case !leader.sendsReports.Load(): // up to release 0.4.0, renewals on the feed are ignored
-			leader.conn.Send(link.KindRenew, encodeValues(request))
+			leader.conn.Send(link.KindRenew, encodeValues(request.Values()...))
 		case o.feed != nil:
-			o.feed.conn.Send(link.KindRenew, encodeValues(request))
+			o.feed.conn.Send(link.KindRenew, encodeValues(request.Values()...))
 		}
 	})
 	return true

@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3"
 
@@ -51,6 +52,7 @@ type voterLink struct {
 	target atomic.Pointer[viewVoter] // its name, and the address at which it was reached last
 	// sendsReports: the voter has answered a ping on the current connection with a report.
 	sendsReports atomic.Bool
+	slowness     atomic.Int64 // of that report
 	end          context.CancelFunc
 
 	conn  *feed.Conn    // nil while there is none
@@ -96,7 +98,14 @@ func (o *observer) peerConfig(v *voterLink) link.PeerConfig {
 
 // connTo takes over a connection to the member with this Raft ID, which is 0 if any was dialled.
 func (o *observer) connTo(ctx context.Context, conn net.Conn, to uint64) *feed.Conn {
-	return feed.NewConn(ctx, conn, link.Route{Tag: link.TagOf(o.cfg.Cluster.GetId()), To: to}, timeouts.ObserverSilence)
+	d := feed.NewConn(ctx, conn, link.Route{Tag: link.TagOf(o.cfg.Cluster.GetId()), To: to}, timeouts.ObserverSilence)
+	d.Excused = o.mayBeLate
+	return d
+}
+
+// mayBeLate reports whether scheduling delays explain why a ping has no answer (S22).
+func (o *observer) mayBeLate(silence time.Duration) bool {
+	return silence < timeouts.Ping+timeouts.WriteHops*o.hop()
 }
 
 // openConn is connTo, and sends the first frame.
@@ -224,7 +233,7 @@ func (o *observer) attachTo(ctx context.Context, v *voterLink, conn net.Conn, ot
 		return err
 	}
 
-	d.Excused = o.isSaturated
+	d.Excused = func(silence time.Duration) bool { return o.isSaturated() || o.mayBeLate(silence) }
 	v.sendsReports.Store(false)
 	o.wg.Go(d.Pump)
 	defer o.inbox.do(func() {
@@ -233,7 +242,7 @@ func (o *observer) attachTo(ctx context.Context, v *voterLink, conn net.Conn, ot
 	})
 	return d.ReadAll(func(kind link.Kind, body []byte) error {
 		if kind == link.KindReport {
-			v.sendsReports.Store(true)
+			return o.acceptReport(v, body)
 		}
 		if kind != link.KindView {
 			return o.acceptFromVoter(processOf(other), kind, body)
@@ -253,16 +262,21 @@ func (o *observer) attachTo(ctx context.Context, v *voterLink, conn net.Conn, ot
 	})
 }
 
+func (o *observer) acceptReport(v *voterLink, body []byte) error {
+	r, err := links.DecodeReport(body)
+	v.sendsReports.Store(true)
+	v.slowness.Store(int64(r.Slowness))
+	o.late.Note(v.name(), r.Late)
+	o.noteReport(r)
+	return err
+}
+
 func (o *observer) acceptFromVoter(from process, kind link.Kind, body []byte) error {
 	switch kind {
 	case link.KindRenewed:
 		return o.acceptRenewed(body)
 	case link.KindObstacle:
 		return o.acceptObstacle(body)
-	case link.KindReport:
-		r, err := links.DecodeReport(body)
-		o.noteReport(r)
-		return err
 	case link.KindRead:
 		answers, err := decodeValues[readRequest](body)
 		if err != nil || len(answers) != 1 {

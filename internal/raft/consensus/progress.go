@@ -33,7 +33,8 @@ func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
 // isStuck reports whether the disk hangs, or committed entries are missing and none arrive.
 func (c *core) isStuck() bool {
 	unchanged := time.Since(c.created) - time.Duration(c.advanced.Load())
-	return c.driver.diskBusy() >= timeouts.Stale || min(unchanged, c.backlog.Age(c.lastApplied.Load(), c.clock())) >= timeouts.Stale
+	return c.outlasts(c.driver.diskBusy(), timeouts.Stale) ||
+		min(unchanged, c.backlog.Age(c.lastApplied.Load(), c.clock())) >= c.allowWrite(timeouts.Stale)
 }
 
 // checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with
@@ -44,11 +45,11 @@ func (c *core) checkWrites(commitWait time.Duration) {
 	if commitWait > timeouts.Stuck {
 		wait = max(wait, commitWait)
 	}
-	if c.lead == raft.None {
+	if c.lead == raft.None || wait < c.allowWrite(timeouts.Stuck) {
 		wait = 0
 	}
 	c.writeWait.Store(int64(wait))
-	c.noteReport(links.Report{Overloaded: c.proposals.IsOverloaded(timeouts.Stale)})
+	c.noteReport(links.Report{Overloaded: c.proposals.IsOverloaded(c.allowWrite(timeouts.Stale))})
 }
 
 func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
@@ -71,8 +72,8 @@ func (m *member) checkCommits() time.Duration {
 
 	l.proposed.Add(last, now, m.applied)
 	oldest := max(l.queue.batches.Delay(time.Now()), l.proposed.Age(m.applied, now))
-	long := oldest-wait >= timeouts.Stale || m.proposals.IsOverloaded(timeouts.Stale)
-	m.queued.Store(long && wait < timeouts.Stale)
+	stale := m.allowWrite(timeouts.Stale)
+	m.queued.Store((oldest-wait >= stale || m.proposals.IsOverloaded(stale)) && wait < stale)
 	m.noteReport(links.Report{Overloaded: m.queued.Load()})
 	return wait
 }
@@ -103,7 +104,7 @@ func (c *core) idle() time.Duration {
 }
 
 // isStalled reports whether that has lasted for a while. It does not need raftMu.
-func (c *core) isStalled() bool { return c.idle() >= timeouts.Stale }
+func (c *core) isStalled() bool { return c.outlasts(c.idle(), timeouts.Stale) }
 
 // currentStatus returns the status of the last tick, corrected by what has not happened since.
 func (c *core) currentStatus() Status {
@@ -116,12 +117,12 @@ func (c *core) currentStatus() Status {
 	if !s.Overloaded || mutation.Bug(mutation.LoadIsFault) {
 		s.WriteWait = time.Duration(c.writeWait.Load())
 	}
-	if behind := c.backlog.Age(c.lastApplied.Load(), c.clock()); behind >= timeouts.Stale {
+	if behind := c.backlog.Age(c.lastApplied.Load(), c.clock()); behind >= c.allowWrite(timeouts.Stale) {
 		s.Behind = behind
 	}
 
 	switch idle := c.idle(); {
-	case idle >= timeouts.Stale && !mutation.Bug(mutation.HideStall):
+	case c.outlasts(idle, timeouts.Stale) && !mutation.Bug(mutation.HideStall):
 		s.State, s.Leader, s.Feeder, s.Stalled = "stalled", "", "", idle
 		s.Problem = c.driver.describeStall(idle.Truncate(time.Second))
 	case s.Leader == "": // that explains the rest

@@ -97,12 +97,12 @@ func (m *member) accept(kind link.Kind, body []byte, from uint64) error {
 		return m.acceptBatch(body)
 
 	case link.KindRenew:
-		requests, err := decodeValues[session.Renewal](body)
+		values, err := decodeValues[session.Renewal](body)
 		if err != nil {
 			return err
 		}
 		received := m.clock()
-		toLeader(func(l *leader) { l.renew(from, received, requests) })
+		toLeader(func(l *leader) { l.renew(from, received, session.Requests(values)) })
 	case link.KindRenewed:
 		return m.acceptRenewed(body)
 

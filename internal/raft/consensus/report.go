@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"time"
@@ -21,6 +22,8 @@ func (h linkHost) Name(id uint64) string   { return h.m.name(id) }
 func (h linkHost) Lags() bool              { return h.m.lags() }
 func (h linkHost) Response() time.Duration { return h.m.timing.response }
 
+func (h linkHost) Hop(id uint64) time.Duration { return h.m.hopWith(id) }
+
 func (h linkHost) Link(id uint64) *links.Link {
 	if p := h.m.peer(id); p != nil {
 		return p.link
@@ -38,7 +41,7 @@ func (h linkHost) Links(yield func(*links.Link) bool) {
 
 func (h linkHost) ProbeLarge(id uint64, done func(error)) {
 	m, p := h.m, h.m.peer(id)
-	addr, timeout := p.contact.Addr, timeouts.LargeProbe+5*max(m.timing.response, p.response)
+	addr, timeout := p.contact.Addr, timeouts.LargeProbe+5*max(m.timing.response, p.response, 2*m.hopWith(id))
 	m.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(m.ctx, timeout)
 		defer cancel()
@@ -55,6 +58,7 @@ func (h linkHost) NewReport() links.Report {
 		Configuration: m.machine.Cluster().GetConfiguration().GetIndex(),
 		Gap:           m.writesOverdue(),
 		Overloaded:    m.queued.Load(),
+		Delays:        m.ownDelays(),
 		MoveDebt:      m.moves.debt(m.clock()),
 	}
 	if !m.votes(m.id) && (m.isStranded() || m.links.IsUnheard()) {
@@ -77,7 +81,7 @@ func (m *member) checkLinks() {
 	case p == nil:
 	case m.links.FlowsFrom(p.link):
 		m.noteAdvance()
-	case !m.votes(m.id) && m.links.Silence(p.link) > m.links.Patience()+2*timeouts.PacedHeartbeat:
+	case !m.votes(m.id) && m.links.Silence(p.link) > m.links.Patience(p.link)+2*timeouts.PacedHeartbeat:
 		// Raft has this time-out only for voters.
 		m.history.lost = p.GetName() + " did not answer"
 		_ = m.node.ForgetLeader() // fails only for messages of other nodes
@@ -87,6 +91,7 @@ func (m *member) checkLinks() {
 // takeReport takes the report of a member or an observer.
 func (m *member) takeReport(from uint64, r links.Report) {
 	if a := m.served.attached[from]; a != nil {
+		m.late.Note(a.GetName(), r.Late)
 		m.links.TakeComplaint(&a.peer, r)
 	} else if p := m.peer(from); p != nil {
 		m.moves.adopt(r.MoveDebt, m.clock())
@@ -95,6 +100,7 @@ func (m *member) takeReport(from uint64, r links.Report) {
 		}
 
 		steady := m.links.Hears(p.link)
+		m.late.Note(cmp.Or(m.name(from), p.GetName()), r.Late)
 		m.links.TakeReport(p.link, r)
 		m.ifLeading(func(l *leader) { l.compareReach(l.follower(from), steady) })
 	}

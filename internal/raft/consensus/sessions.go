@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -30,12 +31,15 @@ func (c *core) ClientSession(ctx context.Context, client string, ttl time.Durati
 
 func (c *core) sessionConfig() session.Config {
 	return session.Config{
-		Self:     c.id,
-		TTL:      c.cfg.SessionTTL,
-		Grace:    c.cfg.SessionGrace,
-		Clock:    c.clock,
-		Log:      c.log,
-		Timeline: c.cfg.Timeline,
+		Self:       c.id,
+		TTL:        c.cfg.SessionTTL,
+		Grace:      c.cfg.SessionGrace,
+		LongestTTL: c.cfg.LongestTTL,
+		Election:   cmp.Or(c.cfg.ElectionTimeout, timeouts.Election),
+		Late:       c.late,
+		Clock:      c.clock,
+		Log:        c.log,
+		Timeline:   c.cfg.Timeline,
 	}
 }
 
@@ -47,13 +51,25 @@ func (h sessionHost) Propose(ctx context.Context, cmd *statepb.Command) (*statep
 }
 
 func (h sessionHost) View(fn func(*state.Machine))       { h.c.View(fn) }
-func (h sessionHost) SendRenewal(r session.Renewal) bool { return h.c.driver.requestRenewal(r) }
+func (h sessionHost) HoldsRenewalsBack() bool            { return h.c.renewsBehindWrites() }
+func (h sessionHost) Slowness() time.Duration            { return time.Duration(h.c.slowness.Load()) }
+func (h sessionHost) Lag() time.Duration                 { return h.c.allowWrite(timeouts.Lag) }
+func (h sessionHost) Lateness() string                   { return h.c.describeLateness() }
 func (h sessionHost) IsStuck() bool                      { return h.c.isStuck() }
 func (h sessionHost) Problem() string                    { return h.c.currentStatus().Problem }
 func (h sessionHost) Go(fn func()) bool                  { return h.c.spawn(fn) }
 func (h sessionHost) TimedOut(ctx context.Context) error { return h.c.timedOut(ctx) }
 
-func (h sessionHost) DueIndex() uint64 { return h.c.backlog.KnownAt(h.c.clock() - timeouts.Lag) }
+func (h sessionHost) DueIndex() uint64 { return h.c.backlog.KnownAt(h.c.clock() - h.Lag()) }
+
+func (h sessionHost) SendRenewal(r session.Request) bool {
+	if r.TTL != 0 && h.c.Feature() >= state.StretchFeature {
+		r.Term = h.c.knownTerm.Load()
+	} else {
+		r.TTL = 0 // it has never changed
+	}
+	return h.c.driver.requestRenewal(r)
+}
 
 func (h sessionHost) Wait(ctx context.Context, ready <-chan struct{}) error {
 	return h.c.wait(ctx, ready)
@@ -69,21 +85,21 @@ func (c *core) acceptRenewed(body []byte) error {
 }
 
 // requestRenewal implements driver.
-func (m *member) requestRenewal(request session.Renewal) bool {
+func (m *member) requestRenewal(request session.Request) bool {
 	switch lead := m.knownLeader.Load(); lead {
 	case raft.None:
 		return false
 	case m.id:
 		received := m.clock()
 		m.inbox.do(func() {
-			m.ifLeading(func(l *leader) { l.renew(m.id, received, []session.Renewal{request}) })
+			m.ifLeading(func(l *leader) { l.renew(m.id, received, []session.Request{request}) })
 		})
 		return true
 	default:
 		if p := m.peer(lead); p != nil && m.renewsBehindWrites() {
 			pipes := p.pipes.Load()
-			return pipes != nil && pipes.bulk.Send(link.KindRenew, encodeValues(request))
+			return pipes != nil && pipes.bulk.Send(link.KindRenew, encodeValues(request.Values()...))
 		}
-		return m.send(lead, link.KindRenew, encodeValues(request))
+		return m.send(lead, link.KindRenew, encodeValues(request.Values()...))
 	}
 }

@@ -23,6 +23,12 @@ func (r *Replica) Status() Status {
 	s := r.currentStatus()
 	s.Members, s.Observers = slices.Clone(s.Members), r.Observers()
 	s.Queue = r.proposals.Stats()
+	s.SchedulingDelay, s.StretchedTTL = r.late.Delay(), r.sessions.StretchedTTL()
+	for i, m := range s.Members {
+		if s.Members[i].SchedulingDelay = r.late.Of(m.Name); m.RaftID == r.id {
+			s.Members[i].SchedulingDelay = s.SchedulingDelay
+		}
+	}
 	r.role.completeStatus(&s)
 	return s
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -39,6 +40,8 @@ type timing struct {
 	since uint64
 	// parts is the progress towards raft's next tick, which is due at tickParts.
 	parts int
+	// stepped is the time of the last step.
+	stepped time.Time
 	// nextTick is when the replica's next tick is due.
 	nextTick time.Time
 	// heartbeat is the clock in the first unanswered heartbeat, leader its sender.
@@ -50,6 +53,10 @@ const (
 	patientTicks = uint64(10 * time.Second / timeouts.Tick)
 	// tickParts is one tick of raft. All numbers up to 8 divide it.
 	tickParts = 840
+	// minSteps is the least number of steps in an election timeout, however late they come.
+	minSteps = timeouts.ElectionTicks / timeouts.HeartbeatTicks
+	// maxResponse is the answer time that leads to timeouts.MaxElection.
+	maxResponse = timeouts.MaxElection * 2 / 5
 )
 
 // step returns the interval of the Raft loop's ticker, which is a tick of a leader's raft.
@@ -81,7 +88,7 @@ func (t *timing) stretch(timeout time.Duration, now uint64, noLeader bool) time.
 	if noLeader {
 		n += time.Duration(now-t.since) * timeouts.Tick / (2 * timeout)
 	}
-	return min(n*timeout, timeouts.MaxElection)
+	return min(n*timeout, max(timeouts.MaxElection, t.response*5/2))
 }
 
 // ratio returns by which factor the default election timeout is stretched.
@@ -95,18 +102,19 @@ func (m *member) tickRatio() uint64 { return m.timing.ratio(m.tick, m.lead == ra
 // its leader are only as frequent as the leader's own setting requires.
 func (m *member) electionTimeout() time.Duration {
 	t := &m.timing
-	switch {
-	case m.lead == raft.None:
-		return t.stretch(t.own, m.tick, true)
-	case t.leadersTerm == m.term && m.tick >= t.patientUntil:
-		return t.stretch(max(t.own, t.leaders), m.tick, false)
+	if m.lead == raft.None {
+		return t.stretch(t.own, m.tick, true) + timeouts.RoundHops*m.hop()
 	}
-	return t.stretch(timeouts.Election, m.tick, false)
+
+	timeout := timeouts.Election
+	if t.leadersTerm == m.term && m.tick >= t.patientUntil {
+		timeout = max(t.own, t.leaders)
+	}
+	return t.stretch(timeout, m.tick, false) + timeouts.RoundHops*m.hopWith(m.lead)
 }
 
 // slowest returns an estimate that follows slow samples at once and fast ones gradually.
 func slowest(estimate, sample time.Duration) time.Duration {
-	sample = min(sample, 2*time.Second)
 	return max(sample, estimate-(estimate-sample)/4)
 }
 
@@ -136,14 +144,15 @@ func (m *member) measure(msg *pb.Message) {
 			t.leader, t.heartbeat = msg.GetFrom(), msg.GetIndex()
 		}
 		t.redials = false
-		t.response = min(time.Duration(msg.GetRejectHint())*time.Microsecond, timeouts.MaxElection*2/5)
+		t.response = min(time.Duration(msg.GetRejectHint())*time.Microsecond, maxResponse+timeouts.RoundHops*late.Max)
 		if micros := msg.GetVote(); micros != 0 && micros < uint64(timeouts.Election/time.Microsecond) {
 			t.leaders, t.leadersTerm = time.Duration(micros)*time.Microsecond, msg.GetTerm()
 		}
 	case msg.GetType() == pb.MsgHeartbeatResp && m.lead == m.id && !m.isPaced(msg.GetFrom()):
 		if took := m.clock() - time.Duration(msg.GetIndex()-1)*time.Microsecond; took >= 0 {
 			from := m.peer(msg.GetFrom())
-			from.response = slowest(from.response, took)
+			hop := max(m.late.Delay(), m.late.Of(m.name(msg.GetFrom())))
+			from.response = slowest(from.response, min(took, maxResponse+timeouts.RoundHops*hop))
 			t.redials = false
 			t.response = m.majorityTime(func(p *peer) time.Duration { return p.response })
 			m.ifLeading(func(l *leader) { l.measureDistance(msg.GetFrom(), took) })
@@ -187,20 +196,28 @@ func (m *member) majorityTime(of func(*peer) time.Duration) time.Duration {
 	return times[len(times)/2]
 }
 
-// tickRaft is called on each step.
+// tickRaft is called on each step. A late node has few steps, so each counts for the time that has
+// passed. It still listens minSteps times before an election timeout is over.
 func (m *member) tickRaft() {
-	t := &m.timing
+	t, now := &m.timing, time.Now()
+	passed := max(t.step(), min(now.Sub(t.stepped), m.late.Peak()))
+	t.stepped = now
+
+	whole := tickParts * time.Duration(t.raftTicks())
+	advance := func(timeout time.Duration) { t.parts += int(min(whole*passed/timeout, whole/minSteps)) }
 	switch {
 	case m.lead == m.id:
-		t.parts += tickParts / int(m.tickRatio())
+		advance(time.Duration(m.tickRatio()) * time.Duration(t.raftTicks()) * t.step())
 	case m.lead == raft.None && !m.store.IsSynced():
 		// The election goes on when this node's vote is on disk.
 	default:
-		t.parts += int(tickParts * time.Duration(t.raftTicks()) * t.step() / m.electionTimeout())
+		advance(m.electionTimeout())
 	}
 
 	for ; t.parts >= tickParts; t.parts -= tickParts {
-		m.node.Tick()
+		if m.leader == nil || m.leader.mayTick(t.redials) {
+			m.node.Tick()
+		}
 	}
 	m.ifLeading((*leader).continueTransfer)
 }

@@ -119,6 +119,7 @@ func (l *leader) transferLeadership(to uint64) bool {
 	best := slices.MaxFunc(able, func(a, b *follower) int {
 		return cmp.Or(
 			cmp.Compare(a.Verdict, b.Verdict),
+			cmp.Compare(l.late.Of(b.GetName())/timeouts.Tick, l.late.Of(a.GetName())/timeouts.Tick),
 			cmp.Compare(a.match, b.match),
 			cmp.Compare(l.links.Silence(b.link), l.links.Silence(a.link)),
 		)
@@ -140,7 +141,8 @@ func (l *leader) continueTransfer() {
 		return
 	}
 
-	if l.clock()-l.transferBegan < timeouts.SlowWrite && l.links.Silence(l.successor.link) < timeouts.Election/2 {
+	lateness := timeouts.RoundHops * l.hopWith(l.successor.GetRaftId())
+	if l.clock()-l.transferBegan < timeouts.SlowWrite+lateness && l.links.Silence(l.successor.link) < timeouts.Election/2+lateness {
 		l.member.rawNode().TransferLeader(l.successor.GetRaftId())
 	} else {
 		l.successor = nil

@@ -21,14 +21,14 @@ type Answer struct {
 }
 
 // Probe calls dial until a node answers, refuses or stays silent. It blocks until then, or until ctx
-// ends.
-func Probe(ctx context.Context, dial func(context.Context) (link.Identity, error)) Answer {
+// ends. hop is the scheduling delay of either side.
+func Probe(ctx context.Context, hop time.Duration, dial func(context.Context) (link.Identity, error)) Answer {
 	for _, pause := range probePauses {
 		if !wakeup.Sleep(ctx, pause) {
 			break
 		}
 
-		attempt, cancel := context.WithTimeout(ctx, timeouts.CrashProbe)
+		attempt, cancel := context.WithTimeout(ctx, timeouts.CrashProbe+timeouts.WriteHops*hop)
 		id, err := dial(attempt)
 		silent := attempt.Err() != nil
 		cancel()

@@ -34,9 +34,9 @@ type Conn struct {
 	// Silence is how long a read may wait for the next byte, 0 for no limit. It belongs to the
 	// reader.
 	Silence time.Duration
-	// Excused reports whether silence is no sign of a failure at present. It may be nil, and belongs
-	// to the reader.
-	Excused func() bool
+	// Excused reports whether so long a silence is no sign of a failure at present. It may be nil,
+	// and belongs to the reader.
+	Excused func(silence time.Duration) bool
 	// Received counts the bytes that were read.
 	Received atomic.Uint64
 
@@ -84,7 +84,7 @@ func (c *Conn) close() {
 type patientReader struct{ *Conn }
 
 func (r patientReader) Read(p []byte) (int, error) {
-	for {
+	for silence := r.Silence; ; silence += r.Silence {
 		var deadline time.Time
 		if r.Silence > 0 {
 			deadline = time.Now().Add(r.Silence)
@@ -93,7 +93,7 @@ func (r patientReader) Read(p []byte) (int, error) {
 
 		n, err := r.conn.Read(p)
 		r.Received.Add(uint64(n))
-		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || r.Excused == nil || !r.Excused() {
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || r.Excused == nil || !r.Excused(silence) {
 			return n, err
 		}
 	}

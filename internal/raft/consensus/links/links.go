@@ -3,7 +3,7 @@
 // Raft's heartbeats show only that small packets pass between the leader and a follower. So the Raft
 // loop of each voter sends each other voter a report, and a numbered mark behind the entries and
 // proposals on the bulk connection. A node that does not vote sends reports only while it cannot
-// use the leader, or receives much. Releases up to 0.4.0 send neither, and ignore both.
+// use the leader, receives much, or is late. Releases up to 0.4.0 send neither, and ignore both.
 //
 // Methods do not block, and are not safe for concurrent use unless they say so.
 package links
@@ -45,6 +45,8 @@ type Host interface {
 	Lags() bool
 	// Response returns how long a majority takes to answer the leader.
 	Response() time.Duration
+	// Hop returns the scheduling delay of this node or of a member, whichever is higher.
+	Hop(id uint64) time.Duration
 	// NewReport returns a report without what it says about links.
 	NewReport() Report
 	// ProbeLarge dials a member with large packets in the background, and calls done where the
@@ -141,18 +143,31 @@ func (p *Link) sendsReports() bool {
 }
 
 // Patience returns how long a member may be silent.
-func (s *Monitor) Patience() time.Duration {
-	return max(timeouts.LinkSilence, timeouts.FreshReport+2*s.host.Response())
+func (s *Monitor) Patience(p *Link) time.Duration {
+	return max(timeouts.LinkSilence, timeouts.FreshReport+2*s.host.Response()) + s.lateness(p)
+}
+
+// lateness returns what scheduling delays add to the time between two frames of a member (S22).
+func (s *Monitor) lateness(p *Link) time.Duration {
+	return timeouts.RoundHops * s.host.Hop(p.GetRaftId())
+}
+
+// Slowness returns that of a member's report, 0 if it is not fresh.
+func (s *Monitor) Slowness(p *Link) time.Duration {
+	if !s.hasFreshReport(p) {
+		return 0
+	}
+	return p.report.Slowness
 }
 
 // Silence returns the time since a member was heard.
 func (s *Monitor) Silence(p *Link) time.Duration { return s.now - p.heard }
 
 // Hears reports whether the link from a member works.
-func (s *Monitor) Hears(p *Link) bool { return s.Silence(p) < s.Patience() }
+func (s *Monitor) Hears(p *Link) bool { return s.Silence(p) < s.Patience(p) }
 
 func (s *Monitor) hasFreshReport(p *Link) bool {
-	return p.sendsReports() && s.now-p.reportedAt < timeouts.FreshReport
+	return p.sendsReports() && s.now-p.reportedAt < timeouts.FreshReport+s.lateness(p)
 }
 
 // Evidence returns what the link to a member adds to its verdict.
@@ -162,7 +177,8 @@ func (s *Monitor) Evidence(p *Link) verdict.Evidence {
 		Now:       s.now,
 		Connected: !deaf,
 		Silence:   s.Silence(p),
-		Patience:  s.Patience(),
+		Patience:  s.Patience(p),
+		Hop:       s.host.Hop(p.GetRaftId()),
 		Blocked:   p.blocked,
 		Receiving: s.FlowsTo(p),
 	}
@@ -207,7 +223,7 @@ func (s *Monitor) IsUp(p *Link) bool {
 // pause of this node's Raft loop that says nothing about the network.
 func (s *Monitor) IsUnheard() bool {
 	p := s.host.Link(s.host.Leader())
-	return p != nil && p.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > timeouts.LinkSilence
+	return p != nil && p.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > timeouts.LinkSilence+s.lateness(p)
 }
 
 // Problem returns "" unless a link keeps this node from working.
@@ -250,7 +266,7 @@ func (s *Monitor) sendReports() {
 		case s.host.Votes(s.id):
 			s.sendMark(p)
 			s.SendReport(p)
-		case own.Stranded > 0 || own.Gap || s.FlowsFrom(p):
+		case own.Stranded > 0 || own.Gap || own.Late.Own > 0 || s.FlowsFrom(p):
 			s.SendReport(p)
 		}
 		s.recheck(p)
@@ -284,7 +300,7 @@ func (s *Monitor) SendReport(p *Link) {
 	r.Linked, r.Flowing, r.Unsure = s.Hears(p) && !p.blocked, s.FlowsFrom(p), s.isUnsure(p)
 	if s.host.Votes(s.id) {
 		r.Reach, r.Blocked = uint8(max(1, s.Count(s.surelyReaches))), len(s.blockedVoters()) > 0
-		r.Gap = p.arrivals.skipped.Swap(false) || p.reportedAt-p.bulkHeard >= timeouts.MarkSilence
+		r.Gap = p.arrivals.skipped.Swap(false) || p.reportedAt-p.bulkHeard >= timeouts.MarkSilence+s.lateness(p)
 	}
 	p.Send(link.KindReport, r.Encode())
 }

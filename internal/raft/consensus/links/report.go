@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 )
 
@@ -37,6 +38,15 @@ type Report struct {
 	// Failed is a member that has failed under this leader or an earlier one, or 0.
 	Failed uint64
 	Record planner.Record
+
+	Delays
+}
+
+// Delays is the part of a report that decides time-outs and the TTL of sessions.
+type Delays struct {
+	Late late.Report
+	// Slowness is the sender's timeouts.Slowness.
+	Slowness time.Duration
 }
 
 // minReportBytes is the size of a report of release 0.5.0, which ends with Blocked.

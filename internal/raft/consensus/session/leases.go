@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -39,7 +40,8 @@ type Leases struct {
 }
 
 type lease struct {
-	ttl time.Duration
+	// ttl is the one with which this leader has found the session, asked that of the last Request.
+	ttl, asked time.Duration
 	// deadline is TTL(1+ρ) after the leader received the latest renewal that it has confirmed, or
 	// later.
 	deadline time.Duration
@@ -114,7 +116,7 @@ func (l *Leases) Expire(now time.Duration) []uint64 {
 	expired := l.expired(now)
 	for _, id := range expired {
 		l.End(id, fmt.Sprintf("it was not renewed within %v: its owner has ended, is paused or overloaded, or is cut off",
-			l.sessions[id].ttl))
+			cmp.Or(l.sessions[id].asked, l.sessions[id].ttl)))
 	}
 	return expired
 }
@@ -143,16 +145,17 @@ func (l *Leases) Deadline(session uint64) time.Duration {
 
 // Renew extends leases, and returns the answers to the requests. A majority must have confirmed the
 // leader after it received them.
-func (l *Leases) Renew(m *state.Machine, received time.Duration, requests []Renewal) []Renewal {
+func (l *Leases) Renew(m *state.Machine, received time.Duration, requests []Request) []Renewal {
 	var confirmed []Renewal
 	for _, n := range requests {
 		switch held := l.sessions[n.Session&^ageFlag]; {
 		case held == nil || held.ending:
 		case n.Session&ageFlag != 0:
-			confirmed = append(confirmed, held.answerAge(n, received))
+			confirmed = append(confirmed, held.answerAge(n.Renewal, received))
 		default:
-			held.deadline = max(held.deadline, received+l.leaseTime(held.ttl))
-			confirmed = append(confirmed, Renewal{m.LastGrant(n.Session) | grantFlag, n.Nonce}, n)
+			held.asked = n.TTL
+			held.deadline = max(held.deadline, received+l.leaseTime(cmp.Or(n.TTL, held.ttl)))
+			confirmed = append(confirmed, Renewal{m.LastGrant(n.Session) | grantFlag, n.Nonce}, n.Renewal)
 		}
 	}
 

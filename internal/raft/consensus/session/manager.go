@@ -15,8 +15,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
@@ -31,14 +33,22 @@ type Host interface {
 	// View calls fn with the local state.
 	View(fn func(*state.Machine))
 	// SendRenewal returns false if there is no leader, or no connection to it.
-	SendRenewal(request Renewal) bool
+	SendRenewal(request Request) bool
+	// HoldsRenewalsBack reports whether renewals travel behind overdue writes (S21).
+	HoldsRenewalsBack() bool
+	// Slowness returns the highest timeouts.Slowness of this node and the voters.
+	Slowness() time.Duration
 
 	// IsStuck reports whether the node has not advanced for a while, although the cluster has.
 	IsStuck() bool
-	// DueIndex returns the highest index that the node knew to be committed timeouts.Lag ago.
+	// Lag returns how far a sound node may be behind the commit.
+	Lag() time.Duration
+	// DueIndex returns the highest index that the node knew to be committed that long ago.
 	DueIndex() uint64
 	// Problem says what keeps the node from working, "" if nothing is known.
 	Problem() string
+	// Lateness is Problem for a program that keeps its processors busy.
+	Lateness() string
 
 	// Go runs fn in a goroutine that the replica waits for, or returns false if that is closed.
 	Go(fn func()) bool
@@ -55,6 +65,10 @@ type Config struct {
 	Self uint64 // the node's ID
 	// TTL is that of the node's own session. The node gives the session up Grace earlier.
 	TTL, Grace time.Duration
+	// LongestTTL is how far that session stretches; 0: not at all.
+	LongestTTL time.Duration
+	Election   time.Duration // the configured election timeout
+	Late       *late.Meter   // may be nil
 	// Clock returns the time since any moment, including suspend.
 	Clock    func() time.Duration
 	Log      *slog.Logger
@@ -68,6 +82,7 @@ type Manager struct {
 	cfg      Config
 	host     Host
 	renewals pendingRenewals
+	renewer  atomic.Pointer[renewer] // of own
 
 	// opening is a mutex, held while the node's own session is opened: it contains a token while
 	// unlocked.
@@ -94,17 +109,14 @@ func NewManager(ctx context.Context, cfg Config, host Host) *Manager {
 }
 
 // current returns the node's own session unless it has ended, and whether the node is leaving.
-func (all *Manager) current(now time.Duration) (own *Session, leaving bool) {
+func (all *Manager) current() (own *Session, leaving bool) {
 	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.own == nil || all.own.ctx.Err() != nil {
-		return nil, all.leaving
+	own, leaving = all.own, all.leaving
+	all.mu.Unlock()
+	if own == nil || own.holder.Err() != nil {
+		return nil, leaving
 	}
-	if int64(now) >= all.own.until.Load() { // the machine was suspended, or the process
-		all.own.cancel(outcome.ErrSessionEnded)
-		return nil, all.leaving
-	}
-	return all.own, all.leaving
+	return own, leaving
 }
 
 // Ended ends the handles of sessions that the cluster has ended.
@@ -145,14 +157,14 @@ func (all *Manager) hasSession(id uint64) (ok bool) {
 // ctx or the replica ends. The errors are those of Propose, outcome.ErrClosed after EndSession, and
 // outcome.ErrSessionEnded if the new one has already ended.
 func (all *Manager) Session(ctx context.Context) (*Session, error) {
-	if s, _ := all.current(all.cfg.Clock()); s != nil {
+	if s, _ := all.current(); s != nil {
 		return s, nil
 	}
 	if err := all.host.Wait(ctx, all.opening); err != nil {
 		return nil, err
 	}
 	defer func() { all.opening <- struct{}{} }()
-	s, leaving := all.current(all.cfg.Clock())
+	s, leaving := all.current()
 	if s != nil {
 		return s, nil
 	}
@@ -169,32 +181,34 @@ func (all *Manager) Session(ctx context.Context) (*Session, error) {
 // openSession opens a session for this node and keeps it renewed. The caller holds
 // Manager.opening.
 func (all *Manager) openSession(ctx context.Context) (*Session, error) {
-	requested := all.cfg.Clock()
-	id, err := all.proposeSession(ctx, "", all.cfg.TTL)
+	requested, ttl := all.cfg.Clock(), fit(all.cfg.TTL, all.needOfLateNodes(), all.longestTTL())
+	id, err := all.proposeSession(ctx, "", ttl)
 	if err != nil {
 		return nil, err
 	}
 
-	s := all.newSession(id, all.cfg.TTL)
-	s.holder = leasectx.New(s.ctx, s.expire)
-	if s.renewed(requested); s.Left() < s.TTL/2 {
+	s := all.newSession(id, ttl)
+	s.own, s.holder = true, leasectx.New(s.ctx, s.expire)
+	if s.renewed(requested, ttl); s.Left() < s.TTL/2 {
 		// The command has waited, and the leader counts only from its commit. Nothing is held yet.
 		renewing, cancel := context.WithTimeout(ctx, s.TTL)
 		_ = s.Renew(renewing) // the deadline decides
 		cancel()
 	}
 
+	r := &renewer{Session: s, stretch: newStretch(ttl, all.cfg.Clock())}
+	all.renewer.Store(r)
 	all.mu.Lock()
 	all.own = s
 	all.mu.Unlock()
-	if !all.host.Go(func() { all.keepSession(s) }) {
+	if !all.host.Go(func() { all.keepSession(r) }) {
 		return nil, all.host.Failed(outcome.ErrClosed, outcome.NotDone)
 	}
 
 	if !all.hasSession(id) { // it ended before the handle existed
 		s.cancel(outcome.ErrSessionEnded)
 	}
-	if current, _ := all.current(all.cfg.Clock()); current == nil {
+	if current, _ := all.current(); current == nil {
 		return nil, all.host.Failed(fmt.Errorf("%w: it took too long to open it", outcome.ErrSessionEnded), outcome.NotDone)
 	}
 	return s, nil
@@ -211,7 +225,7 @@ func (all *Manager) EndSession(ctx context.Context) error {
 		return err
 	}
 	all.opening <- struct{}{}
-	if s, _ := all.current(all.cfg.Clock()); s != nil {
+	if s, _ := all.current(); s != nil {
 		return s.End(ctx)
 	}
 	return all.waitFormerSession(ctx)
@@ -254,25 +268,14 @@ func (all *Manager) proposeSession(ctx context.Context, client string, ttl time.
 // keepSession renews the node's own session until it ends. If it was lost, the node then ends it in
 // the cluster too, so that locks and ephemeral keys need not wait for the time-out, which each new
 // leader restarts.
-func (all *Manager) keepSession(s *Session) {
+func (all *Manager) keepSession(r *renewer) {
+	s := r.Session
 	defer close(s.ended)
 	all.host.Go(s.endAtDeadline)
-	var pending atomic.Int32
-	for s.ctx.Err() == nil {
-		pending.Add(1)
-		all.host.Go(func() {
-			defer pending.Add(-1)
-			_ = s.Renew(s.ctx) // fails only when the session ends
-		})
-		interval := s.TTL / 5
-		if pending.Load() > 1 { // a confirmation is overdue
-			interval /= 4
-		}
-		wakeup.Sleep(s.ctx, interval)
-	}
+	r.run()
 
 	// Users of the session need the grace period to stop, as before a time-out (S11).
-	for all.hasSession(s.ID) && wakeup.Sleep(all.ctx, all.cfg.Grace) {
+	for all.hasSession(s.ID) && wakeup.Sleep(all.ctx, all.cfg.Grace+timeouts.RoundHops*all.cfg.Late.Delay()) {
 		if all.hasSession(s.ID) {
 			_ = s.End(all.ctx) // repeated until it succeeds
 		}

@@ -14,33 +14,14 @@ import (
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
-// Renewal is a request to renew a session, and its confirmation.
-type Renewal struct {
-	Session uint64
-	// Nonce is different for each request of a node. The first one of a process is random, so that
-	// a confirmation for a former process is not mistaken for one of this process.
-	Nonce uint64
-}
-
-// Flags in Renewal.Session give its other bits another meaning. Releases that do not know a flag
-// see an unknown session, and ignore the value.
-const (
-	// ageFlag asks how long ago the session was renewed. The answer has that age in microseconds.
-	// Leaders answer since release 0.5.0.
-	ageFlag = 1 << 63
-	// grantFlag marks a confirmation that has the session's state.Machine.LastGrant. Since release
-	// 0.6.0, leaders send it before the plain one.
-	grantFlag = 1 << 62
-)
-
 // Renew asks the cluster to keep the session. It blocks until the leader has agreed, which it does
 // after a majority has confirmed it (S11), or until ctx, the session or the replica ends. The
 // cluster then keeps the session for its TTL from some moment during the call: the holder may rely
 // on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
 // 1 %.
 //
-// It first waits while this node is stuck, or is late with a grant or revocation for the session
-// (S21).
+// It is for the sessions of clients. It first waits while this node is stuck, or is late with a
+// grant or revocation for the session (S21).
 //
 // Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
 // ErrClosed or ErrStateLost. Their outcome is Unknown if a leader was asked.
@@ -58,14 +39,19 @@ func (s *Session) Renew(ctx context.Context) error {
 		return err
 	}
 
-	s.renewed(requested)
+	s.confirmed(requested, s.TTL, answer)
+	return nil
+}
+
+// confirmed takes the answer to a renewal.
+func (s *Session) confirmed(requested, ttl time.Duration, answer uint64) {
+	s.renewed(requested, ttl)
 	if answer&grantFlag == 0 || mutation.Bug(mutation.LagEndsSession) {
-		s.owed.Store(host.DueIndex())
+		s.owed.Store(s.all.host.DueIndex())
 	} else if !mutation.Bug(mutation.RenewWithoutGrant) {
 		_, revision := s.all.position()
 		s.grants.Add(answer&^grantFlag, s.all.cfg.Clock(), revision)
 	}
-	return nil
 }
 
 // mayRenew reports whether this node does what others expect of the session's owner.
@@ -75,7 +61,7 @@ func (s *Session) mayRenew() bool {
 	}
 
 	index, revision := s.all.position()
-	return index >= s.owed.Load() && s.grants.Age(revision, s.all.cfg.Clock()) < timeouts.Lag
+	return index >= s.owed.Load() && s.grants.Age(revision, s.all.cfg.Clock()) < s.all.host.Lag()
 }
 
 // position returns what this node has applied.
@@ -90,7 +76,7 @@ func (s *Session) Refresh(ctx context.Context) error {
 	requested := s.all.cfg.Clock()
 	answer, err := s.ask(ctx, s.ID|ageFlag)
 	if err == nil { // the leader got the question after requested (S11)
-		s.renewed(requested - time.Duration(answer&^ageFlag)*time.Microsecond)
+		s.renewed(requested-time.Duration(answer&^ageFlag)*time.Microsecond, s.TTL)
 	}
 	return err
 }
@@ -103,7 +89,7 @@ func (s *Session) ask(ctx context.Context, question uint64) (answer uint64, err 
 	host, sent := s.all.host, false
 	backoff := retry.Backoff{Min: timeouts.RenewRetry, Max: timeouts.Retry}
 	for s.ctx.Err() == nil {
-		sent = host.SendRenewal(Renewal{question, nonce}) || sent
+		sent = host.SendRenewal(Request{Renewal: Renewal{question, nonce}}) || sent
 		select {
 		case answer := <-answered:
 			return answer, nil
@@ -139,6 +125,14 @@ func (p *pendingRenewals) add() (uint64, <-chan uint64) {
 	return p.nonce, p.answers[p.nonce]
 }
 
+// next returns the nonce of a request for whose answer no goroutine waits.
+func (p *pendingRenewals) next() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.nonce++
+	return p.nonce
+}
+
 func (p *pendingRenewals) remove(nonce uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,5 +150,12 @@ func (p *pendingRenewals) confirm(answers []Renewal) {
 	}
 }
 
-// Confirm takes the leader's answers. It does not block.
-func (all *Manager) Confirm(answers []Renewal) { all.renewals.confirm(answers) }
+// Confirm takes the leader's answers. It may call the host's View.
+func (all *Manager) Confirm(answers []Renewal) {
+	if r := all.renewer.Load(); r != nil {
+		for _, answer := range answers {
+			r.confirm(answer)
+		}
+	}
+	all.renewals.confirm(answers)
+}

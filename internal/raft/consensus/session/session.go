@@ -22,10 +22,12 @@ import (
 // cluster acts on it (S11). A remote client renews its session itself ([Manager.ClientSession]).
 type Session struct {
 	// ID is the revision at which the session was opened.
-	ID  uint64
+	ID uint64
+	// TTL is the one with which it was opened. That of a node's own session can change.
 	TTL time.Duration
 
 	all    *Manager
+	own    bool // it is the node's own session
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	holder context.Context // ctx; for the node's own session, it looks at the clock
@@ -57,11 +59,20 @@ func (all *Manager) newSession(id uint64, ttl time.Duration) *Session {
 func (s *Session) Context() context.Context { return s.holder }
 
 // renewed moves the holder's deadline after a renewal that was requested at the given time (S11).
-func (s *Session) renewed(requested time.Duration) {
-	until := int64(requested + Shortest(s.TTL) - s.all.cfg.Grace)
+func (s *Session) renewed(requested, ttl time.Duration) {
+	until := int64(requested + Shortest(ttl) - s.grace(ttl))
 	for before := s.until.Load(); before < until && !s.until.CompareAndSwap(before, until); {
 		before = s.until.Load()
 	}
+}
+
+// grace returns how long before the end of a TTL the holder gives up. The holders of a stretched
+// session are likely to be late, so they get an eighth of the added time, too.
+func (s *Session) grace(ttl time.Duration) time.Duration {
+	if !s.own {
+		return s.all.cfg.Grace
+	}
+	return s.all.cfg.Grace + (ttl-s.all.cfg.TTL)/8
 }
 
 // Left returns how long the cluster keeps the session at least, unless it is ended on purpose. It
@@ -93,9 +104,15 @@ var errNotRenewed = fmt.Errorf("%w: it was not renewed through this node", outco
 
 // expire ends the node's own session if it was not renewed in time.
 func (s *Session) expire() {
-	if s.untilDeadline() <= 0 {
-		s.cancel(fmt.Errorf("%w within %v", errNotRenewed, s.TTL))
+	if s.untilDeadline() > 0 || s.ctx.Err() != nil {
+		return
 	}
+
+	err := fmt.Errorf("%w within %v", errNotRenewed, s.all.presentTTL())
+	if lateness := s.all.host.Lateness(); lateness != "" {
+		err = fmt.Errorf("%w: %s", err, lateness)
+	}
+	s.cancel(err)
 }
 
 // endAtDeadline calls expire for holders that only wait, and reports a session that has expired.
@@ -107,7 +124,7 @@ func (s *Session) endAtDeadline() {
 		return
 	}
 
-	cause := cmp.Or(s.all.host.Problem(), fmt.Sprintf("no leader has renewed it within %v", s.TTL))
+	cause := cmp.Or(s.all.host.Lateness(), s.all.host.Problem(), fmt.Sprintf("no leader has renewed it within %v", s.all.presentTTL()))
 	s.all.cfg.Log.Warn("session was not renewed in time", "session", s.ID, "cause", cause)
 	s.all.cfg.Timeline.Add(timeline.Event{
 		Kind:  timeline.Session,

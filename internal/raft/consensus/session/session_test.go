@@ -13,7 +13,8 @@ import (
 // soundHost is a replica without a problem.
 type soundHost struct{ Host }
 
-func (soundHost) Problem() string { return "" }
+func (soundHost) Lateness() string { return "" }
+func (soundHost) Problem() string  { return "" }
 
 // A suspend that ends just before the deadline of a short session leaves the grace to notice it.
 func TestShortSessionAfterSuspend(t *testing.T) {
@@ -27,7 +28,7 @@ func TestShortSessionAfterSuspend(t *testing.T) {
 		}, soundHost{})
 
 		s := c.newSession(1, time.Second)
-		s.renewed(0)
+		s.renewed(0, s.TTL)
 		go s.endAtDeadline()
 		time.Sleep(10 * time.Millisecond)
 		slept.Store(int64(840 * time.Millisecond))

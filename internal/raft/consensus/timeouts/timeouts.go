@@ -26,7 +26,7 @@ const (
 	ElectionTicks = 10
 	// Election is the default election timeout, and the highest that can be configured.
 	Election = ElectionTicks * Tick
-	// MaxElection limits its growth in a slow cluster.
+	// MaxElection limits its growth in a slow cluster, unless nodes are late.
 	MaxElection = 8 * Election
 	// NoLeader is how long there is no leader before that is logged. By then elections are over,
 	// unless a majority of the voters is missing.
@@ -86,6 +86,32 @@ const (
 	// CrashReport is how long a crash report counts. Voters repeat it after Retry while it matters.
 	CrashReport = 3 * Retry
 )
+
+// Hops of late nodes (S22), each with one to spare: goroutines that are woken together queue, too.
+const (
+	// RoundHops are those of a question and its answer.
+	RoundHops = 3
+	// WriteHops are those of a write: two rounds, and an fsync in each.
+	WriteHops = 2 * (RoundHops + 1)
+)
+
+// Sessions that stretch (S11). A session outlasts the replacement of a silent leader, which takes
+// SessionElections election timeouts and the result of Slowness.
+const (
+	SessionElections = 4
+	// SessionRenewals is how many renewals fit into a session, one after the other.
+	SessionRenewals = 3
+	// Lasting is how long a delay of links, disks or the leader must last before a node acts on it.
+	Lasting = 3 * Retry
+	// Calm is how long a session stays stretched without a need.
+	Calm = 30 * time.Second
+)
+
+// Slowness returns what slow rounds to a majority and slow fsyncs add to the replacement of a silent
+// leader. The voters notice the silence after five rounds at most. The pre-vote, the vote, the first
+// entry and the renewal take five more, and four fsyncs. A split vote adds two rounds and, under load,
+// each fsync waits for another.
+func Slowness(round, sync time.Duration) time.Duration { return 12*round + 8*min(sync, 2*SlowSync) }
 
 // Ticks returns the number of whole ticks in d, which must not be negative.
 func Ticks(d time.Duration) uint64 { return uint64(d / Tick) }

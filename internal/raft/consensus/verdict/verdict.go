@@ -31,6 +31,8 @@ type Evidence struct {
 	// Silence is the time since the member was heard, and Patience how long that may be.
 	Silence, Patience time.Duration
 	Blocked           bool // large packets do not reach it
+	// Hop is the scheduling delay of the member or of the leader, whichever is higher.
+	Hop time.Duration
 
 	// Match is the last index that it has stored, Committed the last that a majority has.
 	Match, Committed uint64
@@ -61,7 +63,7 @@ func Judge(j Judgement, e Evidence) Judgement {
 	if !j.begun {
 		j = Judgement{begun: true, sound: e.Now, waiting: e.Now, due: e.Committed, next: e.Committed, noted: e.Now}
 	}
-	if e.Now-j.noted >= timeouts.Lag {
+	if e.Now-j.noted >= timeouts.Lag+timeouts.WriteHops*e.Hop {
 		j.due, j.next, j.noted = j.next, e.Committed, e.Now
 	}
 
@@ -76,7 +78,7 @@ func Judge(j Judgement, e Evidence) Judgement {
 		j.Verdict = Silent
 	case e.Blocked:
 		j.Verdict, j.Cause = Stuck, "it does not answer large packets from the leader: check the MTU of that path"
-	case e.Now-j.waiting >= timeouts.Stuck:
+	case e.Now-j.waiting >= timeouts.Stuck+timeouts.WriteHops*e.Hop:
 		j.Verdict, j.Cause = Stuck, "it stores no entries: check its disk, and the MTU of the path from the leader"
 	case !e.Replicating || e.Match < j.due:
 		j.Verdict = Lags

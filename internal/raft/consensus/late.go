@@ -1,0 +1,94 @@
+package consensus
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+)
+
+// A program that keeps its processors busy makes its node late on each hop (S22). Reports tell the
+// other nodes how late, and how slow links and disks are. Time-outs allow for the first, and sessions
+// stretch for both.
+
+// hop returns what one hop between this node and the voters can cost. It does not need raftMu.
+func (f *facts) hop() time.Duration { return max(f.late.Peak(), f.late.Reported().Voters) }
+
+// hopWith is hop for one other member. It does not need raftMu.
+func (f *facts) hopWith(id uint64) time.Duration { return max(f.late.Peak(), f.late.Of(f.name(id))) }
+
+// allowWrite returns a time-out for something that takes as many hops as a write. It does not need
+// raftMu.
+func (f *facts) allowWrite(timeout time.Duration) time.Duration {
+	return timeout + timeouts.WriteHops*f.hop()
+}
+
+// outlasts reports whether a step within this node has taken too long, even for a late node. It does
+// not need raftMu.
+func (f *facts) outlasts(took, timeout time.Duration) bool {
+	return took >= timeout && took >= timeout+timeouts.RoundHops*f.late.Peak()
+}
+
+// describeLateness returns "" unless a busy program explains why a renewal has failed.
+func (c *core) describeLateness() string {
+	const remedy = "bound the number of goroutines that compute"
+	enough := c.cfg.SessionTTL / timeouts.WriteHops
+	if d := c.late.Peak(); d >= enough && c.late.Delay() >= enough/timeouts.RoundHops {
+		return fmt.Sprintf("the program keeps all processors busy, so kith runs %v late: %s", d.Round(timeouts.Tick), remedy)
+	}
+	if d := c.late.Reported().Voters; d >= enough {
+		return fmt.Sprintf("the program keeps all processors busy on a voter, which runs %v late: %s", d.Round(timeouts.Tick), remedy)
+	}
+	return ""
+}
+
+// syncs are the latest fsyncs of a member.
+type syncs struct {
+	took [2]time.Duration
+	at   time.Duration
+}
+
+func (s *syncs) add(took, now time.Duration) { s.took, s.at = [2]time.Duration{s.took[1], took}, now }
+
+// usual returns how long the next fsync is likely to take, 0 without a recent one.
+func (s *syncs) usual(now time.Duration) time.Duration {
+	if now-s.at > timeouts.Calm {
+		return 0
+	}
+	return min(s.took[0], s.took[1])
+}
+
+// ownDelays returns the result of updateDelays. It does not need raftMu.
+func (m *member) ownDelays() links.Delays { return *m.delays.Load() }
+
+// updateDelays notes what this member's reports say about delays. It is called on each tick.
+func (m *member) updateDelays() {
+	own := links.Delays{Late: late.Report{Own: m.late.Delay()}}
+	own.Slowness = timeouts.Slowness(m.timing.response, m.syncs.usual(m.clock()))
+
+	voters, slowness := own.Late.Own, own.Slowness
+	for _, id := range m.voters() {
+		if p := m.peer(id); p != nil && m.links.Hears(p.link) {
+			voters, slowness = max(voters, m.late.Of(m.name(id))), max(slowness, m.links.Slowness(p.link))
+		}
+	}
+	if m.votes(m.id) {
+		own.Late.Voters, own.Late.All = voters, max(voters, m.late.Reported().Own)
+	}
+
+	m.delays.Store(&own)
+	m.slowness.Store(int64(slowness))
+}
+
+// updateSlowness notes the highest slowness that a voter reports.
+func (o *observer) updateSlowness() {
+	var slowness int64
+	for _, v := range o.voters {
+		if v.conn != nil {
+			slowness = max(slowness, v.slowness.Load())
+		}
+	}
+	o.slowness.Store(slowness)
+}

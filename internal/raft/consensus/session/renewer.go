@@ -1,0 +1,193 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/wakeup"
+)
+
+// maxUnanswered limits the renewals that a node remembers: those of a minute, by default.
+const maxUnanswered = 256
+
+// renewer renews a node's own session. In a busy process each goroutine on the way can cost a
+// scheduling delay, so no goroutine waits for an answer: any that runs can send the next renewal, and
+// the one that reads an answer moves the deadline. It is safe for concurrent use.
+type renewer struct {
+	*Session
+
+	mu         sync.Mutex // guards the fields below
+	stretch    stretch
+	due        time.Duration // of the next renewal
+	unanswered []attempt     // the oldest first
+	took       time.Duration // the latest renewal that S21 has not held back
+	slowSince  time.Duration // since when links or disks need more than the TTL, or 0
+}
+
+// attempt is a renewal that was sent.
+type attempt struct {
+	nonce     uint64
+	sent, ttl time.Duration
+	heldBack  bool // it travels behind the node's writes
+}
+
+// interval is the time between two renewals while each is answered at once.
+func (r *renewer) interval() time.Duration { return r.all.cfg.TTL / 5 }
+
+// retry replaces the interval while an answer is missing.
+func (r *renewer) retry() time.Duration { return min(r.interval()/4, timeouts.Retry) }
+
+// run renews the session until it ends.
+func (r *renewer) run() {
+	for r.ctx.Err() == nil {
+		wakeup.Sleep(r.ctx, r.renewIfDue())
+	}
+}
+
+// renewIfDue sends a renewal if one is due, and returns the time until the next look.
+func (r *renewer) renewIfDue() time.Duration {
+	all, now := r.all, r.all.cfg.Clock() // before the host reads its term
+	if wait := r.claim(now); wait > 0 {
+		return wait
+	}
+	if r.ctx.Err() != nil || !r.mayRenew() {
+		return r.retry()
+	}
+
+	a := attempt{nonce: all.renewals.next(), sent: now, heldBack: all.host.HoldsRenewalsBack()}
+	longest, slowness := all.longestTTL(), all.host.Slowness()
+
+	r.mu.Lock()
+	r.stretch.need(fit(all.cfg.TTL, max(all.needOfLateNodes(), r.needOfSlowCluster(slowness, now)), longest), now)
+	change := r.stretch.beginChange(now)
+	a.ttl = r.stretch.ask(now)
+	r.unanswered = append(r.unanswered[max(0, len(r.unanswered)+1-maxUnanswered):], a)
+	r.mu.Unlock()
+
+	all.host.SendRenewal(Request{Renewal: Renewal{r.ID, a.nonce}, TTL: a.ttl})
+	if change != 0 {
+		all.host.Go(func() { r.commit(change) })
+	}
+	return r.retry()
+}
+
+// claim returns the time until the next renewal. If that is not positive, the caller sends it.
+func (r *renewer) claim(now time.Duration) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	wait := r.due - now
+	if wait <= 0 {
+		r.due = now + r.retry()
+	}
+	return wait
+}
+
+// needOfSlowCluster returns the TTL that links and disks call for, once that has lasted: the first
+// answers after an interruption are slow, too. mu is held.
+func (r *renewer) needOfSlowCluster(slowness, now time.Duration) time.Duration {
+	need := max(r.all.cfg.Election*timeouts.SessionElections+slowness, timeouts.SessionRenewals*r.took)
+	if need <= r.all.cfg.TTL {
+		r.slowSince = 0
+		return 0
+	}
+
+	if r.slowSince = cmp.Or(r.slowSince, now); now-r.slowSince < timeouts.Lasting {
+		return 0
+	}
+	return need
+}
+
+// needOfLateNodes returns the TTL that the scheduling delays of this node and the voters call for.
+func (all *Manager) needOfLateNodes() time.Duration {
+	round := all.cfg.Late.Delay() + all.cfg.Late.Reported().Voters
+	return all.cfg.Election*timeouts.SessionElections + timeouts.Slowness(round, 0)
+}
+
+// longestTTL returns how far the node's session may stretch at present.
+func (all *Manager) longestTTL() (longest time.Duration) {
+	all.host.View(func(m *state.Machine) {
+		if m.Cluster().GetFeature() >= state.StretchFeature {
+			longest = min(all.cfg.LongestTTL, time.Duration(m.Limits().GetMaxTtlMs())*time.Millisecond)
+		}
+	})
+	return longest
+}
+
+// commit changes the TTL in the log. It never abandons the command, which could then take effect
+// after the next one.
+func (r *renewer) commit(ttl time.Duration) {
+	result, err := r.all.host.Propose(r.ctx, &statepb.Command{Op: &statepb.Command_SetSessionTtl{
+		SetSessionTtl: &statepb.SetSessionTTL{Session: r.ID, TtlMs: uint64(ttl / time.Millisecond)},
+	}})
+	if err == nil && result.GetCode() == statepb.Result_OK {
+		r.all.cfg.Log.Info("session has a new TTL", "ttl", ttl, "scheduling_delay", r.all.cfg.Late.Delay())
+	} else {
+		ttl = 0
+		wakeup.Sleep(r.ctx, timeouts.Calm) // the limits of the cluster have changed
+	}
+
+	r.mu.Lock()
+	r.stretch.endChange(ttl)
+	r.due = 0
+	r.mu.Unlock()
+	r.renewIfDue()
+}
+
+// confirm takes an answer of the leader, which may be for another request.
+func (r *renewer) confirm(answer Renewal) {
+	if a, ok := r.take(answer.Nonce, r.all.cfg.Clock()); ok {
+		r.confirmed(a.sent, a.ttl, answer.Session)
+	}
+}
+
+// take removes a renewal that was answered, and those before it.
+func (r *renewer) take(nonce uint64, now time.Duration) (attempt, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.unanswered, func(a attempt) bool { return a.nonce == nonce })
+	if i < 0 {
+		return attempt{}, false
+	}
+
+	a := r.unanswered[i]
+	r.unanswered = slices.Delete(r.unanswered, 0, i+1)
+	r.due = max(r.due, a.sent+r.interval())
+	if !a.heldBack {
+		r.took = now - a.sent
+	}
+	return a, true
+}
+
+// Poll sends a renewal of the node's own session if one is due. The manager has a timer for that, but
+// in a busy process another goroutine may run sooner. Poll does not wait for the network.
+func (all *Manager) Poll() {
+	if r := all.renewer.Load(); r != nil {
+		r.renewIfDue()
+	}
+}
+
+// presentTTL returns that of the node's latest session.
+func (all *Manager) presentTTL() time.Duration {
+	r := all.renewer.Load()
+	if r == nil {
+		return all.cfg.TTL
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stretch.allowed
+}
+
+// StretchedTTL returns the TTL of the node's own session while that is more than the configured one,
+// and otherwise 0.
+func (all *Manager) StretchedTTL() time.Duration {
+	if ttl := all.presentTTL(); ttl > all.cfg.TTL && all.renewer.Load().ctx.Err() == nil {
+		return ttl
+	}
+	return 0
+}
