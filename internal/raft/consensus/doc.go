@@ -74,6 +74,13 @@
 // (disk.go). Raft's ticks become longer where a majority answers slowly (timing.go), and messages
 // without an answer are repeated at growing intervals.
 //
+// # Busy programs
+//
+// A program that keeps its processors busy makes its node late on each hop. Reports carry that delay,
+// and time-outs allow for it (S22, late.go). Sessions stretch (package session). A leader waits for
+// voters that may just have become late (leader_patience.go), and hands over to one that has time
+// (leader_choice.go).
+//
 // # Crashes
 //
 // When a process dies its kernel closes its connections and refuses new ones. Followers that see

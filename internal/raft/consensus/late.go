@@ -54,7 +54,7 @@ func (s *syncs) add(took, now time.Duration) { s.took, s.at = [2]time.Duration{s
 
 // usual returns how long the next fsync is likely to take, 0 without a recent one.
 func (s *syncs) usual(now time.Duration) time.Duration {
-	if now-s.at > timeouts.Calm {
+	if now-s.at > 2*timeouts.Lasting {
 		return 0
 	}
 	return min(s.took[0], s.took[1])

@@ -27,7 +27,7 @@ func TestRenewalsInFlight(t *testing.T) {
 			return at
 		}
 		renew := func() {
-			inLoop(t, c.member, func() { c.leader.renew(2, c.clock(), []session.Renewal{{Session: id, Nonce: 1}}) })
+			inLoop(t, c.member, func() { c.leader.renew(2, c.clock(), session.Requests([]session.Renewal{{Session: id, Nonce: 1}})) })
 		}
 		time.Sleep(2 * timeouts.Tick) // new sessions get a lease with the next tick
 		first := deadline()
@@ -57,6 +57,36 @@ func TestRenewalsInFlight(t *testing.T) {
 		c.confirmRounds()
 		if deadline() != renewed {
 			t.Error("confirmed while the session ends")
+		}
+	})
+}
+
+// The leader and one of three voters are a majority, if both are in the same term (S11).
+func TestRenewalWithoutReadRound(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestLeader(t)
+		id := c.openSession(7)
+		time.Sleep(2 * timeouts.Tick)
+
+		for _, test := range []struct {
+			name             string
+			from, termsAhead uint64
+			ttl              time.Duration
+			want             bool // the lease has an hour left
+		}{
+			{"a voter in a later term", 2, 1, time.Hour, false},
+			{"the leader itself", c.id, 0, time.Hour, false},
+			{"an observer", state.ObserverID(1), 0, time.Hour, false},
+			{"a voter in this term", 2, 0, time.Hour, true},
+			{"the same with a shorter TTL", 2, 0, time.Second, true},
+		} {
+			inLoop(t, c.member, func() {
+				request := session.Request{Renewal: session.Renewal{Session: id}, TTL: test.ttl, Term: c.term + test.termsAhead}
+				c.leader.renew(test.from, c.clock(), session.Requests(request.Values()))
+				if left := c.leader.leases.Deadline(id) - c.clock(); left >= time.Hour != test.want {
+					t.Errorf("%s: the lease has %v left", test.name, left)
+				}
+			})
 		}
 	})
 }

@@ -20,7 +20,7 @@ type scriptedLeader struct {
 	answer uint64
 }
 
-func (l *scriptedLeader) SendRenewal(request session.Renewal) bool {
+func (l *scriptedLeader) SendRenewal(request session.Request) bool {
 	l.all.Confirm([]session.Renewal{{Session: l.answer, Nonce: request.Nonce}})
 	return true
 }

@@ -18,7 +18,7 @@ func TestTickRatio(t *testing.T) {
 		{150 * time.Millisecond, 0, 1},
 		{300 * time.Millisecond, 0, 2},
 		{time.Second, 0, 6},
-		{time.Minute, 0, 8},
+		{maxResponse, 0, 8},
 		{0, timeouts.ElectionTicks, 1},
 		{0, 4 * timeouts.ElectionTicks, 3},
 		{0, 1000 * timeouts.ElectionTicks, 8},

@@ -57,6 +57,12 @@ func TestInequalities(t *testing.T) {
 		{"saturation excuses a whole silence", to.ObserverSilence + to.Ping, to.Saturated},
 		{"the observer gives a connection up first", to.Saturated + to.ObserverSilence, to.MemberPatience},
 
+		{"a calm session does not stretch", to.SessionElections*to.Election + to.Slowness(roundTrip/3, to.SlowSync/5), ttl},
+		{"the farthest sound cluster has longer sessions", ttl, to.SessionElections*to.Election + to.Slowness(roundTrip, 0)},
+		{"so has the one with the slowest disks", ttl, to.SessionElections*to.Election + to.Slowness(0, to.SlowSync)},
+		{"an election stretches no session", election + to.Retry, to.Lasting},
+		{"takeovers are fast two minutes after a load", to.Lasting + to.Calm + kith.DefaultLongestSessionTTL + ttl, 2 * time.Minute},
+
 		{"a probe can connect and shake hands", 3 * roundTrip, to.CrashProbe},
 		{"a crash report counts until the next one", to.Retry + to.CrashProbe + roundTrip, to.CrashReport},
 	} {
