@@ -49,7 +49,8 @@ func TestSlowest(t *testing.T) {
 func TestShortTimeoutStretches(t *testing.T) {
 	const ms = time.Millisecond
 	for response, want := range map[time.Duration]time.Duration{
-		0: 100 * ms, 39 * ms: 100 * ms, 40 * ms: 200 * ms, 300 * ms: 800 * ms, time.Minute: 4 * time.Second,
+		0: 100 * ms, 39 * ms: 100 * ms, 40 * ms: 200 * ms, 300 * ms: 800 * ms, maxResponse: 4 * time.Second,
+		10 * time.Second: 25 * time.Second, // only late nodes answer so slowly
 	} {
 		p := timing{response: response}
 		if got := p.stretch(100*ms, 0, false); got != want {
