@@ -40,14 +40,15 @@ type Meter struct {
 	due             atomic.Int64 // of the next probe, since created; 0 unless Run is running
 	highest, second atomic.Int64 // of the probes in the window
 
-	mu    sync.Mutex // guards peers
-	peers map[string]report
+	mu      sync.Mutex // guards the fields below
+	peers   map[string]report
+	notices map[string]report
 }
 
 // NewMeter returns a meter. On a real machine simulated is nil. Otherwise it blocks for as long as a
 // goroutine would wait for a processor, or until its context ends.
 func NewMeter(simulated func(context.Context)) *Meter {
-	return &Meter{simulated: simulated, created: time.Now(), peers: make(map[string]report)}
+	return &Meter{simulated: simulated, created: time.Now(), peers: make(map[string]report), notices: make(map[string]report)}
 }
 
 // Run measures the delay until ctx ends. Call it once.

@@ -2,15 +2,104 @@ package late
 
 import (
 	"context"
+	"errors"
+	"sync"
 	"time"
 )
 
+// The hops of common exchanges if all nodes are late, with a margin: a goroutine that another one
+// wakes can be late too.
+const (
+	// RoundTrip is a message and its answer on an open connection.
+	RoundTrip = 4
+	// Handshake opens a connection.
+	Handshake = 10
+	// Question is a round trip on a new connection.
+	Question = Handshake + RoundTrip
+	// Commit is a write or a linearizable read.
+	Commit = 10
+)
+
+// Recheck is how often a time-out that only a delay holds open looks at that delay again. So one
+// pause of the process extends it by this much at most.
+const Recheck = 500 * time.Millisecond
+
 // Allow returns a time-out that allows for the delay of the latest node on each of so many hops.
+// Prefer WithTimeout and AfterFunc, which follow a delay that changes.
 func (m *Meter) Allow(timeout time.Duration, hops int) time.Duration {
-	return timeout + time.Duration(hops)*m.Cluster()
+	return timeout + time.Duration(hops)*max(m.Cluster(), m.highestNotice())
 }
 
-// WithTimeout is [context.WithTimeout] with the result of Allow.
+// AfterFunc calls f in its own goroutine as soon as the time since this call exceeds the current
+// result of Allow. stop reports whether it has prevented that.
+func (m *Meter) AfterFunc(timeout time.Duration, hops int, f func()) (stop func() bool) {
+	var mu sync.Mutex // guards timer and pending
+	var timer *time.Timer
+	began, pending := time.Now(), true
+
+	stop = func() (stopped bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		timer.Stop()
+		stopped, pending = pending, false
+		return stopped
+	}
+	postpone := func(d time.Duration) {
+		mu.Lock()
+		defer mu.Unlock()
+		if pending {
+			timer.Reset(d)
+		}
+	}
+
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(timeout, func() {
+		if left := m.Allow(timeout, hops) - time.Since(began); left > 0 {
+			postpone(min(left, Recheck))
+		} else if stop() {
+			f()
+		}
+	})
+	return stop
+}
+
+// WithTimeout is [context.WithTimeout] with the timing of AfterFunc. The context's Deadline is that
+// of ctx, because its own is not known in advance.
 func (m *Meter) WithTimeout(ctx context.Context, timeout time.Duration, hops int) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, m.Allow(timeout, hops))
+	return m.WithTimeoutCause(ctx, timeout, hops, context.DeadlineExceeded)
+}
+
+// WithTimeoutCause is WithTimeout with the cause that the context has after the time-out.
+func (m *Meter) WithTimeoutCause(ctx context.Context, timeout time.Duration, hops int, cause error) (context.Context, context.CancelFunc) {
+	if m == nil {
+		return context.WithTimeoutCause(ctx, timeout, cause)
+	}
+
+	ctx, end := context.WithCancelCause(ctx)
+	child, release := context.WithCancel(ctx)
+	stop := m.AfterFunc(timeout, hops, func() { end(cause) })
+	return &timeoutContext{ctx, child.Done(), cause}, func() {
+		stop()
+		end(nil)
+		release()
+	}
+}
+
+// timeoutContext turns a cancellation with a given cause into context.DeadlineExceeded.
+type timeoutContext struct {
+	context.Context
+	// done is not the channel of Context. Otherwise derived contexts would bypass Err.
+	done  <-chan struct{}
+	cause error
+}
+
+func (c *timeoutContext) Done() <-chan struct{} { return c.done }
+
+func (c *timeoutContext) Err() error {
+	err := c.Context.Err()
+	if err != nil && errors.Is(context.Cause(c.Context), c.cause) {
+		return context.DeadlineExceeded
+	}
+	return err
 }
