@@ -10,10 +10,12 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -105,23 +107,24 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 		return Hello{}, nil, err
 	}
 	fail := func(h Hello, err error) (Hello, net.Conn, error) {
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			l.slow.add(host.String())
+		}
 		tracked.Close()
 		return h, nil, err
 	}
-	deadline := time.Now().Add(handshakeTimeout)
 
-	if l.handshakes.IsRaised(host) { // a node on an overloaded machine can be late
-		tracked.SetDeadline(deadline)
-	} else {
-		tracked.SetDeadline(time.Now().Add(firstByteTimeout))
-	}
-	if err := tracked.peek(); err != nil {
+	extra, end := l.slow.begin(host.String())
+	defer end()
+	inTime := expireAfter(tracked, handshakeTimeout+extra, handshakeHops)
+	defer inTime()
+
+	if err := l.awaitFirstByte(tracked, host, firstByteTimeout+extra); err != nil {
 		return fail(Hello{}, fmt.Errorf("handshake: no first byte: %w", err))
 	}
-	tracked.SetDeadline(deadline)
 
 	// The turn ends with this node's first answer, so that a slow caller does not keep it.
-	waiting, cancel := context.WithTimeout(l.ctx, turnTimeout)
+	waiting, cancel := l.cfg.Late.WithTimeout(l.ctx, turnTimeout, late.RoundTrip)
 	defer cancel()
 	if tracked.endTurn, err = l.turns.Take(waiting, host); err != nil {
 		return fail(Hello{}, fmt.Errorf("%w in the handshake", err))
@@ -154,16 +157,28 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 		l.refuse(secured, r)
 		return fail(hello, r)
 	}
+	l.cfg.Late.TakeNotice(hello.Name, f.Delay)
 	l.old.forget(hello.Addr)
 	if hello.Purpose == Raft {
 		l.attribute(tracked, hello.Name)
 	}
 	welcome := self.handshake()
-	welcome.Large = hello.Large
+	welcome.Large, welcome.Delay = hello.Large, l.cfg.Late.Notice()
 	if err := writeHandshake(secured, welcome); err != nil {
 		return fail(hello, fmt.Errorf("handshake: %w", err))
 	}
-	return hello, secured, tracked.SetDeadline(time.Time{})
+	if !inTime() {
+		return fail(hello, fmt.Errorf("handshake: %w", os.ErrDeadlineExceeded))
+	}
+	return hello, secured, nil
+}
+
+// awaitFirstByte applies the timeout only to unknown hosts: a node on an overloaded machine can be late.
+func (l *Link) awaitFirstByte(c *conn, host netip.Addr, timeout time.Duration) error {
+	if !l.handshakes.IsRaised(host) {
+		defer expireAfter(c, timeout, late.RoundTrip)()
+	}
+	return c.peek()
 }
 
 // answerPlain refuses a caller without a key in plain text, because it does not understand a TLS alert. The answer does not say who
@@ -221,7 +236,7 @@ func (l *Link) judge(self Identity, f handshake) *Refusal {
 	if l.cfg.Admit == nil || refusal != nil && refusal.Code != CodeRaftID {
 		return refusal
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, handshakeTimeout)
+	ctx, cancel := l.cfg.Late.WithTimeout(l.ctx, handshakeTimeout, late.Handshake)
 	defer cancel()
 	return cmp.Or(l.cfg.Admit(ctx, f.Hello), refusal)
 }

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // Ask sends a question to another node over a new connection and returns the answer and that node's identity. The purpose
@@ -50,13 +52,14 @@ const questionTimeout = 5 * time.Second
 // the reply and closes conn. answer may block.
 func Answer(ctx context.Context, conn net.Conn, answer func(ctx context.Context, question []byte) []byte) error {
 	defer conn.Close()
-	conn.SetReadDeadline(time.Now().Add(questionTimeout))
+	stop := expireAfter(conn, questionTimeout, late.RoundTrip)
 	question, err := readOnly(conn, KindQuestion)
+	stop()
 	if err != nil {
 		return fmt.Errorf("link: reading a question: %w", err)
 	}
 	reply := answer(ctx, question)
-	conn.SetWriteDeadline(time.Now().Add(questionTimeout))
+	defer expireAfter(conn, questionTimeout, late.RoundTrip)()
 	_, err = conn.Write(AppendFrame(nil, Route{}, KindAnswer, reply))
 	return err
 }

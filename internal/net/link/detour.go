@@ -50,7 +50,7 @@ func (l *Link) dialWithDetours(ctx context.Context, self Identity, call Call) (n
 	byName, byDetour := make(chan dialled, 1), make(chan dialled, 1)
 	go func() {
 		var d dialled
-		raw, err := l.cfg.Network.Dial(ctx, call.Addr)
+		raw, err := l.connect(ctx, call.Addr)
 		ledTo.Store(dialledAddr(raw, err))
 		if d.err = err; err == nil {
 			d.conn, d.other, d.err = l.shakeHands(ctx, raw, self, call)

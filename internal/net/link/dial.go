@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 )
 
@@ -35,10 +36,13 @@ type Call struct {
 // If the call has a name and a host name, Dial also tries the addresses of that member in the
 // [AddressBook]. The error is then that of the host name, unless the member itself has refused.
 //
-// It blocks until the handshake is over, at most five seconds and no longer than ctx. Every error is a *PeerError
+// It blocks until the handshake is over, no longer than ctx, and at most five seconds unless nodes are late or a
+// recent handshake at this address has timed out. Every error is a *PeerError
 // around the network's error, a *Refusal, or one of the errors of this package.
 func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, errSlowHandshake)
+	extra, end := l.slow.begin(call.Addr)
+	defer end()
+	ctx, cancel := l.cfg.Late.WithTimeoutCause(ctx, handshakeTimeout+extra, handshakeHops, errSlowHandshake)
 	defer cancel()
 	stop := context.AfterFunc(l.ctx, cancel)
 	defer stop()
@@ -58,8 +62,11 @@ func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 	switch lookup, failed := errors.AsType[*net.DNSError](err); {
 	case l.ctx.Err() != nil:
 		err = ErrClosed
-	case failed && ctx.Err() != nil:
+	case failed && (ctx.Err() != nil || errors.Is(err, errSlowHandshake)):
 		err = fmt.Errorf("no answer from DNS: %w", lookup)
+	case errors.Is(err, ErrStalled):
+	case errors.Is(err, errSlowHandshake):
+		err = fmt.Errorf("no answer: %w", errSlowHandshake)
 	case ctx.Err() != nil:
 		err = fmt.Errorf("no answer: %w", context.Cause(ctx))
 	}
@@ -68,12 +75,30 @@ func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 
 var errSlowHandshake = fmt.Errorf("the handshake took longer than %v", handshakeTimeout)
 
+// ErrStalled means that a host has accepted the connection, and the handshake has timed out. The node
+// there may be busy.
+var ErrStalled = fmt.Errorf("no answer: %w", errSlowHandshake)
+
+// connect opens a TCP connection, which needs nothing of the other program. Its deadline is fixed, so
+// that the dialler can divide the time among the addresses of a name.
+func (l *Link) connect(ctx context.Context, addr string) (net.Conn, error) {
+	deadline := time.Now().Add(handshakeTimeout + late.RoundTrip*l.cfg.Late.Notice())
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+
+	raw, err := l.cfg.Network.Dial(ctx, addr)
+	if err != nil && !time.Now().Before(deadline) {
+		err = errors.Join(errSlowHandshake, err)
+	}
+	return raw, err
+}
+
 func (l *Link) dial(ctx context.Context, self Identity, call Call) (net.Conn, Identity, error) {
 	if l.hasDetours(self, call) {
 		return l.dialWithDetours(ctx, self, call)
 	}
 
-	raw, err := l.cfg.Network.Dial(ctx, call.Addr)
+	raw, err := l.connect(ctx, call.Addr)
 	if err != nil {
 		return nil, Identity{}, err
 	}
@@ -97,6 +122,10 @@ func (l *Link) shakeHands(ctx context.Context, raw net.Conn, self Identity, call
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
+	if err != nil && errors.Is(context.Cause(ctx), errSlowHandshake) {
+		l.slow.add(call.Addr)
+		err = ErrStalled
+	}
 	if err != nil || call.Purpose == Probe || call.Purpose == LargeProbe {
 		tracked.Close()
 		return nil, id, err
@@ -119,6 +148,7 @@ func (l *Link) greet(raw net.Conn, self Identity, call Call) (net.Conn, Identity
 	}
 	f := self.handshake()
 	f.To, f.ToID, f.Purpose = call.Name, call.RaftID, call.Purpose
+	f.Delay = l.cfg.Late.Notice()
 	if call.Purpose == LargeProbe {
 		f.Purpose, f.Large = Probe, true
 	}
@@ -156,6 +186,7 @@ func (l *Link) greet(raw net.Conn, self Identity, call Call) (net.Conn, Identity
 	if id.Name == "" || !id.Addr.IsValid() {
 		return nil, Identity{}, fmt.Errorf("%w: its welcome lacks a name or an address", ErrNotKith)
 	}
+	l.cfg.Late.TakeNotice(id.Name, answer.Delay)
 	if f.Large && answer.Large {
 		if err := sendLargeProbe(secured); err != nil {
 			return nil, Identity{}, err

@@ -114,14 +114,19 @@ func (w *frameWriter) beat() {
 type timedWriter struct{ conn net.Conn }
 
 func (w timedWriter) Write(b []byte) (written int, err error) {
+	timeout := writeTimeout
+	if tracked, ok := trackedOf(w.conn); ok {
+		timeout += tracked.allowForReader()
+	}
+
 	for written < len(b) && err == nil {
 		var n int
-		w.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+		w.conn.SetWriteDeadline(time.Now().Add(timeout))
 		n, err = w.conn.Write(b[written:min(len(b), written+writePiece)])
 		written += n
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		err = fmt.Errorf("link: the peer read nothing for %v: %w", writeTimeout, err)
+		err = fmt.Errorf("link: the peer read nothing for %v: %w", timeout, err)
 	}
 	return written, err
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/netip"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -91,6 +92,9 @@ func (h Hello) Route() Route { return Route{Tag: TagOf(h.ClusterID), From: h.Raf
 // handshake is the JSON of a hello, a welcome or a refusal. Unknown fields are ignored, so that
 // later releases can add some.
 type handshake struct {
+	// Delay is the sender's notice (see package late), in nanoseconds. Releases up to 0.6.0 ignore it.
+	Delay time.Duration `json:"delay,omitempty"`
+
 	Version int `json:"v"`
 	Oldest  int `json:"oldest,omitempty"`
 	Hello

@@ -33,7 +33,7 @@ func sendLargeProbe(conn net.Conn) error {
 // answerLargeProbe is the listener's half. Errors are the dialler's to report. It waits longer than
 // the dialler, which would otherwise see a closed connection instead of silence.
 func answerLargeProbe(conn net.Conn) {
-	conn.SetDeadline(time.Now().Add(handshakeTimeout + time.Second))
+	defer expireAfter(conn, handshakeTimeout+time.Second, handshakeHops)()
 	if _, err := io.CopyN(io.Discard, conn, largeProbeBytes); err == nil {
 		conn.Write([]byte{1})
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 )
 
@@ -29,6 +30,8 @@ type Network interface {
 const (
 	// handshakeTimeout limits TLS, hello and welcome together.
 	handshakeTimeout = 5 * time.Second
+	// handshakeHops includes the handshake with which the listener may check the dialler's name.
+	handshakeHops = 2 * late.Handshake
 	// firstByteTimeout is how long an accepted connection may stay silent. The dialler sends first, and at once.
 	firstByteTimeout = time.Second
 	// maxHandshaking limits the handshakes under way, maxPerHost those with one IP address;
@@ -45,7 +48,7 @@ const (
 	portAttempts = 32
 )
 
-// Config configures a link. All fields but Feature, Key, Advertise, Heard and Log are required.
+// Config configures a link. All fields but Feature, Key, Advertise, Heard, Late and Log are required.
 type Config struct {
 	Network Network
 	// Bind is "ip:port" or ":port"; port 0 chooses one that is free for TCP and UDP.
@@ -70,7 +73,9 @@ type Config struct {
 	// OnPacket receives datagrams; it owns b.
 	OnPacket func(b []byte, from netip.AddrPort, at time.Time)
 
-	Log *slog.Logger
+	// Late extends the time-outs, and gets the delays that other nodes state in handshakes.
+	Late *late.Meter
+	Log  *slog.Logger
 }
 
 // Link is an open control port. Its methods are safe for concurrent use.
@@ -86,6 +91,7 @@ type Link struct {
 	log     *slog.Logger
 	reports throttle
 	old     oldNodes
+	slow    slowParties
 	book    *AddressBook
 
 	observeReads atomic.Uint64 // see ObserveReads
@@ -292,6 +298,8 @@ type conn struct {
 	lastRead atomic.Int64 // time from opened until data last arrived
 	member   string       // see attribute; guarded by link.mu
 
+	allowance, allowanceEnd atomic.Int64 // see allowForReader; the end is a time from opened
+
 	reads    *atomic.Uint64        // counts the bytes that are read; may be nil
 	writeErr atomic.Pointer[error] // of a write that has failed
 }
@@ -357,6 +365,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		return 0, *failed
 	}
 
+	c.allowForReader()
 	n, err := c.Conn.Write(b)
 	if err != nil {
 		c.writeErr.Store(new(err))

@@ -23,6 +23,19 @@ func tune(_, _ string, c syscall.RawConn) error {
 	})
 }
 
+// extendTCPTimeout sets the time-out of a socket that has one to tcpTimeout plus extra, best effort.
+func extendTCPTimeout(conn net.Conn, extra time.Duration) {
+	raw := rawConn(conn)
+	if raw == nil {
+		return
+	}
+	raw.Control(func(fd uintptr) {
+		if now, _ := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); now > 0 {
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int((tcpTimeout + extra).Milliseconds()))
+		}
+	})
+}
+
 // unsent returns a function that returns how many bytes the kernel holds that the peer has not
 // acknowledged; nil if conn is not a socket. It is not safe for concurrent use.
 func unsent(conn net.Conn) func() (int, error) {

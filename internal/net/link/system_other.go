@@ -5,6 +5,7 @@ package link
 import (
 	"net"
 	"syscall"
+	"time"
 )
 
 // tune keeps the system's defaults.
@@ -15,3 +16,5 @@ func unsent(net.Conn) func() (int, error) { return nil }
 
 // healthOf is not implemented.
 func healthOf(net.Conn) func() (health, error) { return nil }
+
+func extendTCPTimeout(net.Conn, time.Duration) {}
