@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // Config configures a Messenger. Name and Engine are required.
@@ -112,6 +114,7 @@ type Messenger struct {
 	config Config // with defaults
 	self   Identity
 	log    *slog.Logger
+	late   *late.Meter // nil outside a node
 
 	loopback *peerConn // dialed, to this node itself
 
@@ -184,6 +187,7 @@ func newMessenger(c Config) (*Messenger, error) {
 		config:  c,
 		self:    Identity{c.Name, cmp.Or(c.Incarnation, uint64(time.Now().UnixNano()))},
 		log:     cmp.Or(c.Log, slog.New(slog.DiscardHandler)),
+		late:    late.Behind(c.Cluster),
 		started: time.Now(),
 		heads:   sync.Pool{New: func() any { return new([]byte) }},
 		answers: sync.Pool{New: func() any { return make(chan answer, 1) }},

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
@@ -196,7 +197,7 @@ func (p *Peer) dialFailed(err error) {
 	}
 
 	p.status.Err = err
-	joining := errors.Is(err, ErrNotAdmitted) && time.Since(p.status.Since) < admissionTime
+	joining := errors.Is(err, ErrNotAdmitted) && time.Since(p.status.Since) < p.m.late.Allow(admissionTime, late.Commit)
 	if p.status.State == Connecting && !joining {
 		p.setLocked(Down, nil)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 )
 
@@ -45,7 +46,7 @@ type searchState struct {
 	hasCandidates bool
 	isRetry       bool // a node was asked already
 	failFast      bool
-	waited        time.Duration // since the call began
+	waited        time.Duration // see search.waited
 }
 
 // searchStep is what a search does next.
@@ -94,7 +95,7 @@ func (s *search) next(ctx context.Context) (string, error) {
 			hasCandidates: len(all) > 0,
 			isRetry:       len(s.asked) > 0,
 			failFast:      s.options.failFast,
-			waited:        s.m.uptime() - s.begun,
+			waited:        s.waited(),
 		}
 
 		switch state.step() {
@@ -111,6 +112,15 @@ func (s *search) next(ctx context.Context) (string, error) {
 			}
 		}
 	}
+}
+
+// waited returns the time since the call began, less what late nodes may have added to it.
+func (s *search) waited() time.Duration {
+	waited := s.m.uptime() - s.begun
+	if waited <= offerTime { // no rule applies yet
+		return waited
+	}
+	return waited - s.m.late.Allow(0, late.RoundTrip)
 }
 
 // appendCandidates appends the nodes that handle the subject, were not asked and are not down.

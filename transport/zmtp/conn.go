@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"runtime"
+	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/transport/internal/peering"
@@ -66,24 +67,24 @@ func (c *conn) Close() {
 	c.Wake()
 }
 
-// setDeadline sets the deadline of reads and writes. It returns false if Close was called, whose deadline it may
-// have replaced.
-func (c *conn) setDeadline(t time.Time) bool {
-	c.tcp.SetDeadline(t)
-	return !c.closed.Load()
+// handshakeInTime is handshake with a time-out.
+func (c *conn) handshakeInTime() error {
+	stop := c.engine.late.AfterFunc(peering.GreetTimeout, late.Handshake, c.Close)
+	err := c.handshake()
+	if !stop() && err == nil {
+		return os.ErrDeadlineExceeded
+	}
+	return err
 }
 
 // Run implements peering.Connection.
 func (c *conn) Run(s *peering.Session) error {
 	c.session = s
 	defer c.tcp.Close()
-	if !c.setDeadline(time.Now().Add(peering.GreetTimeout)) {
-		return s.Cause()
-	}
-	if err := c.handshake(); err != nil {
+	if err := c.handshakeInTime(); err != nil {
 		return err
 	}
-	if !c.setDeadline(time.Time{}) {
+	if c.closed.Load() {
 		return s.Cause()
 	}
 	if s.IsNode() { // its entry may have a host name, which this node resolves only to dial
@@ -122,7 +123,7 @@ func (c *conn) write() {
 		if c.session.ConcurrentSenders() {
 			// Let others send first, so that one write carries all their messages. Measured gain: 50 %
 			// more requests per second with 64 callers.
-			runtime.Gosched()
+			c.engine.late.Yield()
 		}
 	}
 }

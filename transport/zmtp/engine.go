@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
@@ -46,7 +47,8 @@ var errUnknownKey = errors.New("zmtp: unknown key")
 type Engine struct {
 	cfg      Config
 	log      *slog.Logger
-	keys     *keys // nil without a cluster key
+	late     *late.Meter // may be nil
+	keys     *keys       // nil without a cluster key
 	node     *peering.Node
 	listener net.Listener
 	limit    *connlimit.Limiter // of accepted connections
@@ -94,6 +96,7 @@ func (e *Engine) Start(setup transport.Setup) error {
 		return err
 	}
 	e.log, e.listener, e.node = setup.Log, listener, node
+	e.late = late.Behind(setup.Cluster)
 	e.work.Go(e.accept)
 	return nil
 }
@@ -161,7 +164,7 @@ const acceptDelay = 100 * time.Millisecond
 // dial connects to a peer.
 func (e *Engine) dial(ctx context.Context, address string) (peering.Connection, error) {
 	e.limit.Reserve(connlimit.Host(address))
-	ctx, cancel := context.WithTimeout(ctx, peering.ConnectTimeout)
+	ctx, cancel := e.late.WithTimeout(ctx, peering.ConnectTimeout, late.RoundTrip)
 	defer cancel()
 
 	c, err := e.cfg.Network.Dial(ctx, address)

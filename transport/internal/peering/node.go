@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/events"
 )
@@ -45,6 +46,7 @@ type Config struct {
 type Node struct {
 	cfg       Config
 	setup     transport.Setup
+	late      *late.Meter // may be nil
 	heartbeat time.Duration
 	started   time.Time
 	bundles   sync.Pool // see queue
@@ -67,7 +69,7 @@ func NewNode(cfg Config, setup transport.Setup) (*Node, error) {
 		return nil, fmt.Errorf("kith: the name of a node must have 1 to %d bytes, not %d", MaxName, n)
 	}
 	n := &Node{
-		cfg: cfg, setup: events.Resolve(setup), heartbeat: cfg.Heartbeat, started: time.Now(),
+		cfg: cfg, setup: events.Resolve(setup), late: late.Behind(setup.Cluster), heartbeat: cfg.Heartbeat, started: time.Now(),
 		peers: map[string]*peer{}, sessions: map[*Session]struct{}{}, keys: newKeyring(cfg.Key, cfg.Clients),
 	}
 	if n.heartbeat <= 0 {
@@ -338,8 +340,9 @@ func (n *Node) pulse() {
 		if last = now; probe {
 			probed = now
 		}
+		delay := n.late.Allow(0, 1)
 		for _, s := range n.allSessions() {
-			s.pulse(paused, probe)
+			s.pulse(paused, probe, delay)
 		}
 		n.keys.warn(n.setup.Log)
 	}

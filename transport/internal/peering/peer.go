@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/transport"
 )
@@ -97,7 +98,7 @@ func (n *Node) resolve(ctx context.Context, endpoint string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+	ctx, cancel := n.late.WithTimeout(ctx, ConnectTimeout, late.RoundTrip)
 	defer cancel()
 	found, err := n.lookUp(ctx, host)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -290,13 +291,14 @@ func (s *Session) setOpen(g Greeting) (wake bool) {
 	return s.out.claim()
 }
 
-// pulse sends a heartbeat, or ends the session if nothing has arrived for too long.
-func (s *Session) pulse(paused, probe bool) {
+// pulse sends a heartbeat, or ends the session if nothing has arrived for too long. It allows for a
+// scheduling delay on each hop (S22).
+func (s *Session) pulse(paused, probe bool, delay time.Duration) {
 	peer, open := s.Remote()
 	silent := time.Since(s.node.started) - time.Duration(s.heard.Load())
 	switch {
 	case !open:
-		if s.dialed != "" && silent > GreetTimeout {
+		if s.dialed != "" && silent > GreetTimeout+late.Handshake*delay {
 			s.End(errSilent)
 		}
 		return
@@ -307,7 +309,7 @@ func (s *Session) pulse(paused, probe bool) {
 		return
 	case paused:
 		s.Heard()
-	case silent > s.silenceLimit():
+	case silent > s.silenceLimit()+late.RoundTrip*delay:
 		s.End(errQuiet)
 		return
 	}
