@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 const (
@@ -19,6 +21,9 @@ const (
 	// maxFailedLoad is the longest time after which an error is taken for that of a load, in a set
 	// that has not finished any.
 	maxFailedLoad = 2 * time.Minute
+
+	// loadHops allows for a load that makes a few calls to the cluster, as that of a journal does.
+	loadHops = 3 * late.Commit
 )
 
 // loads is the state of a localMember that limits how many shards load at a time.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -165,7 +166,8 @@ func (m *localMember) work() {
 		}
 	}
 
-	if m.plan != nil && !m.impatient && (m.due(m.changed.Add(ownerPatience)) || m.due(m.planned.Add(maxOwnerPatience))) {
+	if m.plan != nil && !m.impatient && (m.overdue(m.changed.Add(ownerPatience), late.Commit) ||
+		m.overdue(m.planned.Add(maxOwnerPatience), 2*late.Commit)) {
 		m.impatient = true
 		m.markParts()
 	}
@@ -224,6 +226,16 @@ func (m *localMember) due(t time.Time) bool {
 		m.next = t
 	}
 	return false
+}
+
+// overdue is due for the end of a time-out, which allows for late nodes on so many hops (S22).
+func (m *localMember) overdue(t time.Time, hops int) bool {
+	if !m.due(t) {
+		return false
+	}
+
+	left := time.Until(t) + m.set.manager.late.Allow(0, hops)
+	return left <= 0 || m.due(time.Now().Add(min(left, late.Recheck)))
 }
 
 func (m *localMember) isLeaving() bool { return !m.leaving.IsZero() }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -30,6 +31,7 @@ type Manager struct {
 	messages *transport.Messenger
 	timeline *timeline.Log
 	log      *slog.Logger
+	late     *late.Meter // may be nil
 
 	agreedTime   func() uint64
 	raiseFeature func(context.Context)
@@ -96,6 +98,7 @@ func NewManager(node Parts) *Manager {
 		messages:     node.Messages,
 		timeline:     node.Timeline,
 		log:          node.Log,
+		late:         late.From(node.Queues.Replica().Context()),
 		agreedTime:   node.AgreedTime,
 		raiseFeature: node.RaiseFeature,
 		zone:         node.Zone,

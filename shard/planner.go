@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/raft/state"
 )
@@ -42,7 +43,7 @@ func (m *localMember) nextPlan() (p *plan, settled bool) {
 	all := m.candidates(workers)
 	kept := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !planned[c.id] })
 	first := slices.IndexFunc(workers, func(w member) bool { return !planned[w.id] })
-	joins := first >= 0 && m.due(workers[first].seen.Add(settleTime))
+	joins := first >= 0 && m.overdue(workers[first].seen.Add(settleTime), late.RoundTrip)
 	pause := replanPause + time.Duration(m.set.count)*replanPausePerShard
 
 	changed := true
@@ -125,7 +126,7 @@ func (m *localMember) awaitsWorkers(workers []member) bool {
 	if last := m.lastPlan(); last != nil {
 		wanted = min(wanted, len(last.workerIDs()))
 	}
-	if slices.ContainsFunc(workers, func(w member) bool { return w.Resumes && m.due(w.seen.Add(resumeTime)) }) {
+	if slices.ContainsFunc(workers, func(w member) bool { return w.Resumes && m.overdue(w.seen.Add(resumeTime), late.Commit) }) {
 		wanted = 0
 	}
 

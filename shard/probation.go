@@ -1,6 +1,10 @@
 package shard
 
-import "time"
+import (
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+)
 
 // untriedAfter is how long the first load of a worker may take before the planner gives the rest of
 // its share to others.
@@ -68,8 +72,8 @@ func (m *localMember) checkProbation() {
 		return
 	}
 
-	b.untried = len(g.late) > 0 || len(g.loading) > 0 && m.due(g.loading[0].since.Add(untriedAfter))
-	if m.owned == 0 && b.trial != none && m.due(b.asked.Add(m.set.drainTimeout+returnGrace)) { // its owner is stuck
+	b.untried = len(g.late) > 0 || len(g.loading) > 0 && m.overdue(g.loading[0].since.Add(untriedAfter), loadHops)
+	if m.owned == 0 && b.trial != none && m.overdue(b.asked.Add(m.set.drainTimeout+returnGrace), 2*late.Commit) { // its owner is stuck
 		m.nextTrial()
 		m.markParts()
 	}

@@ -144,7 +144,7 @@ func (m *localMember) checkProgress() {
 
 	for ; len(g.loading) > 0; g.loading = g.loading[1:] {
 		if a := g.loading[0]; a.isCurrent() && a.part.loaded.IsZero() {
-			if !m.due(a.since.Add(m.set.slowAfter())) {
+			if !m.overdue(a.since.Add(m.set.slowAfter()), loadHops) {
 				break
 			}
 			m.markLate(a.part)

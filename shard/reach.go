@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -135,7 +136,7 @@ func (m *localMember) noteUnreachable(nodes map[string]bool) {
 
 // settleUnreachable acts on reports that have stayed the same for long enough.
 func (m *localMember) settleUnreachable() {
-	if !maps.Equal(m.unreachable, m.reported) && m.due(m.reportedAt.Add(reportsSettle)) {
+	if !maps.Equal(m.unreachable, m.reported) && m.overdue(m.reportedAt.Add(reportsSettle), late.Handshake+late.Commit) {
 		m.unreachable = m.reported
 		m.updateStandings()
 	}
@@ -143,7 +144,7 @@ func (m *localMember) settleUnreachable() {
 
 // reach adds to results whether each node can be called, and reports whether any can.
 func (m *Manager) reach(ctx context.Context, nodes []string, results map[string]bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := m.late.WithTimeout(ctx, probeTimeout, late.Handshake)
 	defer cancel()
 
 	reached := make([]bool, len(nodes))
