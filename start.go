@@ -38,7 +38,8 @@ import (
 // contacts the other peers. Without a peers file, and with nothing in cfg that asks for a cluster,
 // the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
 // member has added it to the cluster's list: ten seconds at most, or a minute if the members are
-// busy. An observer waits for its cluster as long as ctx allows.
+// busy, and longer if they wait for processors.
+// An observer waits for its cluster as long as ctx allows.
 //
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
@@ -76,12 +77,12 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.AddProblems(cfg.Problems)
 	}
 	n.stragglers = straggler.New(n.log, max(straggler.MinPatience, cfg.DrainTimeout))
-	n.ctx, n.cancel = context.WithCancelCause(context.Background())
-	n.running, n.stop = context.WithCancel(n.ctx)
 	n.late = late.NewMeter(n.host.AwaitProcessor)
+	n.ctx, n.cancel = context.WithCancelCause(late.NewContext(context.Background(), n.late))
+	n.running, n.stop = context.WithCancel(n.ctx)
 	n.wg.Go(func() { n.late.Run(n.running) })
 
-	if err := n.start(ctx); err != nil {
+	if err := n.start(late.NewContext(ctx, n.late)); err != nil {
 		n.end(err)
 		return nil, err
 	}
@@ -300,6 +301,7 @@ func (n *Node) listenForControl(ctx context.Context) error {
 		Admit:       n.admit,
 		OnPacket:    n.fence.HandlePacket,
 		OnStream:    n.handleStream,
+		Late:        n.late,
 		Log:         n.log,
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -352,7 +354,7 @@ func (n *Node) listenForMessages() error {
 
 	var err error
 	n.messages, err = messaging.Start(transport.Config{
-		Cluster:   n.fence,
+		Cluster:   messaging.WithMeter(n.fence, n.late),
 		Limits:    m.Limits,
 		Handlers:  slices.Clone(m.Handlers),
 		Callers:   m.Callers,
@@ -454,7 +456,7 @@ func (n *Node) upkeep(addresses upkeep.AddressFile) upkeep.Node {
 // awaitSingle waits until a cluster of one is ready. If its disk prevents that, Status has the
 // reason.
 func (n *Node) awaitSingle(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := n.late.WithTimeout(ctx, 5*time.Second, late.Handshake+2*late.Commit)
 	defer cancel()
 
 	if err := n.Ready(ctx); err != nil {

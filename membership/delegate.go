@@ -81,7 +81,7 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	if previous, _ := d.members.get(m.Name); previous.Incarnation != m.Incarnation {
 		d.coordinates.forget(m.Name) // it may run elsewhere now
 	}
-	d.members.update(m, time.Now())
+	d.report(m)
 }
 
 func (d delegate) NotifyLeave(n *memberlist.Node) {
@@ -92,8 +92,7 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	} else {
 		m.Status = StatusFailed
 	}
-	d.members.update(m, time.Now())
-	d.coordinates.forget(m.Name)
+	d.report(m)
 }
 
 // NotifyAlive is called for every node that is said to be alive. It reports other nodes with this
@@ -106,6 +105,10 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 }
 
 func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
+	if !measuresNetwork(rtt, d.late.Between(n.Name)) {
+		return
+	}
+
 	d.members.setRTT(n.Name, rtt)
 	d.coordinates.observe(n.Name, rtt, payload)
 
@@ -125,7 +128,5 @@ func (d delegate) NodeMeta(int) []byte { return d.encodeMeta() }
 
 // The other methods of memberlist's interfaces are for additional data, which kith does not send.
 
-func (delegate) NotifyMsg([]byte)                {}
-func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
-func (delegate) LocalState(bool) []byte          { return nil }
-func (delegate) MergeRemoteState([]byte, bool)   {}
+func (delegate) LocalState(bool) []byte        { return nil }
+func (delegate) MergeRemoteState([]byte, bool) {}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 
 	"github.com/kith-go/kith/internal/wakeup"
@@ -36,7 +37,8 @@ import (
 //
 // in a cluster of n: the probe that finds it, and the time it has to refute (SWIM §4.2). In clusters of more than
 // three the second term starts six times as long and shrinks to this as others confirm the suspicion (Lifeguard), so
-// detection takes longer when many nodes die at once.
+// detection takes longer when many nodes die at once. It also takes longer while a program keeps all processors of
+// its kith.Node busy: probes and refutations then allow for the time that nodes wait for a processor.
 type Timing struct {
 	// ProbeInterval is how often each node probes another; default 500 ms.
 	ProbeInterval time.Duration
@@ -157,6 +159,7 @@ type Gossip struct {
 	log         *slog.Logger
 	logs        *logqueue.Queue
 	members     *memberTable
+	failures    pendingFailures
 	seeds       *seedPeers
 	coordinates *coordinates
 	fatal       chan error    // capacity 1
@@ -178,6 +181,7 @@ type Gossip struct {
 
 	self      Self
 	transport Transport
+	late      *late.Meter // nil outside a node
 	list      *replaceableList
 }
 
@@ -189,6 +193,7 @@ func New(cfg Config) (*Gossip, error) {
 	g := &Gossip{
 		timing:      cfg.Timing.WithDefaults(),
 		members:     newMemberTable(),
+		failures:    pendingFailures{byName: make(map[string]*pendingFailure)},
 		seeds:       newSeedPeers(),
 		coordinates: newCoordinates(cfg.Timing.WithDefaults()),
 		fatal:       make(chan error, 1),
@@ -229,7 +234,7 @@ func (g *Gossip) start(ctx context.Context, t Transport, self Self) error {
 	}
 
 	self.Tags = maps.Clone(self.Tags)
-	g.self, g.transport = self, t
+	g.self, g.transport, g.late = self, t, late.From(ctx)
 	const leaving = `,"l":true` // Leave adds it
 	if size := len(g.encodeMeta()) + len(leaving); size > memberlist.MetaMaxSize {
 		return fmt.Errorf("%w: tags, zone and version take %d bytes (limit %d)", ErrTooLarge, size, memberlist.MetaMaxSize)
@@ -368,6 +373,7 @@ func (g *Gossip) Close() {
 		<-g.ending
 	}
 	g.wg.Wait()
+	g.failures.drop()
 	g.members.close()
 	g.logs.Close()
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/netip"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // verifyTimeout limits the probe of a name's holder. It is shorter than the timeout of the handshake
@@ -37,7 +39,7 @@ func (g *Gossip) Admit(ctx context.Context, claim Greeting) error {
 		return nil
 	}
 	// The known node may be dead.
-	ctx, cancel := context.WithTimeout(ctx, g.probeTimeout())
+	ctx, cancel := g.late.WithTimeout(ctx, g.probeTimeout(), late.Handshake)
 	defer cancel()
 	holder, err := g.transport.Probe(ctx, known.Name, known.Addr.String())
 	switch {
@@ -92,7 +94,7 @@ func (g *Gossip) resolveConflicts() {
 }
 
 func (g *Gossip) probeRival(rival Greeting) {
-	ctx, cancel := context.WithTimeout(g.ctx, verifyTimeout)
+	ctx, cancel := g.late.WithTimeout(g.ctx, verifyTimeout, late.Handshake)
 	defer cancel()
 	holder, err := g.transport.Probe(ctx, rival.Name, rival.Addr.String())
 	if taken, ok := errors.AsType[*NameTakenError](err); ok {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // Transport connects gossip to the control port. Implementations must be safe for concurrent use.
@@ -64,7 +66,7 @@ func (t memberlistTransport) DialTimeout(addr string, timeout time.Duration) (ne
 }
 
 func (t memberlistTransport) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeoutCause(t.ctx, timeout, errors.New("timed out"))
+	ctx, cancel := t.late.WithTimeoutCause(t.ctx, timeout, late.Handshake, errors.New("timed out"))
 	defer cancel()
 	conn, err := t.transport.Dial(ctx, addr.Name, addr.Addr)
 	if t.ctx.Err() == nil { // otherwise this node was closed
@@ -83,12 +85,21 @@ func (t memberlistTransport) Shutdown() error                     { return nil }
 
 // closeAtEnd makes Gossip.Close close conn, so that a silent peer does not delay it.
 func (g *Gossip) closeAtEnd(conn net.Conn) net.Conn {
-	return &stream{conn, context.AfterFunc(g.ctx, func() { conn.Close() })}
+	return &stream{conn, g, context.AfterFunc(g.ctx, func() { conn.Close() })}
 }
 
 type stream struct {
 	net.Conn
-	stop func() bool
+	gossip *Gossip
+	stop   func() bool
+}
+
+// SetDeadline allows for late nodes. memberlist counts the time of a probe from before its dial.
+func (s *stream) SetDeadline(t time.Time) error {
+	if !t.IsZero() {
+		t = t.Add(s.gossip.late.Allow(0, late.Question))
+	}
+	return s.Conn.SetDeadline(t)
 }
 
 func (s *stream) Close() error {

@@ -12,10 +12,13 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // Verify dials a member that is probably dead, and declares it failed unless it answers within two
-// seconds. The member can refute that, as it does any other report of its death. Verify does nothing
+// seconds, or longer while nodes are busy (see [Timing]).
+// The member can refute that, as it does any other report of its death. Verify does nothing
 // if m has ended or restarted meanwhile. If ctx ends first, it returns the context's cause. Before
 // Start and after Close it returns [ErrClosed]. If this machine has no socket for the dial, Verify
 // returns that error and declares nothing.
@@ -30,7 +33,7 @@ func (g *Gossip) Verify(ctx context.Context, m Member) error {
 		return ErrClosed
 	}
 
-	dial, cancel := context.WithTimeout(ctx, verifyTimeout)
+	dial, cancel := g.late.WithTimeout(ctx, verifyTimeout, late.Handshake)
 	defer cancel()
 	_, err := g.transport.Probe(dial, m.Name, m.Addr.String())
 	if err == nil || errors.Is(err, ErrLeaving) || errors.Is(err, ErrNamePending) || errors.Is(err, ErrNameTaken) {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/phrase"
@@ -265,7 +266,7 @@ func (r *Registration) hold(ctx context.Context, member Member, s *state) error 
 		}
 
 		s = r.wanted.Load()
-		updating, cancel := context.WithTimeout(ctx, writeTimeout)
+		updating, cancel := late.From(ctx).WithTimeout(ctx, writeTimeout, late.Commit)
 		err := member.Update(updating, s.Encode())
 		cancel()
 		if err != nil {
@@ -280,7 +281,7 @@ func leave(ctx context.Context, member *Member) error {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, writeTimeout, late.Commit)
 	defer cancel()
 	return member.Leave(ctx)
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -142,7 +143,7 @@ func (r *Runner) outlive(caller, session context.Context) (context.Context, cont
 // finish deletes the registration of a call or, if the caller has gone, replaces it by the result.
 // It leaves the key alone if a repetition of the call has written it.
 func (r *Runner) finish(call Call, begun, end State, callerGone bool) {
-	ctx, cancel := context.WithTimeout(r.Running, finishTimeout)
+	ctx, cancel := late.From(r.Running).WithTimeout(r.Running, finishTimeout, late.Commit)
 	defer cancel()
 
 	own := kv.IfValue(begun.encode())

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/retry"
 )
@@ -85,7 +86,7 @@ func (s *search) run(ctx context.Context) (answer, error) {
 	s.running, s.answering, s.failures = make(map[string]bool), make(map[string]bool), make(map[string]attempt)
 	connected, results := make(chan string), make(chan attempt) // unbuffered, so that they arrive in order
 	backoff := retry.Backoff{Min: 200 * time.Millisecond, Max: 3 * time.Second}
-	began := time.Now()
+	began, usual := time.Now(), s.busyPatience
 
 	next, review := time.NewTimer(0), time.NewTimer(s.period())
 	defer next.Stop()
@@ -107,6 +108,7 @@ func (s *search) run(ctx context.Context) (answer, error) {
 			s.answering[contact] = true
 			if s.patience == 0 || s.patience > answerDelay {
 				next.Reset(answerDelay)
+				s.busyPatience = max(s.busyPatience, late.From(ctx).Allow(usual, answerHops))
 			}
 
 		case a := <-results:

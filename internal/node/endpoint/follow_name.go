@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -142,7 +143,7 @@ func commonBits(a, b netip.Addr) (n int) {
 
 // lookUp resolves a host name, in three seconds at most.
 func (e *Endpoint) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, 3*time.Second, late.RoundTrip)
 	defer cancel()
 
 	records, err := e.cfg.Network.Resolve(ctx, host)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/peerlist"
@@ -25,7 +26,7 @@ import (
 )
 
 // answerTimeout is longer than a member works on a request.
-const answerTimeout = 15 * time.Second
+const answerTimeout, answerHops = 15 * time.Second, peerlist.JoinHops + late.RoundTrip
 
 // request is a request to join, and the identity with which this node makes it.
 type request struct {
@@ -70,6 +71,7 @@ func (c *Config) send(ctx context.Context, r request, contacts []string) (answer
 		Incarnation: uint64(membership.NewIncarnation(c.Host.Now(), rand.Uint64())),
 		Key:         r.key,
 		Feature:     c.Feature,
+		Late:        late.From(ctx),
 		Log:         c.Log,
 	}, r.former)
 	if err != nil {
@@ -165,7 +167,8 @@ func (r request) ask(ctx context.Context, joiner *link.Joiner, addr string, conn
 	}
 	connected()
 
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	// The member has stated its delay in the handshake, and does not repeat it.
+	ctx, cancel := context.WithTimeout(ctx, late.From(ctx).Allow(answerTimeout, answerHops))
 	defer cancel()
 	question, _ := json.Marshal(r.JoinRequest) // numbers and text
 	text, err := link.Exchange(ctx, conn, question)
@@ -225,7 +228,7 @@ func (r request) dialFailure(err error, addr string) attempt {
 		return attempt{verdict: rejected, err: fmt.Errorf(
 			"%w: the node at %s is called %s; give this one another name with Config.Name (kith agent --name)",
 			membership.ErrNameTaken, refusal.Addr, r.name)}
-	case refusal != nil && (refusal.Code == link.CodeNamePending || refusal.Code == link.CodeLeaving):
+	case refusal != nil && (refusal.Code == link.CodeNamePending || refusal.Code == link.CodeLeaving), is(link.ErrStalled):
 		return attempt{verdict: busy, err: err}
 	case is(link.ErrNotKith):
 		return attempt{verdict: refused, err: fmt.Errorf("%w; a control port is needed, by default 1000 above the message port", err)}

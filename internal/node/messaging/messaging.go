@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/retry"
@@ -41,6 +42,17 @@ type Port struct {
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 	Clients []string
 }
+
+// WithMeter returns a cluster behind which the messenger and kith's engines find m.
+func WithMeter(c transport.Cluster, m *late.Meter) transport.Cluster { return meteredCluster{c, m} }
+
+type meteredCluster struct {
+	transport.Cluster
+	meter *late.Meter
+}
+
+// Meter is for [late.Behind].
+func (c meteredCluster) Meter() *late.Meter { return c.meter }
 
 // Start opens the message port, unless port.Off is set.
 func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, error) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -21,6 +22,9 @@ const joinFeature = 2
 
 // ErrNoDialBack means that the release of a member does not know JoinRequest.DialBack.
 var ErrNoDialBack = errors.New("the member's release does not dial back")
+
+// JoinHops is the work of a member on a JoinRequest: it dials back, reads the list and writes it.
+const JoinHops = late.Handshake + 2*late.Commit
 
 // JoinRequest is what a node without a peers list asks a member: to add the node to the agreed list.
 type JoinRequest struct {

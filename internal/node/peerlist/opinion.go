@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // opinionTimeout is how long a node waits for the opinions of others.
@@ -51,7 +53,7 @@ func (r *Reconciler) Opinion() Opinion {
 
 // askOpinions replaces the opinions by the present ones of the nodes in m.ask.
 func (r *Reconciler) askOpinions(ctx context.Context, m merger) {
-	ctx, cancel := context.WithTimeout(ctx, opinionTimeout)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, opinionTimeout, late.Question)
 	defer cancel()
 
 	listed, answers := ByName(m.agreed), make([]*Opinion, len(m.ask))

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 const (
@@ -114,7 +116,7 @@ func (r *Reconciler) reconcile(ctx context.Context) error {
 }
 
 func (r *Reconciler) barrier(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, barrierTimeout, late.Commit)
 	defer cancel()
 	return r.cluster.Barrier(ctx)
 }

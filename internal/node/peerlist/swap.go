@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state"
 )
@@ -82,9 +83,9 @@ func (f facts) unknownReleases() []string {
 }
 
 // announce brings this node's announcement up to date, and deletes those of removed nodes. It blocks
-// for barrierTimeout at most.
+// for barrierTimeout at most, unless nodes are late.
 func (r *Reconciler) announce(ctx context.Context, m merger) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, barrierTimeout, late.Commit)
 	defer cancel()
 
 	announced, listed := r.cluster.Removals(), ByName(m.agreed)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/retry"
@@ -95,7 +96,7 @@ func (n *Node) TryAddress(ctx context.Context, ip netip.Addr) (reached bool, err
 	}
 	peer := others[rand.IntN(len(others))]
 
-	ctx, cancel := context.WithTimeout(ctx, 2*joinTimeout)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, 2*joinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()
 	call := link.Call{Name: peer.Name, Addr: peer.ControlEndpoint(), Purpose: link.Join, Advertise: ip}
 	reply, err := n.request(ctx, call, peerlist.JoinRequest{DialBack: true})
@@ -103,7 +104,7 @@ func (n *Node) TryAddress(ctx context.Context, ip netip.Addr) (reached bool, err
 }
 
 func (n *Node) askPeer(ctx context.Context, peer *peers.Peer, request peerlist.JoinRequest) (peerlist.JoinReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*joinTimeout)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, 2*joinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()
 
 	call := link.Call{Name: peer.Name, Addr: peer.ControlEndpoint(), Purpose: link.Join}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus"
 	"github.com/kith-go/kith/internal/ticker"
@@ -129,7 +130,7 @@ func hasHostName(p *peers.Peer) bool {
 // dialAll probes the peers. With survey it also looks for members at the addresses to join, whose
 // DNS records may be newer than those of the peers.
 func (n *Node) dialAll(list []*peers.Peer, survey bool) {
-	ctx, cancel := context.WithTimeout(n.running, announcePause)
+	ctx, cancel := n.cfg.Late.WithTimeout(n.running, announcePause, late.Handshake)
 	defer cancel()
 
 	var wg sync.WaitGroup

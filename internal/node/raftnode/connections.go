@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -103,9 +104,9 @@ func (n *Node) anyPeer(missing error) (name, addr string, err error) {
 	return p.Name, p.ControlEndpoint(), nil
 }
 
-// meetAll asks all listed peers once which members they are, for three seconds at most.
+// meetAll asks all listed peers once which members they are, for three seconds unless nodes are late.
 func (n *Node) meetAll() {
-	ctx, cancel := context.WithTimeout(n.running, 3*time.Second)
+	ctx, cancel := n.cfg.Late.WithTimeout(n.running, 3*time.Second, late.Handshake)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, p := range n.others() {

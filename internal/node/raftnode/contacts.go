@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/peers"
@@ -95,7 +96,7 @@ func (n *Node) contacts(ctx context.Context) []bootstrap.Contact {
 
 // membersAtJoinAddrs returns the members, of any cluster, that answer at the addresses to join.
 func (n *Node) membersAtJoinAddrs(ctx context.Context) []link.Identity {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, probeTimeout, late.Handshake)
 	defer cancel()
 
 	found := slices.Collect(maps.Values(n.link.ProbeAll(ctx, n.cfg.JoinAddrs)))
@@ -103,7 +104,7 @@ func (n *Node) membersAtJoinAddrs(ctx context.Context) []link.Identity {
 }
 
 // CheckJoinAddrs returns a warning for each member of another cluster at the addresses to join. It
-// blocks for a second at most.
+// blocks for a second at most, unless nodes are late.
 func (n *Node) CheckJoinAddrs(ctx context.Context) (warnings []string) {
 	own := n.bootstrap.Identity().Record
 	if own == nil {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 )
@@ -55,7 +56,7 @@ func (n *Node) ExplainName(ctx context.Context, holder netip.AddrPort, err error
 
 // isSameMember reports whether the node at addr runs as the member that this node is.
 func (n *Node) isSameMember(ctx context.Context, addr netip.AddrPort) bool {
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, copyTimeout, late.Handshake)
 	defer cancel()
 
 	// A probe would be refused, because of the name.

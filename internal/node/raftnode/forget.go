@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -57,7 +58,7 @@ func expired(gone map[string]time.Time, list *peers.Peers, stays func(name strin
 }
 
 func (n *Node) forget(ctx context.Context, name string, after time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, 10*time.Second, 2*late.Commit)
 	defer cancel()
 	_, err := n.EditPeers(ctx, func(agreed *peers.Peers) (*peers.Peers, error) {
 		list := agreed.Clone()

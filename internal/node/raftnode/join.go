@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
@@ -20,7 +21,7 @@ const joinTimeout = 10 * time.Second
 
 // answerJoin serves a request to join. It blocks until a majority has agreed, or the time is over.
 func (n *Node) answerJoin(ctx context.Context, hello link.Hello, from net.Addr, question []byte) []byte {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, joinTimeout, peerlist.JoinHops)
 	defer cancel()
 
 	var request peerlist.JoinRequest
@@ -101,7 +102,7 @@ func (n *Node) listForObserver(ctx context.Context, replica *consensus.Replica, 
 // enlist asks a member to add this node to the agreed list, if its own file has got its entry back,
 // or if it has addresses to join and was not removed while it ran.
 func (n *Node) enlist(ctx context.Context, via bootstrap.Contact) (asked bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := n.cfg.Late.WithTimeout(ctx, joinTimeout, late.Question+peerlist.JoinHops)
 	defer cancel()
 
 	if p := n.cfg.Restored(); p != nil {

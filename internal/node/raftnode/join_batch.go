@@ -2,12 +2,12 @@ package raftnode
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -87,7 +87,7 @@ func (n *Node) addToList(p *pendingJoin) peerlist.JoinReply {
 // writeBatch applies the requests to the agreed list in one write, and sets their replies. A request
 // that is invalid does not affect the others.
 func (n *Node) writeBatch(batch []*pendingJoin) (changed bool) {
-	ctx, cancel := context.WithTimeout(n.running, joinTimeout)
+	ctx, cancel := n.cfg.Late.WithTimeout(n.running, joinTimeout, 2*late.Commit)
 	defer cancel()
 
 	var edits []*pendingJoin

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -168,7 +169,7 @@ func (o *Owner) confirmAll(ctx context.Context, staleness chan bool) {
 
 // confirm reports whether a linearizable read succeeds within staleAfter.
 func (o *Owner) confirm(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, staleAfter)
+	ctx, cancel := late.From(o.open).WithTimeout(ctx, staleAfter, late.Commit)
 	defer cancel()
 
 	for o.reader.Replica.Barrier(ctx) != nil {

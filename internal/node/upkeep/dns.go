@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -69,7 +70,7 @@ func (n Node) namedPeers() []*peers.Peer {
 func (n Node) awaitLookup(ctx context.Context, p *peers.Peer) {
 	listed := func(other *peers.Peer) bool { return other.Host() == p.Host() }
 	for began := time.Now(); slices.ContainsFunc(n.namedPeers(), listed); {
-		looking, cancel := context.WithTimeout(ctx, lookupTimeout)
+		looking, cancel := late.From(ctx).WithTimeout(ctx, lookupTimeout, late.RoundTrip)
 		_, err := n.Network.Resolve(looking, p.Host())
 		cancel()
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kv"
@@ -60,7 +61,7 @@ func (n Node) orphanedMarks() (marks []drainMark) {
 
 // deleteMark deletes a mark unless it was set again. After an error, the next round tries again.
 func (n Node) deleteMark(ctx context.Context, mark drainMark) {
-	ctx, cancel := context.WithTimeout(ctx, markRound)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, markRound, late.Commit)
 	defer cancel()
 
 	if _, err := kv.NewStore(n.Raft).Delete(ctx, state.DrainedPrefix+mark.node, kv.IfRevision(mark.revision)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/membership"
@@ -82,7 +83,7 @@ func (n Node) verifyObservers(ctx context.Context) {
 // node that is behind or cut off verifies none: it would report observers as dead that the others
 // reach.
 func (n Node) verifyMembers(ctx context.Context, members []membership.Member) {
-	reading, cancel := context.WithTimeout(ctx, verifyEvery)
+	reading, cancel := late.From(ctx).WithTimeout(ctx, verifyEvery, late.Commit)
 	defer cancel()
 	if n.Raft.Barrier(reading) != nil {
 		return

@@ -92,7 +92,7 @@ func (r round) expects(c *claim) bool {
 		return self != "" && w.report.View != nil && w.report.View.address(r.id.Name) == self
 	}
 	looks := func(d Event) bool {
-		return r.now.Sub(d.at) < dialLifetime && (d.Kind != ObserverDialed || !c.runs())
+		return r.evidence.isRecent(d, r.now) && (d.Kind != ObserverDialed || !c.runs())
 	}
 	return slices.ContainsFunc(c.witnesses(), lists) || slices.ContainsFunc(c.dials, looks)
 }
@@ -190,7 +190,7 @@ func (r round) weigh(c *claim) (d doubt, doubted bool) {
 		d.since = r.now
 	}
 	if len(c.witnesses()) == 0 { // nothing new
-		byMember := func(e Event) bool { return e.Kind != ObserverDialed && r.now.Sub(e.at) < dialLifetime }
+		byMember := func(e Event) bool { return e.Kind != ObserverDialed && r.evidence.isRecent(e, r.now) }
 		d.foreign = d.twin && !r.expects(c) || d.foreign && !slices.ContainsFunc(c.dials, byMember)
 		return d, doubted
 	}

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // Source is how this node has learned of another one. Lower values carry more weight.
@@ -72,6 +74,7 @@ const (
 
 // evidence is what events leave behind from round to round.
 type evidence struct {
+	late        *late.Meter
 	listen      time.Duration // Config.Listen
 	listenUntil time.Time
 	dials       []Event          // the latest of each caller, the oldest first
@@ -125,13 +128,16 @@ func count[T any](all []T, match func(T) bool) (n int) {
 	return n
 }
 
-func (e evidence) listening(now time.Time) bool { return now.Before(e.listenUntil) }
+// listening reports whether the dial of a member may still be on its way (S1).
+func (e evidence) listening(now time.Time) bool {
+	return e.listen > 0 && now.Sub(e.listenUntil) < e.late.Allow(0, late.Handshake)
+}
 
 // expected reports whether a cluster has just dialled this node, unless a round has found that the
 // dials are meant for another node.
 func (e evidence) expected(now time.Time) bool {
 	return slices.ContainsFunc(e.dials, func(d Event) bool {
-		return now.Sub(d.at) < dialLifetime && !e.doubts[d.ClusterID].foreign
+		return e.isRecent(d, now) && !e.doubts[d.ClusterID].foreign
 	})
 }
 
@@ -185,4 +191,9 @@ func (b *Bootstrapper) Listening() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.evidence.listening(time.Now())
+}
+
+// isRecent reports whether a dial is within its dialLifetime.
+func (e evidence) isRecent(dial Event, now time.Time) bool {
+	return now.Sub(dial.at) < e.late.Allow(dialLifetime, late.Handshake)
 }

@@ -154,7 +154,7 @@ func (r round) withoutMember(seen string) State {
 		s.Waiting = append(s.Waiting, Wait{name, fmt.Sprintf("not answering: %v", errs[name])})
 	}
 	for _, d := range r.evidence.dials {
-		if d.Kind == ObserverDialed && d.ClusterID == seen && r.now.Sub(d.at) < dialLifetime {
+		if d.Kind == ObserverDialed && d.ClusterID == seen && r.evidence.isRecent(d, r.now) {
 			s.Waiting = append(s.Waiting, Wait{d.Name, fmt.Sprintf("is an observer of cluster %s at %s, and looks for its voters", seen, d.Addr)})
 		}
 	}

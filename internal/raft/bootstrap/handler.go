@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -110,7 +111,7 @@ func (b *Bootstrapper) handleAdmit(ctx context.Context, cluster *Record, m messa
 	if !ok {
 		return refused, "the request does not contain the sender's PID"
 	}
-	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, admitTimeout, 2*late.Commit)
 	defer cancel()
 	id, err := b.cfg.Admit(ctx, m.From.Name, peer.PID, m.From.Directory)
 	switch {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -78,7 +79,7 @@ func (b *Bootstrapper) newRound(ctx context.Context, last round) round {
 func (r round) worthAsking(contacts []Contact, last round) []Contact {
 	hadMember := slices.ContainsFunc(last.answers(), func(a Event) bool { return a.report.Record != nil })
 	for _, d := range r.evidence.dials {
-		if d.Kind != ObserverDialed || r.number > 0 && !hadMember && r.now.Sub(d.at) < dialLifetime {
+		if d.Kind != ObserverDialed || r.number > 0 && !hadMember && r.evidence.isRecent(d, r.now) {
 			contacts = append(contacts, d.Contact)
 		}
 	}
@@ -298,7 +299,7 @@ func (b *Bootstrapper) askAll(ctx context.Context, timeout time.Duration, reques
 }
 
 func (b *Bootstrapper) ask(ctx context.Context, timeout time.Duration, to Contact, request message) (message, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := late.From(ctx).WithTimeout(ctx, timeout, late.Question+2*late.Commit)
 	defer cancel()
 
 	var body []byte

@@ -1,0 +1,103 @@
+package membership
+
+import (
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+)
+
+// memberlist's timers are fixed, and a busy program can make a node later than all of them (S22).
+// So a late node states its delay in its packets, and two things allow for it: the connection with
+// which a probe ends, so that no suspicion arises, and the time to refute one that arose before
+// the delay was known.
+
+const (
+	// A notice is noticeKind, the delay in milliseconds as a uint32, and the name of its sender.
+	// Releases up to 0.6.0 ignore it.
+	noticeKind, noticeHead = 1, 5
+
+	// refuteHops allows for a report that reaches its subject through another node, and the same
+	// for the answer.
+	refuteHops = 2 * late.RoundTrip
+)
+
+// GetBroadcasts is called for each packet that this node could send.
+func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
+	delay := d.late.Notice()
+	if delay == 0 || overhead+noticeHead+len(d.self.Name) > limit {
+		return nil
+	}
+
+	head := binary.BigEndian.AppendUint32([]byte{noticeKind}, uint32(delay.Milliseconds()))
+	return [][]byte{append(head, d.self.Name...)}
+}
+
+// NotifyMsg receives the result of another node's GetBroadcasts.
+func (d delegate) NotifyMsg(message []byte) {
+	if len(message) < noticeHead || message[0] != noticeKind {
+		return
+	}
+	if m, known := d.members.get(string(message[noticeHead:])); known {
+		d.late.TakeNotice(m.Name, time.Duration(binary.BigEndian.Uint32(message[1:]))*time.Millisecond)
+	}
+}
+
+// measuresNetwork reports whether a round trip says more about the network than about the
+// scheduling delay of its two nodes.
+func measuresNetwork(rtt, delay time.Duration) bool { return rtt < late.Noise || 4*delay < rtt }
+
+// pendingFailures are the members that memberlist has declared failed, and that may still refute
+// that before the view shows it.
+type pendingFailures struct {
+	mu     sync.Mutex // guards byName, and orders the updates of the view
+	byName map[string]*pendingFailure
+}
+
+type pendingFailure struct{ stop func() bool }
+
+// report passes memberlist's news of a member on to the view. It does not block.
+func (g *Gossip) report(m Member) {
+	f := &g.failures
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if refuted := f.byName[m.Name]; refuted != nil {
+		refuted.stop()
+		delete(f.byName, m.Name)
+	}
+	if m.Status != StatusFailed || g.ctx.Err() != nil || g.late.Allow(0, refuteHops) == 0 {
+		g.show(m)
+		return
+	}
+
+	p := new(pendingFailure)
+	f.byName[m.Name] = p
+	p.stop = g.late.AfterFunc(0, refuteHops, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.byName[m.Name] == p {
+			delete(f.byName, m.Name)
+			g.show(m)
+		}
+	})
+}
+
+func (g *Gossip) show(m Member) {
+	g.members.update(m, time.Now())
+	if !m.isRunning() {
+		g.coordinates.forget(m.Name)
+	}
+}
+
+// drop forgets all failures.
+func (f *pendingFailures) drop() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for _, p := range f.byName {
+		p.stop()
+	}
+	clear(f.byName)
+}
