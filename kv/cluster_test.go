@@ -11,7 +11,7 @@ import (
 	"github.com/kith-go/kith/kv"
 )
 
-// All nodes of a new cluster find a prefix empty and add a key. That also raises the feature level.
+// All nodes of a new cluster find a prefix empty and add a key.
 func TestOneNodeAddsToEmptyPrefix(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{Seed: 1}, func(t *testing.T, c *kithtest.Cluster) {
 		ctx, alpha := t.Context(), c.Node("alpha").KV()

@@ -16,7 +16,6 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
-	"github.com/kith-go/kith/shard"
 )
 
 var (
@@ -246,35 +245,4 @@ func heapOfNodes() uint64 {
 func isSimulation(pc uintptr) bool {
 	name := runtime.FuncForPC(pc).Name()
 	return strings.Contains(name, "/kithtest/mem") || strings.Contains(name, "/inproc.(*Network).")
-}
-
-// A new cluster waits ten minutes before it raises its feature level, unless something needs that.
-func TestFeatureLevelRisesOnDemand(t *testing.T) {
-	for name, need := range map[string]func(*testing.T, *kithtest.Cluster){
-		"observer": func(t *testing.T, c *kithtest.Cluster) { c.AddObserver("web") },
-		"observer while a voter is down": func(t *testing.T, c *kithtest.Cluster) {
-			c.Kill(awaitLeader(t, c).Name())
-			c.AddObserver("web")
-		},
-		"shards": func(t *testing.T, c *kithtest.Cluster) {
-			idle := func(context.Context, *shard.Shard) error { return nil }
-			if err := c.Node("alpha").Shards("tenants", 4).Run(withTimeout(t, time.Second), idle); err != nil {
-				t.Fatal(err)
-			}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			kithtest.Virtual(t, 3, quietly(), func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				time.Sleep(10 * time.Second)
-				before := awaitLeader(t, c).Status().Consensus.FeatureLevel
-
-				need(t, c)
-				time.Sleep(time.Second)
-				if now := awaitLeader(t, c).Status().Consensus.FeatureLevel; before != 1 || now != 2 {
-					t.Errorf("the level was %d and is %d", before, now)
-				}
-			})
-		})
-	}
 }

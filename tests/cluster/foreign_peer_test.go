@@ -220,7 +220,7 @@ func fakePeer(t *testing.T, c *kithtest.Cluster, name string) *link.Link {
 	s := c.Node(name).Status()
 	l, err := link.Listen(t.Context(), link.Config{
 		Network: c.Network().Host(netip.MustParseAddr("10.0.9.9")), Bind: ":9", Advertise: c.Addr(name),
-		Cluster: s.Cluster, Name: name, Incarnation: uint64(s.Incarnation), Key: key,
+		Cluster: s.Cluster, Name: name, Incarnation: uint64(s.Incarnation), Feature: s.Consensus.FeatureLevel, Key: key,
 		OnStream: func(conn net.Conn, _ link.Hello) { conn.Close() },
 		OnPacket: func([]byte, netip.AddrPort, time.Time) {},
 		Log:      slog.New(slog.DiscardHandler),

@@ -215,7 +215,7 @@ func TestMachineOfAClient(t *testing.T) {
 // TestJournalOfAClientAtALowFeatureLevel: the leader has never met alpha, so it refuses conditions
 // on prefixes. The journal still notices that an event was deleted.
 func TestJournalOfAClientAtALowFeatureLevel(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+	withUpgraded(t, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		for _, name := range kithtest.Names(3) {
 			c.Kill(name)

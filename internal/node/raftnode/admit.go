@@ -58,6 +58,10 @@ func (n *Node) Refuse(hello link.Hello) *link.Refusal {
 	}
 
 	if err := checkFeature(replica, hello.Identity); err != nil {
+		if hello.ClusterID != "" && hello.ClusterID != n.ClusterID() {
+			// CodeTooOld would halt a node that its own cluster accepts.
+			return &link.Refusal{Code: link.CodeOtherCluster, Text: err.Error()}
+		}
 		return &link.Refusal{Code: link.CodeTooOld, Text: err.Error()}
 	}
 	if (hello.Purpose == link.Raft || hello.Purpose == link.Snapshot) && replica.IsRemoved(hello.RaftID) {

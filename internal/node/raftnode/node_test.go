@@ -251,3 +251,18 @@ func TestCopyUnderAnotherName(t *testing.T) {
 		}
 	})
 }
+
+// A new cluster refuses earlier releases. That must not halt the observers of another cluster, which
+// may dial a reused address.
+func TestRefusalOfEarlierRelease(t *testing.T) {
+	withNetwork(t, func(t *testing.T, network *memnet.Network) {
+		all, _ := form(t, network, listOf("alpha"))
+		for cluster, halts := range map[string]bool{"": true, all[0].ClusterID(): true, otherCluster: false} {
+			old := link.Identity{Name: "web", ClusterID: cluster, Feature: state.Feature - 1}
+			refusal := all[0].Refuse(link.Hello{Identity: old, Purpose: link.Observe})
+			if refusal == nil || (refusal.Code == link.CodeTooOld) != halts {
+				t.Errorf("a node of cluster %q: %+v", cluster, refusal)
+			}
+		}
+	})
+}

@@ -3,6 +3,8 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // act carries out a decision, as far as the identity still allows it. It returns true if another round should follow
@@ -42,12 +44,22 @@ func (b *Bootstrapper) create(ctx context.Context, r round, d *decision) bool {
 }
 
 func (r round) newRecord() *Record {
-	return newRecord(r.plan, func(name string) string {
+	return newRecord(r.plan, r.commonFeature(), func(name string) string {
 		if name == r.id.Name {
 			return r.id.Directory
 		}
 		return r.reports[name].Directory
 	})
+}
+
+// commonFeature returns the highest feature level that this node and all that have answered
+// support, or 0 if one of them reports none.
+func (r round) commonFeature() uint64 {
+	level := uint64(state.Feature)
+	for _, a := range r.answers() {
+		level = min(level, a.report.Feature)
+	}
+	return level
 }
 
 // bind promises rec if this node is still free and its plan is still p.

@@ -209,6 +209,8 @@ func (r round) obstacle(name string, rec *Record) string {
 		return fmt.Sprintf("belongs to cluster %s, which has data", rep.Record.ClusterID)
 	case rep.Promise != nil && !rep.Promise.Same(rec):
 		return promised(rep.Promise)
+	case rec != nil && rep.Feature < rec.Feature:
+		return fmt.Sprintf("is too old for this cluster, which begins at feature level %d: install the release that the other nodes run", rec.Feature)
 	case rec == nil && !rep.Plan.same(r.plan):
 		return printable(fmt.Sprintf("has another peers list: %v; this node has %v", rep.Plan, r.plan))
 	case rec == nil && rep.Listening:

@@ -49,7 +49,7 @@ func TestPlanChecks(t *testing.T) {
 func directoryOf(name string) string { return fmt.Sprintf("%032x", name) }
 
 func recordOf(override []string, list ...string) *Record {
-	return newRecord(newPlan(peersOf(list...), override), directoryOf)
+	return newRecord(newPlan(peersOf(list...), override), 0, directoryOf)
 }
 
 // TestDecide runs the scripts of testdata/decide.txt. The peers list has the voters alpha, bravo and charlie and the

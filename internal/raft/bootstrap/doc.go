@@ -30,6 +30,13 @@
 // Requests other than [hello] name the directory of the receiver: one that was sent before the receiver
 // lost its disk does not bind its replacement.
 //
+// # The first feature level
+//
+// The coordinator asks all listed peers before it creates the record. The record has the highest
+// feature level that all nodes which have answered support, or none if one of them runs release
+// 0.6.0 or an earlier one. A voter that is downgraded afterwards can neither promise that record nor
+// read an identity that contains it. It keeps its state, and continues when it is upgraded again.
+//
 // # Looking for an existing cluster
 //
 // A node with an empty directory cannot know from its files whether its cluster exists, and its list

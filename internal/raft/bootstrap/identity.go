@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -166,8 +167,20 @@ func (s *Store) Save(id Identity) error {
 	return disk.WriteFile(s.fs, s.path(), encodeIdentity(id))
 }
 
-// identityFormat is the version of the file.
-const identityFormat = 3
+// Versions of the file.
+const (
+	identityFormat = 3
+	// featureFormat adds Record.Feature, which release 0.6.0 would take for damage.
+	featureFormat = 4
+)
+
+// format returns the lowest version of the file that can hold the identity.
+func (id Identity) format() int {
+	if rec := cmp.Or(id.Record, id.Promise); rec != nil && rec.Feature != 0 {
+		return featureFormat
+	}
+	return identityFormat
+}
 
 // identityContent is the content of the file.
 type identityContent struct {
@@ -178,7 +191,7 @@ type identityContent struct {
 
 func encodeIdentity(id Identity) []byte {
 	raw, _ := json.Marshal(id) // cannot fail: strings, numbers and flags
-	b, _ := json.Marshal(identityContent{Format: identityFormat, SHA256: fmt.Sprintf("%x", sha256.Sum256(raw)), Identity: raw})
+	b, _ := json.Marshal(identityContent{Format: id.format(), SHA256: fmt.Sprintf("%x", sha256.Sum256(raw)), Identity: raw})
 	return append(b, '\n')
 }
 
@@ -196,8 +209,8 @@ func decodeIdentity(b []byte) (id Identity, err error) {
 	if c.Format < identityFormat {
 		return id, fmt.Errorf("%w %d of kith 0.2.0: the state is intact; a node migrates it when it starts", errFormat, c.Format)
 	}
-	if c.Format != identityFormat {
-		return id, fmt.Errorf("%w %d, and this release reads format %d: the state is intact; use the release that wrote it", errFormat, c.Format, identityFormat)
+	if c.Format > featureFormat {
+		return id, fmt.Errorf("%w %d, and this release reads formats up to %d: the state is intact; use the release that wrote it", errFormat, c.Format, featureFormat)
 	}
 	if c.SHA256 != fmt.Sprintf("%x", sha256.Sum256(c.Identity)) {
 		return id, errors.New("wrong checksum")

@@ -73,7 +73,7 @@ func TestDamagedIdentityIsNotFresh(t *testing.T) {
 		damaged("a cut", good[:i])
 	}
 	damaged("nothing", nil)
-	future := strings.Replace(string(good), `"format":3`, `"format":4`, 1)
+	future := strings.Replace(string(good), `"format":3`, `"format":5`, 1)
 	damaged("a newer format", []byte(future))
 	// Well-formed content that contradicts itself, as a faulty release might write it.
 	for what, edit := range map[string]func(*Identity){

@@ -6,7 +6,7 @@ import "github.com/kith-go/kith/internal/raft/state/statepb"
 // members, so it contains nothing of this node's own.
 func (r *Record) InitialState() *statepb.Cluster {
 	c := &statepb.Cluster{
-		Id: r.ClusterID, Feature: 1, NextMember: uint64(len(r.Members)) + 1,
+		Id: r.ClusterID, Feature: max(r.Feature, 1), NextMember: uint64(len(r.Members)) + 1,
 		Configuration: &statepb.Configuration{Index: 1},
 	}
 	for _, m := range r.Members {

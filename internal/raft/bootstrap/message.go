@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
+
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // protocolVersion is that of the messages.
@@ -56,6 +58,8 @@ type report struct {
 	// Formed is Identity.Formed. Volatile means that the cluster is in memory, and ends with its only node.
 	Formed   int64 `json:"formed,omitempty"`
 	Volatile bool  `json:"volatile,omitempty"`
+	// Feature is the highest feature level that the sender supports. Release 0.6.0 leaves it out.
+	Feature uint64 `json:"feature,omitempty"`
 
 	// The next fields are only in responses. Release 0.4.0 leaves them out.
 
@@ -66,8 +70,6 @@ type report struct {
 	Doubt string `json:"doubt,omitempty"`
 	// Voter is set by the empty learner of a list with one voter.
 	Voter *soleVoter `json:"voter,omitempty"`
-	// Feature is the highest feature level that the sender supports. Release 0.6.0 leaves it out too.
-	Feature uint64 `json:"feature,omitempty"`
 }
 
 // soleVoter is the node to which a learner's list leads under the name of the only voter. No promise
@@ -105,7 +107,9 @@ func (r report) same(o report) bool {
 		sameRecord(r.Promise, o.Promise) && sameRecord(r.Record, o.Record)
 }
 
+// encode adds the feature level of this release.
 func (m message) encode() []byte {
+	m.From.Feature = state.Feature
 	b, _ := json.Marshal(m) // cannot fail: strings, numbers and flags
 	return b
 }

@@ -17,6 +17,9 @@ type Record struct {
 	ClusterID string `json:"cluster_id"`
 	// Members are the first voters, by Raft ID: 1, 2 and so on. Those that join later are in the replicated state only.
 	Members []Member `json:"members"`
+	// Feature is the feature level with which the cluster begins; 0 means 1. Release 0.6.0 finds the
+	// hash of a record with this field wrong, so it never begins with another state (S9).
+	Feature uint64 `json:"feature,omitempty"`
 	// Hash is the SHA-256 of the other fields, in hexadecimal digits. It identifies the record.
 	Hash string `json:"hash"`
 }
@@ -44,8 +47,8 @@ func validID(id string) bool {
 }
 
 // newRecord creates a cluster as p describes it. directory returns those of the required voters.
-func newRecord(p plan, directory func(name string) string) *Record {
-	r := &Record{ClusterID: newID()}
+func newRecord(p plan, feature uint64, directory func(name string) string) *Record {
+	r := &Record{ClusterID: newID(), Feature: feature}
 	for i, v := range p.required() {
 		r.Members = append(r.Members, Member{RaftID: uint64(i + 1), Name: v.Name, PID: v.PID, Directory: directory(v.Name)})
 	}
@@ -61,7 +64,7 @@ func RecordOf(clusterID string, voters []Member) (*Record, error) {
 }
 
 func (r *Record) hash() string {
-	b, _ := json.Marshal(Record{ClusterID: r.ClusterID, Members: r.Members}) // cannot fail: strings and numbers
+	b, _ := json.Marshal(Record{ClusterID: r.ClusterID, Members: r.Members, Feature: r.Feature}) // cannot fail: strings and numbers
 	return fmt.Sprintf("%x", sha256.Sum256(b))
 }
 
