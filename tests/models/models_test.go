@@ -17,7 +17,7 @@ var (
 )
 
 var (
-	usualLimits = limits{depth: 100_000, megabytes: 400, hashBits: 21, time: 3 * time.Minute}
+	usualLimits = limits{depth: 300_000, megabytes: 400, hashBits: 21, time: 3 * time.Minute}
 	largeLimits = limits{depth: 2_000_000, megabytes: 1900, hashBits: 24, time: 20 * time.Minute}
 )
 
@@ -65,6 +65,22 @@ var models = []model{
 			{"NO_CLOCK_MARGIN", "CLOCKS", "holderStopsFirst"},
 			{"LEADER_REPORT_SUFFICES", "CRASHES", "holderStopsFirst"},
 			{"ANY_INCARNATION", "CRASHES", "holderStopsFirst"},
+		},
+	},
+	{
+		name:   "stretch",
+		bounds: []string{"LONG=4"},
+		large:  []string{"LONG=6"},
+		faults: []fault{
+			{"RELY_BEFORE_COMMIT", "LONG=4", "holderStopsFirst"},
+			{"SHORTEN_AT_ONCE", "LONG=4", "holderStopsFirst"},
+			{"SHORTEN_BY_DEADLINE", "LONG=4", "holderStopsFirst"},
+			{"COMMAND_ABANDONED", "LONG=4", "holderStopsFirst"},
+			{"LEADER_SHORTENS", "LONG=4", "holderStopsFirst"},
+			{"STRETCH_BELOW_LEVEL", "LONG=4", "noMemberHalts"},
+			{"SHORT_CUT_ANY_TERM", "LONG=4", "holderStopsFirst"},
+			{"SHORT_CUT_STALE_TERM", "LONG=4", "holderStopsFirst"},
+			{"SHORT_CUT_IN_MINORITY", "LONG=4", "holderStopsFirst"},
 		},
 	},
 	{
