@@ -172,6 +172,7 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		Contacts:    n.contacts,
 		Enlist:      n.enlist,
 		Now:         cfg.Now,
+		Late:        cfg.Late,
 		Ask:         n.askListed,
 		AskContact:  n.ask,
 		Admit:       n.admit,

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -41,6 +42,8 @@ type Config struct {
 	Joined string
 	// Listen is how long after New this node helps to form no cluster, so that the members of an existing one can dial it.
 	Listen time.Duration
+	// Late extends Listen. It may be nil.
+	Late *late.Meter
 	// View returns this node's view. It must not block. With nil, it keeps no History.
 	View func() View
 	// Contacts returns the Named and Known nodes that may be members, the Named ones first. It is
@@ -104,7 +107,7 @@ func New(cfg Config) (*Bootstrapper, error) {
 		writing: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		reports: make(map[string]report), foreign: make(map[string]string),
 	}
-	b.evidence = evidence{listen: cfg.Listen, listenUntil: time.Now().Add(cfg.Listen)}
+	b.evidence = evidence{late: cfg.Late, listen: cfg.Listen, listenUntil: time.Now().Add(cfg.Listen)}
 	if b.cfg.Now == nil {
 		b.cfg.Now = time.Now
 	}
@@ -160,7 +163,7 @@ const (
 // It fails with the error of a failed disk, and the cause of ctx.
 func (b *Bootstrapper) Run(ctx context.Context) (Identity, error) {
 	if left := time.Until(b.snapshot().evidence.listenUntil); left > 0 {
-		defer time.AfterFunc(left, b.wake).Stop()
+		defer b.cfg.Late.AfterFunc(left, late.Handshake, b.wake)()
 	}
 
 	var r round
