@@ -16,7 +16,7 @@ type Checkup struct {
 	Status Status `json:"status"`
 	// Consensus duplicates Status.Consensus, which JSON omits.
 	Consensus *ConsensusStatus `json:"consensus"`
-	// SyncP99 duplicates Consensus.SyncP99, which JSON omits.
+	// SyncP99 is Consensus.SyncP99, which JSON omits, less what waits for a processor explain.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
 
 	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum,
@@ -100,7 +100,8 @@ type PortCheckup struct {
 
 // Checkup examines this node, and tries to reach the peers of [Checkup].Peers on each port. It
 // blocks until that is done, six seconds at most, or until ctx ends; then ports that were being
-// tried count as silent. It waits three seconds for a disk that hangs, whatever ctx says.
+// tried count as silent. It waits three seconds for a disk that hangs, whatever ctx says. In a
+// busy program, both limits grow with [ConsensusStatus].SchedulingDelay.
 func (n *Node) Checkup(ctx context.Context) Checkup { return n.newCheckup(n.health.Checkup(ctx)) }
 
 // newCheckup returns c as this package has it.

@@ -33,6 +33,10 @@ func (n *Node) RequireForReady(name string, check func() error) (remove func()) 
 // [Node.RequireForReady] are met. It writes nothing. It blocks until it has the result or ctx ends,
 // so give ctx a deadline.
 //
+// While this node or a voter waits 100 ms or more for a processor, a read can take longer than a
+// probe waits. The node then reads in the background, and CheckReady relies on the last read as long
+// as the node has a leader and the next read is not overdue.
+//
 // Errors: those of Ready, and [ErrNotReady], which wraps the errors of the conditions. From the
 // start of [Node.Leave], the error is [ErrClosed].
 func (n *Node) CheckReady(ctx context.Context) error {

@@ -157,6 +157,7 @@ func (n *Node) healthParts(dns func() []string) doctor.Node {
 	return doctor.Node{
 		Endpoint:   n.endpoint,
 		Host:       n.host,
+		Late:       n.late,
 		Network:    n.cfg.Network,
 		Link:       n.link,
 		Gossip:     n.gossip,
@@ -175,14 +176,15 @@ func (n *Node) healthParts(dns func() []string) doctor.Node {
 		Log:        n.logs.Problems,
 		DNS:        dns,
 
-		Version:         Version,
-		Dir:             n.dir,
-		ElectionTimeout: n.cfg.ElectionTimeout,
-		SessionTTL:      n.cfg.SessionTTL,
-		Observer:        n.cfg.Observer,
-		NoBootstrap:     n.cfg.NoBootstrap,
-		NamesCluster:    n.cfg.Cluster != "",
-		MakesBackups:    n.cfg.Backups.Dir != "",
+		Version:           Version,
+		Dir:               n.dir,
+		ElectionTimeout:   n.cfg.ElectionTimeout,
+		SessionTTL:        n.cfg.SessionTTL,
+		LongestSessionTTL: n.cfg.LongestSessionTTL,
+		Observer:          n.cfg.Observer,
+		NoBootstrap:       n.cfg.NoBootstrap,
+		NamesCluster:      n.cfg.Cluster != "",
+		MakesBackups:      n.cfg.Backups.Dir != "",
 	}
 }
 

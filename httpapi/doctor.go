@@ -37,18 +37,18 @@ func DiagnosePeers(c kith.Checkup) []Finding {
 	return health.Diagnose(health.Facts{Machine: &health.Machine{Probed: &probed}}).List()
 }
 
-// checkupPatience is how long nodes may examine themselves and their connections.
+// checkupPatience is how long punctual nodes may examine themselves and their connections.
 const checkupPatience = 7 * time.Second
 
 // doctor serves /doctor.
 func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "all", "timeout")
 	all := p.flag("all")
-	ctx, err := p.context(r)
-	if err != nil {
-		return err
+	limit := min(cmp.Or(p.duration("timeout"), maxTimeout), maxTimeout)
+	if p.err != nil {
+		return p.err
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkupPatience)
+	ctx, cancel := context.WithTimeout(r.Context(), min(limit, h.late.Allow(checkupPatience, requestHops)))
 	defer cancel()
 
 	status := h.node.Status()

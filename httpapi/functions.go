@@ -25,7 +25,7 @@ func (h *Handler) functions(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	ctx, cancel := h.late.WithTimeout(ctx, infoTimeout, requestHops)
 	defer cancel()
 	byName, silent := map[string][]FunctionNode{}, []string{}
 	for m, err := range h.node.RequestAll(ctx, transport.SubjectInfo, nil) {

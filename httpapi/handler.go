@@ -20,6 +20,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/admit"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/node/backend"
 	"github.com/kith-go/kith/internal/usage"
@@ -121,6 +122,7 @@ type Handler struct {
 	backends   *http.Transport
 
 	heartbeat    time.Duration // interval between comments on a stream
+	late         *late.Meter   // extends time-outs; nil for a stand-in
 	writeTimeout time.Duration // of one write to a stream
 	timeout      time.Duration // for reading a request, and for writing its reply
 	idle         time.Duration // after which an unused connection is closed
@@ -160,13 +162,15 @@ func New(node Node, opts Options) *Handler {
 func newHandler(node Node, opts Options) *Handler {
 	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	meter := new(usage.Meter)
+	var delays *late.Meter
 	if n, ok := node.(*kith.Node); ok { // a program's stand-in need not have a replica
-		meter = usage.Of(n.Sys())
+		meter, delays = usage.Of(n.Sys()), delaysOf(n.Sys())
 	}
 
 	h := &Handler{
 		node:     node,
-		monitor:  staleMonitor{node: node},
+		monitor:  staleMonitor{node: node, late: delays},
+		late:     delays,
 		auth:     newAuthorizer(opts),
 		log:      logger,
 		errorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),

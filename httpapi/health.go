@@ -114,7 +114,7 @@ func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	if p.err != nil {
 		return p.err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), readyzTimeout)
+	ctx, cancel := h.late.WithTimeout(r.Context(), readyzTimeout, readHops)
 	defer cancel()
 	err := h.ready(ctx)
 	if err == nil {

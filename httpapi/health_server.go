@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 )
 
@@ -18,6 +19,7 @@ const maxHealthConns = 256
 type healthListener struct {
 	net.Listener
 	limit *connlimit.Limiter
+	late  *late.Meter
 }
 
 func (l healthListener) Accept() (net.Conn, error) {
@@ -28,7 +30,7 @@ func (l healthListener) Accept() (net.Conn, error) {
 		}
 		client := connlimit.Host(conn.RemoteAddr().String())
 		if l.limit.Enter(client) == nil {
-			return &healthConn{conn, sync.OnceFunc(func() { l.limit.Leave(client) })}, nil
+			return &healthConn{lateConn{conn, l.late}, sync.OnceFunc(func() { l.limit.Leave(client) })}, nil
 		}
 		conn.Close()
 	}
@@ -65,7 +67,7 @@ func serveHealth(serving context.Context, ln net.Listener, h *Handler) (stop fun
 	}
 
 	var running sync.WaitGroup
-	running.Go(func() { srv.Serve(healthListener{ln, connlimit.New(maxHealthConns/4, maxHealthConns)}) })
+	running.Go(func() { srv.Serve(healthListener{ln, connlimit.New(maxHealthConns/4, maxHealthConns), h.late}) })
 	return func() {
 		srv.Close()
 		running.Wait()

@@ -1369,6 +1369,8 @@ components:
         log_bytes: {type: integer, format: int64, description: The size of the log on disk}
         stalled_ns: {type: integer, format: int64, description: "How long the Raft loop has not run; absent below 3 s"}
         write_wait_ns: {type: integer, format: int64, description: "How long writes through the node have waited without any being committed; absent below 5 s"}
+        scheduling_delay_ns: {type: integer, format: int64, description: How long the node waits for a processor after each message}
+        stretched_ttl_ns: {type: integer, format: int64, description: 'The TTL of its session, while that is longer than configured'}
         overloaded: {type: boolean, description: Writes arrive faster than a majority stores them}
         stranded: {type: array, items: {type: string}, description: The learners and observers that reach this voter and not the leader}
         disk_full: {type: boolean, description: The node waits for space to write its log}
@@ -1414,6 +1416,7 @@ components:
         active: {type: boolean, description: Whether it has answered recently. Only the leader knows that.}
         verdict: {type: string, description: '`works`, `lags`, `stuck` or `silent`. Only the leader knows'}
         cause: {type: string, description: Why it is stuck}
+        scheduling_delay_ns: {type: integer, format: int64, description: How long it waits for a processor after each message}
         failing_ns: {type: integer, format: int64, description: How long it has been stuck or silent}
         snapshot_sent: {type: integer, format: int64, description: How many bytes of a snapshot it has received}
         snapshot_total: {type: integer, format: int64, description: The size of that snapshot}

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/drain"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/retry"
@@ -153,7 +154,7 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	served := make(chan error, len(all))
 	for _, ln := range all {
 		go func() {
-			served <- fmt.Errorf("httpapi: serving %s: %w", ln.Addr(), srv.Serve(accepting(ln, sessions, h.conns)))
+			served <- fmt.Errorf("httpapi: serving %s: %w", ln.Addr(), srv.Serve(accepting(ln, sessions, h.conns, h.late)))
 		}()
 	}
 	defer conns.Wait()
@@ -178,9 +179,9 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 	h.awaitServed(drained) // calls that began during the withdrawal; their results are new requests
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(shutdownTimeout, time.Until(drained)))
 	defer cancel()
-	late := srv.Shutdown(grace) != nil
+	overdue := srv.Shutdown(grace) != nil
 	endRequests(errShutdown) // and the connections that proxies have upgraded, for which Shutdown does not wait
-	if late {
+	if overdue {
 		srv.Close()
 	}
 
@@ -192,8 +193,8 @@ func Serve(ctx context.Context, ln net.Listener, h *Handler, more ...net.Listene
 
 // accepting returns the listener that package http serves. TLS is outermost, so that package http
 // limits the time of the handshake, and sends an explanation to clients without TLS.
-func accepting(ln net.Listener, sessions *sessionKeeper, conns *places) net.Listener {
-	limited := listener{ln, sessions, conns}
+func accepting(ln net.Listener, sessions *sessionKeeper, conns *places, delays *late.Meter) net.Listener {
+	limited := listener{ln, sessions, conns, delays}
 	if secure, ok := ln.(tlsListener); ok {
 		return tls.NewListener(limited, secure.config)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/node/backend"
 )
@@ -73,7 +74,7 @@ type session struct {
 
 // conn is a connection to the API. One that keeps a session may stay idle.
 type conn struct {
-	net.Conn
+	lateConn
 	keeper    *sessionKeeper
 	id        string
 	client    netip.Addr // zero for a unix socket
@@ -94,7 +95,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	if c.keeps.Load() && c.idle.Load() {
 		t = time.Time{}
 	}
-	return c.Conn.SetReadDeadline(t)
+	return c.lateConn.SetReadDeadline(t)
 }
 
 // Close implements net.Conn.
@@ -131,6 +132,7 @@ type listener struct {
 	net.Listener
 	keeper *sessionKeeper
 	conns  *places
+	late   *late.Meter
 }
 
 func (l listener) Accept() (net.Conn, error) {
@@ -141,6 +143,7 @@ func (l listener) Accept() (net.Conn, error) {
 		}
 
 		c := newConn(accepted, l.keeper)
+		c.late = l.late
 		c.client = connlimit.Host(accepted.RemoteAddr().String())
 		_, c.owner = l.Listener.(*socket)
 		if c.release, err = l.conns.take(c.client, "connections"); err == nil {
@@ -152,7 +155,7 @@ func (l listener) Accept() (net.Conn, error) {
 }
 
 func newConn(c net.Conn, k *sessionKeeper) *conn {
-	return &conn{Conn: c, keeper: k, id: rand.Text(), keptAlive: make(map[*session]bool)}
+	return &conn{lateConn: lateConn{Conn: c}, keeper: k, id: rand.Text(), keptAlive: make(map[*session]bool)}
 }
 
 func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger) *sessionKeeper {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -36,6 +37,7 @@ type staleness struct {
 // concurrent use.
 type staleMonitor struct {
 	node Node
+	late *late.Meter
 
 	mu        sync.Mutex // guards the fields below
 	listeners map[*func(staleness)]struct{}
@@ -102,9 +104,10 @@ func (m *staleMonitor) run(ctx context.Context) {
 	}
 }
 
-// confirm returns nil when the state is current, or an error after [httpwire.StaleAfter].
+// confirm returns nil when the state is current, or an error after [httpwire.StaleAfter] and the
+// time that late nodes need.
 func (m *staleMonitor) confirm(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, httpwire.StaleAfter)
+	ctx, cancel := m.late.WithTimeout(ctx, httpwire.StaleAfter, readHops)
 	defer cancel()
 
 	for {

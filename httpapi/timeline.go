@@ -43,7 +43,7 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	ctx, cancel := h.late.WithTimeout(ctx, infoTimeout, requestHops)
 	defer cancel()
 	after, err := since.MarshalText()
 	if err != nil {

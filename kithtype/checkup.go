@@ -11,7 +11,7 @@ type Checkup struct {
 	Status Status `json:"status"`
 	// Consensus is the node's part in Raft.
 	Consensus *ConsensusStatus `json:"consensus"`
-	// SyncP99 duplicates Consensus.SyncP99, which JSON omits.
+	// SyncP99 is Consensus.SyncP99, which JSON omits, less what waits for a processor explain.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
 
 	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum,

@@ -76,6 +76,8 @@ func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 	gauge(o, "kith_consensus_stalled_seconds", "Time since the Raft loop last ran; 0 below three seconds.", s.Stalled.Seconds())
 	gauge(o, "kith_consensus_behind_seconds", "Age of the oldest committed entry that this node has not applied; 0 below three seconds.", s.Behind.Seconds())
 	gauge(o, "kith_consensus_write_wait_seconds", "Time for which no write of this node was committed; 0 unless they are overdue.", s.WriteWait.Seconds())
+	gauge(o, "kith_scheduling_delay_seconds", "Time that this node waits for a processor after each message; 0 below 15 ms.", s.SchedulingDelay.Seconds())
+	gauge(o, "kith_session_stretched_ttl_seconds", "Time of a takeover after a silent failure of this node; 0 unless its session is stretched.", s.StretchedTTL.Seconds())
 	gauge(o, "kith_consensus_term", "Raft term. It grows with each election.", s.Term)
 	counter(o, "kith_consensus_committed_entries_total", "Log index up to which entries are committed.", s.Committed)
 	counter(o, "kith_consensus_applied_entries_total", "Log index up to which this node has applied the entries.", s.Applied)

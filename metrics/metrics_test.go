@@ -100,9 +100,12 @@ func TestImpairedNode(t *testing.T) {
 	text := scrape(impairedNode{impair: func(s *kith.ConsensusStatus) {
 		s.State, s.Leader, s.Stalled, s.Behind = "stalled", "", 25*time.Second, 20*time.Second
 		s.WriteWait = 7 * time.Second
+		s.SchedulingDelay, s.StretchedTTL = 1500*time.Millisecond, 40*time.Second
 	}})
 
 	for _, want := range []string{
+		`kith_scheduling_delay_seconds 1.5`,
+		`kith_session_stretched_ttl_seconds 40`,
 		`kith_consensus_state{state="stalled"} 1`, `kith_consensus_state{state="leader"} 0`, "kith_consensus_has_leader 0",
 		"kith_consensus_stalled_seconds 25", "kith_consensus_behind_seconds 20", "kith_consensus_connected_voters 0",
 		"kith_consensus_write_wait_seconds 7",

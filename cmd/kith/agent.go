@@ -103,6 +103,7 @@ its name, the agent fails with the reason.`,
 	f.BoolVar(&o.config.NoBootstrap, "no-bootstrap", false, "never form a cluster: with an empty state directory, wait for a member; set it on all nodes once the cluster exists")
 	timeFlag(f, &o.config.ElectionTimeout, "election-timeout", "`time` after which a silent leader is replaced, from 100ms to 500ms; 100ms on all nodes gives sessions of one second (default "+kith.DefaultElectionTimeout.String()+")")
 	timeFlag(f, &o.config.SessionTTL, "session-ttl", "`time` that the cluster waits for this node before it releases its locks and deletes its ephemeral keys (default "+kith.DefaultSessionTTL.String()+", or ten times --election-timeout)")
+	timeFlag(f, &o.config.LongestSessionTTL, "longest-session-ttl", "`time` up to which --session-ttl stretches while processors are busy, or disks or links are slow (default "+kith.DefaultLongestSessionTTL.String()+"; with --session-ttl or --election-timeout, it does not stretch)")
 	f.StringVar(&o.config.PeersPath, "peers", "", "the peers `file` (default: searched, see kith peers path)")
 	f.StringVar(&o.config.Dir, "dir", "", "state `directory` (default: CLUSTER/NAME in $STATE_DIRECTORY, /var/lib/kith for root, else ~/.local/state/kith)")
 	f.StringVar(&o.keyFile, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")

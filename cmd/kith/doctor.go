@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +24,7 @@ func (a *app) doctorCommand() *cobra.Command {
 		Short:   "find out what is wrong with the cluster, or soon will be",
 		Long: `Examines the cluster, and says in words what is wrong, with the command that helps: the
 peers file and the key, the ports of each node as seen from each other one, large packets,
-DNS, nodes that are stalled or behind, the quorum, versions, clocks, disks, file
+DNS, nodes that are stalled, behind or busy, the quorum, versions, clocks, disks, file
 descriptors, and how much the cluster stores.
 
 One agent asks all nodes, which takes some seconds if a port does not answer. Without an
@@ -46,7 +47,7 @@ Warnings are about what works now and may fail soon.`,
 	cmd.Flags().BoolVar(&a.allNodes, "all", false, "ask every node of a large cluster")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
 		files.Key = cmp.Or(files.Key, a.getenv("KITH_KEY_FILE"))
-		d, err := either(a.allNodes, c.DiagnoseAll, c.Diagnose)(ctx)
+		d, err := a.diagnose(ctx, c)
 		switch {
 		case noAgent(err) && ctx.Err() == nil:
 			a.note("no agent answers at %s: examining only this machine, and the control ports of the peers", c.URL())
@@ -66,6 +67,21 @@ Warnings are about what works now and may fail soon.`,
 		}
 		return err
 	})
+}
+
+// diagnosisTimeout leaves nodes with busy processors the time for their checkups.
+const diagnosisTimeout = 30 * time.Second
+
+// diagnose asks an agent to examine the cluster. Only an agent that has answered gets more time than
+// for other requests.
+func (a *app) diagnose(ctx context.Context, c *client.Client) (client.Diagnosis, error) {
+	if _, err := c.Status(ctx); noAgent(err) {
+		return client.Diagnosis{}, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
+	defer cancel()
+	return either(a.allNodes, c.DiagnoseAll, c.Diagnose)(ctx)
 }
 
 // peersPathOf returns the peers file of the node that has answered, "" if it has none.

@@ -101,6 +101,7 @@ func TestTypedValuesOfAgent(t *testing.T) {
 	}
 
 	// The TTL ends the agent when it has accepted the other values.
+	cli(t, strings.Fields("agent --http off --longest-session-ttl 2s")...).want(t, exitFailed, "--longest-session-ttl: 2s is not")
 	cli(t, strings.Fields("agent --http off --session-ttl 1s --backup-dir b --backup-every 30000")...).
 		want(t, exitFailed, "30000 means 30s", "--session-ttl: 1s is not")
 

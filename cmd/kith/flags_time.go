@@ -26,13 +26,14 @@ type bareRule struct {
 // bareRules has the rules by the name of the flag. Other flags have usualRule.
 var (
 	bareRules = map[string]bareRule{
-		"backup-every":     {usual: time.Minute, destroys: true}, // each backup replaces an older one
-		"forget-after":     {least: time.Minute},
-		"session-ttl":      {least: time.Second},
-		"ttl":              {least: 500 * time.Millisecond, usual: time.Second}, // of a client's session
-		"election-timeout": {},
-		"interval":         {usual: 100 * time.Millisecond},
-		"timeout":          {usual: 100 * time.Millisecond},
+		"backup-every":        {usual: time.Minute, destroys: true}, // each backup replaces an older one
+		"forget-after":        {least: time.Minute},
+		"longest-session-ttl": {least: time.Second},
+		"session-ttl":         {least: time.Second},
+		"ttl":                 {least: 500 * time.Millisecond, usual: time.Second}, // of a client's session
+		"election-timeout":    {},
+		"interval":            {usual: 100 * time.Millisecond},
+		"timeout":             {usual: 100 * time.Millisecond},
 	}
 	usualRule = bareRule{usual: time.Second}
 )

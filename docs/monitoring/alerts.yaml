@@ -142,6 +142,13 @@ groups:
         annotations:
           summary: "Work arrives faster than kith does it ({{ $labels.code }})"
           description: "Run kith doctor --all: it names the resource that is short, and its heaviest users."
+      - alert: KithBusy
+        expr: max without (code, level, subject) (max_over_time(kith_findings{code=~"program-busy|process-starved"}[1m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "kith waits for processors on {{ $labels.instance }}"
+          description: "Calls and takeovers take longer. Run kith status there: it says by how much. Bound the goroutines that compute, or add processors."
       - alert: KithProblems
         expr: kith_problems > 0
         for: 15m

@@ -187,3 +187,16 @@ tests:
             exp_annotations:
               summary: "Work arrives faster than kith does it (cluster-overloaded)"
               description: "Run kith doctor --all: it names the resource that is short, and its heaviest users."
+  - name: a busy program
+    interval: 1m
+    input_series:
+      - {series: 'kith_findings{job="kith", instance="a", code="program-busy"}', values: "1x15"}
+    alert_rule_test:
+      - {alertname: KithBusy, eval_time: 9m, exp_alerts: []}
+      - alertname: KithBusy
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kith, instance: a}
+            exp_annotations:
+              summary: "kith waits for processors on a"
+              description: "Calls and takeovers take longer. Run kith status there: it says by how much. Bound the goroutines that compute, or add processors."

@@ -86,6 +86,9 @@ function headline(found, { status, nodes, unconfirmed }) {
 	if (problems.length && problems.every(({ about }) => about === "shards")) {
 		return ["The cluster works, but ", firstClause(problems[0].cause)];
 	}
+	if (found.every(({ code }) => code === "program-busy")) {
+		return ["The cluster works, but ", firstClause(found[0].cause)];
+	}
 	const sick = nodes.map((node) => node.name).filter((each) => found.some((finding) => mentions(finding.text, each)));
 	const who = sick.length && sick.length < nodes.length ? [...few(sick), sick.length === 1 ? " needs" : " need"] : [found.length === 1 ? "one thing needs" : `${found.length} things need`];
 	return [failing ? "Writes may fail: " : "The cluster works, but ", ...who, " attention"];

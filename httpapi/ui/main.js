@@ -13,7 +13,6 @@ const interval = 5_000; // of the requests that the agent answers alone
 const examineEvery = { ok: 60_000, otherwise: 15_000 }; // all nodes try all ports of each other
 const recallEvery = 30_000; // what the agent's node notices comes at once
 const firstRows = 50;
-const confirmedRead = "data?limit=1&timeout=3s"; // unlike /readyz, it does not depend on conditions of the program
 
 /**
  * state is what the page knows. lost is why the agent does not answer, updated when it last did. noticed is when the stream last had an event,
@@ -30,9 +29,16 @@ const pause = (ms, signal) => new Promise((resolve) => {
 	signal.addEventListener("abort", () => { clearTimeout(timer); resolve(); }, { once: true });
 });
 
+/** allow returns a time limit in milliseconds that leaves nodes with busy processors the time for a read. */
+function allow(limit) {
+	const { consensus = {} } = state.status ?? {};
+	const delays = [consensus, ...consensus.members ?? []].map((node) => node.scheduling_delay_ns ?? 0);
+	return limit + Math.round(6 * Math.max(...delays) / 1e6);
+}
+
 /** refresh asks for everything on the first screen that the agent answers alone. */
 async function refresh(signal) {
-	const [index, status, { nodes }, { peers }] = await Promise.all(["", "status", "nodes", "explain"].map((path) => call(path, { signal, timeout: interval })));
+	const [index, status, { nodes }, { peers }] = await Promise.all(["", "status", "nodes", "explain"].map((path) => call(path, { signal, timeout: allow(state.lost ? 3 * interval : interval) })));
 	Object.assign(state, { index, status, nodes, peers, lost: "", updated: Date.now() });
 	observe(state);
 	const listed = nodes.filter((node) => !node.observer); // observers come and go all the time
@@ -61,7 +67,8 @@ async function confirm(signal) {
 	}
 	state.confirming = true;
 	try {
-		await call(confirmedRead, { signal });
+		const confirmedRead = `data?limit=1&timeout=${allow(3_000) / 1000}s`; // unlike /readyz, it does not depend on conditions of the program
+		await call(confirmedRead, { signal, timeout: allow(15_000) });
 		Object.assign(state, { confirmed: Date.now(), unconfirmed: false });
 		record("reads", "", duration(confirmedRead));
 	} catch (error) {
@@ -93,7 +100,7 @@ async function examine(all = false) {
 	state.examining = condition;
 	draw();
 	try {
-		const diagnosis = await call(all ? "doctor?all=true" : "doctor", { signal });
+		const diagnosis = await call(all ? "doctor?all=true" : "doctor", { signal, timeout: allow(15_000) });
 		if (condition === state.condition) {
 			state.diagnosis = { ...diagnosis, time: Date.now() };
 			observe({ ...state, nodes: [] });

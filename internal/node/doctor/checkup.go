@@ -22,12 +22,14 @@ const (
 	readyLimit = 3 * time.Second
 	// settleLimit is how long a problem with other nodes must last to be in a checkup.
 	settleLimit = 500 * time.Millisecond
+	// checkHops is how often a check of files or conditions may wait for a processor.
+	checkHops = 4
 )
 
 // Checkup examines the node, and tries the ports of its peers. It blocks until that is done, for
-// probeLimit at most, or until ctx ends.
+// probeLimit at most on a punctual node, or until ctx ends.
 func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
-	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	ctx, cancel := context.WithTimeout(ctx, m.allowOwnDelay(probeLimit))
 	defer cancel()
 
 	var found health.Probes
@@ -84,7 +86,7 @@ type fileCheckup struct {
 // probeFiles examines the node's files. It gives up after seconds, as on a disk that hangs.
 func (m *Monitor) probeFiles(ctx context.Context, found *health.Probes) (diskFree int64) {
 	// A caller that is in a hurry proves nothing about the disk.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), m.allowOwnDelay(readyLimit))
 	defer cancel()
 
 	files, err := m.files.Do(ctx, func() (fileCheckup, error) {
@@ -106,21 +108,9 @@ func (m *Monitor) probeFiles(ctx context.Context, found *health.Probes) (diskFre
 	return files.diskFree
 }
 
-// probeReadiness checks the conditions of the program, and returns how long a read has waited in
-// vain, 0 if it has not.
-func (m *Monitor) probeReadiness(ctx context.Context, raft *kithtype.ConsensusStatus) time.Duration {
-	probing, cancel := context.WithTimeout(ctx, readyLimit)
-	defer cancel()
-
-	var checking sync.WaitGroup
-	checking.Go(func() { m.Conditions.Unmet(probing) })
-	late := raft.Leader != "" && raft.Problem == "" && m.Raft.Barrier(probing) != nil && probing.Err() != nil
-	checking.Wait()
-
-	if late && ctx.Err() == nil { // otherwise the caller has not waited long enough
-		return readyLimit
-	}
-	return 0
+// allowOwnDelay returns a time limit for a check on this node, whose goroutines may run late.
+func (m *Monitor) allowOwnDelay(limit time.Duration) time.Duration {
+	return limit + checkHops*m.Late.Delay()
 }
 
 // CheckPeers tries the ports of the named nodes. It blocks until that is done or ctx ends.

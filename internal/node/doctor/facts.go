@@ -12,7 +12,7 @@ import (
 func (m *Monitor) consensusFacts() *health.Node {
 	raft := m.Raft.Status()
 	return &health.Node{
-		Checkup: kithtype.Checkup{Consensus: &raft, SyncP99: raft.SyncP99, DiskFree: -1},
+		Checkup: kithtype.Checkup{Consensus: &raft, SyncP99: m.delay.diskTime(raft.SyncP99, m.Late.Delay()), DiskFree: -1},
 		StuckTo: m.stuckWrites.to(),
 	}
 }
@@ -22,9 +22,9 @@ func (m *Monitor) facts() *health.Node {
 	f := m.consensusFacts()
 	f.Status = m.identity()
 	f.Status.Backup, f.MakesBackups = m.Backups.Status(), m.MakesBackups
-	f.ElectionTimeout, f.SessionTTL = m.ElectionTimeout, m.SessionTTL
+	f.ElectionTimeout, f.SessionTTL, f.LongestSessionTTL = m.ElectionTimeout, m.SessionTTL, m.LongestSessionTTL
 	f.Log, f.DNS, f.Problems = m.Log(), m.DNS(), m.Problems.Report()
-	f.Load = m.load.get()
+	f.Load, f.LastingDelay = m.load.get(), m.delay.lasting(m.Late.Delay())
 	f.Stragglers = m.Stragglers.Overdue()
 	f.Unmet = m.Conditions.failures()
 	if jobs := m.jobs.Load(); jobs != nil {

@@ -4,11 +4,11 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/autobackup"
 	"github.com/kith-go/kith/internal/node/endpoint"
@@ -32,6 +32,7 @@ const watchPause = 2 * time.Second
 type Node struct {
 	Endpoint *endpoint.Endpoint
 	Host     host.Host
+	Late     *late.Meter
 	Network  link.Network
 	Link     *link.Link
 	Gossip   *membership.Gossip
@@ -53,6 +54,7 @@ type Node struct {
 
 	Version, Dir                string
 	ElectionTimeout, SessionTTL time.Duration
+	LongestSessionTTL           time.Duration
 	Observer                    bool
 	NoBootstrap                 bool
 	NamesCluster                bool // the name of the cluster is not from the peers list
@@ -74,6 +76,9 @@ type Monitor struct {
 	disk        diskWatch
 	stuckWrites stuckWrites
 	load        loadWatch
+	delay       delayWatch
+	confirmed   atomic.Pointer[time.Time]    // when the node was last found ready; nil before
+	confirming  atomic.Pointer[time.Time]    // when the read of keepConfirmed began; nil between reads
 	jobs        atomic.Pointer[[]health.Job] // nil before the first reading
 }
 
@@ -82,6 +87,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { m.watchJobs(ctx) })
+	watching.Go(func() { m.keepConfirmed(ctx) })
 	if m.Dir != "" && !m.Host.Simulated {
 		watching.Go(func() { m.disk.run(ctx, func() (int64, bool) { return host.FreeSpace(m.Dir) }) })
 	}
@@ -89,9 +95,19 @@ func (m *Monitor) Run(ctx context.Context) {
 	for wakeup.Sleep(ctx, watchPause) {
 		raft := m.Raft.Status()
 		m.watchLoad(&raft)
-		m.stuckWrites.update(&raft, func(name string) Port { return m.prober(&raft).TryLarge(ctx, name) })
+		m.delay.update(time.Now(), m.Late.Delay(), uint64(raft.Syncs))
+		m.stuckWrites.update(&raft, func(name string) Port { return m.tryLeader(ctx, &raft, name) })
 		m.Conditions.recheck(ctx)
 	}
+}
+
+// tryLeader sends large packets to the leader. There is no result if either node is late.
+func (m *Monitor) tryLeader(ctx context.Context, raft *kithtype.ConsensusStatus, name string) Port {
+	result := m.prober(raft).TryLarge(ctx, name)
+	if max(m.Late.Delay(), m.Late.Of(name)) >= health.LateDelay {
+		return Port{}
+	}
+	return result
 }
 
 // Status returns the part of a checkup that needs no probes. It does not block.
@@ -107,26 +123,4 @@ func judge(f *health.Node) kithtype.Checkup {
 	c.Status.Findings, c.Status.Problems = found.List(), found.Problems()
 	c.Faults, c.Warnings = found.Own(kithtype.LevelProblem), found.Own(kithtype.LevelWarning)
 	return c
-}
-
-// CheckReady returns the reasons why the node is not ready, or the error of ready, which waits for
-// the cluster. It blocks until it has the result or ctx ends.
-func (m *Monitor) CheckReady(ctx context.Context, ready func(context.Context) error) (reasons []error, err error) {
-	if why := health.Diagnose(health.Facts{Node: m.consensusFacts()}).Impairment(); why != "" && m.Ended() == nil {
-		return []error{errors.New(why)}, nil
-	}
-
-	var checking sync.WaitGroup
-	defer checking.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	var unmet []error
-	checking.Go(func() { unmet = m.Conditions.Unmet(ctx) })
-	if err := ready(ctx); err != nil {
-		return nil, err
-	}
-
-	checking.Wait()
-	return unmet, nil
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kithtype"
@@ -65,7 +66,13 @@ func (d *diagnosis) connections(silent []string) {
 
 	for _, name := range silent {
 		toIt := func(v view) bool { return v.Name == name }
-		if slices.ContainsFunc(views, toIt) && !slices.ContainsFunc(troubled, toIt) {
+		switch {
+		case slices.ContainsFunc(troubled, toIt):
+		case d.isLate(name):
+			d.add(noCheckup, name, "%s has sent no checkup in time: its processors are busy, and kith runs %v late there",
+				name, d.late[name].Round(10*time.Millisecond)).
+				remedy("; run `kith status` there")
+		case slices.ContainsFunc(views, toIt):
 			d.add(noCheckup, name, "%s runs and has sent no checkup", name).
 				remedy(": run `kith status` there, and see its log; its disk may hang, or its release is too old")
 		}
@@ -76,6 +83,8 @@ func (d *diagnosis) connections(silent []string) {
 func (d *diagnosis) connected() {
 	switch {
 	case d.has(func(f Finding) bool { return f.Code == dnsBlocks.code }):
+	case d.excused:
+		d.fine(aboutConnections, "no fault found; ports of nodes with busy processors could not be examined")
 	case d.partial():
 		d.fine(aboutConnections, "the nodes that were asked reach the voters on all ports")
 	default:
@@ -94,8 +103,8 @@ func (d *diagnosis) views() (views []view) {
 		}
 
 		for _, p := range n.Peers {
-			if p.Control != (kithtype.PortCheckup{}) { // it was tried
-				views = append(views, view{n, p})
+			if v := d.excuseDelay(view{n, p}); v.Control != (kithtype.PortCheckup{}) { // it has a result
+				views = append(views, v)
 			}
 		}
 	}

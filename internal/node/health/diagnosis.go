@@ -9,6 +9,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kith-go/kith/kithtype"
 )
@@ -33,14 +34,19 @@ type diagnosis struct {
 	nodes    []Report // the nodes that have stated facts: one, or all that have answered
 	findings Findings
 	blocked  []string // nodes that run, and whose control port no other one reaches
+
+	late    map[string]time.Duration // see lateNodes
+	excused bool                     // a probe has timed out, and a late node explains that
 }
 
 // ofNode applies the rules for the facts of one node, causes before their effects.
 func (d *diagnosis) ofNode(n *Node) {
 	d.nodes = []Report{{Checkup: n.Checkup}}
+	d.late = lateNodes(d.nodes)
 
 	d.ended(n)
 	d.peersList(n)
+	d.busy(n)
 	d.consensus(n)
 	d.reported(n)
 	d.stragglers(n)
@@ -67,7 +73,7 @@ func (d *diagnosis) ofNode(n *Node) {
 
 // ofCluster applies the rules that compare the checkups of nodes, and adds what these have found.
 func (d *diagnosis) ofCluster(c *Cluster) {
-	d.nodes = c.Reports
+	d.nodes, d.late = c.Reports, lateNodes(c.Reports)
 
 	d.ownFindings()
 	d.connections(c.Silent)

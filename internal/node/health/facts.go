@@ -34,6 +34,9 @@ type Node struct {
 	Shards       []shard.Status // at least the sets that have a finding
 	Unmet        []string       // the conditions for readiness that failed when they were last checked
 
+	LastingDelay      time.Duration // the scheduling delay, if the node has been late for seconds
+	LongestSessionTTL time.Duration // the node's setting
+
 	// Sentences of the log queue, of the lookups in DNS, and of Config.Problems and Node.AddProblems.
 	Log, DNS, Problems []string
 

@@ -85,7 +85,8 @@ func (d *diagnosis) namesOf(match func(Report) bool) (names []string) {
 // shortResource says what limits the writes. Processors come first: without them, fsyncs return late.
 func (d *diagnosis) shortResource() string {
 	votes := func(n Report) bool { return slices.Contains(Voters(n.Consensus), n.Status.Name) }
-	if names := d.namesOf(func(n Report) bool { return votes(n) && n.Load.Processors > busyShare }); len(names) > 0 {
+	busy := func(n Report) bool { return n.Load.Processors > busyShare || d.isLate(n.Status.Name) }
+	if names := d.namesOf(func(n Report) bool { return votes(n) && busy(n) }); len(names) > 0 {
 		return "the processors are busy on " + phrase.Some(names)
 	}
 	if names := d.namesOf(func(n Report) bool { return votes(n) && n.Load.Disk > busyShare }); len(names) > 0 {

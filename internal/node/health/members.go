@@ -50,7 +50,7 @@ func (d *diagnosis) verdicts(c *kithtype.ConsensusStatus) {
 		switch {
 		case isStuck(m):
 			d.add(memberStuck, m.Name, "%s answers the leader and stores nothing: %s", m.Name, m.Cause)
-		case m.Verdict == "lags" && m.SnapshotTotal == 0:
+		case m.Verdict == "lags" && m.SnapshotTotal == 0 && !d.isLate(m.Name) && !d.isLate(c.Leader):
 			d.add(memberLags, m.Name, "%s stores writes seconds after the majority", m.Name).
 				remedy("; if that lasts, check its disk, and its link to the leader")
 		}

@@ -37,6 +37,9 @@ const (
 	minFiles    = 4096
 )
 
+// replyHops is how many goroutines handle a checkup between its end and its arrival.
+const replyHops = 6
+
 // clocks adds nodes whose clock differs from that of the median.
 func (d *diagnosis) clocks() {
 	ahead := make([]time.Duration, len(d.nodes))
@@ -44,10 +47,16 @@ func (d *diagnosis) clocks() {
 		ahead[i] = n.Ahead
 	}
 
+	// A reply that waits for a processor makes its sender's clock seem behind.
+	tolerance := maxClockOffset
+	for _, delay := range d.late {
+		tolerance = max(tolerance, maxClockOffset+replyHops*delay)
+	}
+
 	slices.Sort(ahead)
 	median := ahead[len(ahead)/2]
 	for _, n := range d.nodes {
-		if offset := n.Ahead - median; offset.Abs() > maxClockOffset {
+		if offset := n.Ahead - median; offset.Abs() > tolerance {
 			direction := "ahead of"
 			if offset < 0 {
 				direction = "behind"
@@ -93,6 +102,9 @@ func (d *diagnosis) disks() {
 	}
 	if least < 0 {
 		d.fine(aboutDisks, "not used, or unknown")
+	}
+	if slowest == 0 || len(d.late) > 0 {
+		d.fine(aboutDisks, "at least %d MiB free", least>>20)
 	}
 
 	d.fine(aboutDisks, "at least %d MiB free; 99 of 100 writes take less than %v", least>>20, slowest.Round(10*time.Microsecond))

@@ -1,0 +1,66 @@
+package doctor
+
+import (
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/node/health"
+)
+
+const (
+	// minLateTime is how long a node must be late without a break until that is a finding.
+	minLateTime = 5 * time.Second
+	// syncWindow is how many fsyncs the quantiles in the status cover.
+	syncWindow = 1024
+	// syncHops is how many scheduling delays the measured time of an fsync can include.
+	syncHops = 3
+)
+
+// delayWatch has the history of a node's scheduling delay. The zero value is that of a punctual
+// node. It is safe for concurrent use.
+type delayWatch struct {
+	mu      sync.Mutex    // guards all fields
+	since   time.Time     // of the first late round in a row; zero after a punctual one
+	lasts   bool          // the late rounds cover minLateTime
+	highest time.Duration // of the delays that the quantiles of fsyncs include
+	syncs   uint64        // the number of fsyncs at the last of these delays
+}
+
+// update adds a round, with the current delay and the number of fsyncs so far.
+func (w *delayWatch) update(now time.Time, delay time.Duration, syncs uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	switch {
+	case delay < health.LateDelay:
+		w.since, w.lasts = time.Time{}, false
+	case w.since.IsZero():
+		w.since = now
+	default:
+		w.lasts = now.Sub(w.since) >= minLateTime
+	}
+
+	if delay >= health.LateDelay/syncHops {
+		w.highest, w.syncs = max(w.highest, delay), syncs
+	} else if syncs-w.syncs > syncWindow {
+		w.highest = 0
+	}
+}
+
+// lasting returns delay, which is the current one, if the node has been late for seconds, else 0.
+func (w *delayWatch) lasting(delay time.Duration) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.lasts {
+		return 0
+	}
+	return delay
+}
+
+// diskTime returns the part of a quantile of fsyncs that no wait for a processor explains. Those
+// waits stay in the quantile long after the load. delay is the current one.
+func (w *delayWatch) diskTime(quantile, delay time.Duration) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(0, quantile-syncHops*max(w.highest, delay))
+}

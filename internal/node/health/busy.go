@@ -1,0 +1,98 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/membership"
+)
+
+var (
+	// The program has kept all processors busy for seconds, and kith runs 100 ms late or more.
+	programBusy = kind{"program-busy", warning, aboutNodes, 0}
+	// The process has had little CPU time for seconds, and kith runs 500 ms late or more.
+	processStarved = kind{"process-starved", warning, aboutNodes, 0}
+)
+
+const (
+	// LateDelay is the scheduling delay from which a node counts as late: a few hops then take as
+	// long as a probe waits.
+	LateDelay = 100 * time.Millisecond
+
+	// A process that uses less than starvedShare of its processors is late because of its machine.
+	// Shared machines often cause short delays, so these count only from starvedDelay on.
+	starvedShare = 0.2
+	starvedDelay = 500 * time.Millisecond
+)
+
+// busy adds that the node has been late for some time.
+func (d *diagnosis) busy(n *Node) {
+	delay, share := n.LastingDelay.Round(10*time.Millisecond), n.Load.Processors
+	starved := share > 0 && share < starvedShare
+	effect, more := n.takeover()
+
+	switch {
+	case starved && delay >= starvedDelay:
+		d.add(processStarved, n.Status.Name, "the process gets only %.0f %% of its processors: kith runs %v late, and %s",
+			100*share, delay, effect).
+			remedy("; look for a CPU limit, swapping or other programs on its machine, and bound the goroutines that compute%s", more)
+	case !starved && delay >= LateDelay:
+		d.add(programBusy, n.Status.Name, "the program keeps all processors busy: kith runs %v late, and %s", delay, effect).
+			remedy("; bound the goroutines that compute to about GOMAXPROCS%s", more)
+	}
+}
+
+// takeover says what a delay does to the node's session. remedy is "" if the session can stretch.
+func (n *Node) takeover() (effect, remedy string) {
+	const takes = "a takeover of its locks and shards after a silent failure"
+	fixed := fmt.Sprintf("may lose its locks and shards, because the time until a takeover is fixed at %v", n.SessionTTL)
+
+	switch {
+	case n.Consensus.StretchedTTL > 0:
+		return fmt.Sprintf("%s now takes up to %v", takes, n.Consensus.StretchedTTL.Round(time.Second)), ""
+	case n.LongestSessionTTL <= n.SessionTTL:
+		return fixed, ", or let the session stretch with Config.LongestSessionTTL (--longest-session-ttl)"
+	case n.Consensus.FeatureLevel < state.StretchFeature:
+		return fixed, fmt.Sprintf(", and upgrade all nodes: sessions stretch from feature level %d on", state.StretchFeature)
+	}
+	return fmt.Sprintf("%s still takes %v", takes, n.SessionTTL), ""
+}
+
+// lateNodes returns the scheduling delays of the nodes that are late, by their own account or that
+// of others.
+func lateNodes(reports []Report) map[string]time.Duration {
+	delays := make(map[string]time.Duration)
+	note := func(name string, delay time.Duration) {
+		if delay >= LateDelay {
+			delays[name] = max(delays[name], delay)
+		}
+	}
+
+	for _, n := range reports {
+		note(n.Status.Name, n.Consensus.SchedulingDelay)
+		for _, m := range n.Consensus.Members {
+			note(m.Name, m.SchedulingDelay)
+		}
+	}
+	return delays
+}
+
+func (d *diagnosis) isLate(name string) bool { return d.late[name] > 0 }
+
+// excuseDelay returns v without the time-outs that a late node at either end explains (S22).
+// Refusals remain, and so does the silence of a peer that gossip has given up.
+func (d *diagnosis) excuseDelay(v view) view {
+	if !d.isLate(v.origin()) && !d.isLate(v.Name) || v.Gossip != membership.StatusAlive.String() {
+		return v
+	}
+
+	v.Large.Took = 0
+	for _, port := range []*kithtype.PortCheckup{&v.Control, &v.Large, &v.Packets, &v.Messages, &v.Lookup} {
+		if port.Failure == FailureSilent {
+			*port, d.excused = kithtype.PortCheckup{}, true
+		}
+	}
+	return v
+}
