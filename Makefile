@@ -62,9 +62,9 @@ test: HANG = 4m
 test:
 	$(RUN) -modules "$(MODULES)" quick $(PACKAGES)
 
-# All tests of all modules, with the race detector.
+# All tests of all modules but those in EXCEPT, with the race detector.
 test-all: tools hosts-tools
-	$(RUN) -modules "$(MODULES)" all $(PACKAGES)
+	$(RUN) -modules "$(filter-out $(EXCEPT),$(MODULES))" all $(PACKAGES)
 
 # Checks that the benchmarks compile, and the modules for other systems.
 build-all: tools
@@ -91,7 +91,7 @@ hosts: tools hosts-tools
 # release in testdata, and runs ordinary programs on the releases and on this source. "make test-all"
 # includes it.
 compat: tools
-	$(RUN) in tests/compat -timeout 20m .
+	$(RUN) in tests/compat -timeout 20m $(ARGS) ./...
 
 # The commit of the latest release, and its version.
 REV     ?= e499a810

@@ -48,11 +48,14 @@ func testMixedJournals(t *testing.T) {
 	}
 }
 
-// buildCounter builds testdata/counter with the module in dir.
+// buildCounter builds testdata/counter with the module in dir. The flags are those of buildCommit, so
+// that both share the build cache.
 func buildCounter(t *testing.T, dir, program string) {
 	file, err := filepath.Abs("testdata/counter/main.go")
 	if err == nil {
-		_, err = process.Try(exec.Command("go", "-C", dir, "build", "-trimpath", "-o", filepath.Join(binDir, program), file))
+		build := exec.Command("go", "-C", dir, "build", "-trimpath", "-o", filepath.Join(binDir, program), file)
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		_, err = process.Try(build)
 	}
 	if err != nil {
 		t.Fatal(err)
