@@ -266,6 +266,12 @@ bench-shard: tools
 bench-overload:
 	cd bench && CGO_ENABLED=0 $(GO) run ./overload $(or $(ARGS),-time 3s)
 
+# Measures how many computing goroutines cost a program its locks, beside etcd's client, in about six
+# minutes. ARGS=-quick is a smoke test; ARGS='-load web' shows one trial in detail.
+.PHONY: bench-busy
+bench-busy:
+	cd bench && CGO_ENABLED=0 $(GO) run ./busy $(or $(ARGS),-time 4s)
+
 # Measures the peak memory of nodes with 256 MiB of state, in two minutes.
 bench-memory:
 	cd bench && CGO_ENABLED=0 $(GO) run ./memory -rounds 1 $(ARGS)
