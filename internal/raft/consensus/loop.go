@@ -168,6 +168,8 @@ func (m *member) step(msg *pb.Message) {
 		if s := m.snapshots.received; s == nil || s.Index() != msg.GetSnapshot().GetMetadata().GetIndex() {
 			return
 		}
+	case pb.MsgApp:
+		trimCommitted(msg, m.node.BasicStatus().GetCommit())
 	case pb.MsgAppResp:
 		// This answers a message of a former term. If this node leads again, raft would conclude
 		// that the member has no log, and send a snapshot.
