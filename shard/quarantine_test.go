@@ -146,6 +146,55 @@ func TestReleaseThatCrashesCostsNoShard(t *testing.T) {
 	})
 }
 
+// The third death of a shard's owner comes at the start of a long loss of the quorum, or after it.
+func TestOutageDoesNotProlongSuspicion(t *testing.T) {
+	long.Test(t)
+	for name, during := range map[string]bool{"during": true, "after": false} {
+		t.Run(name, func(t *testing.T) {
+			withService(t, 3, 1, func(t *testing.T, s *service) {
+				for _, name := range []string{"web-1", "web-2", "web-3", "web-4"} {
+					s.runOn(s.AddObserver(name), echo)
+				}
+				set := s.set("alpha")
+				awaitOwner := func(former string) (info shard.Info) {
+					s.Await("another owner", func() bool {
+						if status, err := set.Status(); err == nil {
+							info = status.Shards[0]
+						}
+						return info.Owner != former && info.Owner == info.Planned && info.Age > 2*time.Second && info.Age < time.Minute
+					})
+					return info
+				}
+
+				info := awaitOwner("")
+				for range 2 {
+					s.Kill(info.Owner)
+					info = awaitOwner(info.Owner)
+				}
+
+				s.Partition([]string{"bravo"}, []string{"charlie"})
+				if during {
+					s.Kill(info.Owner)
+				}
+				time.Sleep(2 * time.Minute)
+				s.Heal()
+				if !during {
+					info = awaitOwner("")
+					s.Kill(info.Owner)
+				}
+
+				if info = awaitOwner(info.Owner); !info.Suspect {
+					t.Fatalf("after three deaths: %+v", info)
+				}
+				time.Sleep(2 * time.Minute)
+				if info = s.status().Shards[0]; info.Suspect {
+					t.Errorf("it is still a suspect: %+v", info)
+				}
+			})
+		})
+	}
+}
+
 func TestRetryEndsThePause(t *testing.T) {
 	long.Test(t)
 	withService(t, 2, 6, func(t *testing.T, s *service) {

@@ -52,6 +52,8 @@ type workerRecord struct {
 	Loads    bool   `json:"loads,omitempty"`   // the functions of the set call Handle or Draining
 	Untried  bool   `json:"untried,omitempty"` // see probation
 	Apart    bool   `json:"apart,omitempty"`   // its plan keeps shards apart
+
+	Absent time.Duration `json:"absent,omitempty"` // before it joined again, since it last had a plan
 }
 
 // failureReport is what a worker reports of its health.
@@ -145,6 +147,7 @@ func (w *worker) firstRecord() workerRecord {
 		Min:      s.minWorkers,
 		Compares: true,
 		Run:      w.firstID,
+		Absent:   w.absent,
 		Resumes:  w.past.interrupted.Load(),
 	}
 	if s.client {

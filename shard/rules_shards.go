@@ -122,6 +122,7 @@ func judgeShards(f setFacts) shardVerdict {
 	}
 	j.oneNode = len(nodes) == 1
 
+	j.skipOutage()
 	j.countDeaths()
 	j.countErrors()
 	j.clearShards()
@@ -169,6 +170,30 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 // suspectsAmong returns those of the shards that are suspects or in quarantine.
 func (j *shardJudge) suspectsAmong(shards []int) []int {
 	return slices.DeleteFunc(slices.Clone(shards), func(i int) bool { return !j.deathsOf(i).suspect && !j.ledger.isQuarantined(i) })
+}
+
+// skipOutage keeps a time without workers, such as a loss of the quorum, from counting as time that
+// a shard took to kill its owner. It moves the earlier events forward by that time. The workers that
+// are back know how long it was.
+func (j *shardJudge) skipOutage() {
+	var absences []time.Duration
+	for _, w := range j.workers {
+		if w.Absent > 0 && slices.ContainsFunc(j.losses, func(l loss) bool { return l.run() == w.Run }) {
+			absences = append(absences, w.Absent)
+		}
+	}
+	if len(j.losses) < j.planned || absences == nil {
+		return
+	}
+
+	outage := slices.Min(absences)
+	for i, d := range j.ledger.Deaths {
+		j.ledger.Deaths[i].At = min(d.At.add(outage), j.now)
+	}
+	j.losses = slices.Clone(j.losses)
+	for i, l := range j.losses {
+		j.losses[i].Suspected = l.Suspected.add(outage)
+	}
 }
 
 // countDeaths adds the losses to the ledger. A worker that is back has only lost its session.

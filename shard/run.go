@@ -90,10 +90,12 @@ type worker struct {
 	returned chan struct{}  // closed when Run returns
 	wg       sync.WaitGroup // of functions and commands
 
-	revisions revisionTimes
-	mailbox   *mailbox
-	session   replica.Session // of the latest attempt to join
-	firstID   uint64          // 0 until its first localMember has ended
+	revisions   revisionTimes
+	mailbox     *mailbox
+	session     replica.Session // of the latest attempt to join
+	firstID     uint64          // 0 until its first localMember has ended
+	lastPlanned time.Time       // when the last localMember that was in a plan has ended
+	absent      time.Duration   // from then until the latest attempt to join
 
 	// These belong to the current localMember.
 	flaps      flaps
@@ -164,6 +166,9 @@ func (w *worker) serve() error {
 		if err == nil {
 			m.run()
 			w.firstID = cmp.Or(w.firstID, m.id)
+			if m.plan.workerIDs()[m.id] {
+				w.lastPlanned = time.Now()
+			}
 			backoff.Reset()
 			err = context.Cause(m.session.Context)
 		}
@@ -191,6 +196,10 @@ func (w *worker) join() (*localMember, error) {
 	}
 	if err := w.checkLimits(0); err != nil {
 		return nil, err
+	}
+
+	if !w.lastPlanned.IsZero() {
+		w.absent = time.Since(w.lastPlanned)
 	}
 
 	w.wg.Go(func() { s.manager.raiseFeature(w.ctx) }) // before the first plan, if it is possible
