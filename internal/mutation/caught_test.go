@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,8 +13,9 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
-// untilCaught lets a random test try seeds until one fails.
-var untilCaught = []string{"-faults.seeds", "10", "-test.failfast"}
+// untilCaught lets a random test try seeds until one fails. Go's scheduler decides which do, so
+// there are many. Those after the first failure cost nothing.
+var untilCaught = []string{"-faults.seeds", "40", "-test.failfast"}
 
 // detections lists the tests that must fail with each deliberate bug and pass without it.
 var detections = []struct {
@@ -109,6 +111,10 @@ func TestEachBugIsCaught(t *testing.T) {
 				sound[c.pkg] = true
 			}
 
+			// A directed test takes seconds. With the bug it may wait forever, which is a failure too.
+			if !slices.Equal(c.args, untilCaught) {
+				args = append(args, "-test.timeout=90s")
+			}
 			out, err := execute(t, dir, binaries[c.pkg], c.bug, args)
 			if err == nil || strings.Contains(out, "flag provided but not defined") {
 				t.Errorf("%s does not fail\n%s", c.run, tail(out))
