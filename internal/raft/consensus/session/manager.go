@@ -18,7 +18,6 @@ import (
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
-	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
@@ -275,7 +274,7 @@ func (all *Manager) keepSession(r *renewer) {
 	r.run()
 
 	// Users of the session need the grace period to stop, as before a time-out (S11).
-	for all.hasSession(s.ID) && wakeup.Sleep(all.ctx, all.cfg.Grace+timeouts.RoundHops*all.cfg.Late.Delay()) {
+	for all.hasSession(s.ID) && wakeup.Sleep(all.ctx, s.grace(all.presentTTL())) {
 		if all.hasSession(s.ID) {
 			_ = s.End(all.ctx) // repeated until it succeeds
 		}

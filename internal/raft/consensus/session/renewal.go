@@ -20,8 +20,8 @@ import (
 // on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
 // 1 %.
 //
-// It is for the sessions of clients. It first waits while this node is stuck, or is late with a
-// grant or revocation for the session (S21).
+// It first waits while this node is stuck, or is late with a grant or revocation for the session
+// (S21). Do not call it or Refresh for the node's own session, whose TTL may have changed.
 //
 // Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
 // ErrClosed or ErrStateLost. Their outcome is Unknown if a leader was asked.
