@@ -166,3 +166,38 @@ func TestConfigLimitsStretch(t *testing.T) {
 		})
 	}
 }
+
+// An election through a late voter would outlast sessions that cannot stretch.
+func TestBusyLeaderStaysForFixedSessions(t *testing.T) {
+	configure := func(_ string, cfg *kith.Config) { cfg.SessionTTL = kith.DefaultSessionTTL }
+	kithtest.Virtual(t, 3, kithtest.Options{Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		lost, leader := holdLocks(t, c), awaitLeader(t, c)
+		compute(c, 40, leader, otherNodes(c, leader)[0])
+		if time.Sleep(time.Minute); len(lost()) > 0 || awaitLeader(t, c) != leader {
+			t.Errorf("%s leads in place of %s, and %v have lost their locks", awaitLeader(t, c).Name(), leader.Name(), lost())
+		}
+		c.Heal()
+	})
+}
+
+// A leader that waits for a majority confirms no renewal, so it must not end sessions either.
+func TestSilentLeaderEndsNoSession(t *testing.T) {
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		leader := awaitLeader(t, c)
+		handle := newHandle(t, c, leader.Name(), 2*time.Second)
+		before, _, err := handle.Renew(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		compute(c, 1000, otherNodes(c, leader)...)
+		time.Sleep(3 * time.Second)
+		c.Heal()
+		time.Sleep(time.Second)
+		if after, _, err := handle.Renew(t.Context()); after != before {
+			t.Errorf("session %d has replaced %d: %v", after, before, err)
+		}
+	})
+}

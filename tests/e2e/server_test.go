@@ -102,6 +102,8 @@ func start(ctx context.Context, config string) (*kith.Node, error) {
 		Key:       c.Key,
 		Observer:  c.Observer,
 		Logger:    log,
+		// The limits of these tests must not depend on the load of the machine.
+		SessionTTL: kith.DefaultSessionTTL,
 	})
 }
 

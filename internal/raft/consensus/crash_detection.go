@@ -49,6 +49,7 @@ func (m *member) connectionLost(id uint64, err error) {
 	if p == nil || p.pipes.Load() == nil && p.contact.Addr == "" {
 		return // this node keeps no connection to it
 	}
+	p.interrupted = true
 	if !link.TimedOut(err) {
 		m.timing.redials = true
 	}

@@ -224,7 +224,7 @@ func (l *leader) judge() {
 // reportToLearners sends a report to the learners that lack committed entries or are not heard, and
 // to all during an overload or while a node is late. Raft's messages show a learner none of these.
 func (l *leader) reportToLearners() {
-	toAll := l.member.isOverloaded() || l.late.Cluster() > 0
+	toAll := l.member.isOverloaded() || l.late.Cluster() >= timeouts.Tick
 	for _, f := range l.followers {
 		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || toAll) {
 			l.links.SendReport(f.link)

@@ -138,7 +138,10 @@ func (l *leader) leaveBusyProcess() {
 	})
 	now := l.clock()
 	l.lateSince = cmp.Or(l.lateSince, now)
-	if now-l.lateSince < timeouts.Lasting+l.moves.delay(now)+2*timeouts.WriteHops*election || !l.transferLeadership(to.GetRaftId()) {
+	if now-l.lateSince < timeouts.Lasting+l.moves.delay(now)+2*timeouts.WriteHops*election {
+		return
+	}
+	if !l.sessionsOutlast(timeouts.Slowness(election, 0)) || !l.transferLeadership(to.GetRaftId()) {
 		return
 	}
 
@@ -148,8 +151,21 @@ func (l *leader) leaveBusyProcess() {
 	l.recordMove(to, cause)
 }
 
+// sessionsOutlast reports whether the own sessions of all members have at least this TTL.
+func (l *leader) sessionsOutlast(d time.Duration) bool {
+	for _, mb := range l.machine.Cluster().GetMembers() {
+		for s := range l.machine.SessionsOf(mb.GetRaftId()) {
+			if time.Duration(s.TTL)*time.Millisecond < d {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // voterWithTime returns a voter that could lead as well as this node, with a quarter of its scheduling
-// delay at most. It returns nil if there is none, or if that delay is less than a tick.
+// delay at most, and not so far away that nothing is gained. It returns nil if there is none, or if
+// that delay is less than a tick.
 func (l *leader) voterWithTime(own time.Duration) *follower {
 	if own < timeouts.Tick {
 		return nil
@@ -160,7 +176,8 @@ func (l *leader) voterWithTime(own time.Duration) *follower {
 		if f == nil || f.feature < state.StretchFeature { // earlier releases report no delay
 			continue
 		}
-		if l.late.Of(l.name(id)) <= own/4 && f.Verdict == verdict.Works && int(f.link.Report().Reach) >= l.reach && l.couldLead(f, 0) {
+		faster := l.late.Of(l.name(id)) <= own/4 && f.distance <= l.distance+own
+		if faster && f.Verdict == verdict.Works && int(f.link.Report().Reach) >= l.reach && l.couldLead(f, 0) {
 			return f
 		}
 	}

@@ -20,7 +20,7 @@ type renewals struct {
 // expireSessions proposes the end of sessions whose deadline has passed, and advances agreed time
 // when a key expires.
 func (l *leader) expireSessions() {
-	if !l.termCommitted {
+	if !l.termCommitted || l.patience.isSilent() {
 		return
 	}
 	now := l.clock()

@@ -33,9 +33,10 @@ type peer struct {
 	feature uint64
 	greeted bool // there was such a handshake
 
-	response  time.Duration // how long it takes to answer heartbeats
-	heartbeat time.Duration // when its last heartbeat arrived
-	measured  uint64        // tick of the last heartbeat that was timed
+	response    time.Duration // how long it takes to answer heartbeats
+	heartbeat   time.Duration // when its last heartbeat arrived
+	interrupted bool          // a connection was lost since its last answer to this node as the leader
+	measured    uint64        // tick of the last heartbeat that was timed
 
 	// record is its history of failures as a leader last reported it. recordedAt is in links.Now().
 	record     planner.Record

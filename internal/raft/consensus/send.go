@@ -70,7 +70,7 @@ func (l *leader) send(msg *pb.Message) {
 		l.hold(to, msg)
 	case kind == pb.MsgApp:
 		l.sendAppend(to, msg)
-	case kind == pb.MsgHeartbeat && l.skipsHeartbeat(to):
+	case kind == pb.MsgHeartbeat && (l.patience.isSilent() || l.skipsHeartbeat(to)):
 	case kind == pb.MsgReadIndexResp:
 		l.hurry(msg.GetTo(), msg.GetIndex())
 		l.member.sendMessage(msg)

@@ -215,7 +215,7 @@ func (m *member) tickRaft() {
 	}
 
 	for ; t.parts >= tickParts; t.parts -= tickParts {
-		if m.leader == nil || m.leader.mayTick(t.redials) {
+		if m.leader == nil || m.leader.mayTick() {
 			m.node.Tick()
 		}
 	}

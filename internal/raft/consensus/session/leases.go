@@ -45,8 +45,10 @@ type lease struct {
 	// deadline is TTL(1+ρ) after the leader received the latest renewal that it has confirmed, or
 	// later.
 	deadline time.Duration
-	ending   bool // no renewal is confirmed any more
-	why      string
+	// extra postpones the expiry until the next renewal. The age of a renewal does not include it.
+	extra  time.Duration
+	ending bool // no renewal is confirmed any more
+	why    string
 }
 
 func (l *Leases) add(session uint64, ttl, deadline time.Duration) {
@@ -85,7 +87,7 @@ func (l *Leases) expired(now time.Duration) (expired []uint64) {
 	for id, one := range l.sessions {
 		switch {
 		case one.ending:
-		case now > one.deadline:
+		case now > one.deadline+one.extra:
 			expired = append(expired, id)
 		default:
 			l.next = min(l.next, one.deadline)
@@ -121,6 +123,13 @@ func (l *Leases) Expire(now time.Duration) []uint64 {
 	return expired
 }
 
+// Extend adds a time in which the leader could not confirm renewals to all deadlines.
+func (l *Leases) Extend(by time.Duration) {
+	for _, one := range l.sessions {
+		one.extra += by
+	}
+}
+
 // Ending returns the sessions that the next entry must end. The result is read-only.
 func (l *Leases) Ending() []uint64 { return l.ending }
 
@@ -153,7 +162,7 @@ func (l *Leases) Renew(m *state.Machine, received time.Duration, requests []Requ
 		case n.Session&ageFlag != 0:
 			confirmed = append(confirmed, held.answerAge(n.Renewal, received))
 		default:
-			held.asked = n.TTL
+			held.asked, held.extra = n.TTL, 0
 			held.deadline = max(held.deadline, received+l.leaseTime(cmp.Or(n.TTL, held.ttl)))
 			confirmed = append(confirmed, Renewal{m.LastGrant(n.Session) | grantFlag, n.Nonce}, n.Renewal)
 		}
