@@ -167,8 +167,8 @@ check: lint test
 REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
 faults: tools
 	@mkdir -p bin
-	$(REPEAT) -twice faults:9-10 shards:9-10 requests:3 stops:5 operator:9-12
-	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 stops:6-20 operator:13-100
+	$(REPEAT) -twice faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
+	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-100
 	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
@@ -180,7 +180,7 @@ models: tools
 soak: tools
 	@mkdir -p bin
 	all=$(FROM)-$$(($(FROM) + $(SEEDS) - 1)) quarter=$(FROM)-$$(($(FROM) + ($(SEEDS) - 1) / 4)) && \
-		$(REPEAT) faults:$$all shards:$$all requests:$$quarter stops:$$all operator:$$all
+		$(REPEAT) faults:$$all shards:$$all requests:$$quarter stops:$$all late:$$all operator:$$all
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -run TestNothingPilesUp -piles.time 168h
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50

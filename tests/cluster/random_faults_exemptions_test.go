@@ -20,31 +20,33 @@ import (
 type exemption string
 
 const (
-	notExempt       exemption = ""
-	noRelay         exemption = "no relay"
-	shortSession    exemption = "short session"
-	slowReplacement exemption = "session in a slow election"
-	slowElection    exemption = "election on slow disks"
-	suddenDelay     exemption = "sudden delay"
-	missedWrites    exemption = "missed writes"
-	formerStall     exemption = "former stall of a disk"
-	probation       exemption = "probation"
-	rebalance       exemption = "rebalance"
-	clientWorker    exemption = "worker of a client"
+	notExempt    exemption = ""
+	noRelay      exemption = "no relay"
+	shortSession exemption = "short session"
+	longSession  exemption = "stretched session"
+	longRenewal  exemption = "renewal with four hops"
+	slowElection exemption = "election on slow disks"
+	suddenDelay  exemption = "sudden delay"
+	missedWrites exemption = "missed writes"
+	formerStall  exemption = "former stall of a disk"
+	probation    exemption = "probation"
+	rebalance    exemption = "rebalance"
+	clientWorker exemption = "worker of a client"
 )
 
 // statedLimits has the words with which docs/guarantees.md states each exemption.
 var statedLimits = map[exemption]string{
-	noRelay:         "A learner or observer that cannot reach the leader stays out",
-	shortSession:    "A session shorter than eight election timeouts can end",
-	slowReplacement: "default sessions where a write takes more than 100 ms",
-	slowElection:    "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
-	suddenDelay:     "Sudden delays beyond the election timeout cause elections",
-	missedWrites:    "A node that has missed writes must receive them",
-	formerStall:     "reports a slow disk for up to 1,024 further fsyncs",
-	probation:       "a member that has failed repeatedly for up to three minutes",
-	rebalance:       "restoring the balance can move shards of sound nodes",
-	clientWorker:    "A client that renews through a node with a fault",
+	noRelay:      "A learner or observer that cannot reach the leader stays out",
+	shortSession: "A session shorter than eight election timeouts can end",
+	longSession:  "a lock can take that much longer to pass on",
+	longRenewal:  "a jump to more than 32 can cost such a node one session",
+	slowElection: "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
+	suddenDelay:  "Sudden delays beyond the election timeout cause elections",
+	missedWrites: "A node that has missed writes must receive them",
+	formerStall:  "reports a slow disk for up to 1,024 further fsyncs",
+	probation:    "a member that has failed repeatedly for up to three minutes",
+	rebalance:    "restoring the balance can move shards of sound nodes",
+	clientWorker: "A client that renews through a node with a fault",
 }
 
 func TestExemptionsAreStatedLimits(t *testing.T) {
@@ -98,11 +100,18 @@ func (f halfFailure) staysOut(n, leader *kith.Node) bool {
 
 // lossInElection excuses the end of a node's session while a failed leader is replaced.
 func (b *budget) lossInElection(node string) exemption {
-	switch {
-	case b.short(node):
+	if b.short(node) {
 		return shortSession
-	case b.write() > 100*time.Millisecond:
-		return slowReplacement
+	}
+	return notExempt
+}
+
+// lossOf excuses the end of a node's session after a sudden load, if the leader must ask late voters
+// before it confirms a renewal.
+func (l busyLoad) lossOf(n *kith.Node) exemption {
+	voters := voterNames(n)
+	if l.ramp == 0 && l.delay > stepDelay*32/48 && l.hitsMajority(voters) && (len(voters) > 3 || !votes(n)) {
+		return longRenewal
 	}
 	return notExempt
 }
@@ -132,6 +141,14 @@ func (b *budget) electionGrace() grace {
 		return grace{}
 	}
 	return grace{slowElection, recoveryTime}
+}
+
+// sessionGrace is for the locks of a node that has failed.
+func (b *budget) sessionGrace(node string) grace {
+	if extra := b.stretch(node); extra > 0 {
+		return grace{longSession, extra}
+	}
+	return grace{}
 }
 
 // backlogGrace is for the calls of a node that has missed the load for some time.

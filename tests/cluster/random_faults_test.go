@@ -103,7 +103,7 @@ func randomCluster(t *testing.T, seed uint64, chance *rand.Rand) (size int, opts
 		if short(name) {
 			cfg.ElectionTimeout = kith.MinElectionTimeout
 		} else if slowDisk == 0 {
-			cfg.SessionTTL = kith.MinSessionTTL // slow disks need the default
+			cfg.SessionTTL, cfg.LongestSessionTTL = kith.MinSessionTTL, kith.DefaultLongestSessionTTL
 		}
 	}
 	for _, name := range kithtest.Names(size) {

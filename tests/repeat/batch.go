@@ -19,6 +19,7 @@ var suites = []suite{
 	{"shards", "./tests/cluster", "TestRandomFaultsWithShards", "faults"},
 	{"requests", "./tests/cluster", "TestRandomFaultsWithRequests", "faults"},
 	{"stops", "./tests/cluster", "TestRandomStops", "faults"},
+	{"late", "./tests/cluster", "TestRandomLateNodes", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},
 }
 

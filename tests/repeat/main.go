@@ -1,7 +1,7 @@
 // Repeat runs seeds of the random tests so that each one repeats exactly. Call it from the root of
 // the repository.
 //
-//	go run ./tests/repeat faults:1-100 shards:1-20 requests:1-5 stops:1-20 operator:1-100
+//	go run ./tests/repeat faults:1-100 shards:1-20 requests:1-5 stops:1-20 late:1-20 operator:1-100
 //	go run ./tests/repeat -v faults:7          # one seed, with all logs
 //	go run ./tests/repeat -twice operator:1-5  # fails unless both runs have the same hash
 //
