@@ -116,6 +116,25 @@ func TestTwoServersOnOneHost(t *testing.T) {
 	}
 }
 
+// Without labels, a second service looks like the first one with a new server and new ports.
+func TestServicesWithoutLabelsNeedTheirOwnDirectories(t *testing.T) {
+	isolatedEnv(t)
+	serveList(t, labelledPair(t, ""))
+	first := startNode(t, kith.Config{Name: "alpha"})
+	dir, list := first.Status().Dir, labelledPair(t, "")
+
+	serveList(t, list)
+	if _, err := kith.Start(t.Context(), kith.Config{Name: "alpha"}); !errors.Is(err, kith.ErrInUse) || !strings.Contains(err.Error(), "Config.Dir") {
+		t.Errorf("beside the first service: %v", err)
+	}
+	startNode(t, kith.Config{Name: "alpha", Dir: t.TempDir()}).Close()
+
+	first.Close()
+	if got := runAlpha(t, list).Dir; got != dir {
+		t.Errorf("with a new server and new ports, the node uses %s, want %s", got, dir)
+	}
+}
+
 func TestOwnFileStaysTheCopy(t *testing.T) {
 	path := filepath.Join(isolatedEnv(t), ".fluidfs", "peers.json")
 	list := labelledPair(t, "")
