@@ -27,7 +27,7 @@ func (c *Cluster) CheckJournals() {
 	}
 
 	for r := range found {
-		if r.Kind != journal.FormerCopy {
+		if r.Kind != journal.FormerCopy && r.Kind != journal.SnapshotSkipped { // these are no mistakes
 			c.t.Errorf("kithtest: the journals of %q: %s", r.Set, r.Text)
 		}
 	}

@@ -80,6 +80,8 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 // that blocks only in a rehearsal holds them up for a minute, once for each owner. In the virtual time
 // of package kithtest, an idle owner replays its first events up to 32 times. After their first 64
 // events, the shards of one worker together rehearse about 32 KiB per second.
+//
+// With this option, kith doctor also does not warn when an owner skips the snapshot before a move.
 func NoRehearsals() Option {
 	return func(s *Set) { s.rehearsals = journal.RehearseNever }
 }

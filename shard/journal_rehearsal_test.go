@@ -94,7 +94,7 @@ func TestFewEventsRevealMistakes(t *testing.T) {
 		"map":     {assign, []string{"the likely cause is the order of a map"}},
 		"pointer": {func(s *state, n int) int { s.A, s.B = &n, &n; return 0 }, []string{"state.B is a shared pointer"}},
 		"hidden":  {func(s *state, n int) int { s.Hidden += n; return s.Hidden }, []string{"state.Hidden is zero after a snapshot"}},
-		"cache":   {func(s *state, n int) int { s.N += n; s.Hidden = 2 * s.N; return s.Hidden }, nil},
+		"cache":   {func(s *state, n int) int { s.N += n; s.Hidden = 2 * s.N; return s.Hidden }, []string{"replays the latest events, because state.Hidden"}},
 		"set":     {func(s *state, n int) int { s.Set = intSet{n: true, 10: true, 20: true}; return n }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -154,6 +154,46 @@ func TestNextOwnerReplaysNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// cachedSum has a loss that does no harm.
+type cachedSum struct {
+	Sum  int
+	Last int `json:"-"`
+}
+
+func (c *cachedSum) add(n int) int {
+	c.Sum, c.Last = c.Sum+n, n
+	return c.Sum
+}
+
+func TestSkippedSnapshotIsNoMistake(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		stop := s.run("alpha", serveMachine((*cachedSum).add), shard.NoRehearsals())
+		s.send(1)
+		stop()
+		s.wantWarnings()
+
+		stop = s.run("alpha", serveMachine((*cachedSum).add))
+		s.send(1)
+		stop()
+		s.wantWarnings("replays the latest events, because state.Last")
+		s.CheckJournals()
+	})
+}
+
+func TestStateThatDiffersIsSavedWithoutItsCache(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		calls := 0
+		stop := s.run("alpha", serveMachine(func(c *cachedSum, _ int) int { calls++; return c.add(100 * calls) }))
+		acknowledged := s.send(6) // two of them after the rehearsal
+		stop()
+
+		s.run("alpha", serveMachine((*cachedSum).add))
+		if got := s.send(1); got != acknowledged+1 {
+			t.Errorf("the sum was %d, and is %d after adding 1", acknowledged, got)
+		}
+	})
 }
 
 func TestEarlySnapshotKeepsASharedPointer(t *testing.T) {
@@ -255,5 +295,6 @@ func TestSlowSnapshotDoesNotHoldUpADrain(t *testing.T) {
 				t.Errorf("the sum is %d, and the drain took %v: %v", got, time.Since(began), err)
 			}
 		}
+		s.wantWarnings("too slow for a drain")
 	})
 }

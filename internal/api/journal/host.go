@@ -132,8 +132,8 @@ func (g *Guard) SnapshotErr() error {
 }
 
 // Drain saves the state of a shard whose function and calls have returned. It blocks until that is
-// done or the shard ends, but at most for half of the drain timeout and for maxDrainTime. A timeout
-// of 0 is the default.
+// done or the shard ends, but at most for half of the drain timeout and for maxDrainTime, and a
+// quarter longer to report a slow state. A timeout of 0 is the default.
 func (g *Guard) Drain(timeout time.Duration) {
 	if drain := g.drain.Load(); drain != nil {
 		(*drain)(min(cmp.Or(timeout/2, maxDrainTime), maxDrainTime))

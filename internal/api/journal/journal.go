@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kith-go/kith/internal/fair"
@@ -28,6 +29,8 @@ type Journal[State, Event any] struct {
 	hasMaps bool  // in State or Event
 	changed chan struct{}
 	readers sync.Map // of reader, by name
+
+	encodingSince atomic.Pointer[time.Time] // nil unless the writer encodes the state
 
 	// Only the writer changes the state, so it reads it without the lock.
 	stateMu sync.RWMutex

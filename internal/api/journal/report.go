@@ -31,6 +31,7 @@ type ReportKind string
 const (
 	ReplayDiffers   ReportKind = "replay"
 	SnapshotDiffers ReportKind = "snapshot"
+	SnapshotSkipped ReportKind = "unsaved"
 	RequestReused   ReportKind = "request-id"
 	ReshardLoses    ReportKind = "reshard"
 	FormerCopy      ReportKind = "copy" // has no text, and no key of its own
@@ -73,15 +74,39 @@ func Reports(m *state.Machine) (reports []Report) {
 	return reports
 }
 
-// report logs and stores a mistake of the program. The journal continues.
-func (j *Journal[State, Event]) report(kind ReportKind, text string) {
+// takeReport reports whether a report of this kind is due, and counts it.
+func (j *Journal[State, Event]) takeReport(kind ReportKind) bool {
 	if last, ok := j.reported[kind]; ok && time.Since(last) < reportPause {
-		return
+		return false
 	}
 	j.reported[kind] = time.Now()
+	return true
+}
+
+// report logs and stores a mistake of the program. The journal continues.
+func (j *Journal[State, Event]) report(kind ReportKind, text string) {
+	if !j.takeReport(kind) {
+		return
+	}
 
 	j.host.Log.Error("the program breaks a rule of journals", "shards", j.host.Set, "shard", j.host.Index, "problem", text)
 	j.storeReport(Report{Set: j.host.Set, Kind: kind, Text: fmt.Sprintf("shard %d: %s", j.host.Index, text)})
+}
+
+// reportSkipped reports that the next owner has to replay events. That is a risk and no mistake, so a
+// program that has turned rehearsals off only gets the log. It blocks for at most limit, and makes one
+// attempt. Any goroutine may call it.
+func (h *Host) reportSkipped(reason string, limit time.Duration) {
+	h.inform("skipping the snapshot of a journal", reason)
+	if h.Rehearsals == RehearseNever {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(h.Context, limit)
+	defer cancel()
+
+	text := fmt.Sprintf("shard %d: the next owner replays the latest events, because %s", h.Index, reason)
+	_ = Report{Set: h.Set, Kind: SnapshotSkipped, Text: text}.store(ctx, h.Store) // the log has it
 }
 
 // storeReport tries again later if it fails, as at a full quota.

@@ -71,6 +71,9 @@ type encodedState[State any] struct {
 // encodeState encodes the live state. With inspect it also finds the loss, and reports a severe one.
 func (j *Journal[State, Event]) encodeState(inspect bool) (encodedState[State], error) {
 	state, began := j.state, time.Now()
+	j.encodingSince.Store(&began)
+	defer j.encodingSince.Store(nil)
+
 	e, err := untilLost(j.host.Context, func() (encodedState[State], error) {
 		data, decoded, err := encode(state)
 		e := encodedState[State]{data: data, decoded: &decoded}
@@ -126,7 +129,9 @@ func (j *Journal[State, Event]) save() {
 	case err != nil:
 		j.snapshotFailed(err)
 	case e.loss.severe, e.loss.text != "" && !j.replayDiffers:
-		j.log.explain("keeping the events of a journal, because a snapshot would change its state", e.loss.text)
+		if _, known := j.reported[SnapshotDiffers]; !known && j.takeReport(SnapshotSkipped) {
+			j.host.reportSkipped(e.loss.text, reportTime)
+		}
 	default:
 		var extra []Op
 		if !j.replayDiffers { // otherwise nothing else has what was acknowledged
@@ -180,16 +185,18 @@ func (j *Journal[State, Event]) checkIdle() {
 
 // drain is Guard.Drain.
 func (j *Journal[State, Event]) drain(limit time.Duration) {
-	done := make(chan struct{})
+	slow, done := "encoding the state is too slow for a drain", make(chan struct{})
 	j.assign(func() {
 		defer close(done)
 
 		switch {
 		case !j.tail.unsaved:
-		case j.encodeTime < limit && j.host.Budget.drain.take(j.snapshotSize(), drainRate, drainBurst):
-			j.save()
+		case j.encodeTime >= limit:
+			j.host.reportSkipped(slow, limit)
+		case !j.host.Budget.drain.take(j.snapshotSize(), drainRate, drainBurst):
+			j.host.reportSkipped("the states of its worker are too large for a drain", limit)
 		default:
-			j.host.inform(drainsUnsaved, "the states are too large")
+			j.save()
 		}
 	})
 
@@ -197,11 +204,13 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 	case <-done:
 	case <-j.host.Context.Done():
 	case <-time.After(limit):
-		j.host.inform(drainsUnsaved, "it takes longer than "+limit.String())
+		if since := j.encodingSince.Load(); since != nil && time.Since(*since) > limit/2 {
+			j.host.reportSkipped(slow, limit/4)
+		} else { // a slow cluster has its own findings, which end with their cause
+			j.host.inform("handing a journal over without a snapshot", "it takes longer than "+limit.String())
+		}
 	}
 }
-
-const drainsUnsaved = "handing a journal over without a snapshot"
 
 // replace writes a snapshot, and continues with the state that was decoded from it. JSON does not
 // restore every value exactly, and later events must meet the same state here as on the next owner.

@@ -10,6 +10,8 @@ var (
 	journalReplay = kind{"journal-replay", warning, aboutNodes, 0}
 	// A snapshot changes the state of a journal, as when that has a shared pointer.
 	journalSnapshot = kind{"journal-snapshot", warning, aboutNodes, 0}
+	// An owner cannot save the state of a journal before a move, so the next owner replays events.
+	journalUnsaved = kind{"journal-unsaved", warning, aboutNodes, 0}
 	// Callers use one request ID for different keys.
 	journalRequestID = kind{"journal-request-id", warning, aboutNodes, 0}
 	// A change of the count seems to have lost data.
@@ -30,6 +32,8 @@ func (d *diagnosis) journals(reports []journal.Report) {
 			add(journalReplay, "make the function depend only on the state and the event, not on a clock, chance or the order of a map")
 		case journal.SnapshotDiffers:
 			add(journalSnapshot, "store each value once, in a field that JSON keeps")
+		case journal.SnapshotSkipped:
+			add(journalUnsaved, "keep states small and in fields that JSON restores, or accept replays with shard.NoRehearsals")
 		case journal.RequestReused:
 			add(journalRequestID, "give each event its own ID")
 		case journal.ReshardLoses:
