@@ -2,10 +2,10 @@ package shard
 
 import (
 	"context"
-	"runtime"
 	"sync"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 )
@@ -40,7 +40,7 @@ type batch struct {
 func (b *batcher) commit(ctx context.Context, store journalStore, t journal.Txn, limit int) (kv.TxnResult, error) {
 	own, before, first := b.join(t, limit)
 	if first {
-		b.await(ctx, own, before, limit)
+		b.await(ctx, store.late, own, before, limit)
 		txns := b.close(own)
 		own.result, own.err = store.commit(ctx, txns...)
 		own.size = len(txns)
@@ -75,7 +75,7 @@ func (b *batcher) join(t journal.Txn, limit int) (own, before *batch, first bool
 }
 
 // await waits for the batch before, and lets its writers run as long as they return with records.
-func (b *batcher) await(ctx context.Context, own, before *batch, limit int) {
+func (b *batcher) await(ctx context.Context, meter *late.Meter, own, before *batch, limit int) {
 	if before == nil {
 		return
 	}
@@ -87,7 +87,7 @@ func (b *batcher) await(ctx context.Context, own, before *batch, limit int) {
 
 	size := b.sizeOf(own)
 	for expected, yields := min(size+before.size-1, limit), 0; size < expected && yields < maxYields; yields++ {
-		runtime.Gosched()
+		meter.Yield()
 		if now := b.sizeOf(own); now > size {
 			size, yields = now, 0
 		}

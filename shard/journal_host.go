@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/fair"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -37,6 +38,7 @@ func (s *Shard) JournalHost() journal.Host {
 		Store:      store,
 		Untouched:  store.Untouched,
 		Log:        s.set.manager.log,
+		Late:       s.set.manager.late,
 		Context:    s.ctx,
 		GiveUp:     s.cancel,
 		Guard:      &s.journal,
@@ -109,7 +111,7 @@ func (s *Set) localServer() *server {
 
 func (s *Set) journalStore() journalStore {
 	r := s.queues.Replica()
-	return journalStore{replica: r, keys: kv.NewStore(replica.SharedValues{Replica: r}).Stale()}
+	return journalStore{replica: r, late: s.manager.late, keys: kv.NewStore(replica.SharedValues{Replica: r}).Stale()}
 }
 
 // journalStore is the journal.Store of a node. It reads the node's own copy, in which the worker has
@@ -117,7 +119,8 @@ func (s *Set) journalStore() journalStore {
 type journalStore struct {
 	replica replica.Replica
 	keys    *kv.Store
-	batcher *batcher // may be nil
+	late    *late.Meter // may be nil
+	batcher *batcher    // may be nil
 }
 
 func (s journalStore) List(ctx context.Context, prefix string, limit int) (entries []kv.Entry, _ error) {

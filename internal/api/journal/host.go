@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
@@ -21,6 +22,7 @@ type Host struct {
 	Fence        kv.Holder
 	Store        Store
 	Log          *slog.Logger
+	Late         *late.Meter // may be nil
 
 	// Untouched follows the Store's Commit of t at a revision. It reports whether the keys under
 	// t.Prefix are certainly as they were at t.Since, except for the changes of t. If so, there are

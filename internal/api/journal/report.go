@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/retry"
 )
@@ -111,7 +112,7 @@ func (h *Host) reportSkipped(reason string, limit time.Duration) {
 
 // storeReport tries again later if it fails, as at a full quota.
 func (j *Journal[State, Event]) storeReport(r Report) {
-	ctx, cancel := context.WithTimeout(j.host.Context, reportTime)
+	ctx, cancel := j.host.Late.WithTimeout(j.host.Context, reportTime, 2*late.Commit)
 	defer cancel()
 
 	if r.store(ctx, j.host.Store) != nil {

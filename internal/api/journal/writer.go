@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"runtime"
 	"slices"
 	"time"
 
@@ -72,7 +71,7 @@ func (j *Journal[State, Event]) abandon(batch []*pending[Event]) {
 // they would form two groups that take turns, and each write would have half as many events.
 func (j *Journal[State, Event]) gather(expected int) {
 	for queued, yields := j.queued(), 0; expected > 1 && queued < expected && yields < maxYields; {
-		runtime.Gosched()
+		j.host.Late.Yield()
 
 		yields++
 		if now := j.queued(); now > queued {
