@@ -36,7 +36,7 @@ const (
 type batchDelay struct {
 	sizes   [3]int // commands in the last entries
 	entries int
-	idle    time.Duration // when the last entry in flight was applied
+	idle    time.Duration // when the last entry in flight was applied, or its callers were answered
 
 	group  int // commands that were answered or waiting at that time
 	misses int // groups in a row that did not return in time
@@ -70,6 +70,10 @@ func (b *batchDelay) applied(now time.Duration, waiting int) {
 	b.idle = now
 	b.group = waiting + b.sizes[(b.entries+len(b.sizes)-1)%len(b.sizes)]
 }
+
+// answered is called when callers get results that have waited for this node's disk. They cannot
+// return earlier, so their time begins now.
+func (b *batchDelay) answered(now time.Duration) { b.idle = now }
 
 // proposed is called for each entry, with the number of its commands.
 func (b *batchDelay) proposed(commands int) {

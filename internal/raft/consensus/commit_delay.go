@@ -2,20 +2,27 @@ package consensus
 
 import (
 	"slices"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// commitDelay holds back the empty appends with which a leader announces a commit, until the next
-// pass of the Raft loop. It is for a caller on the leader that writes one command after another:
-// the caller runs before that pass, and the append with its next command announces the commit, too.
-// That halves the messages of such a write.
+// seriesWrites is the length from which a series of writes is expected to continue. Its last commit
+// is announced late, which adds little to the time of so many writes.
+const seriesWrites = 8
+
+// commitDelay holds back the empty appends with which a leader announces a commit. It is for a caller
+// on the leader that writes one command after another: the append with its next command announces the
+// commit, too. That halves the messages of such a write.
 //
-// To Raft this is a delay or a loss of messages, which it tolerates. No time passes: the loop is
-// woken at once.
+// The delay ends one pass after the caller has got its result, and the loop is woken for that pass at
+// once. The caller often loses that race, so in a series of writes it gets maxBatchDelay. To Raft this
+// is a delay or a loss of messages, which it tolerates.
 type commitDelay struct {
-	held []*pb.Message // one for each member at most
-	due  bool          // a pass has ended since they were held
+	held     []*pb.Message // one for each member at most
+	due      bool          // a pass has ended since the caller was answered
+	answered time.Duration // the end of that pass
+	series   int           // delays in a row that the next entry has ended in time
 }
 
 // hold reports whether m must not be sent now. wanted says whether commits are held at present. It
@@ -39,18 +46,32 @@ func (d *commitDelay) hold(m *pb.Message, wanted bool) (held bool, first *pb.Mes
 	return true, nil
 }
 
-// endPass returns the appends to send now, and whether others need another pass.
-func (d *commitDelay) endPass() (send []*pb.Message, again bool) {
-	if len(d.held) == 0 {
-		return nil, false
+// proposed is called for each entry.
+func (d *commitDelay) proposed(now time.Duration) {
+	if d.due && now-d.answered < maxBatchDelay {
+		d.series++
+	} else {
+		d.series = 0
 	}
-	if !d.due {
-		d.due = true
-		return nil, true
+	d.due = false
+}
+
+// endPass returns the held appends if they must be sent now, and otherwise the time until the next
+// pass.
+func (d *commitDelay) endPass(now time.Duration) (send []*pb.Message, wait time.Duration) {
+	first := !d.due
+	if first {
+		d.due, d.answered = true, now
+	}
+	if d.series >= seriesWrites {
+		wait = max(0, d.answered+maxBatchDelay-now)
+	}
+	if first || wait > 0 {
+		return nil, wait
 	}
 
-	send, d.held = d.held, nil
-	return send, false
+	send, d.held, d.due = d.held, nil, false
+	return send, 0
 }
 
 // sendOrHold sends a message that needs no sync, unless it only announces a commit that no other
@@ -67,13 +88,18 @@ func (l *leader) sendOrHold(msg *pb.Message) {
 	}
 }
 
-// sendCommits is called at the end of each pass.
-func (l *leader) sendCommits() {
-	send, again := l.commitDelay.endPass()
+// sendCommits is called at the end of each pass. resultSoon says that the caller still waits for a
+// short fsync, which another pass follows.
+func (l *leader) sendCommits(resultSoon bool) {
+	if len(l.commitDelay.held) == 0 || resultSoon {
+		return
+	}
+
+	send, wait := l.commitDelay.endPass(l.clock())
 	for _, msg := range send {
 		l.send(msg)
 	}
-	if again {
-		l.inbox.wake()
+	if send == nil {
+		l.passAfter(wait)
 	}
 }

@@ -3,6 +3,7 @@ package consensus
 import (
 	"slices"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
@@ -34,8 +35,8 @@ func TestCommitDelay(t *testing.T) {
 					t.Fatalf("held: %v, first: %v", held, first)
 				}
 			}
-			if send, again := d.endPass(); send != nil || !again {
-				t.Fatalf("after the first pass: send %v, again: %v", send, again)
+			if send, wait := d.endPass(0); send != nil || wait != 0 {
+				t.Fatalf("after the first pass: send %v, wait %v", send, wait)
 			}
 
 			if tc.next != nil {
@@ -43,12 +44,43 @@ func TestCommitDelay(t *testing.T) {
 					t.Errorf("held: %v, first: %v", held, first)
 				}
 			}
-			if send, again := d.endPass(); !slices.Equal(send, tc.last) || again {
-				t.Errorf("after the second pass: send %v, again: %v", send, again)
-			}
-			if send, again := d.endPass(); send != nil || again {
-				t.Errorf("after the third pass: send %v, again: %v", send, again)
+			if send, _ := d.endPass(0); !slices.Equal(send, tc.last) || len(d.held) > 0 {
+				t.Errorf("after the second pass: send %v, hold %v", send, d.held)
 			}
 		})
+	}
+}
+
+// Only a series of writes makes a commit wait, and a caller that does not return ends the series.
+func TestCommitDelayInSeries(t *testing.T) {
+	var d commitDelay
+	var now time.Duration
+	commit := func() time.Duration {
+		d.hold(&pb.Message{Type: new(pb.MsgApp)}, true)
+		_, wait := d.endPass(now)
+		return wait
+	}
+
+	for i := range seriesWrites {
+		if wait := commit(); wait != 0 {
+			t.Fatalf("commit %d waits %v", i+1, wait)
+		}
+		now += maxBatchDelay / 2
+		d.proposed(now)
+	}
+	if wait := commit(); wait != maxBatchDelay {
+		t.Fatalf("a commit in a series waits %v", wait)
+	}
+	if send, wait := d.endPass(now + maxBatchDelay - 1); send != nil || wait != 1 {
+		t.Errorf("before the end of the delay: send %v, wait %v", send, wait)
+	}
+
+	now += maxBatchDelay
+	if send, _ := d.endPass(now); len(send) != 1 {
+		t.Errorf("at the end of the delay: send %v", send)
+	}
+	d.proposed(now)
+	if wait := commit(); wait != 0 {
+		t.Errorf("after the series a commit waits %v", wait)
 	}
 }

@@ -97,6 +97,8 @@ type driver interface {
 	// requestRenewal asks the leader to renew a session. It returns false if there is none, or no
 	// connection to it. It does not need raftMu.
 	requestRenewal(request session.Request) bool
+	// delegateWrite has another goroutine write what waits for the disk. It does not need raftMu.
+	delegateWrite()
 	// diskProblem says why the node cannot write at present, "" if it can. It does not need raftMu.
 	diskProblem() string
 	// diskBusy returns the age of the write in progress, or 0. It does not need raftMu.
@@ -125,6 +127,12 @@ func newCore(cfg Config) *core {
 // returns at once, and a further pass follows. Compared with waking the loop for each frame, that
 // makes a third more linearizable reads per second, and up to a quarter more lock operations.
 func (c *core) tryProcess() {
+	c.tryPass()
+	c.driver.delegateWrite()
+}
+
+// tryPass is tryProcess for a goroutine that goes on to write what the pass has left for the disk.
+func (c *core) tryPass() {
 	c.passDue.Store(true)
 	if !c.raftMu.TryLock() {
 		return

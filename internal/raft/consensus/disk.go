@@ -3,6 +3,7 @@ package consensus
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -11,10 +12,11 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // The Raft loop never waits for the disk. The store has each change in memory at once, where raft
-// reads it, and one goroutine writes the changes in batches. Only these wait for a batch (S4, S5):
+// reads it, and a worker writes the changes in batches. Only these wait for a batch (S4, S5):
 //
 //   - votes and acknowledgements, including those that this node gives to itself;
 //   - the votes of others, so that a node leads only in a term that is on its disk;
@@ -23,22 +25,43 @@ import (
 //
 // So a leader commits, applies and feeds entries as soon as any majority has stored them.
 
-// writeBatches writes the store's batches until the Raft loop ends.
+// fastSync is the longest fsync that other work may wait for, to save time on the path of a write.
+const fastSync = time.Millisecond
+
+// writeBatches writes batches for as long as there is one. It blocks, so only workers call it.
 func (m *member) writeBatches() {
-	for b := range m.batches {
+	for b := m.unwritten.Swap(nil); b != nil; b = m.unwritten.Swap(nil) {
 		if err := m.store.Write(b); err != nil {
 			m.fail(err)
 			return
 		}
 		m.inbox.add(func() { m.batchWritten(b) })
-		m.tryProcess()
+		m.tryPass()
 	}
 }
 
-// startWrite passes the next batch to the disk, unless that is busy.
-func (m *member) startWrite() {
-	if b := m.store.Next(); b != nil {
-		m.batches <- b // has room for the one batch that is not done
+// startWrite offers the next batch to the workers. It returns false if there is none, or the disk is
+// busy.
+func (m *member) startWrite() bool {
+	b := m.store.Next()
+	if b != nil {
+		m.unwritten.Store(b)
+	}
+	return b != nil
+}
+
+func (m *member) diskIsFast() bool { return max(m.syncs.usual(m.clock()), m.store.Busy()) < fastSync }
+
+// writesFirst reports whether committed entries wait for the next pass, because a write is to begin.
+// The leader waits for that write, and a worker that was woken rarely runs before this pass ends.
+func (m *member) writesFirst() bool {
+	return m.leader == nil && !m.postponed && m.canApply() && m.diskIsFast()
+}
+
+// delegateWrite implements driver.
+func (m *member) delegateWrite() {
+	if m.unwritten.Load() != nil {
+		wakeup.Signal(m.writeDue)
 	}
 }
 
@@ -51,7 +74,9 @@ func (m *member) batchWritten(b *store.Batch) {
 		}
 	}
 	m.sendWithheldCommits()
-	m.answerDurable()
+	if m.answerDurable() && m.leader != nil {
+		m.leader.batchDelay.answered(m.clock())
+	}
 
 	if b.SyncTime > 0 {
 		m.syncs.add(b.SyncTime, m.clock())

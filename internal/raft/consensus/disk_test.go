@@ -242,3 +242,18 @@ func TestChangeFollowsSync(t *testing.T) {
 		}
 	})
 }
+
+// A follower lets a write go first, but applies what is committed even if that write hangs.
+func TestFollowerAppliesBesideHungWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := newGatedMember(t)
+		g.receive(appended(1, 2, 1))
+		g.holdSyncs()
+		g.receive(appended(2, 3, 2))
+
+		time.Sleep(timeouts.Tick)
+		if synctest.Wait(); g.Applied().Index != 2 {
+			t.Errorf("it has applied %d, want 2", g.Applied().Index)
+		}
+	})
+}

@@ -21,7 +21,8 @@
 // The loop decides, and never waits for a disk, a peer or the program. Goroutines put work into the
 // inbox, and a pass takes all of it. The goroutine that has just read a frame, finished a write or
 // seen a tick does the pass itself, unless another one is in a pass (core.tryProcess). Where comments
-// say that something belongs to the Raft loop, they mean the goroutine that holds raftMu.
+// say that something belongs to the Raft loop, they mean the goroutine that holds raftMu. Two
+// workers do the other passes, and one of them at a time writes to the disk, without that mutex.
 //
 // The mutex core.mu lets other goroutines read the state machine; a writer takes it after raftMu.
 // The inbox, proposals, reads and sessions each have a mutex that is taken last.

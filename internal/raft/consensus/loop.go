@@ -3,6 +3,7 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -15,8 +16,9 @@ import (
 // retryTicks is timeouts.Retry in ticks.
 const retryTicks = uint64(timeouts.Retry / timeouts.Tick)
 
-// loop processes the inbox whenever there is work.
-func (m *member) loop() {
+// startLoop starts the ticks and two workers. The store has one batch written at a time, so one
+// worker is always free for the inbox.
+func (m *member) startLoop() {
 	m.wg.Go(func() {
 		ticker.Run(m.ctx, m.timing.step(), func() {
 			m.late.Queue(m.ctx)
@@ -24,16 +26,34 @@ func (m *member) loop() {
 		})
 	})
 
-	for m.ctx.Err() == nil {
-		select {
-		case <-m.ctx.Done():
-		case <-m.proposeNext.C:
-		case <-m.inbox.ready:
-		}
-		m.late.Yield() // callers that were just answered may propose again
-		m.tryProcess()
+	stop := sync.OnceFunc(m.stop)
+	for range 2 {
+		m.wg.Go(func() {
+			for m.ctx.Err() == nil {
+				m.work()
+			}
+			stop()
+			m.writeBatches() // of the last pass
+		})
 	}
-	m.stop()
+}
+
+// work waits for work and does it. A worker writes the batch of its own pass, which saves a wake-up
+// on the path of each write.
+func (m *member) work() {
+	select {
+	case <-m.ctx.Done():
+		return
+	case <-m.writeDue:
+		m.writeBatches()
+		return
+	case <-m.proposeNext.C:
+	case <-m.inbox.ready:
+	}
+
+	m.late.Yield() // callers that were just answered may propose again
+	m.tryPass()
+	m.writeBatches()
 }
 
 // pass implements driver.
@@ -68,7 +88,7 @@ func (m *member) pass(tick bool) {
 	m.finishReads()
 
 	if l := m.leader; l != nil {
-		l.sendCommits()
+		l.sendCommits(len(m.results) > 0 && m.diskIsFast())
 		l.schedulePropose()
 	}
 }
@@ -82,9 +102,13 @@ func (m *member) advance() (err error) {
 			continue
 		}
 
-		m.startWrite()
-		switch {
+		switch started := m.startWrite(); {
+		case started && m.writesFirst():
+			m.postponed = true
+			return nil
 		case m.canApply():
+			m.postponed = false
+			m.delegateWrite() // applying can take long
 			err = m.applyNext()
 			m.noteRun()
 		case m.timeoutNow != nil && len(m.unapplied) == 0:
@@ -103,7 +127,6 @@ func (m *member) stop() {
 	defer m.raftMu.Unlock()
 
 	m.proposeNext.Stop()
-	close(m.batches)
 	m.endCalls()
 	m.publish()
 }

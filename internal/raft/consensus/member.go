@@ -30,8 +30,10 @@ const (
 // the first group it belongs to the Raft loop.
 type member struct {
 	*core
-	store   *store.Store
-	batches chan *store.Batch // to the goroutine that writes them
+	store *store.Store
+	// unwritten is the batch that no worker has taken yet, and writeDue wakes one for it.
+	unwritten atomic.Pointer[store.Batch]
+	writeDue  chan struct{}
 	// snapshotProblem says what this node lacks to write its snapshots.
 	snapshotProblem store.Problem
 
@@ -46,12 +48,13 @@ type member struct {
 	node *raft.RawNode
 	// leader exists from this node's election until it loses that leadership.
 	leader *leader
-	// proposeNext wakes the loop when the leader's queued batches have waited long enough.
+	// proposeNext wakes the loop when the leader's queued batches or held commits have waited long enough.
 	proposeNext *time.Timer
 	// committedAtStart is the commit index that was on disk.
 	committedAtStart uint64
 
-	hung bool // diskHangs at the beginning of this pass
+	hung      bool // diskHangs at the beginning of this pass
+	postponed bool // applying has let a write go first
 	// These wait for the disk; see disk.go.
 	unapplied  []*pb.Message // raft's requests to apply entries
 	timeoutNow *pb.Message   // a handover to this node that waits for them
@@ -105,13 +108,12 @@ func Start(cfg Config) (*Replica, error) {
 	m.publish()
 
 	m.proposeNext = time.NewTimer(maxEntryDelay)
-	m.wg.Go(m.writeBatches)
-	m.wg.Go(m.loop)
+	m.startLoop()
 	return &Replica{core: m.core, role: m}, nil
 }
 
 func newMember(c *core) *member {
-	m := &member{core: c, batches: make(chan *store.Batch, 1), withheld: make(map[uint64]*pb.Message)}
+	m := &member{core: c, writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
 	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, timeouts.Election)
 	m.detector = crash.NewDetector(crashHost{m})
 	m.settling = settling{facts: &c.facts, member: m, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}

@@ -106,13 +106,15 @@ type results struct {
 }
 
 // answerDurable answers the callers whose entries are on this node's disk. So a cluster that is
-// recovered from one directory has all writes that were acknowledged through that node.
-func (m *member) answerDurable() {
+// recovered from one directory has all writes that were acknowledged through that node. It
+// returns false if there were none.
+func (m *member) answerDurable() bool {
 	n := 0
 	for ; n < len(m.results) && m.store.IsDurable(m.results[n].index); n++ {
 		m.answerCallers(m.results[n].answers)
 	}
 	m.results = slices.Delete(m.results, 0, n)
+	return n > 0
 }
 
 func (m *member) answerCallers(answers []state.Answer) {

@@ -248,7 +248,11 @@ func (o *observer) handover(context.Context) error            { return nil }
 func (o *observer) askToRaise() error                         { return nil }
 func (o *observer) entryApplied(*pb.Entry, []state.Answer)    {}
 func (o *observer) diskBusy() time.Duration                   { return 0 }
-func (o *observer) diskProblem() string                       { return "" }
+
+// delegateWrite implements driver. An observer stores nothing.
+func (o *observer) delegateWrite() {}
+
+func (o *observer) diskProblem() string { return "" }
 
 // publish updates what Status and others read without raftMu.
 func (o *observer) publish() {

@@ -74,11 +74,16 @@ func (l *leader) proposeDelay() (time.Duration, bool) {
 
 // schedulePropose makes the loop propose what is still queued when its delay is over.
 func (l *leader) schedulePropose() {
-	switch delay, ok := l.proposeDelay(); {
-	case !ok:
-	case delay == 0:
+	if delay, ok := l.proposeDelay(); ok {
+		l.passAfter(delay)
+	}
+}
+
+// passAfter asks for a pass of the Raft loop. It replaces an earlier request with a delay.
+func (l *leader) passAfter(delay time.Duration) {
+	if delay == 0 {
 		l.inbox.wake()
-	default:
+	} else {
 		l.proposeNext.Reset(delay)
 	}
 }
@@ -147,6 +152,7 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	l.queue.proposed()
 	l.inFlight++
 	l.proposedAt = l.clock()
+	l.commitDelay.proposed(l.proposedAt)
 	return true
 }
 
