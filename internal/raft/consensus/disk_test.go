@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -70,10 +71,12 @@ func (g *gatedMember) take(types ...pb.MessageType) (taken []*pb.Message) {
 	return taken
 }
 
-func (g *gatedMember) holdSyncs() (release func()) {
+func (g *gatedMember) holdSyncs() (release func()) { return g.holdSyncsIn("/") }
+
+func (g *gatedMember) holdSyncsIn(dir string) (release func()) {
 	ctx, release := context.WithCancel(g.t.Context())
 	g.disk.OnOp(func(op memdisk.Op) error {
-		if op.Kind == memdisk.Sync {
+		if op.Kind == memdisk.Sync && strings.HasPrefix(op.Path, dir) {
 			<-ctx.Done()
 		}
 		return nil
@@ -254,6 +257,60 @@ func TestFollowerAppliesBesideHungWrite(t *testing.T) {
 		time.Sleep(timeouts.Tick)
 		if synctest.Wait(); g.Applied().Index != 2 {
 			t.Errorf("it has applied %d, want 2", g.Applied().Index)
+		}
+	})
+}
+
+// A handover is not lost while the commit of a configuration change waits for the disk.
+func TestHandoverFollowsChange(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := newGatedMember(t)
+		kind, data, err := pb.MarshalConfChange(encodeConfChange(&state.Reconfiguration{Expected: 999, Learners: []uint64{3}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		change := appended(1, 2, 1)
+		change.Entries[0].Type, change.Entries[0].Data = &kind, data
+		g.receive(change)
+
+		release := g.holdSyncs()
+		g.receive(appended(2, 0, 2))
+		g.receive(message(pb.MsgTimeoutNow, 2, 5))
+		release()
+		if sent := g.take(pb.MsgVote); len(sent) != 2 {
+			t.Errorf("it asked for %d votes, want 2", len(sent))
+		}
+	})
+}
+
+// A leader whose disk hangs begins no read rounds, so it must not collect renewals for them.
+func TestHungLeaderDropsRenewals(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := newGatedMember(t)
+		g.leadTerm2()
+		keepsRenewal := func() (kept bool) {
+			g.do(func() {
+				if g.leader == nil {
+					t.Error("it does not lead")
+					return
+				}
+				g.leader.renew(2, g.clock(), make([]session.Request, 1))
+				kept = g.reads.waiting()
+			})
+			return kept
+		}
+		if !keepsRenewal() {
+			t.Fatal("a sound leader drops a renewal")
+		}
+
+		g.holdSyncs()
+		g.do(func() { g.leader.proposeEntry(nil) })
+		for !g.diskHangs() {
+			g.receive(message(pb.MsgHeartbeatResp, 2, 2))
+			time.Sleep(timeouts.Tick)
+		}
+		if keepsRenewal() {
+			t.Error("it keeps a renewal while its disk hangs")
 		}
 	})
 }

@@ -105,8 +105,7 @@ var errDiverged = errors.New("its state has diverged from that of the leader")
 // snapshot next time, in which the contradiction cannot be seen any more.
 func (m *member) diverge(leader uint64, what string) {
 	what = fmt.Sprintf("%s: %s", m.name(leader), what)
-	m.store.MarkDiverged(what) // first: a program may exit when it sees the halt
-	m.fail(m.diverged(what))
+	m.failAfter(func() { m.store.MarkDiverged(what) }, m.diverged(what))
 }
 
 func (m *member) diverged(what string) error {

@@ -29,3 +29,20 @@ func haltIfNewer(err error) error {
 	return &HaltError{fmt.Errorf("the cluster uses a feature of a newer release (%w): install the release that the other nodes run; the state is intact",
 		err)}
 }
+
+// failAfter takes the member out of Raft at once, and stops the replica when mark has recorded the
+// cause on disk. That comes first, because a program may exit when it sees the error. raftMu is held.
+func (m *member) failAfter(mark func(), err error) {
+	if m.halting {
+		return
+	}
+
+	m.halting = true
+	m.wg.Go(func() {
+		mark()
+		m.fail(err)
+	})
+}
+
+// takesPart reports whether the member still takes part in Raft. raftMu is held.
+func (m *member) takesPart() bool { return !m.halting && m.ctx.Err() == nil }

@@ -58,6 +58,10 @@ func (m *member) work() {
 
 // pass implements driver.
 func (m *member) pass(tick bool) {
+	if m.halting {
+		return
+	}
+
 	m.hung = m.diskHangs()
 	switch {
 	case !tick, m.hung:
@@ -95,7 +99,7 @@ func (m *member) pass(tick bool) {
 
 // advance does what raft asks for, until the rest waits for the disk or for other nodes.
 func (m *member) advance() (err error) {
-	for err == nil && m.ctx.Err() == nil {
+	for err == nil && m.takesPart() {
 		m.startReads()
 		if m.node.HasReady() { // first, because a snapshot replaces the entries to apply
 			err = m.handle(m.node.Ready())
@@ -166,7 +170,7 @@ func (m *member) step(msg *pb.Message) {
 	if index := m.contradicts(msg); index != 0 {
 		m.diverge(msg.GetFrom(), fmt.Sprintf("it has another entry at index %d", index))
 	}
-	if m.ctx.Err() != nil {
+	if !m.takesPart() {
 		return
 	}
 

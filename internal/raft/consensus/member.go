@@ -54,6 +54,7 @@ type member struct {
 	committedAtStart uint64
 
 	hung      bool // diskHangs at the beginning of this pass
+	halting   bool // see failAfter
 	postponed bool // applying has let a write go first
 	// These wait for the disk; see disk.go.
 	unapplied  []*pb.Message // raft's requests to apply entries

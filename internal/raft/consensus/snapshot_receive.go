@@ -14,9 +14,11 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/storage/snapshot"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // receiveSnapshot receives and restores a snapshot of the leader before raft hears of it.
@@ -78,16 +80,18 @@ func (s *transfers) tryReceiveSnapshot(conn net.Conn, hello link.Hello) error {
 		return err
 	}
 
-	if !sameConfState(of.GetConfState(), confState(machine.Cluster())) {
-		return fmt.Errorf("%w: the snapshot has another configuration than raft's message", errMessage)
-	}
 	s.problem.Clear()
 	return s.member.offerSnapshot(msg, machine)
 }
 
 // checkSnapshot returns an error if a received snapshot must not be stored. It blocks.
 func (m *member) checkSnapshot(msg *pb.Message, received *state.Machine) error {
-	return m.compare(received, func(what string) { m.diverge(msg.GetFrom(), what) })
+	if !sameConfState(msg.GetSnapshot().GetMetadata().GetConfState(), confState(received.Cluster())) {
+		return fmt.Errorf("%w: the snapshot has another configuration than raft's message", errMessage)
+	}
+	return m.compare(received, func(what string) {
+		m.inbox.do(func() { m.diverge(msg.GetFrom(), what) })
+	})
 }
 
 // offerSnapshot passes a stored snapshot to raft, and waits for the Raft loop.
@@ -151,11 +155,29 @@ func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, msg *
 	if err = cmp.Or(err, <-restored); err == nil {
 		err = s.member.checkSnapshot(msg, machine)
 	}
+	if err == nil {
+		err = s.awaitTerm(msg.GetTerm())
+	}
 	if err != nil {
 		w.Abort()
 		return nil, err
 	}
 	return machine, w.Commit()
+}
+
+// awaitTerm blocks until the term of a snapshot's sender is on disk; its heartbeats bring that term.
+// The snapshot must not be there first: after a power loss, this node would listen to an earlier
+// leader, which can have other entries at committed indexes (S4).
+func (s *transfers) awaitTerm(term uint64) error {
+	ctx, cancel := context.WithTimeout(s.ctx, chunkTimeout)
+	defer cancel()
+
+	for s.store.SyncedTerm() < term {
+		if !wakeup.Sleep(ctx, timeouts.Tick) {
+			return fmt.Errorf("term %d is not on this node's disk yet", term)
+		}
+	}
+	return nil
 }
 
 // receiveFile writes the chunks of a snapshot to w.

@@ -176,7 +176,6 @@ func (m *member) claimLost(err error) {
 		c.since = m.tick
 	}
 	if c.count >= 3 && m.tick-c.since >= timeouts.ElectionTicks {
-		m.store.MarkDamaged(err) // first, as in diverge
-		m.fail(err)
+		m.failAfter(func() { m.store.MarkDamaged(err) }, err)
 	}
 }

@@ -58,6 +58,7 @@ func Open(ctx context.Context, cfg Config) (*Store, *state.Machine, error) {
 // load puts the log into memory: the entries after the one with the given index and term.
 func (s *Store) load(index, term uint64, entries []wal.Entry, hard wal.State) error {
 	s.hard, s.taken = hard, hard
+	s.syncedTerm.Store(hard.Term)
 	return errors.Join(s.memory.ApplySnapshot(emptySnapshot(index, term)), s.memory.Append(raftEntries(entries)))
 }
 

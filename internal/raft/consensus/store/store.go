@@ -57,8 +57,9 @@ type Store struct {
 	opened, failed bool
 	retries        int // since the shortage began
 
-	shortage Problem
-	began    atomic.Pointer[time.Time] // of the write in progress
+	syncedTerm atomic.Uint64
+	shortage   Problem
+	began      atomic.Pointer[time.Time] // of the write in progress
 }
 
 // InMemory reports whether the store has no files. It is safe for concurrent use.
@@ -76,6 +77,9 @@ func (s *Store) Log() raft.Storage { return s.memory }
 
 // Hard returns the latest hard state, which may not be on disk yet.
 func (s *Store) Hard() wal.State { return s.hard }
+
+// SyncedTerm returns the term that is on disk. It is safe for concurrent use.
+func (s *Store) SyncedTerm() uint64 { return s.syncedTerm.Load() }
 
 // FirstIndex returns the index of the first entry in memory.
 func (s *Store) FirstIndex() uint64 {

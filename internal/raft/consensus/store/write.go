@@ -32,6 +32,8 @@ func (s *Store) Write(b *Batch) error {
 
 	if !b.sync {
 		b.SyncTime = 0
+	} else if b.hard != nil {
+		s.syncedTerm.Store(b.hard.Term)
 	}
 	if b.reset != nil || b.compact != nil {
 		if err := s.snaps.Prune(keptSnapshots); err != nil {

@@ -1,0 +1,73 @@
+package consensus
+
+import (
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/storage/snapshot"
+	"github.com/kith-go/kith/internal/testutil/bubble"
+)
+
+// A snapshot says that its entries are committed, so it must not be on disk before the term that has
+// committed them. After a power loss, a leader of a term in between would seem to contradict it (S4).
+func TestSnapshotFollowsTerm(t *testing.T) {
+	for name, begin := range map[string]func(*gatedMember){
+		"own":      func(g *gatedMember) { g.do(func() { g.snapshots.wanted, g.snapshots.notBefore = true, 0 }) },
+		"received": func(g *gatedMember) { g.receiveSnapshot(7, snapshot.Meta{Index: 100, Term: 5}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				g := newGatedMember(t)
+				g.receive(appended(1, 2, 1))
+				hasSnapshot := func() bool {
+					time.Sleep(time.Second)
+					synctest.Wait()
+					_, ok := g.store.Snapshots().Latest()
+					return ok
+				}
+
+				release := g.holdSyncsIn("/state/log")
+				commit := appended(2, 0, 2)
+				commit.Term = new(uint64(7))
+				g.receive(commit)
+				if begin(g); hasSnapshot() {
+					t.Error("the snapshot is on disk before the term")
+				}
+				if release(); !hasSnapshot() {
+					t.Error("no snapshot follows the term")
+				}
+			})
+		})
+	}
+}
+
+// receiveSnapshot has member 2 send a snapshot as the leader of a term.
+func (g *gatedMember) receiveSnapshot(term uint64, meta snapshot.Meta) {
+	machine, err := state.Bootstrap(clusterOf(3), meta.Index, meta.Term)
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	file, size, err := snapshot.Stream(meta, machine.Snapshot())
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	defer file.Close()
+	body, _ := io.ReadAll(file)
+
+	hello := link.Hello{Purpose: link.Snapshot}
+	hello.ClusterID, hello.RaftID, hello.ToID = testCluster, 2, 1
+	near, far := net.Pipe()
+	go g.serve(far, hello)
+
+	msg := message(pb.MsgSnap, 2, term)
+	msg.Snapshot = newSnapshot(meta.Index, meta.Term, confState(machine.Cluster()))
+	near.Write(link.AppendFrame(nil, hello.Route(), link.KindSnapshot, snapshotHeader(size, msg)))
+	near.Write(link.AppendFrame(nil, hello.Route(), link.KindSnapshot, body))
+}
