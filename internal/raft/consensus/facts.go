@@ -24,6 +24,10 @@ type facts struct {
 	cluster     atomic.Pointer[statepb.Cluster]
 	lastApplied atomic.Uint64 // a copy of applied
 
+	// now is the clock at the beginning of a member's pass. A pass can be long, so leases, the agreed
+	// time and delays of microseconds read the clock themselves.
+	now time.Duration
+
 	// These belong to the Raft loop.
 	tick       uint64 // in units of timeouts.Tick
 	term       uint64

@@ -99,7 +99,7 @@ func newLeader(m *member) *leader {
 		feeds:        make(map[uint64]*servedFeed),
 		pending:      []string{"a majority must confirm the new leader, and the changes of the voters that are under way"},
 		featureSince: m.tick,
-		waitingSince: m.clock(),
+		waitingSince: m.now,
 	}
 }
 

@@ -78,8 +78,8 @@ func (l *leader) compareReach(f *follower, steady bool) {
 	switch better := l.links.Now() - f.betterSince; {
 	case !l.links.IsMajority(own) && better >= moveDelays[0]: // it cannot commit
 		l.moveTo(f, false)
-	case better >= l.moves.delay(l.clock())+l.links.ProbeLead():
-		l.moves.spend(l.clock())
+	case better >= l.moves.delay(l.now)+l.links.ProbeLead():
+		l.moves.spend(l.now)
 		l.moveTo(f, true)
 	}
 }

@@ -62,6 +62,7 @@ func (m *member) pass(tick bool) {
 		return
 	}
 
+	m.now = m.clock()
 	m.hung = m.diskHangs()
 	switch {
 	case !tick, m.hung:

@@ -57,7 +57,7 @@ func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
 // checkCommits returns how long this node has led with pending entries that did not advance. If
 // they advance and yet wait long, it notes an overload. It is called on each tick.
 func (m *member) checkCommits() time.Duration {
-	l, now := m.leader, m.clock()
+	l, now := m.leader, m.now
 	if l == nil {
 		m.queued.Store(false)
 		return 0

@@ -59,7 +59,7 @@ func (h linkHost) NewReport() links.Report {
 		Gap:           m.writesOverdue(),
 		Overloaded:    m.queued.Load(),
 		Delays:        m.ownDelays(),
-		MoveDebt:      m.moves.debt(m.clock()),
+		MoveDebt:      m.moves.debt(m.now),
 	}
 	if !m.votes(m.id) && (m.isStranded() || m.links.IsUnheard()) {
 		r.Stranded = 1
@@ -71,7 +71,7 @@ func (h linkHost) NewReport() links.Report {
 // checkLinks sends the reports that are due, and acts on what the links show. It is called on each
 // tick.
 func (m *member) checkLinks() {
-	if !m.links.OnTick(m.clock()) {
+	if !m.links.OnTick(m.now) {
 		return
 	}
 	m.isolated.Store(m.links.IsIsolated())
@@ -94,7 +94,7 @@ func (m *member) takeReport(from uint64, r links.Report) {
 		m.late.Note(a.GetName(), r.Late)
 		m.links.TakeComplaint(&a.peer, r)
 	} else if p := m.peer(from); p != nil {
-		m.moves.adopt(r.MoveDebt, m.clock())
+		m.moves.adopt(r.MoveDebt, m.now)
 		if failed := m.peer(r.Failed); failed != nil && !mutation.Bug(mutation.ForgetFailures) {
 			failed.record, failed.recordedAt = r.Record, m.links.Now()
 		}

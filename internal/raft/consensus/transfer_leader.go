@@ -125,7 +125,7 @@ func (l *leader) transferLeadership(to uint64) bool {
 		)
 	})
 	if !l.isTransferring() {
-		l.transferBegan = l.clock()
+		l.transferBegan = l.now
 	}
 	l.successor = best
 	l.member.rawNode().TransferLeader(best.GetRaftId())
@@ -142,7 +142,7 @@ func (l *leader) continueTransfer() {
 	}
 
 	lateness := timeouts.RoundHops * l.hopWith(l.successor.GetRaftId())
-	if l.clock()-l.transferBegan < timeouts.SlowWrite+lateness && l.links.Silence(l.successor.link) < timeouts.Election/2+lateness {
+	if l.now-l.transferBegan < timeouts.SlowWrite+lateness && l.links.Silence(l.successor.link) < timeouts.Election/2+lateness {
 		l.member.rawNode().TransferLeader(l.successor.GetRaftId())
 	} else {
 		l.successor = nil
