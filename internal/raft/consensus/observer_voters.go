@@ -105,7 +105,8 @@ func (o *observer) connTo(ctx context.Context, conn net.Conn, to uint64) *feed.C
 
 // mayBeLate reports whether scheduling delays explain why a ping has no answer (S22).
 func (o *observer) mayBeLate(silence time.Duration) bool {
-	return silence < timeouts.Ping+timeouts.WriteHops*o.hop()
+	hop := max(o.hop(), o.late.Allow(0, 1)) // before the first report, the handshake has told it
+	return silence < timeouts.Ping+timeouts.WriteHops*hop
 }
 
 // openConn is connTo, and sends the first frame.
