@@ -38,8 +38,8 @@ import (
 // contacts the other peers. Without a peers file, and with nothing in cfg that asks for a cluster,
 // the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
 // member has added it to the cluster's list: ten seconds at most, or a minute if the members are
-// busy, and longer if they wait for processors.
-// An observer waits for its cluster as long as ctx allows.
+// busy, and longer if they wait for processors. An observer waits for its cluster as long as ctx
+// allows.
 //
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks

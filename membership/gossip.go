@@ -193,7 +193,7 @@ func New(cfg Config) (*Gossip, error) {
 	g := &Gossip{
 		timing:      cfg.Timing.WithDefaults(),
 		members:     newMemberTable(),
-		failures:    pendingFailures{byName: make(map[string]*pendingFailure)},
+		failures:    pendingFailures{byName: make(map[string]*pendingFailure), refusing: make(map[string]bool)},
 		seeds:       newSeedPeers(),
 		coordinates: newCoordinates(cfg.Timing.WithDefaults()),
 		fatal:       make(chan error, 1),
@@ -239,7 +239,7 @@ func (g *Gossip) start(ctx context.Context, t Transport, self Self) error {
 	if size := len(g.encodeMeta()) + len(leaving); size > memberlist.MetaMaxSize {
 		return fmt.Errorf("%w: tags, zone and version take %d bytes (limit %d)", ErrTooLarge, size, memberlist.MetaMaxSize)
 	}
-	lines := newMemberlistLog(g.log)
+	lines := newMemberlistLog(g.log, g.late)
 	g.wg.Go(func() { lines.run(g.ctx) })
 	cfg := g.memberlistConfig(log.New(lines, "", 0))
 	var err error

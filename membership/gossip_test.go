@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
 )
@@ -128,7 +129,8 @@ func TestTimingFaults(t *testing.T) {
 func TestMemberlistLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		lines := newMemberlistLog(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn})))
+		meter := late.NewMeter(nil)
+		lines := newMemberlistLog(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn})), meter)
 		l := log.New(lines, "", 0)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -148,6 +150,8 @@ func TestMemberlistLog(t *testing.T) {
 		say("[INFO] serf: EventMemberJoin: a 10.0.0.1", 1)
 		say("no level", 1)
 		say("[WARN] memberlist: Was able to connect to bravo over TCP but UDP probes failed, network may be misconfigured", 2)
+		meter.TakeNotice("charlie", time.Second)
+		say("[WARN] memberlist: Was able to connect to charlie over TCP but UDP probes failed, network may be misconfigured", 2)
 		// Text that senders choose does not make another kind.
 		for i := range 1000 {
 			say(fmt.Sprintf("[ERR] memberlist: discarding packet with unacceptable label %q: from=10.0.0.%d:1", fmt.Sprint("label-", i), i), 3)

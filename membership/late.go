@@ -51,14 +51,30 @@ func measuresNetwork(rtt, delay time.Duration) bool { return rtt < late.Noise ||
 // pendingFailures are the members that memberlist has declared failed, and that may still refute
 // that before the view shows it.
 type pendingFailures struct {
-	mu     sync.Mutex // guards byName, and orders the updates of the view
-	byName map[string]*pendingFailure
+	mu       sync.Mutex // guards the fields below, and orders the updates of the view
+	byName   map[string]*pendingFailure
+	refusing map[string]bool // members that have refused the last dial, which no delay explains
 }
 
 type pendingFailure struct{ stop func() bool }
 
+// noteDial records whether a member has refused a connection.
+func (g *Gossip) noteDial(name string, refused bool) {
+	f := &g.failures
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if m, _ := g.members.get(name); m.isRunning() {
+		f.refusing[name] = refused
+	}
+}
+
 // report passes memberlist's news of a member on to the view. It does not block.
 func (g *Gossip) report(m Member) {
+	if m.Status == StatusFailed && g.ctx.Err() != nil {
+		return // Close has made the probe fail
+	}
+
 	f := &g.failures
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,7 +83,9 @@ func (g *Gossip) report(m Member) {
 		refuted.stop()
 		delete(f.byName, m.Name)
 	}
-	if m.Status != StatusFailed || g.ctx.Err() != nil || g.late.Allow(0, refuteHops) == 0 {
+
+	certain := f.refusing[m.Name]
+	if m.Status != StatusFailed || certain || g.late.Allow(0, refuteHops) == 0 {
 		g.show(m)
 		return
 	}
@@ -84,7 +102,9 @@ func (g *Gossip) report(m Member) {
 	})
 }
 
+// show updates the view. The caller holds failures.mu.
 func (g *Gossip) show(m Member) {
+	delete(g.failures.refusing, m.Name)
 	g.members.update(m, time.Now())
 	if !m.isRunning() {
 		g.coordinates.forget(m.Name)

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"strings"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // memberlistLog passes memberlist's log lines to a slog.Logger. memberlist writes them with its locks
@@ -15,6 +17,7 @@ import (
 // once a minute and at most warningsPerMinute of all kinds. All other lines are logged at debug level.
 type memberlistLog struct {
 	log   *slog.Logger
+	late  *late.Meter
 	lines chan string
 
 	// Used by run only.
@@ -27,8 +30,8 @@ const (
 	warningsPerMinute = 10
 )
 
-func newMemberlistLog(l *slog.Logger) *memberlistLog {
-	return &memberlistLog{log: l, lines: make(chan string, queuedLines)}
+func newMemberlistLog(l *slog.Logger, meter *late.Meter) *memberlistLog {
+	return &memberlistLog{log: l, late: meter, lines: make(chan string, queuedLines)}
 }
 
 // Write queues one line.
@@ -50,7 +53,7 @@ func (m *memberlistLog) run(ctx context.Context) {
 			level := slog.LevelDebug
 			if mark, rest, ok := strings.Cut(line, "] "); ok && strings.HasPrefix(mark, "[") {
 				line = rest
-				if (mark == "[ERR" && !expected(line) || blockedUDP(line)) && m.allow(line) {
+				if (mark == "[ERR" && !expected(line) || m.blockedUDP(line)) && m.allow(line) {
 					level = slog.LevelWarn
 				}
 			}
@@ -59,8 +62,11 @@ func (m *memberlistLog) run(ctx context.Context) {
 	}
 }
 
-// blockedUDP reports whether line is the warning that a firewall blocks UDP.
-func blockedUDP(line string) bool { return strings.Contains(line, "over TCP but UDP probes failed") }
+// blockedUDP reports whether line is the warning that a firewall blocks UDP. Late nodes cause
+// the same line, because only the probe over TCP waits for them.
+func (m *memberlistLog) blockedUDP(line string) bool {
+	return strings.Contains(line, "over TCP but UDP probes failed") && m.late.Allow(0, 1) == 0
+}
 
 // expected reports whether line is an error that every dead, restarting or leaving peer causes.
 func expected(line string) bool {

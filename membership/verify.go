@@ -17,11 +17,10 @@ import (
 )
 
 // Verify dials a member that is probably dead, and declares it failed unless it answers within two
-// seconds, or longer while nodes are busy (see [Timing]).
-// The member can refute that, as it does any other report of its death. Verify does nothing
-// if m has ended or restarted meanwhile. If ctx ends first, it returns the context's cause. Before
-// Start and after Close it returns [ErrClosed]. If this machine has no socket for the dial, Verify
-// returns that error and declares nothing.
+// seconds, or longer while nodes are busy (see [Timing]). The member can refute that, as it does any
+// other report of its death. Verify does nothing if m has ended or restarted meanwhile. If ctx ends
+// first, it returns the context's cause. Before Start and after Close it returns [ErrClosed]. If
+// this machine has no socket for the dial, Verify returns that error and declares nothing.
 //
 // The report applies to whichever node has the name of m, so do not verify a member that may have a
 // successor.

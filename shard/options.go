@@ -52,6 +52,8 @@ func DrainTimeout(d time.Duration) Option {
 //
 // By default a load is reported after 20 seconds. It is canceled after ten minutes at the earliest,
 // and only if a running worker has loaded the same shard ten times as fast.
+//
+// While a program keeps all processors of a node busy, loads get 30 scheduling delays more.
 func LoadTimeout(d time.Duration) Option {
 	return func(s *Set) {
 		s.loadTimeout = d

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -74,6 +75,26 @@ func TestLateMembersStayAlive(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A refusal is certain, so a killed node gets no more time to refute its failure.
+func TestLateMemberDelaysNoRefusal(t *testing.T) {
+	long.Test(t)
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		growDelay(c, []string{"bravo"}, 3*time.Second, 10)
+
+		c.Kill("charlie")
+		c.Await("a probe is refused", func() bool {
+			return slices.ContainsFunc(c.Node("alpha").Members(), func(m membership.Member) bool {
+				return m.Name == "charlie" && (m.Unreachable || m.Status == membership.StatusFailed)
+			})
+		})
+		time.Sleep(7 * time.Second) // the rest of the longest probe, and the usual time to refute
+		if got := c.Sees("alpha", "charlie"); got != membership.StatusFailed {
+			t.Errorf("it is %v", got)
+		}
+	})
 }
 
 func TestLateMembersNoticeFailures(t *testing.T) {

@@ -37,8 +37,8 @@ type Call struct {
 // [AddressBook]. The error is then that of the host name, unless the member itself has refused.
 //
 // It blocks until the handshake is over, no longer than ctx, and at most five seconds unless nodes are late or a
-// recent handshake at this address has timed out. Every error is a *PeerError
-// around the network's error, a *Refusal, or one of the errors of this package.
+// recent handshake at this address has timed out. Every error is a *PeerError around the network's error,
+// a *Refusal, or one of the errors of this package.
 func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) {
 	extra, end := l.slow.begin(call.Addr)
 	defer end()
@@ -64,7 +64,7 @@ func (l *Link) Dial(ctx context.Context, call Call) (net.Conn, Identity, error) 
 		err = ErrClosed
 	case failed && (ctx.Err() != nil || errors.Is(err, errSlowHandshake)):
 		err = fmt.Errorf("no answer from DNS: %w", lookup)
-	case errors.Is(err, ErrStalled):
+	case errors.Is(err, ErrStalled): // it says "no answer" already
 	case errors.Is(err, errSlowHandshake):
 		err = fmt.Errorf("no answer: %w", errSlowHandshake)
 	case ctx.Err() != nil:
