@@ -21,22 +21,24 @@ const clientTTL = 4 * time.Second
 type holdings map[string]context.Context
 
 func holdEverything(t *testing.T, handle *kith.Client) holdings {
-	ctx, stop := context.WithCancel(t.Context())
+	ctx := t.Context()
 	h := holdings{
 		"lock":   noError(handle.Lock("l").Acquire(ctx)).Context(),
 		"member": noError(handle.Group("g").Join(ctx)).Context(),
 	}
 
 	started := make(chan context.Context, 1)
-	work := func(ctx context.Context) error {
+	work := func(ctx context.Context, stop func()) error {
 		started <- ctx
 		<-ctx.Done()
 		stop() // or Lead would begin again
 		return nil
 	}
-	go handle.Group("led").Lead(ctx, 1, work)
+	leading, stopLeading := context.WithCancel(ctx)
+	go handle.Group("led").Lead(leading, 1, func(ctx context.Context) error { return work(ctx, stopLeading) })
 	h["lead"] = <-started
-	go handle.Shards("s", 1).Run(ctx, func(ctx context.Context, _ *shard.Shard) error { return work(ctx) })
+	running, stopRunning := context.WithCancel(ctx)
+	go handle.Shards("s", 1).Run(running, func(ctx context.Context, _ *shard.Shard) error { return work(ctx, stopRunning) })
 	h["shard"] = <-started
 	return h
 }
