@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/usage"
 	"github.com/kith-go/kith/transport"
@@ -48,7 +49,7 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 	if p.err != nil {
 		return p.err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), min(limit, h.late.Allow(checkupPatience, requestHops)))
+	ctx, cancel := context.WithTimeout(r.Context(), min(limit, h.late.Allow(checkupPatience, late.Question)))
 	defer cancel()
 
 	status := h.node.Status()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -25,7 +26,7 @@ func (h *Handler) functions(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	ctx, cancel := h.late.WithTimeout(ctx, infoTimeout, requestHops)
+	ctx, cancel := h.late.WithTimeout(ctx, infoTimeout, late.Question)
 	defer cancel()
 	byName, silent := map[string][]FunctionNode{}, []string{}
 	for m, err := range h.node.RequestAll(ctx, transport.SubjectInfo, nil) {

@@ -164,7 +164,7 @@ func newHandler(node Node, opts Options) *Handler {
 	meter := new(usage.Meter)
 	var delays *late.Meter
 	if n, ok := node.(*kith.Node); ok { // a program's stand-in need not have a replica
-		meter, delays = usage.Of(n.Sys()), delaysOf(n.Sys())
+		meter, delays = usage.Of(n.Sys()), late.From(n.Context())
 	}
 
 	h := &Handler{

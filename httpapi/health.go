@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/late"
 )
 
 const (
@@ -114,7 +115,7 @@ func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	if p.err != nil {
 		return p.err
 	}
-	ctx, cancel := h.late.WithTimeout(r.Context(), readyzTimeout, readHops)
+	ctx, cancel := h.late.WithTimeout(r.Context(), readyzTimeout, late.Commit)
 	defer cancel()
 	err := h.ready(ctx)
 	if err == nil {

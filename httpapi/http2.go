@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"runtime"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
 )
@@ -44,7 +43,7 @@ func (h *Handler) acceptHTTP2(srv *http.Server) {
 // share the next write. Package http would make a system call for each.
 func (c *conn) Write(p []byte) (int, error) {
 	if c.shared.Load() {
-		runtime.Gosched()
+		c.late.Yield()
 	}
 	return c.Conn.Write(p)
 }

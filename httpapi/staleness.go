@@ -107,7 +107,7 @@ func (m *staleMonitor) run(ctx context.Context) {
 // confirm returns nil when the state is current, or an error after [httpwire.StaleAfter] and the
 // time that late nodes need.
 func (m *staleMonitor) confirm(ctx context.Context) error {
-	ctx, cancel := m.late.WithTimeout(ctx, httpwire.StaleAfter, readHops)
+	ctx, cancel := m.late.WithTimeout(ctx, httpwire.StaleAfter, late.Commit)
 	defer cancel()
 
 	for {

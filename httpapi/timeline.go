@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/transport"
 )
@@ -43,7 +44,7 @@ func (h *Handler) timeline(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	ctx, cancel := h.late.WithTimeout(ctx, infoTimeout, requestHops)
+	ctx, cancel := h.late.WithTimeout(ctx, infoTimeout, late.Question)
 	defer cancel()
 	after, err := since.MarshalText()
 	if err != nil {

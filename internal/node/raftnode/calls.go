@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
@@ -49,9 +48,6 @@ func (n *Node) Barrier(ctx context.Context) error {
 
 // Meter returns the counters of this node's work.
 func (n *Node) Meter() *usage.Meter { return &n.meter }
-
-// Late returns the meter of scheduling delays, which may be nil.
-func (n *Node) Late() *late.Meter { return n.cfg.Late }
 
 // Ready is Barrier, and also waits until this node has the vote that it is due. From then on another node may stop.
 func (n *Node) Ready(ctx context.Context) error {
