@@ -7,8 +7,9 @@ import (
 	"os"
 )
 
-// AskIdentity asks the node at a control port for its identity, for a program that is no node. Of cfg it uses Network, Cluster, Name and
-// Key. The name must not be that of a node. It blocks as Dial does, and returns its errors.
+// AskIdentity asks the node at a control port for its identity, for a program that is no node. Of cfg it uses Network, Cluster, Name, Key
+// and Late. The name must not be that of a node. It blocks as Dial does, and returns its errors. With Late, a host that
+// accepts the connection gets the additional time of a busy node at once.
 func AskIdentity(ctx context.Context, cfg Config, addr string) (Identity, error) {
 	l, err := newLink(cfg)
 	if err != nil {
@@ -16,6 +17,9 @@ func AskIdentity(ctx context.Context, cfg Config, addr string) (Identity, error)
 	}
 	defer l.cancel(ErrClosed)
 	l.self = Identity{Cluster: cfg.Cluster, Name: cfg.Name, Addr: netip.AddrPortFrom(netip.IPv4Unspecified(), 0)}
+	if cfg.Late != nil {
+		l.slow.add(addr)
+	}
 	_, id, err := l.Dial(ctx, Call{Addr: addr, Purpose: Probe})
 	return id, err
 }

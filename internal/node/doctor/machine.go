@@ -12,8 +12,10 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/health"
@@ -21,6 +23,7 @@ import (
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
 )
@@ -81,7 +84,12 @@ func machineFacts(ctx context.Context, files Files) *health.Machine {
 	hostname, _ := os.Hostname()
 	m.Unlisted = len(here) == 0
 	m.Probed = &kithtype.Checkup{Status: kithtype.Status{Name: cmp.Or(hostname, "this machine"), PeersPath: files.Peers}}
-	for i, port := range tryControlPorts(ctx, list, key) {
+	ports, delays := tryControlPorts(ctx, list, key)
+	for i, port := range ports {
+		if delays[i] > 0 {
+			m.Late = append(m.Late, health.LatePeer{Name: list.Peers[i].Name, Delay: delays[i]})
+		}
+
 		p := Peer{Name: list.Peers[i].Name, Control: port}
 		if len(here) == 1 && here[0] == list.Peers[i] && (port.Failure == "" || port.Failure == health.FailureRefused) {
 			m.Own = &p
@@ -153,16 +161,17 @@ func localPeers(list *peers.Peers) []*peers.Peer {
 	return here
 }
 
-// tryControlPorts tries to reach the control port of each peer.
-func tryControlPorts(ctx context.Context, list *peers.Peers, key clusterkey.Key) []kithtype.PortCheckup {
+// tryControlPorts tries to reach the control port of each peer, and returns their scheduling delays.
+func tryControlPorts(ctx context.Context, list *peers.Peers, key clusterkey.Key) ([]Port, []time.Duration) {
 	cluster, _ := list.Cluster() // an ignored label is among the warnings of the list
 	cfg := link.Config{Network: link.System{}, Cluster: cmp.Or(cluster, "kith"), Name: "kith-doctor", Key: key}
-	ports := make([]kithtype.PortCheckup, len(list.Peers))
+	ports, delays := make([]Port, len(list.Peers)), make([]time.Duration, len(list.Peers))
 	var running sync.WaitGroup
 	for i, p := range list.Peers {
 		running.Go(func() {
 			ports[i].Address = p.ControlEndpoint()
-			_, err := link.AskIdentity(ctx, cfg, ports[i].Address)
+			var err error
+			delays[i], err = lastingDelay(ctx, cfg, ports[i].Address)
 			if _, refused := errors.AsType[*link.Refusal](err); err == nil || refused { // a node does not answer to everyone
 				return
 			}
@@ -174,5 +183,31 @@ func tryControlPorts(ctx context.Context, list *peers.Peers, key clusterkey.Key)
 	}
 
 	running.Wait()
-	return ports
+	return ports, delays
+}
+
+// handshakeLimit is enough for a handshake with a node that runs three seconds late.
+const handshakeLimit = 12 * time.Second
+
+// lastingDelay returns the scheduling delay of the node at addr. It asks a late node again after a
+// pause, so that a short delay does not count. The error is that of the first handshake.
+func lastingDelay(ctx context.Context, cfg link.Config, addr string) (time.Duration, error) {
+	ask := func() (time.Duration, error) {
+		ctx, cancel := context.WithTimeout(ctx, handshakeLimit)
+		defer cancel()
+
+		cfg.Late = late.NewMeter(nil)
+		id, err := link.AskIdentity(ctx, cfg, addr)
+		return cfg.Late.Between(id.Name), err
+	}
+
+	began := time.Now()
+	first, err := ask()
+	if first == 0 || !wakeup.Sleep(ctx, minLateTime-time.Since(began)) {
+		return 0, err
+	}
+	if second, err := ask(); err == nil {
+		return second, nil
+	}
+	return first, nil
 }

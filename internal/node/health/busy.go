@@ -44,6 +44,23 @@ func (d *diagnosis) busy(n *Node) {
 	}
 }
 
+// LatePeer is a peer whose handshakes have stated a scheduling delay for seconds.
+type LatePeer struct {
+	Name  string
+	Delay time.Duration
+}
+
+// latePeers adds what a command without a node can know about busy programs.
+func (d *diagnosis) latePeers(all []LatePeer) {
+	for _, p := range all {
+		d.add(programBusy, p.Name,
+			"%s: the program keeps all processors busy, or gets too little CPU time: kith runs %v late, "+
+				"and a takeover after a silent failure can take up to its LongestSessionTTL, a minute by default",
+			p.Name, p.Delay.Round(10*time.Millisecond)).
+			remedy("; bound the goroutines that compute to about GOMAXPROCS")
+	}
+}
+
 // takeover says what a delay does to the node's session. remedy is "" if the session can stretch.
 func (n *Node) takeover() (effect, remedy string) {
 	const takes = "a takeover of its locks and shards after a silent failure"

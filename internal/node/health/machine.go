@@ -29,7 +29,8 @@ type Machine struct {
 
 	Probed   *kithtype.Checkup     // the host name, and the control ports of the peers elsewhere
 	Own      *kithtype.PeerCheckup // the peer of this machine, if its port answers or refuses
-	Unlisted bool                  // no peer has the name or an address of this machine
+	Late     []LatePeer
+	Unlisted bool // no peer has the name or an address of this machine
 }
 
 // PeersFile is the result of reading the peers file.
@@ -70,6 +71,7 @@ func (d *diagnosis) ofMachine(m *Machine) {
 	if m.Probed != nil {
 		d.nodes = []Report{{Checkup: *m.Probed}}
 		d.ownPeer(m)
+		d.latePeers(m.Late)
 		d.connections(nil)
 		d.fine(aboutConnections, "the control ports of all peers answer")
 	}
