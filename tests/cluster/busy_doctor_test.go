@@ -1,0 +1,82 @@
+package cluster_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtype"
+)
+
+// becomeBusy raises the scheduling delay of nodes over half a minute, and keeps it for as long.
+func becomeBusy(c *kithtest.Cluster, delay time.Duration, names ...string) {
+	for i := range time.Duration(30) {
+		for _, name := range names {
+			c.SetSchedulingDelay(name, delay*(i+1)/30)
+		}
+		time.Sleep(time.Second)
+	}
+	time.Sleep(30 * time.Second)
+}
+
+func TestDoctorBlamesOnlyTheBusyProgram(t *testing.T) {
+	long.Test(t)
+	for _, tt := range []struct {
+		nodes int
+		delay time.Duration
+	}{{1, 320 * time.Millisecond}, {1, 3 * time.Second}, {3, 1700 * time.Millisecond}} {
+		t.Run(fmt.Sprint(tt.nodes, " by ", tt.delay), func(t *testing.T) {
+			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+				busy, asked := kithtest.Names(tt.nodes), c.Nodes()[2]
+				becomeBusy(c, tt.delay, busy...)
+
+				found := diagnose(t, c, asked)
+				for _, f := range found {
+					if f.Level != kithtype.LevelOK && f.Code != "program-busy" {
+						t.Errorf("%s: %s", f.Code, f.Text)
+					}
+				}
+				for _, name := range busy {
+					if !blames(found, name, "keeps all processors busy", "takeover", "bound the goroutines") {
+						t.Errorf("doctor does not name %s:\n%s", name, faultsText(found))
+					}
+					c.SetSchedulingDelay(name, 0)
+				}
+
+				time.Sleep(truthTime)
+				if text := faultsText(diagnose(t, c, asked)); text != "" {
+					t.Errorf("after the load:\n%s", text)
+				}
+			})
+		})
+	}
+}
+
+func TestBusyNodesAreReadyWhileTheyHaveAQuorum(t *testing.T) {
+	long.Test(t)
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		names := kithtest.Names(3)
+		becomeBusy(c, 3*time.Second, names...)
+
+		for range 30 {
+			for _, n := range c.Nodes() {
+				for _, path := range []string{"/livez", "/readyz"} {
+					began := time.Now()
+					if w := askAPI(t, n, path); w.Code != http.StatusOK || time.Since(began) > time.Second {
+						t.Fatalf("%s of %s after %v: %d %s", path, n.Name(), time.Since(began), w.Code, w.Body)
+					}
+				}
+			}
+			time.Sleep(2 * time.Second)
+		}
+
+		c.Partition(names[:1], names[1:])
+		time.Sleep(time.Minute)
+		if w := askAPI(t, c.Node(names[0]), "/readyz"); w.Code != http.StatusServiceUnavailable {
+			t.Errorf("without a quorum: %d %s", w.Code, w.Body)
+		}
+	})
+}
