@@ -25,6 +25,7 @@ var rivalNames = map[string]string{
 	"celery":     "Celery",
 	"dragonboat": "dragonboat",
 	"etcd":       "etcd",
+	"etcd-60s":   "etcd, TTL of 60 s",
 	"grpc":       "gRPC",
 	"hashicorp":  "hashicorp/raft",
 	"libzmq":     "libzmq",
@@ -37,6 +38,7 @@ var rivalNames = map[string]string{
 	"ring":       "ring",
 	"tcp":        "TCP",
 	"three":      "three voters alone",
+	"without":    "without kith",
 	"zookeeper":  "ZooKeeper",
 }
 
@@ -126,6 +128,17 @@ var tables = []table{
 		{label: "idle CPU of three servers with 1,000 groups of 10", figure: "idle CPU of the three servers with 1000 groups of 10"},
 		{label: "memory of these groups in one server", figure: "memory of 1000 groups of 10 in one server", without: "zookeeper"},
 		{label: "one member leaves one of these groups", figure: "one leave with 1000 groups of 10"},
+	}},
+	{"busy programs", "busy", []string{"etcd", "etcd-60s"}, []row{
+		{label: inRamp, figure: inRamp},
+		{label: inStep, figure: inStep, without: "etcd-60s"},
+	}},
+	{"busy takeovers", "busy", []string{"etcd", "etcd-60s"}, []row{
+		{label: "holder silent to next grant, without load", figure: "silent holder to next grant, without load"},
+		{label: "TTL at the top of the ramp", figure: "TTL at the top of the ramp"},
+	}},
+	{"busy work", "busy", []string{"without"}, []row{
+		{label: busyWork, figure: busyWork},
 	}},
 	{"fairness", "lock", []string{"etcd", "zookeeper"}, []row{
 		{label: "grants, most to least, of 2 callers", figure: "grants per contender, most/least, c=2"},
@@ -273,6 +286,10 @@ const (
 	goodput        = "goodput with retries at 5 times the capacity"
 	listedPuts     = "puts beside four listers"
 
+	inRamp   = "goroutines survived in a ramp"
+	inStep   = "goroutines survived in a step"
+	busyWork = "work done by busy shards"
+
 	lateFailures = "bad release, failed calls after 10 s"
 
 	holderSilent = "holder silent to next grant"
@@ -309,6 +326,9 @@ var targets = []target{
 	{"etcd", "zones: read p99 at a follower", nil, []float64{1.3}},
 	{"etcd", "idle CPU of three nodes", nil, []float64{1}},
 	{"etcd", overloadedLock, nil, []float64{5}},
+	{"etcd", inRamp, nil, []float64{2}},
+	{"etcd", inStep, nil, []float64{0.6}},
+	{"without", busyWork, nil, []float64{0.9}},
 	{"capacity", goodput, nil, []float64{0.8}},
 	{"alone", listedPuts, nil, []float64{0.4}},
 	{"etcd", "acquire+release own lock", lockCallers, []float64{2, 4, 7}},
@@ -337,6 +357,9 @@ var targets = []target{
 var goals = []target{
 	{"etcd", holderSilent, nil, []float64{1.2}},
 	{"etcd", bothSilent, nil, []float64{1.5}},
+	{"etcd", inRamp, nil, []float64{8}},
+	{"etcd", inStep, nil, []float64{1}},
+	{"without", busyWork, nil, []float64{0.98}},
 	{"dragonboat", "puts leader", keyCallers, []float64{3, 3, 2.5, 2}},
 	{"limit", "zones: put p99 at the leader", nil, []float64{0.8}},
 	{"limit", "zones: read p99 at the leader", nil, []float64{0.8}},

@@ -55,8 +55,10 @@ func (r result) cell(name, system string) string {
 func (t table) render(r result) string {
 	hasCallers := len(t.rows[0].callers) > 0
 	head := []string{"less is better"}
-	if hasCallers || r.figures[figureKey{t.rows[0].figure, kith}].unit == "/s" {
+	if first := r.figures[figureKey{t.rows[0].figure, kith}]; hasCallers || first.unit == "/s" {
 		head[0] = "operations per second"
+	} else if first.moreIsBetter() {
+		head[0] = "more is better"
 	}
 	if hasCallers {
 		head = append(head, "callers")

@@ -36,15 +36,17 @@ type figureKey struct{ name, system string }
 // figure is a measured value.
 type figure struct {
 	value float64
-	unit  string // "/s" for rates, of which more is better; for all others, less is better
+	unit  string // "/s" for rates
 }
+
+func (f figure) moreIsBetter() bool { return f.unit == "/s" || f.unit == "goroutines" }
 
 // figureLine matches "<name>: kith <x>" and "<name>: kith <x> <rival> <y> ratio <r>". Unless an
 // interval follows, the ratio is ignored: the documents compute it from the numbers that they show.
 var figureLine = regexp.MustCompile(`^(.+?)(?: vs \S+)?: kith ` + valuePattern +
 	`(?: (\S+) ` + valuePattern + ` ratio (\S+)(?: \((\S+) to (\S+)\))?)?$`)
 
-const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| KiB| MiB|)`
+const valuePattern = `([-+]?(?:[0-9.]+(?:e[-+]\d+)?|Inf|NaN))(/s| ms| s| %| KiB| MiB| goroutines|)`
 
 // parseResult parses the output of a suite and ignores its tables and notes. It fails if a figure
 // has two values, as when the output of two runs is combined.
@@ -121,7 +123,7 @@ func (r result) ratio(name, rival string) (float64, bool) {
 		return 0, false
 	case isPaired:
 		return paired.median, true
-	case ours.unit == "/s":
+	case ours.moreIsBetter():
 		return ours.value / theirs.value, true
 	}
 	return theirs.value / ours.value, true
@@ -139,7 +141,7 @@ func (r result) ratioCell(name, rival string) string {
 	return formatRatio(ratio)
 }
 
-// String returns the value with separators of thousands, and the unit unless it is a rate.
+// String returns the value with separators of thousands, and the unit unless the table names it.
 func (f figure) String() string {
 	whole, fraction, _ := strings.Cut(strconv.FormatFloat(math.Abs(f.value), 'f', -1, 64), ".")
 	for i := len(whole) - 3; i > 0; i -= 3 {
@@ -150,7 +152,7 @@ func (f figure) String() string {
 	if f.value < 0 {
 		text = "-" + text
 	}
-	if f.unit == "" || f.unit == "/s" {
+	if f.unit == "" || f.moreIsBetter() {
 		return text
 	}
 	return text + " " + f.unit

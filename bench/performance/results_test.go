@@ -94,3 +94,10 @@ func TestFigureString(t *testing.T) {
 		}
 	}
 }
+
+func TestMoreGoroutinesAreBetter(t *testing.T) {
+	r := mustParse(t, "survived: kith 256 goroutines etcd 64 goroutines ratio 4.00")
+	if got, _ := r.ratio("survived", "etcd"); got != 4 {
+		t.Errorf("ratio %v, want 4", got)
+	}
+}

@@ -49,6 +49,13 @@ var suites = []suite{
 		limit: 6 * time.Minute,
 	},
 	{
+		name:  "busy",
+		short: "-ramp 30s -hold 61s -time 4s -rounds 3",
+		long:  "-ramp 30s -hold 3m -time 30s -rounds 5",
+		smoke: "-ramp 1s -hold 0s -time 1s -rounds 1",
+		limit: 12 * time.Minute,
+	},
+	{
 		name:      "lock",
 		selection: []string{"-only", `own lock c=|one lock|grants|killed|silent|groups`},
 		short:     "-time 400ms -rounds 8 -kills 3 -stops 5",
