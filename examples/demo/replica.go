@@ -48,8 +48,7 @@ func runReplica(dir, name, member string) error {
 	}
 	config := kith.Config{
 		Name: name, PeersPath: dir + "/peers.json", Dir: dir + "/" + name, Key: strings.TrimSpace(string(key)),
-		SessionTTL: kith.MinSessionTTL, // so that a stopped replica is replaced soon
-		Logger:     slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	}
 	if member != "" {
 		config.PeersPath, config.Join = "", member
@@ -80,6 +79,10 @@ func runReplica(dir, name, member string) error {
 	if err := addFunctions(ctx, node); err != nil {
 		return err
 	}
+
+	busy := make(chan os.Signal, 1)
+	signal.Notify(busy, syscall.SIGUSR1)
+	go computeOnSignal(node, busy)
 
 	terminated := make(chan os.Signal, 1)
 	signal.Notify(terminated, syscall.SIGTERM)

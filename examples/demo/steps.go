@@ -65,6 +65,8 @@ var steps = []step{
 	{"check that no old replica is left", checkReplaced},
 	{"stop writing", stopWriter},
 	{"check the work of the leaders", checkLeaders},
+	// A busy program: kith waits for a processor like any goroutine, and allows for that.
+	{"keep the processors of all replicas busy", keepBusy},
 }
 
 // initial are the peers that formed the cluster.
