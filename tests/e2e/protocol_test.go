@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"errors"
+	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kv"
@@ -18,7 +19,8 @@ const configVariable = "KITH_E2E_NODE"
 // Config says which node a process is.
 type Config struct {
 	Name, PeersPath, Dir string
-	UID                  int // to become before anything else; 0: as started
+	UID                  int           // to become before anything else; 0: as started
+	LongestTTL           time.Duration // 0: the session does not stretch
 
 	// For a node without a peers file. Nodes of 0.3.0 ignore these fields.
 	Join, Key string
@@ -34,6 +36,7 @@ type request struct {
 	Guard   string        `json:",omitempty"` // the label of the slot on which Op depends
 	Watch   *watchRequest `json:",omitempty"`
 	Ready   bool          `json:",omitempty"`
+	Probe   bool          `json:",omitempty"` // calls Node.CheckReady, and returns the status of consensus
 	Status  bool          `json:",omitempty"`
 	Acquire *Queue        `json:",omitempty"` // returns when the slot is held
 	Await   string        `json:",omitempty"` // returns when the slot with the label is not held any more

@@ -103,7 +103,8 @@ func start(ctx context.Context, config string) (*kith.Node, error) {
 		Observer:  c.Observer,
 		Logger:    log,
 		// The limits of these tests must not depend on the load of the machine.
-		SessionTTL: kith.DefaultSessionTTL,
+		SessionTTL:        kith.DefaultSessionTTL,
+		LongestSessionTTL: c.LongestTTL,
 	})
 }
 
@@ -137,6 +138,9 @@ func (s *server) do(ctx context.Context, q request, r *response) (err error) {
 		return s.watch(ctx, q)
 	case q.Ready:
 		return s.node.Ready(ctx)
+	case q.Probe:
+		r.Status = &Status{ConsensusStatus: *s.node.Status().Consensus}
+		return s.node.CheckReady(ctx)
 	case q.Status:
 		r.Status = &Status{Problems: s.node.Status().Problems}
 		if c := s.node.Status().Consensus; c != nil {
