@@ -121,7 +121,8 @@ func build(t *testing.T, source string) string {
 }
 
 var imports = map[string]string{
-	"rand": "crypto/rand",
+	"runtime": "runtime",
+	"rand":    "crypto/rand",
 
 	"bytes": "bytes", "context": "context", "errors": "errors", "fmt": "fmt", "io": "io", "log": "log", "strconv": "strconv", "time": "time",
 	"kith": "github.com/kith-go/kith", "kv": "github.com/kith-go/kith/kv", "lock": "github.com/kith-go/kith/lock",
