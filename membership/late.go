@@ -85,14 +85,14 @@ func (g *Gossip) report(m Member) {
 	}
 
 	certain := f.refusing[m.Name]
-	if m.Status != StatusFailed || certain || g.late.Allow(0, refuteHops) == 0 {
+	if m.Status != StatusFailed || certain || g.late.With(m.Name).Allow(0, refuteHops) == 0 {
 		g.show(m)
 		return
 	}
 
 	p := new(pendingFailure)
 	f.byName[m.Name] = p
-	p.stop = g.late.AfterFunc(0, refuteHops, func() {
+	p.stop = g.late.With(m.Name).AfterFunc(0, refuteHops, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.byName[m.Name] == p {
@@ -106,6 +106,7 @@ func (g *Gossip) report(m Member) {
 func (g *Gossip) show(m Member) {
 	delete(g.failures.refusing, m.Name)
 	g.members.update(m, time.Now())
+	g.late.SetClusterSize(g.members.running())
 	if !m.isRunning() {
 		g.coordinates.forget(m.Name)
 	}

@@ -66,7 +66,7 @@ func (t memberlistTransport) DialTimeout(addr string, timeout time.Duration) (ne
 }
 
 func (t memberlistTransport) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := t.late.WithTimeoutCause(t.ctx, timeout, late.Handshake, errors.New("timed out"))
+	ctx, cancel := t.late.With(addr.Name).WithTimeoutCause(t.ctx, timeout, late.Handshake, errors.New("timed out"))
 	defer cancel()
 	conn, err := t.transport.Dial(ctx, addr.Name, addr.Addr)
 	if t.ctx.Err() == nil { // otherwise this node was closed

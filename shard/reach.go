@@ -144,13 +144,13 @@ func (m *localMember) settleUnreachable() {
 
 // reach adds to results whether each node can be called, and reports whether any can.
 func (m *Manager) reach(ctx context.Context, nodes []string, results map[string]bool) bool {
-	ctx, cancel := m.late.WithTimeout(ctx, probeTimeout, late.Handshake)
-	defer cancel()
-
 	reached := make([]bool, len(nodes))
 	var checks sync.WaitGroup
 	for i, node := range nodes {
 		checks.Go(func() {
+			ctx, cancel := m.late.With(node).WithTimeoutCause(ctx, probeTimeout, late.Handshake, context.DeadlineExceeded)
+			defer cancel()
+
 			err := m.messages.Peer(node).Await(ctx)
 			reached[i] = err == nil || errors.Is(err, outcome.ErrNoMessages) // this node cannot know
 		})

@@ -39,6 +39,7 @@ type Meter struct {
 
 	due             atomic.Int64 // of the next probe, since created; 0 unless Run is running
 	highest, second atomic.Int64 // of the probes in the window
+	missesNotices   atomic.Bool  // see maxNoticed
 
 	mu      sync.Mutex // guards the fields below
 	peers   map[string]report

@@ -40,7 +40,10 @@ func (m *Meter) TakeNotice(name string, delay time.Duration) {
 }
 
 // Between returns by how much this node and another one together may delay a round trip.
-func (m *Meter) Between(name string) time.Duration {
+func (m *Meter) Between(name string) time.Duration { return m.Peak() + m.stated(name) }
+
+// stated returns the delay in the report or notice of a node.
+func (m *Meter) stated(name string) time.Duration {
 	if m == nil {
 		return 0
 	}
@@ -51,7 +54,7 @@ func (m *Meter) Between(name string) time.Duration {
 	if r, ok := m.notices[name]; ok && !m.isOutdated(r) {
 		other = max(other, r.Own)
 	}
-	return m.Peak() + other
+	return other
 }
 
 func (m *Meter) highestNotice() (highest time.Duration) {

@@ -33,6 +33,11 @@ func (m *Meter) Allow(timeout time.Duration, hops int) time.Duration {
 // AfterFunc calls f in its own goroutine as soon as the time since this call exceeds the current
 // result of Allow. stop reports whether it has prevented that.
 func (m *Meter) AfterFunc(timeout time.Duration, hops int, f func()) (stop func() bool) {
+	return afterFunc(timeout, func() time.Duration { return m.Allow(timeout, hops) }, f)
+}
+
+// afterFunc calls f when the result of limit has passed, which is timeout at least.
+func afterFunc(timeout time.Duration, limit func() time.Duration, f func()) (stop func() bool) {
 	var mu sync.Mutex // guards timer and pending
 	var timer *time.Timer
 	began, pending := time.Now(), true
@@ -55,7 +60,7 @@ func (m *Meter) AfterFunc(timeout time.Duration, hops int, f func()) (stop func(
 	mu.Lock()
 	defer mu.Unlock()
 	timer = time.AfterFunc(timeout, func() {
-		if left := m.Allow(timeout, hops) - time.Since(began); left > 0 {
+		if left := limit() - time.Since(began); left > 0 {
 			postpone(min(left, Recheck))
 		} else if stop() {
 			f()
@@ -76,9 +81,13 @@ func (m *Meter) WithTimeoutCause(ctx context.Context, timeout time.Duration, hop
 		return context.WithTimeoutCause(ctx, timeout, cause)
 	}
 
+	return withTimeout(ctx, timeout, func() time.Duration { return m.Allow(timeout, hops) }, cause)
+}
+
+func withTimeout(ctx context.Context, timeout time.Duration, limit func() time.Duration, cause error) (context.Context, context.CancelFunc) {
 	ctx, end := context.WithCancelCause(ctx)
 	child, release := context.WithCancel(ctx)
-	stop := m.AfterFunc(timeout, hops, func() { end(cause) })
+	stop := afterFunc(timeout, limit, func() { end(cause) })
 	return &timeoutContext{ctx, child.Done(), cause}, func() {
 		stop()
 		end(nil)

@@ -52,3 +52,16 @@ func TestTimeoutIsCanceled(t *testing.T) {
 		t.Errorf("it has ended with %v", ctx.Err())
 	}
 }
+
+func TestPairIgnoresThirdNode(t *testing.T) {
+	m := NewMeter(nil)
+	m.TakeNotice("bravo", Max)
+	if busy, calm := m.With("bravo").Allow(0, 1), m.With("charlie").Allow(0, 1); busy != Max || calm != 0 {
+		t.Errorf("the late node gets %v, the punctual one %v", busy, calm)
+	}
+
+	m.SetClusterSize(maxNoticed + 1)
+	if got := m.With("charlie").Allow(0, 1); got != Max {
+		t.Errorf("a node whose notice may be missing gets %v", got)
+	}
+}

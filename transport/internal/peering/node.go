@@ -340,9 +340,8 @@ func (n *Node) pulse() {
 		if last = now; probe {
 			probed = now
 		}
-		delay := n.late.Allow(0, 1)
 		for _, s := range n.allSessions() {
-			s.pulse(paused, probe, delay)
+			s.pulse(paused, probe)
 		}
 		n.keys.warn(n.setup.Log)
 	}

@@ -293,12 +293,12 @@ func (s *Session) setOpen(g Greeting) (wake bool) {
 
 // pulse sends a heartbeat, or ends the session if nothing has arrived for too long. It allows for a
 // scheduling delay on each hop (S22).
-func (s *Session) pulse(paused, probe bool, delay time.Duration) {
+func (s *Session) pulse(paused, probe bool) {
 	peer, open := s.Remote()
 	silent := time.Since(s.node.started) - time.Duration(s.heard.Load())
 	switch {
 	case !open:
-		if s.dialed != "" && silent > GreetTimeout+late.Handshake*delay {
+		if s.dialed != "" && silent > s.node.late.With(s.dialed).Allow(GreetTimeout, late.Handshake) {
 			s.End(errSilent)
 		}
 		return
@@ -309,7 +309,7 @@ func (s *Session) pulse(paused, probe bool, delay time.Duration) {
 		return
 	case paused:
 		s.Heard()
-	case silent > s.silenceLimit()+late.RoundTrip*delay:
+	case silent > s.silenceLimit() && silent > s.node.late.With(peer.Name).Allow(s.silenceLimit(), late.RoundTrip):
 		s.End(errQuiet)
 		return
 	}

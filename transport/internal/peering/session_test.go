@@ -138,7 +138,7 @@ func TestWindow(t *testing.T) {
 func TestManyHeartbeats(t *testing.T) {
 	alpha, bravo := connect(t)
 	for range 2 * maxUrgent {
-		bravo.pulse(false, false, 0)
+		bravo.pulse(false, false)
 	}
 	if err := alpha.Send(transport.Packet{Head: []byte("h"), Body: make([]byte, window/4)}); err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestWelcomeFirst(t *testing.T) {
 	if err := bravo.node.register(bravo.Session, Greeting{From: transport.Identity{Name: "alpha", Incarnation: 1}, To: "bravo"}); err != nil {
 		t.Fatal(err)
 	}
-	bravo.pulse(false, false, 0)
+	bravo.pulse(false, false)
 	if sent := bravo.Next(); len(sent) != 2 || sent[0].Frame[Headroom] != FrameWelcome || sent[1].Frame[Headroom] != FrameBeat {
 		t.Errorf("sent %v, want a welcome and a heartbeat", sent)
 	}

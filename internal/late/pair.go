@@ -1,0 +1,49 @@
+package late
+
+import (
+	"context"
+	"time"
+)
+
+// maxNoticed is the size up to which the notices of a node reach all others in time. Gossip sends
+// them to random members, from an observer to about seven each second.
+const maxNoticed = 8
+
+// Pair has the time-outs of a [Meter] for an exchange with one other node. In a small cluster a late
+// third node does not extend them, so use it to detect failures.
+type Pair struct {
+	meter *Meter
+	other string
+}
+
+// With returns the pair of this node and the one with this name.
+func (m *Meter) With(name string) Pair { return Pair{m, name} }
+
+// SetClusterSize records how many nodes run.
+func (m *Meter) SetClusterSize(n int) {
+	if m != nil {
+		m.missesNotices.Store(n > maxNoticed)
+	}
+}
+
+// Allow is like [Meter.Allow].
+func (p Pair) Allow(timeout time.Duration, hops int) time.Duration {
+	m := p.meter
+	if m == nil || m.missesNotices.Load() {
+		return m.Allow(timeout, hops)
+	}
+	return timeout + time.Duration(hops)*max(m.Peak(), m.stated(p.other))
+}
+
+// AfterFunc is like [Meter.AfterFunc].
+func (p Pair) AfterFunc(timeout time.Duration, hops int, f func()) (stop func() bool) {
+	return afterFunc(timeout, func() time.Duration { return p.Allow(timeout, hops) }, f)
+}
+
+// WithTimeoutCause is like [Meter.WithTimeoutCause].
+func (p Pair) WithTimeoutCause(ctx context.Context, timeout time.Duration, hops int, cause error) (context.Context, context.CancelFunc) {
+	if p.meter == nil {
+		return context.WithTimeoutCause(ctx, timeout, cause)
+	}
+	return withTimeout(ctx, timeout, func() time.Duration { return p.Allow(timeout, hops) }, cause)
+}
