@@ -36,6 +36,7 @@ var rivalNames = map[string]string{
 	"puts":       "fenced puts",
 	"request":    "`Request`",
 	"ring":       "ring",
+	"sound":      "kith with sound disks",
 	"tcp":        "TCP",
 	"three":      "three voters alone",
 	"without":    "without kith",
@@ -93,6 +94,10 @@ var tables = []table{
 		{label: "read at the leader, p99", figure: "zones: read p99 at the leader"},
 		{label: "read at a follower, p50", figure: "zones: read p50 at a follower"},
 		{label: "read at a follower, p99", figure: "zones: read p99 at a follower"},
+	}},
+	{"slow disk", "zones", []string{"etcd", "sound"}, []row{
+		{label: "put at a follower of a slow leader, p50", figure: slowDiskPut},
+		{label: "read at a follower of a slow leader, p50", figure: slowDiskRead},
 	}},
 	{"idle", "zones", []string{"etcd"}, []row{
 		{label: "idle CPU of three nodes", figure: "idle CPU of three nodes"},
@@ -290,6 +295,9 @@ const (
 	inStep   = "goroutines survived in a step"
 	busyWork = "work done by busy shards"
 
+	slowDiskPut  = "slow leader disk: put p50 at a follower"
+	slowDiskRead = "slow leader disk: read p50 at a follower"
+
 	lateFailures = "bad release, failed calls after 10 s"
 
 	holderSilent = "holder silent to next grant"
@@ -325,6 +333,8 @@ var targets = []target{
 	{"etcd", "zones: read p99 at the leader", nil, []float64{1.3}},
 	{"etcd", "zones: read p99 at a follower", nil, []float64{1.3}},
 	{"etcd", "idle CPU of three nodes", nil, []float64{1}},
+	{"etcd", slowDiskPut, nil, []float64{5}},
+	{"etcd", slowDiskRead, nil, []float64{5}},
 	{"etcd", overloadedLock, nil, []float64{5}},
 	{"etcd", inRamp, nil, []float64{2}},
 	{"etcd", inStep, nil, []float64{0.6}},

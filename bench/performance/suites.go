@@ -35,11 +35,11 @@ var suites = []suite{
 	{
 		name:      "zones",
 		dir:       "kv",
-		selection: []string{"-systems", "kith,etcd,dragonboat", "-only", `^zones|^idle`},
+		selection: []string{"-systems", "kith,etcd,dragonboat", "-only", `^zones|^idle|^slow`},
 		short:     "-rate 500 -time 1500ms -rounds 5",
 		long:      "-rate 500 -time 4s -rounds 11",
 		smoke:     "-time 100ms -rounds 1",
-		limit:     6 * time.Minute,
+		limit:     7 * time.Minute,
 	},
 	{
 		name:  "overload",
