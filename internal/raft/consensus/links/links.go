@@ -110,7 +110,8 @@ type Link struct {
 
 	report      Report // the latest
 	reportedAt  time.Duration
-	incarnation uint64 // of the process that has sent it, 0 before the first
+	reportClock time.Duration // the same moment by the replica's clock
+	incarnation uint64        // of the process that has sent it, 0 before the first
 	// unlinked and gaps count the consecutive reports without Linked, and with Gap.
 	unlinked, gaps int
 
@@ -189,9 +190,11 @@ func (s *Monitor) MayReach(p *Link) bool {
 	return s.Hears(p) && !p.blocked && (!p.sendsReports() || p.report.Linked)
 }
 
-// surelyReaches reports whether a fresh report shows that the link to a voter works.
+// surelyReaches reports whether a fresh report shows that the link to a voter works. The report must
+// be fresh by the clock too: Now advances slowly on a late node, which would long count a dead voter.
 func (s *Monitor) surelyReaches(p *Link) bool {
-	return s.hasFreshReport(p) && !s.isUnsure(p) && !p.report.Unsure && s.MayReach(p)
+	recent := s.ticked-p.reportClock < timeouts.FreshReport+s.lateness(p)
+	return recent && s.hasFreshReport(p) && !s.isUnsure(p) && !p.report.Unsure && s.MayReach(p)
 }
 
 // Count returns the number of voters that match. This node always does.
@@ -309,6 +312,7 @@ func (s *Monitor) SendReport(p *Link) {
 func (s *Monitor) TakeReport(p *Link, r Report) {
 	isNew := !p.sendsReports() || !s.Hears(p)
 	p.record(r, p.Incarnation(), s.now)
+	p.reportClock = s.ticked
 	switch {
 	case !s.host.Votes(s.id):
 	case r.Reach == 0: // it takes itself for a learner, and needs an answer to know of the link
