@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -147,12 +148,17 @@ func TestFormerCopyGivesWay(t *testing.T) {
 	})
 }
 
-// leaveRoom sets the quota so that so many bytes are free.
+// leaveRoom sets the quota so that so many bytes are free. It keeps the other limits.
 func (s *service) leaveRoom(bytes int64) {
 	if err := s.Node("alpha").Sys().View(func(m *state.Machine) { bytes += m.Usage().Keys }); err != nil {
 		s.t.Fatal(err)
 	}
-	s.setJournalLimits(kith.Limits{StateBytes: uint64(bytes)})
+	limits, err := s.Node("alpha").Limits(s.t.Context())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	limits.StateBytes = uint64(bytes)
+	s.setJournalLimits(limits)
 }
 
 // put writes a key of the program.
@@ -316,6 +322,149 @@ func TestLossProtectsItsCopyWhileItIsReported(t *testing.T) {
 			s.reshardWith(2, (*tally).split)
 			if s.undoReshard(reported); s.count != want {
 				t.Errorf("reported: %t: the copy has %d shards, want %d", reported, s.count, want)
+			}
+		})
+	}
+}
+
+// crashAtSwitch reshards three shards to four. The process ends just before or after the transaction
+// that replaces the journals.
+func (s *service) crashAtSwitch(after bool, split func(*tally, func(string) *tally)) {
+	s.t.Helper()
+
+	crashed := false
+	dropsOld := func(op journal.Op) bool { return op.Key == journal.SetPrefix(setName)+"3/" }
+	next := interceptedAll(s.t, s.Node("alpha").Shards(setName, 4), func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+		switch {
+		case crashed:
+		case !slices.ContainsFunc(txn.Ops, dropsOld):
+			return send()
+		case after:
+			if result, err := send(); err != nil {
+				return result, err
+			}
+		}
+		crashed = true
+		return kv.TxnResult{}, errNoReply
+	})
+	if err := shard.Reshard(s.t.Context(), next, (*tally).add, split); !errors.Is(err, errNoReply) {
+		s.t.Fatalf("got %v, want no reply", err)
+	}
+}
+
+// TestEarlierCopyLastsUntilTheSwitch: the new journals have room, with or without the next copy.
+func TestEarlierCopyLastsUntilTheSwitch(t *testing.T) {
+	for percent := int64(125); percent <= 250; percent += 25 {
+		withFormerCopy(t, func(_ *testing.T, s *service) {
+			_, used := s.journalKeys()
+			s.setJournalLimits(kith.Limits{TxnOps: 5})
+			s.leaveRoom(int64(used) * percent / 100)
+			s.crashAtSwitch(false, (*tally).split)
+			s.wantCopyOf(2, 1)
+		})
+	}
+}
+
+func TestLossIsReportedWithTheSwitch(t *testing.T) {
+	withFormerCopy(t, func(_ *testing.T, s *service) {
+		s.crashAtSwitch(true, splitNothing)
+		s.wantWarnings("lost data", "former copy")
+	})
+}
+
+// TestEarlierCopyEndsWithTheSwitch: the next copy has no room.
+func TestEarlierCopyEndsWithTheSwitch(t *testing.T) {
+	withFormerCopy(t, func(t *testing.T, s *service) {
+		_, used := s.journalKeys()
+		s.leaveRoom(int64(used) / 2)
+		s.crashAtSwitch(true, splitNothing)
+		s.wantWarnings("lost data")
+		_, err := shard.UndoReshard(t.Context(), s.set("alpha"), true)
+		wantNotDone(t, err, shard.ErrNoFormerJournals, "")
+	})
+}
+
+// withRollBack runs a test on a set whose former copy has the same count, and takes several transactions.
+func withRollBack(t *testing.T, test func(*testing.T, *service)) {
+	withService(t, 1, 2, func(t *testing.T, s *service) {
+		s.setJournalLimits(smallTxns)
+		s.visitKeys(1)
+		stop := s.run("alpha", serveTally())
+		for i := range 20 { // so that the copy is much larger than the journals
+			wantHit(t, s.set("alpha"), fmt.Sprintf("%0400d", i), 1)
+		}
+		stop()
+		s.reshardWith(5, splitNothing)
+		s.reshardWith(2, (*tally).split)
+		test(t, s)
+	})
+}
+
+func TestRestoreWithoutRoomLeavesTheJournals(t *testing.T) {
+	withRollBack(t, func(t *testing.T, s *service) {
+		for room := int64(0); !t.Failed(); room += 100 {
+			s.leaveRoom(room)
+			_, err := shard.UndoReshard(t.Context(), s.set("alpha"), true)
+			if err == nil {
+				break
+			}
+			wantNotDone(t, err, kv.ErrQuota, "")
+			s.wantOnlyCount()
+		}
+		s.leaveRoom(1 << 20)
+		s.visitKeys(2)
+	})
+}
+
+func TestUnfinishedRestoreDisplacesOtherCopies(t *testing.T) {
+	withRollBack(t, func(t *testing.T, s *service) {
+		failing := interceptedAll(t, s.set("alpha"), func(txn journal.Txn, send func() (kv.TxnResult, error)) (kv.TxnResult, error) {
+			if setsKeyWith(txn, journal.SetPrefix(setName)+"2/") {
+				return kv.TxnResult{}, errNoReply
+			}
+			return send()
+		})
+		if _, err := shard.UndoReshard(t.Context(), failing, true); err == nil {
+			t.Fatal("it was not interrupted")
+		}
+		for i := range 20 {
+			if _, err := s.Node("alpha").KV().Set(t.Context(), fmt.Sprint(state.FormerPrefix, "other/0/", i), make([]byte, 1000)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		s.leaveRoom(0)
+		s.undoReshard(true)
+		s.visitKeys(2)
+	})
+}
+
+// TestDrainAfterASnapshotWithoutRoom: the drain saves the state if it fits by then, or else reports it.
+func TestDrainAfterASnapshotWithoutRoom(t *testing.T) {
+	grow := func(all *[]int, n int) int { *all = make([]int, n); return 0 }
+	for _, fits := range []bool{true, false} {
+		withFormerCopy(t, func(t *testing.T, s *service) {
+			other := s.Node("alpha").Shards("other", 1)
+			var worker sync.WaitGroup
+			worker.Go(func() { _ = other.Run(within(t, time.Minute), serveMachine(grow)) })
+			if _, err := shard.Do[int](t.Context(), other, "", 1000); err != nil {
+				t.Fatal(err)
+			}
+			s.leaveRoom(1000) // for a report
+			time.Sleep(2 * journal.IdleTime)
+
+			want := []string{"no room for a snapshot", "former copy"}
+			if fits {
+				want = want[1:]
+				s.leaveRoom(1 << 20)
+			}
+			worker.Wait()
+			s.wantWarnings(want...)
+
+			entries, err := other.JournalAdmin().Store.List(t.Context(), journal.SetPrefix("other"), 0)
+			saved := slices.ContainsFunc(entries, func(e kv.Entry) bool { return strings.Contains(string(e.Value), "[0,0,") })
+			if err != nil || saved != fits {
+				t.Errorf("fits: %t, saved: %t, error: %v", fits, saved, err)
 			}
 		})
 	}

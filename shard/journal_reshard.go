@@ -38,7 +38,8 @@ type Journals interface {
 // the next conversion, or a write that needs their room in the quota. If split seems to have lost
 // data or to have used the wrong keys, Reshard still succeeds, and kith doctor reports that. A
 // conversion back to the old count then leaves the copy as it is, unless the set has new events and
-// the report has gone. A conversion that fails leaves it too.
+// the report has gone. A conversion that fails leaves it too, unless the new journals needed its
+// room.
 //
 // Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
 // old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also

@@ -29,8 +29,8 @@
 //	kith/former-journals/NAME/AREA/…     the keys of the set before its last reshard
 //	kith/former-journals/NAME/restoring  exists while the former copy is the only one
 //
-// AREA is 0 or 1. Reshard writes its copy beside the earlier one, and replaces the manifest in the
-// same transaction as the journals.
+// AREA is 0 or 1. Reshard writes its copy beside the earlier one, and stores the manifest and its
+// report in the transaction that replaces the journals. See switchOver for a tight quota.
 //
 // # Writes
 //

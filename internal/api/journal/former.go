@@ -112,8 +112,8 @@ func (s stopped) writeArea(ctx context.Context, c formerCopy, further ...[]Op) e
 }
 
 // keepOnly makes c the former copy, and removes all other keys under formerPrefix. It writes c again
-// if that has had to give way.
-func (s stopped) keepOnly(ctx context.Context, c formerCopy) error {
+// if that has had to give way, and then only together with its report.
+func (s stopped) keepOnly(ctx context.Context, c formerCopy, report []Op) error {
 	switch stored, err := s.readCopy(ctx); {
 	case err == nil && stored.manifest == c.manifest:
 		return s.commit(ctx, []Op{s.dropArea(1 - c.Area), {Kind: OpDeletePrefix, Key: pinKey(s.Set)}})
@@ -124,7 +124,7 @@ func (s stopped) keepOnly(ctx context.Context, c formerCopy) error {
 	if err := s.commit(ctx, []Op{s.dropCopy()}); err != nil || len(c.journals) == 0 {
 		return err
 	}
-	return s.writeArea(ctx, c, []Op{s.setManifest(c.manifest)})
+	return s.writeArea(ctx, c, append([]Op{s.setManifest(c.manifest)}, report...))
 }
 
 var errRestoring = fmt.Errorf("%w: a restore is unfinished, and the former copy is the only one: restore it again with force", outcome.ErrInvalid)
@@ -170,14 +170,24 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 		return 0, ErrNewEvents
 	}
 
-	effect := outcome.NotDone
+	pins, err := a.Store.List(ctx, pinKey(a.Set), 1)
+	if err != nil {
+		return 0, err
+	}
+
+	effect, pinned := outcome.NotDone, len(pins) > 0
 	if s.Count = former.Count; s.stored == s.Count || s.stored == 0 { // journals of one count cannot exist twice
-		s.stored, effect = s.Count+1, outcome.Unknown
+		s.stored, effect, pinned = s.Count+1, outcome.Unknown, true
 		if err := s.vacate(ctx, former); err != nil {
 			return 0, err
 		}
 	}
-	if err := s.replaceAll(ctx, former.journals, []Op{keepCopies}, []Op{a.dropCopy()}); err != nil {
+
+	var early []Op
+	if !pinned { // or the restore could displace its own source
+		early = []Op{keepCopies}
+	}
+	if err := s.replaceAll(ctx, former.journals, early, []Op{a.dropCopy()}); err != nil {
 		return 0, outcome.AtLeast(err, effect)
 	}
 	return s.Count, outcome.AtLeast(s.commit(ctx, []Op{a.dropReport()}), outcome.Done)
@@ -186,7 +196,21 @@ func Restore(ctx context.Context, a Admin, force bool) (count int, _ error) {
 // vacate pins the former copy and deletes the journals, unless the copy has gone since it was read.
 // A key that no release can read takes their place, so that neither a worker nor Reshard starts with
 // empty states.
+//
+// First it proves that the restore has room, by filling the spare area with as much as that will
+// write before its last transaction, which frees more than it takes.
 func (s stopped) vacate(ctx context.Context, former formerCopy) error {
+	placeholder := Op{Kind: OpSet, Key: keysOf(s.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")}
+
+	trial := formerCopy{manifest: manifest{Area: 1 - former.Area}}
+	if txns := pack(former.journals, s.limits); len(txns) > 1 {
+		pin := Op{Kind: OpSet, Key: SetPrefix(s.Set) + state.FormerPin}
+		trial.journals = append(slices.Concat(txns[:len(txns)-1]...), pin, placeholder, s.mark())
+		if err := s.writeArea(ctx, trial); err != nil {
+			return refused(err)
+		}
+	}
+
 	result, err := s.Store.Commit(ctx, Txn{
 		Fence:    s.fence,
 		Key:      manifestKey(s.Set),
@@ -194,7 +218,8 @@ func (s stopped) vacate(ctx context.Context, former formerCopy) error {
 		Ops: []Op{
 			{Kind: OpSet, Key: pinKey(s.Set)},
 			{Kind: OpDeletePrefix, Key: SetPrefix(s.Set)},
-			{Kind: OpSet, Key: keysOf(s.Set, s.stored, 0).head(), Value: []byte("run `kith shards journal restore --force` again")},
+			s.dropArea(trial.Area),
+			placeholder,
 		},
 	})
 	if err != nil || result.Succeeded {

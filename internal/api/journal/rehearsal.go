@@ -74,7 +74,7 @@ func (j *Journal[State, Event]) takeRehearsal() bool {
 
 // tail is what an owner knows about the events since the snapshot.
 type tail struct {
-	unsaved     bool          // it has added events, and has not tried a snapshot since
+	unsaved     bool          // it has added events, whose snapshot is still to be written
 	took        time.Duration // to apply them
 	results     [][]byte      // of the last ones
 	resultBytes int

@@ -52,9 +52,14 @@ func ReportPrefix(set string) string { return reportPrefix + url.PathEscape(set)
 // Key returns the key that holds the report.
 func (r Report) Key() string { return ReportPrefix(r.Set) + string(r.Kind) }
 
-func (r Report) store(ctx context.Context, store Store) error {
+// op returns the operation that stores the report.
+func (r Report) op() Op {
 	text := strings.ToValidUTF8(r.Text[:min(len(r.Text), maxReport)], "")
-	_, err := store.Commit(ctx, Txn{Ops: []Op{keepCopies, {Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: reportTTL}}})
+	return Op{Kind: OpSet, Key: r.Key(), Value: []byte(text), TTL: reportTTL}
+}
+
+func (r Report) store(ctx context.Context, store Store) error {
+	_, err := store.Commit(ctx, Txn{Ops: []Op{keepCopies, r.op()}})
 	return err
 }
 

@@ -99,31 +99,69 @@ func (s stopped) convert(ctx context.Context, journals []Op, loss string) error 
 		return refused(err)
 	}
 
-	last := keepCopies
-	if next.manifest != earlier.manifest {
-		switch err := s.writeArea(ctx, next); {
-		case err == nil:
-			last = s.setManifest(next.manifest)
-		case errors.Is(err, outcome.ErrNoQuorum), errors.Is(err, outcome.ErrUnknown): // it may well fit
-			return refused(err)
-		}
+	var report []Op
+	if loss != "" {
+		text := fmt.Sprintf("the reshard from %d to %d seems to have lost data: %s", s.stored, s.Count, loss)
+		report = []Op{Report{Set: s.Set, Kind: ReshardLoses, Text: text}.op()}
 	}
 
-	err = s.replaceAll(ctx, journals, []Op{keepCopies}, []Op{last})
-	if errors.Is(err, outcome.ErrQuota) && s.commit(ctx, []Op{s.dropCopy()}) == nil {
-		err = s.replaceAll(ctx, journals, nil, nil)
-	}
-
-	switch {
-	case err == nil:
-		s.reportLoss(ctx, loss)
-	case outcome.Of(err) == outcome.NotDone:
-		next = earlier
-	default: // either copy may be the right one, and the manifest says which
+	err = s.switchOver(ctx, journals, report, earlier, next)
+	if err != nil && outcome.Of(err) == outcome.NotDone {
+		s.settleCopy(ctx, earlier, nil)
 		return err
 	}
-	if err := s.keepOnly(ctx, next); err != nil {
+
+	if loss != "" {
+		s.Log.Error("a reshard seems to have lost data", "shards", s.Set, "problem", loss)
+	}
+	if err == nil { // otherwise either copy may be the right one, and the manifest says which
+		s.settleCopy(ctx, next, report)
+	}
+	return err
+}
+
+// settleCopy is keepOnly, whose failure does not fail a Reshard.
+func (s stopped) settleCopy(ctx context.Context, c formerCopy, report []Op) {
+	if err := s.keepOnly(ctx, c, report); err != nil {
 		s.Log.Warn("cannot update the former journals after a reshard", "shards", s.Set, "error", err)
+	}
+}
+
+// switchOver replaces the journals in the first of three ways that fits into the quota. Wherever it
+// is interrupted, the set has the copy that belongs to its journals, with its report, or no copy.
+// report has at most one operation.
+func (s stopped) switchOver(ctx context.Context, journals, report []Op, earlier, next formerCopy) (err error) {
+	atOnce := func(changeCopy Op) error {
+		return s.replaceAll(ctx, slices.Concat(journals, report), []Op{keepCopies}, []Op{changeCopy})
+	}
+
+	// The next copy replaces the earlier one.
+	if next.manifest != earlier.manifest {
+		err = s.writeArea(ctx, next)
+	}
+	switch {
+	case err == nil:
+		if err := atOnce(s.setManifest(next.manifest)); !errors.Is(err, outcome.ErrQuota) {
+			return err
+		}
+	case errors.Is(err, outcome.ErrNoQuorum), errors.Is(err, outcome.ErrUnknown): // it may well fit
+		return refused(err)
+	}
+
+	// The earlier copy goes with the old journals.
+	if err := s.commit(ctx, []Op{s.dropArea(1 - earlier.Area)}); err != nil {
+		return refused(err)
+	}
+	if err := atOnce(s.dropCopy()); !errors.Is(err, outcome.ErrQuota) {
+		return err
+	}
+
+	// The new journals get all the room, also that of other sets' copies.
+	if err := s.commit(ctx, []Op{s.dropCopy()}); err != nil {
+		return refused(err)
+	}
+	if err = s.replaceAll(ctx, journals, nil, nil); err == nil && report != nil {
+		_ = s.commit(ctx, append([]Op{keepCopies}, report...)) // the log has it
 	}
 	return err
 }
@@ -151,15 +189,6 @@ func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op
 		}
 	}
 	return formerCopy{manifest: m, journals: current}, nil
-}
-
-// reportLoss does nothing for "".
-func (s stopped) reportLoss(ctx context.Context, loss string) {
-	if loss != "" {
-		s.Log.Error("a reshard seems to have lost data", "shards", s.Set, "problem", loss)
-		text := fmt.Sprintf("the reshard from %d to %d seems to have lost data: %s", s.stored, s.Count, loss)
-		_ = Report{Set: s.Set, Kind: ReshardLoses, Text: text}.store(ctx, s.Store) // the log has it
-	}
 }
 
 // inspect returns the stored count, and the operations that undo an interrupted Reshard.

@@ -117,10 +117,13 @@ func (j *Journal[State, Event]) snapshotFailed(err error) {
 
 // save writes a snapshot that is not due, unless that would change the state. Once a replay has
 // differed, keeping the events changes it too, and only a severe loss prevents the snapshot.
-func (j *Journal[State, Event]) save() {
-	if j.tail.unsaved = false; j.crowded { // it would not fit
-		return
+//
+// If the quota has no room, the state stays unsaved until the next event or the drain tries again.
+func (j *Journal[State, Event]) save() (noRoom bool) {
+	if j.crowded {
+		return true
 	}
+	j.tail.unsaved = false
 
 	e, err := j.encodeState(true)
 	j.nextSave = time.Now().Add(savePause + timeFor(j.snapshotSize(), savedPerSecond) + saveFactor*j.encodeTime)
@@ -138,10 +141,11 @@ func (j *Journal[State, Event]) save() {
 			extra = []Op{keepCopies}
 		}
 		if err := j.replace(e.data, e.decoded, nil, extra...); err != nil && j.host.Context.Err() == nil {
-			j.tail.unsaved = !errors.Is(err, outcome.ErrQuota)
+			j.tail.unsaved, noRoom = true, errors.Is(err, outcome.ErrQuota)
 			j.log.explain("keeping the events of a journal, because its snapshot has failed", err.Error())
 		}
 	}
+	return noRoom
 }
 
 // snapshotSize estimates the bytes of the next snapshot.
@@ -176,7 +180,9 @@ func (j *Journal[State, Event]) checkIdle() {
 	j.idleAt = j.schedule.events
 
 	if j.tail.unsaved && !time.Now().Before(j.nextSave) && j.host.Budget.idle.take(j.snapshotSize(), idleRate, idleBurst) {
-		j.save()
+		if noRoom := j.save(); noRoom {
+			return
+		}
 	}
 	if j.tail.unsaved {
 		j.awaitIdle(max(time.Until(j.nextSave), retry.Jitter(IdleTime)))
@@ -196,7 +202,9 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 		case !j.host.Budget.drain.take(j.snapshotSize(), drainRate, drainBurst):
 			j.host.reportSkipped("the states of its worker are too large for a drain", limit)
 		default:
-			j.save()
+			if noRoom := j.save(); noRoom {
+				j.host.reportSkipped("the quota has no room for a snapshot", limit)
+			}
 		}
 	})
 
