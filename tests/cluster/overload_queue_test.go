@@ -132,7 +132,8 @@ func TestShardMovesBesideBulkWriter(t *testing.T) {
 	})
 }
 
-// Each kind of work has a capacity of ten calls per second, and gets 100.
+// Each kind of work has a capacity of ten calls per second, and gets 100. The callers announce no
+// deadline, so a queue may lose three of their time-outs until it has learned it.
 func TestRetriesKeepThroughput(t *testing.T) {
 	for _, kind := range []string{"writes", "functions", "calls by key"} {
 		t.Run(kind, func(t *testing.T) {
@@ -146,14 +147,22 @@ func TestRetriesKeepThroughput(t *testing.T) {
 					call = slowShard(t, caller, awaitLeader(t, c))
 				}
 
-				stop := startCallers(t, time.Second, call)
+				var steady atomic.Int64
+				stop := startCallers(t, time.Second, func(ctx context.Context) error {
+					err := call(ctx)
+					if err == nil {
+						steady.Add(1)
+					}
+					return err
+				})
 				time.Sleep(5 * time.Second)
+				steady.Store(0)
 				patient := make(chan error)
 				go func() { patient <- call(withTimeout(t, 4*time.Second)) }()
 				time.Sleep(5 * time.Second)
 
-				if successes, err := stop(), <-patient; successes < 75 || err != nil {
-					t.Errorf("%d of 100 possible calls succeed; a patient one: %v", successes, err)
+				if successes, err := stop(), <-patient; successes < 60 || steady.Load() < 40 || err != nil {
+					t.Errorf("%d of 100 possible calls succeed, and %d of the last 50; a patient one: %v", successes, steady.Load(), err)
 				}
 				if err := call(withTimeout(t, time.Second)); err != nil {
 					t.Errorf("after the load: %v", err)
