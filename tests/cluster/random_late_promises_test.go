@@ -184,7 +184,8 @@ func (r *lateRun) checkDoctor(l busyLoad) {
 	}
 }
 
-// checkCrash checks that the takeover after a crash does not wait for a stretched session.
+// checkCrash checks that the takeover after a crash does not wait for a stretched session, and
+// that the crash of a follower makes no late node the leader.
 func (r *lateRun) checkCrash(l busyLoad) {
 	leader := awaitLeader(r.t, r.c)
 	victim := r.anyOf(otherNodes(r.c, leader))
@@ -192,6 +193,11 @@ func (r *lateRun) checkCrash(l busyLoad) {
 	// The voters notice the reset, dial, and report the refusal. Then the leader writes.
 	const hops = 3 + lateWriteHops
 	r.checkTakeover("a crash", victim, leader, r.c.Kill, time.Second+hops*l.delayFor(leader, victim.Name()))
+
+	time.Sleep(lateWriteHops * l.delay)
+	if next := awaitLeader(r.t, r.c); next != leader && l.hits(next.Name()) {
+		r.fail(next, "it has replaced %s after the crash of %s", leader.Name(), victim.Name())
+	}
 }
 
 // checkTakeover stops a node, and fails the test unless the witness sees its session end in time.

@@ -74,8 +74,11 @@ func (l *leader) compareReach(f *follower, steady bool) {
 		return
 	}
 
+	// A late voter counts one that has died for a round longer, and takes another to say so (S22).
+	outdated := 2 * timeouts.RoundHops * l.hopWith(f.GetRaftId())
+
 	f.betterSince = cmp.Or(f.betterSince, l.links.Now())
-	switch better := l.links.Now() - f.betterSince; {
+	switch better := l.links.Now() - f.betterSince - outdated; {
 	case !l.links.IsMajority(own) && better >= moveDelays[0]: // it cannot commit
 		l.moveTo(f, false)
 	case better >= l.moves.delay(l.now)+l.links.ProbeLead():
