@@ -3,6 +3,8 @@ package link
 import (
 	"context"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 // When a host leaves its address, TCP notices only after seconds of unanswered retransmissions, and
@@ -72,7 +74,7 @@ func (p *PeerConn) healthInterval() time.Duration {
 
 // tryAnother dials the peer's name, and returns that connection if the first one is still silent.
 func (p *PeerConn) tryAnother(ctx context.Context, check func() (health, error), timeout time.Duration) *dialled {
-	dialling, cancel := context.WithTimeout(ctx, timeout)
+	dialling, cancel := p.pair.WithTimeoutCause(ctx, timeout, late.Handshake, context.DeadlineExceeded)
 	defer cancel()
 
 	conn, other, err := p.cfg.Dial(dialling, "")

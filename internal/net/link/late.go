@@ -72,11 +72,15 @@ func (s *slowParties) begin(party string) (extra time.Duration, end func()) {
 
 // expireAfter makes reads and writes of c fail after a time-out; see [late.Meter.AfterFunc].
 func expireAfter(c net.Conn, timeout time.Duration, hops int) (stop func() bool) {
-	var meter *late.Meter
+	return meterOf(c).AfterFunc(timeout, hops, func() { c.SetDeadline(time.Unix(1, 0)) })
+}
+
+// meterOf returns the meter of the link that c belongs to, or nil.
+func meterOf(c net.Conn) *late.Meter {
 	if tracked, ok := trackedOf(c); ok {
-		meter = tracked.link.cfg.Late
+		return tracked.link.cfg.Late
 	}
-	return meter.AfterFunc(timeout, hops, func() { c.SetDeadline(time.Unix(1, 0)) })
+	return nil
 }
 
 // allowForReader returns how much longer than usual a write may wait for a late reader. It gives the

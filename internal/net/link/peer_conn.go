@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -51,6 +52,7 @@ type PeerConn struct {
 	cfg   PeerConfig
 	log   *slog.Logger
 	nudge chan struct{} // capacity 1: dial now
+	pair  late.Pair     // of the connection being served
 }
 
 // PeerUser is the owner's side of a [PeerConn].
@@ -136,6 +138,7 @@ func (p *PeerConn) serve(ctx context.Context, d *dialled, user PeerUser) (next *
 	ctx, end := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	if check := healthOf(d.conn); check != nil {
+		p.pair = meterOf(d.conn).With(d.other.Name)
 		watcher.Go(func() {
 			if next = p.watchHealth(ctx, check, user.Beat); next != nil {
 				p.log.Debug("the peer answers on another connection", "was", d.conn.RemoteAddr())
