@@ -193,7 +193,7 @@ func New(cfg Config) (*Gossip, error) {
 	g := &Gossip{
 		timing:      cfg.Timing.WithDefaults(),
 		members:     newMemberTable(),
-		failures:    pendingFailures{byName: make(map[string]*pendingFailure), refusing: make(map[string]bool)},
+		failures:    pendingFailures{byName: make(map[string]context.CancelFunc)},
 		seeds:       newSeedPeers(),
 		coordinates: newCoordinates(cfg.Timing.WithDefaults()),
 		fatal:       make(chan error, 1),

@@ -1,8 +1,11 @@
 package membership
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
@@ -51,60 +54,57 @@ func measuresNetwork(rtt, delay time.Duration) bool { return rtt < late.Noise ||
 // pendingFailures are the members that memberlist has declared failed, and that may still refute
 // that before the view shows it.
 type pendingFailures struct {
-	mu       sync.Mutex // guards the fields below, and orders the updates of the view
-	byName   map[string]*pendingFailure
-	refusing map[string]bool // members that have refused the last dial, which no delay explains
-}
-
-type pendingFailure struct{ stop func() bool }
-
-// noteDial records whether a member has refused a connection.
-func (g *Gossip) noteDial(name string, refused bool) {
-	f := &g.failures
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	if m, _ := g.members.get(name); m.isRunning() {
-		f.refusing[name] = refused
-	}
+	mu     sync.Mutex                    // guards byName, and orders the updates of the view
+	byName map[string]context.CancelFunc // each withdraws a failure
+	waits  sync.WaitGroup                // added to under mu, until the Gossip is closed
 }
 
 // report passes memberlist's news of a member on to the view. It does not block.
 func (g *Gossip) report(m Member) {
-	if m.Status == StatusFailed && g.ctx.Err() != nil {
-		return // Close has made the probe fail
-	}
-
 	f := &g.failures
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if refuted := f.byName[m.Name]; refuted != nil {
-		refuted.stop()
+	if withdraw := f.byName[m.Name]; withdraw != nil {
+		withdraw()
 		delete(f.byName, m.Name)
 	}
-
-	certain := f.refusing[m.Name]
-	if m.Status != StatusFailed || certain || g.late.With(m.Name).Allow(0, refuteHops) == 0 {
+	if m.Status == StatusFailed && g.ctx.Err() != nil {
+		return // Close has made the probe fail
+	}
+	if m.Status != StatusFailed || g.late.With(m.Name).Allow(0, refuteHops) == 0 {
 		g.show(m)
 		return
 	}
 
-	p := new(pendingFailure)
-	f.byName[m.Name] = p
-	p.stop = g.late.With(m.Name).AfterFunc(0, refuteHops, func() {
+	pending, withdraw := context.WithCancel(g.ctx)
+	f.byName[m.Name] = withdraw
+	f.waits.Go(func() {
+		defer withdraw()
+		g.awaitRefutation(pending, m)
+
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.byName[m.Name] == p {
+		if pending.Err() == nil {
 			delete(f.byName, m.Name)
 			g.show(m)
 		}
 	})
 }
 
+// awaitRefutation blocks until ctx ends, the time to refute is over, or the member refuses a
+// connection, which no delay explains.
+func (g *Gossip) awaitRefutation(ctx context.Context, m Member) {
+	ctx, cancel := g.late.With(m.Name).WithTimeoutCause(ctx, 0, refuteHops, context.DeadlineExceeded)
+	defer cancel()
+
+	if _, err := g.transport.Probe(ctx, m.Name, m.Addr.String()); !errors.Is(err, syscall.ECONNREFUSED) {
+		<-ctx.Done()
+	}
+}
+
 // show updates the view. The caller holds failures.mu.
 func (g *Gossip) show(m Member) {
-	delete(g.failures.refusing, m.Name)
 	g.members.update(m, time.Now())
 	g.late.SetClusterSize(g.members.running())
 	if !m.isRunning() {
@@ -112,13 +112,10 @@ func (g *Gossip) show(m Member) {
 	}
 }
 
-// drop forgets all failures.
+// drop forgets all failures, and waits for their goroutines. The context of the Gossip must have ended.
 func (f *pendingFailures) drop() {
 	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	for _, p := range f.byName {
-		p.stop()
-	}
 	clear(f.byName)
+	f.mu.Unlock()
+	f.waits.Wait()
 }

@@ -71,9 +71,7 @@ func (t memberlistTransport) DialAddressTimeout(addr memberlist.Address, timeout
 	conn, err := t.transport.Dial(ctx, addr.Name, addr.Addr)
 	if t.ctx.Err() == nil { // otherwise this node was closed
 		// A timeout can be due to one lost packet, a refusal cannot.
-		refused := errors.Is(err, syscall.ECONNREFUSED)
-		t.members.setReachable(addr.Name, err, refused)
-		t.noteDial(addr.Name, refused)
+		t.members.setReachable(addr.Name, err, errors.Is(err, syscall.ECONNREFUSED))
 	}
 	if err != nil {
 		return nil, err

@@ -35,11 +35,6 @@ func (p Pair) Allow(timeout time.Duration, hops int) time.Duration {
 	return timeout + time.Duration(hops)*max(m.Peak(), m.stated(p.other))
 }
 
-// AfterFunc is like [Meter.AfterFunc].
-func (p Pair) AfterFunc(timeout time.Duration, hops int, f func()) (stop func() bool) {
-	return afterFunc(timeout, func() time.Duration { return p.Allow(timeout, hops) }, f)
-}
-
 // WithTimeoutCause is like [Meter.WithTimeoutCause].
 func (p Pair) WithTimeoutCause(ctx context.Context, timeout time.Duration, hops int, cause error) (context.Context, context.CancelFunc) {
 	if p.meter == nil {

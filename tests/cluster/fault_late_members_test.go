@@ -78,11 +78,11 @@ func TestLateMembersStayAlive(t *testing.T) {
 }
 
 // A refusal is certain, so a killed node gets no more time to refute its failure.
-func TestLateMemberDelaysNoRefusal(t *testing.T) {
+func TestLateMemberIsKilled(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
-		growDelay(c, []string{"bravo"}, 3*time.Second, 10)
+		growDelay(c, []string{"charlie"}, 3*time.Second, 10)
 
 		c.Kill("charlie")
 		c.Await("a probe is refused", func() bool {
