@@ -96,7 +96,7 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 		case other == nil:
 		case other.transfer != nil:
 			keep(max(p.Match, other.snapshotIndex, other.transfer.index))
-		case other.contact.Connected && l.links.Silence(other.link) < timeouts.Stale: // it may wait for its disk
+		case other.contact.Connected && l.links.Silence(other.link) < timeouts.Stale+timeouts.RoundHops*l.hopWith(other.GetRaftId()): // it may wait for its disk
 			keep(max(p.Match, other.snapshotIndex))
 		}
 	})
