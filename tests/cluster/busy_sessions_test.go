@@ -85,7 +85,7 @@ func TestLargeStepCostsOneSession(t *testing.T) {
 		n := nodeByRole(t, c, "follower")
 		first := sessionContext(t, n)
 
-		compute(c, 150, c.Nodes()...)
+		compute(c, 250, c.Nodes()...)
 		<-first.Done()
 		if err := context.Cause(first); !errors.Is(err, kith.ErrSessionEnded) || !strings.Contains(err.Error(), "processors busy") {
 			t.Errorf("the session has ended with: %v", err)

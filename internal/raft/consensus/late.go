@@ -35,11 +35,14 @@ func (f *facts) outlasts(took, timeout time.Duration) bool {
 func (c *core) describeLateness() string {
 	const remedy = "bound the number of goroutines that compute"
 	enough := c.cfg.SessionTTL / timeouts.WriteHops
-	if d := c.late.Peak(); d >= enough && c.late.Delay() >= enough/timeouts.RoundHops {
-		return fmt.Sprintf("the program keeps all processors busy, so kith runs %v late: %s", d.Round(timeouts.Tick), remedy)
-	}
-	if d := c.late.Reported().Voters; d >= enough {
-		return fmt.Sprintf("the program keeps all processors busy on a voter, which runs %v late: %s", d.Round(timeouts.Tick), remedy)
+	own, voters := c.late.Peak().Round(timeouts.Tick), c.late.Reported().Voters.Round(timeouts.Tick)
+	switch {
+	case own >= enough && c.late.Delay() >= enough/timeouts.RoundHops:
+		return fmt.Sprintf("the program keeps all processors busy, so kith runs %v late: %s", own, remedy)
+	case own >= enough: // one probe cannot tell the two apart
+		return fmt.Sprintf("kith runs %v late: the program keeps all processors busy, or the process was paused", own)
+	case voters >= enough:
+		return fmt.Sprintf("the program keeps all processors busy on a voter, which runs %v late: %s", voters, remedy)
 	}
 	return ""
 }
