@@ -45,10 +45,9 @@ func (b *bench) measureRamp(ctx context.Context) error {
 }
 
 func (b *bench) measureStep(ctx context.Context) error {
-	hold := min(b.hold, shortHold)
 	_, err := b.printSurvival(ctx, inStep, search{
 		loads: []int{192, 128, 96, 64, 48, 32},
-		holds: map[string]time.Duration{kith: hold, etcd: hold},
+		holds: map[string]time.Duration{kith: b.hold, etcd: min(b.hold, shortHold)},
 	})
 	return err
 }

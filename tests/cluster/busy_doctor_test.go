@@ -80,3 +80,17 @@ func TestBusyNodesAreReadyWhileTheyHaveAQuorum(t *testing.T) {
 		}
 	})
 }
+
+func TestSmallDelayHidesNoBlockedPort(t *testing.T) {
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		c.SetSchedulingDelay("charlie", 300*time.Millisecond)
+		time.Sleep(10 * time.Second)
+		c.BlockMessagePort("charlie")
+		time.Sleep(15 * time.Second)
+
+		if findings := diagnose(t, c, c.Node("alpha")); !blames(findings, "charlie", "message") {
+			t.Errorf("doctor has found:\n%s", faultsText(findings))
+		}
+	})
+}

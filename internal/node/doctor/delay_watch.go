@@ -23,7 +23,8 @@ type delayWatch struct {
 	since   time.Time     // of the first late round in a row; zero after a punctual one
 	lasts   bool          // the late rounds cover minLateTime
 	highest time.Duration // of the delays that the quantiles of fsyncs include
-	syncs   uint64        // the number of fsyncs at the last of these delays
+	syncs   uint64        // the number of fsyncs when that was set
+	next    time.Duration // the highest delay since then
 }
 
 // update adds a round, with the current delay and the number of fsyncs so far.
@@ -40,10 +41,10 @@ func (w *delayWatch) update(now time.Time, delay time.Duration, syncs uint64) {
 		w.lasts = now.Sub(w.since) >= minLateTime
 	}
 
-	if delay >= health.LateDelay/syncHops {
-		w.highest, w.syncs = max(w.highest, delay), syncs
-	} else if syncs-w.syncs > syncWindow {
-		w.highest = 0
+	if delay >= w.highest || syncs-w.syncs > syncWindow {
+		w.highest, w.syncs, w.next = max(delay, w.next), syncs, 0
+	} else {
+		w.next = max(w.next, delay)
 	}
 }
 

@@ -20,6 +20,17 @@ func TestOnlyAnUnbrokenDelayLasts(t *testing.T) {
 	}
 }
 
+func TestSmallDelaysDoNotKeepALargeOne(t *testing.T) {
+	var w delayWatch
+	w.update(time.Now(), time.Second, 0)
+	for syncs := range uint64(2 * syncWindow) {
+		w.update(time.Now(), 50*time.Millisecond, syncs)
+	}
+	if got := w.diskTime(time.Second, 0); got != 850*time.Millisecond {
+		t.Errorf("the disk is blamed for %v of a second", got)
+	}
+}
+
 func TestDelayExplainsFsyncsUntilTheyAreForgotten(t *testing.T) {
 	var w delayWatch
 	w.update(time.Now(), time.Second, 500)

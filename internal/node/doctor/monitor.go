@@ -104,7 +104,7 @@ func (m *Monitor) Run(ctx context.Context) {
 // tryLeader sends large packets to the leader. There is no result if either node is late.
 func (m *Monitor) tryLeader(ctx context.Context, raft *kithtype.ConsensusStatus, name string) Port {
 	result := m.prober(raft).TryLarge(ctx, name)
-	if max(m.Late.Delay(), m.Late.Of(name)) >= health.LateDelay {
+	if max(m.Late.Delay(), m.Late.Of(name)) >= health.HandshakeDelay {
 		return Port{}
 	}
 	return result

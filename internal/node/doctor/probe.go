@@ -26,7 +26,7 @@ type Port = kithtype.PortCheckup
 
 const (
 	// timeout limits the attempts to reach one port, or to look up one name.
-	timeout = 2 * time.Second
+	timeout = health.ProbeTimeout
 	// largeTimeout limits the probe with large packets.
 	largeTimeout = 3 * time.Second
 	// largeHeadStart is how long the probe with large packets runs alone. If it succeeds in that

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/membership"
@@ -18,8 +19,13 @@ var (
 
 const (
 	// LateDelay is the scheduling delay from which a node counts as late: a few hops then take as
-	// long as a probe waits.
+	// long as a ping waits.
 	LateDelay = 100 * time.Millisecond
+	// ProbeTimeout limits the other probes.
+	ProbeTimeout = 2 * time.Second
+	// HandshakeDelay is the delay that fills ProbeTimeout with the hops of a handshake.
+	HandshakeDelay = ProbeTimeout / late.Handshake
+	questionDelay  = ProbeTimeout / late.RoundTrip
 
 	// A process that uses less than starvedShare of its processors is late because of its machine.
 	// Shared machines often cause short delays, so these count only from starvedDelay on.
@@ -68,7 +74,7 @@ func (n *Node) takeover() (effect, remedy string) {
 
 	switch {
 	case n.Consensus.StretchedTTL > 0:
-		return fmt.Sprintf("%s now takes up to %v", takes, n.Consensus.StretchedTTL.Round(time.Second)), ""
+		return fmt.Sprintf("%s now takes about %v", takes, n.Consensus.StretchedTTL.Round(time.Second)), ""
 	case n.LongestSessionTTL <= n.SessionTTL:
 		return fixed, ", or let the session stretch with Config.LongestSessionTTL (--longest-session-ttl)"
 	case n.Consensus.FeatureLevel < state.StretchFeature:
@@ -101,13 +107,20 @@ func (d *diagnosis) isLate(name string) bool { return d.late[name] > 0 }
 // excuseDelay returns v without the time-outs that a late node at either end explains (S22).
 // Refusals remain, and so does the silence of a peer that gossip has given up.
 func (d *diagnosis) excuseDelay(v view) view {
-	if !d.isLate(v.origin()) && !d.isLate(v.Name) || v.Gossip != membership.StatusAlive.String() {
+	delay := max(d.late[v.origin()], d.late[v.Name])
+	if delay == 0 || v.Gossip != membership.StatusAlive.String() {
 		return v
 	}
 
 	v.Large.Took = 0
-	for _, port := range []*kithtype.PortCheckup{&v.Control, &v.Large, &v.Packets, &v.Messages, &v.Lookup} {
-		if port.Failure == FailureSilent {
+	for port, from := range map[*kithtype.PortCheckup]time.Duration{
+		&v.Packets:  LateDelay,
+		&v.Control:  HandshakeDelay,
+		&v.Large:    HandshakeDelay,
+		&v.Messages: questionDelay,
+		&v.Lookup:   questionDelay,
+	} {
+		if port.Failure == FailureSilent && delay >= from {
 			*port, d.excused = kithtype.PortCheckup{}, true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 var (
 	// The function of a journal gives another state or result when it runs again.
 	journalReplay = kind{"journal-replay", warning, aboutNodes, 0}
-	// A snapshot changes the state of a journal, as when that has a shared pointer.
+	// A snapshot changes the state of a journal, for example because the state has a shared pointer.
 	journalSnapshot = kind{"journal-snapshot", warning, aboutNodes, 0}
 	// An owner cannot save the state of a journal before a move, so the next owner replays events.
 	journalUnsaved = kind{"journal-unsaved", warning, aboutNodes, 0}
