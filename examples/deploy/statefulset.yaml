@@ -172,7 +172,7 @@ spec:
             failureThreshold: 5 # longer than an election
           livenessProbe: # fails only if a restart helps
             httpGet: {path: /livez, port: health}
-            timeoutSeconds: 5
+            timeoutSeconds: 10 # a busy program answers late
           volumeMounts:
             - {name: state, mountPath: /var/lib/kith}
             - {name: peers, mountPath: /etc/kith, readOnly: true}

@@ -50,7 +50,7 @@ readinessProbe: # an update continues when the new pod serves, and has its vote
   failureThreshold: 5 # longer than an election
 livenessProbe: # fails only if a restart helps
   httpGet: {path: /livez, port: health}
-  timeoutSeconds: 5
+  timeoutSeconds: 10 # a busy program answers late
 {{- end -}}
 
 {{/*
