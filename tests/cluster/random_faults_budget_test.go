@@ -29,9 +29,9 @@ func newBudget(network memnet.Conditions) *budget {
 func (b *budget) write() time.Duration { return 2*b.network.Delay + b.network.Jitter + b.sync }
 
 // stretch returns how much longer than by default the session of a node may be. It doubles until it
-// outlasts the replacement of a silent leader (S11).
+// outlasts the replacement of a leader (S22).
 func (b *budget) stretch(node string) time.Duration {
-	need := 4*kith.DefaultElectionTimeout + 12*2*(b.network.Delay+b.network.Jitter) + 8*b.sync
+	need := 7*kith.DefaultElectionTimeout + 12*2*(b.network.Delay+b.network.Jitter) + 8*b.sync
 	if b.short(node) || need <= kith.MinSessionTTL {
 		return 0
 	}

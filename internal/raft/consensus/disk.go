@@ -158,11 +158,11 @@ func (m *member) diskHangs() bool { return m.outlasts(m.store.Busy(), timeouts.S
 func (l *leader) leaveSlowDisk() {
 	busy, commit := l.store.Busy(), l.store.Hard().Commit
 	behind := !l.store.IsDurable(commit) || l.store.UsableCommit() < commit
-	if !behind || !l.outlasts(busy, timeouts.SlowWrite+l.moves.delay(l.now)) || l.isTransferring() || !l.transferLeadership(raft.None) {
+	if !behind || !l.outlasts(busy, timeouts.SlowWrite+l.moves.speed.delay(l.now)) || l.isTransferring() || !l.transferLeadership(raft.None) {
 		return
 	}
 
-	l.moves.spend(l.now)
+	l.moves.speed.spend(l.now)
 	cause := l.member.describeStall(busy.Truncate(timeouts.Tick))
 	l.log.Warn("transferring leadership to a voter with a faster disk", "reason", cause)
 	l.timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})

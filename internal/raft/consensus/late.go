@@ -73,7 +73,7 @@ func (m *member) updateDelays() {
 	}
 
 	own := links.Delays{Late: late.Report{Own: m.late.Delay()}}
-	own.Slowness = timeouts.Slowness(m.timing.response, m.syncs.usual(m.clock()))
+	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timing.response, m.syncs.usual(m.clock())), m.now)
 
 	voters, slowness := own.Late.Own, own.Slowness
 	for _, id := range m.voters() {

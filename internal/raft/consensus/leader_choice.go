@@ -33,6 +33,9 @@ type moveBudget struct {
 	paid time.Duration // when all moves are forgotten, by the replica's clock
 }
 
+// moveBudgets are separate, so that moves for speed never delay one on which a session depends.
+type moveBudgets struct{ links, speed moveBudget }
+
 func (b *moveBudget) debt(now time.Duration) time.Duration { return max(0, b.paid-now) }
 
 func (b *moveBudget) spend(now time.Duration) { b.paid = now + b.debt(now) + moveCost }
@@ -81,8 +84,8 @@ func (l *leader) compareReach(f *follower, steady bool) {
 	switch better := l.links.Now() - f.betterSince - outdated; {
 	case !l.links.IsMajority(own) && better >= moveDelays[0]: // it cannot commit
 		l.moveTo(f, false)
-	case better >= l.moves.delay(l.now)+l.links.ProbeLead():
-		l.moves.spend(l.now)
+	case better >= l.moves.links.delay(l.now)+l.links.ProbeLead():
+		l.moves.links.spend(l.now)
 		l.moveTo(f, true)
 	}
 }
@@ -141,14 +144,14 @@ func (l *leader) leaveBusyProcess() {
 	})
 	now := l.clock()
 	l.lateSince = cmp.Or(l.lateSince, now)
-	if now-l.lateSince < timeouts.Lasting+l.moves.delay(now)+2*timeouts.WriteHops*election {
+	if now-l.lateSince < timeouts.Lasting+l.moves.speed.delay(now)+2*timeouts.WriteHops*election {
 		return
 	}
 	if !l.sessionsOutlast(timeouts.Slowness(election, 0)) || !l.transferLeadership(to.GetRaftId()) {
 		return
 	}
 
-	l.moves.spend(now)
+	l.moves.speed.spend(now)
 	cause := fmt.Sprintf("its program keeps all processors busy, so it runs %v late", own.Round(time.Millisecond))
 	l.log.Info("transferring leadership to a voter that has time", "to", to.GetName(), "reason", cause)
 	l.recordMove(to, cause)

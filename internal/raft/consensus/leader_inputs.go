@@ -34,7 +34,7 @@ type leaderInputs struct {
 
 	store    *store.Store
 	links    *links.Monitor
-	moves    *moveBudget
+	moves    *moveBudgets
 	settling *settling
 	attached map[uint64]*attachment // read-only
 }

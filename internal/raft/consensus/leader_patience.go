@@ -7,7 +7,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
-	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
@@ -48,9 +47,21 @@ func (l *leader) isActive(f *follower) bool {
 
 func (l *leader) hasActiveMajority() bool { return l.isMajority(l.isActive) }
 
-// isMajority reports whether this node and the voters that match are a majority.
+// isMajority reports whether this node and the voters that match are a majority, in a joint change
+// of both halves.
 func (l *leader) isMajority(match func(*follower) bool) bool {
-	return l.links.IsMajority(l.links.Count(func(p *links.Link) bool { return match(l.follower(p.GetRaftId())) }))
+	for _, voters := range [][]uint64{l.conf.GetVoters(), l.conf.GetVotersOutgoing()} {
+		matching := 0
+		for _, id := range voters {
+			if f := l.follower(id); id == l.id || f != nil && match(f) {
+				matching++
+			}
+		}
+		if len(voters) > 0 && 2*matching <= len(voters) {
+			return false
+		}
+	}
+	return true
 }
 
 // mayBeLate reports whether a majority can still answer: none of them has lost a connection since its

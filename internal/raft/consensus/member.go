@@ -70,7 +70,8 @@ type member struct {
 	campaign   campaign
 	detector   crash.Detector
 	links      *links.Monitor
-	moves      moveBudget
+	moves      moveBudgets
+	slowFloor  timeouts.Floor
 	settling   settling
 	lostClaims lostClaims
 	history    history

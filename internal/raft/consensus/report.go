@@ -59,7 +59,8 @@ func (h linkHost) NewReport() links.Report {
 		Gap:           m.writesOverdue(),
 		Overloaded:    m.queued.Load(),
 		Delays:        m.ownDelays(),
-		MoveDebt:      m.moves.debt(m.now),
+		MoveDebt:      m.moves.links.debt(m.now),
+		SpeedDebt:     m.moves.speed.debt(m.now),
 	}
 	if !m.votes(m.id) && (m.isStranded() || m.links.IsUnheard()) {
 		r.Stranded = 1
@@ -94,7 +95,8 @@ func (m *member) takeReport(from uint64, r links.Report) {
 		m.late.Note(a.GetName(), r.Late)
 		m.links.TakeComplaint(&a.peer, r)
 	} else if p := m.peer(from); p != nil {
-		m.moves.adopt(r.MoveDebt, m.now)
+		m.moves.links.adopt(r.MoveDebt, m.now)
+		m.moves.speed.adopt(r.SpeedDebt, m.now)
 		if failed := m.peer(r.Failed); failed != nil && !mutation.Bug(mutation.ForgetFailures) {
 			failed.record, failed.recordedAt = r.Record, m.links.Now()
 		}

@@ -185,7 +185,15 @@ func (l *leader) measureDistance(from uint64, took time.Duration) {
 // majorityTime returns how long the fastest majority takes to answer. It includes this node,
 // which takes no time.
 func (m *member) majorityTime(of func(*peer) time.Duration) time.Duration {
-	voters := m.conf.GetVoters()
+	return max(m.medianTime(m.conf.GetVoters(), of), m.medianTime(m.conf.GetVotersOutgoing(), of))
+}
+
+// medianTime is majorityTime for one half of a joint change, 0 if there are no such voters.
+func (m *member) medianTime(voters []uint64, of func(*peer) time.Duration) time.Duration {
+	if len(voters) == 0 {
+		return 0
+	}
+
 	times := make([]time.Duration, len(voters))
 	for i, id := range voters {
 		if p := m.peer(id); p != nil {

@@ -40,12 +40,14 @@ type Report struct {
 	Record planner.Record
 
 	Delays
+	// SpeedDebt is MoveDebt for moves away from a slow disk or a busy program.
+	SpeedDebt time.Duration
 }
 
 // Delays is the part of a report that decides time-outs and the TTL of sessions.
 type Delays struct {
 	Late late.Report
-	// Slowness is the sender's timeouts.Slowness.
+	// Slowness is the sender's lasting timeouts.Slowness.
 	Slowness time.Duration
 }
 

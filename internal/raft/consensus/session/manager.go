@@ -35,7 +35,7 @@ type Host interface {
 	SendRenewal(request Request) bool
 	// HoldsRenewalsBack reports whether renewals travel behind overdue writes (S21).
 	HoldsRenewalsBack() bool
-	// Slowness returns the highest timeouts.Slowness of this node and the voters.
+	// Slowness returns the highest lasting timeouts.Slowness of this node and the voters.
 	Slowness() time.Duration
 
 	// IsStuck reports whether the node has not advanced for a while, although the cluster has.
@@ -180,7 +180,7 @@ func (all *Manager) Session(ctx context.Context) (*Session, error) {
 // openSession opens a session for this node and keeps it renewed. The caller holds
 // Manager.opening.
 func (all *Manager) openSession(ctx context.Context) (*Session, error) {
-	requested, ttl := all.cfg.Clock(), fit(all.cfg.TTL, all.needOfLateNodes(), all.longestTTL())
+	requested, ttl := all.cfg.Clock(), fit(all.cfg.TTL, all.need(), all.longestTTL())
 	id, err := all.proposeSession(ctx, "", ttl)
 	if err != nil {
 		return nil, err

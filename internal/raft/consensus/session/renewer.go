@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -25,8 +24,9 @@ type renewer struct {
 	stretch    stretch
 	due        time.Duration // of the next renewal
 	unanswered []attempt     // the oldest first
-	took       time.Duration // the latest renewal that S21 has not held back
-	slowSince  time.Duration // since when links or disks need more than the TTL, or 0
+	// took is how long recent renewals took at least, apart from those that S21 holds back.
+	took  time.Duration
+	floor timeouts.Floor
 }
 
 // attempt is a renewal that was sent.
@@ -60,10 +60,10 @@ func (r *renewer) renewIfDue() time.Duration {
 	}
 
 	a := attempt{nonce: all.renewals.next(), sent: now, heldBack: all.host.HoldsRenewalsBack()}
-	longest, slowness := all.longestTTL(), all.host.Slowness()
+	longest, need := all.longestTTL(), all.need()
 
 	r.mu.Lock()
-	r.stretch.need(fit(all.cfg.TTL, max(all.needOfLateNodes(), r.needOfSlowCluster(slowness, now)), longest), now)
+	r.stretch.need(fit(all.cfg.TTL, max(need, timeouts.SessionRenewals*r.took), longest), now)
 	change := r.stretch.beginChange(now)
 	a.ttl = r.stretch.ask(now)
 	r.unanswered = append(r.unanswered[max(0, len(r.unanswered)+1-maxUnanswered):], a)
@@ -87,25 +87,13 @@ func (r *renewer) claim(now time.Duration) time.Duration {
 	return wait
 }
 
-// needOfSlowCluster returns the TTL that links and disks call for, once that has lasted: the first
-// answers after an interruption are slow, too. mu is held.
-func (r *renewer) needOfSlowCluster(slowness, now time.Duration) time.Duration {
-	need := max(r.all.cfg.Election*timeouts.SessionElections+slowness, timeouts.SessionRenewals*r.took)
-	if need <= r.all.cfg.TTL {
-		r.slowSince = 0
-		return 0
-	}
-
-	if r.slowSince = cmp.Or(r.slowSince, now); now-r.slowSince < timeouts.Lasting {
-		return 0
-	}
-	return need
-}
-
-// needOfLateNodes returns the TTL that the scheduling delays of this node and the voters call for.
-func (all *Manager) needOfLateNodes() time.Duration {
+// need returns the TTL that late nodes, or slow links and disks, call for.
+func (all *Manager) need() time.Duration {
 	round := all.cfg.Late.Delay() + all.cfg.Late.Reported().Voters
-	return all.cfg.Election*timeouts.SessionElections + timeouts.Slowness(round, 0)
+	return max(
+		all.cfg.Election*timeouts.SessionElections+timeouts.Slowness(round, 0),
+		all.cfg.Election*timeouts.RepairElections+all.host.Slowness(),
+	)
 }
 
 // longestTTL returns how far the node's session may stretch at present.
@@ -158,7 +146,7 @@ func (r *renewer) take(nonce uint64, now time.Duration) (attempt, bool) {
 	r.unanswered = slices.Delete(r.unanswered, 0, i+1)
 	r.due = max(r.due, a.sent+r.interval())
 	if !a.heldBack {
-		r.took = now - a.sent
+		r.took = r.floor.Add(now-a.sent, now)
 	}
 	return a, true
 }

@@ -99,6 +99,9 @@ const (
 // SessionElections election timeouts and the result of Slowness.
 const (
 	SessionElections = 4
+	// RepairElections replaces that on slow links and disks, where a session must also outlast the
+	// move of a leader with a broken link.
+	RepairElections = 7
 	// SessionRenewals is how many renewals fit into a session, one after the other.
 	SessionRenewals = 3
 	// Lasting is how long a delay of links, disks or the leader must last before a node acts on it.

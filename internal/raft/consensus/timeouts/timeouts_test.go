@@ -57,9 +57,10 @@ func TestInequalities(t *testing.T) {
 		{"saturation excuses a whole silence", to.ObserverSilence + to.Ping, to.Saturated},
 		{"the observer gives a connection up first", to.Saturated + to.ObserverSilence, to.MemberPatience},
 
-		{"a calm session does not stretch", to.SessionElections*to.Election + to.Slowness(roundTrip/3, to.SlowSync/5), ttl},
-		{"the farthest sound cluster has longer sessions", ttl, to.SessionElections*to.Election + to.Slowness(roundTrip, 0)},
-		{"so has the one with the slowest disks", ttl, to.SessionElections*to.Election + to.Slowness(0, to.SlowSync)},
+		{"a session across zones does not stretch", to.RepairElections*to.Election + to.Slowness(roundTrip/5, to.SlowSync/10), ttl},
+		{"a far cluster has longer sessions", ttl, to.RepairElections*to.Election + to.Slowness(roundTrip/2, 0)},
+		{"so has one with slow disks", ttl, to.RepairElections*to.Election + to.Slowness(0, to.SlowSync/2)},
+		{"they allow for a broken link", to.LinkSilence + 2*to.Report + ttl/5, to.RepairElections * to.Election},
 		{"an election stretches no session", election + to.Retry, to.Lasting},
 		{"takeovers are fast two minutes after a load", to.Lasting + to.Calm + kith.DefaultLongestSessionTTL + ttl, 2 * time.Minute},
 
@@ -69,6 +70,22 @@ func TestInequalities(t *testing.T) {
 		if c.shorter >= c.longer {
 			t.Errorf("%s only if %v is less than %v", c.why, c.shorter, c.longer)
 		}
+	}
+}
+
+func TestFloorIgnoresShortDelays(t *testing.T) {
+	var f to.Floor
+	now := time.Hour
+	hold := func(delay, period time.Duration) (highest time.Duration) {
+		for end := now + period; now < end; now += to.Tick {
+			highest = max(highest, f.Add(delay, now))
+		}
+		return highest
+	}
+
+	got := [...]time.Duration{hold(9, to.Lasting), hold(2, time.Minute), hold(9, to.Lasting), hold(9, to.Lasting), hold(0, to.Tick)}
+	if want := [...]time.Duration{0, 2, 2, 9, 0}; got != want {
+		t.Errorf("the lasting delays are %d, want %d", got, want)
 	}
 }
 
