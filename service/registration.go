@@ -86,7 +86,7 @@ func (r *Registry) Register(ctx context.Context, name string, cfg Config) (*Regi
 
 	err = r.backend.Go(func(owner context.Context) {
 		defer context.AfterFunc(owner, func() { cancel(context.Cause(owner)) })()
-		reg.run(running, record)
+		reg.run(late.NewContext(running, late.From(owner)), record)
 	}, reg.problems)
 	if err != nil {
 		cancel(nil)
@@ -121,9 +121,9 @@ func (r *Registration) Err() error {
 	return nil
 }
 
-// Close removes the instance. It blocks until that is committed, for about five seconds at most.
-// After an error the instance may stay listed until its session ends. A second Close returns the
-// result of the first.
+// Close removes the instance. It blocks until that is committed, for about five seconds at most,
+// or longer in a busy program. After an error the instance may stay listed until its session ends. A
+// second Close returns the result of the first.
 //
 // To lose no request, call Close first, give watchers a moment, and then stop the server.
 func (r *Registration) Close() error {
