@@ -201,3 +201,19 @@ func TestSilentLeaderEndsNoSession(t *testing.T) {
 		}
 	})
 }
+
+// The majority of a punctual leader needs a late voter after the crash of a punctual one.
+func TestLeaderAdaptsWhenFastVoterCrashes(t *testing.T) {
+	kithtest.Virtual(t, 5, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		leader := awaitLeader(t, c)
+		others, term := otherNodes(c, leader), leader.Status().Consensus.Term
+		computeMore(c, others[:2]...)
+
+		c.Kill(others[2].Name())
+		if time.Sleep(30 * time.Second); leader.Status().Consensus.Term != term {
+			t.Errorf("%s leads after an election", awaitLeader(t, c).Name())
+		}
+		c.Heal()
+	})
+}

@@ -185,6 +185,12 @@ func (m *member) step(msg *pb.Message) {
 			}
 			m.lostClaims = lostClaims{}
 		}
+	case pb.MsgPreVote:
+		// The leader has stepped down. Raft would ignore it for an election timeout, which is long on
+		// a late node.
+		if msg.GetFrom() == m.lead && msg.GetTerm() > m.term {
+			_ = m.node.ForgetLeader() // fails only for messages of other nodes
+		}
 	case pb.MsgReadIndex:
 		// Before it has committed in its own term a leader does not know what is committed. Raft
 		// delays such requests itself, except those to a single voter (S10). The other node asks

@@ -154,10 +154,31 @@ func (m *member) measure(msg *pb.Message) {
 			hop := max(m.late.Delay(), m.late.Of(m.name(msg.GetFrom())))
 			from.response = slowest(from.response, min(took, maxResponse+timeouts.RoundHops*hop))
 			t.redials = false
-			t.response = m.majorityTime(func(p *peer) time.Duration { return p.response })
+			t.response = m.majorityResponse()
 			m.ifLeading(func(l *leader) { l.measureDistance(msg.GetFrom(), took) })
 		}
 	}
+}
+
+// majorityResponse returns how long a majority takes to answer. A voter that has failed was perhaps
+// the fastest, and now counts as much as the slowest one that answers.
+func (m *member) majorityResponse() time.Duration {
+	answers := func(p *peer) bool { return p != nil && p.contact.Connected && m.links.Hears(p.link) }
+	// A late voter answers many heartbeats at once, and the last of them soon.
+	takes := func(p *peer) time.Duration { return max(p.response, m.late.Of(m.name(p.GetRaftId()))) }
+
+	var slowest time.Duration
+	for _, id := range m.voters() {
+		if p := m.peer(id); answers(p) {
+			slowest = max(slowest, takes(p))
+		}
+	}
+	return m.majorityTime(func(p *peer) time.Duration {
+		if answers(p) {
+			return takes(p)
+		}
+		return max(p.response, slowest)
+	})
 }
 
 // noteHeartbeat suspends a short election timeout if a heartbeat was too late for it,
