@@ -106,6 +106,15 @@ func (b *budget) lossInElection(node string) exemption {
 	return notExempt
 }
 
+// lossInBacklog excuses the end of the session of a follower whose link to the leader has failed, if
+// it must then catch up over a narrow link.
+func (b *budget) lossInBacklog(f halfFailure, n, leader *kith.Node) exemption {
+	if f.link && f.hits(n) && n != leader && b.network.Bandwidth > 0 {
+		return missedWrites
+	}
+	return notExempt
+}
+
 // lossOf excuses the end of a node's session after a sudden load, if the leader must ask late voters
 // before it confirms a renewal.
 func (l busyLoad) lossOf(n *kith.Node) exemption {

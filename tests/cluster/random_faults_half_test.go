@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -280,7 +281,7 @@ func (f halfFailure) tolerance(c *kithtest.Cluster, b *budget, leader *kith.Node
 		if f.staysOut(n, leader) {
 			may.exempt[n] = noRelay
 		} else if f.deposes(leader) {
-			may.exempt[n] = b.lossInElection(n.Name())
+			may.exempt[n] = cmp.Or(b.lossInElection(n.Name()), b.lossInBacklog(f, n, leader))
 		}
 	}
 	return may
