@@ -244,8 +244,11 @@ func (n prober) tryPackets(ctx context.Context, name string, addr netip.AddrPort
 	return try(ctx, addr.String(), timeout, func(ctx context.Context) error {
 		var err error
 		for range maxPings {
-			if _, err = n.Ping(name); err == nil || ctx.Err() != nil {
-				return err
+			if _, err = n.Ping(name); err == nil {
+				return nil
+			}
+			if ctx.Err() != nil {
+				break
 			}
 		}
 		return errors.Join(err, context.DeadlineExceeded)
