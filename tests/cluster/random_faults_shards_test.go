@@ -284,6 +284,13 @@ func (s *shardService) call(name string) {
 // begin with prefix.
 func (s *shardService) awaitBalance(workers int, prefix string) {
 	s.t.Helper()
+	s.awaitSlowBalance(workers, prefix, 0)
+}
+
+// awaitSlowBalance is awaitBalance where each move takes some time. A small set has one at a time.
+func (s *shardService) awaitSlowBalance(workers int, prefix string, move time.Duration) {
+	s.t.Helper()
+	limit := 3*time.Minute + time.Duration(s.count)*move
 
 	unbalanced := func(w shard.Worker) bool { return w.Owned < s.count/workers || w.Owned > (s.count+workers-1)/workers }
 	unsettled := func(i shard.Info) bool {
@@ -292,13 +299,13 @@ func (s *shardService) awaitBalance(workers int, prefix string) {
 	}
 
 	set := s.set(s.c.Nodes()[0])
-	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(limit); ; time.Sleep(200 * time.Millisecond) {
 		status, err := set.Status()
 		if len(status.Workers) == workers && !slices.ContainsFunc(status.Workers, unbalanced) && !slices.ContainsFunc(status.Shards, unsettled) {
 			break
 		}
 		if time.Now().After(deadline) {
-			s.t.Fatalf("no balance three minutes after the faults: %+v, error %v", status, err)
+			s.t.Fatalf("no balance %v after the faults: %+v, error %v", limit, status, err)
 		}
 	}
 

@@ -45,7 +45,7 @@ func (r *lateRun) checkPromises() {
 	time.Sleep(l.ramp + 2*recoveryTime)
 	if !l.isFree() {
 		may = tolerance{elections: len(c.Peers().Peers)}
-		r.shards.awaitBalance(len(r.names), "recovered-")
+		r.shards.awaitSlowBalance(len(r.names), "recovered-", lateWriteHops*l.delay)
 	}
 	r.checkService(l)
 	r.checkDoctor(l)
