@@ -78,7 +78,8 @@ func (p *prober) record(targets []string, reached map[string]bool) {
 		}
 	}
 
-	hasWitness := len(reached) > len(targets)
+	// Once all other nodes are targets, those beyond the neighbors take the place of witnesses.
+	hasWitness := len(reached) > min(len(targets), probedNeighbors)
 	p.nodes, p.isolated = nodes, hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true)
 }
 
