@@ -266,7 +266,7 @@ bench-shard: tools
 bench-overload:
 	cd bench && CGO_ENABLED=0 $(GO) run ./overload $(or $(ARGS),-time 3s)
 
-# Measures how many computing goroutines cost a program its locks, beside etcd's client, in about six
+# Measures how many computing goroutines cost a program its locks, beside etcd's client, in about eight
 # minutes. ARGS=-quick is a smoke test; ARGS='-load web' shows one trial in detail.
 .PHONY: bench-busy
 bench-busy:
