@@ -33,7 +33,7 @@ func wrongRatios(page string) (wrong []string) {
 				continue
 			}
 			want := number(cells[i-1]) / number(cells[slices.Index(head, "kith")])
-			if head[1] == "operations per second" {
+			if head[1] == "operations per second" || head[1] == "more is better" {
 				want = 1 / want
 			}
 
