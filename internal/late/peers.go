@@ -11,8 +11,8 @@ const (
 	reportHops = 4
 )
 
-// Report is what a node tells others about scheduling delays. The zero value means that all nodes
-// are punctual.
+// Report contains the scheduling delays that a node sends to other nodes. The zero value means that
+// the sender knows of no delay.
 type Report struct {
 	// Own is the sender's delay.
 	Own time.Duration

@@ -64,8 +64,8 @@ func (l *leader) isMajority(match func(*follower) bool) bool {
 	return true
 }
 
-// mayBeLate reports whether a majority can still answer: none of them has lost a connection since its
-// last answer.
+// mayBeLate reports whether a majority can still answer, because its connections have lasted since
+// its last answers.
 func (l *leader) mayBeLate() bool {
 	return l.isMajority(func(f *follower) bool { return f.contact.Connected && !f.interrupted })
 }

@@ -51,7 +51,7 @@ type Config struct {
 	// SessionTTL is how long the cluster keeps the session of a silent node. The node gives it up
 	// SessionGrace earlier.
 	SessionTTL, SessionGrace time.Duration
-	// LongestTTL is how far the session stretches while the cluster is slow; 0: not at all.
+	// LongestTTL limits the TTL of the session while the cluster is slow. 0 means a fixed TTL.
 	LongestTTL time.Duration
 	// NoCrashDetection keeps the sessions of crashed nodes until they time out (S12).
 	NoCrashDetection bool

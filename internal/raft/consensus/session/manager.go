@@ -64,7 +64,7 @@ type Config struct {
 	Self uint64 // the node's ID
 	// TTL is that of the node's own session. The node gives the session up Grace earlier.
 	TTL, Grace time.Duration
-	// LongestTTL is how far that session stretches; 0: not at all.
+	// LongestTTL limits the TTL of that session when it stretches. 0 means a fixed TTL.
 	LongestTTL time.Duration
 	Election   time.Duration // the configured election timeout
 	Late       *late.Meter   // may be nil
