@@ -167,7 +167,7 @@ check: lint test
 REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
 faults: tools
 	@mkdir -p bin
-	$(REPEAT) -twice faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
+	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
 	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-100
 	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 

@@ -21,6 +21,7 @@ var suites = []suite{
 	{"stops", "./tests/cluster", "TestRandomStops", "faults"},
 	{"late", "./tests/cluster", "TestRandomLateNodes", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},
+	{"memory", "./tests/repeat/testdata/memory", "TestMemory", "memory"},
 }
 
 // args returns the arguments with which the test binary runs one seed, and prints all logs.

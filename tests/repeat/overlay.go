@@ -42,6 +42,8 @@ var patches = []patch{
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(seededRand())"},
 	// A select would start its timers in the order of their addresses.
 	{"runtime/select.go", "if c.timer != nil {\n\t\t\tblockTimerChan(c)", "}; for _, i := range pollorder { c := scases[i].c; $0"},
+	// Among cases with the same channel, the addresses of the other channels would choose.
+	{"runtime/select.go", "\t// lock all the channels involved", "seededLockOrder(scases, pollorder, lockorder)$0"},
 	// A mutex would become fair after a millisecond of real time.
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "$0 if b := getg().bubble; b != nil { return b.now }"},
 
@@ -59,9 +61,10 @@ var patches = []patch{
 	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 8192"},
 	{"internal/sync/hashtriemap.go", "ht.seed = uintptr(runtime_rand())", "ht.seed = 0"},
 
-	// The garbage collector empties no pools, and runs no cleanups.
+	// The garbage collector empties no pools, runs no cleanups, and clears no weak pointers.
 	{"sync/pool.go", "func poolCleanup() {", "$0 return"},
 	{"runtime/mcleanup.go", "cleanup func(S), arg S) Cleanup {", "$0 return Cleanup{}"},
+	{"weak/pointer.go", "func Make[T any](ptr *T) Pointer[T] {", "var kept []any; $0 kept = append(kept, ptr)"},
 
 	// The times of files are real ones. Instead, each file looks as if it had just been written.
 	{"os/types_unix.go", "return fs.modTime", "return time.Now()"},

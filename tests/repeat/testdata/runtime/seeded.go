@@ -96,3 +96,14 @@ func seededPark(gp *g) {
 		seededYield(gp)
 	}
 }
+
+// seededLockOrder sorts the cases of a select by the addresses of their channels. Unlike Go's own
+// sort it is stable: cases with the same channel keep the order of polling.
+func seededLockOrder(cases []scase, polled, sorted []uint16) {
+	for i, c := range polled {
+		for ; i > 0 && cases[sorted[i-1]].c.sortkey() > cases[c].c.sortkey(); i-- {
+			sorted[i] = sorted[i-1]
+		}
+		sorted[i] = c
+	}
+}
