@@ -29,6 +29,7 @@ type candidate struct {
 	limit    int // of its shards; 0 for none
 	standing standing
 	trial    int                   // the number of the trial that it asks for; 0 for none
+	blamed   bitmap                // shards whose failures make it ask for that
 	failed   bitmap                // shards that have failed there
 	slow     bitmap                // shards that it loads slowly
 	took     map[int]time.Duration // see failureReport
@@ -37,7 +38,8 @@ type candidate struct {
 
 func (c candidate) equal(other candidate) bool {
 	return c.id == other.id && c.zone == other.zone && c.standing == other.standing && c.trial == other.trial &&
-		slices.Equal(c.failed, other.failed) && slices.Equal(c.slow, other.slow) && maps.Equal(c.took, other.took)
+		slices.Equal(c.blamed, other.blamed) && slices.Equal(c.failed, other.failed) &&
+		slices.Equal(c.slow, other.slow) && maps.Equal(c.took, other.took)
 }
 
 func (c candidate) hasRoom(count int) bool { return c.limit == 0 || count < c.limit }
@@ -175,7 +177,7 @@ func (p placement) beginTrials(owners []int, failed bitmap) {
 
 	for w, c := range p.workers {
 		// A worker may need no trial once it learns that its shard is in quarantine.
-		excused := slices.ContainsFunc(slices.Collect(c.failed.all()), p.verdict.withheld.has)
+		excused := slices.ContainsFunc(slices.Collect(c.blamed.all()), p.verdict.withheld.has)
 		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) || excused {
 			continue
 		}

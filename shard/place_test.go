@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -128,13 +129,26 @@ func TestMoveOfAFailedShardIsNotCalledOff(t *testing.T) {
 	}
 }
 
+// The planner knows of a quarantine before the workers that are failing because of that shard.
 func TestQuarantineCostsNoRunningShard(t *testing.T) {
-	bad := bitmap{}.with(0)
-	input := placement{
-		workers: []candidate{{id: 1, weight: 1}, {id: 2, weight: 1, standing: failing, trial: 1, failed: bad}},
-		verdict: shardVerdict{withheld: bad},
-	}
-	if owner, _ := makePlan("tenants", heldBy(0, 1), input, nil).of(1); owner != 1 {
-		t.Errorf("the sound shard moves to worker %d", owner)
+	for _, since := range []time.Duration{time.Second, 2 * maxAvoidance} {
+		var h history
+		failure := facts{now: time.Now(), others: []peer{{good: true}}, results: []result{{index: 0, err: "poison", alone: true}}}
+		h.judgeWorker(failure)
+		r := h.judgeWorker(facts{now: failure.now.Add(since), others: failure.others}).report
+		if r.Trial == 0 {
+			t.Fatalf("%v after the failure, the worker asks for no trial", since)
+		}
+
+		input := placement{
+			workers: []candidate{
+				{id: 1, weight: 1},
+				{id: 2, weight: 1, standing: failing, trial: r.Trial, blamed: r.Blamed, failed: r.Failed},
+			},
+			verdict: shardVerdict{withheld: bitmap{}.with(0)},
+		}
+		if owner, _ := makePlan("tenants", heldBy(0, 1), input, nil).of(1); owner != 1 {
+			t.Errorf("%v after the failure, the sound shard moves to worker %d", since, owner)
+		}
 	}
 }

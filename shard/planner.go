@@ -154,7 +154,7 @@ func (m *localMember) candidates(workers []member) (all []candidate) {
 			took:     w.Took,
 		}
 		if c.standing == failing {
-			c.trial = w.Trial
+			c.trial, c.blamed = w.Trial, slices.Clone(w.Blamed).union(w.Failed) // release 0.6.0 reports only Failed
 		}
 		all = append(all, c)
 	}

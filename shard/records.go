@@ -65,6 +65,7 @@ type failureReport struct {
 	Hung    bool   `json:"hung,omitempty"`   // that was a shard that has not loaded in time
 	Worked  bool   `json:"worked,omitempty"` // it is failing, but has run a shard well before
 
+	Blamed bitmap                `json:"blamed,omitempty"` // shards whose failures make it ask for a trial
 	Recent []failedAttempt       `json:"recent,omitempty"` // the last ones among Failed
 	Slow   bitmap                `json:"slow,omitempty"`   // shards whose load is slow
 	Took   map[int]time.Duration `json:"took,omitempty"`   // to load the shards that are slow elsewhere

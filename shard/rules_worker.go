@@ -250,6 +250,9 @@ func (h *history) report(f facts) (r failureReport, changes time.Time) {
 	r.Failing, r.Worked = h.failing, h.failing && h.worked
 	if h.failing && f.hasGoodWorker() && len(f.slow) == 0 && !pending(h.trialAt) {
 		r.Trial = h.trial
+		for index := range h.strikes {
+			r.Blamed = r.Blamed.with(index)
+		}
 	}
 	if r.Failing || r.Failed != nil {
 		r.Error, r.Hung = h.last.err, h.last.hung
