@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -51,15 +52,17 @@ func NewSupervisor(dir string) *Supervisor {
 // Start starts the benchmark's binary as a child. It does not wait until the child is ready; see
 // [Child.Ready].
 func (s *Supervisor) Start(name string, spec Spec) (*Child, error) {
-	exe, err := os.Executable()
+	return s.StartProgram("", name, spec)
+}
+
+// StartProgram is like [Supervisor.Start] for another build of the benchmark; "" is this one.
+func (s *Supervisor) StartProgram(exe, name string, spec Spec) (*Child, error) {
+	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	return s.StartProgram(exe, name, spec)
-}
+	exe = cmp.Or(exe, self)
 
-// StartProgram is like [Supervisor.Start] for another build of the benchmark.
-func (s *Supervisor) StartProgram(exe, name string, spec Spec) (*Child, error) {
 	replies, childEnd, err := os.Pipe()
 	if err != nil {
 		return nil, err

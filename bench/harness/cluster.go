@@ -112,10 +112,7 @@ func (c *Cluster) StartLoadGenerator() (*Child, error) {
 }
 
 func (c *Cluster) start(name string, s Spec) (*Child, error) {
-	if c.config.Program != "" {
-		return c.supervisor.StartProgram(c.config.Program, name, s)
-	}
-	return c.supervisor.Start(name, s)
+	return c.supervisor.StartProgram(c.config.Program, name, s)
 }
 
 func (c *Cluster) launch(i int) (err error) {

@@ -27,6 +27,7 @@ const (
 // cluster is a running system: its workers, and what their journals say.
 type cluster struct {
 	system     string
+	program    string // another build of the benchmark, "" for this one
 	profile    string // the directory for CPU profiles, "" for none
 	supervisor *harness.Supervisor
 	members    []harness.Member // the workers, followed by the servers of etcd
@@ -44,6 +45,9 @@ type cluster struct {
 // close the cluster, also after an error.
 func (b *bench) startCluster(system string, shards int) (*cluster, error) {
 	c := &cluster{system: system, profile: b.Profile, supervisor: b.supervisor, owners: &ownership{claims: make([]workerSet, shards)}}
+	if system == harness.Baseline {
+		c.system, c.program, c.profile = "kith", b.against, ""
+	}
 	if err := c.prepare(b.dir); err != nil {
 		return c, err
 	}
@@ -99,7 +103,7 @@ func (c *cluster) launch(i int) (err error) {
 		spec = harness.Spec{Kind: "etcd-server", Node: i - workers, Members: c.members[workers:]}
 	}
 
-	c.processes[i], err = c.supervisor.Start(c.members[i].Name, spec)
+	c.processes[i], err = c.supervisor.StartProgram(c.program, c.members[i].Name, spec)
 	return err
 }
 

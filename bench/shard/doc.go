@@ -51,7 +51,9 @@
 // In "appends" 64 callers in one worker replace items through the journal of one shard, and in
 // "appends on many shards" each through another shard. The rival "puts" writes the JSON of the same
 // items with kv.IfHeld, each caller to a key of its own. In "appends with results and request IDs" they
-// call one machine, with a random ID for each event; the rival "plain" is "appends".
+// call one machine, with a random ID for each event; the rival "plain" is "appends". The worker
+// is not the Raft leader. With -against, the only rival is "baseline": the same appends in a cluster
+// of another build of this benchmark. Both clusters take turns.
 //
 // # A bad release
 //

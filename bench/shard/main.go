@@ -17,8 +17,9 @@ func main() { harness.Main("shard", registry.Main, run) }
 // bench is one run of the benchmark.
 type bench struct {
 	*harness.Options
-	shards int
-	rate   int // calls per second of each worker
+	shards  int
+	rate    int // calls per second of each worker
+	against string
 
 	supervisor *harness.Supervisor
 	report     *harness.Report
@@ -31,6 +32,7 @@ func parse(args []string) (*bench, error) {
 	flags := flag.NewFlagSet("shard", flag.ContinueOnError)
 	flags.IntVar(&b.shards, "shards", 1024, "number of shards")
 	flags.IntVar(&b.rate, "rate", 200, "calls per second of each worker")
+	flags.StringVar(&b.against, "against", "", "compare appends with another build of this benchmark, at this `path`")
 
 	defaults := harness.Defaults{
 		Systems:    []string{"kith", "etcd", "ring"},

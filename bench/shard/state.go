@@ -21,8 +21,6 @@ const (
 	// fillEvents is the number of events that build it. A journal then has a snapshot, and half as
 	// many events after it as it can have.
 	fillEvents = 96
-	// appendCallers is the number of callers that append.
-	appendCallers = 64
 )
 
 // shardState is the state of a shard, by the ID of the item.
@@ -83,6 +81,11 @@ func (b *bench) state(sys *harness.System) error {
 	if sys.IsKith() && (b.selected(appendsName) || b.selected(spreadName) || b.selected(requestsName)) {
 		steps = append(steps, b.appendRates)
 	}
+	return b.withState(sys, steps...)
+}
+
+// withState runs the steps, if there are any, in a cluster whose shards have their state.
+func (b *bench) withState(sys *harness.System, steps ...step) error {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -118,38 +121,4 @@ func (b *bench) takeover(sys *harness.System, c *cluster, n int) error {
 		return err
 	}
 	return c.settle()
-}
-
-// appendRates compares appends with fenced puts of the same events, and requests with appends.
-func (b *bench) appendRates(sys *harness.System, c *cluster) error {
-	puts, plain := &harness.System{Name: "puts"}, &harness.System{Name: "plain"}
-	cases := []struct {
-		name   string
-		system *harness.System
-		job    appendJob
-	}{
-		{appendsName, sys, appendJob{}},
-		{appendsName, puts, appendJob{Puts: true}},
-		{spreadName, sys, appendJob{Spread: true}},
-		{spreadName, puts, appendJob{Spread: true, Puts: true}},
-		{requestsName, sys, appendJob{Requests: true}},
-		{requestsName, plain, appendJob{}},
-	}
-
-	for round := range b.Rounds {
-		harness.Progress("%s, round %d of %d", appendsName, round+1, b.Rounds)
-		for _, m := range cases {
-			if !b.selected(m.name) {
-				continue
-			}
-
-			m.job.Loop = harness.Loop{Callers: appendCallers, Warmup: b.Warmup, Window: b.Window, PIDs: c.pids()}
-			sample := new(harness.Sample)
-			if err := c.call(0, "append", m.job, sample); err != nil {
-				return err
-			}
-			b.report.Add(harness.Case{System: m.system, Op: m.name, Callers: appendCallers}, sample)
-		}
-	}
-	return nil
 }
