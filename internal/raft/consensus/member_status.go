@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"cmp"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 
@@ -51,8 +52,10 @@ func (m *member) describeState(s raft.StateType) string {
 	return "follower"
 }
 
-func (m *member) memberStatus() (all []MemberStatus) {
-	for _, mb := range m.machine.Cluster().GetMembers() {
+func (m *member) memberStatus() []MemberStatus {
+	members := m.machine.Cluster().GetMembers()
+	all := slices.Grow([]MemberStatus(nil), len(members))
+	for _, mb := range members {
 		s := m.newMemberStatus(mb)
 		if p := m.peer(s.RaftID); p == nil { // this node
 			s.Connected, s.FeatureLevel = true, state.Feature
