@@ -118,10 +118,9 @@ type Link struct {
 	heard     time.Duration // a message or report, or much on the bulk connection
 	bulkHeard time.Duration // a mark, or much on the bulk connection
 	flowed    time.Duration // FlowingBytes, 0 if they never have
-	// bytes and lastMark are those of arrivals at the last look.
-	bytes, lastMark uint64
-	recent          uint64 // the bytes of about the last three looks
-	marksSent       uint64
+	// bytes are those of arrivals at the last three looks, newest first, and lastMark at the last.
+	bytes               [3]uint64
+	lastMark, marksSent uint64
 
 	// blocked: a large probe has failed, although the member is heard; see large_packets.go.
 	blocked, probing bool
@@ -278,18 +277,16 @@ func (s *Monitor) sendReports() {
 
 func (s *Monitor) lookAtArrivals(p *Link) {
 	bytes, lastMark := p.arrivals.bytes.Load(), p.arrivals.lastMark.Load()
-	arrived := bytes - p.bytes
-	p.recent = p.recent*2/3 + arrived
-	if arrived >= busyBytes {
+	if bytes-p.bytes[0] >= busyBytes {
 		p.heard, p.bulkHeard = s.now, s.now
-		if p.recent >= FlowingBytes {
+		if bytes-p.bytes[2] >= FlowingBytes {
 			p.flowed = s.now
 		}
 	}
 	if lastMark != p.lastMark {
 		p.bulkHeard = s.now
 	}
-	p.bytes, p.lastMark = bytes, lastMark
+	p.bytes, p.lastMark = [3]uint64{bytes, p.bytes[0], p.bytes[1]}, lastMark
 }
 
 func (s *Monitor) sendMark(p *Link) {
