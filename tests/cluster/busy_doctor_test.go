@@ -11,14 +11,11 @@ import (
 	"github.com/kith-go/kith/kithtype"
 )
 
-// becomeBusy raises the scheduling delay of nodes over half a minute, and keeps it for as long.
-func becomeBusy(c *kithtest.Cluster, delay time.Duration, names ...string) {
-	for i := range time.Duration(30) {
-		for _, name := range names {
-			c.SetSchedulingDelay(name, delay*(i+1)/30)
-		}
-		time.Sleep(time.Second)
-	}
+// becomeBusy raises the scheduling delay of ready nodes over half a minute, and keeps it for as long.
+func becomeBusy(t *testing.T, c *kithtest.Cluster, delay time.Duration, names ...string) {
+	t.Helper()
+	awaitReady(t, c)
+	growDelay(c, names, delay, 30)
 	time.Sleep(30 * time.Second)
 }
 
@@ -31,7 +28,7 @@ func TestDoctorBlamesOnlyTheBusyProgram(t *testing.T) {
 		t.Run(fmt.Sprint(tt.nodes, " by ", tt.delay), func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 				busy, asked := kithtest.Names(tt.nodes), c.Nodes()[2]
-				becomeBusy(c, tt.delay, busy...)
+				becomeBusy(t, c, tt.delay, busy...)
 
 				found := diagnose(t, c, asked)
 				for _, f := range found {
@@ -59,7 +56,7 @@ func TestBusyNodesAreReadyWhileTheyHaveAQuorum(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		names := kithtest.Names(3)
-		becomeBusy(c, 3*time.Second, names...)
+		becomeBusy(t, c, 3*time.Second, names...)
 
 		for range 30 {
 			for _, n := range c.Nodes() {
