@@ -24,6 +24,7 @@ const reservedPrefix = "kith."
 type middleware struct {
 	tracer     trace.Tracer
 	propagator propagation.TextMapPropagator // nil: the global one
+	failed     boundedSet                    // the subjects after which spans of failed calls are named
 }
 
 // currentPropagator returns the propagator for one request. The global one can change.
@@ -63,7 +64,7 @@ func (m *middleware) caller(next transport.Caller) transport.Caller {
 		if server := cmp.Or(reply.Peer, peer); server != "" {
 			span.SetAttributes(semconv.ServerAddress(validText(server)))
 		}
-		if isUnknownMethod(err) {
+		if isUnknownMethod(err) || err != nil && !m.failed.admit(request.Subject) {
 			// Clients of the HTTP API can name any subject, and names and methods must have few values.
 			span.SetName(systemName)
 			span.SetAttributes(semconv.RPCMethod("_OTHER"), semconv.RPCMethodOriginal(shortText(request.Subject)))
