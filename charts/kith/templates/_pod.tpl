@@ -37,16 +37,17 @@ tolerations: {{- toYaml . | nindent 2 }}
     fieldRef: {fieldPath: {{ .Values.zone.fieldPath | quote }}}
 {{- end -}}
 
+{{/* kith.probes takes the seconds that the probes of startup and readiness wait. */}}
 {{- define "kith.probes" -}}
 startupProbe: # ten minutes to read a large state; not /readyz, which needs the other pods
   httpGet: {path: /livez, port: health}
   periodSeconds: 1
-  timeoutSeconds: 2
+  timeoutSeconds: {{ . }}
   failureThreshold: 600
 readinessProbe: # an update continues when the new pod serves, and has its vote
   httpGet: {path: /readyz, port: health}
   periodSeconds: 1 # clients of the Service wait for it
-  timeoutSeconds: 2
+  timeoutSeconds: {{ . }}
   failureThreshold: 5 # longer than an election
 livenessProbe: # fails only if a restart helps
   httpGet: {path: /livez, port: health}

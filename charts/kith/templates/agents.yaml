@@ -86,7 +86,7 @@ spec:
             - {name: health, containerPort: 2034}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           {{- include "kith.container" . | nindent 10 }}
-          {{- include "kith.probes" . | nindent 10 }}
+          {{- include "kith.probes" 2 | nindent 10 }}
           volumeMounts:
             - {name: state, mountPath: /var/lib/kith}
             - {name: peers, mountPath: /etc/kith, readOnly: true}

@@ -67,7 +67,7 @@ spec:
           {{- end }}
           resources: {{- toYaml $o.resources | nindent 12 }}
           {{- include "kith.container" . | nindent 10 }}
-          {{- if $o.healthPort }}{{ include "kith.probes" . | nindent 10 }}{{ end }}
+          {{- if $o.healthPort }}{{ include "kith.probes" 10 | nindent 10 }}{{ end }}
           volumeMounts:
             - {name: key, mountPath: /run/secrets/kith, readOnly: true}
             - {name: tmp, mountPath: /tmp} # for the socket of the API
