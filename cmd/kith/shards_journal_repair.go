@@ -121,12 +121,15 @@ Only a worker can check that the values fit the program's types, so keep the exp
 			return fmt.Errorf("%s: %w: %s", backupName(args[2]), err, remedy)
 		}
 
-		if !*dryRun {
-			if err := importJournal(ctx, c, f, *wait, *force); errors.Is(err, journal.ErrOutdated) {
-				return fmt.Errorf("%w: export it again, or drop those changes with --force", err)
-			} else if err != nil {
-				return err
-			}
+		if *dryRun {
+			_, err = f.Replaces(ctx, journalStore(c, f.Set), *force)
+		} else {
+			err = importJournal(ctx, c, f, *wait, *force)
+		}
+		if errors.Is(err, journal.ErrOutdated) {
+			return fmt.Errorf("%w: export it again, or drop those changes with --force", err)
+		} else if err != nil {
+			return err
 		}
 		return a.printImport(f, f.Changes(stored), *dryRun)
 	})

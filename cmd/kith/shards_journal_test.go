@@ -75,6 +75,7 @@ func TestShardsJournal(t *testing.T) {
 	kith("shards", "journal", "import", "sums", "1", file, "--dry-run").want(t, exitOK, "changes event 2")
 	kith("shards", "journal", "import", "sums", "1", file).want(t, exitOK, "2 events", "changes event 2")
 	kith("shards", "journal", "import", "sums", "1", file).want(t, exitFailed, "--force")
+	kith("shards", "journal", "import", "sums", "1", file, "--dry-run").want(t, exitFailed, "--force")
 	kith("shards", "journal", "import", "sums", "1", file, "--force").want(t, exitOK)
 
 	stop = work()

@@ -180,21 +180,27 @@ func (f File) encode(limit int) (snapshot []byte, records [][]byte, err error) {
 // ErrOutdated refuses to import a file that was not exported from the journal as it is now.
 var ErrOutdated = errors.New("the journal has changed since the export")
 
-// Import replaces the journal of a shard by a file. fence is the shard's lock. Without force it
-// can fail with ErrOutdated. If it is interrupted, a sound journal stays as it was, and a damaged
-// one stays unreadable.
-func Import(ctx context.Context, store Store, fence kv.Holder, f File, force bool) error {
+// Replaces returns the stored keys that an Import of f would replace. It fails if the set has
+// another count and, without force, with ErrOutdated.
+func (f File) Replaces(ctx context.Context, store Store, force bool) ([]kv.Entry, error) {
 	if err := checkCount(ctx, store, f.Set, f.Count); err != nil {
-		return fmt.Errorf("the file is for %d shards: %w", f.Count, err)
+		return nil, fmt.Errorf("the file is for %d shards: %w", f.Count, err)
 	}
 
 	k := keysOf(f.Set, f.Count, f.Index)
 	entries, err := store.List(ctx, string(k), 0)
+	if len(entries) > 0 && k.version(entries) != f.Version && !force {
+		return nil, ErrOutdated
+	}
+	return entries, err
+}
+
+// Import replaces the journal of a shard by a file. fence is the shard's lock. It fails if Replaces
+// does. If it is interrupted, a sound journal stays as it was, and a damaged one stays unreadable.
+func Import(ctx context.Context, store Store, fence kv.Holder, f File, force bool) error {
+	entries, err := f.Replaces(ctx, store, force)
 	if err != nil {
 		return err
-	}
-	if len(entries) > 0 && k.version(entries) != f.Version && !force {
-		return ErrOutdated
 	}
 
 	limits, err := store.Limits(ctx)
@@ -206,6 +212,7 @@ func Import(ctx context.Context, store Store, fence kv.Holder, f File, force boo
 		return err
 	}
 
+	k := keysOf(f.Set, f.Count, f.Index)
 	c, damage := k.parse(entries)
 	txns := k.planGeneration(c.head.generation, snapshot, records, limits)
 	if damage != nil {
