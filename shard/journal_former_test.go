@@ -327,6 +327,17 @@ func TestLossProtectsItsCopyWhileItIsReported(t *testing.T) {
 	}
 }
 
+// After a loss, a user may correct split and try yet another count.
+func TestNextReshardKeepsTheCompleteCopy(t *testing.T) {
+	withService(t, 1, 2, func(t *testing.T, s *service) {
+		s.visitKeys(1)
+		s.reshardWith(5, splitNothing)
+		s.reshardWith(7, (*tally).split)
+		s.undoReshard(true)
+		s.visitKeys(2)
+	})
+}
+
 // crashAtSwitch reshards three shards to four. The process ends just before or after the transaction
 // that replaces the journals.
 func (s *service) crashAtSwitch(after bool, split func(*tally, func(string) *tally)) {

@@ -69,9 +69,9 @@ var (
 // their count. The count of set does not matter. With force it also does so if the journals have
 // changed since, and those events are lost.
 //
-// It blocks until it is done, or until ctx ends. If it is interrupted, call it again. Errors are
-// [ErrNoFormerJournals], [ErrJournalsChanged], [ErrInvalid] while the set has workers, and those of
-// writing keys.
+// It blocks until it is done, or until ctx ends. If it is interrupted, call it again with force.
+// Errors are [ErrNoFormerJournals], [ErrJournalsChanged], [ErrInvalid] while the set has workers, and
+// those of writing keys.
 func UndoReshard(ctx context.Context, set Journals, force bool) (count int, _ error) {
 	const op = "undo reshard"
 	admin, err := adminOf(set)

@@ -180,11 +180,16 @@ func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op
 		Lossy:     loss != "",
 	}
 
-	// A release that is rolled back reshards again, and must not replace the only complete copy. But
-	// a set that has new events, and whose report was removed or has expired, has accepted the loss.
+	// The only complete copy stays while the journals have nothing that it lacks.
+	if earlier.Lossy && m.Digest == earlier.Successor {
+		return earlier, nil
+	}
+
+	// It also stays when a release is rolled back, and reshards again. But a set whose report was
+	// removed or has expired has accepted the loss.
 	if earlier.Lossy && earlier.Count == s.Count {
 		reports, err := s.Store.List(ctx, Report{Set: s.Set, Kind: ReshardLoses}.Key(), 1)
-		if err != nil || len(reports) > 0 || m.Digest == earlier.Successor {
+		if err != nil || len(reports) > 0 {
 			return earlier, err
 		}
 	}
