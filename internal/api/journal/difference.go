@@ -73,11 +73,35 @@ func compare(live, replayed reflect.Value) (first *difference) {
 
 func equalLeaves(live, replayed reflect.Value) bool {
 	a, b := jsonOf(live), jsonOf(replayed)
-	if encodesItself(live) && live.Type() != reflect.TypeFor[time.Time]() { // it may write a set in any order
-		slices.Sort(a)
-		slices.Sort(b)
+	if !bytes.Equal(a, b) && encodesItself(live) && live.Type() != reflect.TypeFor[time.Time]() {
+		a, b = unordered(a), unordered(b) // it may write a set in any order
 	}
 	return bytes.Equal(a, b)
+}
+
+// unordered returns JSON in which the members of each object and array, and the characters of each
+// string, are sorted.
+func unordered(data json.RawMessage) json.RawMessage {
+	var object map[string]json.RawMessage
+	var array []json.RawMessage
+	var text string
+
+	switch {
+	case json.Unmarshal(data, &object) == nil:
+		for name, member := range object {
+			object[name] = unordered(member)
+		}
+		data, _ = json.Marshal(object)
+	case json.Unmarshal(data, &array) == nil:
+		for i, member := range array {
+			array[i] = unordered(member)
+		}
+		slices.SortFunc(array, slices.Compare)
+		data, _ = json.Marshal(array)
+	case json.Unmarshal(data, &text) == nil:
+		data, _ = json.Marshal(string(slices.Sorted(slices.Values([]rune(text)))))
+	}
+	return data
 }
 
 // jsonOf returns nil if v has no JSON.
