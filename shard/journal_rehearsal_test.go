@@ -298,3 +298,55 @@ func TestSlowSnapshotDoesNotHoldUpADrain(t *testing.T) {
 		s.wantWarnings("too slow for a drain")
 	})
 }
+
+// draw is a function that depends on chance. The event 0 returns the last draw, and -1 panics.
+func draw(last *int, event int) int {
+	if event < 0 {
+		panic("unknown event")
+	}
+	if event > 0 {
+		*last = 1e8 + rand.IntN(1e8)
+	}
+	return *last
+}
+
+func TestStopRightAfterEventsRevealsMistake(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		stop := s.run("alpha", serveMachine(draw))
+		s.send(1)
+		stop()
+		s.wantWarnings("a replay differs")
+	})
+}
+
+// After a panic, the owner has to build its state again by a replay.
+func TestPanicRevealsMistake(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		s.run("alpha", serveMachine(draw))
+		s.send(1)
+		_, err := shard.Do[int](t.Context(), s.set("alpha"), "", -1)
+		wantNotDone(t, err, shard.ErrInvalid, "unknown event")
+		s.wantWarnings("a replay differs")
+	})
+}
+
+func TestFullQuotaReplaysNothing(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		m, err := shard.OpenMachine(t.Context(), s.hold("alpha"), draw)
+		var drawn int
+		for i := 0; i < 3 && err == nil; i++ {
+			drawn, err = m.Do(t.Context(), 1)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if err := s.put(2000); err != nil { // the quota has a minimum
+			t.Fatal(err)
+		}
+		s.leaveRoom(0)
+		if got, err := m.Do(t.Context(), 0); got != drawn || err != nil {
+			t.Errorf("%d was acknowledged, and the state has %d; error %v", drawn, got, err)
+		}
+	})
+}

@@ -19,7 +19,7 @@ const (
 	// RehearseNever is for a function that must not run again on the same owner.
 	RehearseNever
 	// RehearseOften is for simulations. It replays the first events many times, because a small map
-	// often has the same order twice.
+	// often has the same order twice. It also rehearses them when the shard drains.
 	RehearseOften
 )
 
@@ -70,6 +70,19 @@ func (j *Journal[State, Event]) takeRehearsal() bool {
 	s.pause = min(max(rehearsalFactor*s.pause, minRehearsalPause), maxRehearsalPause)
 	s.next = now.Add(s.pause)
 	return true
+}
+
+// isThorough reports whether these are the first events of an owner in a simulation.
+func (j *Journal[State, Event]) isThorough() bool {
+	return j.host.Rehearsals == RehearseOften && j.schedule.events < firstEvents
+}
+
+// replays returns how often a rehearsal replays the events if it has the time.
+func (j *Journal[State, Event]) replays() int {
+	if j.isThorough() && j.hasMaps {
+		return maxReplays
+	}
+	return 1
 }
 
 // tail is what an owner knows about the events since the snapshot.

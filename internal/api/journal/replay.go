@@ -89,14 +89,32 @@ func (apply Apply[State, Event]) encoded(state *State, data []byte) (result []by
 	return apply(state, event), nil
 }
 
-// replayWith returns a new state from the log's snapshot, its first records, and the events of a
-// batch. It rejects those at which the function fails, and leaves them out.
-func (j *Journal[State, Event]) replayWith(records int, batch []*pending[Event]) (*State, error) {
+// replayed returns a new state from the log's snapshot and its first records.
+func (j *Journal[State, Event]) replayed(records int) (*State, error) {
 	stored := j.log.contents
 	stored.records = stored.records[:records]
 
+	state, _, err := j.apply.replay(j.log.keys, stored, j.host.Hangs)
+	return state, err
+}
+
+// copyState returns a copy of the live state. It replays events only if JSON cannot carry the state,
+// because a replay may differ from what was acknowledged.
+func (j *Journal[State, Event]) copyState() (*State, error) {
+	if len(j.log.records) > 0 {
+		if e, err := j.encodeState(true); err == nil && !j.prefersEvents(e.loss) {
+			makeMap(e.decoded)
+			return e.decoded, nil
+		}
+	}
+	return j.replayed(len(j.log.records))
+}
+
+// applyTo returns a state from newState, with the events of a batch. It rejects those at which the
+// function fails, and leaves them out.
+func (j *Journal[State, Event]) applyTo(newState func() (*State, error), batch []*pending[Event]) (*State, error) {
 	for {
-		state, _, err := j.apply.replay(j.log.keys, stored, j.host.Hangs)
+		state, err := newState()
 		if err != nil {
 			return nil, err
 		}
@@ -129,5 +147,7 @@ func (j *Journal[State, Event]) applyAll(batch []*pending[Event], apply func(*pe
 
 // accepted returns the events of a batch that are not rejected.
 func accepted[Event any](batch []*pending[Event]) []*pending[Event] {
-	return slices.DeleteFunc(slices.Clone(batch), func(p *pending[Event]) bool { return p.rejected != nil })
+	return slices.DeleteFunc(slices.Clone(batch), (*pending[Event]).isRejected)
 }
+
+func (p *pending[Event]) isRejected() bool { return p.rejected != nil }

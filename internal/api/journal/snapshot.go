@@ -115,8 +115,13 @@ func (j *Journal[State, Event]) snapshotFailed(err error) {
 	}
 }
 
-// save writes a snapshot that is not due, unless that would change the state. Once a replay has
-// differed, keeping the events changes it too, and only a severe loss prevents the snapshot.
+// prefersEvents reports whether the events keep the state better than its JSON, which has this loss.
+// Once a replay has differed, they change the state too, and only a severe loss is worse.
+func (j *Journal[State, Event]) prefersEvents(l loss) bool {
+	return l.severe || l.text != "" && !j.replayDiffers
+}
+
+// save writes a snapshot that is not due, unless that would change the state.
 //
 // If the quota has no room, the state stays unsaved until the next event or the drain tries again.
 func (j *Journal[State, Event]) save() (noRoom bool) {
@@ -131,7 +136,7 @@ func (j *Journal[State, Event]) save() (noRoom bool) {
 	switch {
 	case err != nil:
 		j.snapshotFailed(err)
-	case e.loss.severe, e.loss.text != "" && !j.replayDiffers:
+	case j.prefersEvents(e.loss):
 		if _, known := j.reported[SnapshotDiffers]; !known && j.takeReport(SnapshotSkipped) {
 			j.host.reportSkipped(e.loss.text, reportTime)
 		}
@@ -169,13 +174,8 @@ func (j *Journal[State, Event]) checkIdle() {
 		return
 	}
 
-	first := j.schedule.events < firstEvents
-	if j.idleAt != j.schedule.events && (first || j.takeRehearsal()) {
-		replays := 1
-		if j.host.Rehearsals == RehearseOften && j.hasMaps && first {
-			replays = maxReplays
-		}
-		j.rehearse(maxRehearsal, replays)
+	if j.idleAt != j.schedule.events && (j.schedule.events < firstEvents || j.takeRehearsal()) {
+		j.rehearse(maxRehearsal, j.replays())
 	}
 	j.idleAt = j.schedule.events
 
@@ -194,6 +194,10 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 	slow, done := "encoding the state is too slow for a drain", make(chan struct{})
 	j.assign(func() {
 		defer close(done)
+
+		if j.isThorough() { // the snapshot would hide a mistake from a short test
+			j.rehearse(maxEarlyRehearsal, j.replays())
+		}
 
 		switch {
 		case !j.tail.unsaved:

@@ -202,6 +202,9 @@ func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 	if err == nil {
 		j.requests.add(receiptsOf(batch))
 		j.noteApplied(batch)
+		if slices.ContainsFunc(batch, (*pending[Event]).isRejected) { // the state may come from a replay now
+			j.rehearse(maxRehearsal, j.replays())
+		}
 	}
 
 	callers = len(batch) + j.queued()
@@ -308,7 +311,7 @@ func (j *Journal[State, Event]) applyRecord(batch []*pending[Event]) (whole bool
 		return true, nil
 	}
 
-	state, err := j.replayWith(len(j.log.records)-1, batch)
+	state, err := j.applyTo(func() (*State, error) { return j.replayed(len(j.log.records) - 1) }, batch)
 	if err == nil {
 		j.state = state
 	}
@@ -319,7 +322,7 @@ func (j *Journal[State, Event]) applyRecord(batch []*pending[Event]) (whole bool
 // snapshot, which needs no room unless the state has grown. refusal is the error of the record, nil
 // if none was tried.
 func (j *Journal[State, Event]) writeSnapshot(batch []*pending[Event], refusal error) error {
-	state, err := j.replayWith(len(j.log.records), batch)
+	state, err := j.applyTo(j.copyState, batch)
 	if err != nil {
 		j.log.giveUp(err)
 		return lost(j.host.Context)
@@ -355,7 +358,7 @@ func (j *Journal[State, Event]) rejectGrowth(batch []*pending[Event], refusal er
 	if batch = accepted(batch); len(batch) < 2 {
 		return false
 	}
-	state, err := j.replayWith(len(j.log.records), nil)
+	state, err := j.copyState()
 	if err != nil {
 		return false
 	}
