@@ -12,6 +12,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/transport"
 )
@@ -126,12 +127,12 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) error {
 	defer sub.Close()
 	return serveStream(h, w, r, func(s *eventStream, p Publication) error {
 		return s.sendEncoded(h.events.encode("", p.Kind, &p, p.Body))
-	}, func(ctx context.Context) iter.Seq2[Publication, error] { return publications(ctx, sub) })
+	}, func(ctx context.Context) iter.Seq2[Publication, error] { return h.publications(ctx, sub) })
 }
 
-func publications(ctx context.Context, sub *transport.Subscription) iter.Seq2[Publication, error] {
+func (h *Handler) publications(ctx context.Context, sub *transport.Subscription) iter.Seq2[Publication, error] {
 	return func(yield func(Publication, error) bool) {
-		ready, cancel := context.WithTimeout(ctx, readyTimeout)
+		ready, cancel := h.late.WithTimeout(ctx, readyTimeout, late.Question)
 		err := sub.Ready(ready)
 		cancel()
 		if !errors.Is(err, kith.ErrClosed) {

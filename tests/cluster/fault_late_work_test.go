@@ -193,3 +193,22 @@ func TestLateNodeUpdatesService(t *testing.T) {
 		}
 	})
 }
+
+func TestHTTPSubscriberWaitsForLatePublisher(t *testing.T) {
+	long.Test(t)
+	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
+		agents, stop := newAgents(t, c, kithtest.Names(3))
+		defer stop()
+		api := agents.connect(0)
+		defer api.Close()
+		becomeBusy(t, c, 2*busyDelay, "alpha")
+
+		for p, err := range api.Subscribe(withTimeout(t, time.Minute), "news") {
+			if must(t, err); p.Topic == "news" {
+				return
+			}
+			noError(c.Node("alpha").Publish(t.Context(), "news", nil)) // the subscription is ready
+		}
+		t.Error("the publication was lost")
+	})
+}
