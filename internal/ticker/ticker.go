@@ -26,6 +26,19 @@ func Run(ctx context.Context, interval time.Duration, tick func()) {
 	}
 }
 
+// epoch is the origin of the instants of Shared.
+var epoch = time.Now()
+
+// Shared returns the time until the next multiple of interval, which must be positive, since the start
+// of the process. Goroutines that sleep so long wake the process together. In virtual time, where the
+// nodes share a process, it returns the interval.
+func Shared(interval time.Duration) time.Duration {
+	if wakeup.InVirtualTime() {
+		return interval
+	}
+	return interval - time.Since(epoch)%interval
+}
+
 // Timer sleeps with a timer of the kernel where there is one, which is also more punctual than Go's.
 // It is not safe for concurrent use.
 type Timer struct {

@@ -45,3 +45,18 @@ func TestTimerInRealTime(t *testing.T) {
 		t.Error("a sleep has succeeded after the end of the context")
 	}
 }
+
+func TestSharedSleepsEndTogether(t *testing.T) {
+	const interval = 1000 * time.Hour // no test lasts that long
+	end := func() (earliest, latest time.Time) {
+		before := time.Now()
+		d := ticker.Shared(interval)
+		return before.Add(d), time.Now().Add(d)
+	}
+
+	earliest, latest := end()
+	time.Sleep(time.Millisecond)
+	if from, to := end(); from.After(latest) || to.Before(earliest) {
+		t.Errorf("a later sleep ends %v later", from.Sub(earliest))
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/kith-go/kith/internal/ticker"
+
 	"github.com/kith-go/kith/internal/late"
 )
 
@@ -38,11 +40,11 @@ func (h health) silent() bool { return h.unacked && h.heard > silentAfter+2*h.ro
 // answers and the first one does not, and nil when ctx ends.
 func (p *PeerConn) watchHealth(ctx context.Context, check func() (health, error), beat func()) *dialled {
 	interval := beatInterval
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
+	timer := time.NewTimer(interval)
+	defer timer.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-timer.C:
 		case <-ctx.Done():
 			return nil
 		}
@@ -58,10 +60,8 @@ func (p *PeerConn) watchHealth(ctx context.Context, check func() (health, error)
 			beat()
 		}
 
-		if next := p.healthInterval(); next != interval {
-			interval = next
-			ticker.Reset(interval)
-		}
+		interval = p.healthInterval()
+		timer.Reset(ticker.Shared(interval))
 	}
 }
 
