@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261229114825-b44876873282
+	github.com/kith-go/kith v0.0.0-20261229175716-acf407ecbb73
 	google.golang.org/grpc v1.85.0
 )
 
