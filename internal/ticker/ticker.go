@@ -7,6 +7,7 @@ package ticker
 
 import (
 	"context"
+	"os"
 	"time"
 
 	"github.com/kith-go/kith/internal/wakeup"
@@ -26,17 +27,15 @@ func Run(ctx context.Context, interval time.Duration, tick func()) {
 	}
 }
 
-// epoch is the origin of the instants of Shared.
-var epoch = time.Now()
-
-// Shared returns the time until the next multiple of interval, which must be positive, since the start
-// of the process. Goroutines that sleep so long wake the process together. In virtual time, where the
-// nodes share a process, it returns the interval.
+// Shared returns the time until the next instant of a series that the whole process shares. interval
+// must be positive. Goroutines that sleep so long wake the process together, and other processes have
+// another phase. In virtual time, where the nodes share a process, it returns the interval.
 func Shared(interval time.Duration) time.Duration {
 	if wakeup.InVirtualTime() {
 		return interval
 	}
-	return interval - time.Since(epoch)%interval
+	now := time.Now().Add(time.Duration(os.Getpid()) * time.Millisecond)
+	return interval - now.Sub(now.Truncate(interval))
 }
 
 // Timer sleeps with a timer of the kernel where there is one, which is also more punctual than Go's.

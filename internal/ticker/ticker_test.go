@@ -47,11 +47,11 @@ func TestTimerInRealTime(t *testing.T) {
 }
 
 func TestSharedSleepsEndTogether(t *testing.T) {
-	const interval = 1000 * time.Hour // no test lasts that long
+	const interval = 100_000 * time.Hour
 	end := func() (earliest, latest time.Time) {
-		before := time.Now()
+		before := time.Now().Round(0) // the series follows the wall clock
 		d := ticker.Shared(interval)
-		return before.Add(d), time.Now().Add(d)
+		return before.Add(d), time.Now().Round(0).Add(d)
 	}
 
 	earliest, latest := end()

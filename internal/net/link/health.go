@@ -4,9 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kith-go/kith/internal/ticker"
-
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/ticker"
 )
 
 // When a host leaves its address, TCP notices only after seconds of unanswered retransmissions, and
