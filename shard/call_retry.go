@@ -123,6 +123,7 @@ func sendUntilKnown(ctx context.Context, to Sender, r Request) (transport.Messag
 	defer cancel()
 
 	backoff := retry.Backoff{Min: minAttemptPause, Max: maxAttemptPause}
+	var previous error
 	for limit := firstAttemptTime; ; {
 		began := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, limit)
@@ -140,8 +141,12 @@ func sendUntilKnown(ctx context.Context, to Sender, r Request) (transport.Messag
 			if !r.First.IsZero() {
 				err = outcome.AtLeast(err, outcome.Unknown)
 			}
+			if isTemporary(err) && !errors.Is(err, ErrNoOwner) && errors.Is(previous, ErrNoOwner) {
+				err = fmt.Errorf("%w; before that: %v", err, previous) // the last attempt can be too short for an answer
+			}
 			return reply, err
 		}
+		previous = err
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtest"
@@ -201,5 +202,29 @@ func TestRollingRestartWithStateFailsNoCall(t *testing.T) {
 			s.runOn(s.Restart(name), serveTally())
 		}
 		s.awaitBalanced(len(workers))
+	})
+}
+
+// lastAttemptTooShort is an agent that says once why the shard has no owner, and then answers too late.
+type lastAttemptTooShort struct{ answered bool }
+
+func (a *lastAttemptTooShort) Send(ctx context.Context, _ shard.Request) (transport.Message, error) {
+	if a.answered {
+		<-ctx.Done()
+		return transport.Message{}, ctx.Err()
+	}
+	a.answered = true
+	return transport.Message{}, &kith.Error{Err: fmt.Errorf("%w (no database)", shard.ErrNoOwner), Outcome: kith.NotDone}
+}
+
+func TestDoKeepsTheCauseOfItsWait(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+
+		_, err := shard.Do[int](ctx, new(lastAttemptTooShort), "", 0)
+		if kith.OutcomeOf(err) != kith.Unknown || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no database") {
+			t.Errorf("got %v", err)
+		}
 	})
 }
