@@ -327,13 +327,15 @@ func TestLossProtectsItsCopyWhileItIsReported(t *testing.T) {
 	}
 }
 
-// After a loss, a user may correct split and try yet another count.
+// After a loss, a user may correct split and try other counts.
 func TestNextReshardKeepsTheCompleteCopy(t *testing.T) {
 	withService(t, 1, 2, func(t *testing.T, s *service) {
 		s.visitKeys(1)
 		s.reshardWith(5, splitNothing)
-		s.reshardWith(7, (*tally).split)
-		s.undoReshard(true)
+		for _, count := range []int{7, 2, 5} {
+			s.reshardWith(count, (*tally).split)
+		}
+		s.undoReshard(false)
 		s.visitKeys(2)
 	})
 }

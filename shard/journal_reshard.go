@@ -36,10 +36,10 @@ type Journals interface {
 //
 // The old journals stay as the set's former copy, for [UndoReshard], until [DiscardFormerJournals],
 // the next conversion, or a write that needs their room in the quota. If split seems to have lost
-// data or to have used the wrong keys, Reshard still succeeds, and kith doctor reports that. A
-// conversion back to the old count then leaves the copy as it is, unless the set has new events and
-// the report has gone. A conversion that fails leaves it too, unless the new journals needed its
-// room.
+// data or to have used the wrong keys, Reshard still succeeds, and kith doctor reports that.
+// Later conversions then leave the copy as it is if the set has had no event since, or if they return
+// to the old count while the report stands. A conversion that fails leaves it too, unless the new
+// journals needed its room.
 //
 // Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
 // old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also

@@ -136,7 +136,7 @@ func (s stopped) switchOver(ctx context.Context, journals, report []Op, earlier,
 	}
 
 	// The next copy replaces the earlier one.
-	if next.manifest != earlier.manifest {
+	if next.Area != earlier.Area {
 		err = s.writeArea(ctx, next)
 	}
 	switch {
@@ -182,6 +182,7 @@ func (s stopped) nextCopy(ctx context.Context, earlier formerCopy, journals []Op
 
 	// The only complete copy stays while the journals have nothing that it lacks.
 	if earlier.Lossy && m.Digest == earlier.Successor {
+		earlier.Successor = m.Successor
 		return earlier, nil
 	}
 
