@@ -74,12 +74,12 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 // at a full quota.
 //
 // By default an owner replays its stored events on a copy of the state: after 4 and 16 events,
-// and before snapshots with pauses that grow to an hour. If the state or a result differs, it saves
-// its own state, and kith doctor names the field. Events wait meanwhile, so an owner omits a
-// rehearsal of more than 4 MiB, or one that would take more than a tenth of a second. A function
-// that blocks only in a rehearsal holds them up for a minute, once for each owner. In the virtual time
-// of package kithtest, an idle owner replays its first events up to 32 times. After their first 64
-// events, the shards of one worker together rehearse about 32 KiB per second.
+// and before snapshots or after panics with pauses that grow to an hour. If the state or a result
+// differs, it saves its own state, and kith doctor names the field. Events wait meanwhile, so an owner
+// omits a rehearsal of more than 4 MiB, or one that would take more than a tenth of a second. A
+// function that blocks only in a rehearsal holds them up for a minute, once for each owner. In the
+// virtual time of package kithtest, an owner that is idle or drains replays its first events up to 32
+// times. After their first 64 events, the shards of one worker together rehearse about 32 KiB per second.
 //
 // With this option, kith doctor also does not warn when an owner skips the snapshot before a move.
 func NoRehearsals() Option {

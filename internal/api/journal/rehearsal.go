@@ -117,6 +117,13 @@ func (j *Journal[State, Event]) rehearseBefore(batch []*pending[Event]) {
 	}
 }
 
+// rehearseWithinBudget always rehearses an owner's first events, and later ones rarely.
+func (j *Journal[State, Event]) rehearseWithinBudget() {
+	if j.schedule.events < firstEvents || j.takeRehearsal() {
+		j.rehearse(maxRehearsal, j.replays())
+	}
+}
+
 // storedState returns the snapshot without its receipts.
 func (j *Journal[State, Event]) storedState() []byte {
 	state, _, _ := bytes.Cut(j.log.snapshot, []byte("\n#"))
@@ -132,7 +139,7 @@ func (j *Journal[State, Event]) mayRehearse(limit int) bool {
 }
 
 // rehearse replays the stored journal up to so many times, unless it has more than limit bytes. It
-// reports a difference, and then saves the live state, which has what was acknowledged.
+// reports a difference, and then saves the live state, so that no further replay changes it.
 func (j *Journal[State, Event]) rehearse(limit, replays int) {
 	if !j.mayRehearse(limit) {
 		return

@@ -174,8 +174,8 @@ func (j *Journal[State, Event]) checkIdle() {
 		return
 	}
 
-	if j.idleAt != j.schedule.events && (j.schedule.events < firstEvents || j.takeRehearsal()) {
-		j.rehearse(maxRehearsal, j.replays())
+	if j.idleAt != j.schedule.events {
+		j.rehearseWithinBudget()
 	}
 	j.idleAt = j.schedule.events
 

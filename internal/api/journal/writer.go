@@ -203,7 +203,7 @@ func (j *Journal[State, Event]) write(batch []*pending[Event]) (callers int) {
 		j.requests.add(receiptsOf(batch))
 		j.noteApplied(batch)
 		if slices.ContainsFunc(batch, (*pending[Event]).isRejected) { // the state may come from a replay now
-			j.rehearse(maxRehearsal, j.replays())
+			j.rehearseWithinBudget()
 		}
 	}
 
