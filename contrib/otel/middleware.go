@@ -24,7 +24,7 @@ const reservedPrefix = "kith."
 type middleware struct {
 	tracer     trace.Tracer
 	propagator propagation.TextMapPropagator // nil: the global one
-	failed     boundedSet                    // the subjects after which spans of failed calls are named
+	unanswered boundedSet                    // the subjects after which spans of such calls are named
 }
 
 // currentPropagator returns the propagator for one request. The global one can change.
@@ -64,7 +64,7 @@ func (m *middleware) caller(next transport.Caller) transport.Caller {
 		if server := cmp.Or(reply.Peer, peer); server != "" {
 			span.SetAttributes(semconv.ServerAddress(validText(server)))
 		}
-		if isUnknownMethod(err) || err != nil && !m.failed.admit(request.Subject) {
+		if isUnknownMethod(err) || isUnanswered(err) && !m.unanswered.admit(request.Subject) {
 			// Clients of the HTTP API can name any subject, and names and methods must have few values.
 			span.SetName(systemName)
 			span.SetAttributes(semconv.RPCMethod("_OTHER"), semconv.RPCMethodOriginal(shortText(request.Subject)))
@@ -82,6 +82,12 @@ func (m *middleware) caller(next transport.Caller) transport.Caller {
 func isUnknownMethod(err error) bool {
 	return kith.OutcomeOf(err) == kith.NotDone &&
 		(errors.Is(err, transport.ErrNoHandler) || errors.Is(err, transport.ErrNoPeer) || errors.Is(err, transport.ErrSubject))
+}
+
+// isUnanswered reports whether a request has failed without a sign that its handler exists.
+func isUnanswered(err error) bool {
+	_, fromHandler := errors.AsType[*transport.RemoteError](err)
+	return err != nil && !fromHandler
 }
 
 // inject returns a copy of header with the trace context of ctx.
