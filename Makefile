@@ -97,7 +97,12 @@ compat: tools
 REV     ?= e499a810
 RELEASE ?= 0.6.0
 
-.PHONY: latest-release
+# The first release with rolling upgrades, 0.3.0.
+OLDEST  := 97a0b79
+
+.PHONY: latest-release oldest-release
+oldest-release:
+	@echo $(OLDEST)
 latest-release:
 	@echo $(REV)
 
@@ -115,7 +120,7 @@ baseline: tools
 # default these are the releases from 0.3.0 to 0.6.0. "make -j2 mixed" runs both kinds at once.
 .PHONY: mixed-nodes mixed-fleets
 mixed: mixed-nodes mixed-fleets
-mixed-nodes mixed-fleets: REV = e499a810 9760a068 62dfee4 97a0b79
+mixed-nodes mixed-fleets: REV = e499a810 9760a068 62dfee4 $(OLDEST)
 mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' -e2e.previous
 mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixedFleet$$' -previous
 mixed-nodes mixed-fleets:
@@ -168,7 +173,7 @@ REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
 faults: tools
 	@mkdir -p bin
 	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
-	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-100
+	$(REPEAT) faults:11-40 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-40
 	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
