@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -214,7 +215,7 @@ func (a *lastAttemptTooShort) Send(ctx context.Context, _ shard.Request) (transp
 		return transport.Message{}, ctx.Err()
 	}
 	a.answered = true
-	return transport.Message{}, &kith.Error{Err: fmt.Errorf("%w (no database)", shard.ErrNoOwner), Outcome: kith.NotDone}
+	return transport.Message{}, &outcome.Error{Err: fmt.Errorf("%w (no database)", shard.ErrNoOwner), Outcome: kith.NotDone}
 }
 
 func TestDoKeepsTheCauseOfItsWait(t *testing.T) {
