@@ -173,8 +173,27 @@ func (s *scenario) scale(t *testing.T, numbers ...int) {
 	}
 }
 
-// scaleToFive does so twice. The second time, the new agents find the volumes of the first.
-func (s *scenario) scaleToFive(t *testing.T) { s.scale(t, 5, 3, 5, 3) }
+// scaleToFive does so twice. The first time it goes back at once. The second time, the new agents
+// find the volumes of the first, and stay until the kubelets have updated the peers files.
+func (s *scenario) scaleToFive(t *testing.T) {
+	s.scale(t, 5)
+	began := time.Now()
+	s.upgrade(t, "replicas=3")
+	s.awaitPods(t, "kith", 3, pod.ready)
+	s.follow(t, "Scale back at once")
+	s.awaitHealthy(t, 3)
+	s.checkNoPause(t, began)
+
+	s.scale(t, 5)
+	await(t, func() error {
+		file := s.kubectl(t, "exec", "kith-0", "--", "kith", "peers", "show", "/etc/kith/peers.json")
+		if !strings.Contains(file, "kith-4") {
+			return fmt.Errorf("kith-0 has the former peers file:\n%s", file)
+		}
+		return nil
+	})
+	s.scale(t, 3)
+}
 
 func (s *scenario) scaleToOne(t *testing.T) {
 	s.scale(t, 1, 3)
