@@ -61,6 +61,7 @@ func (s *scenario) install(t *testing.T) {
 	must(t, os.WriteFile(s.path("values.yaml"), []byte(releaseValues), 0o600))
 	s.follow(t, "Install", "image.repository=registry.example.com/kith", s.imageTag()+" --values values.yaml")
 	s.awaitPods(t, "clients", 2, pod.ready)
+	s.awaitHealthy(t, 3) // a pod can be ready before gossip has told the others of it
 	s.kubectl(t, "exec", "kith-0", "--", "kith", "nodes")
 
 	agents, zones := s.agents(t), make(map[string]string)
