@@ -87,6 +87,32 @@ func TestCutLinkOnSlowDisksCostsNoSession(t *testing.T) {
 	}
 }
 
+// A hand-over waits for the disk of the successor, while further reports call for it. The first two
+// moves must not wait, however long each takes.
+func TestSlowHandOverIsOneMove(t *testing.T) {
+	long.Test(t)
+	for sync := 300 * time.Millisecond; sync <= 500*time.Millisecond; sync += 25 * time.Millisecond {
+		for _, delay := range []time.Duration{time.Millisecond, farDelay} {
+			withSlowVoters(t, delay, sync, func(t *testing.T, c *kithtest.Cluster) {
+				defer writeOnAllNodes(t, c)()
+				for move := 1; move <= 2; move++ {
+					time.Sleep(10 * time.Second)
+					leader := awaitLeader(t, c)
+					before := term(leader)
+					c.CutBoth(leader.Name(), nodeByRole(t, c, "follower").Name())
+
+					time.Sleep(7 * time.Second) // the wait of a third move
+					if term(leader) == before {
+						t.Fatalf("move %d has waited", move)
+					}
+					c.Heal()
+					slowSyncs(c, kithtest.Names(3), sync)
+				}
+			})
+		}
+	}
+}
+
 // Each value delays the heartbeats behind it for longer than the election time-out.
 func TestShortTimeoutsSettleOnNarrowLinks(t *testing.T) {
 	opts := kithtest.Options{Conditions: lan, Logger: faultsLogger(), Configure: func(_ string, cfg *kith.Config) {
