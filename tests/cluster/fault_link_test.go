@@ -97,19 +97,44 @@ func TestSlowHandOverIsOneMove(t *testing.T) {
 				defer writeOnAllNodes(t, c)()
 				for move := 1; move <= 2; move++ {
 					time.Sleep(10 * time.Second)
-					leader := awaitLeader(t, c)
-					before := term(leader)
-					c.CutBoth(leader.Name(), nodeByRole(t, c, "follower").Name())
+					harm, leader := watchHarm(t, c), awaitLeader(t, c)
+					others, before := otherNodes(c, leader), term(leader)
+					c.CutBoth(leader.Name(), others[0].Name())
 
 					time.Sleep(7 * time.Second) // the wait of a third move
 					if term(leader) == before {
 						t.Fatalf("move %d has waited", move)
 					}
+
+					time.Sleep(recoveryTime)
+					if now := awaitLeader(t, c); now != others[1] {
+						t.Errorf("%s leads after move %d, want %s", now.Name(), move, others[1].Name())
+					}
+					harm.check(t, tolerance{sound: c.Nodes(), elections: 1})
 					c.Heal()
-					slowSyncs(c, kithtest.Names(3), sync)
 				}
 			})
 		}
+	}
+}
+
+// An operator keeps asking for a leader that the present one cannot send its entries to.
+func TestHopelessTransferDelaysNoRepair(t *testing.T) {
+	long.Test(t)
+	for phase := range 5 { // of the reports
+		withSlowVoters(t, time.Millisecond, 0, func(t *testing.T, c *kithtest.Cluster) {
+			leader := awaitLeader(t, c)
+			deaf, third := otherNodes(c, leader)[0], otherNodes(c, leader)[1]
+			c.DropLargePackets(leader.Name(), deaf.Name())
+			noError(leader.KV().Set(t.Context(), "large", randomBytes(largeValue)))
+			time.Sleep(time.Duration(phase) * 100 * time.Millisecond)
+
+			before := term(leader)
+			err := third.TransferLeader(withTimeout(t, recoveryTime), deaf.Name())
+			if term(leader) == before {
+				t.Errorf("leadership has not moved: %v", err)
+			}
+		})
 	}
 }
 

@@ -84,7 +84,8 @@ func (l *leader) compareReach(f *follower, steady bool) {
 	switch better := l.links.Now() - f.betterSince - outdated; {
 	case !l.links.IsMajority(own) && better >= moveDelays[0]: // it cannot commit
 		l.moveTo(f, false)
-	case l.isTransferring(): // on slow disks, one move outlasts several reports
+	case l.isTransferring() && l.links.MayReach(l.successor.link):
+		// Leadership is moving. On slow disks, that outlasts several reports.
 	case better >= l.moves.links.delay(l.now)+l.links.ProbeLead():
 		l.moves.links.spend(l.now)
 		l.moveTo(f, true)
