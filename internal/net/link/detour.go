@@ -25,6 +25,8 @@ import (
 const (
 	// nameHeadStart is how long a host name is tried alone.
 	nameHeadStart = 250 * time.Millisecond
+	// newsInterval is how often a detour that waits looks for new addresses.
+	newsInterval = nameHeadStart
 	// locatePatience is how long Resolve checks other addresses when DNS has answered.
 	locatePatience = time.Second
 	// anonymous is the name in the hello of a detour's probe. No node can have it.
@@ -140,31 +142,48 @@ func (l *Link) dialDetour(ctx context.Context, self Identity, call Call, tried [
 }
 
 // find probes the addresses of a member beside those of its host name, and returns the first at
-// which it answers. It returns zero when all have failed, or ctx has ended.
+// which it answers. While a probe waits, it also tries the addresses that become known. It returns
+// zero when all have failed, or ctx has ended.
 func (l *Link) find(ctx context.Context, name string, byName []netip.Addr) netip.AddrPort {
-	if ctx.Err() != nil {
-		return netip.AddrPort{}
-	}
+	var probes sync.WaitGroup
+	defer probes.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	var probes sync.WaitGroup
-	found := make(chan netip.AddrPort, 1)
-	for _, addr := range l.book.get(name).besides(byName) {
-		probes.Go(func() {
-			if l.runsAt(ctx, name, addr) {
-				select {
-				case found <- addr:
-				default:
-				}
-				cancel()
-			}
-		})
+	results := make(chan netip.AddrPort) // zero for a failure
+	probe := func(addr netip.AddrPort) {
+		if !l.runsAt(ctx, name, addr) {
+			addr = netip.AddrPort{}
+		}
+		select {
+		case results <- addr:
+		case <-ctx.Done():
+		}
 	}
 
-	probes.Wait()
-	close(found)
-	return <-found
+	var tried []netip.AddrPort
+	for failed := 0; ctx.Err() == nil; {
+		for _, addr := range l.book.get(name).besides(byName) {
+			if !slices.Contains(tried, addr) {
+				tried = append(tried, addr)
+				probes.Go(func() { probe(addr) })
+			}
+		}
+		if failed == len(tried) {
+			break
+		}
+
+		select {
+		case addr := <-results:
+			if addr.IsValid() {
+				return addr
+			}
+			failed++
+		case <-time.After(newsInterval):
+		case <-ctx.Done():
+		}
+	}
+	return netip.AddrPort{}
 }
 
 // identify returns the node at an address, zero if none answers. It learns nothing about this one.

@@ -106,6 +106,19 @@ func TestDetourReachesMember(t *testing.T) {
 	}
 }
 
+func TestDetourTakesNewsDuringDial(t *testing.T) {
+	withKnownBravo(t, func(t *testing.T, n *memnet.Network, alpha, _ *overheard) {
+		n.Host(bravoAddr).PowerOff()
+		moved := listenAs(t, n, charlieAddr, "bravo", ownCluster, 2)
+		time.AfterFunc(1100*time.Millisecond, func() { alpha.Addresses().Add("bravo", moved.Addr()) })
+
+		began := time.Now()
+		if _, _, err := alpha.Dial(t.Context(), toBravo); err != nil || time.Since(began) != 1250*time.Millisecond {
+			t.Errorf("Dial after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
 // Whatever happens at a remembered address, the caller learns only that DNS has failed, and the
 // node there learns nothing.
 func TestDetourIsNoEvidence(t *testing.T) {
