@@ -396,6 +396,11 @@ func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
 		}
 	}
 
+	// Gossip waits for a member, and the host names of all may lead to former addresses.
+	waiting, stop := context.WithCancel(n.running)
+	defer stop()
+	n.wg.Go(func() { n.raft.Survey(waiting) })
+
 	gossip.SetPeers(n.gossip, list, n.Name())
 	control := gossip.Transport{Link: n.link, Fence: n.fence, Name: n.Name(), Met: n.raft.Met}
 	if err := n.gossip.Start(ctx, control, self); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -230,6 +231,39 @@ func TestMovedVotersMeetAtJoinAddress(t *testing.T) {
 			checkCluster(t, c)
 			awaitMessages(t, c)
 		})
+	})
+}
+
+// Nothing answers at the former addresses, and the service has the new ones only after a while.
+// A start waits up to three seconds for a member, and must look for one meanwhile.
+func TestMovedVotersMeetWhileTheyStart(t *testing.T) {
+	opts := kithtest.Options{HostNames: true, Conditions: lan}
+	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Join = "service:8318" }
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		time.Sleep(5 * time.Second) // the nodes save each other's addresses
+
+		cache := c.Network().Names()
+		var moved []netip.Addr
+		for _, name := range kithtest.Names(3) {
+			former := c.Addr(name)
+			c.Kill(name)
+			c.Move(name)
+			cache["service"], moved = append(cache["service"], former), append(moved, c.Addr(name))
+		}
+		for name, addrs := range cache {
+			c.Network().SetName(name, addrs...)
+		}
+
+		var starts sync.WaitGroup
+		for _, name := range kithtest.Names(3) {
+			starts.Go(func() { c.Restart(name) })
+		}
+		time.Sleep(700 * time.Millisecond)
+		c.Network().SetName("service", moved...)
+
+		takesAtMost(t, 2*time.Second, "the starts end", starts.Wait)
+		checkCluster(t, c)
 	})
 }
 

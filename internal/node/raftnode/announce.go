@@ -148,6 +148,21 @@ func (n *Node) dialAll(list []*peers.Peer, survey bool) {
 	wg.Wait()
 }
 
+// Survey looks for members at the addresses to join until ctx ends, as announce does after Start.
+// It returns at once unless this node is a member, and has peers with host names.
+func (n *Node) Survey(ctx context.Context) {
+	if len(n.cfg.JoinAddrs) == 0 || n.bootstrap.Identity().Record == nil || !slices.ContainsFunc(n.others(), hasHostName) {
+		return
+	}
+
+	// Rounds overlap: a load balancer can lead each to another node, also to one that is gone.
+	var rounds sync.WaitGroup
+	defer rounds.Wait()
+	for wakeup.Sleep(ctx, announcePause/2) {
+		rounds.Go(func() { n.link.Survey(ctx, n.cfg.JoinAddrs) })
+	}
+}
+
 // announceObserver is announce for an observer that hears no voter. The voters may return with
 // empty disks at any address to join, or wherever their host names lead by then (S20). Seeking them
 // does not suffice: it begins late, tries a few addresses, and repeats less often than they listen.
