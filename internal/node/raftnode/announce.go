@@ -149,9 +149,14 @@ func (n *Node) dialAll(list []*peers.Peer, survey bool) {
 }
 
 // Survey looks for members at the addresses to join until ctx ends, as announce does after Start.
-// It returns at once unless this node is a member, and has peers with host names.
+// It returns at once unless this node is a member and has peers with host names. Hundreds of nodes
+// can start together, so only the first peers look.
 func (n *Node) Survey(ctx context.Context) {
 	if len(n.cfg.JoinAddrs) == 0 || n.bootstrap.Identity().Record == nil || !slices.ContainsFunc(n.others(), hasHostName) {
+		return
+	}
+	first := firstPeers(slices.Clone(n.cfg.Peers().Peers))
+	if !slices.ContainsFunc(first, func(p *peers.Peer) bool { return p.Name == n.cfg.Name }) {
 		return
 	}
 
