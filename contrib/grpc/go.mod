@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261229223617-5c00a3040dc7
+	github.com/kith-go/kith v0.0.0-20261229233803-5ddb32bdd55b
 	google.golang.org/grpc v1.85.0
 )
 
