@@ -236,7 +236,9 @@ func TestSessionAfterSuspend(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
+		synctest.Wait()
 		slept.Store(int64(3 * time.Hour)) // suspended
+		r.sessions.Poll()                 // a renewal is the first to look at the clock
 		synctest.Wait()
 		if again, err := r.Session(t.Context()); err == nil && again == s {
 			t.Error("Session still returns a session whose deadline passed hours ago")

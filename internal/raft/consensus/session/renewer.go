@@ -55,7 +55,8 @@ func (r *renewer) renewIfDue() time.Duration {
 	if wait := r.claim(now); wait > 0 {
 		return wait
 	}
-	if r.ctx.Err() != nil || !r.mayRenew() {
+	// After a pause, the deadline can have passed before anything has ended the session.
+	if r.ctx.Err() != nil || r.untilDeadline() <= 0 || !r.mayRenew() {
 		return r.retry()
 	}
 
