@@ -102,6 +102,51 @@ func TestLeaderRemoved(t *testing.T) {
 	})
 }
 
+// A node can apply its removal together with its own later writes, which the cluster has refused. Their
+// callers learn of the removal, as all others do.
+func TestWritesOfRemovedNode(t *testing.T) {
+	for _, role := range []string{"leader", "follower", "learner"} {
+		t.Run(role, func(t *testing.T) {
+			kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+				awaitReady(t, c)
+				leader, removed := nodeByRole(t, c, "leader"), nodeByRole(t, c, role)
+				// The others acknowledge many entries at once, and the removed node is the first to apply them.
+				for _, node := range c.Nodes() {
+					delay := 30 * time.Millisecond
+					switch node {
+					case removed:
+						delay = 0
+					case leader:
+						delay = 2 * time.Millisecond
+					}
+					c.Disk(node.Name()).SetSchedulingDelay(delay)
+				}
+
+				var writers sync.WaitGroup
+				defer writers.Wait()
+				for i := range time.Duration(32) {
+					writers.Go(func() {
+						var err error
+						for err == nil {
+							time.Sleep(3 * i * time.Millisecond)
+							_, err = removed.KV().Set(t.Context(), "key", nil)
+						}
+						if !errors.Is(err, kith.ErrRemoved) {
+							t.Errorf("got %v, want ErrRemoved", err)
+						}
+					})
+				}
+
+				list := c.Peers()
+				list.Remove(removed.Name())
+				if err := leader.SetPeers(t.Context(), list); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
 // A learner gets the vote of a voter that has been silent for ReplaceAfter, and the voter returns as a learner.
 func TestSilentVoterReplaced(t *testing.T) {
 	long.Test(t)

@@ -125,7 +125,7 @@ func (m *member) answerCallers(answers []state.Answer) {
 			m.inbox.wake()
 		}
 	}
-	if !m.proposals.Answer(answers) {
+	if known := m.proposals.Answer(answers); !known && !m.IsRemoved(m.id) {
 		m.log.Error("another process has registered as this node: its state directory may be a copy")
 		m.proposals.Unregister()
 		m.inbox.wake()

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -66,9 +67,10 @@ func (c *core) result(call *proposal.Call, result *statepb.Result, ok bool) (*st
 	}
 	switch result.GetCode() {
 	case statepb.Result_SPENT, statepb.Result_OVERRUN, statepb.Result_UNKNOWN_PROPOSER:
-		// An earlier attempt may have been applied and its result forgotten.
-		return nil, c.failed(fmt.Errorf("the cluster refused the sequence number (%v)",
-			result.GetCode()), unknownIf(call.Tries() > 1))
+		// An earlier attempt may have been applied and its result forgotten. A member that has lost its
+		// registration by a removal has stopped, with that as the cause.
+		refusal := fmt.Errorf("the cluster refused the sequence number (%v)", result.GetCode())
+		return nil, c.failed(cmp.Or(context.Cause(c.ctx), refusal), unknownIf(call.Tries() > 1))
 	}
 	return result, nil
 }
