@@ -87,7 +87,7 @@ func (r *report) handle(e event) (isLong bool) {
 	case e.Action == "fail" && e.Test == "":
 		r.failPackage(t)
 	case e.Action == "fail":
-		r.failed = append(r.failed, t.String())
+		r.failed = append(r.failed, t.String()+firstMessages(lines))
 		r.print(lines)
 	case e.Action == "pass" && e.Test == "":
 		r.print(lines[max(len(lines)-1, 0):]) // "ok", the package and its time
@@ -125,6 +125,21 @@ func findPanic(lines []string) string {
 		}
 	}
 	return ""
+}
+
+// firstMessages returns the start of what a test has logged after a colon, "" if there is nothing. The
+// summary is often all that is left of a long output.
+func firstMessages(lines []string) string {
+	var messages []string
+	for _, line := range lines {
+		if logLine.MatchString(line) {
+			messages = append(messages, strings.TrimSpace(line))
+		}
+	}
+	if len(messages) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(": %.600s", strings.Join(messages, " | "))
 }
 
 func (r *report) print(lines []string) { io.WriteString(r.out, strings.Join(lines, "")) }

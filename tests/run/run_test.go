@@ -87,6 +87,18 @@ func TestMissingProgramFailsInCI(t *testing.T) {
 	expectTexts(t, expectFailure(t, time.Minute, "TestNeeds"), "--- FAIL: TestNeeds", "CI=true forbids skipping")
 }
 
+func TestSummaryHasCauses(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out)
+	for _, line := range []string{"    a_test.go:1: began\n", "    a_test.go:2: lost\n", "        details\n"} {
+		r.handle(event{Action: "output", Package: sample, Test: "TestA", Output: line})
+	}
+	r.handle(event{Action: "fail", Package: sample, Test: "TestA"})
+
+	r.summarize()
+	expectTexts(t, out.String(), "sample TestA: a_test.go:1: began | a_test.go:2: lost\n")
+}
+
 func TestExitInTestIsShown(t *testing.T) {
 	long.Test(t)
 	t.Setenv("SAMPLE_EXIT", "1")
