@@ -87,7 +87,7 @@ func (r *Registry) Register(ctx context.Context, name string, cfg Config) (*Regi
 	err = r.backend.Go(func(owner context.Context) {
 		defer context.AfterFunc(owner, func() { cancel(context.Cause(owner)) })()
 		reg.run(late.NewContext(running, late.From(owner)), record)
-	}, reg.problems)
+	}, func() []string { return reg.problems(running) })
 	if err != nil {
 		cancel(nil)
 		return nil, notDone(op, name, err)
@@ -132,9 +132,9 @@ func (r *Registration) Close() error {
 	return r.leaveErr
 }
 
-// problems returns the sentences for the status of the owner.
-func (r *Registration) problems() []string {
-	if err := r.Err(); err != nil && !errors.Is(err, errFirstAttempt) {
+// problems returns the sentences for the status of the owner, and none once the registration ends.
+func (r *Registration) problems(running context.Context) []string {
+	if err := r.Err(); err != nil && running.Err() == nil && !errors.Is(err, errFirstAttempt) {
 		return []string{phrase.Error(err)}
 	}
 	return nil

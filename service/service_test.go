@@ -224,6 +224,33 @@ type nilError struct{ text string }
 
 func (e *nilError) Error() string { return e.text }
 
+// The owner can ask for problems after Close has returned, until the goroutine has ended.
+func TestClosedRegistrationIsNoProblem(t *testing.T) {
+	var owner sync.WaitGroup
+	defer owner.Wait()
+	var problems func() []string
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+
+	registry := service.NewRegistry(service.Backend{
+		Join: func(ctx context.Context, _, _ string, _ []byte, _ time.Duration) (service.Member, error) {
+			giveUp()
+			<-ctx.Done()
+			return service.Member{}, ctx.Err()
+		},
+		Temporary: func(error) bool { return true },
+		Go: func(keep func(context.Context), report func() []string) error {
+			problems = report
+			owner.Go(func() { keep(t.Context()) })
+			return nil
+		},
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	if _, err := registry.Register(ctx, "api", service.Config{Address: "a:1"}); err == nil || problems() != nil {
+		t.Errorf("got %v and the problems %q, want an error and none", err, problems())
+	}
+}
+
 func TestWithdrawsWhileUnhealthy(t *testing.T) {
 	virtual(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		node := c.Node("alpha")
