@@ -252,7 +252,6 @@ func (s scenario) play(ctx context.Context, m *model, n *node, r *reader) error 
 // TestWatchIsCompleteAndInOrder (S16): a watch sends every change once and in order, or a Resync, with slow readers, a
 // short history, and nodes that are behind or restore snapshots.
 func TestWatchIsCompleteAndInOrder(t *testing.T) {
-	resyncs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawScenario(rt)
 		r, err := s.run(t)
@@ -262,9 +261,20 @@ func TestWatchIsCompleteAndInOrder(t *testing.T) {
 		if r.resyncs > 0 && s.history == 1000 {
 			rt.Fatalf("%d resyncs, but nothing was forgotten", r.resyncs)
 		}
-		resyncs += r.resyncs
 	})
-	if resyncs == 0 {
-		t.Error("no scenario led to a resync: the test does not cover them")
+}
+
+// The scenarios of one run can all lack a resync by chance, so this test draws until it has one.
+func TestWatchScenariosCoverResyncs(t *testing.T) {
+	for seed := range 1000 {
+		s := rapid.Custom(drawScenario).Example(seed)
+		r, err := s.run(t)
+		if err != nil {
+			t.Fatalf("%+v: %v", s, err)
+		}
+		if r.resyncs > 0 {
+			return
+		}
 	}
+	t.Error("no scenario leads to a resync")
 }
