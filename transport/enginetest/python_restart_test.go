@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"
+	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/zmtp"
 )
@@ -51,10 +52,12 @@ func TestPythonClientAcrossRestart(t *testing.T) {
 		}
 
 		python.AwaitLine(t, confirmation)
-		if _, err := m.Publish(t.Context(), "run", fmt.Append(nil, run)); err != nil {
-			t.Fatal(err)
-		}
-		python.AwaitLine(t, fmt.Sprint("run ", run))
+		wait.Until(t, "a publication arrives", func() bool { // the former run can have sent the confirmation
+			if _, err := m.Publish(t.Context(), "run", fmt.Append(nil, run)); err != nil {
+				t.Fatal(err)
+			}
+			return python.Stdout.Contains(fmt.Sprint("run ", run))
+		})
 		m.Close()
 	}
 }
