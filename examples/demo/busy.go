@@ -7,16 +7,18 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/client"
 )
 
 const (
 	busyGoroutines = 32
-	busyRamp       = 3 * time.Second
+	busyRamp       = 10 * time.Second                  // a sudden step this large can cost a learner its session
 	busyTime       = busyRamp + kith.DefaultSessionTTL // a session that is not renewed would end
 )
 
@@ -41,7 +43,8 @@ func computeOnSignal(node *kith.Node, signals <-chan os.Signal) {
 	fmt.Println("was late by", node.Status().Consensus.SchedulingDelay.Round(10*time.Millisecond))
 }
 
-// keepBusy makes all replicas compute. A replica that lost its session would lose its shards.
+// keepBusy makes all replicas compute. A replica that lost its session would return as a new worker.
+// The tokens of the shards would not tell: those that the earlier kills have made suspects can still move.
 func keepBusy(ctx context.Context, c *cluster) (string, error) {
 	before, err := c.awaitShards(ctx)
 	if err != nil {
@@ -68,8 +71,10 @@ func keepBusy(ctx context.Context, c *cluster) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if n := movedShards(before, after); n > 0 {
-		return "", fmt.Errorf("%d shards have moved", n)
+	for _, was := range before.Workers {
+		if !slices.ContainsFunc(after.Workers, func(w client.ShardWorker) bool { return w.Token == was.Token }) {
+			return "", fmt.Errorf("%s has lost its session", was.Node)
+		}
 	}
-	return fmt.Sprintf("kith runs %s late; no session ends, and no shard moves", delay), nil
+	return fmt.Sprintf("kith runs %s late; no replica loses its session", delay), nil
 }

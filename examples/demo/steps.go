@@ -253,7 +253,8 @@ func requestWaiting(ctx context.Context, c *cluster) (string, error) {
 	if err := c.start(ctx, "bravo"); err != nil {
 		return "", err
 	}
-	return "the new process answers it", <-replied
+	_, err := c.awaitMembers(ctx) // or the next replica to start could join the group first
+	return "the new process answers it", errors.Join(<-replied, err)
 }
 
 // killGroupLeader kills the first member of the group. The others detect that by its kernel, which now
