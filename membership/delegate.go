@@ -93,6 +93,14 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 		m.Status = StatusFailed
 	}
 	d.report(m)
+	d.moves.ended(m.Name)
+}
+
+// NotifyConflict is called when memberlist drops another address of a member. It can be old news.
+func (d delegate) NotifyConflict(known, other *memberlist.Node) {
+	if decodeMember(other).Incarnation >= decodeMember(known).Incarnation {
+		d.moves.add(known.Name)
+	}
 }
 
 // NotifyAlive is called for every node that is said to be alive. It reports other nodes with this

@@ -176,6 +176,42 @@ func TestObserverNameMoves(t *testing.T) {
 	})
 }
 
+// A node can hear of a member's new address before it learns of the death at the former one, and
+// memberlist then drops the news. The node finds the member before the first regular exchange.
+func TestMoveHeardBeforeDeath(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.timing.ProbeInterval = time.Minute // only the test declares deaths
+		start := func(name string) *fleetNode {
+			n := f.start(listOf(1), name)[0]
+			n.deaf.Store(true) // only exchanges carry news
+			time.Sleep(time.Second)
+			return n
+		}
+		declareDead := func(on *fleetNode) {
+			if err := on.declareDead("mover"); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+
+		peer, former, watcher := start("peer-0"), start("mover"), start("watcher")
+		former.kill()
+		declareDead(peer)
+		moved := start("mover")
+		watcher.syncWithAny(func(m Member) bool { return m.Name == "peer-0" })
+		if m, _ := watcher.Member("mover"); m.Addr != former.Addr() {
+			t.Fatalf("the watcher has %+v, want the former address", m)
+		}
+
+		declareDead(watcher)
+		time.Sleep(fetchSpread(3))
+		if m, _ := watcher.Member("mover"); m.Addr != moved.Addr() || m.Status != StatusAlive {
+			t.Errorf("the watcher has %+v, want it alive at %v", m, moved.Addr())
+		}
+	})
+}
+
 // TestObserverReturns cuts an observer off until the others have forgotten it. None of them looks
 // for it, and it may not have noticed that the listed peers were out of reach.
 func TestObserverReturns(t *testing.T) {

@@ -161,6 +161,7 @@ type Gossip struct {
 	members     *memberTable
 	failures    pendingFailures
 	seeds       *seedPeers
+	moves       *droppedMoves
 	coordinates *coordinates
 	fatal       chan error    // capacity 1
 	rivals      chan Greeting // other claims to this node's name, capacity 1
@@ -195,6 +196,7 @@ func New(cfg Config) (*Gossip, error) {
 		members:     newMemberTable(),
 		failures:    pendingFailures{byName: make(map[string]context.CancelFunc)},
 		seeds:       newSeedPeers(),
+		moves:       newDroppedMoves(),
 		coordinates: newCoordinates(cfg.Timing.WithDefaults()),
 		fatal:       make(chan error, 1),
 		rivals:      make(chan Greeting, 1),
@@ -298,7 +300,7 @@ func (g *Gossip) memberlistConfig(logger *log.Logger) *memberlist.Config {
 	cfg.SecretKey = g.self.Key
 	cfg.Transport = memberlistTransport{g}
 	d := delegate{g}
-	cfg.Delegate, cfg.Events, cfg.Alive, cfg.Ping = d, d, d, d
+	cfg.Delegate, cfg.Events, cfg.Alive, cfg.Conflict, cfg.Ping = d, d, d, d, d
 	cfg.Logger = logger
 	cfg.ProbeInterval = g.timing.ProbeInterval
 	cfg.ProbeTimeout = g.timing.ProbeTimeout

@@ -22,13 +22,20 @@ func syncInterval(n int) time.Duration {
 	return max(minSyncInterval, time.Duration(n)*syncPerMember)
 }
 
+// fetchSpread returns the time within which a node fetches a dropped address. If all n members have to,
+// the listed peers share 20 exchanges a second at most.
+func fetchSpread(n int) time.Duration { return syncInterval(n) / 10 }
+
 // syncState exchanges all members with another node (memberlist's push/pull), which repairs what
 // lost packets have left behind. It runs until the Gossip is closed.
 //
 // It also does so when no member probes this node any more. The others have then declared it
 // failed while it was paused or cut off. They do not look for an observer, and they answer its
-// probes, so it would not notice otherwise.
+// probes, so it would not notice otherwise. And it fetches the addresses of [droppedMoves].
 func (g *Gossip) syncState() {
+	// Listed peers are asked for what this node has missed: the observers that it knows may be gone.
+	listed := func(m Member) bool { return !m.Observer }
+
 	regular := time.NewTimer(minSyncInterval + rand.N(minSyncInterval))
 	defer regular.Stop()
 
@@ -37,6 +44,7 @@ func (g *Gossip) syncState() {
 	silence := time.NewTimer(wait)
 	defer silence.Stop()
 
+	var fetch <-chan time.Time
 	for {
 		select {
 		case <-g.ctx.Done():
@@ -46,11 +54,19 @@ func (g *Gossip) syncState() {
 			g.syncWithAny(func(Member) bool { return true })
 			regular.Reset(syncInterval(g.members.running()))
 
+		case <-g.moves.due:
+			if fetch == nil { // the random part keeps the nodes of a fleet apart
+				fetch = time.After(rand.N(fetchSpread(g.members.running())))
+			}
+
+		case <-fetch:
+			fetch = nil
+			g.syncWithAny(listed) // after a failure, the regular exchange is left
+
 		case <-silence.C:
-			// Listed peers are asked, because the observers that this node knows may be gone.
 			if g.probed.Swap(false) {
 				wait = patience
-			} else if g.syncWithAny(func(m Member) bool { return !m.Observer }) {
+			} else if g.syncWithAny(listed) {
 				// If the silence lasts, UDP is blocked, and more exchanges do not help.
 				wait = min(2*wait, max(patience, syncInterval(g.members.running())))
 			}
