@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -122,6 +123,8 @@ func TestWritesOfRemovedNode(t *testing.T) {
 					c.Disk(node.Name()).SetSchedulingDelay(delay)
 				}
 
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
 				var writers sync.WaitGroup
 				defer writers.Wait()
 				for i := range time.Duration(32) {
@@ -129,7 +132,7 @@ func TestWritesOfRemovedNode(t *testing.T) {
 						var err error
 						for err == nil {
 							time.Sleep(3 * i * time.Millisecond)
-							_, err = removed.KV().Set(t.Context(), "key", nil)
+							_, err = removed.KV().Set(ctx, "key", nil)
 						}
 						if !errors.Is(err, kith.ErrRemoved) {
 							t.Errorf("got %v, want ErrRemoved", err)

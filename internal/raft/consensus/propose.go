@@ -18,10 +18,10 @@ import (
 // the share of fair.Client(ctx).
 //
 // Errors are *outcome.Error with ErrTooLarge, ErrOverloaded, ErrNoQuorum while there is no leader,
-// the cause of ctx, ErrClosed or ErrStateLost. Their outcome is Unknown if the command was sent to
-// a leader, else NotDone. Refusals of the state machine are in the result's code. The result is
-// read-only. A command that needs a higher feature level has that raised first, or fails with
-// ErrInvalid.
+// the cause of ctx, ErrClosed, ErrRemoved or ErrStateLost. Their outcome is Unknown if the command
+// was sent to a leader, else NotDone. Refusals of the state machine are in the result's code. The
+// result is read-only. A command that needs a higher feature level has that raised first, or fails
+// with ErrInvalid.
 func (c *core) Propose(ctx context.Context, cmd *statepb.Command) (*statepb.Result, error) {
 	if ctx.Err() != nil {
 		return nil, c.failed(context.Cause(ctx), outcome.NotDone)
