@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261229233803-5ddb32bdd55b
+	github.com/kith-go/kith v0.0.0-20261230035158-5daa04e25c90
 	google.golang.org/grpc v1.85.0
 )
 
