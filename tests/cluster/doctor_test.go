@@ -262,6 +262,7 @@ func castRoles(t *testing.T, c *kithtest.Cluster, role string) (sick, other stri
 	c.AwaitAlive()
 
 	leader := awaitLeader(t, c)
+	c.Await("the learner's admission is over", func() bool { return len(leader.Status().Consensus.Pending) == 0 })
 	if role != "observer" {
 		sick = nodeByRole(t, c, role).Name()
 	}
