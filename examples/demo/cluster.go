@@ -31,7 +31,6 @@ type cluster struct {
 	running map[string]*replica
 	written []string // the keys whose writes were acknowledged
 	stopped string   // the replica that was killed or stopped last
-	newest  string   // the replica that was started last
 	writer  *writer  // writes while the cluster changes; nil before that
 	update  *update  // replaces all replicas; nil before that
 }
@@ -89,7 +88,6 @@ func isFree(port uint16) bool {
 
 // start runs replicas and waits until their HTTP API answers.
 func (c *cluster) start(ctx context.Context, names ...string) error {
-	c.newest = names[len(names)-1]
 	for _, name := range names {
 		r, err := c.startReplica(ctx, name)
 		if err != nil {

@@ -253,8 +253,7 @@ func requestWaiting(ctx context.Context, c *cluster) (string, error) {
 	if err := c.start(ctx, "bravo"); err != nil {
 		return "", err
 	}
-	_, err := c.awaitMembers(ctx) // or the next replica to start could join the group first
-	return "the new process answers it", errors.Join(<-replied, err)
+	return "the new process answers it", <-replied
 }
 
 // killGroupLeader kills the first member of the group. The others detect that by its kernel, which now
@@ -309,13 +308,23 @@ func resumeGroupLeader(ctx context.Context, c *cluster) (string, error) {
 	return fmt.Sprintf("its late write is refused: %s is still %s", leaderKey, entry.Value), err
 }
 
-// awaitMembers waits until all running replicas are members of the group, and returns them in order. The one that was started last is
-// the last: before that, the list has its former process.
+// awaitMembers waits until all running replicas are members of the group, and returns them in order.
 func (c *cluster) awaitMembers(ctx context.Context) (order []string, err error) {
-	return order, c.await(ctx, "all replicas are members of "+workers, func() bool {
+	// Once a replica has written, the session of its former process has ended.
+	for name, r := range c.running {
+		if _, err := r.api.Set(ctx, "demo/running/"+name, nil, httpapi.WriteOptions{}); err != nil {
+			return nil, err
+		}
+	}
+
+	err = c.await(ctx, "all replicas are members of "+workers, func() bool {
 		order, _, err = c.any("").api.Members(ctx, workers, 0)
-		return err == nil && len(order) == len(c.running) && order[len(order)-1] == c.newest
+		return err == nil && len(order) == len(c.running)
 	})
+	if err != nil {
+		return nil, fmt.Errorf("%w; the members are %v", err, order)
+	}
+	return order, nil
 }
 
 // awaitSuccessor waits until the second member leads instead of the first.
