@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/client"
 )
 
 const (
@@ -43,8 +41,7 @@ func computeOnSignal(node *kith.Node, signals <-chan os.Signal) {
 	fmt.Println("was late by", node.Status().Consensus.SchedulingDelay.Round(10*time.Millisecond))
 }
 
-// keepBusy makes all replicas compute. A replica that lost its session would return as a new worker.
-// The tokens of the shards would not tell: those that the earlier kills have made suspects can still move.
+// keepBusy makes all replicas compute. A replica that lost its session would lose its shards.
 func keepBusy(ctx context.Context, c *cluster) (string, error) {
 	before, err := c.awaitShards(ctx)
 	if err != nil {
@@ -71,10 +68,8 @@ func keepBusy(ctx context.Context, c *cluster) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, was := range before.Workers {
-		if !slices.ContainsFunc(after.Workers, func(w client.ShardWorker) bool { return w.Token == was.Token }) {
-			return "", fmt.Errorf("%s has lost its session", was.Node)
-		}
+	if n := movedShards(before, after); n > 0 {
+		return "", fmt.Errorf("%d shards have moved", n)
 	}
-	return fmt.Sprintf("kith runs %s late; no replica loses its session", delay), nil
+	return fmt.Sprintf("kith runs %s late; no session ends, and no shard moves", delay), nil
 }

@@ -21,8 +21,9 @@ import (
 	"time"
 )
 
-// stepTimeout is more than several elections and the end of a session take on a busy machine.
-const stepTimeout = time.Minute
+// stepTimeout allows for the longest step on a busy machine: settleShards takes up to twice the time
+// between two kills.
+const stepTimeout = 2 * time.Minute
 
 func main() {
 	if len(os.Args) == 5 && os.Args[1] == "replica" {

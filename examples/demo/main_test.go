@@ -63,7 +63,7 @@ func TestDemo(t *testing.T) {
 		"alpha 6, bravo 6, charlie 6, delta 6", "continues with visit 2", "6 shards move; none of",
 		`charlie replies "hello alpha"`, "each on one replica",
 		"delta and echo become voters", "votes again", "of four nodes, three vote", " 0 failed, none lost",
-		"the peers are foxtrot, golf, hotel, india", "never two at a time", "no replica loses its session", "done in"} {
+		"the peers are foxtrot, golf, hotel, india", "never two at a time", "no shard moves", "done in"} {
 		if !strings.Contains(out, text) {
 			t.Errorf("the output lacks %q", text)
 		}

@@ -79,6 +79,20 @@ func showShards(ctx context.Context, c *cluster) (string, error) {
 	return describeShares(set), err
 }
 
+// settleShards waits until no shard has a reason to move. One whose owners were killed three times
+// is suspected of having killed them, and can move until it has run for a while.
+func settleShards(ctx context.Context, c *cluster) (string, error) {
+	mayMove := func(s client.ShardInfo) bool { return s.Suspect || s.Quarantine != "" || s.Owner != s.Planned }
+
+	var set client.ShardSet
+	err := c.await(ctx, "no shard is a suspect", func() bool {
+		var failure error
+		set, failure = c.awaitShards(ctx)
+		return failure == nil && !slices.ContainsFunc(set.Shards, mayMove)
+	})
+	return describeShares(set), err
+}
+
 // killShardOwner kills a replica, and calls one of its tenants before and after.
 func killShardOwner(ctx context.Context, c *cluster) (string, error) {
 	before, err := c.awaitShards(ctx)

@@ -66,6 +66,7 @@ var steps = []step{
 	{"stop writing", stopWriter},
 	{"check the work of the leaders", checkLeaders},
 	// A busy program: kith waits for a processor like any goroutine, and allows for that.
+	{"let the shards settle after all the kills", settleShards},
 	{"keep the processors of all replicas busy", keepBusy},
 }
 
