@@ -127,8 +127,8 @@ func findPanic(lines []string) string {
 	return ""
 }
 
-// firstMessages returns the start of what a test has logged after a colon, "" if there is nothing. The
-// summary is often all that is left of a long output.
+// firstMessages returns a colon and the first messages of a test, or "" if it has logged nothing. They
+// go into the summary, which is often all that is left of a long output.
 func firstMessages(lines []string) string {
 	var messages []string
 	for _, line := range lines {
