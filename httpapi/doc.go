@@ -14,7 +14,7 @@
 //
 //	GET /         the routes, and whether the token of the request allows only to read
 //	GET /livez    status 200 unless a restart helps; see Health below
-//	GET /readyz   status 200 while it serves reads and writes, has the vote that it is due, and
+//	GET /readyz   status 200 while it serves reads and writes, votes if it is to be a voter, and
 //	              meets the conditions of [kith.Node.RequireForReady]; with bootstrap=ok also while
 //	              it waits for other nodes to start: [Readiness]
 //	GET /metrics  metrics for Prometheus, as docs/monitoring.md lists them

@@ -101,7 +101,7 @@ func isStuck(c *kith.ConsensusStatus) bool {
 }
 
 // readyz serves /readyz. The node is ready when it has applied everything that was acknowledged
-// before the request, has the vote that it is due, and meets the conditions of its program: then
+// before the request, votes if it is to be a voter, and meets the conditions of its program: then
 // the next node may be stopped.
 func (h *Handler) readyz(w http.ResponseWriter, r *http.Request) error {
 	p := parse(r, "bootstrap")

@@ -79,7 +79,7 @@ paths:
     get:
       tags: [health]
       operationId: getReady
-      summary: Whether the node serves reads and writes, and has the vote that it is due
+      summary: Whether the node serves reads and writes, and votes if it is to be a voter
       parameters:
         - name: bootstrap
           in: query

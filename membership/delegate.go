@@ -96,7 +96,8 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	d.moves.ended(m.Name)
 }
 
-// NotifyConflict is called when memberlist drops another address of a member. It can be old news.
+// NotifyConflict is called when memberlist ignores a second address of a member. That address can be
+// the older one.
 func (d delegate) NotifyConflict(known, other *memberlist.Node) {
 	if decodeMember(other).Incarnation >= decodeMember(known).Incarnation {
 		d.moves.add(known.Name)

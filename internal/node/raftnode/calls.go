@@ -49,7 +49,8 @@ func (n *Node) Barrier(ctx context.Context) error {
 // Meter returns the counters of this node's work.
 func (n *Node) Meter() *usage.Meter { return &n.meter }
 
-// Ready is Barrier, and also waits until this node has the vote that it is due. From then on another node may stop.
+// Ready is Barrier, and also waits until this node votes, if it is to be a voter. From then on
+// another node may stop.
 func (n *Node) Ready(ctx context.Context) error {
 	if n.Leaving() {
 		return errLeaving()

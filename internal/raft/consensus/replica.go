@@ -125,7 +125,7 @@ func (r *Replica) Nudge(raftID uint64) { r.role.nudge(raftID) }
 // HintCommit passes a commit hint from another node to the replica. It does not block.
 func (r *Replica) HintCommit(hint link.CommitHint) { r.role.hintCommit(hint) }
 
-// Ready is Barrier, and also blocks until this member has the vote that it is due and no change of
+// Ready is Barrier, and also blocks until this member votes, if it is to be a voter, and no change of
 // the voters is under way, or until this observer is registered. Its errors are those of Barrier.
 func (r *Replica) Ready(ctx context.Context) error {
 	if err := r.Barrier(ctx); err != nil {
