@@ -12,7 +12,7 @@ import (
 func Example() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	node, err := kith.Start(ctx, kith.Config{Standalone: true}) // or a replica of your cluster
+	node, err := kith.Start(ctx, kith.Config{Standalone: true, PeersPath: "none.json"}) // or a replica of your cluster
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -13,7 +13,6 @@ import (
 // kith.Start with its own configuration.
 func startAlone(ctx context.Context) *kith.Node {
 	node, err := kith.Start(ctx, kith.Config{
-		Name:       "alpha",
 		Tags:       map[string]string{"role": "cache"},
 		Standalone: true,
 		PeersPath:  "missing.json",
@@ -32,10 +31,10 @@ func Example() {
 
 	for _, m := range node.Members() {
 		if m.Status == membership.StatusAlive {
-			fmt.Println(m.Name, "has the role", m.Tags["role"])
+			fmt.Println("a live node has the role", m.Tags["role"])
 		}
 	}
-	// Output: alpha has the role cache
+	// Output: a live node has the role cache
 }
 
 // A watch yields the present members, and then a view whenever a node joins, leaves or fails.
@@ -52,10 +51,10 @@ func ExampleView() {
 			fmt.Println(change.Member.Name, change.Kind)
 		}
 
-		if m, ok := view.Find("alpha"); ok && m.Status == membership.StatusAlive {
-			fmt.Println(view)
+		if m, ok := view.Find(node.Name()); ok && m.Status == membership.StatusAlive {
+			fmt.Println("this node is", m.Status)
 			break
 		}
 	}
-	// Output: alpha alive
+	// Output: this node is alive
 }

@@ -12,7 +12,7 @@ import (
 // startAlone returns a cluster of one that ignores this machine's peers files. A program calls
 // kith.Start with its own configuration.
 func startAlone(ctx context.Context) *kith.Node {
-	node, err := kith.Start(ctx, kith.Config{Name: "alpha", Standalone: true, PeersPath: "missing.json"})
+	node, err := kith.Start(ctx, kith.Config{Standalone: true, PeersPath: "missing.json"})
 	if err != nil {
 		log.Fatal(err)
 	}

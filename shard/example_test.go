@@ -20,7 +20,7 @@ func Example() {
 	defer cancel()
 
 	// Without a peers file, the node is a cluster of one.
-	node, err := kith.Start(ctx, kith.Config{Name: "alpha", Standalone: true, PeersPath: "none.json"})
+	node, err := kith.Start(ctx, kith.Config{Standalone: true, PeersPath: "none.json"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Printf("%s, on %s\n", reply.Body, reply.Peer)
+	fmt.Println(string(reply.Body))
 
 	stop() // drains the shards
 	worker.Wait()
@@ -67,6 +67,6 @@ func Example() {
 	}
 	fmt.Println("saved calls:", item.Value)
 	// Output:
-	// acme is in shard 0, on alpha
+	// acme is in shard 0
 	// saved calls: 1
 }

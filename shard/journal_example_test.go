@@ -17,7 +17,7 @@ func ExampleOpenMachine() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
-	node, err := kith.Start(ctx, kith.Config{Name: "alpha", Standalone: true, PeersPath: "none.json"})
+	node, err := kith.Start(ctx, kith.Config{Standalone: true, PeersPath: "none.json"})
 	if err != nil {
 		log.Fatal(err)
 	}

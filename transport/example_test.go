@@ -14,7 +14,7 @@ import (
 // startAlone returns a cluster of one that ignores this machine's peers files. A program calls
 // kith.Start with its own configuration.
 func startAlone(ctx context.Context) *kith.Node {
-	node, err := kith.Start(ctx, kith.Config{Name: "alpha", Standalone: true, PeersPath: "missing.json"})
+	node, err := kith.Start(ctx, kith.Config{Standalone: true, PeersPath: "missing.json"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	reply, err := node.Request(ctx, "alpha", "greet", []byte("world"))
+	reply, err := node.Request(ctx, node.Name(), "greet", []byte("world"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func ExampleStream() {
 		log.Fatal(err)
 	}
 
-	stream, err := node.OpenStream(ctx, "alpha", "count")
+	stream, err := node.OpenStream(ctx, node.Name(), "count")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 
 func Example() {
 	exporter := tracetest.NewInMemoryExporter() // or that for OTLP
-	config := kith.Config{Name: "alpha", Standalone: true, PeersPath: "none.json"}
+	config := kith.Config{Standalone: true, PeersPath: "none.json"}
 	if err := greet(context.Background(), config, exporter); err != nil {
 		log.Fatal(err)
 	}

@@ -18,6 +18,7 @@ func ExampleNew() {
 	ctx := context.Background()
 	node, err := kith.Start(ctx, kith.Config{
 		Standalone: true,
+		PeersPath:  "none.json",
 		Messages:   kith.Messages{Engine: zmq.New},
 		Logger:     slog.New(slog.DiscardHandler),
 	})
