@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/peers"
 )
@@ -165,6 +166,60 @@ func TestFileAppearsBesideServer(t *testing.T) {
 		t.Errorf("the node uses %s, want %s", got, dir)
 	}
 	checkPeersFile(t, path, other)
+}
+
+// A neighbour that runs as another user is installed later.
+func TestUnusableFileAppearsBesideServer(t *testing.T) {
+	for name, spoil := range map[string]func(path string) error{
+		"another user's": func(path string) error { return os.Chown(path, 12345, 12345) },
+		"out of reach":   func(path string) error { return errors.Join(os.Remove(path), os.Symlink(path, path)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(isolatedEnv(t), "peers.json")
+			list, other := labelledPair(t, "mail"), labelledPair(t, "web")
+			serveList(t, list)
+			dir := runAlpha(t, list).Dir
+
+			writePeers(t, other, path)
+			otherState := t.TempDir()
+			serveList(t, other)
+			startNode(t, kith.Config{Name: "alpha", Dir: otherState}).Close()
+			if err := spoil(path); err != nil {
+				t.Skip(err) // needs root
+			}
+
+			// The key of the file's own node may be beside the file.
+			if _, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Dir: otherState}); err == nil || !strings.Contains(err.Error(), path) {
+				t.Errorf("the node that has used the file: %v", err)
+			}
+			serveList(t, list)
+			if got := runAlpha(t, list).Dir; got != dir {
+				t.Errorf("the node uses %s, want %s", got, dir)
+			}
+		})
+	}
+}
+
+// An observer has no state that tells it where it has found its key.
+func TestObserverKeepsKeyBesideNeighbour(t *testing.T) {
+	dir := isolatedEnv(t)
+	key, list := clusterkey.New().Text(), loopbackPeers(t, "alpha")
+	startNode(t, kith.Config{Name: "alpha", Peers: list, Key: key, Dir: t.TempDir()})
+	serveList(t, list)
+	writeKey := func(dir, key string) {
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "key"), []byte(key), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	writeKey(filepath.Dir(peers.Path()), key)
+	startNode(t, kith.Config{Name: "before", Observer: true}).Close()
+
+	writeKey(dir, clusterkey.New().Text())
+	writePeers(t, labelledPair(t, "web"), filepath.Join(dir, "peers.json"))
+	if err := startNode(t, kith.Config{Name: "after", Observer: true}).Ready(t.Context()); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestNoStartFromFileWithOtherLabel(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/clusterkey"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
@@ -136,7 +135,7 @@ func (c *Config) resume(run formerRun) {
 func (c *Config) loadKey(files []string) (clusterkey.Key, error) {
 	beside := ""
 	for _, file := range files {
-		if secret.IsKeyFile(keyBeside(file)) {
+		if HasKeyBeside(file) {
 			beside = file
 			break
 		}

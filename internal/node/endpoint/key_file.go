@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -26,6 +27,9 @@ func keyFile(peersPath string) string {
 	}
 	return keyBeside(peersPath)
 }
+
+// HasKeyBeside reports whether the directory of a peers file, which need not exist, has a key file.
+func HasKeyBeside(peersPath string) bool { return secret.IsKeyFile(keyBeside(peersPath)) }
 
 // SearchKey takes the cluster key from beside the first of the files that has one, if the node needs
 // a key for this list and has none otherwise. A node that can run without a key must not take that

@@ -132,7 +132,7 @@ func homePath(found, server string, runs []Run) string {
 		return without
 	}
 
-	foundIsUsed := slices.ContainsFunc(runs, func(r Run) bool { return r.used(found) })
+	foundIsUsed := anyUsed(runs, found)
 	for _, r := range runs {
 		if r.used(without) && (r.Server == server || r.Server != "" && !foundIsUsed) {
 			return without
@@ -145,6 +145,10 @@ func homePath(found, server string, runs []Run) string {
 func (r Run) used(path string) bool {
 	abs, err := filepath.Abs(path)
 	return err == nil && abs == r.Path
+}
+
+func anyUsed(runs []Run, path string) bool {
+	return slices.ContainsFunc(runs, func(r Run) bool { return r.used(path) })
 }
 
 // Foreign reports whether two lists certainly describe different clusters: their labels differ, and

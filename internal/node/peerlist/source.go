@@ -92,14 +92,20 @@ func Open(ctx, running context.Context, cfg Config) (Source, *peers.Peers, error
 	} else if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		path, missing = "", fmt.Errorf("peers: Config.PeersPath: %w", redact.Input(err, path))
 	}
+	unusable := cfg.checkFound(path)
 	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
-		return Source{}, nil, fmt.Errorf("kith: %w", missing)
-	}
-	if err := cfg.checkFound(path); err != nil {
-		return Source{}, nil, err
+		unusable = fmt.Errorf("kith: %w", missing)
 	}
 
 	url, apikey, err := peers.SyncEnv()
+	if unusable != nil {
+		if url == "" || cfg.dependsOnFile() {
+			return Source{}, nil, unusable
+		}
+		cfg.Log.Warn("ignoring a peers file that this user may not use, because the list comes from a server", "error", unusable)
+		path = ""
+	}
+
 	switch {
 	case url != "" && path == "" && cfg.wantsNoList():
 		cfg.Log.Warn("ignoring $PEERS_SYNC_URL, because Config.Standalone is set and Config.PeersPath names a missing file")
@@ -134,11 +140,18 @@ func (cfg Config) checkFound(path string) error {
 	return err
 }
 
+// dependsOnFile reports whether a node with a server may find its key and its state only by a peers
+// file: the user has named one, or an earlier run has found one.
+func (cfg Config) dependsOnFile() bool {
+	runs := cfg.Self.Runs()
+	return cfg.namedPath() != "" ||
+		slices.ContainsFunc(peers.SearchPaths(), func(path string) bool { return path != peers.Path() && anyUsed(runs, path) })
+}
+
 // wantsNoList reports whether a missing peers file was named to keep the node alone, as unit tests
 // do. A node that has run with that file and a list has only lost its copy.
 func (cfg Config) wantsNoList() bool {
-	return cfg.Anonymous && cfg.Path != "" &&
-		!slices.ContainsFunc(cfg.Self.Runs(), func(r Run) bool { return r.used(cfg.Path) })
+	return cfg.Anonymous && cfg.Path != "" && !anyUsed(cfg.Self.Runs(), cfg.Path)
 }
 
 // File returns the file at path as a source.

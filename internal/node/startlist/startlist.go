@@ -53,6 +53,9 @@ func Open(ctx, running context.Context, cfg Config, self *endpoint.Config) (List
 		return Lists{}, err
 	}
 	if l.Source.Syncer != nil {
+		if cfg.Observer {
+			l.Source.Path = cfg.observerPath(l.Source)
+		}
 		if err := self.SearchKey(l.First, l.Source.Path, cfg.files()); err != nil {
 			return Lists{}, err
 		}
@@ -115,6 +118,16 @@ func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (
 	}
 	cfg.Own.Log.Warn("no usable peers list: starting with that of the last run", "path", l.Source.Path, "error", l.FileErr)
 	return l, nil
+}
+
+// observerPath returns the path beside which an observer with a server looks for its key. Unlike a
+// member, it cannot remember that it has begun without a file. So it prefers the key of such a node
+// to the key beside a file that it ignores.
+func (cfg Config) observerPath(source peerlist.Source) string {
+	if cfg.Own.Path == "" && source.Path != source.Copy && endpoint.HasKeyBeside(peers.Path()) {
+		return peers.Path()
+	}
+	return source.Path
 }
 
 // observe gets the agreed list for an observer. Its own list, which may be nil, only provides
