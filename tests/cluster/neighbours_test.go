@@ -188,9 +188,11 @@ func TestUnusableFileAppearsBesideServer(t *testing.T) {
 				t.Skip(err) // needs root
 			}
 
-			// The key of the file's own node may be beside the file.
-			if _, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Dir: otherState}); err == nil || !strings.Contains(err.Error(), path) {
-				t.Errorf("the node that has used the file: %v", err)
+			// The key of these nodes may be beside the file.
+			for who, dir := range map[string]string{"the node that has used the file": otherState, "a new node": t.TempDir()} {
+				if _, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Dir: dir}); err == nil || !strings.Contains(err.Error(), path) {
+					t.Errorf("%s: %v", who, err)
+				}
 			}
 			serveList(t, list)
 			if got := runAlpha(t, list).Dir; got != dir {
@@ -211,15 +213,29 @@ func TestObserverKeepsKeyBesideNeighbour(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	observe := func(name string) { // fails with a wrong key
+		t.Helper()
+		startNode(t, kith.Config{Name: name, Observer: true}).Close()
+	}
 
 	writeKey(filepath.Dir(peers.Path()), key)
-	startNode(t, kith.Config{Name: "before", Observer: true}).Close()
+	observe("alone")
 
+	path := filepath.Join(dir, "peers.json")
 	writeKey(dir, clusterkey.New().Text())
-	writePeers(t, labelledPair(t, "web"), filepath.Join(dir, "peers.json"))
-	if err := startNode(t, kith.Config{Name: "after", Observer: true}).Ready(t.Context()); err != nil {
-		t.Error(err)
+	writePeers(t, labelledPair(t, "web"), path)
+	observe("beside-neighbour")
+	if os.Chown(path, 12345, 12345) == nil { // needs root
+		observe("beside-other-user")
 	}
+
+	// A damaged file is no sign of a neighbour.
+	writeKey(dir, key)
+	writeKey(filepath.Dir(peers.Path()), clusterkey.New().Text())
+	if err := errors.Join(os.Remove(path), os.WriteFile(path, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	observe("beside-damaged-file")
 }
 
 func TestNoStartFromFileWithOtherLabel(t *testing.T) {

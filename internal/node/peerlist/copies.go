@@ -56,16 +56,12 @@ type copies struct {
 
 // newCopies returns the copies for source. found is the result of the search, "" if there is none.
 func (cfg Config) newCopies(source Source, found string, runs []Run) copies {
-	c := copies{self: cfg.Self, named: cfg.namedPath()}
+	c := copies{self: cfg.Self, named: cfg.namedPath(), private: cfg.privateCopy(source.Server)}
 	if c.named == "" && found != "" {
 		c.shared = []string{found}
 	}
-
-	if cfg.Dir != "" {
-		c.private = filepath.Join(cfg.Dir, "peers.json")
-	} else if parent, err := statedir.Parent(os.Geteuid()); err == nil {
-		c.shared = append(c.shared, filepath.Join(parent, "peers.json")) // written up to release 0.6.0
-		c.private = filepath.Join(parent, "peers-"+source.Server+".json")
+	if cfg.Dir == "" && c.private != "" {
+		c.shared = append(c.shared, filepath.Join(filepath.Dir(c.private), "peers.json")) // written up to release 0.6.0
 	}
 
 	for _, run := range runs {
@@ -79,6 +75,20 @@ func (cfg Config) newCopies(source Source, found string, runs []Run) copies {
 		c.own = []*peers.Peers{list}
 	}
 	return c
+}
+
+// privateCopy returns the file for a server's list that only this service uses, "" if there is no
+// place for it.
+func (cfg Config) privateCopy(server string) string {
+	if cfg.Dir != "" {
+		return filepath.Join(cfg.Dir, "peers.json")
+	}
+
+	parent, err := statedir.Parent(os.Geteuid())
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(parent, "peers-"+server+".json")
 }
 
 // Paths implements peers.PathChooser.

@@ -99,7 +99,7 @@ func Open(ctx, running context.Context, cfg Config) (Source, *peers.Peers, error
 
 	url, apikey, err := peers.SyncEnv()
 	if unusable != nil {
-		if url == "" || cfg.dependsOnFile() {
+		if url == "" || !cfg.runsWithoutFile(serverID(url, apikey)) {
 			return Source{}, nil, unusable
 		}
 		cfg.Log.Warn("ignoring a peers file that this user may not use, because the list comes from a server", "error", unusable)
@@ -140,12 +140,17 @@ func (cfg Config) checkFound(path string) error {
 	return err
 }
 
-// dependsOnFile reports whether a node with a server may find its key and its state only by a peers
-// file: the user has named one, or an earlier run has found one.
-func (cfg Config) dependsOnFile() bool {
-	runs := cfg.Self.Runs()
-	return cfg.namedPath() != "" ||
-		slices.ContainsFunc(peers.SearchPaths(), func(path string) bool { return path != peers.Path() && anyUsed(runs, path) })
+// runsWithoutFile reports whether the node has had a list from a server before, and has needed no
+// peers file for that. Any other node may find its key and its state only by such a file.
+func (cfg Config) runsWithoutFile(server string) bool {
+	runs, without := cfg.Self.Runs(), peers.Path()
+	wasFound := func(path string) bool { return path != without && anyUsed(runs, path) }
+	if cfg.namedPath() != "" || slices.ContainsFunc(peers.SearchPaths(), wasFound) {
+		return false
+	}
+
+	_, err := loadFile(cfg.privateCopy(server)) // an observer stores nothing else
+	return err == nil || anyUsed(runs, without)
 }
 
 // wantsNoList reports whether a missing peers file was named to keep the node alone, as unit tests

@@ -122,12 +122,15 @@ func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (
 
 // observerPath returns the path beside which an observer with a server looks for its key. Unlike a
 // member, it cannot remember that it has begun without a file. So it prefers the key of such a node
-// to the key beside a file that it ignores.
+// to the key beside the file of another cluster.
 func (cfg Config) observerPath(source peerlist.Source) string {
-	if cfg.Own.Path == "" && source.Path != source.Copy && endpoint.HasKeyBeside(peers.Path()) {
-		return peers.Path()
+	if cfg.Own.Path != "" || source.Path == source.Copy || !endpoint.HasKeyBeside(peers.Path()) {
+		return source.Path
 	}
-	return source.Path
+	if list, err := peers.LoadFrom(source.Path); err != nil || list.Validate() != nil {
+		return source.Path // it may be the observer's own file
+	}
+	return peers.Path()
 }
 
 // observe gets the agreed list for an observer. Its own list, which may be nil, only provides
