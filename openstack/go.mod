@@ -7,7 +7,7 @@ require github.com/gophercloud/gophercloud/v2 v2.16.0
 require github.com/spf13/cobra v1.10.2
 
 require (
-	github.com/kith-go/kith v0.0.0-20261230035158-5daa04e25c90
+	github.com/kith-go/kith v0.0.0-20261230074333-4da4a28f9223
 	github.com/spf13/pflag v1.0.9
 	go.yaml.in/yaml/v3 v3.0.5
 )

@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/grpc
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261230035158-5daa04e25c90
+	github.com/kith-go/kith v0.0.0-20261230074333-4da4a28f9223
 	google.golang.org/grpc v1.85.0
 )
 

@@ -3,7 +3,7 @@ module github.com/kith-go/kith/contrib/otel
 go 1.26.0
 
 require (
-	github.com/kith-go/kith v0.0.0-20261230035158-5daa04e25c90
+	github.com/kith-go/kith v0.0.0-20261230074333-4da4a28f9223
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/sdk v1.48.0
 	go.opentelemetry.io/otel/trace v1.48.0
