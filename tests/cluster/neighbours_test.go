@@ -202,7 +202,7 @@ func TestUnusableFileAppearsBesideServer(t *testing.T) {
 	}
 }
 
-// An observer has no state that tells it where it has found its key.
+// An observer does not store the path of its key, so each start must find the same key file.
 func TestObserverKeepsKeyBesideNeighbour(t *testing.T) {
 	dir := isolatedEnv(t)
 	key, list := clusterkey.New().Text(), loopbackPeers(t, "alpha")
