@@ -121,8 +121,8 @@ func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (
 }
 
 // observerPath returns the path beside which an observer with a server looks for its key. Unlike a
-// member, it cannot remember that it has begun without a file. So it prefers the key of such a node
-// to the key beside the file of another cluster.
+// member, an observer does not store that path. So it prefers the key beside peers.Path, which it
+// uses when there is no file, to the key beside the file of another cluster.
 func (cfg Config) observerPath(source peerlist.Source) string {
 	if cfg.Own.Path != "" || source.Path == source.Copy || !endpoint.HasKeyBeside(peers.Path()) {
 		return source.Path
