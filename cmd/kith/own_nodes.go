@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -55,7 +56,7 @@ func (a *app) stateParents() []string {
 	parents := append(filepath.SplitList(a.getenv("STATE_DIRECTORY")), a.defaults.stateDir)
 	if state := a.getenv("XDG_STATE_HOME"); state != "" && os.Geteuid() != 0 {
 		parents = append(parents, filepath.Join(state, "kith"))
-	} else if home := a.getenv("HOME"); home != "" && os.Geteuid() != 0 {
+	} else if home := a.getenv(either(runtime.GOOS == "windows", "USERPROFILE", "HOME")); home != "" && os.Geteuid() != 0 {
 		parents = append(parents, filepath.Join(home, ".local", "state", "kith"))
 	}
 
