@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/httpwire"
+	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/lock"
@@ -108,7 +108,7 @@ func (e silence) Error() string { return fmt.Sprint(e.missing, " ", e.time.Round
 // isSilent reports whether err means that nothing has arrived, as opposed to a refusal.
 func isSilent(err error) bool {
 	if e, ok := errors.AsType[*net.OpError](err); ok {
-		return e.Timeout() || errors.Is(e, syscall.EHOSTUNREACH) || errors.Is(e, syscall.ENETUNREACH)
+		return e.Timeout() || sockerr.Unreachable(e)
 	}
 	_, silent := errors.AsType[silence](err)
 	return silent

@@ -3,12 +3,11 @@ package membership
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/sockerr"
 )
 
 // memberlist's timers are fixed, and a busy program can make a node later than all of them (S22).
@@ -98,7 +97,7 @@ func (g *Gossip) awaitRefutation(ctx context.Context, m Member) {
 	ctx, cancel := g.late.With(m.Name).WithTimeoutCause(ctx, 0, refuteHops, context.DeadlineExceeded)
 	defer cancel()
 
-	if _, err := g.transport.Probe(ctx, m.Name, m.Addr.String()); !errors.Is(err, syscall.ECONNREFUSED) {
+	if _, err := g.transport.Probe(ctx, m.Name, m.Addr.String()); !sockerr.Refused(err) {
 		<-ctx.Done()
 	}
 }

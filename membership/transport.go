@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/sockerr"
 )
 
 // Transport connects gossip to the control port. Implementations must be safe for concurrent use.
@@ -71,7 +71,7 @@ func (t memberlistTransport) DialAddressTimeout(addr memberlist.Address, timeout
 	conn, err := t.transport.Dial(ctx, addr.Name, addr.Addr)
 	if t.ctx.Err() == nil { // otherwise this node was closed
 		// A timeout can be due to one lost packet, a refusal cannot.
-		t.members.setReachable(addr.Name, err, errors.Is(err, syscall.ECONNREFUSED))
+		t.members.setReachable(addr.Name, err, sockerr.Refused(err))
 	}
 	if err != nil {
 		return nil, err

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/sockerr"
 )
 
 // Verify dials a member that is probably dead, and declares it failed unless it answers within two
@@ -41,7 +41,7 @@ func (g *Gossip) Verify(ctx context.Context, m Member) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if lacksSockets(err) {
+	if sockerr.Exhausted(err) {
 		return fmt.Errorf("membership: verify %s: %w", m.Name, err)
 	}
 
@@ -49,17 +49,6 @@ func (g *Gossip) Verify(ctx context.Context, m Member) error {
 		return nil
 	}
 	return g.declareDead(m.Name)
-}
-
-// lacksSockets reports whether a dial failed for want of descriptors, memory or local ports, which
-// says nothing about the other node.
-func lacksSockets(err error) bool {
-	errno, _ := errors.AsType[syscall.Errno](err)
-	switch errno {
-	case syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL:
-		return true
-	}
-	return false
 }
 
 // declareDead makes memberlist drop a node and tell the others. It has no method for that, so it

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/supervise"
 )
 
@@ -71,7 +72,7 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	switch {
 	case out.err != nil && (err == nil || ok && e.err == nil || errors.Is(err, out.err)): // output was lost
 		e = &exitError{code: exitFailed}
-		if !errors.Is(out.err, syscall.EPIPE) { // of a reader that has read enough
+		if !sockerr.BrokenPipe(out.err) { // of a reader that has read enough
 			e.err = fmt.Errorf("standard output: %w", out.err)
 		}
 	case ok:

@@ -2,9 +2,9 @@ package retry
 
 import (
 	"context"
-	"errors"
-	"syscall"
 	"time"
+
+	"github.com/kith-go/kith/internal/net/sockerr"
 )
 
 // inUseTimeout is how long Listen tries an address that is in use.
@@ -20,7 +20,7 @@ func Listen[T any](ctx context.Context, listen func() (T, error)) (T, error) {
 	delays := Backoff{Min: time.Millisecond, Max: 20 * time.Millisecond}
 	for {
 		socket, err := listen()
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !sockerr.InUse(err) {
 			return socket, err
 		}
 		if !delays.Sleep(ctx) {

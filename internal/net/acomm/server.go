@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/storage/safefile"
 )
 
@@ -26,7 +27,7 @@ func Check(path string) error {
 	if err == nil {
 		conn.Close()
 	}
-	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
+	if sockerr.Refused(err) || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -35,7 +36,7 @@ func Check(path string) error {
 // Stale reports whether path is the socket of a process that has ended without removing it.
 func Stale(path string) bool {
 	info, err := os.Lstat(path)
-	return err == nil && info.Mode().Type() == fs.ModeSocket && errors.Is(Check(path), syscall.ECONNREFUSED)
+	return err == nil && info.Mode().Type() == fs.ModeSocket && sockerr.Refused(Check(path))
 }
 
 // Listen listens at a unix socket. It creates the directory if necessary, and replaces a stale socket. Closing the

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/retry"
@@ -78,7 +78,7 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 		}
 		cfg.Log.Info("listening for messages", "name", cfg.Name, "endpoint", m.endpoint)
 		return m, nil
-	case errors.Is(err, syscall.EADDRINUSE):
+	case sockerr.InUse(err):
 		return nil, fmt.Errorf("kith: %s cannot listen for messages: %w; this node, or another program, runs there already (see: ss -lntp); "+
 			"a program that has its own sockets at the peer's port sets Config.Messages.Off", cfg.Name, retry.InUse(err))
 	}

@@ -1,0 +1,45 @@
+// Package sockerr classifies the errors of sockets, in the same way on all systems.
+//
+// On Windows, package syscall defines ECONNREFUSED and the like, but real sockets never return
+// them: Winsock has its own numbers. A simulated network does return them, so both are recognised.
+//
+// All functions look through wrapped errors, and return false for nil.
+package sockerr
+
+import (
+	"errors"
+	"slices"
+	"syscall"
+)
+
+// InUse reports whether another socket has the address.
+func InUse(err error) bool { return is(err, syscall.EADDRINUSE) }
+
+// Refused reports whether the other side has refused a connection.
+func Refused(err error) bool { return is(err, syscall.ECONNREFUSED) }
+
+// Reset reports whether the other side has reset a connection.
+func Reset(err error) bool { return is(err, syscall.ECONNRESET) }
+
+// BrokenPipe reports whether a write failed because the socket or pipe has no reader.
+func BrokenPipe(err error) bool { return is(err, syscall.EPIPE) }
+
+// Unreachable reports whether the system has no route to a host, or has given up waiting for its
+// answer. An expired deadline of the program does not count.
+func Unreachable(err error) bool {
+	return is(err, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, syscall.ENETUNREACH)
+}
+
+// Exhausted reports whether a dial failed for lack of descriptors, memory or local ports, which
+// says nothing about the other side.
+func Exhausted(err error) bool {
+	return is(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL)
+}
+
+// is reports whether err wraps one of the numbers, or this system's equivalent.
+func is(err error, numbers ...syscall.Errno) bool {
+	wraps := func(number syscall.Errno) bool { return errors.Is(err, number) }
+	return slices.ContainsFunc(numbers, func(number syscall.Errno) bool {
+		return wraps(number) || slices.ContainsFunc(equivalents(number), wraps)
+	})
+}
