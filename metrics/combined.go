@@ -22,12 +22,12 @@ func HandlerWith(node Node, program Gatherer) http.Handler {
 	registry.MustRegister(New(node), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 
 	if program == nil {
-		return promhttp.HandlerFor(registry, promhttp.HandlerOpts{CoalesceGather: true})
+		return promhttp.HandlerFor(&coalescer{source: registry}, promhttp.HandlerOpts{})
 	}
 
 	// A faulty collector of the program must not hide the metrics that alerts depend on.
-	opts := promhttp.HandlerOpts{CoalesceGather: true, ErrorHandling: promhttp.ContinueOnError}
-	return promhttp.HandlerFor(combined{program, registry}, opts)
+	opts := promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}
+	return promhttp.HandlerFor(&coalescer{source: combined{program, registry}}, opts)
 }
 
 // combined has the metrics of first, and those of second that have other names. Unlike
