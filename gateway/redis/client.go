@@ -10,13 +10,9 @@ import (
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-const (
-	defaultSentinelPort = "26379"
-	sentinelBuffer      = 4096 // bytes
-)
+const defaultSentinelPort = "26379"
 
 // target is the Redis server of a gateway.
 type target struct {
@@ -26,6 +22,9 @@ type target struct {
 	name      string                   // for logs: the address, or the name that Sentinel knows
 	database  int
 	tls       *tls.Config // nil without TLS
+
+	// Options of the URL; see takeOptions.
+	emptyPassword, emptySentinelPassword, skipVerify bool
 }
 
 // setTLS replaces the TLS configuration that the URL implies with a copy of config, unless it is nil.
@@ -54,6 +53,9 @@ func (t *target) newClient(readTimeout time.Duration) *goredis.Client {
 	if t.sentinels != nil {
 		o.Dialer = t.sentinels.dial
 	}
+	if t.emptyPassword {
+		authWithEmptyPassword(o)
+	}
 
 	client := goredis.NewClient(o)
 	client.AddHook(quietDial{})
@@ -62,15 +64,17 @@ func (t *target) newClient(readTimeout time.Duration) *goredis.Client {
 
 // newSentinelClient returns a client for one Sentinel.
 func (t *target) newSentinelClient(address string) *goredis.SentinelClient {
-	client := goredis.NewSentinelClient(t.options(goredis.Options{
-		Addr:              address,
-		ClientName:        t.sentinel.ClientName,
-		Username:          t.sentinel.SentinelUsername,
-		Password:          t.sentinel.SentinelPassword,
-		AuthEmptyPassword: t.sentinel.SentinelAuthEmptyPassword,
-		ReadBufferSize:    sentinelBuffer,
-		WriteBufferSize:   sentinelBuffer,
-	}, requestTimeout))
+	o := t.options(goredis.Options{
+		Addr:       address,
+		ClientName: t.sentinel.ClientName,
+		Username:   t.sentinel.SentinelUsername,
+		Password:   t.sentinel.SentinelPassword,
+	}, requestTimeout)
+	if t.emptySentinelPassword {
+		authWithEmptyPassword(o)
+	}
+
+	client := goredis.NewSentinelClient(o)
 	client.AddHook(quietDial{})
 	return client
 }
@@ -78,19 +82,25 @@ func (t *target) newSentinelClient(address string) *goredis.SentinelClient {
 // options returns o with the settings that all clients have.
 func (t *target) options(o goredis.Options, readTimeout time.Duration) *goredis.Options {
 	o.Protocol, o.Dialer = 2, t.dial
-	o.MaxRetries, o.DialerRetries = -1, 1
+	o.MaxRetries = -1
 	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = requestTimeout, readTimeout, requestTimeout
-	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	return &o
 }
 
-// dial connects to a server or a Sentinel.
+// dial connects to a server or a Sentinel. Old versions of go-redis's dialer ignore ctx with TLS.
 func (t *target) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return goredis.NewDialer(&goredis.Options{DialTimeout: requestTimeout, TLSConfig: t.tls})(ctx, network, address)
+	dialer := &net.Dialer{
+		Timeout:         requestTimeout,
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3},
+	}
+	if t.tls == nil {
+		return dialer.DialContext(ctx, network, address)
+	}
+	return (&tls.Dialer{NetDialer: dialer, Config: t.tls}).DialContext(ctx, network, address)
 }
 
 // quietDial is a hook that defers the error of a dial to the first use of the connection.
-// Otherwise go-redis would print a line for each attempt.
+// Otherwise go-redis would dial again, and print a line for each attempt.
 type quietDial struct{}
 
 // DialHook implements [goredis.Hook].
@@ -131,8 +141,8 @@ func (c failedConn) Write([]byte) (int, error) { return 0, c.err }
 
 // SetClientLogger sends the messages of the client library go-redis to log, at level debug. By
 // default go-redis prints them to standard error. The setting applies to every user of go-redis in
-// the process, so only package main should call it. It is safe for concurrent use. Nil discards the
-// messages.
+// the process, so only package main should call it, before it starts a gateway: old versions of
+// go-redis do not synchronize it. Nil discards the messages.
 func SetClientLogger(log *slog.Logger) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)

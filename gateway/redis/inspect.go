@@ -63,7 +63,7 @@ func (in *inspector) checkEviction(ctx context.Context) {
 	g := in.gateway
 	info := g.client.InfoMap(ctx)
 	if err := info.Err(); err != nil {
-		if !in.warned && (goredis.IsPermissionError(err) || goredis.HasErrorPrefix(err, "unknown command")) {
+		if !in.warned && (goredis.HasErrorPrefix(err, "NOPERM") || goredis.HasErrorPrefix(err, "unknown command")) {
 			in.warned = true
 			g.log.Warn("cannot check the eviction policy of Redis; allow the command INFO", "error", g.target.explain(err))
 		}

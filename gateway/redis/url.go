@@ -45,6 +45,11 @@ func parseTarget(text string) (*target, error) {
 	}
 
 	t := new(target)
+	if err := t.takeOptions(query); err != nil {
+		return nil, err
+	}
+	u.RawQuery = query.Encode()
+
 	switch {
 	case query.Has("master_name"):
 		err = t.setSentinel(u, query)
@@ -57,6 +62,12 @@ func parseTarget(text string) (*target, error) {
 		return nil, err
 	}
 
+	if t.database < 0 {
+		return nil, errors.New("the option db must not be negative")
+	}
+	if t.server.PoolSize < 0 {
+		return nil, errors.New("the option pool_size must not be negative")
+	}
 	if !query.Has("db") && (u.Scheme == "unix" || strings.Trim(u.Path, "/") == "") {
 		t.database = defaultDatabase
 	}
@@ -148,6 +159,9 @@ func (t *target) setSentinel(u *url.URL, query url.Values) error {
 		return errors.New("replica_only, route_by_latency and route_randomly are not supported: the gateway writes")
 	}
 
+	if o.TLSConfig != nil {
+		o.TLSConfig.InsecureSkipVerify = t.skipVerify
+	}
 	if u.Port() == "" {
 		o.SentinelAddrs[0] = net.JoinHostPort(u.Hostname(), defaultSentinelPort)
 	}
@@ -162,22 +176,19 @@ func (t *target) setSentinel(u *url.URL, query url.Values) error {
 // masterOptions returns the options of a URL with master_name that apply to the master.
 func masterOptions(o *goredis.FailoverOptions) *goredis.Options {
 	return &goredis.Options{
-		Addr:              o.MasterName,
-		ClientName:        o.ClientName,
-		Username:          o.Username,
-		Password:          o.Password,
-		AuthEmptyPassword: o.AuthEmptyPassword,
+		Addr:       o.MasterName,
+		ClientName: o.ClientName,
+		Username:   o.Username,
+		Password:   o.Password,
 
-		PoolFIFO:              o.PoolFIFO,
-		PoolSize:              o.PoolSize,
-		PoolTimeout:           o.PoolTimeout,
-		MinIdleConns:          o.MinIdleConns,
-		MaxIdleConns:          o.MaxIdleConns,
-		MaxActiveConns:        o.MaxActiveConns,
-		MaxConcurrentDials:    o.MaxConcurrentDials,
-		ConnMaxIdleTime:       o.ConnMaxIdleTime,
-		ConnMaxLifetime:       o.ConnMaxLifetime,
-		ConnMaxLifetimeJitter: o.ConnMaxLifetimeJitter,
+		PoolFIFO:        o.PoolFIFO,
+		PoolSize:        o.PoolSize,
+		PoolTimeout:     o.PoolTimeout,
+		MinIdleConns:    o.MinIdleConns,
+		MaxIdleConns:    o.MaxIdleConns,
+		MaxActiveConns:  o.MaxActiveConns,
+		ConnMaxIdleTime: o.ConnMaxIdleTime,
+		ConnMaxLifetime: o.ConnMaxLifetime,
 	}
 }
 
@@ -191,7 +202,7 @@ func optionError(u *url.URL, query url.Values, parse func(string) error) error {
 		case parse(single.String()) == nil:
 		case name == "password" || name == "username":
 			return errors.New("without master_name, user and password belong before the host: " + urlForm)
-		case optionPattern.MatchString(name) && query.Get(name) != "" && !query.Has("password") && !strings.Contains(u.RawQuery, "@"):
+		case optionPattern.MatchString(name) && query.Get(name) != "" && !query.Has("password") && !strings.Contains(query.Encode(), "%40"):
 			return fmt.Errorf("the option %s is unknown or has an invalid value", name)
 		}
 	}

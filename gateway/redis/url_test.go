@@ -44,6 +44,41 @@ func TestSentinelURL(t *testing.T) {
 	}
 }
 
+func TestOptionsOfNewerClients(t *testing.T) {
+	for _, url := range []string{"rediss://redis?", "rediss://sentinel?master_name=jobs&"} {
+		got, err := parseURL(url + "skip_verify=true&read_buffer_size=65536&dialer_retries=2&pool_size=7")
+		if err != nil || !got.tls.InsecureSkipVerify || got.server.PoolSize != 7 {
+			t.Errorf("%s: got %+v, %v", url, got, err)
+		}
+		if got, err := parseURL(url); err != nil || got.tls.InsecureSkipVerify {
+			t.Errorf("%s without options: got %+v, %v", url, got, err)
+		}
+	}
+}
+
+func TestUserWithoutPassword(t *testing.T) {
+	s := startRedis(t)
+	for _, rules := range [][]any{{"kith", "on", "nopass", "+@all"}, {"default", "off"}} {
+		if err := s.Do(t.Context(), append([]any{"ACL", "SETUSER"}, rules...)...).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	target, err := parseURL("redis://kith@" + s.addr() + "/3?auth_empty_password=true&client_name=jobs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	client := target.newClient(requestTimeout)
+	defer client.Close()
+
+	info, err := client.Do(t.Context(), "CLIENT", "INFO").Text()
+	for _, want := range []string{"user=kith", "db=3", "name=jobs"} {
+		if !slices.Contains(strings.Fields(info), want) {
+			t.Errorf("got %q, %v; want %s", info, err, want)
+		}
+	}
+}
+
 // TestInvalidURL: the error names the cause, and no part of the password, "hunter" and "4711".
 func TestInvalidURL(t *testing.T) {
 	for url, want := range map[string]string{
@@ -73,6 +108,9 @@ func TestInvalidURL(t *testing.T) {
 		"redis://redis?hunter":                 "option is unknown",
 		"redis://redis?db=hunter":              "option db",
 		"redis://redis?db=1;password=hunter":   "host, port",
+		"redis://redis?db=-1":                  "option db",
+		"redis://redis?pool_size=-1":           "option pool_size",
+		"redis://a?auth_empty_password=hunter": "true or false",
 		"redis://redis?password=hunter":        "before the host",
 		"redis://:hunter@redis?timeout=5":      "option timeout",
 		"redis+cluster://:hunter@redis":        "Redis Cluster is not supported",
