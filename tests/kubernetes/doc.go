@@ -10,5 +10,5 @@
 // docs/kubernetes.md and injects faults. It needs Linux and root, and is no part of CI:
 //
 //	make test-kubernetes
-//	make test-kubernetes IMAGE=kith_0.7.0_oci.tar ARGS='-steps restore,recover'
+//	make test-kubernetes IMAGE=kith_0.8.0_oci.tar ARGS='-steps restore,recover'
 package kubernetes
