@@ -75,6 +75,9 @@ type Status struct {
 	// Findings has the Problems with their codes, and what else the node knows without a probe:
 	// warnings, and conditions for readiness that fail. Nodes before release 0.6.0 report none.
 	Findings []kithtype.Finding `json:"findings,omitempty"`
+	// Notices are reminders and suspicions, which a healthy node can have. Nodes before release 0.8.0
+	// report none.
+	Notices []kithtype.Finding `json:"notices,omitempty"`
 
 	// Agreement repeats Consensus, but has the State "founding" in place of "bootstrapping".
 	//
@@ -139,6 +142,7 @@ func (n *Node) newStatus(c kithtype.Checkup) Status {
 		Backup:         s.Backup,
 		Problems:       s.Problems,
 		Findings:       s.Findings,
+		Notices:        s.Notices,
 		Consensus:      newConsensusStatus(c.Consensus),
 		Agreement:      newAgreementStatus(c.Consensus),
 	}

@@ -14,6 +14,8 @@ type Diagnosis struct {
 	Healthy bool `json:"healthy"`
 	// Findings are the results of all checks.
 	Findings []Finding `json:"findings"`
+	// Notices are reminders and suspicions. They do not affect Healthy.
+	Notices []Finding `json:"notices,omitempty"`
 	// Checkups are those of the nodes that have answered, sorted by PID.
 	Checkups []kithtype.Checkup `json:"checkups"`
 }
@@ -24,6 +26,7 @@ type Finding = kithtype.Finding
 // Levels of a [Finding].
 const (
 	LevelOK      = kithtype.LevelOK
+	LevelNotice  = kithtype.LevelNotice
 	LevelWarning = kithtype.LevelWarning
 	LevelProblem = kithtype.LevelProblem
 )

@@ -171,6 +171,7 @@ const (
 // Levels of a [Finding].
 const (
 	LevelOK      = client.LevelOK
+	LevelNotice  = client.LevelNotice
 	LevelWarning = client.LevelWarning
 	LevelProblem = client.LevelProblem
 )

@@ -24,11 +24,13 @@ type Diagnosis struct {
 	Healthy bool `json:"healthy"`
 	// Findings are the results of all checks.
 	Findings []Finding `json:"findings"`
+	// Notices are reminders and suspicions. They do not affect Healthy.
+	Notices []Finding `json:"notices,omitempty"`
 	// Checkups are those of the nodes that have answered, sorted by PID.
 	Checkups []kith.Checkup `json:"checkups"`
 }
 
-// Healthy reports whether all findings are [LevelOK].
+// Healthy reports whether all findings are [LevelOK] or [LevelNotice].
 func Healthy(findings []Finding) bool { return health.Healthy(findings) }
 
 // DiagnosePeers returns what is wrong with the control ports of c.Peers. It is for programs that
@@ -87,7 +89,7 @@ func (h *Handler) doctor(w http.ResponseWriter, r *http.Request) error {
 		facts.Shards, _ = node.ShardSets()
 	}
 
-	d.Findings = health.Diagnose(health.Facts{Cluster: &facts}).List()
+	d.Findings, d.Notices = health.SplitNotices(health.Diagnose(health.Facts{Cluster: &facts}).List())
 	d.Healthy = Healthy(d.Findings)
 	return reply(w, d)
 }

@@ -1333,6 +1333,7 @@ components:
         missing: {type: array, items: {$ref: '#/components/schemas/MissingPeer'}, description: The listed peers that are not alive}
         problems: {type: array, items: {type: string}, description: 'What needs attention, with the remedy if there is one'}
         findings: {type: array, items: {$ref: '#/components/schemas/Finding'}, description: 'The problems with their codes, and warnings'}
+        notices: {type: array, items: {$ref: '#/components/schemas/Finding'}, description: 'Reminders and suspicions, which do not affect `healthy`'}
     MissingPeer:
       type: object
       required: [name, pid, address, attempts]
@@ -1570,12 +1571,13 @@ components:
         node: {type: string, description: The name of the node that has answered}
         healthy: {type: boolean, description: Whether all findings are `ok`}
         findings: {type: array, items: {$ref: '#/components/schemas/Finding'}}
+        notices: {type: array, items: {$ref: '#/components/schemas/Finding'}, description: 'Reminders and suspicions, which do not affect `healthy`'}
         checkups: {type: array, items: {$ref: '#/components/schemas/Checkup'}, description: 'Those of the nodes that have answered, sorted by PID'}
     Finding:
       type: object
       required: [level, about, text]
       properties:
-        level: {type: string, description: '`ok`, `warning` or `problem`'}
+        level: {type: string, description: '`ok`, `warning` or `problem`; in a list of notices, `notice`'}
         about: {type: string, description: 'What was examined, such as `clocks`'}
         text: {type: string, description: 'A sentence, with the remedy if something is wrong'}
         code: {type: string, description: 'The kind of finding, such as `no-leader`, which never changes; absent for `ok`'}

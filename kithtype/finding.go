@@ -4,6 +4,9 @@ package kithtype
 const (
 	// LevelOK means that all is well.
 	LevelOK = "ok"
+	// LevelNotice is a reminder or a suspicion, which fails no command and fires no alert. Only the
+	// lists named Notices have this level.
+	LevelNotice = "notice"
 	// LevelWarning means that something is about to go wrong, or works worse than it could.
 	LevelWarning = "warning"
 	// LevelProblem means that something does not work.
@@ -12,7 +15,7 @@ const (
 
 // Finding is one result of a diagnosis.
 type Finding struct {
-	// Level is [LevelOK], [LevelWarning] or [LevelProblem].
+	// Level is [LevelOK], [LevelNotice], [LevelWarning] or [LevelProblem].
 	Level string `json:"level"`
 	// About is what was examined, such as "clocks".
 	About string `json:"about"`

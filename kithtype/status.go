@@ -64,6 +64,9 @@ type Status struct {
 	// Findings has the Problems with their codes, and what else the node knows without a probe:
 	// warnings, and conditions for readiness that fail. Nodes before release 0.6.0 report none.
 	Findings []Finding `json:"findings,omitempty"`
+	// Notices are reminders and suspicions, which a healthy node can have. Nodes before release 0.8.0
+	// report none.
+	Notices []Finding `json:"notices,omitempty"`
 }
 
 // Healthy reports whether there are no problems.

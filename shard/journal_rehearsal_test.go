@@ -37,11 +37,15 @@ func (s *service) send(n int) (result int) {
 	return result
 }
 
-// wantWarnings checks that there is one warning about journals for each text.
+// wantWarnings checks that there is one warning or notice about journals for each text.
 func (s *service) wantWarnings(texts ...string) {
 	s.t.Helper()
 
-	got := s.Node("alpha").Checkup(s.t.Context()).Warnings
+	checkup := s.Node("alpha").Checkup(s.t.Context())
+	got := checkup.Warnings
+	for _, f := range checkup.Status.Notices {
+		got = append(got, f.Text)
+	}
 	got = slices.DeleteFunc(got, func(w string) bool { return !strings.Contains(w, "journal") })
 	if !slices.EqualFunc(got, texts, strings.Contains) {
 		s.t.Errorf("got the warnings %q, want %q", got, texts)

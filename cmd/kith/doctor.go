@@ -36,7 +36,8 @@ and peers that are missing. With --all it asks every node, and tries the ports o
 observer.
 
 Ends with code 0 if all is well, and with code 3 if there is a problem or a warning.
-Warnings are about what works now and may fail soon.`,
+Warnings are about what works now and may fail soon. Notices are reminders or suspicions,
+and do not change the code.`,
 		Example: `  kith doctor
   kith doctor --api 10.0.0.1:2033 --token-file token
   kith doctor --json | jq -r '.findings[] | select(.level != "ok").text'`,
@@ -60,8 +61,9 @@ Warnings are about what works now and may fail soon.`,
 		case isThisMachine(c.URL()):
 			d.Findings = append(doctor.ExamineFiles(files, peersPathOf(d)), d.Findings...)
 		}
+		d.Findings, d.Notices = health.SplitNotices(slices.Concat(d.Findings, d.Notices))
 		d.Healthy = health.Healthy(d.Findings)
-		err = a.print(d, func() { a.printFindings(d.Findings) })
+		err = a.print(d, func() { a.printFindings(slices.Concat(d.Findings, d.Notices)) })
 		if err == nil && !d.Healthy {
 			err = &exitError{code: exitUnhealthy}
 		}
@@ -104,10 +106,10 @@ func isThisMachine(api string) bool {
 	return u.Hostname() == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// printFindings prints the problems first, then the warnings, then what is well.
+// printFindings prints the problems first, then warnings and notices, then what is well.
 func (a *app) printFindings(findings []client.Finding) {
 	styles := map[string]style{client.LevelProblem: bad, client.LevelWarning: doubt, client.LevelOK: good}
-	order := []string{client.LevelProblem, client.LevelWarning, client.LevelOK}
+	order := []string{client.LevelProblem, client.LevelWarning, client.LevelNotice, client.LevelOK}
 	findings = slices.Clone(findings)
 	slices.SortStableFunc(findings, func(x, y client.Finding) int {
 		return cmp.Compare(slices.Index(order, x.Level), slices.Index(order, y.Level))

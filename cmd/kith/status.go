@@ -71,10 +71,21 @@ func (a *app) printStatus(s client.Status, now time.Time) {
 			others = append(others, f.Text)
 		}
 	}
-	if more := len(others) - maxRows; more > 0 && !a.allNodes {
-		others = append(others[:maxRows], fmt.Sprintf("and %d more; kith status --all lists them", more))
+	a.printList("needs attention", a.firstRows(others))
+
+	var notices []string
+	for _, f := range s.Notices {
+		notices = append(notices, f.Text)
 	}
-	a.printList("needs attention", others)
+	a.printList("notices", a.firstRows(notices))
+}
+
+// firstRows shortens a long list of findings, unless --all is set.
+func (a *app) firstRows(texts []string) []string {
+	if more := len(texts) - maxRows; more > 0 && !a.allNodes {
+		return append(texts[:maxRows], fmt.Sprintf("and %d more; kith status --all lists them", more))
+	}
+	return texts
 }
 
 // healthOf sums up the findings of a node.

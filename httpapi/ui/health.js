@@ -2,7 +2,7 @@
 import { address } from "./api.js";
 import { clock, count, el, list, mentions, name, prose, span, time, wide, wideNumeric } from "./dom.js";
 
-const symbols = { ok: "✓", warning: "!", problem: "✕", old: "?" };
+const symbols = { ok: "✓", notice: "i", warning: "!", problem: "✕", old: "?" };
 
 /** mark returns a state as a symbol and a text: neither needs colours. */
 export function mark(level, ...text) {
@@ -114,7 +114,8 @@ export function health({ status, nodes, events, diagnosis, examining, lost, upda
 	const voters = (members ?? []).filter((member) => member.voter).length;
 	const observers = nodes.filter((node) => node.observer).length;
 	const checked = (diagnosis?.findings ?? []).filter((finding) => finding.level === "ok");
-	const found = findings({ status, diagnosis }).map(({ level, text }) =>
+	const notices = (diagnosis ?? status).notices ?? [];
+	const found = [...findings({ status, diagnosis }), ...notices].map(({ level, text }) =>
 		el("li", {}, mark(level, el("span", { class: "hidden" }, `${level}: `), prose(text, nodes.map((node) => node.name)))));
 	return [
 		el("ul", { class: "findings" }, found.slice(0, 3)),

@@ -42,7 +42,7 @@ async function refresh(signal) {
 	Object.assign(state, { index, status, nodes, peers, lost: "", updated: Date.now() });
 	observe(state);
 	const listed = nodes.filter((node) => !node.observer); // observers come and go all the time
-	const codes = [...new Set(status.findings?.map((finding) => finding.code))];
+	const codes = [...new Set([...status.findings ?? [], ...status.notices ?? []].map((finding) => finding.code))];
 	const condition = JSON.stringify([status.consensus.leader, codes, listed.map((node) => [node.name, node.status, node.unreachable])]);
 	if (condition !== state.condition) { // the last examination is out of date
 		Object.assign(state, { condition, diagnosis: undefined });

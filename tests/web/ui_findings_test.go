@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 )
@@ -30,6 +31,22 @@ func TestPageFollowsFindings(t *testing.T) {
 
 	remove()
 	page.awaitText("#verdict", "The node is healthy")
+}
+
+// TestPageShowsNotices: a notice does not change the verdict.
+func TestPageShowsNotices(t *testing.T) {
+	long.Test(t)
+	browser := startBrowser(t)
+	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
+	report := journal.Report{Set: "orders", Kind: journal.SnapshotSkipped}
+	if _, err := node.KV().Set(t.Context(), report.Key(), []byte("the next owner replays")); err != nil {
+		t.Fatal(err)
+	}
+
+	page := open(t, browser, serve(t, node).url+"/ui#token="+readToken)
+	page.awaitText("#findings", "the next owner replays")
+	page.awaitText("#verdict", "The node is healthy")
+	page.screenshots("notice")
 }
 
 // checkRawError: an error of the program neither fills the headline nor turns prose into code.

@@ -120,7 +120,8 @@ func (m *Monitor) Status() kithtype.Checkup {
 // judge returns the checkup in f, with all fields that derive from the findings.
 func judge(f *health.Node) kithtype.Checkup {
 	c, found := f.Checkup, health.Diagnose(health.Facts{Node: f})
-	c.Status.Findings, c.Status.Problems = found.List(), found.Problems()
+	c.Status.Findings, c.Status.Notices = health.SplitNotices(found.List())
+	c.Status.Problems = found.Problems()
 	c.Faults, c.Warnings = found.Own(kithtype.LevelProblem), found.Own(kithtype.LevelWarning)
 	return c
 }

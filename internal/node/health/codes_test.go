@@ -33,6 +33,10 @@ func TestCodes(t *testing.T) {
 			t.Errorf("no script shows %s", code)
 		}
 
+		if level == "notice" && m[4] != "0" {
+			t.Errorf("the notice %s has effects", code)
+		}
+
 		fails := strings.NewReplacer("unhealthy", "status", "unready", "`/readyz`", " | impairs", "", " |", ",", "0", "").Replace(m[4])
 		rows[code] = fmt.Sprintf("| `%s` | %s | %s | %s |\n", code, level, fails, meaning)
 	}
@@ -44,6 +48,8 @@ func TestCodes(t *testing.T) {
 		for code := range strings.SplitSeq(m[1], "|") {
 			if rows[code] == "" {
 				t.Errorf("an alert uses the unknown code %s", code)
+			} else if strings.Contains(rows[code], "| notice |") {
+				t.Errorf("an alert uses the notice %s", code)
 			}
 		}
 	}

@@ -26,13 +26,14 @@ func Diagnose(f Facts) Findings {
 	case f.Machine != nil:
 		d.ofMachine(f.Machine)
 	}
-	return d.findings
+	return append(d.findings, d.notices...)
 }
 
 // diagnosis collects findings. Its methods are the rules.
 type diagnosis struct {
 	nodes    []Report // the nodes that have stated facts: one, or all that have answered
 	findings Findings
+	notices  Findings // apart, so that they neither explain nor hide a finding
 	blocked  []string // nodes that run, and whose control port no other one reaches
 
 	late    map[string]time.Duration // see lateNodes
@@ -73,7 +74,10 @@ func (d *diagnosis) ofNode(n *Node) {
 
 // ofCluster applies the rules that compare the checkups of nodes, and adds what these have found.
 func (d *diagnosis) ofCluster(c *Cluster) {
-	d.nodes, d.late = c.Reports, lateNodes(c.Reports)
+	d.late = lateNodes(c.Reports)
+	for _, n := range c.Reports {
+		d.nodes = append(d.nodes, n.withCurrentLevels())
+	}
 
 	d.ownFindings()
 	d.connections(c.Silent)
@@ -92,6 +96,7 @@ func (d *diagnosis) ofCluster(c *Cluster) {
 	d.services(c.Services)
 	d.coverage(c.Coverage)
 	d.unexplained()
+	d.ownNotices()
 }
 
 // report returns the checkup of a node, nil if it has sent none.
@@ -105,8 +110,13 @@ func (d *diagnosis) report(name string) *Report {
 // add adds a finding with its cause. subject names the node, zone, set or service that it is about,
 // or is "". The result is valid until the next call.
 func (d *diagnosis) add(k kind, subject, format string, args ...any) *Finding {
-	d.findings = append(d.findings, k.finding(subject, fmt.Sprintf(format, args...)))
-	return &d.findings[len(d.findings)-1]
+	list := &d.findings
+	if k.level == notice {
+		list = &d.notices
+	}
+
+	*list = append(*list, k.finding(subject, fmt.Sprintf(format, args...)))
+	return &(*list)[len(*list)-1]
 }
 
 // addEach adds a finding for each sentence that is not empty.

@@ -19,9 +19,10 @@ type kind struct {
 const (
 	problem = kithtype.LevelProblem
 	warning = kithtype.LevelWarning
+	notice  = kithtype.LevelNotice // has no effects
 )
 
-// effects are what a finding does to the node that has it. Every finding fails kith doctor.
+// effects are what a finding does to the node that has it. Problems and warnings fail kith doctor.
 type effects uint8
 
 const (
@@ -84,12 +85,12 @@ func (f *Finding) remedy(format string, args ...any) {
 	f.Text, f.Remedy = f.Cause+text, strings.TrimLeft(text, ";: ")
 }
 
-func (f Finding) wrong() bool { return f.Level != kithtype.LevelOK }
+func (f Finding) wrong() bool { return f.Level != kithtype.LevelOK && f.Level != notice }
 
 // Findings are the result of [Diagnose].
 type Findings []Finding
 
-// List returns the findings as the API has them.
+// List returns the findings in the type of the API. See also [SplitNotices].
 func (all Findings) List() (list []kithtype.Finding) {
 	for _, f := range all {
 		list = append(list, f.Finding)
@@ -135,7 +136,7 @@ func (all Findings) texts() (texts []string) {
 	return texts
 }
 
-// Healthy reports whether all findings have the level OK.
+// Healthy reports whether all findings have the level OK, or are notices.
 func Healthy(findings []kithtype.Finding) bool {
-	return !slices.ContainsFunc(findings, func(f kithtype.Finding) bool { return f.Level != kithtype.LevelOK })
+	return !slices.ContainsFunc(findings, func(f kithtype.Finding) bool { return Finding{Finding: f}.wrong() })
 }

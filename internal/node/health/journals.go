@@ -9,15 +9,15 @@ var (
 	// The function of a journal gives another state or result when it runs again.
 	journalReplay = kind{"journal-replay", warning, aboutNodes, 0}
 	// A snapshot changes the state of a journal, for example because the state has a shared pointer.
-	journalSnapshot = kind{"journal-snapshot", warning, aboutNodes, 0}
+	journalSnapshot = kind{"journal-snapshot", notice, aboutNodes, 0}
 	// An owner cannot save the state of a journal before a move, so the next owner replays events.
-	journalUnsaved = kind{"journal-unsaved", warning, aboutNodes, 0}
+	journalUnsaved = kind{"journal-unsaved", notice, aboutNodes, 0}
 	// Callers use one request ID for different keys.
 	journalRequestID = kind{"journal-request-id", warning, aboutNodes, 0}
 	// A change of the count seems to have lost data.
 	journalReshard = kind{"journal-reshard", warning, aboutNodes, 0}
 	// The journals from before a change of the count are still stored.
-	journalCopy = kind{"journal-copy", warning, aboutNodes, 0}
+	journalCopy = kind{"journal-copy", notice, aboutNodes, 0}
 )
 
 // journals adds what owners and reshards have reported.

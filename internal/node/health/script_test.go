@@ -64,7 +64,7 @@ func checkDoctorAgrees(t *testing.T, d *datadriven.TestData, c kithtype.Checkup,
 		t.Errorf("%s: doctor passes beside an earlier release", d.Pos)
 	}
 
-	c.Status.Findings = own.List()
+	c.Status.Findings, c.Status.Notices = health.SplitNotices(own.List())
 	for _, f := range own {
 		if !slices.ContainsFunc(doctor(), func(g kithtype.Finding) bool { return g.Code == f.Code && g.Level == f.Level }) {
 			t.Errorf("%s: doctor lacks %s", d.Pos, f.Code)

@@ -1,0 +1,70 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
+)
+
+// SplitNotices separates the notices from the other findings. The API has them in lists of their
+// own, because earlier releases and their programs treat every level but "ok" as a failure.
+func SplitNotices(all []kithtype.Finding) (findings, notices []kithtype.Finding) {
+	for _, f := range all {
+		if f.Level == notice {
+			notices = append(notices, f)
+		} else {
+			findings = append(findings, f)
+		}
+	}
+	return findings, notices
+}
+
+// ownNotices adds the notices of the nodes, each text once and after the names of the nodes that have
+// it. A notice from the comparison of all nodes replaces those with its code and subject.
+func (d *diagnosis) ownNotices() {
+	var distinct []kithtype.Finding
+	by := make(map[string][]string)
+	for _, n := range d.nodes {
+		for _, f := range n.Status.Notices {
+			if slices.ContainsFunc(d.notices, func(other Finding) bool { return other.Code == f.Code && other.Subject == f.Subject }) {
+				continue
+			}
+
+			if by[f.Text] == nil {
+				distinct = append(distinct, f)
+			}
+			by[f.Text] = append(by[f.Text], n.Status.Name)
+		}
+	}
+
+	for _, f := range distinct {
+		names := by[f.Text]
+		if !d.agreeOnSubject(f) {
+			f.Subject = ""
+		}
+		f.Text = phrase.Some(names) + ": " + f.Text
+		d.notices = append(d.notices, Finding{Finding: f})
+	}
+}
+
+// agreeOnSubject reports whether all nodes that have the text of a notice also have its subject.
+func (d *diagnosis) agreeOnSubject(f kithtype.Finding) bool {
+	differs := func(other kithtype.Finding) bool { return other.Text == f.Text && other.Subject != f.Subject }
+	return !slices.ContainsFunc(d.nodes, func(n Report) bool { return slices.ContainsFunc(n.Status.Notices, differs) })
+}
+
+// withCurrentLevels returns n with notices in place of the warnings that release 0.7.0 gives for them.
+func (n Report) withCurrentLevels() Report {
+	all := slices.Concat(n.Status.Findings, n.Status.Notices)
+	for i, f := range all {
+		switch f.Code {
+		case journalCopy.code, journalSnapshot.code, journalUnsaved.code:
+			all[i].Level = notice
+			n.Warnings = slices.DeleteFunc(slices.Clone(n.Warnings), func(text string) bool { return text == f.Text })
+		}
+	}
+
+	n.Status.Findings, n.Status.Notices = SplitNotices(all)
+	return n
+}
