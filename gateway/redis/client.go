@@ -46,8 +46,8 @@ func (t *target) setTLS(config *tls.Config) error {
 }
 
 // newClient returns a client that waits readTimeout for each reply. It never retries a command:
-// that could take requests twice, and would hide how long Redis is away.
-func (t *target) newClient(readTimeout time.Duration) *goredis.Client {
+// that could take requests twice, and would hide how long Redis is away. Its connections end with ctx.
+func (t *target) newClient(ctx context.Context, readTimeout time.Duration) *goredis.Client {
 	o := t.options(*t.server, readTimeout)
 	o.DB = t.database
 	if t.sentinels != nil {
@@ -58,12 +58,12 @@ func (t *target) newClient(readTimeout time.Duration) *goredis.Client {
 	}
 
 	client := goredis.NewClient(o)
-	client.AddHook(quietDial{})
+	client.AddHook(dialHook{ctx})
 	return client
 }
 
-// newSentinelClient returns a client for one Sentinel.
-func (t *target) newSentinelClient(address string) *goredis.SentinelClient {
+// newSentinelClient returns a client for one Sentinel. Its connections end with ctx.
+func (t *target) newSentinelClient(ctx context.Context, address string) *goredis.SentinelClient {
 	o := t.options(goredis.Options{
 		Addr:       address,
 		ClientName: t.sentinel.ClientName,
@@ -75,7 +75,7 @@ func (t *target) newSentinelClient(address string) *goredis.SentinelClient {
 	}
 
 	client := goredis.NewSentinelClient(o)
-	client.AddHook(quietDial{})
+	client.AddHook(dialHook{ctx})
 	return client
 }
 
@@ -99,16 +99,19 @@ func (t *target) dial(ctx context.Context, network, address string) (net.Conn, e
 	return (&tls.Dialer{NetDialer: dialer, Config: t.tls}).DialContext(ctx, network, address)
 }
 
-// quietDial is a hook that defers the error of a dial to the first use of the connection.
+// dialHook defers the error of a dial to the first use of the connection.
 // Otherwise go-redis would dial again, and print a line for each attempt.
-type quietDial struct{}
+//
+// It also closes connections when the client's context ends. In old versions of go-redis,
+// Client.Close misses a connection that is being dialled.
+type dialHook struct{ client context.Context }
 
 // DialHook implements [goredis.Hook].
-func (quietDial) DialHook(dial goredis.DialHook) goredis.DialHook {
+func (h dialHook) DialHook(dial goredis.DialHook) goredis.DialHook {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err == nil {
-			return conn, nil
+			return closeAtEnd(h.client, conn), nil
 		}
 
 		conn, _ = net.Pipe()
@@ -117,10 +120,10 @@ func (quietDial) DialHook(dial goredis.DialHook) goredis.DialHook {
 }
 
 // ProcessHook implements [goredis.Hook].
-func (quietDial) ProcessHook(next goredis.ProcessHook) goredis.ProcessHook { return next }
+func (dialHook) ProcessHook(next goredis.ProcessHook) goredis.ProcessHook { return next }
 
 // ProcessPipelineHook implements [goredis.Hook].
-func (quietDial) ProcessPipelineHook(next goredis.ProcessPipelineHook) goredis.ProcessPipelineHook {
+func (dialHook) ProcessPipelineHook(next goredis.ProcessPipelineHook) goredis.ProcessPipelineHook {
 	return next
 }
 

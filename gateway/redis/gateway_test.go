@@ -257,6 +257,26 @@ func TestDrain(t *testing.T) {
 	}
 }
 
+// TestTakeWithoutBlockingConnection: after an error of the connection that waits, the other client
+// takes the request.
+func TestTakeWithoutBlockingConnection(t *testing.T) {
+	s := startRedis(t)
+	s.push(clientNames, `{"func":"text"}`)
+	g, err := New(Options{URL: s.url()})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	g.client = g.target.newClient(t.Context(), requestTimeout)
+	defer g.client.Close()
+	g.blocking = g.target.newClient(t.Context(), requestTimeout)
+	g.blocking.Close()
+
+	if entries, _, err := g.take(t.Context(), 1, 1, time.Second); err != nil || len(entries) != 1 {
+		t.Errorf("got %q, %v; want the request", entries, err)
+	}
+}
+
 // TestRestarts: gateways that stop and start fail no call.
 func TestRestarts(t *testing.T) {
 	long.Test(t)

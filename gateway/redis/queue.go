@@ -112,7 +112,11 @@ func (g *Gateway) take(ctx context.Context, batch, max int, wait time.Duration) 
 		commands := g.blocking.Pipeline()
 		waited := commands.Do(running, "BLMOVE", queue, inboxStart+g.id, "LEFT", "RIGHT", blockSeconds(wait))
 		taken = g.scripts.take.EvalSha(running, commands, keys, batch, 1)
-		_, _ = commands.Exec(running)
+		if _, err := commands.Exec(running); err != nil && taken.Err() == nil && taken.Val() == nil {
+			// Old versions of go-redis do not pass every error of a connection to the commands.
+			waited.SetErr(err)
+			taken.SetErr(err)
+		}
 		if ignoreNil(waited.Err()) != nil {
 			// The connection has ended, and others may, too. Or Redis is out of memory: it refuses to wait, but not to take.
 			reconnectBackoff().Sleep(ctx)

@@ -68,7 +68,7 @@ func TestUserWithoutPassword(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := target.newClient(requestTimeout)
+	client := target.newClient(t.Context(), requestTimeout)
 	defer client.Close()
 
 	info, err := client.Do(t.Context(), "CLIENT", "INFO").Text()
