@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/api/httpwire"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
@@ -324,6 +325,7 @@ func TestServeFunctionEnds(t *testing.T) {
 
 // TestServeFunctionReplaced: while the programs of two nodes are replaced in turn, every call runs once.
 func TestServeFunctionReplaced(t *testing.T) {
+	long.Test(t)
 	alpha, bravo, first, _ := startMessaging(t)
 	_, second := serve(t, New(bravo, Options{}), "")
 	var ran sync.Map

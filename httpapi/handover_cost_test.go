@@ -7,12 +7,14 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // TestHandoverCost: a handover allocates at most twice as much with 300 waiters as with 30, however
 // the holder leaves. Allocations stand for work: unlike time, they do not depend on the machine.
 func TestHandoverCost(t *testing.T) {
+	long.Test(t)
 	closeConnection := func(w *wire, _ string) { w.Close() }
 	release := func(w *wire, path string) { w.do("DELETE", path, 200, "") }
 

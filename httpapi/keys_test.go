@@ -232,9 +232,25 @@ func TestBadRequestsForKeys(t *testing.T) {
 }
 
 // TestErrorReplies: every error has a reason, a status and an outcome.
+// withoutRetryAfter makes a client return a refusal at once, instead of retrying for seconds.
+func withoutRetryAfter(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.ServeHTTP(noRetryWriter{w}, r) })
+}
+
+type noRetryWriter struct{ http.ResponseWriter }
+
+func (w noRetryWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w noRetryWriter) WriteHeader(code int) {
+	w.Header().Del("Retry-After")
+	w.ResponseWriter.WriteHeader(code)
+}
+
 func TestErrorReplies(t *testing.T) {
 	f := newFake(t)
-	srv, c := serve(t, New(f, Options{}), "")
+	h := New(f, Options{})
+	srv, _ := serve(t, h, "")
+	_, c := serve(t, withoutRetryAfter(h), "")
 	for _, tt := range []struct {
 		err    error
 		code   int

@@ -181,7 +181,7 @@ func TestPublishAndSubscribe(t *testing.T) {
 // matches it.
 func TestMessageRefusals(t *testing.T) {
 	f := newFake(t)
-	_, c := serve(t, New(f, Options{}), "")
+	_, c := serve(t, withoutRetryAfter(New(f, Options{})), "")
 	for _, tt := range []struct {
 		err  error
 		code int

@@ -20,6 +20,7 @@ import (
 )
 
 func TestProviderTasks(t *testing.T) {
+	t.Parallel()
 	cluster := kithtest.Start(t, 2, kithtest.Options{})
 	alpha, bravo := cluster.Node("alpha"), cluster.Node("bravo")
 	a, b := startMachine(t, alpha), startMachine(t, bravo)
@@ -86,6 +87,7 @@ func TestProviderTasks(t *testing.T) {
 
 // Nodes that share a directory both handle the tasks of providers there, but not each other's functions.
 func TestSharedDirectory(t *testing.T) {
+	t.Parallel()
 	cluster := kithtest.Start(t, 2, kithtest.Options{})
 	alpha, bravo := cluster.Node("alpha"), cluster.Node("bravo")
 	m := startMachine(t, alpha)
@@ -121,6 +123,7 @@ func TestSharedDirectory(t *testing.T) {
 // TestProviderDies: a provider that is killed after it has accepted a request leaves its socket, but no response. Perhaps
 // the next one listens there at once.
 func TestProviderDies(t *testing.T) {
+	t.Parallel()
 	cluster := kithtest.Start(t, 2, kithtest.Options{})
 	alpha, bravo := cluster.Node("alpha"), cluster.Node("bravo")
 	m := startMachine(t, alpha)
@@ -188,6 +191,7 @@ func TestProviderDies(t *testing.T) {
 
 // TestProviderRefuses: requests that no provider of a node has accepted go to the next node.
 func TestProviderRefuses(t *testing.T) {
+	t.Parallel()
 	cluster := kithtest.Start(t, 2, kithtest.Options{})
 	alpha, bravo := cluster.Node("alpha"), cluster.Node("bravo")
 	a, b := startMachine(t, alpha), startMachine(t, bravo)
@@ -222,6 +226,7 @@ func (removedLate) MessageStats() transport.Stats {
 
 // TestFunctionRemoved: until its socket is removed, too, requests for a function go to another node.
 func TestFunctionRemoved(t *testing.T) {
+	t.Parallel()
 	cluster := kithtest.Start(t, 2, kithtest.Options{})
 	alpha, bravo := cluster.Node("alpha"), cluster.Node("bravo")
 	if err := bravo.Handle("f", func(_ context.Context, r transport.Message) (transport.Message, error) { return r, nil }); err != nil {
@@ -238,6 +243,7 @@ func TestFunctionRemoved(t *testing.T) {
 // Sockets are tried in the order of their names as text, as by the original coordinator, and the next one after a
 // refusal.
 func TestOrderOfProviders(t *testing.T) {
+	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	m := startMachine(t, node)
 	refusing, err := acomm.Serve(filepath.Join(m.dir, "T", "10-refuses.sock"), func([]byte) (acomm.Response, func()) {

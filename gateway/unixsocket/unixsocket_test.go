@@ -124,6 +124,7 @@ func (m machine) offer(t *testing.T, socket, result, failure string) *acomm.Serv
 }
 
 func TestFunctionsAtSockets(t *testing.T) {
+	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	functions := map[string]transport.Handler{
 		"echo": func(_ context.Context, r transport.Message) (transport.Message, error) {
@@ -201,6 +202,7 @@ func TestFunctionsAtSockets(t *testing.T) {
 
 // A function that hangs ends with the time limit of the gateway.
 func TestFunctionHangs(t *testing.T) {
+	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	var running atomic.Int32 // on a slow machine the limit can pass before the function starts
 	err := node.Handle("hang", func(ctx context.Context, _ transport.Message) (transport.Message, error) {
@@ -225,6 +227,7 @@ func TestFunctionHangs(t *testing.T) {
 // TestOriginalClient sends and expects the bytes of the original programs, which read the length once and the payload
 // once.
 func TestOriginalClient(t *testing.T) {
+	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	if err := node.Handle("echo", func(_ context.Context, r transport.Message) (transport.Message, error) { return r, nil }); err != nil {
 		t.Fatal(err)
@@ -272,6 +275,7 @@ func TestOriginalClient(t *testing.T) {
 }
 
 func TestHTTP(t *testing.T) {
+	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	m := startMachine(t, node)
 	m.offer(t, "CPUInfo/60-simple.sock", `[{"mhz":2600}]`, "")
@@ -355,6 +359,7 @@ func TestHTTP(t *testing.T) {
 // A hook that does not answer delays neither other requests nor, beyond a limit, the end of the gateway.
 func TestSilentHook(t *testing.T) {
 	long.Test(t)
+	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	m := startMachine(t, node)
 	m.offer(t, "T/60-simple.sock", `1`, "")
@@ -376,6 +381,7 @@ func TestSilentHook(t *testing.T) {
 }
 
 func TestRefusedDirectories(t *testing.T) {
+	t.Parallel()
 	node := kithtest.Start(t, 1, kithtest.Options{}).Node("alpha")
 	m := startMachine(t, node)
 	if err := Serve(t.Context(), node, Options{Dir: m.dir}); err == nil || !strings.Contains(err.Error(), "address already in use") {

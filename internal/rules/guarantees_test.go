@@ -23,13 +23,17 @@ func TestPromisesHaveTests(t *testing.T) {
 			t.Errorf("%s has no test for %q", promiseTable, promise)
 		}
 	}
+	declared := make(map[string][]string) // by directory
 	for promise, names := range tests {
 		if !slices.Contains(promises, promise) {
 			t.Errorf("docs/guarantees.md does not promise %q", promise)
 		}
 		for _, name := range names {
 			dir, test, _ := strings.Cut(name, " ")
-			if !declares(t, filepath.Join("../..", dir), "func "+test+"(") {
+			if declared[dir] == nil {
+				declared[dir] = submatches(t, filepath.Join(root, dir, "*_test.go"), `\nfunc (\w+)\(`)
+			}
+			if !slices.Contains(declared[dir], test) {
 				t.Errorf("%s names %s, which does not exist in %s", promiseTable, test, dir)
 			}
 		}
@@ -89,22 +93,4 @@ func submatches(t *testing.T, glob, pattern string) (found []string) {
 	}
 	slices.Sort(found)
 	return found
-}
-
-func declares(t *testing.T, dir, declaration string) bool {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		text, err := os.ReadFile(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(string(text), declaration) {
-			return true
-		}
-	}
-	return false
 }

@@ -46,6 +46,7 @@ func forBusyNodes(t *testing.T, test func(t *testing.T, c *kithtest.Cluster, bus
 }
 
 func TestSuddenLoadCostsNothing(t *testing.T) {
+	long.Test(t)
 	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
 		lost, leader := holdLocks(t, c), awaitLeader(t, c)
 		term := leader.Status().Consensus.Term
@@ -62,6 +63,7 @@ func TestSuddenLoadCostsNothing(t *testing.T) {
 }
 
 func TestGrowingLoadCostsNothing(t *testing.T) {
+	long.Test(t)
 	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
 		lost := holdLocks(t, c)
 		computeMore(c, busy...)
@@ -80,6 +82,7 @@ func TestGrowingLoadCostsNothing(t *testing.T) {
 }
 
 func TestLargeStepCostsOneSession(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		n := nodeByRole(t, c, "follower")
@@ -145,6 +148,7 @@ func TestKilledHolderWithStretchedSession(t *testing.T) {
 }
 
 func TestConfigLimitsStretch(t *testing.T) {
+	long.Test(t)
 	for name, test := range map[string]struct{ ttl, election, longest, want time.Duration }{
 		"default":          {want: kith.DefaultLongestSessionTTL},
 		"TTL":              {ttl: 20 * time.Second},
@@ -169,6 +173,7 @@ func TestConfigLimitsStretch(t *testing.T) {
 
 // An election through a late voter would outlast sessions that cannot stretch.
 func TestBusyLeaderStaysForFixedSessions(t *testing.T) {
+	long.Test(t)
 	configure := func(_ string, cfg *kith.Config) { cfg.SessionTTL = kith.DefaultSessionTTL }
 	kithtest.Virtual(t, 3, kithtest.Options{Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 )
 
 // A follower needs two round trips to learn of a renewal through another node. That is a large part
 // of this TTL, so it must ask again before it has the last answer.
 func TestFarHandleFollowsRenewalsElsewhere(t *testing.T) {
+	long.Test(t)
 	const ttl = 2 * time.Second
 	withSlowVoters(t, farDelay, 0, func(t *testing.T, c *kithtest.Cluster) {
 		renewer, holder := awaitLeader(t, c).Client("far", ttl), nodeByRole(t, c, "follower").Client("far", ttl)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/shard"
@@ -33,6 +34,7 @@ func newHandle(t *testing.T, c *kithtest.Cluster, node string, ttl time.Duration
 
 // TestHandlesAreSeparateHolders: a handle never gets the slot of another one without asking for it.
 func TestHandlesAreSeparateHolders(t *testing.T) {
+	long.Test(t)
 	for name, prepare := range map[string]func(c *kithtest.Cluster, first *kith.Client) (node string){
 		"same node":     func(*kithtest.Cluster, *kith.Client) string { return "alpha" },
 		"another node":  func(*kithtest.Cluster, *kith.Client) string { return "bravo" },

@@ -179,6 +179,7 @@ func announces(c *kithtest.Cluster, name string) bool {
 
 // All pods are replaced, and each finds only those that have started before it.
 func TestAllNodesMoveWithStaleDNS(t *testing.T) {
+	long.Test(t)
 	withHostNames(t, func(t *testing.T, c *kithtest.Cluster) {
 		names := kithtest.Names(3)
 		for _, name := range names {

@@ -298,6 +298,7 @@ func keepWriting(t *testing.T, n *kith.Node) (stop func()) {
 // TestStalledLeaderIsNotHealthy: all that a leader with a hung or full disk says about itself is
 // true. Only the disk that hangs fails /livez, because a full one needs no restart.
 func TestStalledLeaderIsNotHealthy(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		begin func(*kithtest.Cluster, string)
 		cause string

@@ -66,6 +66,7 @@ func TestHalfFailures(t *testing.T) {
 
 // Leadership moves before the session of the voter ends, and stays where it is then.
 func TestVoterCutFromLeaderKeepsItsLocks(t *testing.T) {
+	long.Test(t)
 	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
 		leader, cut := awaitLeader(t, c), nodeByRole(t, c, "follower")
 		before, lost := term(leader), holdLocks(t, c)
@@ -84,6 +85,7 @@ func TestVoterCutFromLeaderKeepsItsLocks(t *testing.T) {
 
 // The node writes nothing, so only the entries that it lacks show that it does not work.
 func TestNodeThatAppliesNothingLosesItsLocks(t *testing.T) {
+	long.Test(t)
 	for _, role := range []string{"learner", "observer"} {
 		t.Run(role, func(t *testing.T) {
 			withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
@@ -242,6 +244,7 @@ func TestSlowDisksAreNotStalled(t *testing.T) {
 
 // Voters and observers count a voter as connected only while its Raft loop runs.
 func TestSilentVoterIsNotConnected(t *testing.T) {
+	long.Test(t)
 	for name, fault := range map[string]func(*kithtest.Cluster, string){
 		"paused":    (*kithtest.Cluster).Pause,
 		"full disk": (*kithtest.Cluster).FillDisk,
@@ -281,6 +284,7 @@ func TestLearnerForgetsSilentLeader(t *testing.T) {
 }
 
 func TestStalledVoterKeepsNoConnectionsOfObservers(t *testing.T) {
+	long.Test(t)
 	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
 		c.FillDisk(nodeByRole(t, c, "follower").Name())
 		mustSet(t, awaitLeader(t, c), "k", "v")
@@ -301,6 +305,7 @@ func TestStalledVoterKeepsNoConnectionsOfObservers(t *testing.T) {
 
 // Leadership does not move for a node without a vote. The other voters name it.
 func TestStrandedNodesAreReported(t *testing.T) {
+	long.Test(t)
 	withRoles(t, func(t *testing.T, c *kithtest.Cluster) {
 		leader, follower := awaitLeader(t, c), nodeByRole(t, c, "follower")
 		before, cut := term(leader), []string{nodeByRole(t, c, "learner").Name(), nodeByRole(t, c, "observer").Name()}

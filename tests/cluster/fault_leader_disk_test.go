@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 )
 
 // While a majority of the disks is fast, only writes on the node with the slow one wait for it.
 func TestSlowDiskSlowsOnlyItsNode(t *testing.T) {
+	long.Test(t)
 	const slowSync = 400 * time.Millisecond
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {

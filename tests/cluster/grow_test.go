@@ -106,6 +106,7 @@ func TestLeaderRemoved(t *testing.T) {
 // A node can apply its removal together with its own later writes, which the cluster has refused. Their
 // callers learn of the removal, as all others do.
 func TestWritesOfRemovedNode(t *testing.T) {
+	long.Test(t)
 	for _, role := range []string{"leader", "follower", "learner"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {

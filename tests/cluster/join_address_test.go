@@ -43,6 +43,7 @@ func TestAdvertiseContradictsList(t *testing.T) {
 
 // A node learns that members cannot reach its address, although it reaches them.
 func TestUnreachableAddressIsReported(t *testing.T) {
+	long.Test(t)
 	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		closed := c.Network().Host(newcomerAddr(99)).Addr()
 		for i, wrong := range []netip.Addr{silentAddr(c, 1), closed, c.Addr("bravo")} {

@@ -83,6 +83,7 @@ func TestCorrectJoinLogsNoWarning(t *testing.T) {
 
 // Learners and observers add a node to the list, and let an observer in.
 func TestJoinThroughNodesThatDoNotVote(t *testing.T) {
+	long.Test(t)
 	withVoters(t, 4, func(t *testing.T, c *kithtest.Cluster) {
 		observer := newNewcomer(t, c, 9).asObserver().start(t)
 

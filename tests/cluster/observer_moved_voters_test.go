@@ -116,6 +116,7 @@ func TestObserverKeepsLockWhileVotersMove(t *testing.T) {
 
 // The new starts do not know the observer, and answer its probes as the former ones did.
 func TestGossipAfterAllVotersRestart(t *testing.T) {
+	long.Test(t)
 	for name, hostNames := range map[string]bool{"host names": true, "addresses": false} {
 		t.Run(name, func(t *testing.T) {
 			opts := kithtest.Options{HostNames: hostNames, Conditions: lan}

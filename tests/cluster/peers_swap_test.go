@@ -80,6 +80,7 @@ func TestReplaceAllMachines(t *testing.T) {
 
 // The swap leaves alpha and bravo one vote of three, and their removal must wait all the same.
 func TestSwapLetsNoWrongFileApply(t *testing.T) {
+	long.Test(t)
 	wrongAtStart := false
 	opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) {
 		if wrongAtStart {

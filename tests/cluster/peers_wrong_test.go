@@ -178,6 +178,7 @@ func TestCopyIsNoAnswer(t *testing.T) {
 }
 
 func TestListWithoutMostVoters(t *testing.T) {
+	long.Test(t)
 	for name, tt := range map[string]struct {
 		end  func(t *testing.T, c *kithtest.Cluster)
 		left int
@@ -223,6 +224,7 @@ func TestListWithoutMostVoters(t *testing.T) {
 
 // A node that its own list has removed returns when that list is corrected, although no other changes.
 func TestCorrectedListBringsItsNodeBack(t *testing.T) {
+	long.Test(t)
 	for _, restart := range []bool{false, true} {
 		kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 			checkCluster(t, c)

@@ -40,6 +40,7 @@ func runAllShards(t *testing.T, c *kithtest.Cluster, set *shard.Set) {
 
 // Clients leak until the cluster refuses them. Doctor says so, and a node that starts then works.
 func TestLeaksOfClientsSpareNodes(t *testing.T) {
+	long.Test(t)
 	for finding, tt := range map[string]struct {
 		limits kith.Limits
 		data   int

@@ -284,6 +284,7 @@ func damageLog(t *testing.T, c *kithtest.Cluster, name, dir string, remove bool)
 
 // A cluster of one never discards its state: it reports the damage, also after restarts.
 func TestDamagedLogAlone(t *testing.T) {
+	long.Test(t)
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		for range 50 {
 			mustSet(t, c.Node("alpha"), "k", strings.Repeat("v", 1000))

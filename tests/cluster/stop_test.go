@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
@@ -109,6 +110,7 @@ func canceledContext() context.Context {
 }
 
 func TestStopWaitsForHolders(t *testing.T) {
+	long.Test(t)
 	for _, tt := range []struct {
 		name string
 		how  holding
@@ -267,6 +269,7 @@ func TestLeaveInsideLead(t *testing.T) {
 
 // TestStopIsBounded stops a node on which no work ever returns.
 func TestStopIsBounded(t *testing.T) {
+	long.Test(t)
 	for name, tt := range map[string]struct {
 		timeout, most time.Duration
 		cutOff        bool

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/straggler"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 )
 
@@ -22,6 +23,7 @@ func stragglersOf(n *kith.Node) (causes []string) {
 }
 
 func TestWorkThatDoesNotStopIsReported(t *testing.T) {
+	long.Test(t)
 	type order func(*testing.T, *kithtest.Cluster, context.CancelFunc)
 	signal := func(_ *testing.T, _ *kithtest.Cluster, cancel context.CancelFunc) { cancel() }
 	cutOff := func(t *testing.T, c *kithtest.Cluster, _ context.CancelFunc) {
