@@ -2,17 +2,17 @@
 # Targets that need more name the Debian packages that are missing, and then install them.
 
 GO       ?= go
-# Only transport/zmq and its tests need libzmq; without it, they are left out.
-PACKAGES ?= $(shell pkg-config --exists libzmq 2>/dev/null && echo ./... || $(GO) list ./... | grep -v -e /transport/zmq$$ -e /transport/enginetest$$)
+# go.mod excludes transport/zmq from ./..., and its tests in other packages have a build tag.
+LIBZMQ   := $(shell pkg-config --exists libzmq 2>/dev/null && echo libzmq)
+PACKAGES ?= ./... $(if $(LIBZMQ),./transport/zmq)
 FUZZTIME ?= 20s
-STATICCHECK = "$$($(GO) -C internal/tools tool -n staticcheck)"
 # Modules of their own, because of their dependencies.
 MODULES  := provider openstack contrib/otel contrib/certmagic contrib/grpc tests/gocron tests/web tests/compat
 # Those that users install. They require a commit of the root module; see "make pin".
 PINNED   := provider openstack contrib/otel contrib/certmagic contrib/grpc
 OPENSTACK_TESTS := TestReal|TestContainers|TestObjects|Segments|Upload|TestResume|TestTimeLimit|TestDownload|TestKeep|TestScheduledBackups
 LONG_REDIS_TESTS := TestKilledGateways|TestPowerLoss|TestBrokenConnections|TestRestarts|TestSeveralGateways|TestRequests/keys
-# "make soak" tests SEEDS seeds, starting with FROM.
+# "make seeds" and "make soak" test SEEDS seeds, starting with FROM.
 SEEDS    ?= 1000
 FROM     ?= 1
 # Failed tests write the history of operations, and a visualization of it, to bin/_artifacts.
@@ -23,7 +23,13 @@ RUN       = $(GO) run ./tests/run -hang $(HANG)
 
 # The compiler and the simulations allocate much and keep little. With fewer collections they need
 # about a quarter less time. Benchmarks keep the default.
-test test-all test-redis compat mixed faults soak lint build-all: export GOGC = 400
+demo test test-all test-install test-newest test-redis compat mixed faults mutations seeds soak lint typecheck build-all: export GOGC = 400
+
+# See internal/testutil/long. "make test" overrides this with -short.
+export LONG_TESTS = 1
+
+# The first two targets that people run share one build, which needs no C compiler.
+QUICK = CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false -ldflags=-w $$($(GO) env GOFLAGS)"
 
 .PHONY: build build-all demo test test-all test-openstack test-redis compat baseline mixed hosts hosts-tools faults soak check lint bench bench-kv bench-lock bench-msg bench-change bench-call bench-fleet bench-shard bench-memory fuzz generate tools clean
 
@@ -46,29 +52,60 @@ dist:
 PIN ?= main
 .PHONY: pin
 pin:
-	commit=$$(git rev-parse --verify "$(PIN)^{commit}") && for m in $(PINNED); do \
-		GOWORK=off .ci/from-clone sh -c "$(GO) -C $$m get github.com/kith-go/kith@$$commit && $(GO) -C $$m mod tidy" || exit 1; \
-	done
+	commit=$$(git rev-parse --verify "$(PIN)^{commit}") && export commit && GOWORK=off .ci/from-clone sh -c \
+		'for m in $(PINNED); do $(GO) -C $$m get github.com/kith-go/kith@$$commit && $(GO) -C $$m mod tidy || exit 1; done'
 
 # Kills, restarts, adds, removes and replaces replicas of a small program on this machine; see examples/demo.
 demo:
 	@mkdir -p bin
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/demo ./examples/demo
+	$(QUICK) $(GO) build -o bin/demo ./examples/demo
 	bin/demo
 
 # The short tests, some of them with real processes. Ends by naming what it has left out.
+# "GOFLAGS=-count=1 make test" ignores cached results.
 test: PACKAGES = ./...
-test: HANG = 4m
 test:
-	$(RUN) -modules "$(MODULES)" quick $(PACKAGES)
+	$(QUICK) $(RUN) -modules "$(MODULES)" quick $(PACKAGES)
 
-# All tests of all modules but those in EXCEPT, with the race detector.
+# All tests of all modules, with the race detector. EXCEPT=DIR,DIR leaves out packages or modules.
 test-all: tools hosts-tools
-	$(RUN) -modules "$(filter-out $(EXCEPT),$(MODULES))" all $(PACKAGES)
+	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
+
+# What is too slow for .ci/run, and rarely changes. Takes hours, and needs root and micromamba.
+# Each step is a target. A failed one does not stop the others.
+RELEASE_STEPS := mutations models test-install test-kubernetes test-windows test-openstack \
+	compat mixed test-previous test-newest build-all test-bench fresh-seeds
+.PHONY: release-check
+release-check:
+	@echo "The steps, each of which can run alone:" && printf '  make %s\n' $(RELEASE_STEPS)
+	@CI=true .ci/steps $(RELEASE_STEPS)
+
+# Checks that a test catches each deliberate bug.
+.PHONY: mutations
+mutations:
+	$(RUN) in . ./internal/mutation -timeout 60m
+
+# Installs kith with the go command, from the archives and as a Debian package.
+.PHONY: test-install
+test-install: tools
+	$(RUN) in . ./tests/install -timeout 60m
+
+# Replicas, the command, and the short tests of storage, files and kithtest, under Wine.
+.PHONY: test-windows
+test-windows:
+	tests/windows/run
+
+# The tests of the benchmarks, which run each of them briefly.
+.PHONY: test-bench
+test-bench: tools
+	$(RUN) in bench ./... -p 1 -timeout 60m
 
 # Checks that the benchmarks compile, and the modules for other systems.
-build-all: tools
+build-all: tools typecheck
 	cd bench && $(GO) vet ./... && $(GO) test -count=1 ./performance ./harness
+
+.PHONY: typecheck
+typecheck:
 	for os in darwin windows; do $(GO) -C internal/tools run ./typecheck $$os $(abspath . $(PINNED)) || exit 1; done
 	for arch in 386 arm; do $(GO) -C internal/tools run ./typecheck linux/$$arch $(abspath .) || exit 1; done
 
@@ -91,7 +128,7 @@ hosts: tools hosts-tools
 # release in testdata, and runs ordinary programs on the releases and on this source. "make test-all"
 # includes it.
 compat: tools
-	$(RUN) in tests/compat -timeout 20m $(ARGS) ./...
+	$(RUN) in tests/compat ./... -timeout 20m $(ARGS)
 
 # The commit of the latest release, and its version.
 REV     ?= e499a810
@@ -100,9 +137,7 @@ RELEASE ?= 0.6.0
 # The first release with rolling upgrades, 0.3.0.
 OLDEST  := 97a0b79
 
-.PHONY: latest-release oldest-release
-oldest-release:
-	@echo $(OLDEST)
+.PHONY: latest-release
 latest-release:
 	@echo $(REV)
 
@@ -136,7 +171,7 @@ test-openstack:
 # The tests of gateway/redis with Redis 6.2 and 8, if micromamba can install them; "make test-all"
 # uses Debian's version. Leaves out the long tests, which kill gateways or wait for replies to expire.
 test-redis:
-	.ci/redis $(GO) test -count=1 -parallel 4 -timeout 10m -skip '$(LONG_REDIS_TESTS)' ./gateway/redis
+	.ci/redis $(GO) test -count=1 -vet=off -parallel 4 -timeout 10m -skip '$(LONG_REDIS_TESTS)' ./gateway/redis
 
 # Runs the Helm chart on real kubelets, inside namespaces; see docs/kubernetes.md. Needs root and
 # micromamba. IMAGE=ARCHIVE uses that image instead of making one; ARGS='-steps zone' runs one step.
@@ -155,14 +190,19 @@ helm:
 	@command -v helm >/dev/null 2>&1 || [ -x bin/helm/bin/helm ] || .ci/helm || \
 		{ echo "Helm is missing, and micromamba could not install it"; exit 1; }
 
-# go.mod requires the lowest sound versions of memberlist and serf; see docs/imports.md. This tests
-# gossip with the newest ones that are known, or with those in NEWEST.
-NEWEST ?= memberlist@v0.7.0 serf@v0.11.0
+# The modules require the oldest sound versions of their dependencies; see docs/imports.md. This runs
+# the short tests, and all of the Redis gateway and of gossip, with the newest, in a copy of the source.
 .PHONY: test-newest
-test-newest:
-	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp go.mod go.sum "$$dir" && \
-		$(GO) get -modfile "$$dir/go.mod" $(addprefix github.com/hashicorp/,$(NEWEST)) && \
-		$(GO) test -modfile "$$dir/go.mod" -count=1 -vet=off ./membership ./internal/node/gossip
+test-newest: tools
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
+		git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x -C "$$dir" && cd "$$dir" && \
+		for m in $(PINNED); do $(GO) -C $$m mod edit -replace "github.com/kith-go/kith=$$dir" || exit 1; done && \
+		for m in . $(PINNED); do (cd $$m && $(GO) get $$($(DEPENDENCIES)) && $(GO) mod tidy) || exit 1; done && \
+		for m in . $(PINNED); do $(RUN) in $$m ./... -short || exit 1; done && \
+		$(RUN) in . ./gateway/redis ./membership ./internal/node/gossip -parallel 4 -timeout 20m
+
+# Prints MODULE@latest for each direct dependency of the module in the current directory.
+DEPENDENCIES = awk '$$NF ~ /^v[0-9]/ && !/kith-go/ { print $$(NF-1) "@latest" }' go.mod
 
 check: lint test
 
@@ -173,7 +213,7 @@ REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
 faults: tools
 	@mkdir -p bin
 	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
-	$(REPEAT) faults:11-40 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-40
+	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-100
 	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
@@ -181,11 +221,19 @@ faults: tools
 models: tools
 	$(GO) test -count=1 -v -vet=off -timeout 55m ./tests/models -models
 
-# Takes an hour or two. A failed test prints the command that repeats its seed.
-soak: tools
+# SEEDS seeds of each random test. A failed one prints the command that repeats it.
+.PHONY: seeds fresh-seeds
+seeds:
 	@mkdir -p bin
 	all=$(FROM)-$$(($(FROM) + $(SEEDS) - 1)) quarter=$(FROM)-$$(($(FROM) + ($(SEEDS) - 1) / 4)) && \
 		$(REPEAT) faults:$$all shards:$$all requests:$$quarter stops:$$all late:$$all operator:$$all
+
+# Seeds that no earlier run has had.
+fresh-seeds:
+	$(MAKE) seeds FROM=$$(date +%s)
+
+# Takes an hour or two.
+soak: tools seeds
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -v -run 'TestFleet' -fleet.size 300 -fleet.churn 5000
 	$(GO) test ./tests/cluster -count=1 -timeout 4h -run TestNothingPilesUp -piles.time 168h
 	$(GO) test -count=1 -timeout 1h ./internal/raft/bootstrap -times 50
@@ -196,18 +244,34 @@ soak: tools
 	$(GO) test -count=1 -timeout 1h ./transport/zmtp -run LongStream -zmtp.stream 10240
 	$(GO) test -count=1 $(KEEP) -timeout 2h ./tests/e2e -e2e.seeds 50 -e2e.from $(FROM) -e2e.rounds 200
 
-# gofmt, vet, staticcheck, a tidy go.mod, the files for builds without cgo, and the conventions that
-# internal/rules checks: imports between packages, doc comments.
-lint:
+# "make -k lint" continues after a failed part. With RACE=-race, vet and staticcheck reuse the
+# packages that "make test-all" has compiled.
+.PHONY: gofmt vet staticcheck tidy rules
+lint: gofmt vet staticcheck tidy rules
+
+# Runs the command $(1) with the packages of each module, also after it has failed for one.
+analyze = export GOFLAGS="$$($(GO) env GOFLAGS) $(LIBZMQ:%=-tags=%) $(RACE)"; $(1) $(PACKAGES); status=$$?; \
+	for m in $(MODULES) internal/tools; do (cd $$m && $(1) ./...) || status=1; done; exit $$status
+
+gofmt:
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet $(PACKAGES)
-	$(STATICCHECK) $(PACKAGES)
-	$(GO) mod tidy -diff
-	CGO_ENABLED=0 $(GO) vet -trimpath ./transport/zmq ./transport/enginetest
-	@staticcheck=$(STATICCHECK) && for m in $(MODULES) internal/tools; do (cd $$m && $(GO) vet ./... && "$$staticcheck" ./...) || exit 1; done
-	@for m in $(filter-out $(PINNED),$(MODULES)) internal/tools; do $(GO) -C $$m mod tidy -diff || exit 1; done
-	@for m in $(filter $(PINNED),$(MODULES)); do .ci/from-clone $(GO) -C $$m mod tidy -diff || exit 1; done
-	$(GO) test -count=1 ./internal/rules
+
+vet:
+	$(call analyze,$(GO) vet)
+	CGO_ENABLED=0 $(GO) vet -trimpath ./transport/zmq
+
+staticcheck:
+	$(GO) -C internal/tools build -o "$(CURDIR)/bin/staticcheck" honnef.co/go/tools/cmd/staticcheck
+	$(call analyze,"$(CURDIR)/bin/staticcheck")
+
+# Checks each go.mod, and changes none.
+tidy:
+	for m in . $(filter-out $(PINNED),$(MODULES)) internal/tools; do $(GO) -C $$m mod tidy -diff || exit 1; done
+	.ci/from-clone sh -c 'for m in $(filter $(PINNED),$(MODULES)); do $(GO) -C $$m mod tidy -diff || exit 1; done'
+
+# The conventions that internal/rules checks: imports between packages, doc comments.
+rules:
+	$(GO) test -count=1 -vet=off ./internal/rules
 
 # Benchmarks; docs/performance.md explains the results.
 bench: tools

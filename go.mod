@@ -2,6 +2,9 @@ module github.com/kith-go/kith
 
 go 1.26.0
 
+// It needs libzmq, so "./..." leaves it out. Programs import it as usual.
+ignore ./transport/zmq
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/cockroachdb/datadriven v1.0.2

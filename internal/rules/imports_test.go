@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -46,11 +47,14 @@ type listed struct {
 	Imports    []string
 }
 
+var listPackages = sync.OnceValues(
+	exec.Command("go", "list", "-json=ImportPath,Imports", module+"/...", module+"/transport/zmq").Output,
+)
+
 // packages returns the packages of the module with their imports, without those of tests.
 func packages(t *testing.T) []listed {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", module+"/...")
-	out, err := cmd.Output()
+	out, err := listPackages()
 	if err != nil {
 		if e, ok := errors.AsType[*exec.ExitError](err); ok {
 			t.Fatalf("go list: %v\n%s", err, e.Stderr)

@@ -92,6 +92,10 @@ func publicPackages(t *testing.T) []*types.Package {
 		}
 	}
 
+	if exec.Command("pkg-config", "--exists", "libzmq").Run() == nil {
+		paths = append(paths, module+"/transport/zmq")
+	}
+
 	exports := make(map[string]string)
 	args := append([]string{"-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)
 	for _, line := range goList(t, args...) {

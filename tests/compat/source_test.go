@@ -48,7 +48,12 @@ var loadSource = sync.OnceValues(func() ([]*packages.Package, error) {
 			continue // an early release
 		}
 
-		loaded, err := packages.Load(&packages.Config{Dir: filepath.Join(*source, dir), Mode: packages.LoadSyntax}, "./...")
+		patterns := []string{"./..."}
+		if dir == "." && hasLibzmq() {
+			patterns = append(patterns, "./transport/zmq") // go.mod excludes it from "./..."
+		}
+
+		loaded, err := packages.Load(&packages.Config{Dir: filepath.Join(*source, dir), Mode: packages.LoadSyntax}, patterns...)
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,9 @@ type job struct {
 	dir  string   // of its module; "" is the current one
 	env  []string // additional variables
 	args []string
+
+	// cached lets go test reuse earlier results. It cannot do that for a binary under [watch].
+	cached bool
 }
 
 // with returns a copy of j with more arguments.
@@ -29,11 +32,11 @@ func (j job) with(args ...string) job {
 type runner struct {
 	report  *report
 	modules []string      // the directories of those beside the root module
+	except  []string      // the directories of packages and modules that "all" leaves out
 	hang    time.Duration // the limit of [watch]
 }
 
-// run blocks until go test has ended, with each test binary under [watch]. It returns the long tests
-// that were skipped.
+// run blocks until go test has ended. It returns the long tests that were skipped.
 func (r runner) run(j job) (left []test, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -41,10 +44,14 @@ func (r runner) run(j job) (left []test, err error) {
 	}
 
 	// "make lint" runs go vet.
-	args := []string{"test", "-json", "-vet=off", "-count=1", fmt.Sprintf(`-exec="%s" -hang=%v watch`, self, r.hang)}
+	args := []string{"test", "-json", "-vet=off"}
+	if !j.cached {
+		args = append(args, "-count=1", fmt.Sprintf(`-exec="%s" -hang=%v watch`, self, r.hang))
+	}
+
 	cmd := exec.Command("go", append(args, j.args...)...)
 	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
-	cmd.Env = slices.Concat(os.Environ(), []string{long.SkipVariable + "="}, j.env)
+	cmd.Env = slices.Concat(os.Environ(), []string{long.Variable + "=1"}, j.env)
 	if os.Getenv("GORACE") == "" {
 		cmd.Env = append(cmd.Env, "GORACE=atexit_sleep_ms=0") // by default a second for each process
 	}

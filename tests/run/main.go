@@ -1,7 +1,7 @@
 // Run calls go test, and ends by naming what was skipped and what has failed. The Makefile calls it
 // from the root of the repository.
 //
-//	run quick PACKAGE...     the short tests, which need only Go
+//	run quick PACKAGE...     the short tests, which need only Go; reuses earlier results
 //	run all PACKAGE...       all tests, also of -modules, with the race detector
 //	run in DIR ARG...        go test with these arguments, in that module
 //	run watch BINARY ARG...  a test binary, until it hangs; for go test -exec
@@ -20,10 +20,16 @@ import (
 
 func main() {
 	modules := flag.String("modules", "", "the directories of further modules, separated by spaces")
+	except := flag.String("except", "", `the directories of packages and modules that "all" leaves out, separated by commas`)
 	hang := flag.Duration("hang", 10*time.Minute, "abort a package in which no test starts or ends for this long")
 	flag.Parse()
 
-	r := runner{report: newReport(os.Stdout), modules: strings.Fields(*modules), hang: *hang}
+	r := runner{
+		report:  newReport(os.Stdout),
+		modules: strings.Fields(*modules),
+		except:  strings.Split(*except, ","),
+		hang:    *hang,
+	}
 	if err := r.command(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "FAIL:", err)
 		os.Exit(1)

@@ -64,6 +64,30 @@ func TestQuickNamesWhatItLeavesOut(t *testing.T) {
 	expectTexts(t, string(names), "sample TestLong\n", "sample TestLongSubtest\n", "sample TestNeeds\n")
 }
 
+func TestLongTestsAreOptIn(t *testing.T) {
+	long.Test(t)
+	for _, tt := range []struct {
+		variable, flags string
+		runs            bool
+	}{
+		{"", "", false},
+		{"1", "", true},
+		{"", "-run=TestLong", true},
+		{"1", "-run=TestLong -short", false},
+	} {
+		marker := filepath.Join(t.TempDir(), "ran")
+		j := job{
+			env:  []string{"CI=", "SAMPLE_MARKER=" + marker, long.Variable + "=" + tt.variable},
+			args: strings.Fields(tt.flags),
+		}
+		_, err := runner{report: newReport(t.Output()), hang: time.Minute}.run(j.with(sample))
+
+		if _, missing := os.Stat(marker); err != nil || (missing == nil) != tt.runs {
+			t.Errorf("%+v: %v, %v", tt, err, missing)
+		}
+	}
+}
+
 func TestLongTestsRunLater(t *testing.T) {
 	long.Test(t)
 	t.Setenv("CI", "")

@@ -18,35 +18,31 @@ import (
 // leftOutFile lists the long tests that the last quick run has skipped.
 const leftOutFile = "bin/left-out.txt"
 
-const noCgo = "CGO_ENABLED=0"
-
 // packageLimit is generous, for slow machines. [watch] finds a hang much earlier.
 const packageLimit = "-timeout=40m"
 
 // slowest are the packages that start first, so that none of them runs alone at the end.
 var slowest = []string{
 	"tests/cluster", "cmd/kith", "internal/mutation", "tests/install", "tests/e2e", "httpapi",
-	"gateway/redis", "tests/docs", "transport/enginetest",
+	"gateway/redis", "tests/docs", "transport/enginetest", "gateway/unixsocket",
 }
 
 // simulations are the packages whose long tests would take a quarter of an hour with the race
 // detector. Their short tests have it, and so do a few seeds of "make faults".
 var simulations = []string{"tests/cluster", "shard", "cron"}
 
-// quick runs the short tests of the root module, without the race detector.
+// quick runs the short tests of the root module, without the race detector. A package has
+// r.hang for all of its tests.
 func (r runner) quick(patterns []string) error {
 	packages, err := list(patterns)
 	if err != nil {
 		return err
 	}
 
-	j := job{args: []string{"-short", packageLimit, parallel()}}.with(packages...)
-	if !hasLibzmq() {
-		j.env = []string{noCgo}
-		r.report.skip(long.Reason, "the engine libzmq")
-	}
-	left, err := r.run(j)
+	j := job{cached: true, args: []string{"-short", fmt.Sprint("-timeout=", r.hang), parallel()}}
+	left, err := r.run(j.with(packages...))
 
+	r.report.skip(long.Reason, "the engine libzmq")
 	r.report.skip(long.Reason, "the race detector")
 	if len(r.modules) > 0 {
 		r.report.skip(long.Reason, "the modules "+strings.Join(r.modules, ", "))
@@ -82,23 +78,25 @@ func (r runner) all(patterns []string) error {
 		race = plain
 	}
 
-	// With the race detector, the disk thread makes ordinary system calls.
-	jobs := []job{plain.with("./internal/storage/disk")}
-	if !hasLibzmq() {
+	if hasLibzmq() {
+		race = race.with("-tags=libzmq")
+	} else {
 		r.report.skip("libzmq is missing: apt-get install pkg-config libzmq3-dev", "transport/zmq")
-		// Without cgo, the tests of the other engines do not need it.
-		jobs = append(jobs, job{env: []string{noCgo}, args: plain.args}.with("./transport/enginetest"))
 	}
 	if os.Getenv("CI") == "true" && len(r.report.skipped) > 0 {
 		return fmt.Errorf("CI=true forbids skipping: %s", strings.Join(slices.Sorted(maps.Keys(r.report.skipped)), "; "))
 	}
 
+	var jobs []job
+	_, packages = partition(packages, r.except)
 	simulated, others := partition(packages, simulations)
 	if len(others) > 0 {
 		jobs = append(jobs, race.with(others...))
 	}
 	for _, module := range r.modules {
-		jobs = append(jobs, job{dir: module, args: race.args}.with("./..."))
+		if !slices.Contains(r.except, module) {
+			jobs = append(jobs, job{dir: module, args: race.args}.with("./..."))
+		}
 	}
 
 	if len(simulated) > 0 {
@@ -113,7 +111,7 @@ func (r runner) all(patterns []string) error {
 
 // shortThenLong runs first without the long tests, and second with only those.
 func (r runner) shortThenLong(first, second job) error {
-	first.env = []string{long.SkipVariable + "=1"}
+	first.env = []string{long.Variable + "="}
 	left, firstErr := r.run(first)
 	if len(left) == 0 {
 		return firstErr

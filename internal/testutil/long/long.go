@@ -1,7 +1,8 @@
-// Package long marks the tests that "make test" leaves to "make test-all".
+// Package long marks the tests that "go test ./..." and "make test" leave to "make test-all".
 package long
 
 import (
+	"flag"
 	"os"
 	"testing"
 )
@@ -9,15 +10,17 @@ import (
 // Reason is the message with which a long test is skipped.
 const Reason = `left to "make test-all"`
 
-// SkipVariable names an environment variable that skips long tests. Unlike -short, it does not make
-// the property tests draw fewer cases.
-const SkipVariable = "SKIP_LONG_TESTS"
+// Variable names the environment variable that switches long tests on, with the value 1.
+const Variable = "LONG_TESTS"
 
-// Test skips t if [SkipVariable] is not empty or the flag -short is set. Call it first in a test
-// that needs more than about a second.
+// Test skips t unless [Variable] is 1 or the flag -run has selected t. With the flag -short, it
+// always skips t. Call it first in a test that needs more than about a second.
 func Test(t testing.TB) {
 	t.Helper()
-	if testing.Short() || os.Getenv(SkipVariable) != "" {
+	_, isBenchmark := t.(*testing.B)
+	selected := isBenchmark || flag.Lookup("test.run").Value.String() != ""
+
+	if testing.Short() || !selected && os.Getenv(Variable) != "1" {
 		t.Skip(Reason)
 	}
 }

@@ -7,10 +7,14 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
 )
+
+// ignored is the package that the root module excludes from "./...".
+const ignored = "./transport/zmq"
 
 func main() {
 	if len(os.Args) < 3 {
@@ -28,12 +32,17 @@ func main() {
 
 func check(system, dir string) error {
 	goos, goarch, _ := strings.Cut(system, "/")
+	patterns := []string{"./..."}
+	if _, err := os.Stat(filepath.Join(dir, ignored)); err == nil {
+		patterns = append(patterns, ignored)
+	}
+
 	loaded, err := packages.Load(&packages.Config{
 		Mode:  packages.LoadAllSyntax, // from source: export data would need the compiler
 		Dir:   dir,
 		Tests: goos == "linux", // many tests need Linux
 		Env:   append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0"),
-	}, "./...")
+	}, patterns...)
 	if err != nil {
 		return err
 	}
