@@ -23,12 +23,7 @@ func (f file) Sync() error {
 		errno = os.ErrClosed
 	}
 	if errno != nil {
-		return failed("fdatasync", f.File, errno)
+		return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: errno}
 	}
 	return nil
-}
-
-// failed is the error of an operation on f.
-func failed(op string, f *os.File, err error) error {
-	return &os.PathError{Op: op, Path: f.Name(), Err: err}
 }

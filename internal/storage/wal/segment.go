@@ -26,6 +26,20 @@ type segment struct {
 
 func (s *segment) bytes() int64 { return int64(s.sectors) * sectorSize }
 
+// write writes b, which may be empty, at an offset of the open file. With sync, it then makes all
+// writes durable.
+func (s *segment) write(b []byte, offset int64, sync bool) error {
+	if len(b) > 0 {
+		if _, err := s.file.WriteAt(b, offset); err != nil {
+			return err
+		}
+	}
+	if !sync {
+		return nil
+	}
+	return s.file.Sync()
+}
+
 // close closes the file, if it is open.
 func (s *segment) close() error {
 	if s.file == nil {

@@ -61,14 +61,13 @@ type Log struct {
 
 	// Used only by the call that holds turn.
 	logIndex
-	writer    disk.Writer // of batches
-	at        int         // number of the sector for the next batch
-	synced    int         // number of the first sector that may not be durable
-	sealed    []byte      // the content of the sectors from synced on
-	chain     uint32      // over all batches
-	ready     []*segment  // prepared, to be used in this order
-	spares    []*segment  // for reuse
-	preparing bool        // in the background; the result comes over made
+	at        int        // number of the sector for the next batch
+	synced    int        // number of the first sector that may not be durable
+	sealed    []byte     // the content of the sectors from synced on
+	chain     uint32     // over all batches
+	ready     []*segment // prepared, to be used in this order
+	spares    []*segment // for reuse
+	preparing bool       // in the background; the result comes over made
 	made      chan madeSegment
 	failedAt  time.Time // when preparing failed last, zero after a success
 	workers   sync.WaitGroup
@@ -196,7 +195,6 @@ func (l *Log) Close() error {
 // closeFiles closes all files. Only the error of the current segment's matters: the others are durable.
 func (l *Log) closeFiles() (err error) {
 	l.workers.Wait()
-	l.writer.Close()
 	if l.preparing {
 		l.receive(<-l.made)
 	}
@@ -283,7 +281,7 @@ func (l *Log) flush(sync bool) error {
 	start := time.Now()
 	for {
 		written := (l.at - l.synced) * sectorSize
-		err := l.writer.Write(l.current().file, l.sealed[written:], int64(l.at)*sectorSize, sync)
+		err := l.current().write(l.sealed[written:], int64(l.at)*sectorSize, sync)
 		if err == nil {
 			break
 		}
