@@ -15,6 +15,7 @@
 // Network file systems send no notifications and do not say so. Therefore slow polling always
 // runs. Fast polling replaces notifications
 //
+//   - on macOS and the BSDs, where watching a directory would drop the program's locks on its files;
 //   - while the system refuses them, for example at the limits of inotify;
 //   - for a while in a directory whose other files change so often that their notifications cost
 //     more than polling;

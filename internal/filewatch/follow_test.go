@@ -83,7 +83,7 @@ func (f *followed) waitUntilRead(text string) {
 	wait.Until(f.t, "the file is read", func() bool { return *f.read.Load() == text })
 }
 
-func newPool() *pool { return &pool{open: fsnotify.NewWatcher} }
+func newPool() *pool { return &pool{goos: runtime.GOOS, open: fsnotify.NewWatcher} }
 
 func needInotify(t *testing.T) {
 	t.Helper()

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -20,15 +21,22 @@ const (
 )
 
 // shared is the pool of the process. Linux limits inotify instances per user, often to 128.
-var shared = pool{open: fsnotify.NewWatcher}
+var shared = pool{goos: runtime.GOOS, open: fsnotify.NewWatcher}
 
 // pool holds one notifier for as long as it has users.
 type pool struct {
+	goos string
 	open func() (*fsnotify.Watcher, error)
 
 	mu       sync.Mutex // guards the fields below
 	notifier *notifier
 	users    int
+}
+
+// usesKqueue reports whether fsnotify would use kqueue, and so open every file of a watched
+// directory. Closing one drops the program's POSIX locks on it, such as those of SQLite.
+func (p *pool) usesKqueue() bool {
+	return slices.Contains([]string{"darwin", "ios", "dragonfly", "freebsd", "netbsd", "openbsd"}, p.goos)
 }
 
 // acquire returns the notifier, or nil if the system refuses one. Call release for each notifier.

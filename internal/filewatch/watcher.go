@@ -62,7 +62,7 @@ func New(cfg Config) *Watcher { return shared.newWatcher(cfg) }
 func (p *pool) newWatcher(cfg Config) *Watcher {
 	cfg.Poll = cmp.Or(cfg.Poll, defaultPoll)
 	cfg.FastPoll = min(cmp.Or(cfg.FastPoll, cfg.Poll), cfg.Poll)
-	cfg.NoEvents = cfg.NoEvents || wakeup.InVirtualTime()
+	cfg.NoEvents = cfg.NoEvents || p.usesKqueue() || wakeup.InVirtualTime()
 
 	w := &Watcher{cfg: cfg, pool: p, lookedAt: time.Now()}
 	w.subscription.wake = make(chan struct{}, 1)
