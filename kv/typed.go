@@ -16,7 +16,8 @@ type Codec[T any] interface {
 	Decode(data []byte) (T, error)
 }
 
-// JSON returns the codec that uses encoding/json. It is the default of [Typed].
+// JSON returns the codec that uses encoding/json. It is the default of [Typed]. In strings, it
+// replaces bytes that are not UTF-8 by U+FFFD: use []byte for binary data.
 func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 
 type jsonCodec[T any] struct{}

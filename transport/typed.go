@@ -65,7 +65,7 @@ func MessageOf(ctx context.Context) Message {
 }
 
 // TypedCall encodes request as JSON, sends it with call, and decodes the reply. An empty reply is
-// the zero Reply.
+// the zero Reply. In strings, JSON replaces bytes that are not UTF-8 by U+FFFD: use []byte for them.
 //
 //	sum, err := transport.TypedCall[int](ctx, node.Call, "sum", []int{1, 2})
 //
