@@ -9,7 +9,8 @@ import (
 )
 
 // CurvePair is a key pair for CURVE, ZeroMQ's encryption: each half is 40 characters of Z85 (ZeroMQ
-// RFC 32). It prints without the secret half.
+// RFC 32). It prints without the secret half. Deriving a pair panics with GODEBUG=fips140=only,
+// which forbids X25519.
 type CurvePair struct {
 	// Public and Secret are the two halves of the pair.
 	Public, Secret string

@@ -12,6 +12,7 @@ import (
 
 	libzmq "github.com/pebbe/zmq4"
 
+	"github.com/kith-go/kith/internal/net/fips"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/internal/peering"
@@ -44,6 +45,9 @@ func New(cfg zmtp.Config) transport.Engine { return &Engine{cfg: cfg, routes: ma
 func (e *Engine) Start(setup transport.Setup) (err error) {
 	if !e.cfg.Key.IsZero() && !libzmq.HasCurve() {
 		return errors.New("zmq: the cluster has a key, but this libzmq was built without CURVE")
+	}
+	if err := fips.CheckKey(e.cfg.Key); err != nil {
+		return fmt.Errorf("zmq: %w", err)
 	}
 	if len(e.cfg.Key.All()) > 1 {
 		return errors.New("zmq: libzmq accepts only one cluster key at a time: to change it, stop all nodes, and start them with the new one")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/internal/net/fips"
 )
 
 // keys are the CURVE keys of a node.
@@ -18,6 +19,10 @@ func deriveKeys(key clusterkey.Key, name string) (*keys, error) {
 	if key.IsZero() {
 		return nil, nil
 	}
+	if err := fips.CheckKey(key); err != nil {
+		return nil, err
+	}
+
 	node, err := decodePair(key.CurveNode(name))
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/fips"
 	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/outcome"
@@ -59,6 +60,10 @@ func Start(cfg transport.Config, e *endpoint.Endpoint, port Port) (*Messenger, e
 	m := &Messenger{endpoint: e.MessageEndpoint()}
 	cfg.Name, cfg.Incarnation = e.Self.Name, uint64(e.ID)
 	if port.Off {
+		// An engine would refuse such a key. Without one, keys and locks work: Raft uses TLS.
+		if err := fips.CheckKey(e.Key); err != nil {
+			cfg.Log.Warn("gossip cannot reach other nodes", "error", err)
+		}
 		return m.disable(cfg, errors.New("Config.Messages.Off is set"))
 	}
 
