@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"unicode"
@@ -41,24 +42,29 @@ func CheckJSONSyntax(text []byte) error {
 		return errorAt(text, 0, "the text is empty", "", err)
 	case !ok:
 		return errorAt(text, 0, err.Error(), "", err)
-	case isCutOff(text, syntax):
+	case beginsJSON(text):
 		return errorAt(text, len(text), "the text ends in the middle", "it was cut off, or is still being written", err)
 	}
 
-	at := int(syntax.Offset) - 1 // the offset is that after the offending byte
+	at := offendingByte(text, syntax)
 	problem, hint := explainSyntax(text, at, syntax)
 	return errorAt(text, at, "not JSON: "+problem, hint, err)
 }
 
-// isCutOff reports whether the error is at the end of the input, which more input would move.
-func isCutOff(text []byte, syntax *json.SyntaxError) bool {
-	if int(syntax.Offset) < len(text) {
-		return false
-	}
+// beginsJSON reports whether text is one JSON value, or more input could make it one.
+func beginsJSON(text []byte) bool {
+	err := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || err == nil && json.Valid(text)
+}
 
-	longer := append(slices.Clip(text), 0)
-	next, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(longer, new(json.RawMessage)))
-	return ok && next.Offset > syntax.Offset
+// offendingByte returns the offset of the first byte with which text cannot be JSON. Depending on
+// the release of Go, the error points behind that byte, its character or its escape sequence.
+func offendingByte(text []byte, syntax *json.SyntaxError) int {
+	at := min(int(syntax.Offset), len(text)-1)
+	for !beginsJSON(text[:at]) {
+		at--
+	}
+	return at
 }
 
 // explainSyntax describes the offending character at text[at].

@@ -140,6 +140,22 @@ func TestCheckJSON(t *testing.T) {
 	}
 }
 
+// TestPositionOfSyntaxError marks each offending character with a | before it.
+func TestPositionOfSyntaxError(t *testing.T) {
+	for _, marked := range []string{
+		`|x`, `|é`, `[|😀]`, `{} |“`, `{}  |{}`, `1|x`, `[1 |2]`, `[1,   |]`, `{"a": 1,   |}`, `[|,1]`,
+		`{"a"  |1}`, `{"a":  |}`, `{|1: 2}`, `[1|}`, `[tr|üe]`, `[0|1]`, `[1.|e3]`, `[-|]`, "[\"a|\tb\"]",
+		`["C:\|Users"]`, `["C:\u|sers"]`, `["\u12|x4"]`, `"\u|"`, `["\|é"]`, `["\ud800\u|zzzz"]`,
+		`["\u12|`, `[1.|`, `{"a"|`, strings.Repeat("[", 10_000) + "|[]",
+	} {
+		before, after, _ := strings.Cut(marked, "|")
+		err := textfile.CheckJSONSyntax([]byte(before + after))
+		if e, ok := errors.AsType[*textfile.Error](err); !ok || e.Column != len(before)+1 {
+			t.Errorf("%.20s: %v; want column %d", marked, err, len(before)+1)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	for _, form := range savedforms.All("{\"a\": [1, {\"b\": \"é\\\"\"}],\n\"A\": 2}\n") {
 		f.Add(form.Data)
