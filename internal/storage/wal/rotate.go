@@ -84,7 +84,7 @@ func (l *Log) prepared(sectors int) (*segment, error) {
 		return nil, err
 	}
 	l.ready = append([]*segment{seg}, l.ready[min(1, len(l.ready)):]...)
-	return seg, nil
+	return seg, l.dir.open(seg)
 }
 
 // nextGeneration returns the generation of the next segment to be prepared. Each is used once.

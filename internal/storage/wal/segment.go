@@ -166,7 +166,7 @@ func (d segmentDir) open(seg *segment) error {
 }
 
 // rename gives a segment's file the name for a suffix, which is not durable yet. A file that is
-// open stays open, under its new name if there is a descriptor for that.
+// open stays open, under its new name if there is a descriptor for that. On Windows it is closed.
 func (d segmentDir) rename(seg *segment, suffix string) error {
 	if runtime.GOOS == "windows" { // which renames no open files
 		seg.close()
@@ -185,8 +185,9 @@ func (d segmentDir) rename(seg *segment, suffix string) error {
 	return nil
 }
 
-// make prepares a segment from a spare one, which is open, or from a new file if that is nil, and leaves it open. The
-// file gets its name only when its content is durable. After an error the spare one is removed, and the log unchanged.
+// make prepares a segment from a spare one, which is open, or from a new file if that is nil. It
+// leaves the file open if rename does. The file gets its name only when its content is durable.
+// After an error the spare one is removed, and the log unchanged.
 func (d segmentDir) make(generation uint32, spare *segment, sectors int) (*segment, error) {
 	seg := &segment{generation: generation, path: d.path(generation, tempSuffix), sectors: sectors}
 	if spare != nil {
