@@ -61,7 +61,7 @@ func (System) Rename(from, to string) error {
 	if filepath.Dir(from) != filepath.Dir(to) {
 		return &os.LinkError{Op: "rename", Old: from, New: to, Err: ErrDirectories}
 	}
-	return os.Rename(from, to)
+	return Rename(from, to)
 }
 
 // ErrDirectories: Rename was asked to move a file to another directory.

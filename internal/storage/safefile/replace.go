@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kith-go/kith/internal/storage/disk"
 )
 
 const (
@@ -56,7 +58,7 @@ func ReplaceWith(path string, perm fs.FileMode, write func(*os.File) error) erro
 	RemoveLeftovers(pinned, filepath.Base(target)+".")
 	temp, err := writeBeside(target, write, perm, old)
 	if err == nil {
-		err = os.Rename(temp, target)
+		err = disk.Rename(temp, target)
 	}
 	if err != nil {
 		if temp != "" {
