@@ -50,6 +50,9 @@ func TestListen(t *testing.T) {
 		"0.0.0.0:0":   "sesame",
 	} {
 		ln, err := Listen(t.Context(), addr, token)
+		if addr == "127.0.0.9:0" && errors.Is(err, syscall.EADDRNOTAVAIL) {
+			continue // the loopback of macOS has only 127.0.0.1
+		}
 		if err != nil {
 			t.Errorf("Listen(%q, %q): %v", addr, token, err)
 			continue

@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -35,7 +34,8 @@ func TestAgentHealth(t *testing.T) {
 			t.Errorf("%s: %s %s, want %s", path, resp.Status, body, want)
 		}
 	}
-	if runtime.GOOS == "linux" { // elsewhere 127.0.0.2 is not an address of this machine
+	if second, err := net.Listen("tcp", "127.0.0.2:0"); err == nil { // macOS has no such address
+		second.Close()
 		for range 256 { // of a stranger: as many as the port accepts in all
 			conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", health)
 			if err != nil {
