@@ -22,12 +22,7 @@ func (Watchdog) Run() (int, error) { return exitFailed, errors.ErrUnsupported }
 // ConnectWatchdog returns nil.
 func ConnectWatchdog() *Holder { return nil }
 
-func shell(line string) *exec.Cmd { return exec.Command("cmd", "/C", line) }
-
-// ShellCommand returns a command that runs a line in the shell, and is killed when ctx ends.
-func ShellCommand(ctx context.Context, line string) *exec.Cmd {
-	return exec.CommandContext(ctx, "cmd", "/C", line)
-}
+func shell(line string) *exec.Cmd { return ShellCommand(context.Background(), line) }
 
 // OwnGroup does nothing.
 func OwnGroup(*exec.Cmd) {}
