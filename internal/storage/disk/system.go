@@ -95,7 +95,8 @@ func (s System) SyncDir(dir string) error {
 // OpenDir implements [FS]. Windows cannot sync a directory and does without.
 func (System) OpenDir(dir string) (Dir, error) {
 	if runtime.GOOS == "windows" {
-		return noDir{}, nil
+		_, err := os.Stat(dir)
+		return noDir{}, err
 	}
 	return os.Open(dir)
 }

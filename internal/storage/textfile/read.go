@@ -15,6 +15,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 )
@@ -41,6 +42,14 @@ func Open(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
+	}
+
+	// Windows would fail the first read with "Incorrect function".
+	if runtime.GOOS == "windows" {
+		if info, err := file.Stat(); err == nil && info.IsDir() {
+			file.Close()
+			return nil, &fs.PathError{Op: "read", Path: path, Err: syscall.EISDIR}
+		}
 	}
 
 	_ = file.SetReadDeadline(time.Now().Add(pipeTimeout)) // fails for regular files
