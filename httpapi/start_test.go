@@ -24,6 +24,7 @@ import (
 	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/internal/storage/apidir"
 	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/testutil/profile"
 	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
@@ -40,7 +41,7 @@ func newProgram(t *testing.T, cfg kith.Config) *program {
 	t.Helper()
 	p := &program{parent: shortDir(t)}
 	t.Chdir(t.TempDir())
-	t.Setenv("HOME", t.TempDir())
+	profile.Set(t, t.TempDir())
 	t.Setenv("TMPDIR", shortDir(t))
 	t.Setenv("STATE_DIRECTORY", p.parent)
 	for _, name := range []string{"PEERS_PATH", "PEERS_SYNC_URL", "KITH_KEY_FILE"} {

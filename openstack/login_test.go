@@ -45,7 +45,9 @@ func configure(t *testing.T, environment string, files map[string]string) {
 
 	dir := t.TempDir()
 	t.Chdir(dir)
-	t.Setenv("HOME", dir)
+	for _, name := range []string{"HOME", "USERPROFILE", "APPDATA"} {
+		t.Setenv(name, dir)
+	}
 	t.Setenv("XDG_CONFIG_HOME", "")
 	for name, text := range files {
 		must(t, os.MkdirAll(filepath.Dir(name), 0o700))

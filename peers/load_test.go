@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 func TestLoadBad(t *testing.T) {
@@ -132,9 +133,7 @@ func TestLoadUnreadable(t *testing.T) {
 		t.Errorf("below a file: %v", err)
 	}
 	loop := filepath.Join(dir, "loop.json")
-	if err := os.Symlink(loop, loop); err != nil {
-		t.Fatal(err)
-	}
+	need.Symlink(t, loop, loop)
 	if _, err := LoadFrom(loop); err == nil || !strings.Contains(err.Error(), loop) {
 		t.Errorf("loop of links: %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/profile"
 )
 
 func TestMain(m *testing.M) { leak.Main(m) }
@@ -69,7 +70,7 @@ func home(t *testing.T) (wd, homeDir string) {
 	t.Helper()
 	wd, homeDir = t.TempDir(), t.TempDir()
 	t.Chdir(wd)
-	t.Setenv("HOME", homeDir)
+	profile.Set(t, homeDir)
 	t.Setenv("PEERS_PATH", "")
 	return wd, homeDir
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kith-go/kith/internal/testutil/profile"
 )
 
 func TestAddresses(t *testing.T) {
@@ -138,8 +140,8 @@ func TestSearchPaths(t *testing.T) {
 		filepath.Join(wd, "peers.json"),
 		filepath.Join(homeDir, ".kith", "peers.json"),
 		filepath.Join(homeDir, ".fluidfs", "peers.json"),
-		"/etc/kith/peers.json",
-		"/etc/fluidfs/peers.json",
+		filepath.FromSlash("/etc/kith/peers.json"),
+		filepath.FromSlash("/etc/fluidfs/peers.json"),
 	}
 	if got := SearchPaths(); !slices.Equal(got, want) {
 		t.Errorf("paths are %q, want %q", got, want)
@@ -147,8 +149,8 @@ func TestSearchPaths(t *testing.T) {
 	if got, want := Path(), filepath.Join(homeDir, ".fluidfs", "peers.json"); got != want {
 		t.Errorf("Path is %s, want %s", got, want)
 	}
-	t.Setenv("HOME", "")
-	if got := Path(); got != "/etc/fluidfs/peers.json" {
+	profile.Set(t, "")
+	if got := Path(); got != filepath.FromSlash("/etc/fluidfs/peers.json") {
 		t.Errorf("without a home Path is %s", got)
 	}
 	if got := SearchPaths(); len(got) != 3 {
@@ -162,12 +164,12 @@ func TestSearchPaths(t *testing.T) {
 
 func TestFindAndLoad(t *testing.T) {
 	wd, homeDir := home(t)
-	if _, err := os.Stat("/etc/kith/peers.json"); err == nil {
+	if _, err := os.Stat(filepath.FromSlash("/etc/kith/peers.json")); err == nil {
 		t.Skip("this machine has a peers file")
 	}
 	_, err := Find()
 	if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), wd) ||
-		!strings.Contains(err.Error(), "/etc/fluidfs/peers.json") {
+		!strings.Contains(err.Error(), filepath.FromSlash("/etc/fluidfs/peers.json")) {
 		t.Fatalf("nothing to find, and the error is %v", err)
 	}
 	if strings.Contains(err.Error(), "file does not exist") {

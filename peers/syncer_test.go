@@ -14,6 +14,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 // originServer serves a list that tests change.
@@ -188,7 +191,7 @@ func TestSyncerMayShrink(t *testing.T) {
 	refused := func(why string) {
 		t.Helper()
 		err := s.Once(t.Context())
-		if !errors.Is(err, ErrShrink) || !strings.HasSuffix(err.Error(), "run kith peers sync --force --output "+path) {
+		if !errors.Is(err, ErrShrink) || !strings.HasSuffix(err.Error(), "run kith peers sync --force --output "+phrase.Word(path)) {
 			t.Errorf("%s: error is %v", why, err)
 		}
 	}
@@ -211,7 +214,7 @@ func TestSyncerMayShrink(t *testing.T) {
 func TestSyncerStaleCopy(t *testing.T) {
 	path := inDir(t, string(encoded(t, some(2))))
 	link := filepath.Join(t.TempDir(), "peers.json")
-	must(t, os.Symlink(path, link))
+	need.Symlink(t, path, link)
 	if os.Lchown(link, 12345, 0) != nil {
 		t.Skip("only root can make a copy that it refuses to replace")
 	}

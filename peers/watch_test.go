@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
+	"github.com/kith-go/kith/internal/testutil/need"
 )
 
 // element is one of a stream.
@@ -86,7 +88,7 @@ func (l *listener) failure(n int, text string) element {
 func rename(t testing.TB, path string, data []byte) {
 	t.Helper()
 	write(t, path+".new", data)
-	if err := os.Rename(path+".new", path); err != nil {
+	if err := disk.Rename(path+".new", path); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -177,7 +179,7 @@ func TestWatchKubernetes(t *testing.T) {
 			next := fmt.Sprintf("..2026_11_0%d", n)
 			must(t, os.Mkdir(filepath.Join(dir, next), 0o755))
 			write(t, filepath.Join(dir, next, "peers.json"), encoded(t, some(n)))
-			must(t, os.Symlink(next, filepath.Join(dir, "..data_tmp")))
+			need.Symlink(t, next, filepath.Join(dir, "..data_tmp"))
 			must(t, os.Rename(filepath.Join(dir, "..data_tmp"), filepath.Join(dir, "..data")))
 			if n == 2 {
 				must(t, os.Remove(path))

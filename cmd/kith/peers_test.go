@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kith-go/kith/internal/testutil/profile"
 	"github.com/kith-go/kith/peers"
 )
 
@@ -34,7 +35,7 @@ func workdir(t *testing.T, text string) (path string) {
 	}
 	t.Chdir(dir)
 	t.Setenv("PWD", dir)
-	t.Setenv("HOME", filepath.Join(dir, "home"))
+	profile.Set(t, filepath.Join(dir, "home"))
 	t.Setenv("PEERS_PATH", "")
 	path = filepath.Join(dir, "peers.json")
 	if text != "" {

@@ -16,8 +16,10 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"github.com/kith-go/kith/internal/storage/disk"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/need"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -108,7 +110,7 @@ func must(t *testing.T, errs ...error) {
 func write(path, text string) error { return os.WriteFile(path, []byte(text), 0o600) }
 
 func replace(path, text string) error {
-	return errors.Join(write(path+".new", text), os.Rename(path+".new", path))
+	return errors.Join(write(path+".new", text), disk.Rename(path+".new", path))
 }
 
 func newFile(t *testing.T) string {
@@ -378,7 +380,7 @@ func TestSubdirs(t *testing.T) {
 
 func TestLoopOfLinks(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	must(t, os.Symlink("file", path))
+	need.Symlink(t, "file", path)
 	f := start(t, newPool(), path, File{})
 
 	must(t, replace(path, "fixed"))

@@ -16,7 +16,7 @@ func TestSystemsWithKqueuePoll(t *testing.T) {
 			}}
 
 			path := newFile(t)
-			f := start(t, p, path, File{Config: Config{Poll: never, FastPoll: time.Millisecond}})
+			f := start(t, p, path, File{Config: Config{Poll: never, FastPoll: 20 * time.Millisecond}})
 			must(t, replace(path, "second"))
 			f.want("second")
 		})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/ports"
+	"github.com/kith-go/kith/internal/testutil/profile"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
 )
@@ -23,7 +24,7 @@ func isolatedEnv(t *testing.T) string {
 	}
 	dir := t.TempDir()
 	t.Chdir(dir)
-	t.Setenv("HOME", dir)
+	profile.Set(t, dir)
 	for _, name := range []string{"PEERS_PATH", "PEERS_SYNC_URL", "PEERS_SYNC_APIKEY", "KITH_KEY_FILE", "STATE_DIRECTORY", "XDG_STATE_HOME"} {
 		t.Setenv(name, "")
 	}

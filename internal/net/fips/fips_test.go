@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/testutil/leak"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/internal/testutil/process"
 	"github.com/kith-go/kith/peers"
@@ -37,6 +38,7 @@ func pair(t *testing.T, cfg kith.Config) (both []kith.Config, log *process.Outpu
 // startAndWrite starts a cluster, and writes a key.
 func startAndWrite(t *testing.T, configs []kith.Config) {
 	t.Helper()
+	long.Test(t)
 	var last *kith.Node
 	for _, cfg := range configs {
 		node, err := kith.Start(t.Context(), cfg)

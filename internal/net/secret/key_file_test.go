@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -35,6 +36,9 @@ func TestLoad(t *testing.T) {
 		"huge":      {write("huge", strings.Repeat("k", 1<<20), 0o600), clusterkey.ErrMalformed},
 		"directory": {dir, nil},
 	} {
+		if tc.want == ErrExposed && runtime.GOOS == "windows" {
+			continue // it has no permission bits
+		}
 		_, err := Load(tc.path)
 		if err == nil || tc.want != nil && !errors.Is(err, tc.want) {
 			t.Errorf("%s: %v, want %v", name, err, tc.want)

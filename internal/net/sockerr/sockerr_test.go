@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kith-go/kith/internal/net/sockerr"
+	"github.com/kith-go/kith/internal/testutil/wait"
 )
 
 // expect fails the test unless err is of this class and no other; "" stands for none.
@@ -74,8 +75,13 @@ func TestErrorsOfTCP(t *testing.T) {
 
 	must(t, far.SetLinger(0))
 	must(t, far.Close())
-	_, err = near.Read(make([]byte, 1))
-	expect(t, err, "Reset")
+	wait.Until(t, "a write fails", func() bool {
+		_, err = near.Write([]byte("x"))
+		return err != nil
+	})
+	if !sockerr.Reset(err) && !sockerr.BrokenPipe(err) { // systems differ
+		t.Errorf("a write to a closed connection: %v", err)
+	}
 }
 
 func TestUDPPortInUse(t *testing.T) {

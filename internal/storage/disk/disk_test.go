@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
@@ -93,12 +94,19 @@ func testFiles(t *testing.T, fs disk.FS, dir string) {
 		"close": f.Close(), "sync": f.Sync(), "truncate": f.Truncate(0),
 		"write": second(f.WriteAt([]byte("x"), 0)), "read": second(f.ReadAt(make([]byte, 1), 0)), "size": second(f.Size()),
 	} {
+		if name == "size" && err != nil && runtime.GOOS == "windows" {
+			continue // package os reports an invalid handle
+		}
 		if !errors.Is(err, os.ErrClosed) {
 			t.Errorf("%s after close: %v", name, err)
 		}
 	}
 	f = again // does not depend on the closed one
 	content("hALL\x00\x00")
+	if runtime.GOOS == "windows" { // which removes no open files
+		must(t, errors.Join(f.Close(), fs.Remove(path)))
+		return
+	}
 	must(t, fs.Remove(path))
 	write(6, "!") // nor on its name
 	content("hALL\x00\x00!")
@@ -197,6 +205,9 @@ func TestMkdirAllOverFile(t *testing.T) {
 }
 
 func TestPermissions(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no permission bits")
+	}
 	dir := filepath.Join(t.TempDir(), "private")
 	must(t, disk.System{}.MkdirAll(dir))
 	must(t, disk.WriteFile(disk.System{}, filepath.Join(dir, "file"), nil))

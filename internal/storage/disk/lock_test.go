@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -51,6 +52,9 @@ func TestLockEndsWithProcess(t *testing.T) {
 // TestUnlockWhileProcessesStart checks that a lock is free at once, although a new process has
 // copies of all descriptors for a moment.
 func TestUnlockWhileProcessesStart(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows does not fork")
+	}
 	path := filepath.Join(t.TempDir(), "lock")
 	children := process.Churn(t, 50)
 	for children.Err() == nil {

@@ -302,7 +302,8 @@ func TestSecondUpgrade(t *testing.T) {
 
 	must(t, Run(fs, dir, quiet))
 	checkMigrated(t, fs, r, second, 160)
-	if got := readTree(t, fs, dir)["log.0.2.0-1/00000001.wal"]; got == "" || got != first["log/00000001.wal"] {
+	got := readTree(t, fs, dir)[filepath.Join("log.0.2.0-1", "00000001.wal")]
+	if got == "" || got != first[filepath.Join("log", "00000001.wal")] {
 		t.Error("the log of the first upgrade is gone")
 	}
 }

@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"syscall"
 	"testing"
 
@@ -36,6 +37,9 @@ func TestOpenAfterFailedSync(t *testing.T) {
 // TestNoDescriptors: while no file can be opened the log continues with those that are open, and keeps
 // spare segments that it cannot open.
 func TestNoDescriptors(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("on Windows, a segment is closed when it is renamed")
+	}
 	d := memdisk.New()
 	l, _ := open(t, d.Mount())
 	m := fillTo(t, l, image{}, 7)
