@@ -165,7 +165,7 @@ func TestWaitLimit(t *testing.T) {
 // TestWaitOutlivesTimeouts: the server's timeouts do not apply to waits, and a client that waits
 // gets an error when the server shuts down.
 func TestWaitOutlivesTimeouts(t *testing.T) {
-	node, err := kith.Start(t.Context(), kith.Config{})
+	node, err := kith.Start(t.Context(), kith.Config{Standalone: true, PeersPath: "none.json"})
 	if err != nil {
 		t.Fatal(err)
 	}

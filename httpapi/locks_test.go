@@ -17,7 +17,7 @@ import (
 // oneNode starts a node without peers, in memory, and serves its API.
 func oneNode(t *testing.T) (addr string, node *kith.Node, h *Handler) {
 	t.Helper()
-	node, err := kith.Start(t.Context(), kith.Config{})
+	node, err := kith.Start(t.Context(), kith.Config{Standalone: true, PeersPath: "none.json"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -301,7 +301,7 @@ func TestProxyAccess(t *testing.T) {
 
 // TestProxyFollowsLeader: requests go to the address of the group's leader as soon as it changes.
 func TestProxyFollowsLeader(t *testing.T) {
-	node, err := kith.Start(t.Context(), kith.Config{})
+	node, err := kith.Start(t.Context(), kith.Config{Standalone: true, PeersPath: "none.json"})
 	if err != nil {
 		t.Fatal(err)
 	}

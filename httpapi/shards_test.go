@@ -29,7 +29,7 @@ type shardAgent struct {
 
 func startShardAgent(t *testing.T, o Options) *shardAgent {
 	t.Helper()
-	node, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Standalone: true, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	node, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Standalone: true, PeersPath: "none.json", Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,10 @@ import (
 )
 
 func TestLoad(t *testing.T) {
-	dir := t.TempDir()
+	dir, err := filepath.EvalSymlinks(t.TempDir()) // on macOS it is behind a link
+	if err != nil {
+		t.Fatal(err)
+	}
 	k := clusterkey.New()
 	write := func(name, text string, mode os.FileMode) string {
 		path := filepath.Join(dir, name)
