@@ -197,7 +197,7 @@ test-newest: tools
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
 		git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x -C "$$dir" && cd "$$dir" && \
 		for m in $(PINNED); do $(GO) -C $$m mod edit -replace "github.com/kith-go/kith=$$dir" || exit 1; done && \
-		for m in . $(PINNED); do (cd $$m && $(GO) get $$($(DEPENDENCIES)) && $(GO) mod tidy) || exit 1; done && \
+		for m in . $(PINNED); do (cd $$m && GOWORK=off $(GO) get $$($(DEPENDENCIES)) && $(GO) mod tidy) || exit 1; done && \
 		for m in . $(PINNED); do $(RUN) in $$m ./... -short || exit 1; done && \
 		$(RUN) in . ./gateway/redis ./membership ./internal/node/gossip -parallel 4 -timeout 20m
 
@@ -210,10 +210,14 @@ check: lint test
 # that follow those of "make test-all". They repeat exactly, which the first ones check. Two more
 # run with Go's own scheduler and the race detector.
 REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
-faults: tools
-	@mkdir -p bin
+.PHONY: faults-twice faults-once faults-race
+faults: tools faults-twice faults-once faults-race
+faults-twice:
 	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
+faults-once:
 	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-100
+faults-race:
+	@mkdir -p bin
 	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
@@ -250,7 +254,7 @@ soak: tools seeds
 lint: gofmt vet staticcheck tidy rules
 
 # Runs the command $(1) with the packages of each module, also after it has failed for one.
-analyze = export GOFLAGS="$$($(GO) env GOFLAGS) $(LIBZMQ:%=-tags=%) $(RACE)"; $(1) $(PACKAGES); status=$$?; \
+analyze = export GOFLAGS="$$($(GO) env GOFLAGS) $(RACE)"; $(1) -tags=$(LIBZMQ) $(PACKAGES); status=$$?; \
 	for m in $(MODULES) internal/tools; do (cd $$m && $(1) ./...) || status=1; done; exit $$status
 
 gofmt:
