@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 )
@@ -204,6 +205,7 @@ func TestStats(t *testing.T) {
 
 // TestManySubjects uses a hundred thousand handlers and as many subscriptions.
 func TestManySubjects(t *testing.T) {
+	long.Test(t)
 	const many = 100_000 / slowdown
 	alpha, bravo := pair(t, inproc.Options{})
 	var last *transport.Subscription
