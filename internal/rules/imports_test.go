@@ -105,7 +105,9 @@ func TestLibraryImports(t *testing.T) {
 			continue
 		}
 		for _, banned := range []string{"os/signal", "flag", "expvar", "unsafe"} {
-			if slices.Contains(p.Imports, banned) && !(banned == "unsafe" && mayBeUnsafe[name]) {
+			allowed := banned == "unsafe" && mayBeUnsafe[name] ||
+				banned == "flag" && name == "internal/testutil/long" // reads -run, and defines no flag
+			if slices.Contains(p.Imports, banned) && !allowed {
 				t.Errorf("%s imports %s, which only programs may import", name, banned)
 			}
 		}
