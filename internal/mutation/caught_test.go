@@ -34,6 +34,7 @@ var detections = []struct {
 	{VoteBeforeSync, "./internal/raft/consensus", "^TestPromisesFollowSync$", nil},
 	{AcknowledgeBeforeSync, "./internal/raft/consensus", "^TestPromisesFollowSync$", nil},
 	{LeadBeforeSync, "./internal/raft/consensus", "^TestLeadsOnlyInStoredTerm$", nil},
+	{AskBeforeSync, "./internal/raft/consensus", "^TestAsksForVotesWithStoredLog$", nil},
 	{ChangeBeforeSync, "./internal/raft/consensus", "^TestChangeFollowsSync$", nil},
 	{ReuseReadContext, "./internal/raft/consensus", "^TestLateReadIndexAnswer$", nil},
 	{TrustFeed, "./internal/raft/consensus", "^TestObserverHaltsAtFork$", nil},

@@ -20,6 +20,7 @@ import (
 //
 //   - votes and acknowledgements, including those that this node gives to itself;
 //   - the votes of others, so that a node leads only in a term that is on its disk;
+//   - a request for a vote, if it names entries that are only in memory;
 //   - the commit of a configuration change, before it is applied or passed on;
 //   - the results for this node's callers.
 //
@@ -97,6 +98,14 @@ func supersedes(later, earlier *pb.Message) bool {
 func (m *member) deliverAfterSync(msg *pb.Message) {
 	if skipsSync(msg, m.id) || !m.store.Hold(msg) {
 		m.deliver(msg)
+	}
+}
+
+// askForVote sends a request when the log that it names is on disk. Otherwise the vote could elect
+// a later run of this node, which has lost those entries (S4). The new term may be written meanwhile.
+func (m *member) askForVote(request *pb.Message) {
+	if m.store.IsDurable(request.GetIndex()) || mutation.Bug(mutation.AskBeforeSync) || !m.store.Hold(request) {
+		m.sendMessage(request)
 	}
 }
 

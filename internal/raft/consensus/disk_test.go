@@ -168,6 +168,28 @@ func TestLeadsOnlyInStoredTerm(t *testing.T) {
 	})
 }
 
+// After a forced hand-over, a candidate asks for votes only when its entries are on disk. With a
+// stored log it asks at once, while it writes the new term (S4).
+func TestAsksForVotesWithStoredLog(t *testing.T) {
+	for _, stored := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			g := newGatedMember(t)
+			g.receive(appended(1, 2, 1))
+			release := g.holdSyncs()
+			if !stored {
+				g.receive(appended(2, 3, 2))
+			}
+
+			g.receive(message(pb.MsgTimeoutNow, 2, 5))
+			early := g.take(pb.MsgVote)
+			release()
+			if late := g.take(pb.MsgVote); len(early)+len(late) != 2 || stored != (len(early) > 0) {
+				t.Errorf("with a stored log: %v; it sent %v before the fsync, and %v after it", stored, early, late)
+			}
+		})
+	}
+}
+
 // A leader commits with any majority of disks. Only its own callers wait for its disk.
 func TestLeaderCommitsAheadOfItsDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -23,9 +23,12 @@ func (m *member) dispatch(msg *pb.Message) {
 		}
 	case kind == pb.MsgStorageApply:
 		m.unapplied = append(m.unapplied, msg)
-	case kind == pb.MsgPreVote || kind == pb.MsgVote:
+	case kind == pb.MsgPreVote:
 		m.campaign.outranked = false
 		m.sendMessage(msg)
+	case kind == pb.MsgVote:
+		m.campaign.outranked = false
+		m.askForVote(msg)
 	case kind == pb.MsgSnap:
 		m.sendSnapshot(msg)
 	case m.leader != nil:
