@@ -44,7 +44,9 @@ type Config struct {
 	// A start with another Name or Advertise changes the node's entry.
 	//
 	// A node that has a list, and no state, also looks for its cluster at these addresses: a
-	// cluster that it finds there wins over the list. If none answers, the list applies.
+	// cluster that it finds there wins over the list. If it finds empty nodes with other lists, one
+	// of them forms the cluster, and the others join it. If no node answers, the list applies.
+	// The status and the log warn if an address leads to another cluster.
 	Join string
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
 	// the ports of the member that it asks or, on the same machine, the next free ones of the list.

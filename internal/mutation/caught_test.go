@@ -52,6 +52,7 @@ var detections = []struct {
 	{StaleChange, "./internal/raft/state", "^TestScripts$", nil},
 	{CountRemoved, "./internal/raft/consensus/planner", "^TestController$", nil},
 	{DiffAgreed, "./internal/node/peerlist", "^TestOldFileChangesNothing$", nil},
+	{IgnoreRivals, "./tests/cluster", "^TestRivalsFormOneCluster$", nil},
 	{TrustOneAnswer, "./tests/cluster", "^TestWrongAnswersCostNothing$/^one_answer$", nil},
 	{RemoveMajority, "./tests/cluster", "^TestListWithoutMostVoters$/^corrected$", nil},
 	{ForgetFormerVoters, "./tests/cluster", "^TestSwapLetsNoWrongFileApply$", nil},

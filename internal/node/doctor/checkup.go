@@ -41,7 +41,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 	probes.Go(func() { peers = prober.Peers(ctx, prober.Tried()) })
 	probes.Go(func() { diskFree = m.probeFiles(ctx, &found) })
 	probes.Go(func() { found.ReadWait = m.probeReadiness(ctx, &raft) })
-	probes.Go(func() { found.Join = m.Raft.CheckJoinAddrs(ctx) })
+	probes.Go(func() { m.Raft.CheckJoinAddrs(ctx) })
 	if raft.State == "leader" {
 		_ = m.Raft.View(func(machine *state.Machine) { found.Counts = countsOf(machine) }) // a leader has a state
 	}
@@ -50,7 +50,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 	probes.Wait()
 
 	f.Probes, f.Peers, f.DiskFree, f.Unmet = found, peers, diskFree, m.Conditions.failures()
-	f.List.Own = m.bootstrapNames()
+	f.Join, f.List.Own = m.Raft.JoinWarnings(), m.bootstrapNames()
 	f.Load.Usage = m.heaviestUsers(f.Status.Name, f.Load)
 	f.OpenFiles, f.MaxFiles = host.Descriptors()
 	if !m.Host.Simulated {

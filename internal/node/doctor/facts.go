@@ -25,7 +25,7 @@ func (m *Monitor) facts() *health.Node {
 	f.ElectionTimeout, f.SessionTTL, f.LongestSessionTTL = m.ElectionTimeout, m.SessionTTL, m.LongestSessionTTL
 	f.Log, f.DNS, f.Problems = m.Log(), m.DNS(), m.Problems.Report()
 	f.Load, f.LastingDelay = m.load.get(), m.delay.lasting(m.Late.Delay())
-	f.Stragglers = m.Stragglers.Overdue()
+	f.Stragglers, f.Join = m.Stragglers.Overdue(), m.Raft.JoinWarnings()
 	f.Unmet = m.Conditions.failures()
 	if jobs := m.jobs.Load(); jobs != nil {
 		f.Jobs = *jobs

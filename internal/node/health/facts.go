@@ -40,6 +40,8 @@ type Node struct {
 	// Sentences of the log queue, of the lookups in DNS, and of Config.Problems and Node.AddProblems.
 	Log, DNS, Problems []string
 
+	Join []string // sentences about the addresses to join
+
 	Probes Probes
 }
 
@@ -50,8 +52,8 @@ type Probes struct {
 	Counts     Counts        // only the leader states them
 	Journals   []journal.Report
 
-	// Sentences about Config.Join, the cluster key and its file, and those of Node.AddWarnings.
-	Join, Key, Warnings []string
+	// Sentences about the cluster key and its file, and those of Node.AddWarnings.
+	Key, Warnings []string
 }
 
 // Cluster is what one node has collected from all.

@@ -44,7 +44,7 @@ func (d *diagnosis) reported(n *Node) {
 	d.addEach(logBlocked, self, n.Log...)
 	d.addEach(lookupsFail, self, n.DNS...)
 	d.addEach(reportedProblem, self, n.Problems...)
-	d.addEach(joinAddress, self, n.Probes.Join...)
+	d.addEach(joinAddress, self, n.Join...)
 	d.addEach(keyChange, self, n.Probes.Key...)
 	d.addEach(reportedWarning, self, n.Probes.Warnings...)
 

@@ -2,13 +2,11 @@ package raftnode
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/peers"
@@ -21,8 +19,6 @@ import (
 const (
 	// listenTime is how long a node without state waits for members, which dial it every announcePause.
 	listenTime = 2 * time.Second
-	// probeTimeout bounds the search at the addresses to join.
-	probeTimeout = time.Second
 	// maxCallers bounds the nodes that are remembered from handshakes.
 	maxCallers = 16
 )
@@ -78,46 +74,23 @@ func (n *Node) recordHistory() {
 	}
 }
 
-// contacts returns the members at the addresses to join, and the nodes of gossip and of the last
-// agreed list.
-func (n *Node) contacts(ctx context.Context) []bootstrap.Contact {
-	var all []bootstrap.Contact
+// contacts implements bootstrap.Config.Contacts. The members are those at the addresses to join, and
+// the nodes of gossip and of the last agreed list.
+func (n *Node) contacts(ctx context.Context) (members []bootstrap.Contact, empty []bootstrap.Entry) {
 	if n.cfg.Joined == "" || n.served { // else a member has just sent the list
-		for _, id := range n.membersAtJoinAddrs(ctx) {
-			all = append(all, bootstrap.Contact{Name: id.Name, Addr: id.Addr.String(), Source: bootstrap.Named})
+		for _, id := range n.probeJoinAddrs(ctx) {
+			if id.ClusterID == "" {
+				empty = append(empty, bootstrap.Entry{Name: id.Name, Addr: id.Addr.String()})
+			} else {
+				members = append(members, bootstrap.Contact{Name: id.Name, Addr: id.Addr.String(), Source: bootstrap.Named})
+			}
 		}
 	}
 
 	for name, addr := range n.cfg.Contacts() {
-		all = append(all, bootstrap.Contact{Name: name, Addr: addr, Source: bootstrap.Known})
+		members = append(members, bootstrap.Contact{Name: name, Addr: addr, Source: bootstrap.Known})
 	}
-	return all
-}
-
-// membersAtJoinAddrs returns the members, of any cluster, that answer at the addresses to join.
-func (n *Node) membersAtJoinAddrs(ctx context.Context) []link.Identity {
-	ctx, cancel := n.cfg.Late.WithTimeout(ctx, probeTimeout, late.Handshake)
-	defer cancel()
-
-	found := slices.Collect(maps.Values(n.link.ProbeAll(ctx, n.cfg.JoinAddrs)))
-	return slices.DeleteFunc(found, func(id link.Identity) bool { return id.ClusterID == "" })
-}
-
-// CheckJoinAddrs returns a warning for each member of another cluster at the addresses to join. It
-// blocks for a second at most, unless nodes are late.
-func (n *Node) CheckJoinAddrs(ctx context.Context) (warnings []string) {
-	own := n.bootstrap.Identity().Record
-	if own == nil {
-		return nil
-	}
-
-	for _, id := range n.membersAtJoinAddrs(ctx) {
-		if id.ClusterID != own.ClusterID {
-			warnings = append(warnings, fmt.Sprintf("it belongs to cluster %s, and Config.Join (--join) names %s at %s, which belongs to cluster %s: "+
-				"correct the address or, to join that cluster, stop this node, move %s away, and start it", own.ClusterID, id.Name, id.Addr, id.ClusterID, n.cfg.Dir))
-		}
-	}
-	return warnings
+	return members, empty
 }
 
 // Heard takes each hello that is meant for this node, also if it is refused afterwards. It does not

@@ -102,8 +102,9 @@ type Node struct {
 	observerQueue observerQueue
 	firstMet      chan link.Identity // the first member that an observer has met
 
-	leaving     atomic.Bool            // Leave or Retire was called
-	unreachable atomic.Pointer[string] // see AddressProblem
+	leaving      atomic.Bool            // Leave or Retire was called
+	unreachable  atomic.Pointer[string] // see AddressProblem
+	joinWarnings atomic.Pointer[[]string]
 
 	parent  context.Context // ends with the process's node
 	running context.Context // ends with Close
@@ -206,6 +207,7 @@ func (n *Node) Attach(l *link.Link) {
 
 // Start begins the bootstrap, or the replica of a node that is a member already, after Attach. It does not block.
 func (n *Node) Start() {
+	n.done.Go(n.watchJoinAddrs)
 	if n.cfg.Observer {
 		n.done.Go(n.runObserver)
 		n.done.Go(n.announceObserver)

@@ -46,9 +46,10 @@ type Config struct {
 	Late *late.Meter
 	// View returns this node's view. It must not block. With nil, it keeps no History.
 	View func() View
-	// Contacts returns the Named and Known nodes that may be members, the Named ones first. It is
-	// called in each round, and may block until ctx ends. Nil means none.
-	Contacts func(ctx context.Context) []Contact
+	// Contacts returns the Named and Known nodes that may be members, the Named ones first, and the
+	// nodes at the addresses to join that belong to no cluster. It is called in each round, and may
+	// block until ctx ends. Nil means none.
+	Contacts func(ctx context.Context) (members []Contact, empty []Entry)
 	// Enlist is called when the cluster's peers list does not have this node. It may ask the named member
 	// to add it, and returns whether it did so, and why that failed. Nil means never.
 	Enlist func(ctx context.Context, via Contact) (asked bool, err error)
@@ -94,8 +95,9 @@ type Bootstrapper struct {
 	foreign map[string]string // cluster IDs of the listed peers that belong to other clusters
 
 	evidence evidence
-	joining  string    // the ID of the cluster that this node has last decided to join
-	voter    soleVoter // in the latest round
+	joining  string            // the ID of the cluster that this node has last decided to join
+	voter    soleVoter         // in the latest round
+	rivals   map[string]string // see rivalry; never changed in place
 }
 
 // New loads the identity of this node, or creates one. It blocks for the disk. It fails if the peers list or

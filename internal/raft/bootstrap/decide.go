@@ -23,6 +23,7 @@ type round struct {
 	errs     map[string]error  // of those that did not
 	contacts []Event           // the answers and failures of other nodes
 	known    map[string]string // directories of peers before this round
+	rivals   map[string]string // addresses of the possible rivals that were asked, by name
 	askedAll bool              // all listed peers were asked, not only the voters
 }
 
@@ -95,8 +96,7 @@ func (r round) decideForming() decision {
 // decideFree is for a node that is free, among others that are.
 func (r round) decideFree() decision {
 	d := decision{action: wait, state: State{Phase: Waiting}}
-	required := r.plan.required()
-	for _, p := range required {
+	for _, p := range r.plan.required() {
 		if p.Name == r.id.Name {
 			continue
 		}
@@ -104,7 +104,7 @@ func (r round) decideFree() decision {
 			d.waitFor(p.Name, "%s", why)
 		}
 	}
-	switch coordinator := required[0].Name; {
+	switch coordinator := r.plan.coordinator().Name; {
 	case len(d.state.Waiting) > 0:
 	case coordinator == r.id.Name:
 		d.action = create

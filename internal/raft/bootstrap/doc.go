@@ -64,6 +64,13 @@
 // A node that has formed a cluster alone all the same, because it was cut off, stops serving it when
 // the older one turns up ([Bootstrapper.Supersede]). [Config.NoBootstrap] prevents even that.
 //
+// # Empty nodes with different lists
+//
+// Nodes that list only themselves need no promise of each other. If their addresses to join lead to
+// each other, they are rivals, and only one of them may form a cluster. Each node reports the rivals
+// that it knows, and adds those of its rivals to its own. It waits for every rival, unless that one
+// reports this node and comes later in a fixed order. The others then join the new cluster.
+//
 // # Disks lost during the bootstrap
 //
 // A voter that lost its disk after the cluster was formed meets a member, and joins as a new member. If no member

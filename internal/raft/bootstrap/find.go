@@ -29,12 +29,15 @@ type finding struct {
 	// doubts are about the clusters that may not be this node's, by ID. The next round starts with
 	// them.
 	doubts map[string]doubt
+	// rivals: see rivalry.
+	rivals map[string]string
 }
 
 // find decides whether this node joins a cluster, may form one, or waits (S1, S20). It is the only
 // function that does, and it has no effects. The node has promised nothing.
 func (r round) find() finding {
-	f := finding{result: waitForMore, seen: r.id.Seen, doubts: make(map[string]doubt)}
+	rivalry := r.weighRivals()
+	f := finding{result: waitForMore, seen: r.id.Seen, doubts: make(map[string]doubt), rivals: rivalry.rivals}
 
 	var trusted, contested []*claim
 	for _, c := range r.claims() {
@@ -75,7 +78,7 @@ func (r round) find() finding {
 	case r.id.lost != nil || f.seen != "" || r.excuse != "":
 		f.state = r.withoutMember(f.seen)
 	default:
-		f.state = State{Phase: Waiting, Waiting: r.objections(trusted)}
+		f.state = State{Phase: Waiting, Waiting: append(r.objections(trusted), rivalry.waits...)}
 		if len(f.state.Waiting) == 0 {
 			f.result = formCluster
 		}

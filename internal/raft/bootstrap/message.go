@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -70,6 +71,9 @@ type report struct {
 	Doubt string `json:"doubt,omitempty"`
 	// Voter is set by the empty learner of a list with one voter.
 	Voter *soleVoter `json:"voter,omitempty"`
+	// Rivals are those of an empty coordinator. Other empty nodes name their coordinator. Release
+	// 0.7.0 leaves it out.
+	Rivals []Entry `json:"rivals,omitempty"`
 }
 
 // soleVoter is the node to which a learner's list leads under the name of the only voter. No promise
@@ -121,6 +125,9 @@ func decodeMessage(b []byte) (message, error) {
 		return m, errors.New("malformed bootstrap message")
 	}
 	m.Text, m.From.Doubt = printable(m.Text), printable(m.From.Doubt)
+	m.From.Rivals = slices.DeleteFunc(m.From.Rivals, func(e Entry) bool {
+		return e.Name == "" || e.Name != printable(e.Name) || e.Addr != printable(e.Addr)
+	})
 	switch {
 	case m.Version != protocolVersion:
 		return m, fmt.Errorf("bootstrap message of version %d, this release has version %d", m.Version, protocolVersion)

@@ -55,12 +55,25 @@ func (p plan) soleVoter() (string, bool) {
 
 func (p plan) learners() []Peer { return p.Peers[len(p.voters()):] }
 
-// required returns the voters that must be present. The first one coordinates.
+// required returns the voters that must be present, by PID.
 func (p plan) required() []Peer {
 	if len(p.Override) == 0 {
 		return p.voters()
 	}
 	return slices.DeleteFunc(slices.Clone(p.voters()), func(v Peer) bool { return !slices.Contains(p.Override, v.Name) })
+}
+
+// coordinator returns the voter that creates the record, the zero Peer if the plan is invalid.
+func (p plan) coordinator() Peer {
+	if required := p.required(); len(required) > 0 {
+		return required[0]
+	}
+	return Peer{}
+}
+
+// requires reports whether the named peer must be present.
+func (p plan) requires(name string) bool {
+	return slices.ContainsFunc(p.required(), func(v Peer) bool { return v.Name == name })
 }
 
 // peer returns the peer with this name, and false if the list has none.

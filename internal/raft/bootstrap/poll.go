@@ -42,7 +42,9 @@ func (b *Bootstrapper) snapshot() round {
 		reports:  make(map[string]report),
 		errs:     make(map[string]error),
 		known:    make(map[string]string),
+		rivals:   make(map[string]string),
 	}
+	maps.Copy(r.rivals, b.rivals)
 	for name, rep := range b.reports {
 		r.known[name] = rep.Directory
 	}
@@ -57,7 +59,7 @@ func (b *Bootstrapper) newRound(ctx context.Context, last round) round {
 	var contacts []Contact
 	if b.cfg.Store != nil { // a node in memory can join no cluster
 		if b.cfg.Contacts != nil {
-			contacts = b.cfg.Contacts(ctx)
+			contacts = r.contactsAndRivals(b.cfg.Contacts(ctx))
 		}
 		contacts = r.worthAsking(contacts, last)
 	}
@@ -72,6 +74,19 @@ func (b *Bootstrapper) newRound(ctx context.Context, last round) round {
 
 	b.poll(ctx, &r, contacts)
 	return r
+}
+
+// contactsAndRivals adds the empty nodes to the possible rivals, and returns all nodes to ask.
+func (r *round) contactsAndRivals(members []Contact, empty []Entry) []Contact {
+	for _, e := range empty {
+		r.rivals[e.Name] = e.Addr
+	}
+	maps.DeleteFunc(r.rivals, func(name, _ string) bool { return !r.hasRivals() || r.plan.requires(name) })
+
+	for _, name := range slices.Sorted(maps.Keys(r.rivals)) {
+		members = append(members, Contact{Name: name, Addr: r.rivals[name], Source: Named})
+	}
+	return members
 }
 
 // worthAsking returns the contacts and callers to ask, and the listed peers that have their names.
@@ -115,7 +130,7 @@ func (b *Bootstrapper) conclude(ctx context.Context, r *round) decision {
 	}
 
 	b.mu.Lock()
-	b.evidence.doubts = f.doubts
+	b.evidence.doubts, b.rivals = f.doubts, f.rivals
 	if voter, ok := r.plan.soleVoter(); ok {
 		b.voter = soleVoter{Asked: true, Directory: r.reports[voter].Directory, Addr: r.view.address(voter)}
 	}
@@ -255,6 +270,9 @@ func (b *Bootstrapper) fullReport() report {
 		rep.Doubt = b.state.Waiting[0].String()
 	} else if voter, ok := b.plan.soleVoter(); ok && voter != b.cfg.Name && b.err == nil && b.id.free() {
 		rep.Voter = new(b.voter)
+	}
+	if rep.Record == nil && !rep.Failed {
+		rep.Rivals = b.reportRivals(view)
 	}
 	return rep
 }
