@@ -131,8 +131,8 @@ compat: tools
 	$(RUN) in tests/compat ./... -timeout 20m $(ARGS)
 
 # The commit of the latest release, and its version.
-REV     ?= e499a810
-RELEASE ?= 0.6.0
+REV     ?= 5443d264
+RELEASE ?= 0.7.0
 
 # The first release with rolling upgrades, 0.3.0.
 OLDEST  := 97a0b79
@@ -152,10 +152,10 @@ baseline: tools
 			-source "$$source" -record "$(CURDIR)/testdata/$(RELEASE)"
 
 # Upgrades a cluster of each commit in REV node by node, and downgrades it again, under load. By
-# default these are the releases from 0.3.0 to 0.6.0. "make -j2 mixed" runs both kinds at once.
+# default these are the releases from 0.3.0 to 0.7.0. "make -j2 mixed" runs both kinds at once.
 .PHONY: mixed-nodes mixed-fleets
 mixed: mixed-nodes mixed-fleets
-mixed-nodes mixed-fleets: REV = e499a810 9760a068 62dfee4 $(OLDEST)
+mixed-nodes mixed-fleets: REV = 5443d264 e499a810 9760a068 62dfee4 $(OLDEST)
 mixed-nodes:  MIXED = . ./tests/e2e -timeout 20m -run '^TestMixedVersions$$' -e2e.previous
 mixed-fleets: MIXED = tests/compat . -timeout 20m -run '^TestMixedFleet$$' -previous
 mixed-nodes mixed-fleets:
