@@ -45,23 +45,41 @@ type history struct {
 	// last has the newest revision of each name with a change other than SET and FIRE:
 	// what LastChange cannot find in the key or the event itself.
 	last map[string]uint64
+	// unindexed is the number of changes at the end that last does not have yet. It is 0 between
+	// entries. So a revision that is too large to be kept never enters the map.
+	unindexed int
 }
 
-// add adds a change whose revision is not below that of the last one.
+// add adds a change whose revision is not below that of the last one. Call trim or index before
+// last is read.
 func (h *history) add(c Change) {
 	if mutation.Bug(mutation.DropChange) && c.Revision%64 == 0 {
 		return
 	}
 	h.changes = append(h.changes, c)
 	h.bytes += c.size()
-	if c.Kind != statepb.Change_SET && c.Kind != statepb.Change_FIRE {
-		h.last[c.Name] = c.Revision
-	}
+	h.unindexed++
 }
 
-// trim forgets the oldest revisions until the rest is within the limits.
+// reserve makes room for n changes, and returns the position of the first.
+func (h *history) reserve(n int) (first int) {
+	h.changes = slices.Grow(h.changes, n)
+	return len(h.changes)
+}
+
+// index brings last up to date.
+func (h *history) index() {
+	for _, c := range h.changes[len(h.changes)-h.unindexed:] {
+		if c.Kind != statepb.Change_SET && c.Kind != statepb.Change_FIRE {
+			h.last[c.Name] = c.Revision
+		}
+	}
+	h.unindexed = 0
+}
+
+// trim forgets the oldest revisions until the rest is within the limits, and indexes the rest.
 func (h *history) trim(l *statepb.Limits) {
-	n := 0
+	n, indexed := 0, len(h.changes)-h.unindexed
 	for ; n < len(h.changes); n++ {
 		c := &h.changes[n]
 		if c.Revision != h.compacted && uint64(len(h.changes)-n) <= l.HistoryEvents && uint64(h.bytes) <= l.HistoryBytes {
@@ -69,11 +87,14 @@ func (h *history) trim(l *statepb.Limits) {
 		}
 		h.compacted = c.Revision
 		h.bytes -= c.size()
-		if h.last[c.Name] == c.Revision {
+		if n < indexed && h.last[c.Name] == c.Revision {
 			delete(h.last, c.Name)
 		}
 	}
 	h.changes, h.dropped = h.changes[n:], h.dropped+n
+	h.unindexed = min(h.unindexed, len(h.changes))
+	h.index()
+
 	if h.dropped > len(h.changes) { // the array keeps what was dropped in memory
 		h.changes, h.dropped = slices.Clone(h.changes), 0
 	}

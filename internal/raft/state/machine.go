@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/tidwall/btree"
@@ -209,6 +210,18 @@ func (m *Machine) nextRevision() uint64 {
 func (m *Machine) record(c Change) {
 	m.out.Changes = append(m.out.Changes, c)
 	m.history.add(c)
+}
+
+// report adds the history's changes from the position first on to the outcome. It is for a
+// revision that can have millions of changes: see history.reserve. If they are the first of the
+// outcome and do not fit, it shares them with the history.
+func (m *Machine) report(first int) {
+	added := m.history.changes[first:]
+	if len(m.out.Changes) == 0 && len(added) > cap(m.out.Changes) {
+		m.out.Changes = slices.Clip(added)
+		return
+	}
+	m.out.Changes = append(m.out.Changes, added...)
 }
 
 // ok is the result of a command that succeeded.

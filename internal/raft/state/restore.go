@@ -319,6 +319,7 @@ func (s *restorer) restoreTrailer(t *statepb.Trailer) error {
 	if s.queue != nil && len(s.queue.Slots) == 0 {
 		return fmt.Errorf("%v %q is empty", s.queue.Kind, s.queue.Name)
 	}
+	s.history.index()
 	s.complete = true
 	return nil
 }

@@ -204,12 +204,8 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 	if !routine {
 		m.out.Events = append(m.out.Events, event)
 	}
-	revision := m.nextRevision()
-	for _, key := range slices.Sorted(maps.Keys(s.keys)) {
-		item, _ := m.items.Get(key)
-		m.replaceItem(item, nil)
-		m.record(item.deleted(statepb.Change_DELETE, revision))
-	}
+	m.nextRevision()
+	m.deleteKeysOf(s)
 	counts := make(map[slotKey]int) // of the session's slots in each queue
 	for key := range s.slots {
 		counts[slotKey{kind: key.kind, name: key.name}]++
@@ -237,6 +233,20 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 	}
 	m.out.Ended = append(m.out.Ended, id)
 	return true
+}
+
+// deleteKeysOf deletes the keys of a session in the current revision.
+func (m *Machine) deleteKeysOf(s *session) {
+	keys := slices.AppendSeq(make([]string, 0, len(s.keys)), maps.Keys(s.keys))
+	slices.Sort(keys)
+
+	first := m.history.reserve(len(keys))
+	for _, key := range keys {
+		item, _ := m.items.Get(key)
+		m.replaceItem(item, nil)
+		m.history.add(item.deleted(statepb.Change_DELETE, m.revision))
+	}
+	m.report(first)
 }
 
 func compareQueues(a, b slotKey) int {

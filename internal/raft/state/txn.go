@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -29,6 +30,11 @@ func (m *Machine) txn(t *statepb.Txn, maxRead int) *statepb.Result {
 	run, before := txnRun{Machine: m}, m.keyBytes
 	if len(ops) > 1 {
 		run.index = make(map[string]int)
+		for _, op := range ops {
+			if op.Kind == statepb.Op_SET {
+				run.index[op.Key] = notChanged
+			}
+		}
 	}
 	for _, op := range ops {
 		result.Ops = append(result.Ops, run.apply(op))
@@ -121,10 +127,16 @@ func (m *Machine) evaluate(c *statepb.Condition) (holds bool, actual uint64) {
 // each sees the ones before it.
 type txnRun struct {
 	*Machine
-	changes []keyChange    // in order of the keys' first change
-	index   map[string]int // of changes by key; nil for one operation, which changes no key twice
-	read    int            // bytes of values that the gets return
+	changes []keyChange // in order of the keys' first change
+	read    int         // bytes of values that the gets return
+
+	// index has the positions in changes of the keys that the transaction sets. No other key can
+	// change twice. It is nil for one operation.
+	index map[string]int
 }
+
+// notChanged is the position of a key that the transaction has not changed yet.
+const notChanged = -1
 
 // keyChange has a key's item before the transaction and now; nil means absent.
 type keyChange struct{ before, now *Item }
@@ -168,18 +180,29 @@ func (t *txnRun) set(op *statepb.Op, old *Item) {
 }
 
 func (t *txnRun) deletePrefix(prefix string) uint64 {
-	var deleted []*Item
-	t.items.Ascend(prefix, func(key string, item *Item) bool {
-		if !strings.HasPrefix(key, prefix) {
-			return false
-		}
-		deleted = append(deleted, item)
-		return true
-	})
+	count := 0
+	t.ascendPrefix(prefix, func(*Item) { count++ })
+
+	// Growing these slices by appending would allocate five times their size.
+	deleted := make([]*Item, 0, count)
+	t.changes = slices.Grow(t.changes, count+len(t.index))
+
+	t.ascendPrefix(prefix, func(item *Item) { deleted = append(deleted, item) })
 	for _, item := range deleted {
 		t.replace(item, nil)
 	}
 	return uint64(len(deleted))
+}
+
+// ascendPrefix calls fn for the keys that begin with prefix, in order. fn must not change any.
+func (t *txnRun) ascendPrefix(prefix string, fn func(*Item)) {
+	t.items.Ascend(prefix, func(key string, item *Item) bool {
+		if !strings.HasPrefix(key, prefix) {
+			return false
+		}
+		fn(item)
+		return true
+	})
 }
 
 func (t *txnRun) replace(old, now *Item) {
@@ -189,11 +212,12 @@ func (t *txnRun) replace(old, now *Item) {
 		if key == nil {
 			key = old
 		}
-		if i, ok := t.index[key.Key]; ok {
+		if i, ok := t.index[key.Key]; i == notChanged {
+			t.index[key.Key] = len(t.changes)
+		} else if ok {
 			t.changes[i].now = now
 			return
 		}
-		t.index[key.Key] = len(t.changes)
 	}
 	t.changes = append(t.changes, keyChange{old, now})
 }
@@ -212,7 +236,7 @@ func (t *txnRun) commit() {
 	if len(t.changes) == 0 {
 		return
 	}
-	revision := t.nextRevision()
+	revision, first := t.nextRevision(), t.history.reserve(len(t.changes))
 	for _, c := range t.changes {
 		switch {
 		case c.now != nil:
@@ -220,9 +244,10 @@ func (t *txnRun) commit() {
 			if c.before != nil {
 				change.Previous = c.before.Revision
 			}
-			t.record(change)
+			t.history.add(change)
 		case c.before != nil:
-			t.record(c.before.deleted(statepb.Change_DELETE, revision))
+			t.history.add(c.before.deleted(statepb.Change_DELETE, revision))
 		}
 	}
+	t.report(first)
 }
