@@ -49,7 +49,7 @@ func (u *update) run(ctx context.Context) (Revision, error) {
 // firstAttempt needs no turn, so a caller whose function returns an error does not wait for others.
 // It does not write ahead of callers that take turns, which a loop could otherwise starve.
 func (u *update) firstAttempt(ctx context.Context) (Revision, error) {
-	old, err := u.read(ctx)
+	old, err := u.read(ctx, u.store)
 	if err != nil {
 		return 0, err
 	}
@@ -78,7 +78,12 @@ func (u *update) attemptInTurn(ctx context.Context) (_ Revision, err error) {
 	}
 	defer func() { turns.end(turn, err != nil && err != errRetry) }()
 
-	old, err := u.read(ctx)
+	// The first attempt has brought this node's copy up to the start of the call, and the copy has
+	// each later write of this node. So a turn takes one round trip instead of two.
+	old, err := u.read(ctx, u.store.Stale())
+	if err != nil {
+		old, err = u.read(ctx, u.store) // it waits for a node that has lost its copy
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -93,8 +98,8 @@ func (u *update) attemptInTurn(ctx context.Context) (_ Revision, err error) {
 }
 
 // read returns the key's entry, which is zero if the key does not exist.
-func (u *update) read(ctx context.Context) (Entry, error) {
-	entry, err := u.store.Get(ctx, u.key)
+func (u *update) read(ctx context.Context, from *Store) (Entry, error) {
+	entry, err := from.Get(ctx, u.key)
 	if errors.Is(err, ErrNotFound) {
 		return Entry{}, nil
 	}

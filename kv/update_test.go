@@ -93,6 +93,7 @@ func (s slowStore) wantCount(t *testing.T, want int) {
 func TestUpdatesTakeTurns(t *testing.T) {
 	withSlowStore(t, func(t *testing.T, s slowStore) {
 		const each = 30
+		start := time.Now()
 		var all sync.WaitGroup
 		all.Go(func() { s.add(t, each) })
 		for range each {
@@ -107,6 +108,9 @@ func TestUpdatesTakeTurns(t *testing.T) {
 		}
 		all.Wait()
 
+		if rounds := time.Since(start) / writeTime; rounds > 3*each+2 {
+			t.Errorf("%d updates took as long as %d writes", 3*each, rounds)
+		}
 		s.wantCount(t, 3*each)
 		if writes := s.node.writes.Load(); writes > 2*3*each {
 			t.Errorf("%d updates took %d writes", 3*each, writes)
@@ -220,6 +224,7 @@ func TestRefusedUpdatesEndTogether(t *testing.T) {
 		const callers, tickets = 200, 3
 		take := func(sold int) (int, error) {
 			if sold == tickets {
+				time.Sleep(writeTime / 20)
 				return 0, errInjected
 			}
 			return sold + 1, nil
