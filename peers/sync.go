@@ -8,15 +8,11 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/textfile"
 )
-
-// syncTimeout limits a whole request, including DNS and the transfer of the list.
-const syncTimeout = 5 * time.Second
 
 // Sync is a helper function that performs a [SyncFrom] but looks up the url and
 // api key from the environment, as [SyncEnv] does.
@@ -53,52 +49,36 @@ func SyncFrom(url, apikey string) (*Peers, error) {
 //
 // Only the status 200 is success; for any other the error is like "could not synchronize peers: 403 Forbidden". A
 // list above [MaxFileSize], unpacked, is [ErrTooLarge]; one that cannot be read is an [*InvalidError]. As with
-// [LoadFrom], the list is not validated. Redirects to another scheme or host are refused: the key would go with them.
+// [LoadFrom], the list is not validated.
+//
+// The request has the header "Content-Type: application/json", which some servers require. Others refuse it, as
+// object stores do for a signed URL, so after the status 400, 401, 403, 406 or 415 the request is repeated without it.
+//
+// Redirects are followed, but not from https to http, and for 10 requests at most. From the first redirect to another
+// scheme, host or port on, requests carry neither the api key nor the user, password or query of the URL.
 func SyncContext(ctx context.Context, url, apikey string) (*Peers, error) {
-	return newFetcher(url, apikey).fetch(ctx)
+	return newFetcher(url, apikey).fetch(ctx, within(syncTimeout))
 }
 
 // fetcher requests the list of one server, and remembers which version it got last.
 type fetcher struct {
-	url     string
-	apikey  string
-	client  http.Client
-	timeout time.Duration
+	url    string
+	apikey string
+	client http.Client
 
-	// etag is that of the last list; fetch returns nil while the server still has it. Last-Modified
-	// cannot serve instead: servers answer "not modified" after a rollback to an older file.
+	// untyped means that the server has last accepted a request without Content-Type.
+	untyped bool
+
+	// etag is that of the last list; fetch returns nil if the server still has it. It serves one
+	// request, because an ETag from a file's size and time can stay the same after an edit.
+	// Last-Modified cannot serve instead: servers answer "not modified" after a rollback to an older file.
 	etag string
 }
 
 func newFetcher(url, apikey string) *fetcher {
 	// Idle connections would never be closed.
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
-	client := http.Client{Transport: transport, CheckRedirect: sameHostOnly}
-	return &fetcher{url: textfile.Trim(url), apikey: textfile.Trim(apikey), client: client, timeout: syncTimeout}
-}
-
-// setClient replaces the client. Its own CheckRedirect sees the redirects that sameHostOnly permits.
-func (f *fetcher) setClient(client http.Client) {
-	f.client = client
-	f.client.CheckRedirect = func(req *http.Request, via []*http.Request) error {
-		if err := sameHostOnly(req, via); err != nil || client.CheckRedirect == nil {
-			return err
-		}
-		return client.CheckRedirect(req, via)
-	}
-}
-
-// sameHostOnly refuses redirects that would send the API key to another server or unencrypted:
-// net/http sends X-Api-Key along.
-func sameHostOnly(req *http.Request, via []*http.Request) error {
-	from, to := via[0].URL, req.URL
-	switch {
-	case from.Scheme != to.Scheme || !strings.EqualFold(from.Host, to.Host):
-		return fmt.Errorf("refusing to send the API key to another server: if that is right, use %s", redact.URL(to.String()))
-	case len(via) >= 10:
-		return errors.New("more than 10 redirects")
-	}
-	return nil
+	return &fetcher{url: textfile.Trim(url), apikey: textfile.Trim(apikey), client: http.Client{Transport: transport}}
 }
 
 // parseURL accepts the URLs that can be fetched.
@@ -125,24 +105,50 @@ func withoutURL(err error) error {
 
 // statusError is an answer other than 200. Programs match its exact text, so it has no prefix.
 type statusError struct {
+	code    int
 	status  string
 	retryAt time.Time
+	// outside is the origin that has answered after a redirect to another server, "" without one.
+	outside string
 }
 
-func (e *statusError) Error() string { return "could not synchronize peers: " + e.status }
+func (e *statusError) Error() string {
+	text := "could not synchronize peers: " + e.status
+	if e.outside != "" {
+		text += " (after a redirect to " + e.outside + ", without the API key)"
+	}
+	return text
+}
+
+// refusesHeaders reports whether err is an answer that the presence or absence of Content-Type can cause.
+func refusesHeaders(err error) bool {
+	e, ok := errors.AsType[*statusError](err)
+	if !ok || e.outside != "" || time.Now().Before(e.retryAt) {
+		return false
+	}
+
+	switch e.code {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden,
+		http.StatusNotAcceptable, http.StatusUnsupportedMediaType:
+		return true
+	}
+	return false
+}
 
 // fetch returns the server's list, nil if it has not changed since the last one that was kept.
-func (f *fetcher) fetch(ctx context.Context) (*Peers, error) {
+func (f *fetcher) fetch(ctx context.Context, limit limit) (*Peers, error) {
 	u, err := parseURL(f.url)
 	if err != nil {
 		return nil, fmt.Errorf("peers: could not synchronize peers: %w", err)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("no complete answer within %v", f.timeout))
+
+	ctx, cancel := limit(ctx)
 	defer cancel()
-	list, err := f.request(ctx, u)
+	list, err := f.negotiate(ctx, u)
 	if _, ok := errors.AsType[*statusError](err); ok || err == nil {
 		return list, err
 	}
+
 	err = redact.Error(withoutURL(err))
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w: %w", cause, err)
@@ -150,28 +156,59 @@ func (f *fetcher) fetch(ctx context.Context) (*Peers, error) {
 	return nil, fmt.Errorf("peers: could not synchronize peers from %s: %w", redact.URL(u.String()), err)
 }
 
-func (f *fetcher) request(ctx context.Context, u *url.URL) (*Peers, error) {
+// negotiate requests the list with or without Content-Type, whichever the server accepts. It begins
+// with the form that has worked last, and returns that refusal if the server refuses both.
+func (f *fetcher) negotiate(ctx context.Context, u *url.URL) (*Peers, error) {
+	list, first := f.request(ctx, u, f.untyped)
+	if !refusesHeaders(first) {
+		return list, first
+	}
+
+	list, err := f.request(ctx, u, !f.untyped)
+	if refusesHeaders(err) {
+		return nil, first
+	}
+	if err == nil {
+		f.untyped = !f.untyped
+	}
+	return list, err
+}
+
+// request makes one request, and follows its redirects.
+func (f *fetcher) request(ctx context.Context, u *url.URL, untyped bool) (*Peers, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("X-Api-Key", f.apikey)
-	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Accept", "application/json")
+	if !untyped {
+		req.Header.Set("Content-Type", "application/json")
+	}
 	if f.etag != "" {
 		req.Header.Set("If-None-Match", f.etag)
 	}
-	resp, err := f.client.Do(req)
+
+	redirects := &redirects{base: f.client}
+	resp, err := redirects.client().Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode == http.StatusNotModified && f.etag != "" {
+		f.etag = ""
 		return nil, nil
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, &statusError{resp.Status, time.Now().Add(retryAfter(resp.Header))}
+		return nil, &statusError{
+			code:    resp.StatusCode,
+			status:  resp.Status,
+			retryAt: time.Now().Add(retryAfter(resp.Header)),
+			outside: redirects.last,
+		}
 	}
+
 	data, err := readLimited(resp.Body)
 	if err != nil {
 		return nil, fmt.Errorf("reading the answer: %w", err)

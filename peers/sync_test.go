@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 )
@@ -115,13 +115,11 @@ func TestSyncBadServers(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			server := serve(t, test.handler)
-			f := newFetcher(server.URL, "secret")
+			timeout := patience // a slow machine must not look like a hanging server
 			if strings.HasPrefix(test.name, "hangs") {
-				f.timeout = 200 * time.Millisecond
-			} else {
-				f.timeout = patience // a slow machine must not look like a hanging server
+				timeout = 200 * time.Millisecond
 			}
-			got, err := f.fetch(t.Context())
+			got, err := newFetcher(server.URL, "secret").fetch(t.Context(), within(timeout))
 			if got != nil || err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Fatalf("got %v, error %v, want %q", got, err, test.want)
 			}
@@ -135,12 +133,6 @@ func TestSyncBadServers(t *testing.T) {
 				t.Errorf("the error contains the key: %v", err)
 			}
 		})
-	}
-}
-
-func TestSyncTimeout(t *testing.T) {
-	if got := newFetcher("http://a/", "").timeout; got != 5*time.Second {
-		t.Errorf("the time-out is %v, documented are 5 s", got)
 	}
 }
 
@@ -218,51 +210,61 @@ func TestSyncContext(t *testing.T) {
 	}
 }
 
-func TestSyncRedirects(t *testing.T) {
-	good := encoded(t, some(3))
-	var leaked atomic.Bool
-	elsewhere := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		leaked.Store(true)
-		w.Write(good)
-	})
-	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/same":
-			http.Redirect(w, r, "/list", http.StatusMovedPermanently)
-		case "/other":
-			http.Redirect(w, r, elsewhere.URL+"/?token=t", http.StatusTemporaryRedirect)
-		case "/list":
-			if r.Header.Get("X-Api-Key") != "secret" {
-				w.WriteHeader(http.StatusForbidden)
-			}
-			w.Write(good)
-		}
-	})
-	if list, err := SyncFrom(server.URL+"/same", "secret"); err != nil || len(list.Peers) != 3 {
-		t.Errorf("on the same host: %v, %v", list, err)
-	}
-	want := "refusing to send the API key to another server: if that is right, use " + elsewhere.URL + "/?xxxxx"
-	if _, err := SyncFrom(server.URL+"/other", "secret"); err == nil || !strings.Contains(err.Error(), want) || leaked.Load() {
-		t.Errorf("to another host: %v, asked: %v", err, leaked.Load())
-	}
-}
-
-func TestRedirectPolicy(t *testing.T) {
+func TestSyncContentType(t *testing.T) {
+	type statuses struct{ typed, untyped int }
 	for _, test := range []struct {
-		from, to string
-		allowed  bool
+		name       string
+		first      statuses
+		second     statuses
+		retryAfter string
+		requests   string // of both attempts: T has the header, and u lacks it
+		err        string // of the second attempt
 	}{
-		{"http://a/x", "http://a/y", true},
-		{"http://a/x", "http://A/y", true},
-		{"http://a/x", "https://a/x", false},
-		{"https://a/x", "http://a/x", false},
-		{"http://a/x", "http://b/x", false},
-		{"http://a/x", "http://a:81/x", false},
+		{name: "accepted", first: statuses{200, 200}, second: statuses{200, 200}, requests: "T T"},
+		{name: "required", first: statuses{200, 415}, second: statuses{200, 415}, requests: "T T"},
+		{name: "not signed", first: statuses{403, 200}, second: statuses{403, 200}, requests: "Tu u"},
+		{name: "no body expected", first: statuses{400, 200}, second: statuses{400, 200}, requests: "Tu u"},
+		{name: "required later", first: statuses{403, 200}, second: statuses{200, 415}, requests: "Tu uT"},
+		{name: "wrong key", first: statuses{403, 415}, second: statuses{403, 415}, requests: "Tu Tu", err: "403 Forbidden"},
+		{name: "missing object", first: statuses{403, 404}, second: statuses{403, 404}, requests: "Tu Tu", err: "404 Not Found"},
+		{name: "failure", first: statuses{500, 200}, second: statuses{429, 200}, requests: "T T", err: "429 Too Many Requests"},
+		{name: "rate limit", first: statuses{403, 200}, second: statuses{403, 200}, retryAfter: "60", requests: "T T", err: "403 Forbidden"},
 	} {
-		from, _ := http.NewRequest(http.MethodGet, test.from, nil)
-		to, _ := http.NewRequest(http.MethodGet, test.to, nil)
-		if err := sameHostOnly(to, []*http.Request{from}); (err == nil) != test.allowed {
-			t.Errorf("%s to %s: %v", test.from, test.to, err)
-		}
+		t.Run(test.name, func(t *testing.T) {
+			var mu sync.Mutex
+			var requests string
+			server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+				mu.Lock()
+				defer mu.Unlock()
+
+				now := test.first
+				if strings.Contains(requests, " ") {
+					now = test.second
+				}
+				status, mark := now.typed, "T"
+				if r.Header.Get("Content-Type") == "" {
+					status, mark = now.untyped, "u"
+				}
+				requests += mark
+
+				w.Header().Set("Retry-After", test.retryAfter)
+				w.WriteHeader(status)
+				w.Write(encoded(t, some(3)))
+			})
+			s, err := NewSyncer(SyncerConfig{URL: server.URL})
+			must(t, err)
+
+			s.Once(t.Context())
+			mu.Lock()
+			requests += " "
+			mu.Unlock()
+			err = s.Once(t.Context())
+
+			mu.Lock()
+			defer mu.Unlock()
+			if got := strings.TrimPrefix(errorText(err), "could not synchronize peers: "); got != test.err || requests != test.requests {
+				t.Errorf("requests %q, error %q; want %q, %q", requests, got, test.requests, test.err)
+			}
+		})
 	}
 }

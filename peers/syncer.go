@@ -50,8 +50,12 @@ type SyncerConfig struct {
 	AllowShrink bool
 
 	// Client sends the requests, for example with a private CA or a client certificate. Nil means a
-	// client without idle connections. Redirects to another scheme or host are refused in any case,
-	// and requests take 5 s at most. The Syncer does not modify the client.
+	// client without idle connections. The time limits of [Syncer.Once] and the rules for redirects of
+	// [SyncContext] apply in any case. The Syncer does not modify the client.
+	//
+	// After a redirect to another server, requests carry no cookie, no client certificate and no header
+	// from CheckRedirect. Such a redirect is refused if the transport may add credentials by itself: if
+	// it is not an [*http.Transport], or dials TLS with its own function.
 	Client *http.Client
 
 	Logger *slog.Logger // nil means no log
@@ -126,7 +130,7 @@ func NewSyncer(cfg SyncerConfig) (*Syncer, error) {
 	}
 	s.allowShrink.Store(cfg.AllowShrink)
 	if cfg.Client != nil {
-		s.fetcher.setClient(*cfg.Client)
+		s.fetcher.client = *cfg.Client
 	}
 	if cfg.Path != "" {
 		s.copies = append(s.copies, cfg.Path)
@@ -224,10 +228,16 @@ func retryDelay(interval time.Duration, failures int, random float64) time.Durat
 	return max(delay, time.Millisecond)
 }
 
-// Once fetches the list once. It blocks for 5 s at most, and while another attempt is under way. It returns nil if
-// the server's list is the current one afterwards. Otherwise the list stays, and the error is that of [SyncContext],
-// an [*InvalidError], or one that matches [ErrShrink] or [ErrForeign]. A copy that could not be written is not an error of Once; see
-// [SyncState].
+// Once fetches the list once, as [SyncContext] does. It returns nil if the server's list is the current one
+// afterwards. Otherwise the list stays, and the error is that of [SyncContext], an [*InvalidError], or one that matches
+// [ErrShrink] or [ErrForeign]. A copy that could not be written is not an error of Once; see [SyncState].
+//
+// Once blocks while another attempt is under way, and then gives the server 5 s. Name lookups can extend that to a
+// minute, so that a name server may be down. They do not extend the first attempt of a Syncer that has a copy to
+// start with.
+//
+// If the server sends an ETag, every other request is conditional. So an edit that leaves the ETag unchanged arrives
+// with the second attempt at the latest.
 func (s *Syncer) Once(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -237,7 +247,7 @@ func (s *Syncer) Once(ctx context.Context) error {
 	defer func() { s.turn <- struct{}{} }()
 
 	started := time.Now()
-	list, err := s.fetcher.fetch(ctx)
+	list, err := s.fetcher.fetch(ctx, s.limit())
 	if err == nil && list != nil {
 		s.chooseCopies(list)
 		if err = s.acceptable(list, s.list()); err != nil {
@@ -266,6 +276,14 @@ func (s *Syncer) Once(ctx context.Context) error {
 		s.state = SyncState{URL: s.state.URL, Path: path, LastAttempt: started, LastSuccess: s.since, SaveError: errorText(saveErr)}
 	})
 	return nil
+}
+
+// limit returns the time limit of the next attempt.
+func (s *Syncer) limit() limit {
+	if s.list() != nil && s.State().LastAttempt.IsZero() {
+		return within(syncTimeout)
+	}
+	return afterLookup(syncTimeout)
 }
 
 // SetMembers replaces the peers that a new list is compared with, by default those of the current

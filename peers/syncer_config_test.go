@@ -28,7 +28,7 @@ func TestSyncerAllowShrink(t *testing.T) {
 }
 
 func TestSyncerClient(t *testing.T) {
-	other := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the key went to another server") })
+	other := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was not encrypted") })
 	mux := http.NewServeMux()
 	mux.Handle("/list", &originServer{list: encoded(t, some(3))})
 	mux.Handle("/moved", http.RedirectHandler("/list", http.StatusFound))
@@ -49,8 +49,8 @@ func TestSyncerClient(t *testing.T) {
 	}
 
 	must(t, fetch("/moved"))
-	if err := fetch("/away"); err == nil || !strings.Contains(err.Error(), "another server") {
-		t.Errorf("a redirect to another server: %v", err)
+	if err := fetch("/away"); err == nil || !strings.Contains(err.Error(), "from https to http") {
+		t.Errorf("a redirect to http: %v", err)
 	}
 	if redirects != 1 {
 		t.Errorf("the client has checked %d redirects", redirects)

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,6 +121,27 @@ func TestSyncerOnce(t *testing.T) {
 	must(t, s.Once(t.Context()))
 	if state := s.State(); state.LastError != "" || state.Failures != 0 || state.Peers != 4 {
 		t.Errorf("state is %+v", state)
+	}
+}
+
+// A file's ETag is often its size and time, and some tools give all files the same time.
+func TestSyncerConstantETag(t *testing.T) {
+	var size atomic.Int64
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"same"`)
+		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(encoded(t, some(int(size.Load())))))
+	})
+	s, err := NewSyncer(SyncerConfig{URL: server.URL})
+	must(t, err)
+
+	for attempts := 2; attempts <= 5; attempts++ { // so that edits precede both kinds of request
+		size.Store(int64(attempts))
+		for i := range attempts {
+			must(t, s.Once(t.Context()))
+			if n := s.State().Peers; i > 0 && n != attempts {
+				t.Fatalf("%d peers after %d attempts, want %d", n, i+1, attempts)
+			}
+		}
 	}
 }
 
