@@ -18,9 +18,14 @@ import (
 
 // withListServer returns the options of n nodes that are not started, and get their list from a server.
 func withListServer(t *testing.T, n int, list func() *peers.Peers) kithtest.Options {
+	return withKeyedListServer(t, n, func(string) *peers.Peers { return list() })
+}
+
+// withKeyedListServer is withListServer with answers that depend on the API key.
+func withKeyedListServer(t *testing.T, n int, list func(apiKey string) *peers.Peers) kithtest.Options {
 	dir := isolatedEnv(t)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if answer := list(); answer != nil {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if answer := list(r.Header.Get("X-Api-Key")); answer != nil {
 			json.NewEncoder(w).Encode(answer)
 		} else {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -63,6 +68,65 @@ func TestShortLivedPeerOfServer(t *testing.T) {
 		c.Kill("charlie")
 		served.Store(three)
 		c.Await("delta is not listed", listed(3))
+	})
+}
+
+// charlie moves to another port, and the cache through which bravo asks keeps the former list.
+func TestStaleCacheOfOneNode(t *testing.T) {
+	long.Test(t)
+	var served, cached atomic.Pointer[peers.Peers]
+	opts := withKeyedListServer(t, 3, func(apiKey string) *peers.Peers {
+		if apiKey == "bravo" {
+			return cached.Load()
+		}
+		return served.Load()
+	})
+
+	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+		start := func(name string) {
+			t.Setenv("PEERS_SYNC_APIKEY", name)
+			c.Restart(name)
+		}
+		before, after := c.Peers(), c.Peers().Clone()
+		after.Peers[2].Port++
+		has := func(name string, list *peers.Peers) bool { return c.Node(name).Peers().Diff(list).Empty() }
+		staysMoved := func(when string, d time.Duration) {
+			t.Helper()
+			for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+				if !has("alpha", after) {
+					t.Fatalf("%s: the former port is back", when)
+				}
+			}
+		}
+
+		served.Store(before)
+		cached.Store(before)
+		for _, name := range kithtest.Names(3) {
+			start(name)
+		}
+		checkCluster(t, c)
+
+		served.Store(after)
+		c.Kill("charlie")
+		start("charlie")
+		c.Await("charlie has moved", func() bool { return has("alpha", after) })
+		staysMoved("stale answers", 150*time.Second)
+		awaitProblem(t, c, c.Node("bravo"), "differ in charlie", "alpha and charlie")
+
+		c.Kill("bravo")
+		start("bravo")
+		staysMoved("bravo has restarted", 20*time.Second)
+		if !has("bravo", after) {
+			t.Error("bravo uses the former port")
+		}
+
+		cached.Store(after)
+		awaitAllHealthy(c)
+		cached.Store(before)
+		staysMoved("the cache has gone back", 80*time.Second)
+
+		served.Store(before)
+		c.Await("the rollback applies", func() bool { return has("alpha", before) && has("bravo", before) })
 	})
 }
 

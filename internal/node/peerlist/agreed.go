@@ -82,6 +82,7 @@ type Reconciler struct {
 	conflicts []Conflict
 	undone    []Conflict          // until the file or the agreed list has another entry
 	compared  comparison          // of the server's answers
+	past      past                // of the server's answers
 	opinions  map[string]*Opinion // see facts; nil while none are needed
 	counted   []string            // see facts
 	waiting   Waiting
@@ -113,6 +114,7 @@ func (r *Reconciler) Describe(name string, server *peers.Syncer) {
 	r.name, r.server = name, server
 	if server != nil { // Base.Read is the last answer, also of a release without Base.Served
 		r.compared.served = sortedSet(r.served, namesOf(r.base))
+		r.past.answer = r.base
 	}
 }
 
@@ -146,6 +148,9 @@ func (r *Reconciler) edit(list *peers.Peers) (first bool, err error) {
 	}
 	r.writing = nil
 	before := r.edited
+	if before == nil {
+		r.past.self = ByName(list)[r.name]
+	}
 	r.setEdited(list)
 	merged := r.merged()
 	r.mu.Unlock()

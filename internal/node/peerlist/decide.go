@@ -1,6 +1,7 @@
 package peerlist
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -55,6 +56,7 @@ type decision struct {
 //     entry in its own list.
 //   - A server removes a node that runs when the omission has lasted, on all voters that it answers.
 //   - A peer that the server has never listed stays until it has been down for as long.
+//   - An answer takes no entry back while the answers to other nodes confirm it; see facts.outvoted.
 //   - Other differences of a server apply when they are due; see difference.due.
 func decide(f facts) decision {
 	var d decision
@@ -75,6 +77,12 @@ func decide(f facts) decision {
 	if len(d.leaving) > 0 || len(removed) > 0 && f.opinions != nil || slices.ContainsFunc(kept, f.doubts) {
 		down := filter(omitted, func(name string) bool { return !f.alive[name] })
 		d.ask = sortedSet(f.allVoters(), down, f.unknownReleases())
+	}
+
+	if suspects := without(f.suspects(), d.waiting); len(suspects) > 0 {
+		held, blocked := f.heldSuspects(suspects)
+		d.waiting, d.blocked = sortedSet(d.waiting, held), cmp.Or(d.blocked, blocked)
+		d.ask = sortedSet(d.ask, f.witnesses(suspects...))
 	}
 
 	// The other changes may need those that wait, as when an entry takes the PID of a removed one.
@@ -177,12 +185,16 @@ func (f facts) mayRun(name string) bool {
 func (f facts) removed() (names []string) {
 	diff := f.agreed.Diff(f.wanted)
 	for _, p := range diff.Removed {
-		renamed := func(q *peers.Peer) bool { return q.PID == p.PID && q.ControlEndpoint() == p.ControlEndpoint() }
-		if !slices.ContainsFunc(diff.Added, renamed) {
+		if !slices.ContainsFunc(diff.Added, func(q *peers.Peer) bool { return renames(p, q) }) {
 			names = append(names, p.Name)
 		}
 	}
 	return names
+}
+
+// renames reports whether an added entry is a removed one with a new name.
+func renames(removed, added *peers.Peer) bool {
+	return added.PID == removed.PID && added.ControlEndpoint() == removed.ControlEndpoint()
 }
 
 // withEntriesOf returns list with the named entries as other has or lacks them.

@@ -21,8 +21,9 @@ import (
 //	                             announced the former voters
 //	agreed [after=D]             the cluster gets the list below from elsewhere, D after the server
 //	                             has repeated its list, which wakes no node
-//	node NAME [failed] [silent] [server] [omits=(NAME,...)] [release=VERSION]
+//	node NAME [failed] [silent] [server] [omits=(NAME,...)] [compared] [differs=(NAME,...)] [release=VERSION]
 //	                             what gossip says about a node, and its opinion
+//	restart NAME                 the deciding node starts again, with its entry in the list below
 //	file                         edits lead to the list below
 //	answer [times=N] [every=D]   the server sends the list below, by default once, after 15 s
 func TestDecide(t *testing.T) {
@@ -35,6 +36,8 @@ func TestDecide(t *testing.T) {
 type decideScript struct {
 	facts
 	compared comparison
+	past     past
+	history  map[uint64]*peers.Peers
 	now      time.Time
 }
 
@@ -43,7 +46,8 @@ func (s *decideScript) run(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "cluster":
 		*s = decideScript{facts: facts{agreed: list, alive: map[string]bool{}, opinions: map[string]*Opinion{}}}
-		s.now = time.Unix(0, 0)
+		s.now, s.history = time.Unix(0, 0), map[uint64]*peers.Peers{0: list}
+		s.past.agreed = func() map[uint64]*peers.Peers { return s.history }
 		s.voters, s.releases, s.compared.served = values(d, "voters"), map[string]string{}, namesOf(list)
 		if d.HasArg("former") {
 			s.announced = map[string]state.Removal{"other": {Voters: values(d, "former")}}
@@ -61,6 +65,7 @@ func (s *decideScript) run(t *testing.T, d *datadriven.TestData) string {
 		return s.answer(latest)
 	case "node":
 		name, opinion := d.CmdArgs[0].Key, &Opinion{FromServer: d.HasArg("server"), Omits: values(d, "omits")}
+		opinion.Compared, opinion.Differs = d.HasArg("compared") || d.HasArg("differs"), values(d, "differs")
 		if d.HasArg("silent") {
 			opinion = nil
 		}
@@ -68,6 +73,10 @@ func (s *decideScript) run(t *testing.T, d *datadriven.TestData) string {
 		if d.HasArg("release") {
 			s.releases[name] = strings.Join(values(d, "release"), "")
 		}
+	case "restart":
+		s.past.answer, s.past.self = s.compared.latest.list, ByName(list)[d.CmdArgs[0].Key]
+		s.compared = comparison{served: s.compared.served}
+		clear(s.history)
 	case "file":
 		return s.decide(list)
 	case "answer":
@@ -95,9 +104,10 @@ func (s *decideScript) answers(t *testing.T, d *datadriven.TestData, list *peers
 }
 
 func (s *decideScript) answer(a answer) string {
-	s.compared = s.compared.next(s.agreed, a, s.alive)
+	s.history[uint64(len(s.history))] = s.agreed
+	s.compared = s.compared.next(s.agreed, a, s.alive, s.past)
 	result := s.decide(a.list)
-	s.compared = s.compared.next(s.agreed, a, s.alive)
+	s.compared = s.compared.next(s.agreed, a, s.alive, s.past)
 	return result
 }
 

@@ -27,6 +27,18 @@ type answer struct {
 	at   time.Time
 }
 
+// age says what is known about an entry of an answer.
+type age int
+
+const (
+	// fresh is a value that the cluster is not known to have had, or the one that this node runs with.
+	fresh age = iota
+	// restored is a value that the cluster has had before, and to which the answers have returned.
+	restored
+	// unchanged is the value that the answers had before the cluster's entry changed.
+	unchanged
+)
+
 // difference is an entry that the latest answers of a server have otherwise than the agreed list.
 type difference struct {
 	answers     int // in a row
@@ -34,6 +46,8 @@ type difference struct {
 
 	// undoes means that the cluster has changed the entry, while the server has not.
 	undoes bool
+	// age says whether the answer may come from an outdated cache.
+	age age
 	// cosmetic means that only metadata or descriptions differ.
 	cosmetic bool
 
@@ -82,9 +96,36 @@ type comparison struct {
 	served []string
 }
 
+// past is what a node knows from before its answers.
+type past struct {
+	// answer is the last one of the node's previous run, nil if there is none.
+	answer *peers.Peers
+	// self is the entry with which the node has started, nil if its list had none.
+	self *peers.Peer
+	// agreed returns the former lists of the cluster.
+	agreed func() map[uint64]*peers.Peers
+}
+
+// ageOf returns the age of an entry that has just changed in the answers, or is in the first one.
+// want is nil if the answer lacks it.
+func (p past) ageOf(name string, want *peers.Peer, first bool) age {
+	if first && p.answer != nil && samePlace(ByName(p.answer)[name], want) {
+		return unchanged
+	}
+
+	if want != nil { // most peers were absent once
+		for _, list := range p.agreed() {
+			if samePlace(ByName(list)[name], want) {
+				return restored
+			}
+		}
+	}
+	return fresh
+}
+
 // next returns the comparison after a change of the agreed list or a new answer. An answer counts
 // once, and not for differences that arise after it.
-func (c comparison) next(agreed *peers.Peers, a answer, alive map[string]bool) comparison {
+func (c comparison) next(agreed *peers.Peers, a answer, alive map[string]bool, p past) comparison {
 	next := comparison{latest: a, differences: make(differences)}
 	values, formerValues := entries(a.list), entries(c.latest.list)
 	have, want, wanted := ByName(agreed), ByName(a.list), ByName(cmp.Or(c.latest.list, agreed))
@@ -98,12 +139,18 @@ func (c comparison) next(agreed *peers.Peers, a answer, alive map[string]bool) c
 		switch {
 		case !repeated:
 			d = difference{answers: 1, first: a.at, last: a.at, cosmetic: cosmetic}
+			if !cosmetic {
+				d.age = p.ageOf(name, want[name], c.latest.list == nil)
+			}
 		case !known || d.cosmetic != cosmetic: // the answer may be a minute older than the change
-			d = difference{undoes: true, cosmetic: cosmetic}
+			d = difference{undoes: true, age: unchanged, cosmetic: cosmetic}
 		case a.at.After(c.latest.at):
 			d.answers, d.first, d.last = d.answers+1, cmp.Or(d.first, a.at), a.at
 		}
 
+		if cosmetic || p.self != nil && name == p.self.Name && samePlace(p.self, want[name]) {
+			d.age = fresh
+		}
 		d.extra = have[name] != nil && !slices.Contains(next.served, name)
 		if alive[name] {
 			d.ran = a.at

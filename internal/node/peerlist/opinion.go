@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/peers"
 )
 
 // opinionTimeout is how long a node waits for the opinions of others.
@@ -21,6 +22,11 @@ type Opinion struct {
 	Omits []string `json:"omits,omitempty"`
 	// Dropped are the agreed peers that its server has listed, and omits now.
 	Dropped []string `json:"dropped,omitempty"`
+
+	// Compared means that Differs has the peers that the server's last answer, a recent one, adds,
+	// omits or moves. Releases before 0.8.0 send neither.
+	Compared bool     `json:"compared,omitempty"`
+	Differs  []string `json:"differs,omitempty"`
 }
 
 func (o *Opinion) omits(name string) bool { return o != nil && slices.Contains(o.Omits, name) }
@@ -38,7 +44,11 @@ func (r *Reconciler) Opinion() Opinion {
 
 	var o Opinion
 	if r.server != nil {
-		_, o.FromServer = r.latestAnswer()
+		var latest answer
+		latest, o.FromServer = r.latestAnswer()
+		if time.Since(latest.at) < overdueTime { // also during a short outage, in which only a cache may answer
+			o.Compared, o.Differs = true, placedOtherwise(r.agreed, latest.list)
+		}
 	}
 	for _, p := range r.agreed.Diff(r.edited).Removed {
 		if r.server == nil || o.FromServer && r.compared.differences[p.Name].lasts() {
@@ -49,6 +59,12 @@ func (r *Reconciler) Opinion() Opinion {
 		}
 	}
 	return o
+}
+
+// placedOtherwise returns the peers that only one of two lists has, or that are not in the same place, sorted.
+func placedOtherwise(a, b *peers.Peers) []string {
+	inA, inB := ByName(a), ByName(b)
+	return filter(sortedSet(namesOf(a), namesOf(b)), func(name string) bool { return !samePlace(inA[name], inB[name]) })
 }
 
 // askOpinions replaces the opinions by the present ones of the nodes in m.ask.

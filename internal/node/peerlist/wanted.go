@@ -2,6 +2,7 @@ package peerlist
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -82,7 +83,9 @@ func (r *Reconciler) mergeAnswer(m *merger) {
 	}
 
 	_, alive := r.cluster.Voters()
-	r.compared = r.compared.next(m.agreed, latest, alive)
+	past := r.past
+	past.agreed = sync.OnceValue(func() map[uint64]*peers.Peers { return r.cluster.PeersHistory(0) })
+	r.compared = r.compared.next(m.agreed, latest, alive, past)
 	for name, d := range r.compared.differences {
 		if d.needsAnswers(alive[name]) {
 			signal(r.differs)
