@@ -33,6 +33,11 @@ type boundReplica struct {
 	session uint64
 }
 
+func isBound(r Replica) bool {
+	_, bound := r.(*boundReplica)
+	return bound
+}
+
 // CheckSession returns ErrSessionEnded unless the client has this session at some moment during the
 // call. It blocks as Barrier does. The outcome of its errors is NotDone.
 func CheckSession(ctx context.Context, r Replica, client string, session uint64) error {

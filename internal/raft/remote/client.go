@@ -56,6 +56,11 @@ func FindSession(ctx context.Context, r Replica, client string, id uint64) (stat
 // Open returns the session of the client. With ttl 0 it opens none, and a session that is being
 // ended counts as none. Otherwise it finishes ending that one, and opens the next.
 func Open(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
+	return retryAfterEnd(ctx, r, client, ttl, open)
+}
+
+// open is one attempt of Open.
+func open(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
 	if ttl == 0 {
 		s, err := existingSession(ctx, r, client)
 		if err == nil && isEnding(r, s.ID) {
@@ -97,16 +102,23 @@ func hasEnded(r Replica, session uint64) bool {
 	return !exists
 }
 
+// hasSession reports whether this node's state has a session of the client.
+func hasSession(r Replica, client string) (found bool) {
+	_ = r.View(func(m *state.Machine) { _, found = m.ClientSession(client) })
+	return found
+}
+
 // RenewSession has the cluster keep the client's session for its TTL from some moment during
 // the call. It opens a session with this TTL if there is none, unless ttl is 0. It blocks until
 // a majority has confirmed the renewal or ctx ends.
 func RenewSession(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
-	existed := ttl == 0
-	if !existed {
-		_ = r.View(func(m *state.Machine) { _, existed = m.ClientSession(client) })
-	}
+	return retryAfterEnd(ctx, r, client, ttl, renew)
+}
 
-	s, err := Open(ctx, r, client, ttl)
+// renew is one attempt of RenewSession.
+func renew(ctx context.Context, r Replica, client string, ttl time.Duration) (*consensus.Session, error) {
+	existed := ttl == 0 || hasSession(r, client)
+	s, err := open(ctx, r, client, ttl)
 	if err != nil {
 		return nil, err
 	}
