@@ -249,7 +249,9 @@
 // the address that uses most gets the status 429, so slow uploads do not keep other clients from writing.
 //
 // The status 503 with the reason "overloaded" means that too many connections, streams, waits or sessions are in use. Another machine can have a
-// quarter of them at most.
+// quarter of them at most. Sessions that have ended do not count. At the limit, the agent stops
+// renewing the least recently used session that it keeps for a client and that holds nothing. The
+// client's next lock opens another.
 //
 // # Health
 //

@@ -313,7 +313,7 @@ func TestLockOutlivesConnectionAfterReply(t *testing.T) {
 func TestLateRenewal(t *testing.T) {
 	_, node, h := oneNode(t)
 	keeper := newSessionKeeper(node, h.sessionPlaces, time.Minute, h.log)
-	s, done, err := keeper.use(backend.Owner{Name: "a", Node: node.Name()}, newConn(nil, keeper))
+	s, done, err := keeper.use(t.Context(), backend.Owner{Name: "a", Node: node.Name()}, newConn(nil, keeper))
 	if err != nil {
 		t.Fatal(err)
 	}

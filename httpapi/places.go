@@ -37,11 +37,7 @@ func remoteShare(most int) int { return (most + 3) / 4 }
 // take takes a place for a client, or fails if there is none. The caller calls release at the end,
 // once.
 func (p *places) take(client netip.Addr, what string) (release func(), err error) {
-	limiter := p.remote
-	if !client.IsValid() || client.IsLoopback() {
-		limiter = p.local
-	}
-
+	limiter := p.limiterOf(client)
 	err = limiter.Enter(client)
 	if errors.Is(err, connlimit.ErrTotal) && p.isMember(client) {
 		limiter.Reserve(client)
@@ -50,10 +46,34 @@ func (p *places) take(client netip.Addr, what string) (release func(), err error
 
 	if err != nil {
 		const format = "%w: too many %s (limit %d, and %d for each remote address)"
-		return nil, refuse(http.StatusServiceUnavailable, format,
+		refusal := refuse(http.StatusServiceUnavailable, format,
 			kith.ErrOverloaded, what, p.most, remoteShare(p.most))
+		return nil, &noPlaceError{refusal, p, client, errors.Is(err, connlimit.ErrTotal)}
 	}
 	return func() { limiter.Leave(client) }, nil
+}
+
+func (p *places) limiterOf(client netip.Addr) *connlimit.Limiter {
+	if !client.IsValid() || client.IsLoopback() {
+		return p.local
+	}
+	return p.remote
+}
+
+// noPlaceError is the error of [places.take].
+type noPlaceError struct {
+	error
+	places *places
+	client netip.Addr
+	total  bool // the limit is that of all addresses together
+}
+
+func (e *noPlaceError) Unwrap() error { return e.error }
+
+// counts reports whether the places of an address count against the limit that was reached.
+func (e *noPlaceError) counts(address netip.Addr) bool {
+	return address == e.client ||
+		e.total && address.IsValid() && e.places.limiterOf(address) == e.places.limiterOf(e.client)
 }
 
 // takeFor takes a place for the client of a request.

@@ -52,24 +52,24 @@ type sessionKeeper struct {
 // renewedSession is a session that a client renews itself. Its fields are guarded by
 // sessionKeeper.mu.
 type renewedSession struct {
-	until   time.Time // when it ends without another renewal through this server
-	release func()    // returns its place
+	*sessionPlace
+	until time.Time // when it ends without another renewal through this server
 }
 
 // session is what this server knows of a client that holds something.
 type session struct {
 	backend.Owner
-	slots backend.Holder
+	slots   backend.Holder
+	adopted atomic.Bool // see sessionKeeper.adopt
 
 	// Guarded by sessionKeeper.mu.
-	conns    int // open connections
-	requests int // in progress
+	*sessionPlace
+	conns    map[*conn]bool // the open connections that keep it
 	usedAt   time.Time
 	renewAt  time.Time
 	kept     bool // renewed here, until it has ended
 	renewing bool
-	over     bool   // the connection that is the client was closed
-	release  func() // returns its place
+	over     bool // the connection that is the client was closed
 }
 
 // conn is a connection to the API. One that keeps a session may stay idle.
@@ -120,7 +120,7 @@ func (c *conn) setState(state http.ConnState) {
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
 	for s := range c.keptAlive {
-		s.conns--
+		delete(s.conns, c)
 		s.usedAt = time.Now()
 		s.over = s.Connection != "" && c.isLocal()
 		c.keeper.endIfOverLocked(s)
@@ -174,32 +174,48 @@ func newSessionKeeper(node Node, p *places, ttl time.Duration, log *slog.Logger)
 // countSession calls renew, which opens or renews the session of a client and returns its TTL. The
 // session takes a place until it ends, or is no longer renewed through this server. Without Serve,
 // c is nil and nothing is counted.
-func (c *conn) countSession(client string, renew func() (ttl time.Duration, err error)) error {
+func (c *conn) countSession(ctx context.Context, client string, renew func() (ttl time.Duration, err error)) error {
 	if c == nil {
 		_, err := renew()
 		return err
 	}
 
 	k := c.keeper
-	k.mu.Lock()
-	s := k.renewed[client]
-	if s == nil {
-		release, err := k.places.take(c.client, "sessions")
-		if err != nil {
-			k.mu.Unlock()
-			return err
-		}
-		s = &renewedSession{release: release}
-		k.renewed[client] = s
+	var s *renewedSession
+	err := k.withRoom(ctx, func() (err error) {
+		s, err = k.beginRenewal(client, c)
+		return err
+	})
+	if err != nil {
+		return err
 	}
 
-	s.until = time.Now().Add(maxTimeout) // no longer than the request
-	k.mu.Unlock()
 	ttl, err := renew()
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	s.requests--
 	s.until = time.Now().Add(ttl)
 	return err
+}
+
+// beginRenewal counts a request through c that opens or renews the session of a client.
+func (k *sessionKeeper) beginRenewal(client string, c *conn) (*renewedSession, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+
+	s := k.renewed[client]
+	if s == nil {
+		place, err := k.takePlace(c.client)
+		if err != nil {
+			return nil, err
+		}
+		s = &renewedSession{sessionPlace: place}
+		k.renewed[client] = s
+	}
+
+	s.begin()
+	s.until = time.Now().Add(maxTimeout) // no longer than the request
+	return s, nil
 }
 
 // forget returns the place of a session that a client has ended.
@@ -210,15 +226,66 @@ func (c *conn) forget(client string) {
 
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
-	if s := c.keeper.renewed[client]; s != nil {
-		delete(c.keeper.renewed, client)
+	c.keeper.dropRenewedLocked(client)
+}
+
+// dropRenewedLocked returns the place of a session that its client renews, if it has one.
+func (k *sessionKeeper) dropRenewedLocked(client string) {
+	if s := k.renewed[client]; s != nil {
+		delete(k.renewed, client)
 		s.release()
 	}
 }
 
+// dropLocked stops keeping a session that is not in use, and returns its place. With end it also
+// ends the session, in the background.
+func (k *sessionKeeper) dropLocked(s *session, end bool) {
+	for c := range s.conns {
+		delete(c.keptAlive, s)
+	}
+	delete(k.sessions, s.Owner)
+	s.release()
+	k.wg.Go(func() { k.remove(s, end) })
+}
+
 // use returns the session of an owner for a request through c that takes a slot. The caller
 // calls done after the request.
-func (k *sessionKeeper) use(o backend.Owner, c *conn) (s *session, done func(), err error) {
+func (k *sessionKeeper) use(ctx context.Context, o backend.Owner, c *conn) (s *session, done func(), err error) {
+	err = k.withRoom(ctx, func() (err error) {
+		s, done, err = k.tryUse(o, c)
+		return err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+
+	if err := k.adopt(ctx, s); err != nil {
+		done()
+		return nil, nil, err
+	}
+	return s, done, nil
+}
+
+// adopt renews a session that this agent is to keep, if the cluster still has it from before it
+// gave way or the agent restarted. Otherwise it could time out just after its next slot is granted.
+func (k *sessionKeeper) adopt(ctx context.Context, s *session) error {
+	if s.Node == "" || s.adopted.Load() {
+		return nil
+	}
+
+	state := backend.New(k.node.Sys())
+	if state.SessionUses(s.Encode())[0] != backend.SessionEnded {
+		_, err := state.RenewSession(ctx, s.Encode(), 0)
+		if err != nil && !errors.Is(err, kith.ErrSessionEnded) {
+			return notDone(err)
+		}
+	}
+	s.adopted.Store(true)
+	return nil
+}
+
+// tryUse is use, but fails if the session needs a place and none is free. It does not block.
+func (k *sessionKeeper) tryUse(o backend.Owner, c *conn) (s *session, done func(), err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed {
@@ -227,7 +294,7 @@ func (k *sessionKeeper) use(o backend.Owner, c *conn) (s *session, done func(), 
 
 	s = k.sessions[o]
 	if s == nil {
-		release, err := k.places.take(c.client, "sessions")
+		place, err := k.takePlace(c.client)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -237,7 +304,7 @@ func (k *sessionKeeper) use(o backend.Owner, c *conn) (s *session, done func(), 
 			ttl = 0 // the client opens and renews it
 		}
 		slots := k.holders.Open(o, ttl)
-		s = &session{Owner: o, slots: slots, release: release}
+		s = &session{Owner: o, slots: slots, sessionPlace: place, conns: make(map[*conn]bool)}
 		k.sessions[o] = s
 	}
 
@@ -267,10 +334,10 @@ func (k *sessionKeeper) beginLocked(s *session, c *conn) (done func()) {
 	if s.kept && !c.keptAlive[s] {
 		c.keptAlive[s] = true
 		c.keeps.Store(true)
-		s.conns++
+		s.conns[c] = true
 	}
 
-	s.requests++
+	s.begin()
 	return func() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
@@ -287,9 +354,7 @@ func (k *sessionKeeper) endIfOverLocked(s *session) {
 		return
 	}
 
-	delete(k.sessions, s.Owner)
-	s.release()
-	k.wg.Go(func() { k.remove(s, true) })
+	k.dropLocked(s, true)
 }
 
 // run keeps the sessions until ctx ends. Then it ends those of connections, which are closed by
@@ -322,14 +387,13 @@ func (k *sessionKeeper) check(ctx context.Context, now time.Time, interval time.
 	defer k.mu.Unlock()
 	for client, s := range k.renewed {
 		if now.After(s.until) {
-			delete(k.renewed, client)
-			s.release()
+			k.dropRenewedLocked(client)
 		}
 	}
 
-	for o, s := range k.sessions {
+	for _, s := range k.sessions {
 		idle := now.Sub(s.usedAt)
-		used := s.requests > 0 || s.conns > 0
+		used := s.requests > 0 || len(s.conns) > 0
 		switch {
 		case s.kept && (used || idle < interval+interval/2): // once more after the last use
 			if !s.renewing && !now.Before(s.renewAt) {
@@ -338,9 +402,7 @@ func (k *sessionKeeper) check(ctx context.Context, now time.Time, interval time.
 				k.wg.Go(func() { k.renew(ctx, s, usedAt) })
 			}
 		case !used && !s.renewing && idle > sessionIdle+k.ttl:
-			delete(k.sessions, o)
-			s.release()
-			k.wg.Go(func() { k.remove(s, false) })
+			k.dropLocked(s, false)
 		}
 	}
 }

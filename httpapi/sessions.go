@@ -78,15 +78,15 @@ func (h *Handler) useSession(ctx context.Context, req requester) (s *session, do
 	kept := backend.Owner{Name: req.id, Node: keeper.name}
 	if req.id == "" {
 		kept.Name, kept.Connection = req.addr, req.conn.id
-		return keeper.use(kept, req.conn)
+		return keeper.use(ctx, kept, req.conn)
 	}
 
 	_, err = h.state().FindSession(ctx, req.id, req.session)
 	switch {
 	case err == nil:
-		return keeper.use(backend.Owner{Name: req.id}, req.conn)
+		return keeper.use(ctx, backend.Owner{Name: req.id}, req.conn)
 	case req.session == 0 && errors.Is(err, kith.ErrSessionEnded):
-		return keeper.use(kept, req.conn)
+		return keeper.use(ctx, kept, req.conn)
 	}
 	return nil, nil, err
 }
@@ -152,7 +152,7 @@ func (h *Handler) renewSession(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	info := SessionInfo{Client: keyOf(r)}
-	err = req.conn.countSession(info.Client, func() (time.Duration, error) {
+	err = req.conn.countSession(ctx, info.Client, func() (time.Duration, error) {
 		s, err := h.stateFor(r).RenewSession(ctx, info.Client, ttl)
 		if err != nil {
 			return 0, err

@@ -87,6 +87,11 @@ type bubble struct {
 const idleInBubble = 8 * time.Second
 
 func inBubble(t *testing.T, n int, fn func(t *testing.T, b *bubble)) {
+	inBubbleWith(t, n, func(*Handler) {}, fn)
+}
+
+// inBubbleWith is inBubble with handlers that configure has changed.
+func inBubbleWith(t *testing.T, n int, configure func(*Handler), fn func(t *testing.T, b *bubble)) {
 	kithtest.Virtual(t, n, kithtest.Options{Seed: 1}, func(t *testing.T, c *kithtest.Cluster) {
 		c.AwaitAlive()
 		b := &bubble{t, c, make(map[string]*pipes)}
@@ -97,6 +102,7 @@ func inBubble(t *testing.T, n int, fn func(t *testing.T, b *bubble)) {
 			b.apis[node.Name()] = p
 			h := New(node, Options{})
 			h.idle = idleInBubble
+			configure(h)
 			wg.Go(func() {
 				if err := Serve(ctx, p, h); err != nil {
 					t.Errorf("serving: %v", err)

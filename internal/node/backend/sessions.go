@@ -43,6 +43,38 @@ func (s State) FindSession(ctx context.Context, client string, id uint64) (Sessi
 	return newSession(session), err
 }
 
+// SessionUse says whether a client has a session, and whether that has slots.
+type SessionUse int
+
+// The uses of a session.
+const (
+	SessionInUse SessionUse = iota // it has slots, or this node has no state
+	SessionEmpty                   // it has no slots
+	SessionEnded                   // the client has no session
+)
+
+// SessionUses returns the use of each client's session.
+func (s State) SessionUses(clients ...string) []SessionUse {
+	uses := make([]SessionUse, len(clients))
+	_ = s.replica.View(func(m *state.Machine) {
+		for i, client := range clients {
+			uses[i] = sessionUse(m, client)
+		}
+	})
+	return uses
+}
+
+func sessionUse(m *state.Machine, client string) SessionUse {
+	session, found := m.ClientSession(client)
+	if !found {
+		return SessionEnded
+	}
+	for range m.SessionSlots(session.ID) {
+		return SessionInUse
+	}
+	return SessionEmpty
+}
+
 // RenewSession renews the session of a client. If there is none, it opens one unless ttl is 0.
 func (s State) RenewSession(ctx context.Context, client string, ttl time.Duration) (Session, error) {
 	session, err := remote.RenewSession(ctx, s.replica, client, ttl)
