@@ -253,6 +253,9 @@
 // renewing the least recently used session that it keeps for a client and that holds nothing. The
 // client's next lock opens another.
 //
+// The streams of single slots, with the parameter token, have limits of their own: 1,024 with HTTP/1.1,
+// and another 8,192 with HTTP/2. So holders of many locks do not use up the 1,024 other streams.
+//
 // # Health
 //
 // Programs of this machine can read /livez, /readyz and /metrics without a token. [Health] serves them to everyone.

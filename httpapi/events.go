@@ -55,7 +55,7 @@ func serveStream[T any](h *Handler, w http.ResponseWriter, r *http.Request, send
 		return err
 	}
 
-	release, err := h.streams.takeFor(r, "event streams")
+	release, err := h.takeStream(r)
 	if err != nil {
 		return err
 	}

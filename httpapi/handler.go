@@ -99,6 +99,8 @@ type Handler struct {
 	// conns, streams, polls, waits, calls and sessionPlaces bound the connections, the event streams,
 	// the long polls, the waits for a lock, those for a reply, and the sessions of clients.
 	conns, streams, polls, waits, calls, sessionPlaces *places
+	// slotStreams and sharedSlotStreams bound the streams of single slots, with HTTP/1 and HTTP/2.
+	slotStreams, sharedSlotStreams *places
 	// shares, uploads and listings divide the requests about keys among the clients.
 	shares   *admit.Shares
 	uploads  *admit.Gate
@@ -184,6 +186,9 @@ func newHandler(node Node, opts Options) *Handler {
 		uploads:  admit.NewGate(httpwire.UploadWindow, &meter.Uploads).AllowBurst(httpwire.UploadBurst),
 		listings: newListingPacer(&meter.Listings),
 		meter:    meter,
+
+		slotStreams:       newPlaces(node, maxStreams),
+		sharedSlotStreams: newPlaces(node, maxSharedSlotStreams),
 
 		sessionPlaces: newPlaces(node, maxSessions),
 		heartbeat:     httpwire.HeartbeatInterval,

@@ -6,8 +6,8 @@ import (
 	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
-// acceptHTTP2 lets clients that insist on HTTP/2 watch many keys on one connection. All else needs
-// HTTP/1.1, because sessions and their time-outs belong to connections.
+// acceptHTTP2 lets clients that insist on HTTP/2 watch many keys and slots on one connection. All else
+// needs HTTP/1.1, because sessions and their time-outs belong to connections.
 func (h *Handler) acceptHTTP2(srv *http.Server) {
 	srv.Protocols = new(http.Protocols)
 	srv.Protocols.SetHTTP1(true)
@@ -28,7 +28,8 @@ func (h *Handler) acceptHTTP2(srv *http.Server) {
 		}
 		if r.ProtoMajor > 1 && !isShareable(r) {
 			h.fail(w, r, refuse(http.StatusHTTPVersionNotSupported,
-				"HTTP/2 serves only GET of /watches and /livez, without %s: use HTTP/1.1", httpwire.ClientHeader))
+				"HTTP/2 serves only GET of /watches, /livez and the streams of single slots, without %s: use HTTP/1.1",
+				httpwire.ClientHeader))
 			return
 		}
 
@@ -50,5 +51,6 @@ func (c *conn) Write(p []byte) (int, error) {
 
 func isShareable(r *http.Request) bool {
 	segment, _ := cutPath(r.URL.Path)
-	return r.Method == http.MethodGet && (segment == "watches" || segment == "livez") && r.Header.Get(httpwire.ClientHeader) == ""
+	served := segment == "watches" || segment == "livez" || isSlotStream(r)
+	return served && r.Method == http.MethodGet && r.Header.Get(httpwire.ClientHeader) == ""
 }

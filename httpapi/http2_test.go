@@ -94,10 +94,14 @@ func TestHTTP2ServesOnlyWatches(t *testing.T) {
 	}{
 		{http.MethodGet, "/livez", "", http.StatusOK},
 		{http.MethodPost, "/locks/a", "", http.StatusHTTPVersionNotSupported},
+		{http.MethodPost, "/locks/a?token=1", "", http.StatusHTTPVersionNotSupported},
+		{http.MethodGet, "/locks/a?token=1", "me", http.StatusHTTPVersionNotSupported},
+		{http.MethodGet, "/locks/a?token=0", "", http.StatusHTTPVersionNotSupported},
 		{http.MethodGet, "/watches/a", "me", http.StatusHTTPVersionNotSupported},
 	} {
 		req, _ := http.NewRequestWithContext(t.Context(), test.method, api.URL()+test.path, nil)
 		req.Header.Set("X-Client-Id", test.id)
+		req.Header.Set("Accept", "text/event-stream")
 		resp, err := transport.RoundTrip(req)
 		if err != nil {
 			t.Fatal(err)
