@@ -274,30 +274,53 @@ func (s *Session) leave(ctx context.Context, r request) error {
 
 // follow updates the position, and ends the slot's context when the slot is lost or revoked. If it
 // fails, renewals still report a revocation, and the deadline still ends the context in time.
+//
+// The stream has a connection of its own, on which nothing else can delay it. If the agent has no
+// room for that, it shares one, which agents before release 0.8.0 refuse.
 func (h *heldSlot) follow() {
+	shared, mayShare := false, h.session.c.shared != nil
 	for {
-		for view, err := range h.session.c.watchQueue(h.ctx, h.path, h.byToken()) {
-			if err != nil {
-				break
-			}
-
-			slot, found := view.Find(h.token)
-			if !found {
-				h.cancel(ErrLost)
-				return
-			}
-
-			if slot.Revoked {
-				h.cancel(ErrRevoked)
-				return
-			}
-			h.position.Store(int64(slot.Position))
+		err := h.watch(shared)
+		if mayShare && !shared && errors.Is(err, ErrOverloaded) {
+			shared = true
+			continue
+		}
+		if e, ok := errors.AsType[*ReplyError](err); ok && e.Code == http.StatusHTTPVersionNotSupported {
+			shared, mayShare = false, false
 		}
 
 		if !wakeup.Sleep(h.ctx, 200*time.Millisecond) {
 			return
 		}
 	}
+}
+
+// watch follows the slot until its context ends or the stream fails.
+func (h *heldSlot) watch(shared bool) error {
+	c := h.session.c
+	if shared {
+		c = c.As("")
+	}
+
+	r := request{op: "watch", path: h.path, query: h.byToken(), shared: shared}
+	for view, err := range c.followQueue(h.ctx, r) {
+		if err != nil {
+			return err
+		}
+
+		slot, found := view.Find(h.token)
+		if !found {
+			h.cancel(ErrLost)
+			return nil
+		}
+
+		if slot.Revoked {
+			h.cancel(ErrRevoked)
+			return nil
+		}
+		h.position.Store(int64(slot.Position))
+	}
+	return nil
 }
 
 func (h *heldSlot) byToken() url.Values { return url.Values{"token": {format(h.token)}} }

@@ -144,12 +144,10 @@ func (c *Client) WatchGroup(ctx context.Context, group string, limit int) iter.S
 }
 
 func (c *Client) watchQueue(ctx context.Context, path string, query url.Values) iter.Seq2[Queue, error] {
-	r := request{
-		op:    "watch",
-		path:  path,
-		query: query,
-	}
+	return c.followQueue(ctx, request{op: "watch", path: path, query: query})
+}
 
+func (c *Client) followQueue(ctx context.Context, r request) iter.Seq2[Queue, error] {
 	return follow(ctx, c, r, decodeQueue, func() cursor[Queue] { return new(queueCursor) })
 }
 

@@ -52,6 +52,7 @@ type request struct {
 	wait       bool          // the reply may take as long as the context allows
 	stream     bool          // the reply is a stream of events
 	shareable  bool          // a stream that needs no connection of its own
+	shared     bool          // a stream that gets no connection of its own if the agent has HTTP/2
 	repeatable bool          // a change that may be made twice
 	once       bool          // the caller repeats the request itself
 	forHandler bool          // a handler of the program answers it

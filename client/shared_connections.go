@@ -10,8 +10,8 @@ import (
 	"github.com/kith-go/kith/internal/api/httpwire"
 )
 
-// Many watches of keys share one connection with HTTP/2. Nothing else does: sessions belong to
-// connections.
+// Many watches of keys share one connection with HTTP/2, and so do the streams of held slots for
+// which the agent has no other room. Nothing else does: sessions belong to connections.
 
 const (
 	// ownConnections is how many watches at one agent have a connection each.
@@ -50,14 +50,16 @@ func (c *Client) newSharedClient() (*http.Client, error) {
 // httpClient returns the client that sends a request, which lasts until ctx ends. It may block for
 // http2Timeout.
 func (c *Client) httpClient(ctx context.Context, to *agent, r request) *http.Client {
-	if !r.shareable || c.shared == nil || c.id != "" {
+	if !r.shareable && !r.shared || c.shared == nil || c.id != "" {
 		return c.http
 	}
 
-	watches := to.watches.Add(1)
-	context.AfterFunc(ctx, func() { to.watches.Add(-1) })
-	if watches <= ownConnections {
-		return c.http
+	if r.shareable {
+		watches := to.watches.Add(1)
+		context.AfterFunc(ctx, func() { to.watches.Add(-1) })
+		if watches <= ownConnections {
+			return c.http
+		}
 	}
 
 	check := func() error { return c.checkHTTP2(ctx, to) }
