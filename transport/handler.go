@@ -171,15 +171,6 @@ func (s *services) close(which refused) {
 	}
 }
 
-// busy reports whether a request handler runs.
-func (s *services) busy() bool {
-	return slices.ContainsFunc(s.all(), func(v *service) bool {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		return v.handler != nil && v.calls.running > 0
-	})
-}
-
 // service is one registered handler with its limits and its queue.
 type service struct {
 	m       *Messenger
@@ -196,6 +187,7 @@ type service struct {
 	refuses refused
 	refusal status // the answer to those calls
 	calls   scheduler
+	late    int // how many of the calls are late; see call.late
 }
 
 func newService(m *Messenger, subject string, h Handler, stream StreamHandler, opts []HandleOption) *service {
@@ -225,8 +217,9 @@ func (s *service) start(c *call) {
 	var ended []*call
 	s.mu.Lock()
 	if !s.calls.mayWait(c.lane) {
-		ended = s.calls.remove(func(c *call) bool { return c.Err() != nil })
+		ended = s.removeLocked(func(c *call) bool { return c.Err() != nil })
 	}
+	c.late = s.m.drain.lingers.Load()
 	var refusal status
 	switch {
 	case s.refuses >= refuseNew, s.refuses == refuseRequests && !c.isOneWay():
@@ -235,6 +228,9 @@ func (s *service) start(c *call) {
 		s.m.workers.run(c)
 	case c.stream != nil || !s.calls.enqueue(c):
 		refusal = statusOverloaded
+	}
+	if c.late && refusal == 0 {
+		s.late++
 	}
 	s.mu.Unlock()
 
@@ -267,11 +263,26 @@ func (s *service) next(finished *call) *call {
 	defer s.mu.Unlock()
 
 	s.calls.finish(finished)
+	if finished.late {
+		s.late--
+	}
+
 	c := s.calls.next()
 	for more := s.calls.next(); more != nil; more = s.calls.next() { // its lane may have room again, too
 		s.m.workers.run(more)
 	}
 	return c
+}
+
+// unfinished counts the calls that run or wait: either the late ones or the others.
+func (s *service) unfinished(late bool) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if late {
+		return s.late
+	}
+	return s.calls.running + s.calls.waiting - s.late
 }
 
 // refused says which calls a service refuses. Each value includes the previous ones. One-way messages
@@ -288,12 +299,23 @@ const (
 func (s *service) close(refusal status, which refused) {
 	s.mu.Lock()
 	s.refusal, s.refuses = refusal, max(s.refuses, which)
-	waiting := s.calls.remove(func(c *call) bool { return which == refuseAll || !c.isOneWay() })
+	waiting := s.removeLocked(func(c *call) bool { return which == refuseAll || !c.isOneWay() })
 	s.mu.Unlock()
 
 	for _, c := range waiting {
 		c.refuse(refusal, "")
 	}
+}
+
+// removeLocked takes the waiting calls that match out of the queue, and returns them.
+func (s *service) removeLocked(match func(*call) bool) []*call {
+	removed := s.calls.remove(match)
+	for _, c := range removed {
+		if c.late {
+			s.late--
+		}
+	}
+	return removed
 }
 
 func (s *service) summary() SubjectStats {

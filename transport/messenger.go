@@ -143,8 +143,8 @@ type Messenger struct {
 	handlers       context.Context // parent of all handlers' contexts
 	cancelHandlers context.CancelFunc
 
-	engineRuns bool        // it has started, and must be closed
-	draining   atomic.Bool // Drain has begun
+	engineRuns bool // it has started, and must be closed
+	drain      drainState
 	closeOnce  sync.Once
 	closing    chan struct{} // closed when Close begins
 	closed     chan struct{} // closed when all goroutines and handlers have ended

@@ -65,7 +65,7 @@ func (m *Messenger) open(conn Conn, r Remote) *peerConn {
 		c.Closed(ErrClosed)
 		return c
 	}
-	if m.draining.Load() {
+	if m.drain.announced.Load() {
 		c.announceDrain()
 	}
 	if p == nil {

@@ -190,8 +190,8 @@ func notSent(err error) error {
 // returns nil when a live connection has accepted the message: whether it arrives and finds a handler is not
 // reported. After an error, which is one of those of Request, nothing was sent.
 //
-// A peer that drains counts as down, so Send waits for its next run. Once this node drains, too, Send
-// to such a peer fails at once.
+// A peer that has called Drain counts as down, so Send waits for its next run. Once this node drains,
+// too, Send to such a peer fails at once.
 func (m *Messenger) Send(ctx context.Context, peer, subject string, body []byte, opts ...CallOption) error {
 	o := applyOptions(opts)
 	msg := Message{Subject: subject, Header: withTrace(ctx, o.header), Body: body}
@@ -199,7 +199,7 @@ func (m *Messenger) Send(ctx context.Context, peer, subject string, body []byte,
 	if err == nil {
 		err = m.call(ctx, peer, o.failFast, func(c *peerConn) (final bool, err error) {
 			if c.peerDrains.Load() {
-				return m.draining.Load(), notDone(ErrUnreachable, "%s is stopping", peer)
+				return m.drain.begun.Load(), notDone(ErrUnreachable, "%s is stopping", peer)
 			}
 			err = c.send(packet{kind: kindSend, subject: subject, header: msg.Header, body: body})
 			c.unflushed.note(c.m)

@@ -27,6 +27,7 @@ type call struct {
 	started   time.Time // of one that has waited; zero if its handler does not run
 	left      time.Time // when the caller of such a call gave up; zero if it did not
 	overtaken bool      // a later call has run, and the order forbids this one to follow it
+	late      bool      // a one-way message that DrainRequests does not wait for
 }
 
 func (c *call) isOneWay() bool { return c.id == 0 && c.stream == nil }

@@ -246,3 +246,36 @@ func TestShutdownLeavesStuckHandler(t *testing.T) {
 		<-stuck
 	})
 }
+
+func TestDrainRequestsLeavesLateMessagesToDrain(t *testing.T) {
+	onSlowLink(t, func(t *testing.T, alpha, bravo *transport.Messenger) {
+		var handled atomic.Int64
+		noError(t, bravo.Handle("note", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+			if string(m.Body) == "stuck" {
+				<-ctx.Done()
+			}
+			time.Sleep(time.Second)
+			handled.Add(1)
+			return m, nil
+		}))
+		noError(t, alpha.Send(t.Context(), "bravo", "note", []byte("stuck")))
+		noError(t, alpha.Send(t.Context(), "bravo", "note", nil))
+		time.Sleep(100 * time.Millisecond)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if bravo.DrainRequests(ctx); handled.Load() != 1 || ctx.Err() == nil {
+			t.Errorf("DrainRequests returns after %d messages, with the context error %v", handled.Load(), ctx.Err())
+		}
+		if _, err := alpha.Request(t.Context(), "bravo", "note", nil); !errors.Is(err, transport.ErrUnreachable) {
+			t.Errorf("a new request: %v", err)
+		}
+
+		noError(t, alpha.Send(t.Context(), "bravo", "note", nil, transport.FailFast()))
+		noError(t, bravo.Send(t.Context(), "bravo", "note", nil))
+		time.Sleep(100 * time.Millisecond)
+		if bravo.Drain(t.Context()); handled.Load() != 3 {
+			t.Errorf("Drain returns after %d messages, want 3", handled.Load())
+		}
+	})
+}

@@ -6,25 +6,54 @@ import (
 	"time"
 )
 
+// drainState says how far a messenger has drained.
+type drainState struct {
+	begun     atomic.Bool // requests are refused
+	lingers   atomic.Bool // DrainRequests has all that it waits for; further one-way messages are late
+	announced atomic.Bool // peers are asked to send no more one-way messages
+}
+
 // Drain finishes the work that this node has accepted, and returns when that is done or ctx ends.
 //
 // It refuses requests and streams that have not begun: their callers get ErrUnreachable with the
 // outcome NotDone, and can ask another peer. For Send, the peers treat this node as down. Drain then
 // waits for the running handlers of requests, for the messages from Send that are queued or on their
-// way, and until the peers have received this node's replies, messages and publications.
+// way, and until the peers have received this node's replies, messages and publications. It does not
+// wait again for a handler that DrainRequests has given up on.
 //
 // Calls by this node continue to work until Close. Drain may be called again, to wait for those.
 func (m *Messenger) Drain(ctx context.Context) {
-	m.draining.Store(true)
-	m.services.close(refuseRequests)
+	services := m.refuseRequests()
+	m.drain.announced.Store(true)
 	for _, c := range m.allConns() {
 		c.announceDrain()
 	}
 
-	m.flush(ctx, func(c *peerConn) bool { return c.gotOneWay.take(c) })
+	m.flushOneWay(ctx)
 	m.services.close(refuseNew)
-	m.awaitHandlers(ctx)
-	m.flush(ctx, func(c *peerConn) bool { return c.unflushed.take(c) })
+	m.awaitCalls(ctx, services, m.drain.lingers.Load())
+	m.flushSent(ctx)
+}
+
+// DrainRequests is Drain for a node that its peers still regard as running, so that Send must not
+// wait for its next run. Later messages from Send are handled, too, but DrainRequests does not wait
+// for them. Call Drain for those, once the peers know of the stop.
+func (m *Messenger) DrainRequests(ctx context.Context) {
+	services := m.refuseRequests()
+	if !m.drain.lingers.Load() {
+		m.flushOneWay(ctx)
+		m.drain.lingers.Store(true)
+	}
+
+	m.awaitCalls(ctx, services, false)
+	m.flushSent(ctx)
+}
+
+// refuseRequests begins a drain. It returns the services to wait for, even if Unhandle removes them.
+func (m *Messenger) refuseRequests() []*service {
+	m.drain.begun.Store(true)
+	m.services.close(refuseRequests)
+	return m.services.all()
 }
 
 // recentUse is how long after its last use a connection with an empty backlog may still have data in
@@ -50,6 +79,16 @@ func (c *peerConn) announceDrain() {
 	}
 }
 
+// flushOneWay waits for the messages from Send that are on their way to this node.
+func (m *Messenger) flushOneWay(ctx context.Context) {
+	m.flush(ctx, func(c *peerConn) bool { return c.gotOneWay.take(c) })
+}
+
+// flushSent waits until the peers have received this node's replies, messages and publications.
+func (m *Messenger) flushSent(ctx context.Context) {
+	m.flush(ctx, func(c *peerConn) bool { return c.unflushed.take(c) })
+}
+
 // flush waits for a round trip behind the packets of each connection that matches.
 func (m *Messenger) flush(ctx context.Context, match func(*peerConn) bool) {
 	pending := map[*peerConn]<-chan struct{}{}
@@ -68,14 +107,20 @@ func (m *Messenger) flush(ctx context.Context, match func(*peerConn) bool) {
 	}
 }
 
-func (m *Messenger) awaitHandlers(ctx context.Context) {
+// awaitCalls waits for either the late calls of the services or the others, but not for streams.
+func (m *Messenger) awaitCalls(ctx context.Context, services []*service, late bool) {
 	poll := time.NewTicker(2 * time.Millisecond)
 	defer poll.Stop()
-	for m.services.busy() {
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			return
+
+	for _, s := range services {
+		for s.handler != nil && s.unfinished(late) > 0 {
+			select {
+			case <-poll.C:
+			case <-m.closing:
+				return
+			case <-ctx.Done():
+				return
+			}
 		}
 	}
 }
