@@ -51,6 +51,8 @@ func (n *Node) RequestAll(ctx context.Context, subject string, body []byte, opts
 // Send sends a message to a peer's handler without waiting for a reply. It blocks until there is a
 // connection or ctx ends. Nil means that a live connection has accepted the message, not that it
 // has arrived; after an error nothing was sent. See [transport.Messenger.Send].
+//
+// A peer that leaves handles messages until [Node.Members] shows that it has left. Then it is down.
 func (n *Node) Send(ctx context.Context, peer, subject string, body []byte, opts ...transport.CallOption) error {
 	return n.messages.Send(ctx, peer, subject, body, opts...)
 }

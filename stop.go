@@ -10,22 +10,39 @@ import (
 
 	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/internal/wakeup"
 )
 
 // How long after the end of its context each step of Leave may continue. The program's work cannot
 // use up the time of the steps that other nodes depend on, and all end within three seconds.
 const (
-	finishOvertime   = time.Second // services, shards, and work that still has its locks
-	workOvertime     = finishOvertime + maxSessionGrace
-	handOverOvertime = 2500 * time.Millisecond
-	gossipOvertime   = 1900 * time.Millisecond // an announcement can take a second longer
-	closeOvertime    = 2950 * time.Millisecond
+	headStartOvertime = 250 * time.Millisecond // what handlers use of it is added to the next two
+	finishOvertime    = time.Second            // services, shards, and work that still has its locks
+	workOvertime      = finishOvertime + maxSessionGrace
+	handOverOvertime  = 2500 * time.Millisecond
+	gossipOvertime    = 1900 * time.Millisecond // an announcement can take a second longer
+	messagesOvertime  = 2700 * time.Millisecond
+	callsOvertime     = 2900 * time.Millisecond
+	closeOvertime     = 2950 * time.Millisecond
+)
+
+// How long after the DrainTimeout each step of Leave may continue, so that a head start and the grace
+// of holders take their time from these. With a second each for services and the log, all end within
+// Leave's thirteen seconds.
+const (
+	handOverLimit = 7 * time.Second // gossip follows, with two and a half
+	messagesLimit = 8 * time.Second
+	callsLimit    = 10 * time.Second
+	// retireTime is added to these limits for Retire.
+	retireTime = 5 * time.Second
 )
 
 const (
 	// handlerPatience is how long after the drain Leave returns without the handlers that ignore
-	// their contexts. With a second each for services and the log, it is within Leave's thirteen.
+	// their contexts.
 	handlerPatience = 10 * time.Second
+	// stopPoll is the time between two looks at work that is stopping.
+	stopPoll = 2 * time.Millisecond
 	// slowStop is how long a step waits for the program before it logs that.
 	slowStop = time.Second
 	// maxLoggedHolders limits the holders that one record names.
@@ -33,10 +50,22 @@ const (
 )
 
 // Close ends the node at once. Other nodes see it as failed, and holders get no time to stop: use
-// [Node.Leave] for an orderly end. Close ends all contexts, stops Raft and closes the ports. Then it
-// waits for the handlers of messages, unless Leave has given up on them, so handlers must not call
-// it. It waits one second at most for the log. A second Close returns the result of the first.
-func (n *Node) Close() error { return n.end(ErrClosed) }
+// [Node.Leave] for an orderly end.
+//
+// Close first ends the contexts of handlers. While one of them runs and the node holds a lock, a shard
+// or the lead of a group, Close waits for the session's grace at most, half a second by default.
+// Then it ends all contexts, stops Raft and closes the ports. At last it waits for the handlers,
+// unless Leave has given up on them, so handlers must not call it. It waits one second at most for
+// the log. A second Close returns the result of the first.
+func (n *Node) Close() error {
+	if killed := n.host.Killed; killed != nil && killed() {
+		return n.end(ErrClosed)
+	}
+
+	n.shutDown(ErrClosed, n.sessionGrace())
+	n.awaitProgram(context.Background())
+	return n.closeErr
+}
 
 // Leave finishes the work in progress, leaves the cluster and closes the node. Other nodes see this
 // one as left, not failed. It stays in the peers list and can start again; see also [Node.Retire].
@@ -44,26 +73,33 @@ func (n *Node) Close() error { return n.end(ErrClosed) }
 //  1. [Node.CheckReady] fails. The node removes the instances of its services, then drains its
 //     shards and hands them over; see shard.Set.Run.
 //  2. New requests fail with transport.ErrUnreachable and the outcome [NotDone], so that callers ask
-//     another node. The functions of Lead see their contexts end with [ErrSessionEnded]. They,
-//     running handlers and queued messages share one Config.DrainTimeout to finish.
-//  3. The contexts of locks and members end in the same way. Holders get the session's grace, half
-//     a second by default, to release. This step begins early enough to end within the DrainTimeout.
-//  4. Each [Client] that has held something is closed. The session ends, which passes on all that is
+//     another node. Running handlers and queued messages get Config.DrainTimeout to finish.
+//  3. The functions of Lead see their contexts end with [ErrSessionEnded], and get a DrainTimeout of
+//     their own. The handlers may need them, and so get a head start: until they have finished, but
+//     two seconds or the DrainTimeout at most.
+//  4. The contexts of locks and members end in the same way, once the handlers and functions have
+//     finished or are out of time. Holders get the session's grace, half a second by default, to
+//     release. For the functions, that grace is the last part of their DrainTimeout.
+//  5. Each [Client] that has held something is closed. The session ends, which passes on all that is
 //     still held. Another voter takes over leadership if this node has it. A learner takes over its
 //     vote; without one, five voters become three, and three stay as they are.
-//  5. This node's own calls finish, new ones fail with [ErrClosed], and the node closes.
+//  6. The node announces that it has left. Until then it handles messages from [Node.Send], which get
+//     another DrainTimeout to finish. From step 4 on, their handlers can use keys and send messages,
+//     but get no lock or ephemeral key.
+//  7. This node's own calls finish, new ones fail with [ErrClosed], and the node closes.
 //
-// The last two steps take one or two seconds. They take up to thirteen if a learner is catching up,
-// there is no quorum, or a handler ignores its context. Leave logs work that does not stop, and
-// returns without it.
+// An idle node leaves in one or two seconds. After the shards, Leave takes up to thirteen seconds more
+// than the DrainTimeout if a learner is catching up, there is no quorum, or a handler ignores its
+// context. Leave logs work that does not stop, and returns without it.
 //
-// If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds,
-// of which the program's work gets half. If that cuts a step short, Leave returns the cause of ctx.
+// If ctx ends first, or has ended before the call, Leave takes the same steps within three seconds.
+// The head start gets a quarter of a second, and the program's work one and a half. If that cuts a
+// step short, Leave returns the cause of ctx.
 //
 // Handlers must not call Leave. A function of Lead may: pass the function's context, or Leave
 // waits the whole DrainTimeout for its own caller.
 func (n *Node) Leave(ctx context.Context) error {
-	return n.leave(ctx, func(ctx context.Context) error {
+	return n.leave(ctx, 0, func(ctx context.Context) error {
 		n.raft.Leave(ctx)
 		return nil
 	})
@@ -76,14 +112,15 @@ func (n *Node) Leave(ctx context.Context) error {
 // Retire blocks up to five seconds longer than Leave, and closes the node in any case. Beside the
 // errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such
 // as [ErrNoQuorum], or that the node is the last peer.
-func (n *Node) Retire(ctx context.Context) error { return n.leave(ctx, n.raft.Retire) }
+func (n *Node) Retire(ctx context.Context) error { return n.leave(ctx, retireTime, n.raft.Retire) }
 
 // DrainTimeout returns how long [Node.Leave] waits for work in progress: Config.DrainTimeout, or
 // its default.
 func (n *Node) DrainTimeout() time.Duration { return n.cfg.DrainTimeout }
 
-// leave is the sequence of an orderly stop. handOver ends the node's part in consensus.
-func (n *Node) leave(ctx context.Context, handOver func(context.Context) error) error {
+// leave is the sequence of an orderly stop. handOver ends the node's duties in consensus, for which
+// it may need extra time.
+func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(context.Context) error) error {
 	n.leaving.Store(true)
 	ctx, cancel := outlastHolder(ctx)
 	defer cancel()
@@ -91,27 +128,30 @@ func (n *Node) leave(ctx context.Context, handOver func(context.Context) error) 
 	defer steps.Close()
 
 	lateShards := steps.Run(finishOvertime, n.drainShards)
-	lateWork := steps.Run(workOvertime, func(ctx context.Context) { n.drainWork(ctx, steps) })
-	giveUp := time.Now().Add(handlerPatience)
+	drained := time.Now().Add(max(n.DrainTimeout(), 0)) // at the latest
+	limit := drained.Add(extra).Add
+	lateWork := n.drainWork(ctx, steps)
+	if n.running.Err() != nil {
+		n.shutDown(ErrClosed, 0) // waits for Close, during whose grace the session must last
+	}
 
 	var raftErr, gossipErr error
 	n.handles.Close()
-	steps.Run(handOverOvertime, func(ctx context.Context) { raftErr = handOver(ctx) })
+	steps.RunUntil(handOverOvertime, limit(handOverLimit), func(ctx context.Context) { raftErr = handOver(ctx) })
 	n.stop()
-	n.raft.Close()
 	steps.Run(gossipOvertime, func(ctx context.Context) {
 		if gossipErr = context.Cause(ctx); gossipErr == nil {
 			gossipErr = translateClosed(n.gossip.Leave(ctx))
 		}
 	})
 
-	n.shutDown(ErrClosed)
-	lateHandlers := steps.Run(closeOvertime, func(ctx context.Context) {
-		ctx, cancel := context.WithDeadline(ctx, giveUp)
-		defer cancel()
-		n.awaitProgram(ctx)
-	})
-	return errors.Join(raftErr, cmp.Or(lateShards, lateWork, gossipErr, lateHandlers), n.closeErr)
+	lateMessages := steps.RunUntil(messagesOvertime, limit(messagesLimit), n.drainMessages)
+	steps.RunUntil(callsOvertime, limit(callsLimit), n.raft.FinishLeave)
+
+	n.shutDown(ErrClosed, 0)
+	patience := max(handlerPatience-max(time.Since(drained), 0), slowStop)
+	lateHandlers := steps.RunUntil(closeOvertime, time.Now().Add(patience), n.awaitProgram)
+	return errors.Join(raftErr, cmp.Or(lateShards, lateWork, gossipErr, lateMessages, lateHandlers), n.closeErr)
 }
 
 // outlastHolder returns ctx without a future end by ErrSessionEnded. Leave itself ends the context of
@@ -141,56 +181,13 @@ func (n *Node) drainShards(ctx context.Context) {
 	n.shards.Drain(ctx)
 }
 
-// drainWork gives handlers, queued messages and holders one DrainTimeout. Locks end last, because
-// the other work may need them to finish.
-func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime) {
-	defer n.queues.FinishStop()
-	if n.running.Err() != nil {
-		return
-	}
-
-	ctx, cancel := n.whileRunning(ctx, n.DrainTimeout())
+// drainMessages finishes the one-way messages that have arrived during the stop.
+func (n *Node) drainMessages(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, n.DrainTimeout())
 	defer cancel()
 
-	handled := make(chan struct{})
-	go func() {
-		defer close(handled)
-		n.messages.Drain(ctx)
-	}()
-
-	functions := n.queues.StopFunctions(handled).Except(ctx)
-	defer time.AfterFunc(slowStop, func() { n.logWork(slog.LevelInfo, "waiting for work to finish", functions) }).Stop()
-	steps.Run(finishOvertime, func(ctx context.Context) {
-		ctx, cancel := n.whileRunning(ctx, n.DrainTimeout()-n.sessionGrace())
-		defer cancel()
-
-		functions.Wait(ctx)
-		select {
-		case <-handled:
-		case <-ctx.Done():
-		}
-	})
-
-	holders := n.queues.StopAll()
-	grace, endGrace := context.WithTimeout(ctx, n.sessionGrace())
-	defer endGrace()
-	holders.Wait(grace) // also for the one of ctx, which may have called Leave in another goroutine
-	functions.Wait(ctx)
-
-	<-handled
-	n.messages.Drain(ctx) // for the last messages of the holders
-	if others := holders.Except(ctx); ctx.Err() != nil || len(others.Working()) > 0 {
-		n.logWork(slog.LevelWarn, "leaving before all work has stopped", others)
-	}
-}
-
-// whileRunning returns a child of ctx that ends after d, or when the node begins to close.
-func (n *Node) whileRunning(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, d)
-	forget := context.AfterFunc(n.running, cancel)
-	return ctx, func() {
-		forget()
-		cancel()
+	if n.messages.Drain(ctx); ctx.Err() != nil {
+		n.logWork(slog.LevelWarn, "leaving before all messages are handled", nil)
 	}
 }
 
@@ -217,6 +214,7 @@ func (n *Node) logWork(level slog.Level, message string, holders queue.Holders) 
 // ending is the state of a node's end.
 type ending struct {
 	closeOnce sync.Once
+	closed    chan struct{} // see once
 	closeErr  error
 
 	// program ends when the program's code has returned, or Leave has given up on it.
@@ -225,21 +223,34 @@ type ending struct {
 	closeLog    sync.Once
 }
 
-// end is Close with a cause.
+// once runs the first call's shutDown, and has all calls wait for it. They wait on a channel, because
+// virtual time stands still while a goroutine waits for a sync.Once.
+func (e *ending) once(shutDown func()) {
+	first := false
+	e.closeOnce.Do(func() { first, e.closed = true, make(chan struct{}) })
+	if first {
+		shutDown()
+		close(e.closed)
+	}
+	<-e.closed
+}
+
+// end is Close with a cause, and without a grace for handlers: the node must stop at once.
 func (n *Node) end(cause error) error {
-	n.shutDown(cause)
+	n.shutDown(cause, 0)
 	n.awaitProgram(context.Background())
 	return n.closeErr
 }
 
-// shutDown stops everything in the reverse order of its start. It does not wait for the program.
-func (n *Node) shutDown(cause error) {
-	n.closeOnce.Do(func() {
+// shutDown stops everything in the reverse order of its start. It waits for the program only as
+// closeMessages does.
+func (n *Node) shutDown(cause error, grace time.Duration) {
+	n.once(func() {
 		n.stop()
 
 		var errs []error
 		if n.messages != nil {
-			errs = append(errs, n.messages.Shutdown(n.running)) // which has ended
+			errs = append(errs, n.closeMessages(grace))
 		}
 		if n.broadcasts != nil {
 			n.broadcasts.Close()
@@ -268,6 +279,23 @@ func (n *Node) shutDown(cause error) {
 		n.program, n.stopWaiting = context.WithCancel(context.Background())
 		go n.joinProgram()
 	})
+}
+
+// closeMessages closes the message port, and ends the contexts of handlers. It waits for the handlers
+// within grace, and only while the node holds something that they may be working under.
+func (n *Node) closeMessages(grace time.Duration) error {
+	var holding sync.WaitGroup
+	defer holding.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	defer cancel()
+
+	holding.Go(func() {
+		defer cancel()
+		for ctx.Err() == nil && n.queues.Holds() {
+			wakeup.Sleep(ctx, stopPoll)
+		}
+	})
+	return n.messages.Shutdown(ctx)
 }
 
 // joinProgram waits for the goroutines that run code of the program: handlers, and the checks of

@@ -23,8 +23,8 @@ const (
 // return soon after that. The group keeps the position until fn has returned, if the session lasts that long. [MemberOf] returns the
 // member from the context, for example for kv.IfHeld.
 //
-// Node.Leave also ends that context, and keeps the position until fn and the node's handlers have
-// returned, within the node's DrainTimeout.
+// Node.Leave also ends that context, after a head start for the node's running handlers. It keeps the
+// position until fn and the handlers have returned, within the node's DrainTimeout from then.
 // A function that runs on for ten seconds, and longer than that timeout, is reported
 // as the finding work-not-stopped.
 //

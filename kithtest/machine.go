@@ -37,6 +37,11 @@ func (c *Cluster) simulate(name string) *kith.Simulation {
 	h.AwaitProcessor = runQueue.Wait
 	h.SnapshotBytes = c.opts.SnapshotBytes
 	h.Pristine = !c.started.Load()
+	h.Killed = func() bool { // Kill and PowerOff take the node from the cluster before they close it
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.nodes[name] == nil
+	}
 	h.Now = func() time.Time { return c.wall(name) }
 	h.Clock = func() time.Duration {
 		passed := time.Since(origin)

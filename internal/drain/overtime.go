@@ -48,5 +48,14 @@ func (o *Overtime) Run(extra time.Duration, step func(context.Context)) error {
 	return context.Cause(ctx)
 }
 
+// RunUntil is Run with a context that also ends at the deadline. That is no error.
+func (o *Overtime) RunUntil(extra time.Duration, deadline time.Time, step func(context.Context)) error {
+	return o.Run(extra, func(ctx context.Context) {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		step(ctx)
+	})
+}
+
 // Close releases the context.
 func (o *Overtime) Close() { o.forget() }

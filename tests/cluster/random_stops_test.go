@@ -13,7 +13,8 @@ import (
 )
 
 // TestRandomStops deploys random clusters: nodes leave, some in a hurry or with a handler that hangs,
-// and start again. Their holders need time to stop, and must never overlap.
+// and start again. Their holders need time to stop, and must never overlap. They must outlast a short
+// handler, and a node that sends to the live members must not block.
 func TestRandomStops(t *testing.T) {
 	forSeeds(t, max(*faultsSeeds/2, 1), func(t *testing.T, seed uint64) {
 		chance := rand.New(rand.NewPCG(seed, 0))
@@ -44,7 +45,22 @@ func TestRandomStops(t *testing.T) {
 					leaving = canceledContext()
 				}
 
+				startHandler(t, node, "short", func(context.Context) {
+					if time.Sleep(200 * time.Millisecond); holders.worker(how) != node {
+						t.Errorf("the %s on %s has stopped before a handler", how.name, node.Name())
+					}
+				})
+				var sender sync.WaitGroup
+				if others := otherNodes(c, node); len(others) > 0 && leaving.Err() == nil {
+					sender.Go(func() {
+						if _, err := sendToMembers(ctx, others[0], node.Name()); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+
 				_ = node.Leave(leaving) // a slow cluster can run out of time, which must be safe too
+				sender.Wait()
 				c.Restart(node.Name())
 				awaitReady(t, c)
 			}

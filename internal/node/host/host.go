@@ -38,6 +38,9 @@ type Host struct {
 	// AwaitProcessor blocks for as long as a goroutine of a simulated machine waits for a processor,
 	// or until its context ends. It is nil on a real machine.
 	AwaitProcessor func(context.Context)
+	// Killed reports whether a simulated process has been killed, so that its work must end at once.
+	// It is nil on a real machine.
+	Killed func() bool
 	// Pristine means that no cluster has ever existed on the network, so that a node need not
 	// listen for one.
 	Pristine bool

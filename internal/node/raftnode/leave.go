@@ -16,35 +16,10 @@ const (
 	changeTimeout = 5 * time.Second
 )
 
-// Leave ends this node's session, so that its locks pass on at once, hands over its leadership and
-// its vote, and waits for calls under way. Later calls fail with ErrClosed. It blocks for nine
-// seconds at most, or until ctx ends.
+// Leave ends this node's session, so that its locks pass on at once, and hands over its leadership
+// and its vote. Calls that need no session work until FinishLeave. It blocks for seven seconds at
+// most, or until ctx ends.
 func (n *Node) Leave(ctx context.Context) {
-	n.handOver(ctx)
-	n.leaveStep(ctx, drainTimeout, n.calls.drain, "leaving with calls under way")
-	if replica := n.current(); replica != nil {
-		n.leaveStep(ctx, drainTimeout, replica.Unregister, "leaving without notice: the cluster forgets this observer in a few seconds")
-	}
-}
-
-// Retire is Leave, and also removes this node from the agreed peers list, which takes up to five
-// seconds more. It returns why the node may still be listed.
-func (n *Node) Retire(ctx context.Context) error {
-	if n.cfg.Observer { // it has no entry
-		n.Leave(ctx)
-		return nil
-	}
-
-	n.handOver(ctx)
-	err := n.removeSelf(ctx)
-	n.leaveStep(ctx, drainTimeout, n.calls.drain, "leaving with calls under way")
-	return outcome.With("retire", n.cfg.Name, err, outcome.NotDone)
-}
-
-// Leaving reports whether Leave or Retire was called.
-func (n *Node) Leaving() bool { return n.leaving.Load() }
-
-func (n *Node) handOver(ctx context.Context) {
 	n.leaving.Store(true)
 	if replica := n.current(); replica != nil {
 		n.leaveStep(ctx, drainTimeout, replica.EndSession,
@@ -53,6 +28,37 @@ func (n *Node) handOver(ctx context.Context) {
 			"leaving without handing over leadership and vote: the other nodes treat this one as failed")
 	}
 }
+
+// FinishLeave follows Leave or Retire, and waits for calls under way. Later calls fail with ErrClosed.
+// It blocks for four seconds at most, or until ctx ends.
+func (n *Node) FinishLeave(ctx context.Context) {
+	n.leaveStep(ctx, drainTimeout, n.calls.drain, "leaving with calls under way")
+
+	replica := n.current()
+	if replica == nil {
+		return
+	}
+	if replica.Status().State == "leader" { // it may have won an election since
+		n.leaveStep(ctx, drainTimeout, replica.Handover, "leaving as the leader: the other nodes must elect one")
+	}
+	n.leaveStep(ctx, drainTimeout, replica.Unregister, "leaving without notice: the cluster forgets this observer in a few seconds")
+}
+
+// Retire is Leave, and also removes this node from the agreed peers list, which takes up to five
+// seconds more. It returns why the node may still be listed.
+func (n *Node) Retire(ctx context.Context) error {
+	n.Leave(ctx)
+	if n.cfg.Observer { // it has no entry
+		return nil
+	}
+
+	err := n.removeSelf(ctx)
+	n.calls.closed.Store(true) // a removed node does not learn the results of calls
+	return outcome.With("retire", n.cfg.Name, err, outcome.NotDone)
+}
+
+// Leaving reports whether Leave or Retire was called.
+func (n *Node) Leaving() bool { return n.leaving.Load() }
 
 func (n *Node) leaveStep(ctx context.Context, limit time.Duration, do func(context.Context) error, warning string) {
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -41,8 +41,8 @@ type Slot struct {
 	ended    chan struct{}
 	leaveErr error
 
-	granted     atomic.Bool // the owner has learned that it may work
-	hasFunction atomic.Bool // see BeginFunction
+	granted  atomic.Bool                     // the owner has learned that it may work
+	function atomic.Pointer[context.Context] // see BeginFunction; nil without one
 
 	// Guarded by watch.mu.
 	obeyed   func() // ends the report of a revocation; nil before one

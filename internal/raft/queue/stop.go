@@ -16,26 +16,21 @@ const holderPoll = 2 * time.Millisecond
 
 // stopState says how far the orderly stop of a manager has come.
 type stopState struct {
-	functions, all atomic.Bool                     // StopFunctions and StopAll were called
-	handled        atomic.Pointer[<-chan struct{}] // see StopFunctions
+	begun, all atomic.Bool                     // BeginStop and StopAll were called
+	handled    atomic.Pointer[<-chan struct{}] // see BeginStop
 
 	over   context.Context // ends with FinishStop
 	finish context.CancelFunc
 }
 
-// StopFunctions begins an orderly stop. It ends the contexts of the slots that have functions (see
-// [Slot.BeginFunction]) with ErrSessionEnded, and returns those slots. They keep their positions.
-// Other slots continue to work, because work that is finishing may need them. The caller closes
-// handled when it no longer waits for the handlers of messages.
-func (m *Manager) StopFunctions(handled <-chan struct{}) Holders {
+// BeginStop begins an orderly stop: no further function starts (see [Slot.BeginFunction]). It returns
+// the slots that have functions. All slots continue to work, because work that is finishing may need
+// them. The caller closes handled when it no longer waits for the handlers of messages.
+func (m *Manager) BeginStop(handled <-chan struct{}) Holders {
 	m.stop.handled.Store(&handled)
-	m.stop.functions.Store(true)
+	m.stop.begun.Store(true)
 
-	slots := slices.DeleteFunc(m.slots(), func(s *Slot) bool { return !s.hasFunction.Load() })
-	for _, s := range slots {
-		s.cancel(outcome.ErrSessionEnded)
-	}
-	return slots
+	return slices.DeleteFunc(m.slots(), func(s *Slot) bool { return !s.hasFunction() })
 }
 
 // AwaitHandlers blocks during an orderly stop until the node's handlers have finished, or their time
@@ -52,21 +47,31 @@ func (m *Manager) StopAll() Holders {
 	m.stop.all.Store(true)
 
 	slots := m.slots()
-	for _, s := range slots {
-		s.cancel(outcome.ErrSessionEnded)
+	Holders(slots).Stop()
+	return slices.DeleteFunc(slots, func(s *Slot) bool { return !s.mayBeInUse() })
+}
+
+// Holds reports whether the program may be working with a slot whose lease lasts.
+func (m *Manager) Holds() bool {
+	return slices.ContainsFunc(m.slots(), func(s *Slot) bool { return s.lease.Err() == nil && s.mayBeInUse() })
+}
+
+// mayBeInUse reports whether the owner may have learned that it is its turn.
+func (s *Slot) mayBeInUse() bool {
+	if s.granted.Load() {
+		return true
 	}
-	return slices.DeleteFunc(slots, func(s *Slot) bool {
-		position, _ := s.Position()
-		return position != 0 && !s.granted.Load()
-	})
+
+	position, _ := s.Position()
+	return position == 0
 }
 
 // FinishStop notes that the owner no longer waits for its work.
 func (m *Manager) FinishStop() { m.stop.finish() }
 
-// AwaitStop blocks between StopFunctions and FinishStop, or until ctx ends.
+// AwaitStop blocks between BeginStop and FinishStop, or until ctx ends.
 func (m *Manager) AwaitStop(ctx context.Context) {
-	if m.stop.functions.Load() {
+	if m.stop.begun.Load() {
 		select {
 		case <-m.stop.over.Done():
 		case <-ctx.Done():
@@ -90,7 +95,7 @@ func (m *Manager) slots() (all []*Slot) {
 	return slices.DeleteFunc(all, func(s *Slot) bool { return s.manager != m })
 }
 
-// Holders are slots whose owners were asked to stop.
+// Holders are slots that a stop waits for.
 type Holders []*Slot
 
 // slotKey finds the *Slot that a context is derived from.
@@ -100,6 +105,21 @@ type slotKey struct{}
 func (h Holders) Except(ctx context.Context) Holders {
 	own, _ := ctx.Value(slotKey{}).(*Slot)
 	return slices.DeleteFunc(slices.Clone(h), func(s *Slot) bool { return s == own })
+}
+
+// Stop ends the contexts of the slots with ErrSessionEnded. They keep their positions.
+func (h Holders) Stop() {
+	for _, s := range h {
+		s.cancel(outcome.ErrSessionEnded)
+	}
+}
+
+// AnyFunctionRuns reports whether a slot has a function whose context has not ended.
+func (h Holders) AnyFunctionRuns() bool {
+	return slices.ContainsFunc(h, func(s *Slot) bool {
+		ctx := s.function.Load()
+		return ctx != nil && (*ctx).Err() == nil
+	})
 }
 
 // Wait blocks until each slot is given up or lost, or until ctx ends. It does not wait for commits.

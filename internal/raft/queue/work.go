@@ -17,10 +17,10 @@ func (m *Manager) ReportTo(stragglers *straggler.Tracker) { m.watches.stragglers
 
 // BeginFunction notes that kith calls a function of the program for this slot, and gives the slot up
 // after that. The function is reported if it runs long after ctx has ended. Call returned once, when
-// it has returned. After [Manager.StopFunctions], the slot's context ends at once.
+// it has returned. After [Manager.BeginStop], the slot's context ends at once.
 func (s *Slot) BeginFunction(ctx context.Context) (returned func()) {
-	s.hasFunction.Store(true)
-	if s.manager.stop.functions.Load() {
+	s.function.Store(&ctx)
+	if s.manager.stop.begun.Load() {
 		s.cancel(outcome.ErrSessionEnded)
 	}
 
@@ -41,10 +41,12 @@ func (s *Slot) BeginFunction(ctx context.Context) (returned func()) {
 	}
 }
 
+func (s *Slot) hasFunction() bool { return s.function.Load() != nil }
+
 // revoke asks the owner to give the slot up, and reports an owner that does not.
 func (s *Slot) revoke() {
 	s.cancel(ErrRevoked)
-	if s.hasFunction.Load() || strings.HasPrefix(s.name.name, state.ShardPrefix) {
+	if s.hasFunction() || strings.HasPrefix(s.name.name, state.ShardPrefix) {
 		return // kith gives these up, after the functions that BeginFunction follows
 	}
 
@@ -69,11 +71,11 @@ func (s *Slot) describeWork() string {
 	isLock := s.name.kind == statepb.QueueName_LOCK
 
 	switch {
-	case ofShards && s.hasFunction.Load() && isLock:
+	case ofShards && s.hasFunction() && isLock:
 		return fmt.Sprintf("a shard of %q", name[:strings.LastIndexByte(name, '/')])
 	case isLock:
 		return fmt.Sprintf("the holder of lock %q", s.name.name)
-	case s.hasFunction.Load():
+	case s.hasFunction():
 		return fmt.Sprintf("the leader of group %q", s.name.name)
 	}
 	return fmt.Sprintf("a member of group %q", s.name.name)

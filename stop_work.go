@@ -1,0 +1,149 @@
+package kith
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/kith-go/kith/internal/drain"
+	"github.com/kith-go/kith/internal/raft/queue"
+)
+
+// maxHeadStart limits how long the functions of Lead keep running for handlers, because a handler may
+// be waiting for a function's context to end.
+const maxHeadStart = 2 * time.Second
+
+// workDrain is the part of Leave that waits for the program. Handlers may need the functions of Lead,
+// and both may need locks, so they stop in that order.
+type workDrain struct {
+	node    *Node
+	began   time.Time
+	timeout time.Duration // the DrainTimeout
+	grace   time.Duration // of holders
+
+	functions queue.Holders      // that Leave waits for
+	handled   <-chan struct{}    // closed when the handlers have finished, or after giveUp
+	giveUp    context.CancelFunc // ends the wait for the handlers
+}
+
+// drainWork refuses requests, and waits for handlers, functions and holders. ctx is that of Leave,
+// whose cause it returns if the work runs out of overtime.
+func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime) error {
+	defer n.queues.FinishStop()
+	if n.running.Err() != nil {
+		return nil
+	}
+
+	handling, giveUp := context.WithCancel(n.running)
+	defer giveUp()
+	handled := make(chan struct{})
+	functions := n.queues.BeginStop(handled)
+	go func() { // finish waits for it
+		defer close(handled)
+		n.messages.DrainRequests(handling)
+	}()
+
+	w := workDrain{
+		node:      n,
+		began:     time.Now(),
+		timeout:   n.DrainTimeout(),
+		grace:     min(n.DrainTimeout(), n.sessionGrace()),
+		functions: functions.Except(ctx),
+		handled:   handled,
+		giveUp:    giveUp,
+	}
+	defer time.AfterFunc(slowStop, func() { n.logWork(slog.LevelInfo, "waiting for work to finish", w.functions) }).Stop()
+
+	w.giveHeadStart(ctx, functions)
+	functions.Stop()
+
+	used := min(time.Since(w.began), headStartOvertime)
+	due := time.Now().Add(w.timeout)
+	return steps.Run(workOvertime+used, func(ctx context.Context) {
+		steps.Run(finishOvertime+used, func(ctx context.Context) { w.awaitWithLocks(ctx, due) })
+		w.finish(ctx, due)
+	})
+}
+
+// giveHeadStart waits for the handlers while a function runs, also one that has called Leave.
+func (w workDrain) giveHeadStart(ctx context.Context, functions queue.Holders) {
+	own := drain.NewOvertime(ctx) // the shards may have used up that of Leave
+	defer own.Close()
+
+	own.Run(headStartOvertime, func(ctx context.Context) {
+		ctx, cancel := w.until(ctx, w.began.Add(min(w.timeout, maxHeadStart)))
+		defer cancel()
+
+		for functions.AnyFunctionRuns() {
+			select {
+			case <-time.After(stopPoll):
+			case <-w.handled:
+				return
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+}
+
+// awaitWithLocks waits for the functions until only the grace is left before they are due. It waits
+// as long for the handlers, and in any case until their own timeout.
+func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
+	locksEnd := due.Add(-w.grace)
+	functions, cancel := w.until(ctx, locksEnd)
+	defer cancel()
+	w.functions.Wait(functions)
+
+	handlers, cancel := w.until(ctx, later(locksEnd, w.began.Add(w.timeout)))
+	defer cancel()
+	w.awaitHandlers(handlers)
+}
+
+// finish stops the holders, and waits for all work until it is due or their grace is over.
+func (w workDrain) finish(ctx context.Context, due time.Time) {
+	holders := w.node.queues.StopAll()
+	graceEnd := time.Now().Add(w.grace)
+	if len(holders) > 0 {
+		due = later(due, graceEnd)
+	}
+	ctx, cancel := w.until(ctx, due)
+	defer cancel()
+
+	grace, cancel := w.until(ctx, graceEnd)
+	defer cancel()
+	holders.Wait(grace) // also for the one of ctx, which may have called Leave in another goroutine
+	w.functions.Wait(ctx)
+
+	w.awaitHandlers(ctx)
+	w.giveUp()
+	<-w.handled
+	w.node.messages.DrainRequests(ctx) // for the last messages of the holders
+
+	if others := holders.Except(ctx); ctx.Err() != nil || len(others.Working()) > 0 {
+		w.node.logWork(slog.LevelWarn, "leaving before all work has stopped", others)
+	}
+}
+
+func (w workDrain) awaitHandlers(ctx context.Context) {
+	select {
+	case <-w.handled:
+	case <-ctx.Done():
+	}
+}
+
+// until returns a child of ctx that ends at the deadline, or when the node begins to close.
+func (w workDrain) until(ctx context.Context, deadline time.Time) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	forget := context.AfterFunc(w.node.running, cancel)
+	return ctx, func() {
+		forget()
+		cancel()
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
