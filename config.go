@@ -160,8 +160,8 @@ type Config struct {
 	// Timing configures failure detection by gossip.
 	Timing Timing
 
-	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for running handlers, queued
-	// messages, the functions of Lead and the holders of locks, all together.
+	// DrainTimeout is how long [Node.Leave] and [Node.Retire] wait for running handlers and queued
+	// messages. The functions of Lead get as long, after a head start for the handlers.
 	// The HTTP server and the gateways of this node give their calls at least as long when they
 	// stop. 0 means [DefaultDrainTimeout], and a negative value that Leave does not wait.
 	// HTTP requests get at least 3 s, and calls through Redis and unix sockets 5 s.
