@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kith-go/kith/group"
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/net/link"
@@ -77,8 +78,9 @@ type Node struct {
 	health     doctor.Monitor
 	stragglers *straggler.Tracker
 
-	applying sync.Mutex  // serialises new peers lists
-	leaving  atomic.Bool // Leave or Retire was called
+	applying  sync.Mutex  // serialises new peers lists
+	leaving   atomic.Bool // Leave or Retire was called
+	lateCalls drain.Gate
 	ending
 }
 

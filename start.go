@@ -358,7 +358,7 @@ func (n *Node) listenForMessages() error {
 		Limits:    m.Limits,
 		Handlers:  slices.Clone(m.Handlers),
 		Callers:   m.Callers,
-		Outermost: scheduled.Wrap,
+		Outermost: func(h transport.Handler) transport.Handler { return n.passLate(scheduled.Wrap(h)) },
 		Leader:    n.leaderOf,
 		RTT:       n.gossip.RTT,
 		Version:   Version,

@@ -84,8 +84,8 @@ func (n *Node) Close() error {
 //     still held. Another voter takes over leadership if this node has it. A learner takes over its
 //     vote; without one, five voters become three, and three stay as they are.
 //  6. The node announces that it has left. Until then it handles messages from [Node.Send], which get
-//     another DrainTimeout to finish. From step 4 on, their handlers can use keys and send messages,
-//     but get no lock or ephemeral key.
+//     another DrainTimeout to finish. They wait during steps 4 and 5. After those, a handler that
+//     passes its context gets its locks and ephemeral keys in a last session.
 //  7. This node's own calls finish, new ones fail with [ErrClosed], and the node closes.
 //
 // An idle node leaves in one or two seconds. After the shards, Leave takes up to thirteen seconds more
@@ -138,6 +138,8 @@ func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(con
 	var raftErr, gossipErr error
 	n.handles.Close()
 	steps.RunUntil(handOverOvertime, limit(handOverLimit), func(ctx context.Context) { raftErr = handOver(ctx) })
+	n.queues.AdmitLate()
+	n.lateCalls.Resume()
 	n.stop()
 	steps.Run(gossipOvertime, func(ctx context.Context) {
 		if gossipErr = context.Cause(ctx); gossipErr == nil {
@@ -146,7 +148,10 @@ func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(con
 	})
 
 	lateMessages := steps.RunUntil(messagesOvertime, limit(messagesLimit), n.drainMessages)
-	steps.RunUntil(callsOvertime, limit(callsLimit), n.raft.FinishLeave)
+	steps.RunUntil(callsOvertime, limit(callsLimit), func(ctx context.Context) {
+		n.endLateSession(ctx)
+		n.raft.FinishLeave(ctx)
+	})
 
 	n.shutDown(ErrClosed, 0)
 	patience := max(handlerPatience-max(time.Since(drained), 0), slowStop)
@@ -179,16 +184,6 @@ func (n *Node) drainShards(ctx context.Context) {
 
 	defer time.AfterFunc(slowStop, func() { n.log.Info("waiting for shards to drain") }).Stop()
 	n.shards.Drain(ctx)
-}
-
-// drainMessages finishes the one-way messages that have arrived during the stop.
-func (n *Node) drainMessages(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, n.DrainTimeout())
-	defer cancel()
-
-	if n.messages.Drain(ctx); ctx.Err() != nil {
-		n.logWork(slog.LevelWarn, "leaving before all messages are handled", nil)
-	}
 }
 
 // sessionGrace returns the time that a holder has to stop (S11).

@@ -38,6 +38,7 @@ func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime) error {
 	defer giveUp()
 	handled := make(chan struct{})
 	functions := n.queues.BeginStop(handled)
+	n.lateCalls.Begin()
 	go func() { // finish waits for it
 		defer close(handled)
 		n.messages.DrainRequests(handling)
@@ -97,6 +98,7 @@ func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	handlers, cancel := w.until(ctx, later(locksEnd, w.began.Add(w.timeout)))
 	defer cancel()
 	w.awaitHandlers(handlers)
+	w.node.lateCalls.Pause(handlers)
 }
 
 // finish stops the holders, and waits for all work until it is due or their grace is over.

@@ -174,7 +174,7 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 					}
 					return m, err
 				}))
-				want := 200 * time.Millisecond
+				want := 250 * time.Millisecond // the running handlers, and then the first late ones
 				if tt.busy {
 					startHandler(t, leaver, "poll", func(ctx context.Context) { <-ctx.Done() })
 					want += kith.DefaultDrainTimeout
@@ -201,6 +201,52 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The handlers of the last one-way messages work under their locks, and leave none behind. They do not
+// delay the end of the node's first session, or revive a loop that the stop has ended.
+func TestLateMessagesGetLocks(t *testing.T) {
+	withDrainTimeout(t, 3, 0, func(t *testing.T, c *kithtest.Cluster) {
+		leaver := c.Node("charlie")
+		session := sessionContext(t, leaver)
+
+		var handled atomic.Int64
+		must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+			held, err := leaver.Lock(fmt.Sprint("order/", handled.Add(1))).Acquire(ctx)
+			if err == nil {
+				time.Sleep(50 * time.Millisecond)
+				err = context.Cause(held.Context())
+			}
+			if err != nil {
+				t.Errorf("a handler fails: %v", err)
+				return m, err
+			}
+
+			if session.Err() == nil {
+				return m, held.Release(ctx)
+			}
+			if _, err := leaver.Lock("loop").TryAcquire(t.Context()); !errors.Is(err, kith.ErrClosed) {
+				t.Errorf("other work takes a lock after the stop: %v", err)
+			}
+			return m, nil
+		}))
+
+		accepted := make(chan int64)
+		go func() {
+			n, _ := sendToMembers(t.Context(), c.Node("alpha"), leaver.Name())
+			accepted <- n
+		}()
+		time.Sleep(time.Second)
+
+		ended, start := recordEnd(session), time.Now()
+		must(t, leaver.Leave(t.Context()))
+		if n, passed := <-accepted, ended().Sub(start); handled.Load() != n || passed > 200*time.Millisecond {
+			t.Errorf("%d of %d messages are handled, and the session ends after %v", handled.Load(), n, passed)
+		}
+		if _, err := c.Node("alpha").Lock(fmt.Sprint("order/", handled.Load())).TryAcquire(t.Context()); err != nil {
+			t.Errorf("the last lock is left behind: %v", err)
+		}
+	})
 }
 
 func TestSendWaitsForTheNextRun(t *testing.T) {

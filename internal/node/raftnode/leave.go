@@ -21,11 +21,18 @@ const (
 // most, or until ctx ends.
 func (n *Node) Leave(ctx context.Context) {
 	n.leaving.Store(true)
+	n.EndSession(ctx)
+	if replica := n.current(); replica != nil {
+		n.leaveStep(ctx, changeTimeout, replica.Handover,
+			"leaving without handing over leadership and vote: the other nodes treat this one as failed")
+	}
+}
+
+// EndSession ends this node's session for a stop. It blocks for two seconds at most, or until ctx ends.
+func (n *Node) EndSession(ctx context.Context) {
 	if replica := n.current(); replica != nil {
 		n.leaveStep(ctx, drainTimeout, replica.EndSession,
 			"leaving without ending this node's session: its locks and ephemeral keys remain until the session times out")
-		n.leaveStep(ctx, changeTimeout, replica.Handover,
-			"leaving without handing over leadership and vote: the other nodes treat this one as failed")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/replica"
@@ -83,6 +84,7 @@ func (m *Manager) enter(ctx context.Context, r *Request) (*Slot, error) {
 	m.session.Store(session.ID)
 
 	slot := m.newSlot(ctx, lease, session, r)
+	slot.late = drain.IsLate(ctx)
 	if err := m.add(ctx, slot); err != nil {
 		slot.cancel(err)
 		return nil, err
@@ -185,7 +187,7 @@ func (m *Manager) tryAdd(slot *Slot) (other *Slot, err error) {
 	defer m.mu.Unlock()
 
 	switch {
-	case m.closed || m.stop.all.Load():
+	case m.closed || m.stop.refuses(slot):
 		return nil, outcome.ErrClosed
 	case slot.name.member == "":
 		m.unnamed++

@@ -19,6 +19,7 @@ type Slot struct {
 	watch   *watch
 	session replica.Session
 	name    slotName
+	late    bool // see Manager.AdmitLate
 
 	// Commands are repeated until commands ends, in goroutines of runner. If they outlast the
 	// manager, closed is closed when its replica's context ends; otherwise it is nil.
@@ -270,7 +271,7 @@ func (s *Slot) enter(cmd *statepb.Enter) {
 	case s.err == nil && s.result.Code == statepb.Result_OK:
 		s.token = s.result.Token
 		s.watch.add(s)
-		if s.manager.stop.all.Load() { // StopAll may have missed the slot
+		if s.manager.stop.refuses(s) { // StopAll may have missed the slot
 			s.cancel(outcome.ErrSessionEnded)
 		}
 	case s.err != nil && unknown:

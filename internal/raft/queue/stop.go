@@ -17,6 +17,7 @@ const holderPoll = 2 * time.Millisecond
 // stopState says how far the orderly stop of a manager has come.
 type stopState struct {
 	begun, all atomic.Bool                     // BeginStop and StopAll were called
+	late       atomic.Bool                     // AdmitLate was called after StopAll
 	handled    atomic.Pointer[<-chan struct{}] // see BeginStop
 
 	over   context.Context // ends with FinishStop
@@ -44,12 +45,19 @@ func (s *Slot) AwaitHandlers() {
 // StopAll ends the contexts of all slots with ErrSessionEnded, and refuses new ones with ErrClosed.
 // It returns the slots that the program may be working with. They keep their positions.
 func (m *Manager) StopAll() Holders {
+	m.stop.late.Store(false)
 	m.stop.all.Store(true)
 
 	slots := m.slots()
 	Holders(slots).Stop()
 	return slices.DeleteFunc(slots, func(s *Slot) bool { return !s.mayBeInUse() })
 }
+
+// AdmitLate permits new slots for contexts with drain.IsLate, until the next StopAll.
+func (m *Manager) AdmitLate() { m.stop.late.Store(true) }
+
+// refuses reports whether the stop has come too far for a new slot.
+func (s *stopState) refuses(slot *Slot) bool { return s.all.Load() && !(slot.late && s.late.Load()) }
 
 // Holds reports whether the program may be working with a slot whose lease lasts.
 func (m *Manager) Holds() bool {

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/drain"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
@@ -168,7 +169,7 @@ func (all *Manager) Session(ctx context.Context) (*Session, error) {
 		return s, nil
 	}
 
-	if leaving {
+	if leaving && !drain.IsLate(ctx) {
 		return nil, all.host.Failed(outcome.ErrClosed, outcome.NotDone)
 	}
 	if err := all.waitFormerSession(ctx); err != nil {
@@ -214,8 +215,8 @@ func (all *Manager) openSession(ctx context.Context) (*Session, error) {
 }
 
 // EndSession ends this node's session before the node shuts down, and blocks as Propose does. No
-// other session begins after it. It returns the errors of Propose; after an error the session times
-// out.
+// other session begins after it, except for a context with [drain.IsLate]. It returns the errors of
+// Propose; after an error the session times out.
 func (all *Manager) EndSession(ctx context.Context) error {
 	all.mu.Lock()
 	all.leaving = true

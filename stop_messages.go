@@ -1,0 +1,41 @@
+package kith
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/kith-go/kith/transport"
+)
+
+// passLate is the middleware that passes the messages which arrive during a stop through n.lateCalls.
+func (n *Node) passLate(next transport.Handler) transport.Handler {
+	return func(ctx context.Context, m transport.Message) (transport.Message, error) {
+		if n.lateCalls.Begun() {
+			ctx = n.lateCalls.Enter(ctx)
+			defer n.lateCalls.Exit()
+		}
+		return next(ctx, m)
+	}
+}
+
+// drainMessages finishes the one-way messages that have arrived during the stop.
+func (n *Node) drainMessages(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, n.DrainTimeout())
+	defer cancel()
+
+	if n.messages.Drain(ctx); ctx.Err() != nil {
+		n.logWork(slog.LevelWarn, "leaving before all messages are handled", nil)
+	}
+}
+
+// endLateSession ends the session that the handlers of such messages may have opened.
+func (n *Node) endLateSession(ctx context.Context) {
+	if !n.lateCalls.Used() {
+		return
+	}
+
+	grace, cancel := context.WithTimeout(ctx, n.sessionGrace())
+	defer cancel()
+	n.queues.StopAll().Wait(grace)
+	n.raft.EndSession(ctx)
+}
