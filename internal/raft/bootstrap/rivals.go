@@ -64,7 +64,7 @@ func (r round) weighRivals() rivalry {
 			v.waits = append(v.waits, Wait{name, fmt.Sprintf("not answering: %v; it was about to form a cluster: start it or, if it is gone, "+
 				"name the voters of one peers list with Config.BootstrapVoters (--bootstrap-voters)", errs[name])})
 		case !r.waitsForThisNode(rep):
-			v.waits = append(v.waits, Wait{name, "is about to form the cluster that this node will join"})
+			v.waits = append(v.waits, Wait{name, "goes first, with another peers list; its status says what it waits for"})
 		}
 	}
 	return v
