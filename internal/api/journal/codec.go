@@ -13,11 +13,10 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 )
 
-// encode returns the JSON of a value, and the value as the next owner will decode it. It fails if
-// that encodes to more or fewer bytes. It does not compare the bytes, because a MarshalJSON method may
-// write the elements of a set in any order.
+// encode returns the JSON of a value, and the value as the next owner will decode it. It fails if a
+// string has changed, or if that value encodes to more or fewer bytes. It does not compare the bytes,
+// because a MarshalJSON method may write the elements of a set in any order.
 func encode[T any](value *T) (data []byte, decoded T, err error) {
-	var again []byte
 	err = protect(func() (err error) {
 		if data, err = json.Marshal(value); err != nil {
 			return err
@@ -25,17 +24,16 @@ func encode[T any](value *T) (data []byte, decoded T, err error) {
 		if err = decode(data, &decoded); err != nil {
 			return err
 		}
-		again, err = json.Marshal(&decoded)
+		if changesText(data, value, &decoded) {
+			return errors.New("a string is not valid UTF-8: use []byte")
+		}
+
+		again, err := json.Marshal(&decoded)
+		if err == nil && len(again) != len(data) {
+			return errors.New("it is different after encoding and decoding")
+		}
 		return err
 	})
-
-	switch {
-	case err != nil || len(again) == len(data):
-	case bytes.Contains(data, []byte(`\ufffd`)):
-		err = errors.New("a string is not valid UTF-8: use []byte")
-	default:
-		err = errors.New("it is different after encoding and decoding")
-	}
 	return data, decoded, err
 }
 
