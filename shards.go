@@ -74,7 +74,6 @@ func (n *Node) newShards() *shardManager {
 		RaiseFeature: n.raiseFeature,
 		HandlerTime:  n.cfg.DrainTimeout,
 		Zone:         n.gossip.Zone,
-		Simulated:    n.cfg.Simulation != nil,
 	})
 
 	n.RequireForReady("shards", m.Ready)

@@ -41,17 +41,17 @@ type Journal[State, Event any] struct {
 // shard ends. ctx has no effect afterwards. On a node it only reads memory.
 //
 // A new state is the zero value or, if State is a map, an empty one. apply changes the state by one
-// event. It runs again for the same events on later owners, and sometimes on a copy of the state; see
-// [NoRehearsals]. So it must have no other effect, must not depend on clocks, chance or the order of
-// a map, and must not call the journal. It never runs twice at a time for one shard, except that a
-// call that takes a minute counts as a panic, and is left behind with its state. If that call returns
-// after all, later ones in this process get four times as long as it took.
+// event. It runs again for the same events on later owners, after a panic, at a full quota, and on
+// request; see [Rehearsals]. So it must have no other effect, must not depend on clocks, chance or the
+// order of a map, and must not call the journal. It never runs twice at a time for one shard, except
+// that a call that takes a minute counts as a panic, and is left behind with its state. If that call
+// returns after all, later ones in this process get four times as long as it took.
 //
 // After each snapshot the state is what JSON has decoded from it, also on the owner that wrote it.
-// Snapshots follow as the events grow. An owner that has appended also writes one two seconds after
-// the last event, at most every ten seconds and less often for a large state, and when the shard
-// drains, for two seconds at most. It omits these if they would split a shared pointer, map or slice,
-// clear a field with the tag `json:"-"`, or turn an empty map into nil.
+// Snapshots follow as the events grow. An owner that has appended also writes one when the shard
+// drains, for two seconds at most. It writes one two seconds after the last event, at most every ten
+// seconds, if that takes at most 4 KiB or four times the bytes of the new events. It omits these two
+// kinds if they would split a shared pointer, map or slice, or clear a field with the tag `json:"-"`.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,
@@ -69,19 +69,26 @@ func OpenJournal[State, Event any](ctx context.Context, s Owned, apply func(stat
 	return openJournal(ctx, s, func(state *State, event Event) []byte { apply(state, event); return nil }, journal.Options{})
 }
 
-// NoRehearsals keeps the journals of this worker from running their function again to check it. Use
-// it for a function with side effects, which then repeat only when a shard loads, after a panic, and
-// at a full quota.
+// Rehearsals makes the journals of this worker run their function again to check it. Use it in a
+// staging system, or for a canary. A test does not need it for kithtest's Cluster.CheckJournals.
 //
-// By default an owner replays its stored events on a copy of the state: after 4 and 16 events,
-// and before snapshots or after panics with pauses that grow to an hour. If the state or a result
-// differs, it saves its own state, and kith doctor names the field. Events wait meanwhile, so an owner
-// omits a rehearsal of more than 4 MiB, or one that would take more than a tenth of a second. A
-// function that blocks only in a rehearsal holds them up for a minute, once for each owner. In the
-// virtual time of package kithtest, an owner that is idle or drains replays its first events up to 32
-// times. After their first 64 events, the shards of one worker together rehearse about 32 KiB per second.
+// An owner then replays its stored events on a copy of the state: after 4 and 16 events, when it
+// falls idle within its first 64, and later with pauses that grow to an hour. If the state or a result
+// differs, it saves its own state as it was before, and kith doctor names the field. The side effects
+// of the function repeat. If it puts a map or pointer from outside into the state, a read during a
+// rehearsal can see changes that the owner then undoes.
 //
-// With this option, kith doctor also does not warn when an owner skips the snapshot before a move.
+// Events wait meanwhile, so an owner omits a rehearsal of more than 4 MiB, or one that would take more
+// than a tenth of a second. A function that blocks only in a rehearsal holds them up for a minute, once
+// for each owner. After their first 64 events, the shards of one worker together rehearse about 32 KiB
+// per second.
+func Rehearsals() Option {
+	return func(s *Set) { s.rehearsals = journal.RehearseOnce }
+}
+
+// NoRehearsals keeps kithtest's Cluster.CheckJournals from running the function of this worker's
+// journals, and undoes an earlier [Rehearsals]. kith doctor then also has no notice when an owner skips
+// the snapshot before a move.
 func NoRehearsals() Option {
 	return func(s *Set) { s.rehearsals = journal.RehearseNever }
 }

@@ -45,13 +45,13 @@ type heldShard struct {
 }
 
 // hold starts a worker on a node, and waits until it has a shard.
-func (s *service) hold(node string) *heldShard {
+func (s *service) hold(node string, options ...shard.Option) *heldShard {
 	owned := make(chan *heldShard, s.count+1)
 	release := s.run(node, func(ctx context.Context, o *shard.Shard) error {
 		owned <- &heldShard{Shard: o, t: s.t, ctx: ctx}
 		<-o.Draining()
 		return nil
-	})
+	}, options...)
 
 	h := <-owned
 	h.release = release

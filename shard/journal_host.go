@@ -45,6 +45,7 @@ func (s *Shard) JournalHost() journal.Host {
 		Hangs:      &server.hangs,
 		Budget:     &server.budget,
 		Rehearsals: s.set.rehearsals,
+		Cluster:    store.cluster,
 		Serve: func(requests journal.Handler, others transport.Handler) error {
 			s.journal.SetHandler(requests)
 			s.Handle(others)
@@ -200,6 +201,11 @@ func (s journalStore) Untouched(t journal.Txn, at kv.Revision, n int) (untouched
 		untouched = n == 0
 	})
 	return untouched
+}
+
+func (s journalStore) cluster(context.Context) (id string) {
+	_ = s.replica.View(func(m *state.Machine) { id = m.Cluster().GetId() }) // reading the journal reports that error
+	return id
 }
 
 func (s journalStore) Limits(context.Context) (limits journal.Limits, _ error) {

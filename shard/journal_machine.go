@@ -53,6 +53,9 @@ func StrictRequestIDs() MachineOption {
 //
 // Result has the rules of State and Event, so it cannot be an error: put a refusal into a field.
 // Callers get a copy that was decoded from its JSON, so it may point into the state.
+//
+// Each write has a checksum of the results of the write before it. If a replay gets other results,
+// the shard still runs, and kith doctor warns for a week.
 func OpenMachine[State, Event, Result any](ctx context.Context, s Owned, apply func(state *State, event Event) Result, options ...MachineOption) (*Machine[State, Event, Result], error) {
 	o := machineOptions{journal: journal.Options{Result: reflect.TypeFor[Result]()}}
 	for _, option := range options {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -52,6 +53,17 @@ func (s *service) wantWarnings(texts ...string) {
 	}
 }
 
+// wantMistakes checks that the rehearsals of CheckJournals find one mistake for each text.
+func (s *service) wantMistakes(texts ...string) {
+	s.t.Helper()
+
+	time.Sleep(journal.IdleTime + time.Second)
+	got := journal.Check(s.Node("alpha").Status().Consensus.ClusterID, true)
+	if !slices.EqualFunc(got, texts, func(r journal.Report, text string) bool { return strings.Contains(r.Text, text) }) {
+		s.t.Errorf("got the mistakes %q, want %q", got, texts)
+	}
+}
+
 // intSet encodes its elements in any order.
 type intSet map[int]bool
 
@@ -75,7 +87,8 @@ func TestFewEventsRevealMistakes(t *testing.T) {
 		Jobs   map[int]int
 		A, B   *int
 		Set    intSet
-		Hidden int `json:"-"`
+		Empty  map[int]int `json:",omitempty"`
+		Hidden int         `json:"-"`
 	}
 	assign := func(s *state, job int) int {
 		if s.Jobs == nil {
@@ -85,6 +98,15 @@ func TestFewEventsRevealMistakes(t *testing.T) {
 			s.Jobs[worker] = job
 			break
 		}
+		return 0
+	}
+
+	needsMap := func(s *state, _ int) int {
+		if s.N++; s.N == 1 {
+			s.Empty = map[int]int{}
+		}
+		s.Empty[0]++
+		clear(s.Empty)
 		return 0
 	}
 
@@ -98,7 +120,8 @@ func TestFewEventsRevealMistakes(t *testing.T) {
 		"map":     {assign, []string{"the likely cause is the order of a map"}},
 		"pointer": {func(s *state, n int) int { s.A, s.B = &n, &n; return 0 }, []string{"state.B is a shared pointer"}},
 		"hidden":  {func(s *state, n int) int { s.Hidden += n; return s.Hidden }, []string{"state.Hidden is zero after a snapshot"}},
-		"cache":   {func(s *state, n int) int { s.N += n; s.Hidden = 2 * s.N; return s.Hidden }, []string{"replays the latest events, because state.Hidden"}},
+		"cache":   {func(s *state, n int) int { s.N += n; s.Hidden = 2 * s.N; return s.Hidden }, nil},
+		"empty":   {needsMap, []string{"state.Empty is nil after a snapshot, and that changes what later events do"}},
 		"set":     {func(s *state, n int) int { s.Set = intSet{n: true, 10: true, 20: true}; return n }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,13 +131,84 @@ func TestFewEventsRevealMistakes(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				s.send(1)
 				stop()
-				s.wantWarnings(c.want...)
-
-				if err := s.set("alpha").DeleteJournals(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-				s.CheckJournals()
+				s.wantMistakes(c.want...)
 			})
+		})
+	}
+}
+
+// TestCheckFindsMistakesOfThePast: the state no longer shows the mistake, and its owner is dead.
+func TestCheckFindsMistakesOfThePast(t *testing.T) {
+	withService(t, 3, 1, func(t *testing.T, s *service) {
+		own := serveMachine(func(last *int, n int) int {
+			if *last = n; n == 4 {
+				*last = 1e8 + rand.IntN(1e8)
+			}
+			return 0
+		})
+		s.run("bravo", own)
+		s.send(10)
+		s.Kill("bravo")
+
+		s.run("alpha", own)
+		s.send(3)
+		s.wantMistakes("a replay differs at state; the likely cause is chance")
+	})
+}
+
+func TestCheckWithoutRehearsals(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		var calls atomic.Int64
+		s.run("alpha", serveMachine(func(pair *[2]*int, n int) int {
+			pair[0], pair[1] = &n, &n
+			return int(calls.Add(1))
+		}), shard.NoRehearsals())
+
+		s.send(5)
+		if s.wantMistakes("state[1] is a shared pointer"); calls.Load() != 5 {
+			t.Errorf("%d calls for 5 events", calls.Load())
+		}
+	})
+}
+
+// TestRehearsalChangesNoState: the function puts its owner's own map into a new state, so a rehearsal
+// counts in the live state, too.
+func TestRehearsalChangesNoState(t *testing.T) {
+	type visits struct{ Pages map[string]int }
+	own := func(ctx context.Context, s *shard.Shard) error {
+		pages := map[string]int{"home": 0}
+		return serveMachine(func(v *visits, _ int) int {
+			if v.Pages == nil {
+				v.Pages = pages
+			}
+			v.Pages["home"]++
+			return v.Pages["home"]
+		})(ctx, s)
+	}
+
+	for _, how := range []string{"default", "option", "check"} {
+		withService(t, 1, 1, func(t *testing.T, s *service) {
+			var options []shard.Option
+			if how == "option" {
+				options = append(options, shard.Rehearsals())
+			}
+
+			stop := s.run("alpha", own, options...)
+			if got := s.send(6); got != 6 {
+				t.Errorf("%s: %d visits, want 6", how, got)
+			}
+			if how == "check" {
+				s.wantMistakes("a replay differs")
+			}
+			stop()
+
+			s.run("alpha", own)
+			if got := s.send(1); got != 7 {
+				t.Errorf("%s: the next owner has %d visits, want 7", how, got)
+			}
+			if how == "default" {
+				s.wantWarnings()
+			}
 		})
 	}
 }
@@ -123,7 +217,12 @@ func TestFewEventsRevealMistakes(t *testing.T) {
 func TestNextOwnerReplaysNothing(t *testing.T) {
 	for _, how := range []string{"drain", "idle", "difference"} {
 		withService(t, 1, 1, func(t *testing.T, s *service) {
-			first, calls := s.hold("alpha"), 0
+			var options []shard.Option
+			if how == "difference" {
+				options = append(options, shard.Rehearsals())
+			}
+
+			first, calls := s.hold("alpha", options...), 0
 			j, err := shard.OpenJournal(t.Context(), first, func(n *notes, note string) {
 				if calls++; how == "difference" && calls > 4 {
 					note += "?"
@@ -189,7 +288,7 @@ func TestSkippedSnapshotIsNoMistake(t *testing.T) {
 func TestStateThatDiffersIsSavedWithoutItsCache(t *testing.T) {
 	withService(t, 1, 1, func(t *testing.T, s *service) {
 		calls := 0
-		stop := s.run("alpha", serveMachine(func(c *cachedSum, _ int) int { calls++; return c.add(100 * calls) }))
+		stop := s.run("alpha", serveMachine(func(c *cachedSum, _ int) int { calls++; return c.add(100 * calls) }), shard.Rehearsals())
 		acknowledged := s.send(6) // two of them after the rehearsal
 		stop()
 
@@ -230,9 +329,10 @@ func TestRehearsalsAreRare(t *testing.T) {
 		takes   time.Duration
 		extra   int64
 	}{
-		"default": {nil, 0, 4 + 16 + 63 + events%64},
-		"off":     {[]shard.Option{shard.NoRehearsals()}, 0, 0},
-		"slow":    {nil, 50 * time.Millisecond, 0},
+		"default": {nil, 0, 0},
+		"on":      {[]shard.Option{shard.Rehearsals()}, 0, 4 + 16 + 63 + events%64},
+		"off":     {[]shard.Option{shard.Rehearsals(), shard.NoRehearsals()}, 0, 0},
+		"slow":    {[]shard.Option{shard.Rehearsals()}, 50 * time.Millisecond, 0},
 	} {
 		withService(t, 1, 1, func(t *testing.T, s *service) {
 			var calls atomic.Int64
@@ -264,7 +364,7 @@ func TestShardsShareTheirRehearsals(t *testing.T) {
 			}
 			calls.Add(1)
 			return n
-		}))
+		}), shard.Rehearsals())
 		for i := range shards * events {
 			if _, err := shard.Do[int](t.Context(), s.set("alpha").At(i%shards), "", i/shards); err != nil {
 				t.Fatal(err)
@@ -319,7 +419,7 @@ func TestStopRightAfterEventsRevealsMistake(t *testing.T) {
 		stop := s.run("alpha", serveMachine(draw))
 		s.send(1)
 		stop()
-		s.wantWarnings("a replay differs")
+		s.wantMistakes("a replay differs")
 	})
 }
 
@@ -330,7 +430,8 @@ func TestPanicRevealsMistake(t *testing.T) {
 		s.send(1)
 		_, err := shard.Do[int](t.Context(), s.set("alpha"), "", -1)
 		wantNotDone(t, err, shard.ErrInvalid, "unknown event")
-		s.wantWarnings("a replay differs")
+		time.Sleep(time.Second)
+		s.wantWarnings("a replay differs from what was acknowledged for event 1;")
 	})
 }
 

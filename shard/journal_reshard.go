@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/outcome"
@@ -54,7 +55,7 @@ func Reshard[State, Event, Result any](ctx context.Context, set Journals, apply 
 	if err := cmp.Or(checkName(admin.Set), checkCount(admin.Count)); err != nil {
 		return notDone(op, admin.Set, err)
 	}
-	return outcome.With(op, admin.Set, journal.Reshard(ctx, admin, withEncodedResult(apply), split), outcome.Unknown)
+	return outcome.With(op, admin.Set, journal.Reshard(ctx, admin, withEncodedResult(apply), reflect.TypeFor[Result](), split), outcome.Unknown)
 }
 
 // Errors of [UndoReshard].

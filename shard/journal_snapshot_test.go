@@ -2,9 +2,12 @@ package shard_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/shard"
 )
 
@@ -74,4 +77,94 @@ func TestOwnersAgreeAfterASnapshot(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestIdleSnapshotsArePaidFor: events of a few bytes do not rewrite a large state, or store large results.
+func TestIdleSnapshotsArePaidFor(t *testing.T) {
+	type page struct {
+		Text           string
+		Fill, Download int
+	}
+	apply := func(text *string, p page) string {
+		*text += p.Text + strings.Repeat("x", p.Fill)
+		return strings.Repeat("x", p.Download)
+	}
+
+	for name, c := range map[string]struct {
+		events []page
+		saved  bool
+	}{
+		"a small state":                    {[]page{{Fill: 2000}, {}}, true},
+		"a large event":                    {[]page{{Text: strings.Repeat("x", 50_000)}}, true},
+		"a small event after a large one":  {[]page{{Text: strings.Repeat("x", 50_000)}, {}}, false},
+		"a small event that grows a state": {[]page{{Fill: 50_000}}, false},
+		"a large result":                   {[]page{{Download: 50_000}}, false},
+	} {
+		withService(t, 1, 1, func(t *testing.T, s *service) {
+			stop := s.run("alpha", serveMachine(apply))
+			for _, event := range c.events {
+				if _, err := shard.Do[string](t.Context(), s.set("alpha"), "", event); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(30 * time.Second)
+			}
+
+			if saved := len(s.export().Events) == 0; saved != c.saved {
+				t.Errorf("%s: saved %v", name, saved)
+			}
+			if stop(); len(s.export().Events) > 0 {
+				t.Errorf("%s: the drain has left events", name)
+			}
+			s.wantWarnings()
+		})
+	}
+}
+
+// TestDrainKeepsAnEmptyMap: the drain saves the state, and the next owner can still write to the map.
+func TestDrainKeepsAnEmptyMap(t *testing.T) {
+	type room struct {
+		Guests map[int]bool `json:",omitempty"`
+	}
+	own := serveMachine(func(rooms *map[string]room, n int) int {
+		if len(*rooms) == 0 {
+			(*rooms)["a"] = room{map[int]bool{}}
+		} else {
+			(*rooms)["a"].Guests[n] = true
+		}
+		return len((*rooms)["a"].Guests)
+	})
+
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		stop := s.run("alpha", own)
+		s.send(1)
+		if stop(); len(s.export().Events) > 0 {
+			t.Error("the drain has left events")
+		}
+
+		s.run("alpha", own)
+		if got := s.send(1); got != 1 {
+			t.Errorf("%d guests", got)
+		}
+		s.wantWarnings()
+	})
+}
+
+func TestSharedPointerIsANoticeOnceItIsSplit(t *testing.T) {
+	withService(t, 1, 1, func(t *testing.T, s *service) {
+		s.run("alpha", serveMachine(func(pair *[2]*int, n int) int { pair[0], pair[1] = &n, &n; return n }))
+		s.send(20)
+		time.Sleep(time.Minute)
+		s.wantWarnings()
+
+		s.send(50)
+		s.wantWarnings("state[1] is a shared pointer")
+		if warnings := s.Node("alpha").Checkup(t.Context()).Warnings; strings.Contains(fmt.Sprint(warnings), "journal") {
+			t.Errorf("got the warnings %q", warnings)
+		}
+
+		// A node of release 0.7.0 would warn about this key.
+		if _, err := s.Node("alpha").KV().Get(t.Context(), journal.ReportPrefix(setName)+"snapshot"); err == nil {
+			t.Error("the notice has the key of a warning")
+		}
+	})
 }

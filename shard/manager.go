@@ -37,7 +37,6 @@ type Manager struct {
 	raiseFeature func(context.Context)
 	zone         func(node string) (string, bool) // may be nil
 	drainTimeout time.Duration                    // the default
-	simulated    bool
 
 	mu       sync.Mutex // guards the fields below
 	draining bool
@@ -84,7 +83,7 @@ type Parts struct {
 	// Zone returns the zone of a node, and false if that is not known yet. It does not block. Nil
 	// means that no node has a zone.
 	Zone func(node string) (zone string, known bool)
-	// Simulated means that the node runs in virtual time.
+	// Simulated has no effect.
 	Simulated bool
 }
 
@@ -102,7 +101,6 @@ func NewManager(node Parts) *Manager {
 		agreedTime:   node.AgreedTime,
 		raiseFeature: node.RaiseFeature,
 		zone:         node.Zone,
-		simulated:    node.Simulated,
 		drainTimeout: max(defaultDrainTimeout, 2*min(node.HandlerTime, maxDrainTimeout/2)),
 		workers:      make(map[*worker]bool),
 		servers:      make(map[string]*server),

@@ -51,9 +51,6 @@ func (m *Manager) Set(name string, count int, options ...Option) *Set {
 		weight:       1,
 		drainTimeout: m.drainTimeout,
 	}
-	if m.simulated {
-		s.rehearsals = journal.RehearseOften
-	}
 
 	for _, o := range options {
 		if o == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
@@ -284,7 +285,7 @@ func TestClientSavesAndRehearsesItsJournal(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			result := make(chan error, 1)
 			go func() {
-				result <- api.RunShards(ctx, "stamps", 2, own, client.ShardOptions{Machines: true, NoRehearsals: !rehearses})
+				result <- api.RunShards(ctx, "stamps", 2, own, client.ShardOptions{Machines: true, Rehearsals: rehearses})
 			}()
 			stamp := func() {
 				got, err := shard.Read[int64](ctx, set.At(0), "", "last", 0)
@@ -308,6 +309,9 @@ func TestClientSavesAndRehearsesItsJournal(t *testing.T) {
 			time.Sleep(time.Second)
 			if warnings := fmt.Sprint(c.Nodes()[0].Checkup(t.Context()).Warnings); strings.Contains(warnings, "cause is a clock") != rehearses {
 				t.Errorf("rehearsals %v: %s", rehearses, warnings)
+			}
+			if found := journal.Check(c.Nodes()[0].Status().Consensus.ClusterID, true); !strings.Contains(fmt.Sprint(found), "cause is a clock") {
+				t.Errorf("CheckJournals finds %q", found)
 			}
 		}
 	})

@@ -121,8 +121,7 @@ func (c typeChecker) check(path string, t typeUse) error {
 // checkFields checks a struct. names are those of the JSON object, which embedded structs share.
 func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) error {
 	for field := range t.Fields() {
-		tag := field.Tag.Get("json")
-		if tag == "-" || field.Name == "_" {
+		if isHidden(field) {
 			continue
 		}
 
@@ -131,9 +130,7 @@ func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) 
 		if use.Kind() == reflect.Pointer {
 			use = typeUse{use.Elem(), true}
 		}
-		name, _, _ := strings.Cut(tag, ",")
-		inline := field.Anonymous && name == "" && use.Kind() == reflect.Struct
-		name = cmp.Or(name, field.Name)
+		name, inline := jsonName(field)
 
 		if !field.IsExported() && !(field.Anonymous && field.Type.Kind() == reflect.Struct) {
 			return fmt.Errorf("%s is not exported, so JSON would lose it: export it, or mark it with `json:\"-\"`", path)
@@ -157,6 +154,17 @@ func (c typeChecker) checkFields(path string, t typeUse, names map[string]bool) 
 		}
 	}
 	return nil
+}
+
+// jsonName returns the name of a field in JSON, and whether its own fields stand there instead.
+func jsonName(field reflect.StructField) (name string, inline bool) {
+	t := field.Type
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+
+	name, _, _ = strings.Cut(field.Tag.Get("json"), ",")
+	return cmp.Or(name, field.Name), field.Anonymous && name == "" && t.Kind() == reflect.Struct
 }
 
 // checkEmbedded checks a type that encodes itself. If it has that method from an embedded field, as

@@ -8,7 +8,7 @@
 //
 //	head          format=1 generation=G bytes=0000000020 crc32c=…: length and checksum of the snapshot
 //	G/snapshot/N  the state as JSON, in chunks of up to 256 KiB; generation 0 has no snapshot
-//	G/events/N    the events of one write, a JSON value on each line; empty lines are ignored
+//	G/events/N    the events of one write, a JSON value on each line; lines of white space are no events
 //
 // A snapshot begins the next generation: one transaction writes its last chunks and the head, and
 // deletes the former generation. Keys of the generation after G belong to an unfinished snapshot or
@@ -18,6 +18,9 @@
 // the journal's own time in milliseconds, and HASH the key's hash in hexadecimal. In a snapshot such
 // lines follow the state, with results in place of events. A line without an ID has the time of the
 // last forgotten request.
+//
+// A record can end with a line of 16 spaces and tabs: the checksum of the results of the record
+// before it. Earlier releases skip that line, and an import drops it.
 //
 // While the count changes, kith/journals/NAME/0COUNT/reshard names the new count, whose journals are
 // incomplete.
@@ -56,12 +59,13 @@
 //
 // # Files
 //
-// layout.go has the keys and their decoders, log.go the writes, and codec.go the encoding of values.
+// layout.go has the keys and their decoders, log.go the writes, and codec.go and text.go the encoding.
 // replay.go runs the user's function under watchdog.go. journal.go and calls.go have the callers'
 // side, reads.go the reads, writer.go the goroutine, and requests.go and standstill.go the IDs.
 //
-// snapshot.go decides when the state is saved, and loss.go whether it survives that. rehearsal.go
-// checks the function with difference.go, and report.go stores what these find.
+// snapshot.go decides when the state is saved, loss.go whether it survives that, and empty_maps.go
+// helps it to. checksum.go checks real replays. On request, schedule.go takes rehearsals, recording.go
+// keeps them for a test, and rehearsal.go runs them with difference.go. report.go stores what these find.
 //
 // admin.go works on journals without an owner: export.go, parse.go and changes.go repair one, and
 // reshard.go, census.go and former.go change the count.

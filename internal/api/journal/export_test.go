@@ -24,8 +24,8 @@ func TestRequestsStayReadable(t *testing.T) {
 	}
 
 	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return fmt.Append(nil, (*c)[o.Item]) })
-	_, receipts, err := apply.replay(goldenKeys, c, new(Hangs))
-	if r := newRequests(Retention{}, receipts, time.Now()); err != nil || r.forgotten != 5 || string(r.byID["a b"].result) != "3" || string(r.byID["c"].result) != "6" {
+	replayed, err := apply.replay(goldenKeys, c, len(c.records), exactResults, new(Hangs))
+	if r := newRequests(Retention{}, replayed.receipts, time.Now()); err != nil || replayed.differs != "" || r.forgotten != 5 || string(r.byID["a b"].result) != "3" || string(r.byID["c"].result) != "6" {
 		t.Errorf("got %+v, %v", r, err)
 	}
 

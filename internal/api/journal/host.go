@@ -38,6 +38,9 @@ type Host struct {
 	Budget     *Budget
 	Rehearsals Rehearsals
 
+	// Cluster returns the ID of the cluster, "" if that fails. It is called only in tests; see Record.
+	Cluster func(context.Context) string
+
 	// Serve ends the loading of the shard, and sets its handlers for calls with a request ID and for
 	// the others.
 	Serve func(requests Handler, others transport.Handler) error

@@ -22,13 +22,15 @@ const MaxEvent = 1_000_000
 // Journal is shard.Journal and shard.Machine, which document it. Its errors are *outcome.Error
 // without an operation and a name.
 type Journal[State, Event any] struct {
-	host    Host
-	apply   Apply[State, Event]
-	options Options
-	shape   shape // of State
-	hasMaps bool  // in State or Event
-	changed chan struct{}
-	readers sync.Map // of reader, by name
+	host      Host
+	apply     Apply[State, Event]
+	options   Options
+	shape     shape // of State
+	hasMaps   bool  // in State or Event
+	results   resultKind
+	recording *recording // nil outside of tests
+	changed   chan struct{}
+	readers   sync.Map // of reader, by name
 
 	encodingSince atomic.Pointer[time.Time] // nil unless the writer encodes the state
 
@@ -55,6 +57,8 @@ type Journal[State, Event any] struct {
 	idleAt     int           // schedule.events when the journal was last idle
 	nextSave   time.Time     // of an idle journal, at the earliest
 	encodeTime time.Duration // of the state, when it was last encoded
+	stateBytes int           // likewise, or when it was loaded
+	inspected  bool          // a snapshot was searched for losses, and no loss is known since
 	reported   map[ReportKind]time.Time
 
 	replayDiffers bool // a rehearsal has shown that
@@ -117,7 +121,7 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 		shape:    state,
 		hasMaps:  state.maps || shapeOf(reflect.TypeFor[Event]()).maps,
 		changed:  make(chan struct{}, 1),
-		schedule: schedule{over: host.Rehearsals == RehearseNever},
+		results:  resultKindOf(options.Result),
 		reported: make(map[ReportKind]time.Time),
 	}
 	if err := j.load(ctx); err != nil {
@@ -130,11 +134,15 @@ func Open[State, Event any](ctx context.Context, host Host, apply Apply[State, E
 		wakeup.Signal(j.changed)
 	}
 
-	if j.log.garbage || j.log.isSnapshotDue() { // the former owner was interrupted
+	// The former owner was interrupted, or the replay has something to report.
+	if j.log.garbage || j.log.isSnapshotDue() || len(j.tasks) > 0 {
 		j.writing = true
 		if !host.Guard.start(j.run) {
 			return nil, lost(host.Context)
 		}
+	}
+	if j.recording != nil {
+		j.recording.join(host.Context, j)
 	}
 	return j, nil
 }
@@ -145,12 +153,18 @@ func (j *Journal[State, Event]) load(ctx context.Context) (err error) {
 	defer cancel()
 	defer context.AfterFunc(j.host.Context, cancel)()
 
+	if isRecording() && j.host.Cluster != nil {
+		j.recording = recordingOf(j.host.Cluster(ctx))
+	}
+	j.schedule.over = j.host.Rehearsals == RehearseNever || j.host.Rehearsals == RehearseInChecks && j.recording == nil
+
 	opened := time.Now()
 	if j.log, err = readLog(ctx, j.host); err == nil {
 		err = j.host.Hangs.load(j.log, func() error {
 			began := time.Now()
-			state, receipts, err := j.apply.replay(j.log.keys, j.log.contents, j.host.Hangs)
+			state, receipts, err := j.replayed(len(j.log.records))
 			j.state, j.requests, j.tail.took = state, newRequests(j.options.Keep, receipts, opened), time.Since(began)
+			j.stateBytes = len(j.storedState())
 			return err
 		})
 	}

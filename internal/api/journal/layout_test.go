@@ -47,8 +47,8 @@ func load(text string) (*cart, *log, error) {
 	}
 
 	apply := Apply[cart, order](func(c *cart, o order) []byte { (*c)[o.Item] += o.N; return nil })
-	state, _, err := apply.replay(goldenKeys, c, new(Hangs))
-	return state, &log{contents: c}, err
+	replayed, err := apply.replay(goldenKeys, c, len(c.records), noResults, new(Hangs))
+	return replayed.state, &log{contents: c}, err
 }
 
 // TestFormatStaysReadable: the file is stored data, and never changes.
@@ -75,7 +75,7 @@ func TestFormatIsWritten(t *testing.T) {
 	}
 
 	ops := slices.Concat(goldenKeys.planGeneration(6, snapshot, nil, Limits{ValueBytes: 12, TxnOps: 128})...)
-	ops = append(ops, goldenKeys.setHead(headOf(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: recordOf(batch)})
+	ops = append(ops, goldenKeys.setHead(headOf(7, snapshot)), Op{Key: goldenKeys.record(7, 0), Value: new(Journal[cart, order]).recordOf(batch)})
 
 	stored := entriesOf(golden(t))
 	for _, op := range ops {

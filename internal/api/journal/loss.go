@@ -11,6 +11,8 @@ type loss struct {
 	// severe is for a shared pointer or map. Many correct programs have one of the other losses,
 	// such as a cache that they build again.
 	severe bool
+	// emptyMap means that the loss is an empty map that has become nil.
+	emptyMap bool
 }
 
 // lossOf compares a state with the one that was decoded from its JSON. It trusts values that encode
@@ -42,18 +44,19 @@ func (f *lossFinder) visit(live, decoded reflect.Value) {
 	t := live.Type()
 	if f.targets[t] && live.CanAddr() && t.Size() > 0 && f.isSplit(live.Addr(), decoded.Addr()) {
 		// Programs share times and strings that they never change.
-		f.add(!encodesItself(live) && t.Kind() != reflect.String, "is a shared pointer, which a snapshot splits into copies")
+		severe := !encodesItself(live) && t.Kind() != reflect.String
+		f.add(loss{text: "is a shared pointer, which a snapshot splits into copies", severe: severe})
 		return
 	}
 
 	switch kind := t.Kind(); {
 	case kind != reflect.Map && kind != reflect.Slice && kind != reflect.Pointer || live.IsNil():
 	case kind != reflect.Slice && decoded.IsNil():
-		f.add(false, "is nil after a snapshot")
+		f.add(loss{text: "is nil after a snapshot", emptyMap: kind == reflect.Map})
 	case kind == reflect.Map && f.isSplit(live, decoded):
-		f.add(true, "is a shared map, which a snapshot splits into copies")
+		f.add(loss{text: "is a shared map, which a snapshot splits into copies", severe: true})
 	case kind == reflect.Slice && live.Len() > 0 && f.isSplit(live, decoded):
-		f.add(false, "is a shared slice, which a snapshot splits into copies")
+		f.add(loss{text: "is a shared slice, which a snapshot splits into copies"})
 		return
 	}
 
@@ -67,7 +70,7 @@ func (f *lossFinder) visit(live, decoded reflect.Value) {
 		if !s.isHidden() {
 			f.visit(s.in(live), s.in(decoded))
 		} else if !s.in(live).IsZero() && s.in(decoded).IsZero() {
-			f.add(false, "is zero after a snapshot")
+			f.add(loss{text: "is zero after a snapshot"})
 		}
 		f.path = f.path[:len(f.path)-1]
 	}
@@ -81,8 +84,9 @@ func (f *lossFinder) isSplit(live, decoded reflect.Value) bool {
 	return seen && former != decoded.Pointer()
 }
 
-func (f *lossFinder) add(severe bool, text string) {
-	if f.found.text != "" && !severe {
+// add keeps the first loss, or else a severe one.
+func (f *lossFinder) add(l loss) {
+	if f.found.text != "" && !l.severe {
 		return
 	}
 
@@ -90,5 +94,6 @@ func (f *lossFinder) add(severe bool, text string) {
 	for _, s := range f.path {
 		path.WriteString(s.String())
 	}
-	f.found = loss{text: "state" + path.String() + " " + text, severe: severe}
+	l.text = "state" + path.String() + " " + l.text
+	f.found = l
 }

@@ -31,18 +31,25 @@ func eventsOf(records [][]byte) (events []storedEvent) {
 	return events
 }
 
-// replay returns the state and the requests of a stored journal. Errors are ErrUnreadable.
-func (apply Apply[State, Event]) replay(k keys, c contents, hangs *Hangs) (*State, []*receipt, error) {
+// replayResult is a journal after a replay.
+type replayResult[State any] struct {
+	state    *State
+	receipts []*receipt
+	differs  string // describes the first results that contradict their checksum, "" if none do
+}
+
+// replay applies the first records of a stored journal to its snapshot. Errors are ErrUnreadable.
+func (apply Apply[State, Event]) replay(k keys, c contents, records int, results resultKind, hangs *Hangs) (none replayResult[State], _ error) {
 	var state *State
 	snapshot, receipts, err := cutReceipts(c.snapshot)
 	if err == nil {
 		state, err = decodeState[State](snapshot)
 	}
 	if err != nil {
-		return nil, nil, unreadable(k.chunk(c.head.generation, 0), fmt.Errorf("decode the snapshot: %w", err))
+		return none, unreadable(k.chunk(c.head.generation, 0), fmt.Errorf("decode the snapshot: %w", err))
 	}
 
-	events := eventsOf(c.records)
+	events, sums := eventsOf(c.records[:records]), make([]checksum, records)
 	failed, err := hangs.watch(len(events), func(i int) error {
 		l, data, err := cutLabel(events[i].text)
 		if err != nil {
@@ -50,6 +57,7 @@ func (apply Apply[State, Event]) replay(k keys, c contents, hangs *Hangs) (*Stat
 		}
 
 		result, err := apply.encoded(state, data)
+		sums[events[i].record] = results.add(sums[events[i].record], result)
 		if l.id != "" && !mutation.Bug(mutation.JournalForgetsRequests) {
 			receipts = append(receipts, &receipt{l, result})
 		}
@@ -58,9 +66,17 @@ func (apply Apply[State, Event]) replay(k keys, c contents, hangs *Hangs) (*Stat
 	if err != nil {
 		e := events[failed]
 		err = fmt.Errorf("event on line %d: %w (event %d of `kith shards journal show`)", e.line, err, failed+1)
-		return nil, nil, unreadable(k.record(c.head.generation, e.record), err)
+		return none, unreadable(k.record(c.head.generation, e.record), err)
 	}
-	return state, receipts, nil
+
+	r := replayResult[State]{state: state, receipts: receipts}
+	for n, sum := range sums {
+		if results != noResults && n+1 < len(c.records) && sum.contradicts(c.records[n+1]) {
+			r.differs = otherResults(len(eventsOf(c.records[:n]))+1, len(eventsOf(c.records[:n+1])))
+			break
+		}
+	}
+	return r, nil
 }
 
 // decodeState returns the state of a snapshot without receipts, or a new state if that is empty.
@@ -89,12 +105,22 @@ func (apply Apply[State, Event]) encoded(state *State, data []byte) (result []by
 	return apply(state, event), nil
 }
 
-// replayed returns a new state from the log's snapshot and its first records.
-func (j *Journal[State, Event]) replayed(records int) (*State, error) {
-	stored := j.log.contents
-	stored.records = stored.records[:records]
+// replayed replays the log's snapshot and its first records. If the results differ, the writer reports
+// that after its current work.
+func (j *Journal[State, Event]) replayed(records int) (*State, []*receipt, error) {
+	r, err := j.apply.replay(j.log.keys, j.log.contents, records, j.results, j.host.Hangs)
+	if r.differs != "" {
+		j.mu.Lock()
+		defer j.mu.Unlock()
 
-	state, _, err := j.apply.replay(j.log.keys, stored, j.host.Hangs)
+		j.tasks = append(j.tasks, func() { j.report(ReplayDiffers, r.differs) })
+	}
+	return r.state, r.receipts, err
+}
+
+// rebuild is replayed for the state alone.
+func (j *Journal[State, Event]) rebuild(records int) (*State, error) {
+	state, _, err := j.replayed(records)
 	return state, err
 }
 
@@ -102,12 +128,12 @@ func (j *Journal[State, Event]) replayed(records int) (*State, error) {
 // because a replay may differ from what was acknowledged.
 func (j *Journal[State, Event]) copyState() (*State, error) {
 	if len(j.log.records) > 0 {
-		if e, err := j.encodeState(true); err == nil && !j.prefersEvents(e.loss) {
+		if e, err := j.encodeExactly(); err == nil && !j.prefersEvents(e.loss) {
 			makeMap(e.decoded)
 			return e.decoded, nil
 		}
 	}
-	return j.replayed(len(j.log.records))
+	return j.rebuild(len(j.log.records))
 }
 
 // applyTo returns a state from newState, with the events of a batch. It rejects those at which the

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -31,12 +32,19 @@ type ReportKind string
 // The kinds of reports.
 const (
 	ReplayDiffers   ReportKind = "replay"
-	SnapshotDiffers ReportKind = "snapshot"
-	SnapshotSkipped ReportKind = "unsaved"
+	SnapshotDiffers ReportKind = "split"
+	SnapshotSkipped ReportKind = "skipped"
 	RequestReused   ReportKind = "request-id"
 	ReshardLoses    ReportKind = "reshard"
 	FormerCopy      ReportKind = "copy" // has no text, and no key of its own
 )
+
+// formerKinds are the names that owners of release 0.7.0 use. Its nodes show those as warnings, and
+// ignore the current names.
+var formerKinds = map[ReportKind]ReportKind{"snapshot": SnapshotDiffers, "unsaved": SnapshotSkipped}
+
+// Current returns the kind by its name in this release.
+func (k ReportKind) Current() ReportKind { return cmp.Or(formerKinds[k], k) }
 
 // Report is something about the journals of a set that an operator should know. The cluster keeps
 // the latest one of each set and kind.
@@ -89,14 +97,23 @@ func (j *Journal[State, Event]) takeReport(kind ReportKind) bool {
 	return true
 }
 
-// report logs and stores a mistake of the program. The journal continues.
+// reportOf returns a report about the shard.
+func (h *Host) reportOf(kind ReportKind, text string) Report {
+	return Report{Set: h.Set, Kind: kind, Text: fmt.Sprintf("shard %d: %s", h.Index, text)}
+}
+
+// report logs and stores a mistake of the program, or a suspicion. The journal continues.
 func (j *Journal[State, Event]) report(kind ReportKind, text string) {
 	if !j.takeReport(kind) {
 		return
 	}
 
-	j.host.Log.Error("the program breaks a rule of journals", "shards", j.host.Set, "shard", j.host.Index, "problem", text)
-	j.storeReport(Report{Set: j.host.Set, Kind: kind, Text: fmt.Sprintf("shard %d: %s", j.host.Index, text)})
+	if kind == SnapshotDiffers { // which does no harm to a value that never changes
+		j.host.inform("a snapshot changes the state of a journal", text)
+	} else {
+		j.host.Log.Error("the program breaks a rule of journals", "shards", j.host.Set, "shard", j.host.Index, "problem", text)
+	}
+	j.storeReport(j.host.reportOf(kind, text))
 }
 
 // reportSkipped reports that the next owner has to replay events. That is a risk and no mistake, so a
@@ -111,8 +128,7 @@ func (h *Host) reportSkipped(reason string, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(h.Context, limit)
 	defer cancel()
 
-	text := fmt.Sprintf("shard %d: the next owner replays the latest events, because %s", h.Index, reason)
-	_ = Report{Set: h.Set, Kind: SnapshotSkipped, Text: text}.store(ctx, h.Store) // the log has it
+	_ = h.reportOf(SnapshotSkipped, "the next owner replays the latest events, because "+reason).store(ctx, h.Store) // the log has it
 }
 
 // storeReport tries again later if it fails, as at a full quota.

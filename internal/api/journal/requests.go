@@ -229,10 +229,13 @@ func (r *requests) hasForgottenWithin(age time.Duration) bool {
 	return r.forgotten != 0 && r.now()-r.forgotten <= (age+transitTime).Milliseconds()
 }
 
+// size bounds the bytes that the requests take in a snapshot.
+func (r *requests) size() int { return r.bytes + len(r.order)*maxLabel }
+
 // appendTo is appendReceipts for all that the next owner must know.
 func (r *requests) appendTo(snapshot []byte) []byte {
 	r.trim()
-	snapshot = slices.Grow(snapshot, r.bytes+len(r.order)*maxLabel)
+	snapshot = slices.Grow(snapshot, r.size())
 	if r.hasForgottenWithin(maxAge) {
 		snapshot = appendReceipts(snapshot, &receipt{label: label{time: r.forgotten}})
 	}

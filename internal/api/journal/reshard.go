@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"time"
@@ -37,21 +38,22 @@ type Split[State any] func(from *State, to func(key string) *State)
 
 // Reshard is shard.Reshard. It writes the new journals beside the old ones, and then deletes those
 // in one change.
-func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], split Split[State]) error {
+func Reshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], result reflect.Type, split Split[State]) error {
 	if err := cmp.Or(CheckType[State]("state"), CheckType[Event]("event")); err != nil {
 		return refused(err)
 	}
 
-	err := tryReshard(ctx, a, apply, split)
+	results := resultKindOf(result)
+	err := tryReshard(ctx, a, apply, results, split)
 	for end := time.Now().Add(workersPatience); errors.Is(err, ErrWorkers) && time.Now().Before(end) && wakeup.Sleep(ctx, workersPoll); {
-		if next := tryReshard(ctx, a, apply, split); ctx.Err() == nil || outcome.Of(next) != outcome.NotDone {
+		if next := tryReshard(ctx, a, apply, results, split); ctx.Err() == nil || outcome.Of(next) != outcome.NotDone {
 			err = next
 		}
 	}
 	return err
 }
 
-func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], split Split[State]) error {
+func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[State, Event], results resultKind, split Split[State]) error {
 	unlock, err := a.lock(ctx)
 	if err != nil {
 		return refused(err)
@@ -76,7 +78,7 @@ func tryReshard[State, Event any](ctx context.Context, a Admin, apply Apply[Stat
 	}
 
 	audit := newAudit()
-	parts, err := divide(ctx, a, s.stored, apply, split, audit)
+	parts, err := divide(ctx, a, s.stored, apply, results, split, audit)
 	if err != nil {
 		return refused(err)
 	}
@@ -230,7 +232,7 @@ type part[State any] struct {
 }
 
 // divide reads the journals of the old count, and returns those of the new one.
-func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply[State, Event], split Split[State], audit *audit) ([]part[State], error) {
+func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply[State, Event], results resultKind, split Split[State], audit *audit) ([]part[State], error) {
 	parts := make([]part[State], a.Count)
 	var index int
 	to := func(key string) *State {
@@ -245,6 +247,7 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 		return p.state
 	}
 
+	differs := false
 	for index = range old {
 		k := keysOf(a.Set, old, index)
 		stored, err := k.read(ctx, a.Store)
@@ -255,10 +258,16 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 			continue
 		}
 
-		state, receipts, err := apply.replay(k, stored, new(Hangs))
+		replayed, err := apply.replay(k, stored, len(stored.records), results, new(Hangs))
 		if err != nil {
 			return nil, err
 		}
+		if replayed.differs != "" && !differs {
+			differs = true
+			a.reportReplay(ctx, fmt.Sprintf("shard %d of %d, in a reshard: %s", index, old, replayed.differs))
+		}
+
+		state, receipts := replayed.state, replayed.receipts
 		addState(audit.before, state)
 		if err := protect(func() error { split(state, to); return nil }); err != nil {
 			return nil, fmt.Errorf("%w: split shard %d: %w", outcome.ErrInvalid, index, err)
@@ -279,6 +288,12 @@ func divide[State, Event any](ctx context.Context, a Admin, old int, apply Apply
 		addState(audit.after, p.state)
 	}
 	return parts, nil
+}
+
+// reportReplay reports a replay that differs. The reshard continues, as an owner would.
+func (a Admin) reportReplay(ctx context.Context, text string) {
+	a.Log.Error("the program breaks a rule of journals", "shards", a.Set, "problem", text)
+	_ = Report{Set: a.Set, Kind: ReplayDiffers, Text: text}.store(ctx, a.Store) // the log has it
 }
 
 // heirs returns the new shards that must know a request to an old one, as the first index and the

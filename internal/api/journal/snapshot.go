@@ -2,6 +2,8 @@ package journal
 
 import (
 	"errors"
+	"math"
+	"reflect"
 	"sync"
 	"time"
 
@@ -10,15 +12,17 @@ import (
 )
 
 // A snapshot is due when the records have grown; see isSnapshotDue. An owner that has added events
-// also saves its state when the journal falls idle and when the shard drains, so that the next owner
-// need not run the function again.
+// also saves its state early, so that the next owner need not run the function again: when the shard
+// drains, and when the journal falls idle and its events have paid for that.
 
 const (
-	// IdleTime is how long after its last event a journal is rehearsed and saved.
+	// IdleTime is how long after its last event a journal is idle.
 	IdleTime = 2 * time.Second
-	// After that it is not saved again for savePause, and a second for each savedPerSecond bytes, and
-	// saveFactor times as long as the encoding took.
-	savePause, savedPerSecond, saveFactor = 10 * time.Second, 16 << 10, 100
+	// The snapshot of an idle journal has at most idleFactor bytes for each byte of its new events, or
+	// smallSnapshot bytes.
+	idleFactor, smallSnapshot = 4, 4 << 10
+	// After that it is not saved again for savePause, and saveFactor times as long as the encoding took.
+	savePause, saveFactor = 10 * time.Second, 100
 
 	// Of the due snapshots of a state without pointers, only some are worth a search for shared maps.
 	inspectEvery = 32
@@ -61,6 +65,19 @@ func timeFor(bytes, perSecond int) time.Duration {
 	return time.Duration(bytes) * time.Second / time.Duration(perSecond)
 }
 
+// tail is what an owner knows about the events since the snapshot.
+type tail struct {
+	unsaved bool          // it has added events
+	took    time.Duration // to apply them
+	spent   int           // bytes of records that have paid for a snapshot that was then skipped
+
+	sum    checksum // of the results of the last record
+	summed bool     // the next record gets sum
+
+	results     [][]byte // of the last events, for rehearsals
+	resultBytes int
+}
+
 // encodedState is a state as a snapshot has it.
 type encodedState[State any] struct {
 	data    []byte
@@ -68,9 +85,9 @@ type encodedState[State any] struct {
 	loss    loss
 }
 
-// encodeState encodes the live state. With inspect it also finds the loss, and reports a severe one.
-func (j *Journal[State, Event]) encodeState(inspect bool) (encodedState[State], error) {
-	state, began := j.state, time.Now()
+// encodeState encodes a state. With inspect it also finds the loss.
+func (j *Journal[State, Event]) encodeState(state *State, inspect bool) (encodedState[State], error) {
+	began := time.Now()
 	j.encodingSince.Store(&began)
 	defer j.encodingSince.Store(nil)
 
@@ -83,10 +100,38 @@ func (j *Journal[State, Event]) encodeState(inspect bool) (encodedState[State], 
 		return e, err
 	})
 
-	if j.encodeTime = time.Since(began); e.loss.severe {
-		j.report(SnapshotDiffers, e.loss.text)
+	j.encodeTime, j.stateBytes = time.Since(began), len(e.data)
+	if inspect {
+		j.inspected = !e.loss.severe
+	}
+	if e.loss.severe && j.recording != nil {
+		j.recording.note(j.host.reportOf(SnapshotDiffers, e.loss.text))
 	}
 	return e, err
+}
+
+// encodeExactly encodes and inspects the live state, and keeps its empty maps. A snapshot that is due
+// does without that second pass.
+func (j *Journal[State, Event]) encodeExactly() (encodedState[State], error) {
+	state := j.state
+	e, err := j.encodeState(state, true)
+	if err != nil || !e.loss.emptyMap {
+		return e, err
+	}
+
+	return untilLost(j.host.Context, func() (encodedState[State], error) {
+		data := j.shape.withEmptyMaps(reflect.ValueOf(state), e.data)
+		decoded, err := decodeState[State](data)
+		if err != nil {
+			return e, nil
+		}
+		return encodedState[State]{data: data, decoded: decoded, loss: lossOf(state, decoded, j.shape)}, nil
+	})
+}
+
+// isInspectionDue reports whether a snapshot that is due is searched for losses.
+func (j *Journal[State, Event]) isInspectionDue() bool {
+	return len(j.shape.targets) > 0 || !j.inspected || j.log.head.generation%inspectEvery == 0
 }
 
 // compact replaces the records by a snapshot if that is due. If that fails, nothing is lost: the
@@ -98,9 +143,9 @@ func (j *Journal[State, Event]) compact() {
 		return
 	}
 
-	e, err := j.encodeState(len(j.shape.targets) > 0 || j.log.head.generation%inspectEvery == 0)
+	e, err := j.encodeState(j.state, j.isInspectionDue())
 	if err == nil {
-		err = j.replace(e.data, e.decoded, nil)
+		err = j.replace(e, nil)
 	}
 	if err != nil {
 		j.postpone = 2 * records
@@ -121,36 +166,39 @@ func (j *Journal[State, Event]) prefersEvents(l loss) bool {
 	return l.severe || l.text != "" && !j.replayDiffers
 }
 
-// save writes a snapshot that is not due, unless that would change the state.
-//
-// If the quota has no room, the state stays unsaved until the next event or the drain tries again.
-func (j *Journal[State, Event]) save() (noRoom bool) {
+// save writes a snapshot that is not due, unless that would change the state or exceed limit bytes.
+// skipped says why it has not. failed means that the write has failed, and is worth another attempt.
+func (j *Journal[State, Event]) save(limit int) (skipped string, failed bool) {
+	const noRoom = "the quota has no room for a snapshot"
 	if j.crowded {
-		return true
+		return noRoom, false
 	}
-	j.tail.unsaved = false
 
-	e, err := j.encodeState(true)
-	j.nextSave = time.Now().Add(savePause + timeFor(j.snapshotSize(), savedPerSecond) + saveFactor*j.encodeTime)
-
+	e, err := j.encodeExactly()
+	j.nextSave = time.Now().Add(savePause + saveFactor*j.encodeTime)
 	switch {
 	case err != nil:
 		j.snapshotFailed(err)
+		return "", false
 	case j.prefersEvents(e.loss):
-		if _, known := j.reported[SnapshotDiffers]; !known && j.takeReport(SnapshotSkipped) {
-			j.host.reportSkipped(e.loss.text, reportTime)
-		}
-	default:
-		var extra []Op
-		if !j.replayDiffers { // otherwise nothing else has what was acknowledged
-			extra = []Op{keepCopies}
-		}
-		if err := j.replace(e.data, e.decoded, nil, extra...); err != nil && j.host.Context.Err() == nil {
-			j.tail.unsaved, noRoom = true, errors.Is(err, outcome.ErrQuota)
-			j.log.explain("keeping the events of a journal, because its snapshot has failed", err.Error())
-		}
+		return e.loss.text, false
+	case len(e.data)+j.requests.size() > limit:
+		return "the state has grown", false
 	}
-	return noRoom
+
+	var extra []Op
+	if !j.replayDiffers { // otherwise nothing else has what was acknowledged
+		extra = []Op{keepCopies}
+	}
+	if err = j.replace(e, nil, extra...); err == nil || j.host.Context.Err() != nil {
+		return "", false
+	}
+
+	j.log.explain("keeping the events of a journal, because its snapshot has failed", err.Error())
+	if errors.Is(err, outcome.ErrQuota) {
+		return noRoom, false
+	}
+	return "", true
 }
 
 // snapshotSize estimates the bytes of the next snapshot.
@@ -167,7 +215,7 @@ func (j *Journal[State, Event]) awaitIdle(d time.Duration) {
 	}
 }
 
-// checkIdle rehearses and saves a journal that has had no event for IdleTime.
+// checkIdle rehearses and saves a journal that has had no event for IdleTime, if these are due.
 func (j *Journal[State, Event]) checkIdle() {
 	if j.queued() > 0 || time.Since(j.written) < IdleTime { // the timer has fired during a write
 		j.awaitIdle(IdleTime)
@@ -179,14 +227,18 @@ func (j *Journal[State, Event]) checkIdle() {
 	}
 	j.idleAt = j.schedule.events
 
-	if j.tail.unsaved && !time.Now().Before(j.nextSave) && j.host.Budget.idle.take(j.snapshotSize(), idleRate, idleBurst) {
-		if noRoom := j.save(); noRoom {
+	limit := max(idleFactor*(j.log.recordBytes-j.tail.spent), smallSnapshot)
+	if !j.tail.unsaved || j.stateBytes+j.requests.size() > limit {
+		return
+	}
+
+	if !time.Now().Before(j.nextSave) && j.host.Budget.idle.take(j.snapshotSize(), idleRate, idleBurst) {
+		if _, failed := j.save(limit); !failed {
+			j.tail.spent = j.log.recordBytes
 			return
 		}
 	}
-	if j.tail.unsaved {
-		j.awaitIdle(max(time.Until(j.nextSave), retry.Jitter(IdleTime)))
-	}
+	j.awaitIdle(max(time.Until(j.nextSave), retry.Jitter(IdleTime)))
 }
 
 // drain is Guard.Drain.
@@ -195,8 +247,9 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 	j.assign(func() {
 		defer close(done)
 
-		if j.isThorough() { // the snapshot would hide a mistake from a short test
-			j.rehearse(maxEarlyRehearsal, j.replays())
+		// The snapshot would hide a mistake from a short test.
+		if j.recording != nil && j.schedule.events < firstEvents && j.idleAt != j.schedule.events {
+			j.rehearse(maxEarlyRehearsal)
 		}
 
 		switch {
@@ -206,8 +259,8 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 		case !j.host.Budget.drain.take(j.snapshotSize(), drainRate, drainBurst):
 			j.host.reportSkipped("the states of its worker are too large for a drain", limit)
 		default:
-			if noRoom := j.save(); noRoom {
-				j.host.reportSkipped("the quota has no room for a snapshot", limit)
+			if skipped, _ := j.save(math.MaxInt); skipped != "" {
+				j.host.reportSkipped(skipped, limit)
 			}
 		}
 	})
@@ -229,20 +282,25 @@ func (j *Journal[State, Event]) drain(limit time.Duration) {
 //
 // While a snapshot is due and does not fit, the journal is crowded: more records would take the room
 // that the snapshot waits for. extra is as for log.replace.
-func (j *Journal[State, Event]) replace(state []byte, decoded *State, added []*receipt, extra ...Op) error {
-	snapshot := appendReceipts(j.requests.appendTo(state), added...)
+func (j *Journal[State, Event]) replace(e encodedState[State], added []*receipt, extra ...Op) error {
+	snapshot := appendReceipts(j.requests.appendTo(e.data), added...)
 	err := j.log.replace(snapshot, extra...)
-	if errors.Is(err, outcome.ErrQuota) && len(added) > 0 && len(state) < sizeOf(j.state) {
+	if errors.Is(err, outcome.ErrQuota) && len(added) > 0 && len(e.data) < sizeOf(j.state) {
 		err = j.log.replace(snapshot, borrow) // the ID of a deletion may take more than that frees
 	}
 	j.log.clean()
 
 	j.crowded = errors.Is(err, outcome.ErrQuota) && j.log.isSnapshotDue()
-	if err == nil {
-		makeMap(decoded)
-		j.setState(decoded)
-		j.postpone, j.tail = 0, tail{}
-		j.host.Guard.snapshotErr.Store(nil)
+	if err != nil {
+		return err
 	}
-	return err
+
+	makeMap(e.decoded)
+	j.setState(e.decoded)
+	j.postpone, j.tail = 0, tail{}
+	j.host.Guard.snapshotErr.Store(nil)
+	if e.loss.severe {
+		j.report(SnapshotDiffers, e.loss.text)
+	}
+	return nil
 }

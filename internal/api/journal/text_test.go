@@ -13,10 +13,10 @@ type (
 	textName struct{ text string }
 	// bytesName is bytes that JSON gets as text.
 	bytesName []byte
-	// jsonName has a cycle, and a cache that is not stored.
-	jsonName struct {
+	// customName has a cycle, and a cache that is not stored.
+	customName struct {
 		text, cache string
-		self        *jsonName
+		self        *customName
 	}
 	// binaryKey is a string of any bytes, which it stores as such.
 	binaryKey struct{ key string }
@@ -28,8 +28,8 @@ func (n *textName) UnmarshalText(text []byte) error { n.text = string(text); ret
 func (n bytesName) MarshalText() ([]byte, error)     { return n, nil }
 func (n *bytesName) UnmarshalText(text []byte) error { *n = bytesName(string(text)); return nil }
 
-func (n *jsonName) MarshalJSON() ([]byte, error) { n.self = n; return json.Marshal(n.text) }
-func (n *jsonName) UnmarshalJSON(data []byte) error {
+func (n *customName) MarshalJSON() ([]byte, error) { n.self = n; return json.Marshal(n.text) }
+func (n *customName) UnmarshalJSON(data []byte) error {
 	n.self = n
 	return json.Unmarshal(data, &n.text)
 }
@@ -51,7 +51,7 @@ func TestTextThatIsNotUTF8(t *testing.T) {
 		Names   map[textName]int
 		Name    textName
 		Bytes   bytesName
-		JSON    jsonName
+		JSON    customName
 		Binary  []byte
 		Key     binaryKey
 		Hidden  string `json:"-"`
@@ -67,7 +67,7 @@ func TestTextThatIsNotUTF8(t *testing.T) {
 			"key as text": {Names: map[textName]int{{text}: 1}},
 			"text":        {Name: textName{text}},
 			"bytes":       {Bytes: bytesName(text)},
-			"JSON":        {JSON: jsonName{text: text}},
+			"JSON":        {JSON: customName{text: text}},
 		} {
 			// These lose no text.
 			v.Binary, v.Key.key, v.Hidden, v.JSON.cache, v.Created = []byte("\xff"), "\xff", "\xff", "\xff", time.Now()

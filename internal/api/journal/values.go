@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"time"
 )
 
 // step leads from a value to one of its parts: a field, an element, or the target of a pointer.
@@ -95,9 +96,10 @@ func (s step) String() string {
 
 // shape is what the stored fields of a type can contain.
 type shape struct {
-	maps    bool
-	targets map[reflect.Type]bool // of its pointers
-	flat    map[reflect.Type]bool // see isFlat
+	maps      bool
+	unordered bool                  // a value that encodes itself, other than a time
+	targets   map[reflect.Type]bool // of its pointers
+	flat      map[reflect.Type]bool // see isFlat
 }
 
 func shapeOf(t reflect.Type) shape {
@@ -109,6 +111,7 @@ func shapeOf(t reflect.Type) shape {
 			return
 		}
 		s.flat[t] = isFlat(t)
+		s.unordered = s.unordered || encodes(typeUse{t, true}) && t != reflect.TypeFor[time.Time]()
 
 		switch t.Kind() {
 		case reflect.Pointer:

@@ -123,7 +123,7 @@ func (j *Journal[State, Event]) takeEvents() []*pending[Event] {
 
 // fitting returns how many of the events fit into a record. The first always does.
 func (j *Journal[State, Event]) fitting(events iter.Seq2[int, *pending[Event]]) (n int) {
-	size := 0
+	size := checksumBytes
 	for _, p := range events {
 		if size += p.size(); n > 0 && size+n > j.log.recordLimit { // with a newline between any two
 			break
@@ -225,10 +225,14 @@ func (j *Journal[State, Event]) noteApplied(batch []*pending[Event]) {
 		return
 	}
 
+	j.tail.sum, j.tail.summed = 0, j.results != noResults
 	for _, p := range batch {
 		if p.rejected == nil {
 			j.schedule.events++
-			j.tail.add(p.result)
+			j.tail.unsaved, j.tail.sum = true, j.results.add(j.tail.sum, p.result)
+			if !j.schedule.over {
+				j.tail.keep(p.result)
+			}
 		}
 	}
 	j.written = time.Now()
@@ -253,9 +257,9 @@ func (j *Journal[State, Event]) errorOf(p *pending[Event], err error) error {
 	return rejection
 }
 
-// recordOf returns the record with the events of a batch that are not rejected.
-func recordOf[Event any](batch []*pending[Event]) []byte {
-	size := len(batch)
+// recordOf returns the next record, with the events of a batch that are not rejected.
+func (j *Journal[State, Event]) recordOf(batch []*pending[Event]) []byte {
+	size := len(batch) + checksumBytes
 	for _, p := range batch {
 		size += p.size()
 	}
@@ -266,7 +270,20 @@ func recordOf[Event any](batch []*pending[Event]) []byte {
 			record = append(p.label.appendLine(record, p.data), '\n')
 		}
 	}
-	return slices.Clip(record[:max(len(record)-1, 0)])
+	if record = record[:max(len(record)-1, 0)]; j.tail.summed {
+		record = j.tail.sum.appendTo(record)
+	}
+	return slices.Clip(record)
+}
+
+// appendRecord stores a batch. An event that fits only without the checksum is stored without it.
+func (j *Journal[State, Event]) appendRecord(batch []*pending[Event]) error {
+	err := j.log.append(j.recordOf(batch))
+	if errors.Is(err, outcome.ErrTooLarge) && len(batch) == 1 && j.tail.summed {
+		j.tail.summed = false
+		return j.log.append(j.recordOf(batch))
+	}
+	return err
 }
 
 // receiptsOf returns the receipts for the requests of a batch that was applied.
@@ -282,7 +299,7 @@ func receiptsOf[Event any](batch []*pending[Event]) (receipts []*receipt) {
 // writeRecord stores a batch, and then applies it. It takes back the events at which the function
 // panics or hangs, because no owner could load them.
 func (j *Journal[State, Event]) writeRecord(batch []*pending[Event]) error {
-	if err := j.log.append(recordOf(batch)); err != nil {
+	if err := j.appendRecord(batch); err != nil {
 		return err
 	}
 
@@ -296,7 +313,7 @@ func (j *Journal[State, Event]) writeRecord(batch []*pending[Event]) error {
 		j.log.giveUp(err)
 		return outcome.AtLeast(lost(j.host.Context), outcome.Unknown)
 	}
-	return outcome.AtLeast(j.log.amend(recordOf(batch)), outcome.Unknown)
+	return outcome.AtLeast(j.log.amend(j.recordOf(batch)), outcome.Unknown)
 }
 
 // applyRecord applies the batch of the last record. If the function fails, it builds the state
@@ -311,7 +328,7 @@ func (j *Journal[State, Event]) applyRecord(batch []*pending[Event]) (whole bool
 		return true, nil
 	}
 
-	state, err := j.applyTo(func() (*State, error) { return j.replayed(len(j.log.records) - 1) }, batch)
+	state, err := j.applyTo(func() (*State, error) { return j.rebuild(len(j.log.records) - 1) }, batch)
 	if err == nil {
 		j.state = state
 	}
@@ -328,7 +345,7 @@ func (j *Journal[State, Event]) writeSnapshot(batch []*pending[Event], refusal e
 		return lost(j.host.Context)
 	}
 
-	snapshot, decoded, err := encode(state)
+	e, err := j.encodeState(state, j.isInspectionDue())
 	if err != nil {
 		if j.crowded = false; refusal == nil {
 			return j.writeRecord(batch)
@@ -336,9 +353,9 @@ func (j *Journal[State, Event]) writeSnapshot(batch []*pending[Event], refusal e
 		return refusal
 	}
 
-	err = j.replace(snapshot, &decoded, receiptsOf(batch))
-	if record := recordOf(batch); j.crowded && sizeOf(j.state)-len(snapshot) > len(record)+recordOverhead {
-		if err = j.log.append(record); err == nil { // it takes less room than it saves the snapshot
+	err = j.replace(e, receiptsOf(batch))
+	if record := j.recordOf(batch); j.crowded && sizeOf(j.state)-len(e.data) > len(record)+recordOverhead {
+		if err = j.appendRecord(batch); err == nil { // it takes less room than it saves the snapshot
 			j.setState(state)
 		}
 	}

@@ -27,9 +27,9 @@ func (d *diagnosis) journals(reports []journal.Report) {
 			d.add(k, r.Set, "the journals of %q: %s", r.Set, r.Text).remedy("; %s, then run `kith rm %s`", remedy, phrase.Word(r.Key()))
 		}
 
-		switch r.Kind {
+		switch r.Kind.Current() {
 		case journal.ReplayDiffers:
-			add(journalReplay, "make the function depend only on the state and the event, not on a clock, chance or the order of a map")
+			add(journalReplay, "check the data, and make the function depend only on the state and the event, not on its version, a clock, chance or the order of a map")
 		case journal.SnapshotDiffers:
 			add(journalSnapshot, "store each value once, in a field that JSON keeps")
 		case journal.SnapshotSkipped:

@@ -1,0 +1,39 @@
+package journal
+
+import (
+	"net/netip"
+	"reflect"
+	"testing"
+)
+
+func TestEmptyMapsSurvive(t *testing.T) {
+	type Tags struct {
+		Empty map[string]int `json:"e,omitempty"`
+		Nil   map[string]int `json:",omitempty"`
+		Full  map[string]int `json:",omitempty"`
+	}
+	type state struct {
+		*Tags
+		Named  Tags `json:"named"`
+		List   []*Tags
+		Array  [1]Tags
+		ByID   map[uint8]Tags
+		ByAddr map[netip.Addr]map[string]Tags
+		Large  uint64
+	}
+	tags := func() Tags { return Tags{Empty: map[string]int{}, Full: map[string]int{"a": 1}} }
+	live := &state{
+		Tags:   new(tags()),
+		Named:  tags(),
+		List:   []*Tags{nil, new(tags())},
+		Array:  [1]Tags{tags()},
+		ByID:   map[uint8]Tags{7: tags()},
+		ByAddr: map[netip.Addr]map[string]Tags{netip.IPv6Loopback(): {"<a>": tags()}},
+		Large:  1<<64 - 1,
+	}
+
+	data := shapeOf(reflect.TypeFor[state]()).withEmptyMaps(reflect.ValueOf(live), jsonOf(reflect.ValueOf(live)))
+	if decoded, err := decodeState[state](data); err != nil || !reflect.DeepEqual(decoded, live) {
+		t.Errorf("got %s, error %v", data, err)
+	}
+}
