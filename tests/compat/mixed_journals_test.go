@@ -14,16 +14,21 @@ import (
 // firstWithMachines is the commit of release 0.6.0.
 const firstWithMachines = "e499a810"
 
-// testMixedJournals passes journals between workers of both releases, in order and after a kill, and
-// has each release reshard those of the other. A client uses an agent of the other release.
 func testMixedJournals(t *testing.T) {
 	if !previousIncludes(firstWithMachines) {
 		t.Skip("that release has no machines")
 	}
-	const earlier, current = "counter-previous", "counter"
-	buildCounter(t, filepath.Join(binDir, previousProgram+".source"), earlier)
-	buildCounter(t, *source, current)
+	buildCounter(t, filepath.Join(binDir, previousProgram+".source"), earlierCounter)
+	buildCounter(t, *source, currentCounter)
 
+	t.Run("moves", testJournalMoves)
+	t.Run("checksums", testJournalChecksums)
+}
+
+// The programs of testdata/counter.
+const earlierCounter, currentCounter = "counter-previous", "counter"
+
+func newCounters(t *testing.T) *counters {
 	c := &counters{fleet: newFleet(t)}
 	c.startNode(previousProgram, "alpha")
 	c.startNode("kith", "bravo")
@@ -31,6 +36,14 @@ func testMixedJournals(t *testing.T) {
 	for _, name := range nodes {
 		c.await("limits", "--api", c.address(name))
 	}
+	return c
+}
+
+// testJournalMoves passes journals between workers of both releases, in order and after a kill, and
+// has each release reshard those of the other. A client uses an agent of the other release.
+func testJournalMoves(t *testing.T) {
+	const earlier, current = earlierCounter, currentCounter
+	c := newCounters(t)
 
 	for i, turn := range []struct{ first, second, agent string }{{earlier, current, "alpha"}, {current, earlier, "bravo"}, {earlier, current, "alpha"}} {
 		count, node := 2*(i+1), fmt.Sprint("web-", i)
@@ -42,10 +55,68 @@ func testMixedJournals(t *testing.T) {
 		first.Kill()
 		c.visit(map[string]int{turn.agent: count})
 
-		if err := second.Signal(os.Interrupt); err != nil || second.AwaitExit(t) != 0 {
-			t.Fatalf("%v has not stopped in order: %v", second, err)
-		}
+		c.interrupt(second)
 	}
+	c.wantNoReport()
+}
+
+// testJournalChecksums has the workers and the commands of the earlier release read, extend and repair
+// records with checksums.
+func testJournalChecksums(t *testing.T) {
+	c := newCounters(t)
+	start := func(program string) *process.Process {
+		worker := c.work(program, "client", c.address("alpha"), 1)
+		c.awaitOwners("counts", "bravo", map[string]int{"alpha": 1})
+		return worker
+	}
+
+	// Small events do not pay for a snapshot of this state, so they stay stored.
+	worker := start(currentCounter)
+	c.kith("shards", "call", "counts", "large", "--request-id", "large", `"`+strings.Repeat("x", 16<<10)+`"`)
+	c.interrupt(worker)
+
+	sum, calls := 0, 0
+	turn := func(program string) {
+		t.Helper()
+		worker := start(program)
+		for range 3 {
+			sum, calls = sum+1, calls+1
+			if got := c.kith("shards", "call", "counts", "a", "--request-id", fmt.Sprint(calls), `"a"`); got != fmt.Sprint(sum) {
+				t.Fatalf("%s counts %s, want %d", program, got, sum)
+			}
+		}
+		c.crash(worker)
+	}
+
+	turn(currentCounter)
+	c.wantChecksums(true)
+	turn(earlierCounter)
+	turn(currentCounter)
+
+	c.wantChecksums(true)
+	exported := c.run(previousProgram, "shards", "journal", "export", "counts", "0")
+	if current := c.kith("shards", "journal", "export", "counts", "0"); exported != current || strings.Contains(exported, "damage") {
+		t.Fatalf("the exports differ, or are damaged:\n%s\n%s", exported, current)
+	}
+	c.run(previousProgram, "shards", "journal", "show", "counts", "0")
+
+	// Without its first event, all later ones have other results.
+	c.run(previousProgram, "shards", "journal", "drop", "counts", "0", "1")
+	c.wantChecksums(false)
+	sum--
+	turn(currentCounter)
+
+	c.wantChecksums(true)
+	file := filepath.Join(t.TempDir(), "export.json")
+	if err := os.WriteFile(file, []byte(exported), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.run(previousProgram, "shards", "journal", "import", "counts", "0", file, "--force")
+	c.wantChecksums(false)
+	sum = 9
+	turn(currentCounter)
+
+	c.wantNoReport()
 }
 
 // buildCounter builds testdata/counter with the module in dir. The flags are those of buildCommit, so
@@ -70,6 +141,59 @@ type counters struct {
 
 func (c *counters) work(program, kind, where string, count int) *process.Process {
 	return process.Start(c.t, c.command(c.t.Context(), program, kind, where, fmt.Sprint(count)))
+}
+
+// run runs a command that must succeed at once.
+func (c *counters) run(program string, args ...string) string {
+	c.t.Helper()
+	out, err := c.try(program, args...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return out
+}
+
+// interrupt stops a worker in order.
+func (c *counters) interrupt(worker *process.Process) {
+	c.t.Helper()
+	if err := worker.Signal(os.Interrupt); err != nil || worker.AwaitExit(c.t) != 0 {
+		c.t.Fatalf("%v has not stopped in order: %v", worker, err)
+	}
+}
+
+// crash kills the only worker, and waits until the cluster has noticed that.
+func (c *counters) crash(worker *process.Process) {
+	c.t.Helper()
+	worker.Kill()
+	poll(c.t, func() error {
+		if out := c.await("shards", "--json"); strings.Contains(out, "counts") {
+			return fmt.Errorf("the set still runs: %s", out)
+		}
+		return nil
+	})
+}
+
+// wantChecksums checks whether the last record of shard 0 ends with a checksum.
+func (c *counters) wantChecksums(want bool) {
+	c.t.Helper()
+
+	last := ""
+	for key := range strings.FieldsSeq(c.kith("ls", "kith/journals/counts/1/0/")) {
+		if strings.Contains(key, "/events/") {
+			last = decode[struct{ Value string }](c.t, c.kith("get", key, "--json")).Value
+		}
+	}
+	if got := strings.HasSuffix(strings.TrimRight(last, " \t"), "\n"); got != want || last == "" {
+		c.t.Fatalf("want a checksum: %v; the last record is %q", want, last)
+	}
+}
+
+// wantNoReport checks that no worker has reported the journals.
+func (c *counters) wantNoReport() {
+	c.t.Helper()
+	if out := c.kith("ls", "kith/journal-reports/"); strings.Contains(out, "replay") {
+		c.t.Errorf("a replay was reported: %s", out)
+	}
 }
 
 // visit waits for these owners. Then it sends each key a read that no owner has, the last event again,
