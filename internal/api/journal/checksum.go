@@ -57,8 +57,6 @@ func resultKindOf(t reflect.Type) resultKind {
 	return exactResults
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // add returns the checksum after one more result. That must not depend on the release of Go, so the
 // replacement character counts without its escape.
 func (k resultKind) add(c checksum, result []byte) checksum {
@@ -67,12 +65,13 @@ func (k resultKind) add(c checksum, result []byte) checksum {
 	}
 
 	var digest uint32
+	table := crc32.MakeTable(crc32.Castagnoli) // which is built once
 	if k == unorderedResults {
 		for _, b := range result {
-			digest += castagnoli[b] * castagnoli[b] // the entries themselves cancel each other out
+			digest += table[b] * table[b] // sums of the entries themselves are often equal
 		}
 	} else {
-		digest = crc32.Checksum(result, castagnoli)
+		digest = crc32.Checksum(result, table)
 	}
 
 	const prime = 16777619

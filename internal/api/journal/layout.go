@@ -72,7 +72,7 @@ type head struct {
 }
 
 func headOf(generation uint64, snapshot []byte) head {
-	checksum := crc32.Checksum(snapshot, castagnoli)
+	checksum := crc32.Checksum(snapshot, crc32.MakeTable(crc32.Castagnoli))
 	return head{generation: generation, bytes: len(snapshot), checksum: checksum}
 }
 

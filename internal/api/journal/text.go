@@ -10,17 +10,20 @@ import (
 	"unicode/utf8"
 )
 
-// replacement is what encoding/json writes for a byte that is not UTF-8. Some releases of Go escape
-// that character, and others do not.
-var replacement = func() []byte {
-	quoted, _ := json.Marshal("\xff")
-	return bytes.Trim(quoted, `"`)
-}()
-
 // changesText reports whether data, the JSON of live, has replaced bytes that are not UTF-8. The
 // program's own text may have the replacement character, so only the decoded value can show that.
 func changesText[T any](data []byte, live, decoded *T) bool {
-	return bytes.Contains(data, replacement) && textFinder{}.differs(reflect.ValueOf(live), reflect.ValueOf(decoded))
+	return hasReplacement(data) && textFinder{}.differs(reflect.ValueOf(live), reflect.ValueOf(decoded))
+}
+
+// hasReplacement reports whether JSON has what this release of Go writes for a byte that is not UTF-8.
+// Some releases escape the replacement character, and others do not.
+func hasReplacement(data []byte) bool {
+	if !bytes.Contains(data, []byte(`\u`)) && !bytes.Contains(data, []byte(string(utf8.RuneError))) {
+		return false
+	}
+	quoted, _ := json.Marshal("\xff")
+	return bytes.Contains(data, bytes.Trim(quoted, `"`))
 }
 
 // textFinder has the pointers, maps and slices that were visited.
