@@ -11,8 +11,12 @@ import (
 	"github.com/kith-go/kith/internal/testutil/process"
 )
 
-// firstWithMachines is the commit of release 0.6.0.
-const firstWithMachines = "e499a810"
+const (
+	// firstWithMachines is the commit of release 0.6.0.
+	firstWithMachines = "e499a810"
+	// firstWithDrop is the commit of release 0.7.0.
+	firstWithDrop = "5443d264"
+)
 
 func testMixedJournals(t *testing.T) {
 	if !previousIncludes(firstWithMachines) {
@@ -101,7 +105,11 @@ func testJournalChecksums(t *testing.T) {
 	c.run(previousProgram, "shards", "journal", "show", "counts", "0")
 
 	// Without its first event, all later ones have other results.
-	c.run(previousProgram, "shards", "journal", "drop", "counts", "0", "1")
+	program := "kith"
+	if previousIncludes(firstWithDrop) {
+		program = previousProgram
+	}
+	c.run(program, "shards", "journal", "drop", "counts", "0", "1")
 	c.wantChecksums(false)
 	sum--
 	turn(currentCounter)
