@@ -116,6 +116,7 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 			})
 		}
 		history.check(t, final)
+		c.CheckJournals() // no fault makes a sound function look unsound
 	})
 }
 
