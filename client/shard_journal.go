@@ -26,9 +26,12 @@ func (s *Shard) JournalHost() journal.Host {
 		return journal.Host{}
 	}
 
-	rehearsals := journal.RehearseOnce
-	if s.worker.options.NoRehearsals {
+	var rehearsals journal.Rehearsals
+	switch {
+	case s.worker.options.NoRehearsals:
 		rehearsals = journal.RehearseNever
+	case s.worker.options.Rehearsals:
+		rehearsals = journal.RehearseOnce
 	}
 
 	store := s.client.journalStore()
@@ -46,8 +49,26 @@ func (s *Shard) JournalHost() journal.Host {
 		Hangs:      &s.worker.hangs,
 		Budget:     &s.worker.budget,
 		Rehearsals: rehearsals,
+		Cluster:    s.cluster,
 		Serve:      s.serveMachine,
 	}
+}
+
+// cluster returns the ID of the cluster, which the shards of a worker share.
+func (s *Shard) cluster(ctx context.Context) string {
+	if id := s.worker.cluster.Load(); id != nil {
+		return *id
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	status, err := s.client.Status(ctx)
+	if err != nil || status.Consensus == nil || status.Consensus.ClusterID == "" {
+		return ""
+	}
+
+	s.worker.cluster.Store(&status.Consensus.ClusterID)
+	return status.Consensus.ClusterID
 }
 
 func (s *Shard) serveMachine(requests journal.Handler, others transport.Handler) error {

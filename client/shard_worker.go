@@ -90,7 +90,8 @@ type ShardOptions struct {
 	// Machines says that the function calls shard.Machine.Serve, which then answers all calls in
 	// place of Handler. A shard loads until then. It needs an agent of release 0.6.0.
 	Machines bool
-	// NoRehearsals is the option of package shard with this name.
+	// Rehearsals and NoRehearsals are the options of package shard. With both, NoRehearsals applies.
+	Rehearsals   bool
 	NoRehearsals bool
 	// Ready, if not nil, is called with the session before the worker gets any shard.
 	Ready func(*Session)
@@ -267,6 +268,7 @@ type shardWorker struct {
 	joined  bool // the agent has accepted the worker
 	hangs   journal.Hangs
 	budget  journal.Budget
+	cluster atomic.Pointer[string] // see Shard.cluster
 
 	ctx     context.Context // ends with the session or the stream
 	end     context.CancelCauseFunc

@@ -17,8 +17,9 @@ var constant = []string{"errors.New", "fmt.Errorf", "regexp.MustCompile", "strin
 // testHooks lists variables that only tests change.
 var testHooks = []string{
 	"peers/dump.go: renameFile", "peers/dump.go: fsync",
-	"internal/mutation/on.go: active", // in builds with deliberate bugs only
-	"httpapi/openapi.go: openAPI",     // embedded
+	"internal/mutation/on.go: active",               // in builds with deliberate bugs only
+	"internal/api/journal/recording.go: recordings", // empty unless a cluster of kithtest runs
+	"httpapi/openapi.go: openAPI",                   // embedded
 }
 
 // sharedOnPurpose lists variables that hold a resource of the system which is too scarce for each node
