@@ -10,7 +10,7 @@ import (
 	"github.com/kith-go/kith/kithtest/memnet"
 )
 
-// Kill ends the node called name like SIGKILL: its connections are reset, and its ports refuse new ones.
+// Kill ends the node called name like SIGKILL: its connections end, and its ports refuse new ones.
 func (c *Cluster) Kill(name string) {
 	c.t.Helper()
 	node := c.take(name)

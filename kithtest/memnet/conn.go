@@ -24,6 +24,9 @@ type conn struct {
 	shutDown      bool // CloseWrite has sent the fin
 	eof           bool // the peer's fin arrived
 	reset         bool // the peer's rst arrived
+	queued        bool // it waits to be accepted
+	killedIdle    bool // its program was killed and had read everything, so its rst stands for a fin
+	proxied       bool // it was dialled through a proxy
 	closed        bool // by the program, or never accepted
 	gone          bool // the kernel does not know it any more
 }
@@ -59,6 +62,8 @@ func (c *conn) read(b []byte) (int, error) {
 			return in.read(b), nil
 		case c.eof:
 			return 0, io.EOF
+		case c.reset && c.peer.killedIdle:
+			return 0, killedError{os.NewSyscallError("read", syscall.ECONNRESET)}
 		case c.reset:
 			return 0, os.NewSyscallError("read", syscall.ECONNRESET)
 		}
@@ -160,7 +165,19 @@ func (c *conn) detach() {
 	c.net.conns = slices.DeleteFunc(c.net.conns, func(other *conn) bool { return other == c })
 }
 
-// abort closes the connection as a kernel does for a process that died.
+// killedError is the end of a connection that a kernel would close with a FIN; see [Host.Kill].
+type killedError struct{ error }
+
+func (e killedError) Unwrap() error      { return e.error }
+func (killedError) Is(target error) bool { return target == io.EOF }
+
+// kill closes the connection of a process that has died.
+func (c *conn) kill() {
+	c.killedIdle = c.established && !c.queued && !c.reset && !c.out.dead && c.peer.out.ready == 0
+	c.abort()
+}
+
+// abort closes the connection with a reset.
 func (c *conn) abort() {
 	c.detach()
 	c.gone = true

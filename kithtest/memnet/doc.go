@@ -14,7 +14,8 @@
 // A program uses a [Host] in place of the operating system's network. A test sets the [Conditions]
 // of the [Network] or of one path ([Network.SetPath]), cuts paths ([Network.Cut],
 // [Network.Partition], [Network.Isolate], [Network.Heal], [Network.HealPath]), lets them half work
-// ([Network.LimitPackets], [Network.LimitBandwidth], [Network.BlockPort]), breaks hosts
+// ([Network.LimitPackets], [Network.LimitBandwidth], [Network.BlockPort]), adds firewalls and
+// proxies ([Network.Reject], [Network.Proxy], [Network.KillProxy]), breaks hosts
 // ([Host.Kill], [Host.PowerOff], [Host.Pause], [Host.ResetConnections]) and their DNS
 // ([Host.SetDNS]), and counts the traffic ([Network.Stats]).
 //

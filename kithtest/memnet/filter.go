@@ -8,6 +8,8 @@ type filters struct {
 	bandwidth map[pair]int
 	ports     map[netip.AddrPort]bool
 	window    map[pair]int
+	rejecting map[netip.Addr]bool
+	proxies   map[netip.AddrPort]proxyState
 }
 
 func newFilters() filters {
@@ -16,6 +18,8 @@ func newFilters() filters {
 		bandwidth: make(map[pair]int),
 		ports:     make(map[netip.AddrPort]bool),
 		window:    make(map[pair]int),
+		rejecting: make(map[netip.Addr]bool),
+		proxies:   make(map[netip.AddrPort]proxyState),
 	}
 }
 

@@ -113,6 +113,9 @@ func (h *halfConn) held(s segment) bool {
 
 // pump sends what can be sent. It is called again when a fault ends.
 func (h *halfConn) pump() {
+	if h.sent < len(h.segs) && h.segs[h.sent].kind != rst {
+		h.rejectAtFirewall()
+	}
 	for ; h.sent < len(h.segs) && !h.held(h.segs[h.sent]); h.sent++ {
 		h.segs[h.sent].at = h.arrival(h.segs[h.sent].n)
 	}
@@ -182,6 +185,7 @@ func (h *halfConn) deliver(s segment) {
 		}
 		h.ready += s.n
 		h.path.net.stats.StreamBytesDelivered += uint64(s.n)
+		dst.out.rejectAtFirewall() // its acknowledgement
 	case fin:
 		dst.eof = true
 		if dst.gone {

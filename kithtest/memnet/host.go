@@ -139,13 +139,16 @@ func (h *Host) pathLocked(to netip.Addr) *path {
 // connections reset: peers read ECONNRESET, and dials are refused. The program's own calls return net.ErrClosed, and so
 // do its dials until it is started again, that is, until Listen, ListenPacket or Start is called. Kill ends a pause.
 //
+// A real kernel sends a FIN instead of the reset if the program has read all that had arrived. The
+// peer's error then also matches io.EOF with errors.Is, which that of a reset never does.
+//
 // What remains of the old program must be stopped before the new one starts; the host cannot distinguish them.
 func (h *Host) Kill() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	if !h.off {
 		h.paused = false
-		h.closeLocked((*conn).abort)
+		h.closeLocked((*conn).kill)
 	}
 }
 

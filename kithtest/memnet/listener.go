@@ -36,7 +36,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		}
 		if !l.host.paused && len(l.queue) > 0 {
 			c := l.queue[0]
-			l.queue = l.queue[1:]
+			l.queue, c.queued = l.queue[1:], false
 			return c, nil
 		}
 		l.accepts.wait()
@@ -173,6 +173,9 @@ func (h *Host) newConnLocked(to netip.AddrPort) (*conn, error) {
 	back := far.pathLocked(h.addr)
 	near := &conn{net: n, host: h, local: from, remote: to}
 	near.peer = &conn{net: n, host: far, local: to, remote: from, peer: near}
+	if far != h && n.filters.proxies[to] != noProxy {
+		near.peer.proxied, near.peer.remote = true, netip.AddrPortFrom(from.Addr(), proxyPort(from.Port()))
+	}
 	near.out = halfConn{src: near, dst: near.peer, path: there, back: back, random: newRandom(n.seed, there.pair, there.dials, 1)}
 	near.peer.out = halfConn{src: near.peer, dst: near, path: back, back: there, random: newRandom(n.seed, there.pair, there.dials, 2)}
 	for _, c := range []*conn{near, near.peer} {
@@ -186,12 +189,12 @@ func (h *Host) newConnLocked(to netip.AddrPort) (*conn, error) {
 // handleSyn is what the far kernel does when a connection is requested.
 func (c *conn) handleSyn() {
 	l := c.host.tcp.find(c.local)
-	if l == nil {
+	if l == nil || c.proxied && c.net.filters.proxies[c.local] == proxyDead {
 		c.closed = true
 		c.out.reset()
 		return
 	}
-	c.established = true
+	c.established, c.queued = true, true
 	c.net.conns = append(c.net.conns, c)
 	l.queue = append(l.queue, c)
 	l.accepts.cond.Broadcast()

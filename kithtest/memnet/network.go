@@ -134,8 +134,8 @@ func (n *Network) Isolate(addr netip.Addr) {
 	})
 }
 
-// Heal undoes every Cut, Partition, Isolate, LimitPackets, LimitBandwidth, LimitWindow and
-// BlockPort. Held stream bytes flow again; conditions stay.
+// Heal undoes every Cut, Partition, Isolate, LimitPackets, LimitBandwidth, LimitWindow,
+// BlockPort, Reject, Proxy and KillProxy. Held stream bytes flow again; conditions stay.
 func (n *Network) Heal() { n.change(n.healLocked) }
 
 func (n *Network) healLocked() {

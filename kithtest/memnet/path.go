@@ -73,7 +73,9 @@ func (p *path) conditions() Conditions {
 	return c
 }
 
-func (p *path) cut() bool { return p.from != p.to && p.net.cutLocked(p.pair) }
+func (p *path) cut() bool {
+	return p.from != p.to && (p.net.cutLocked(p.pair) || p.net.filters.rejecting[p.to])
+}
 
 // blocked reports whether nothing gets through.
 func (p *path) blocked() bool { return p.conditions().Loss >= 1 || p.cut() }
