@@ -34,6 +34,16 @@ const (
 	RenewAlone Kind = "renew-alone"
 	// GrantEarly ends a silent session before its holder gives it up.
 	GrantEarly Kind = "grant-early"
+	// RefusalIsCrash reports a crash without a FIN.
+	RefusalIsCrash Kind = "refusal-is-crash"
+	// ResetIsFIN takes the reset of a sentinel for a FIN.
+	ResetIsFIN Kind = "reset-is-fin"
+	// TrustProxy calls a sentinel direct although its source port has changed.
+	TrustProxy Kind = "trust-proxy"
+	// NoGoodbye lets a live node close a sentinel without a goodbye.
+	NoGoodbye Kind = "no-goodbye"
+	// KeepFIN keeps a FIN although its sender was heard of later.
+	KeepFIN Kind = "keep-fin"
 	// ExpireDeposed applies time and expired sessions that a deposed leader has proposed.
 	ExpireDeposed Kind = "expire-deposed"
 	// TokenReused gives the first slot of an empty queue the token 1.

@@ -12,11 +12,11 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/wakeup"
 )
@@ -30,6 +30,7 @@ func (l *Link) accept() {
 				return
 			}
 			// Most likely out of file descriptors, which is temporary.
+			l.sentinels.yieldIfExhausted(err)
 			l.report(slog.LevelError, "", "cannot accept connections on the control port", err)
 			if !backoff.Sleep(l.ctx) {
 				return
@@ -78,14 +79,17 @@ func (l *Link) serve(raw net.Conn, host netip.Addr) {
 	}
 	l.handshakes.Raise(host, maxPerKnownHost)
 
-	if hello.Purpose == Probe {
+	switch hello.Purpose {
+	case Probe:
 		if hello.Large {
 			answerLargeProbe(conn)
 		}
 		conn.Close()
-		return
+	case Sentinel:
+		l.serveSentinel(conn, hello)
+	default:
+		l.cfg.OnStream(conn, hello)
 	}
-	l.cfg.OnStream(conn, hello)
 }
 
 // harmless reports whether refusals with this code are expected while nodes start, leave, or return as other members.
@@ -96,8 +100,7 @@ func harmless(c Code) bool {
 // hungUp reports whether the caller has ended the handshake. Nodes that dial several contacts do that
 // when another one has answered first.
 func hungUp(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || sockerr.Reset(err) || sockerr.BrokenPipe(err)
 }
 
 func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {

@@ -87,6 +87,7 @@ func (l *Link) connect(ctx context.Context, addr string) (net.Conn, error) {
 	defer cancel()
 
 	raw, err := l.cfg.Network.Dial(ctx, addr)
+	l.sentinels.yieldIfExhausted(err)
 	if err != nil && !time.Now().Before(deadline) {
 		err = errors.Join(errSlowHandshake, err)
 	}
@@ -151,6 +152,9 @@ func (l *Link) greet(raw net.Conn, self Identity, call Call) (net.Conn, Identity
 	f.Delay = l.cfg.Late.Notice()
 	if call.Purpose == LargeProbe {
 		f.Purpose, f.Large = Probe, true
+	}
+	if call.Purpose == Sentinel {
+		f.SourcePort = portOf(raw.LocalAddr())
 	}
 	if err := writeHandshake(secured, f); err != nil {
 		return nil, Identity{}, tlsError(err)

@@ -14,8 +14,8 @@
 //	   |<------------------------------------|
 //
 // and then serves the purpose named in "for": [Probe] ends here, [Gossip] is one of memberlist's streams, [Bootstrap]
-// carries a question and its answer, [Raft] and [Snapshot] carry frames; see below. Hello and welcome are one message
-// each:
+// carries a question and its answer, [Raft] and [Snapshot] carry frames, and a [Sentinel] stays idle until a
+// process ends. Hello and welcome are one message each:
 //
 //	"KITH" | length, 2 bytes, big endian | JSON, at most 4 KiB
 //

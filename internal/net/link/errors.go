@@ -7,7 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"syscall"
+
+	"github.com/kith-go/kith/internal/net/sockerr"
 )
 
 // Errors between two nodes that reach each other. They are wrapped in a *PeerError.
@@ -137,22 +138,17 @@ func (e *PeerError) Cause() string {
 // Unwrap returns the cause.
 func (e *PeerError) Unwrap() error { return e.Err }
 
-// Refused reports whether err is that of a refused TCP dial: the host is up, and no process
-// listens at that port. It is false on systems whose error differs from Unix's.
+// Refused reports whether err is that of a refused TCP dial: no process listens at that port, or a
+// firewall says so.
 func Refused(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" && (op.Net == "tcp" || op.Net == "tcp4" || op.Net == "tcp6") && errors.Is(op.Err, syscall.ECONNREFUSED)
+	return ok && op.Op == "dial" && (op.Net == "tcp" || op.Net == "tcp4" || op.Net == "tcp6") && sockerr.Refused(op.Err)
 }
 
 // TimedOut reports whether a connection failed because the peer's host did not answer or could not
 // be reached. When only a process dies, its kernel closes the connections.
 func TimedOut(err error) bool {
-	for _, silence := range []error{os.ErrDeadlineExceeded, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, syscall.ENETUNREACH} {
-		if errors.Is(err, silence) {
-			return true
-		}
-	}
-	return false
+	return errors.Is(err, os.ErrDeadlineExceeded) || sockerr.Unreachable(err)
 }
 
 // DescribeDialError returns the text of an error of Dial without the peer's name and address, and whether a peer that does not

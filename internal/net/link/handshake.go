@@ -50,13 +50,15 @@ const (
 	Observe Purpose = "observe"
 	// Opinion carries one question about the listener's own peers list, and the answer. Releases before 0.6.0 refuse it.
 	Opinion Purpose = "opinion"
+	// Sentinel stays idle, so that its end shows a crash; see [KeepSentinel]. Releases before 0.8.0 refuse it.
+	Sentinel Purpose = "sentinel"
 )
 
 // forConsensus reports whether both sides must be members of the same cluster, and mean each other (S2).
 func (p Purpose) forConsensus() bool { return p == Raft || p == Snapshot }
 
 func (p Purpose) known() bool {
-	return p == Probe || p == Gossip || p == Bootstrap || p == Join || p == Observe || p == Opinion || p.forConsensus()
+	return p == Probe || p == Gossip || p == Bootstrap || p == Join || p == Observe || p == Opinion || p == Sentinel || p.forConsensus()
 }
 
 // Identity describes a node in a handshake.
@@ -72,6 +74,8 @@ type Identity struct {
 	RaftID    uint64 `json:"raft_id,omitempty"`
 	// Feature is the highest feature level that the node supports (S9). Release 0.3.0, which supports level 1, sends none.
 	Feature uint64 `json:"feature,omitempty"`
+	// Sentinels says that the node serves the purpose Sentinel.
+	Sentinels bool `json:"sentinels,omitempty"`
 }
 
 // Hello is the dialler's half of a handshake.
@@ -84,6 +88,8 @@ type Hello struct {
 	Purpose Purpose `json:"for,omitempty"`
 	// Large marks a LargeProbe. The welcome repeats it.
 	Large bool `json:"large,omitempty"`
+	// SourcePort is the dialler's TCP port, for the purpose Sentinel.
+	SourcePort uint16 `json:"source_port,omitempty"`
 }
 
 // Route returns the route of the frames from the dialler.

@@ -67,7 +67,7 @@ type Config struct {
 	// Admit may refuse a hello that is otherwise acceptable. It may block for as long
 	// as a handshake may take; ctx ends with the link.
 	Admit func(ctx context.Context, h Hello) *Refusal
-	// OnStream receives accepted connections of all purposes but Probe; it owns
+	// OnStream receives accepted connections of all purposes but Probe and Sentinel; it owns
 	// conn. The link's Close waits for it, having closed conn.
 	OnStream func(conn net.Conn, h Hello)
 	// OnPacket receives datagrams; it owns b.
@@ -95,6 +95,7 @@ type Link struct {
 	book    *AddressBook
 
 	observeReads atomic.Uint64 // see ObserveReads
+	sentinels    sentinels
 
 	ctx        context.Context // ends with the link, cause ErrClosed
 	cancel     context.CancelCauseFunc
@@ -224,6 +225,7 @@ func (l *Link) openOnce(ctx context.Context, host string) error {
 	}
 	l.self = Identity{
 		Feature:     l.cfg.Feature,
+		Sentinels:   true,
 		Cluster:     l.cfg.Cluster,
 		Name:        l.cfg.Name,
 		Incarnation: l.cfg.Incarnation,
@@ -250,7 +252,8 @@ func (l *Link) Advertise(ip netip.Addr) {
 func (l *Link) ObserveReads() uint64 { return l.observeReads.Load() }
 
 // Close closes the port and every connection made through it, and waits for the
-// link's goroutines. Handlers must return for it to do so.
+// link's goroutines. Handlers must return for it to do so. To other nodes it looks like the death of
+// the process (S12).
 func (l *Link) Close() error {
 	l.cancel(ErrClosed)
 	err := errors.Join(l.tcp.Close(), l.udp.Close())
@@ -290,7 +293,9 @@ type conn struct {
 	peeked []byte // read by peek, returned by the next Read
 	once   sync.Once
 	hungUp chan struct{} // closed by Close
-	ended  func()        // called by Close, once; may be nil
+
+	ended    func() // see release; may be nil
+	released sync.Once
 
 	endTurn func() // see connlimit.Turns; nil except at the beginning of an accepted handshake
 
@@ -385,11 +390,14 @@ func (c *conn) Close() error {
 	delete(c.link.conns, c)
 	c.link.mu.Unlock()
 	err := c.Conn.Close()
-	c.once.Do(func() {
-		close(c.hungUp)
-		if c.ended != nil {
-			c.ended()
-		}
-	})
+	c.once.Do(func() { close(c.hungUp) })
+	c.release()
 	return err
+}
+
+// release stops counting an accepted connection in the link's limits. Close calls it.
+func (c *conn) release() {
+	if c.ended != nil {
+		c.released.Do(c.ended)
+	}
 }

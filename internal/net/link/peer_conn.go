@@ -105,7 +105,7 @@ func (p *PeerConn) Run(ctx context.Context, user PeerUser) {
 
 		if time.Since(began) >= redialInterval {
 			backoff.Reset()
-			pause = 0 // a refusal proves a crash (S12, S15)
+			pause = 0 // a refusal may mean a crash (S12, S15)
 		} else {
 			pause, lost = retry.Jitter(backoff.Next()), ""
 		}

@@ -175,7 +175,7 @@ func readEnd(conn net.Conn) error {
 		return errors.New("link: unexpected data from the peer")
 	}
 	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("link: the peer closed the connection: %w", io.EOF)
+		return fmt.Errorf("link: the peer closed the connection: %w", err)
 	}
 	return err
 }

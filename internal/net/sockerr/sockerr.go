@@ -36,6 +36,9 @@ func Exhausted(err error) bool {
 	return is(err, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL)
 }
 
+// OutOfDescriptors reports whether the process or the system has too many open files.
+func OutOfDescriptors(err error) bool { return is(err, syscall.EMFILE, syscall.ENFILE) }
+
 // is reports whether err wraps one of the numbers, or this system's equivalent.
 func is(err error, numbers ...syscall.Errno) bool {
 	wraps := func(number syscall.Errno) bool { return errors.Is(err, number) }
