@@ -190,19 +190,25 @@ type Config struct {
 	LongestSessionTTL time.Duration
 	// NoCrashDetection makes the cluster wait for the SessionTTL after a crash, too.
 	//
-	// By default, the session of a crashed process ends within milliseconds: when the leader and a
-	// majority of the voters have lost their connections to its control port and new ones are
-	// refused, which is how the kernel of a host answers for a process that has died. A node that
-	// is cut off, paused or without power does not answer, and keeps its session for the
-	// SessionTTL.
+	// By default, the session of a crashed process ends within milliseconds: when the kernel of its
+	// host has closed idle connections of the leader and a majority of the voters with a FIN, and
+	// refuses new ones. A node that is cut off, rejected by a firewall, paused or without power keeps
+	// its session for the SessionTTL. So does a crashed node behind a proxy, or on Windows; see
+	// [ConsensusStatus].UndetectableCrashes.
 	//
-	// Set it on all nodes if something other than a node's own kernel may refuse connections to it:
-	// a firewall that rejects with TCP resets (iptables -j REJECT --reject-with tcp-reset), a proxy
-	// or load balancer between nodes, or addresses that move to another host. There a live node can
-	// look crashed, and two nodes can hold a lock until the first one's session ends. The cluster
-	// notices when it reaches that node again, and then stops crash detection by itself; see
-	// [ConsensusStatus] and [Node.TrustRefusals].
+	// Set it on all nodes if something between them can send such a FIN for a live node: a
+	// transparent proxy that keeps the source port of connections, or a firewall that forges FINs.
+	// There two nodes can hold a lock until the first one's session ends. The cluster notices when it
+	// reaches that node again, and then stops crash detection by itself; see [Node.TrustRefusals].
 	NoCrashDetection bool
+	// RefusalMeansCrash restores the crash detection of releases up to 0.7.0: a connection that ends,
+	// followed by a refused one, counts as a crash without a FIN. That also detects crashes behind NAT
+	// that changes source ports, and on Windows. But a firewall that rejects with resets, or a proxy
+	// that dies, then lets two nodes hold a lock until the first one's session ends.
+	//
+	// Only the values of the voters matter, so set the same on all nodes. It excludes
+	// NoCrashDetection.
+	RefusalMeansCrash bool
 	// ReplaceAfter is how long a voter may be silent, or store nothing, before it counts as stopped:
 	// a learner gets its vote or, without one, five voters become three. 0 means
 	// [DefaultReplaceAfter], and a negative value never. The voter is a learner when it returns.
@@ -290,7 +296,8 @@ const (
 // the node's address with one more method, Addr() netip.Addr, as a memnet.Host does.
 //
 // A wrapper around package net should return or wrap its errors: crash detection needs the
-// *net.OpError of a refused connection, and without it locks pass on only after the SessionTTL.
+// *net.OpError of a refused connection, io.EOF for a FIN and for nothing else, and the true ports in
+// LocalAddr and RemoteAddr. Without them, locks pass on only after the SessionTTL.
 // Its connections should implement syscall.Conn, or dead ones are replaced later.
 type Network interface {
 	// Listen opens a TCP listener on "ip:port" or, on all addresses, ":port". Port 0 selects a free

@@ -68,6 +68,9 @@ func (c Config) validate() error {
 	}
 
 	check("Founders", c.checkFounders())
+	if c.RefusalMeansCrash && c.NoCrashDetection {
+		check("RefusalMeansCrash", errors.New("must not be set if NoCrashDetection is"))
+	}
 	if c.NoBootstrap && (c.mayBeStandalone() || len(c.BootstrapVoters) > 0) {
 		check("NoBootstrap", errors.New("must not be set if Standalone or BootstrapVoters is"))
 	}

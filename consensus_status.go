@@ -1,6 +1,7 @@
 package kith
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -101,6 +102,10 @@ type ConsensusStatus struct {
 	// refused, and turned out to be alive. From then on, sessions of crashed nodes end by timeout,
 	// until you call [Node.TrustRefusals].
 	RefusalsForged bool `json:"refusals_forged,omitempty"`
+	// UndetectableCrashes has the nodes whose locks may pass on only after the session's TTL when they
+	// crash, as behind a proxy: for each name, the reason in words. A voter knows that of all nodes,
+	// and any other node of itself.
+	UndetectableCrashes map[string]string `json:"undetectable_crashes,omitempty"`
 	// FeatureLevel is the cluster's feature level, 0 before there is a replica. Releases that do
 	// not support it cannot be members.
 	FeatureLevel uint64 `json:"feature_level,omitzero"`
@@ -229,5 +234,7 @@ func newConsensusStatus(s *kithtype.ConsensusStatus) *ConsensusStatus {
 		RefusalsForged:  s.RefusalsForged,
 		FeatureLevel:    s.FeatureLevel,
 		Problem:         s.Problem,
+
+		UndetectableCrashes: maps.Clone(s.UndetectableCrashes),
 	}
 }

@@ -24,6 +24,8 @@ var configFlags = map[string]string{
 	"Messages.Clients":  "--message-client",
 	"Name":              "--name",
 	"NoBootstrap":       "--no-bootstrap",
+	"NoCrashDetection":  "--no-crash-detection",
+	"RefusalMeansCrash": "--refusal-means-crash",
 	"Observer":          "--observer",
 	"PeersPath":         "--peers",
 	"SessionTTL":        "--session-ttl",

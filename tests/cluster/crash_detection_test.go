@@ -84,8 +84,8 @@ func TestLeaderAndAnotherNodeKilled(t *testing.T) {
 	})
 }
 
-// Forged refusals that fewer than the leader and a majority see do not end a session (S12). With
-// Config.NoCrashDetection none do.
+// With Config.RefusalMeansCrash, forged refusals that fewer than the leader and a majority see do not
+// end a session (S12). With Config.NoCrashDetection none do.
 func TestForgedRefusals(t *testing.T) {
 	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
@@ -103,7 +103,7 @@ func TestForgedRefusals(t *testing.T) {
 		"a majority, without crash detection": {leader: true, followers: 2, ignore: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			opts, networks := refusingNetworks(func(cfg *kith.Config) { cfg.NoCrashDetection = tc.ignore })
+			opts, networks := refusingNetworks(func(cfg *kith.Config) { cfg.NoCrashDetection, cfg.RefusalMeansCrash = tc.ignore, !tc.ignore })
 			kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {
 				awaitReady(t, c)
 				time.Sleep(time.Second)
@@ -141,7 +141,7 @@ func TestForgedRefusals(t *testing.T) {
 // ignores them until TrustRefusals.
 func TestForgedRefusalsAreRecorded(t *testing.T) {
 	const ttl = kith.DefaultSessionTTL
-	opts, networks := refusingNetworks(func(*kith.Config) {})
+	opts, networks := refusingNetworks(trustRefusals)
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 		awaitReady(t, c)
 		time.Sleep(time.Second)
@@ -193,6 +193,8 @@ func TestForgedRefusalsAreRecorded(t *testing.T) {
 		recorded(true)
 	})
 }
+
+func trustRefusals(cfg *kith.Config) { cfg.RefusalMeansCrash = true }
 
 // refusingNetwork is a network that can pretend that an address refuses connections, as a firewall does.
 type refusingNetwork struct {

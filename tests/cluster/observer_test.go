@@ -358,7 +358,7 @@ func TestObserverHaltsBesideAnotherCluster(t *testing.T) {
 
 // An observer that gives up silent connections has not crashed, even if a firewall refuses the probes.
 func TestObserverBehindOneWayFirewall(t *testing.T) {
-	opts, networks := refusingNetworks(func(*kith.Config) {})
+	opts, networks := refusingNetworks(trustRefusals)
 	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		lost := recordEnd(mustAcquire(t, observers[0], "db").Context())
 		next := acquireAsync(t, t.Context(), c.Node("alpha"), "db")
@@ -376,7 +376,7 @@ func TestObserverBehindOneWayFirewall(t *testing.T) {
 
 // The cluster forgets an observer that seems to have crashed, but not that it has said so (S12).
 func TestForgedRefusalsOfObserverAreRecorded(t *testing.T) {
-	opts, networks := refusingNetworks(func(*kith.Config) {})
+	opts, networks := refusingNetworks(trustRefusals)
 	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		mustAcquire(t, observers[0], "db")
 		time.Sleep(time.Second)

@@ -31,7 +31,8 @@ var (
 )
 
 // TestRandomFaults runs clients that write, read and hold locks, while nodes are killed, lose power, are paused and
-// partitioned, lose their disks, leave the peers list for a while and have wrong clocks, and checks the results.
+// partitioned, lose their disks, leave the peers list for a while and have wrong clocks, while firewalls reject and
+// proxies die, and checks the results.
 // Nodes also half work. After that, a half failure or a strain lasts long enough to check Progress, Truth and No harm.
 // Locks are held by nodes, by several handles of one client, and over HTTP.
 // Every other seed has observers, some have zones or a spare, and a few have so many learners that some are paced. make soak runs thousands of seeds.
@@ -239,7 +240,7 @@ func (m *nemesis) run(ctx context.Context) {
 
 func (m *nemesis) injectFault() {
 	name := m.randomNode()
-	switch m.chance.IntN(22) {
+	switch m.chance.IntN(24) {
 	case 0, 1:
 		m.stop(name, m.c.Kill)
 	case 2, 3:
@@ -287,6 +288,10 @@ func (m *nemesis) injectFault() {
 		m.replaceBehindStaleDNS(name)
 	case 21:
 		m.losePowerBehindCommit()
+	case 22:
+		m.reject(name)
+	case 23:
+		m.killProxy(name)
 	}
 	for _, n := range m.names {
 		switch {
@@ -308,6 +313,25 @@ func (m *nemesis) failInPart(name string) {
 	if m.running(name) && other != name {
 		fault.inject(m.c, m.budget, name, other)
 		time.Sleep(time.Duration(m.chance.IntN(3000)) * time.Millisecond)
+		m.afterWhile(m.c.Heal)
+	}
+}
+
+// reject puts a node behind a firewall that answers with resets, sometimes also on idle connections.
+func (m *nemesis) reject(name string) {
+	m.c.Network().Reject(m.c.Addr(name))
+	if m.chance.IntN(2) == 0 {
+		m.c.ResetConnections(name)
+	}
+	m.afterWhile(m.c.Heal)
+}
+
+// killProxy puts the control port of a node behind a proxy, which then dies.
+func (m *nemesis) killProxy(name string) {
+	if m.running(name) {
+		port := m.c.Node(name).Status().ControlAddr
+		putBehindProxy(m.c, m.c.Node(name))
+		m.c.Network().KillProxy(port)
 		m.afterWhile(m.c.Heal)
 	}
 }

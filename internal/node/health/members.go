@@ -1,6 +1,7 @@
 package health
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -11,8 +12,10 @@ import (
 var (
 	// The leader waits before it changes the members.
 	changeWaits = kind{"change-waits", warning, aboutQuorum, 0}
-	// Crash detection is off, because a firewall has refused connections to a live node.
+	// Crash detection is off, because a live node was taken for crashed.
 	refusalsForged = kind{"refusals-forged", warning, aboutQuorum, 0}
+	// A crash of some nodes would not be detected, so a takeover takes the session's TTL.
+	crashUndetectable = kind{"crash-undetectable", notice, aboutQuorum, 0}
 	// A member answers the leader, and stores nothing.
 	memberStuck = kind{"member-stuck", problem, aboutMembers, unhealthy}
 	// A member stores writes seconds after the majority.
@@ -40,8 +43,25 @@ func (d *diagnosis) members() {
 			remedy(": look for firewall rules that reject with TCP resets (`nft list ruleset`)")
 	}
 
+	d.undetectableCrashes()
 	d.verdicts(c)
 	d.stranded()
+}
+
+// undetectableCrashes adds one notice for each reason why crashes of some nodes would not be detected.
+func (d *diagnosis) undetectableCrashes() {
+	names := make(map[string][]string) // by reason
+	for _, n := range d.nodes {
+		for name, reason := range n.Consensus.UndetectableCrashes {
+			names[reason] = append(names[reason], name)
+		}
+	}
+
+	for _, reason := range slices.Sorted(maps.Keys(names)) {
+		slices.Sort(names[reason])
+		d.add(crashUndetectable, "", "a crash of %s cannot be detected, so a takeover then takes the session's TTL: %s",
+			phrase.Some(slices.Compact(names[reason])), reason)
+	}
 }
 
 // verdicts adds the members that answer the leader and do not keep up.

@@ -43,7 +43,7 @@ func (n *Node) ask(ctx context.Context, to bootstrap.Contact, question []byte) (
 func (n *Node) dial(ctx context.Context, to *statepb.Member, addr string, purpose link.Purpose) (net.Conn, link.Identity, error) {
 	member := n.currentRun()
 	name := n.currentName(to)
-	if purpose == link.Probe || purpose == link.LargeProbe {
+	if purpose == link.Probe || purpose == link.LargeProbe || purpose == link.Sentinel {
 		name = cmp.Or(name, to.GetName()) // another node at that address says nothing about this member
 	}
 	if purpose == link.Observe && addr != "" {

@@ -82,6 +82,7 @@ type Config struct {
 	SessionTTL, SessionGrace time.Duration
 	LongestTTL               time.Duration // see consensus.Config
 	NoCrashDetection         bool
+	RefusalMeansCrash        bool
 	ReplaceAfter             time.Duration // see consensus.Config; negative: never
 	// Zone: see consensus.Config.
 	Zone func(name string) (zone string, known bool)
@@ -417,7 +418,7 @@ func (n *Node) replicaConfig(cluster *statepb.Cluster, self uint64) consensus.Co
 		FS: cfg.FS, Dir: cfg.Dir, Dial: n.dial, Notifier: &n.notifier, Clock: cfg.Clock, Log: cfg.Log, Timeline: cfg.Timeline,
 		SessionTTL: cfg.SessionTTL, SessionGrace: cfg.SessionGrace, NoCrashDetection: cfg.NoCrashDetection,
 		ElectionTimeout: cfg.ElectionTimeout, ReplaceAfter: cfg.ReplaceAfter, Zone: cfg.Zone,
-		LongestTTL: cfg.LongestTTL, Late: cfg.Late,
+		LongestTTL: cfg.LongestTTL, Late: cfg.Late, RefusalMeansCrash: cfg.RefusalMeansCrash,
 		SegmentBytes: cfg.SegmentBytes, SnapshotBytes: cfg.SnapshotBytes, TrailBytes: cfg.SnapshotBytes / 4,
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 )
 
 // Status does not block.
@@ -19,6 +20,7 @@ func (n *Node) Status() consensus.Status {
 		if b := n.bootstrap.State(); b.Err != nil && s.Problem == "" { // listed peers belong to other clusters
 			s.Problem = strings.Join(waitingFor(b), "; ") + ": " + b.Err.Error()
 		}
+		n.addOwnObstacle(&s)
 		return s
 	}
 	b := n.bootstrap.State()
@@ -40,4 +42,21 @@ func (n *Node) Status() consensus.Status {
 		}
 	}
 	return s
+}
+
+// addOwnObstacle adds this node to s.UndetectableCrashes if the sentinel of a voter would not show its
+// crash (S12).
+func (n *Node) addOwnObstacle(s *consensus.Status) {
+	if n.cfg.NoCrashDetection || n.cfg.RefusalMeansCrash {
+		return
+	}
+
+	for _, m := range s.Members {
+		if obstacle := crash.ObstacleOf(n.link.VerdictFor(m.Name)); m.Voter && obstacle != "" {
+			if s.UndetectableCrashes == nil {
+				s.UndetectableCrashes = make(map[string]string)
+			}
+			s.UndetectableCrashes[n.cfg.Name] = obstacle
+		}
+	}
 }

@@ -213,16 +213,18 @@ func (s *servedObservers) attach(d *feed.Conn, id uint64, hello link.Hello) *att
 	if a == nil {
 		a = &attachment{addr: hello.Addr.String()}
 		a.Member = &statepb.Member{RaftId: id, Name: hello.Name}
-		a.contact.Incarnation, a.feature = hello.Incarnation, hello.Feature
+		a.contact.Incarnation, a.contact.EarlierRelease, a.feature = hello.Incarnation, !hello.Sentinels, hello.Feature
 		s.attached[id] = a
 	}
 
 	if a.conn != nil {
 		a.conn.Fail(feed.ErrHungUp)
+		a.contact.DoubtSentinel()
 	}
 
 	a.conn, a.closed, a.heard, a.contact.Connected = d, false, s.tick, true
 	s.detector.HeardOf(id, hello.Incarnation)
+	s.detector.Greeted(id, a.addr, hello.Identity)
 	s.verifyAddr(a)
 	d.Send(link.KindView, s.encodeView())
 	return a
@@ -234,6 +236,7 @@ func (s *servedObservers) detach(a *attachment, d *feed.Conn, err error) {
 	}
 
 	a.conn, a.detached, a.contact.Connected = nil, s.tick, false
+	a.contact.DoubtSentinel()
 	a.closed = !errors.Is(err, feed.ErrHungUp) && !link.TimedOut(err)
 	if a.closed {
 		s.member.connectionLost(a.GetRaftId(), err)
@@ -241,23 +244,33 @@ func (s *servedObservers) detach(a *attachment, d *feed.Conn, err error) {
 }
 
 // verifyAddr dials an observer, unless that has succeeded before. A refusal proves something only
-// at an address where the same process has answered (S12).
+// at an address where the same process has answered (S12). The dial of a sentinel shows that too.
 func (s *servedObservers) verifyAddr(a *attachment) {
-	if a.verifying || a.contact.Addr != "" {
+	hasSentinel := s.prober.NeedsFIN() && !a.contact.EarlierRelease
+	if a.verifying || a.contact.Addr != "" || hasSentinel {
 		return
 	}
 
 	a.verifying, a.verified = true, s.tick
 	s.prober.Probe(a.GetRaftId(), a.addr, func(answer crash.Answer) {
 		a.verifying = false
-		if answer.Incarnation == 0 || answer.Incarnation != a.contact.Incarnation {
-			return
-		}
-		a.contact.Addr = a.addr
-		if a.closed {
-			s.member.connectionLost(a.GetRaftId(), nil)
+		if answer.Incarnation != 0 && answer.Incarnation == a.contact.Incarnation {
+			s.reached(a.GetRaftId())
 		}
 	})
+}
+
+// reached records that an observer has answered at its address. It ignores other nodes.
+func (s *servedObservers) reached(id uint64) {
+	a := s.attached[id]
+	if a == nil || a.contact.Addr != "" {
+		return
+	}
+
+	a.contact.Addr = a.addr
+	if a.closed {
+		s.member.connectionLost(id, nil)
+	}
 }
 
 // readForObserver answers with a read index, from a round that begins after the request (S10).
@@ -331,7 +344,9 @@ func (s *servedObservers) checkObservers() {
 }
 
 func (s *servedObservers) forgetObserver(id uint64) {
-	if a, reported := s.attached[id], s.reported; a.contact.IsReported() {
+	a := s.attached[id]
+	a.contact.CloseSentinel()
+	if reported := s.reported; a.contact.IsReported() {
 		s.reported = append(slices.Delete(reported, 0, max(0, len(reported)+1-keptReports)), a)
 	}
 	delete(s.attached, id)

@@ -22,8 +22,8 @@ func (m *member) other(id uint64) *peer {
 }
 
 // connected is called when there is a connection to a member.
-func (m *member) connected(id uint64, addr string, incarnation uint64) {
-	m.detector.Connected(id, addr, incarnation)
+func (m *member) connected(id uint64, addr string, other link.Identity) {
+	m.detector.Connected(id, addr, other)
 	m.timing.since = m.tick // there may be a majority now, so elections can be fast again
 	if id == m.lead {
 		m.probeLost()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
@@ -46,6 +47,16 @@ func (l *testLeader) crashCommand(line string) (err error) {
 	case "connect":
 		_, err = fmt.Sscan(arg, &incarnation)
 		l.connect(incarnation)
+	case "connect-through-proxy":
+		_, err = fmt.Sscan(arg, &incarnation)
+		l.connectWith(link.Identity{Incarnation: incarnation, Sentinels: true}, link.VerdictIndirect)
+	case "connect-earlier-release":
+		_, err = fmt.Sscan(arg, &incarnation)
+		l.connectWith(link.Identity{Incarnation: incarnation}, 0)
+	case "fin", "reset": // of the sentinel
+		l.endSentinel(command == "fin")
+	case "reject": // its connection is reset, and new ones are refused
+		l.disconnect(syscall.ECONNRESET)
 	case "heard-of":
 		_, err = fmt.Sscan(arg, &incarnation)
 		inLoop(l.t, l.member, func() { l.detector.HeardOf(2, incarnation) })
@@ -55,9 +66,11 @@ func (l *testLeader) crashCommand(line string) (err error) {
 	case "crash": // its connections are closed, and new ones are refused
 		l.crash()
 	case "time-out": // its connection times out, and new ones are refused
+		l.endSentinel(true)
 		l.disconnect(syscall.ETIMEDOUT)
 	case "no-answer": // its connection is closed, and new ones are not answered
 		l.setDialError(context.DeadlineExceeded)
+		l.endSentinel(true)
 		inLoop(l.t, l.member, func() { l.disconnected(2, io.EOF) })
 	case "refuse": // new connections are refused, and the present one, if any, stays
 		l.setDialError(errConnRefused)
@@ -72,10 +85,40 @@ func (l *testLeader) crashCommand(line string) (err error) {
 		l.stayLeader(d)
 	case "no-crash-detection":
 		inLoop(l.t, l.member, func() { l.cfg.NoCrashDetection = true })
+	case "refusal-means-crash":
+		inLoop(l.t, l.member, func() { l.cfg.RefusalMeansCrash = true })
 	default:
 		err = fmt.Errorf("unknown command")
 	}
 	return err
+}
+
+// A missing sentinel is dialled at growing intervals and then reported. An indirect one is reported and
+// not dialled again.
+func TestSentinelDials(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l := newTestLeader(t)
+		failForAMinute := func() (dials int) {
+			inLoop(t, l.member, func() { l.sentinel.dials = 0 })
+			for range 120 {
+				l.endSentinel(false)
+				l.stayLeader(time.Second / 2)
+			}
+			inLoop(t, l.member, func() { dials = l.sentinel.dials })
+			return dials
+		}
+		obstacles := func() string { return fmt.Sprint(l.currentStatus().UndetectableCrashes) }
+
+		l.connect(7)
+		if dials := failForAMinute(); dials < 6 || dials > 15 || !strings.Contains(obstacles(), "cannot keep") {
+			t.Errorf("without a sentinel: %d dials, %s", dials, obstacles())
+		}
+
+		l.connectWith(link.Identity{Incarnation: 8, Sentinels: true}, link.VerdictIndirect)
+		if dials := failForAMinute(); dials != 0 || !strings.Contains(obstacles(), "proxy") {
+			t.Errorf("behind a proxy: %d dials, %s", dials, obstacles())
+		}
+	})
 }
 
 // A crashed node is probed once a second while it has a session, and not any more afterwards.

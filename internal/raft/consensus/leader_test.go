@@ -30,6 +30,8 @@ type testLeader struct {
 	rounds uint64 // of reads, before this term
 	probes atomic.Int64
 	dial   atomic.Pointer[error] // the result of probes
+	// sentinel is how the test plays the latest sentinel. It belongs to the Raft loop.
+	sentinel scriptedSentinel
 }
 
 func newTestLeader(t *testing.T) *testLeader {
@@ -43,8 +45,27 @@ func newTestLeader(t *testing.T) *testLeader {
 		<-ctx.Done() // the test reports connections itself
 		return nil, link.Identity{}, ctx.Err()
 	})
+	inLoop(t, l.member, func() { l.detector = crash.NewDetector(scriptedHost{crashHost{l.member}, &l.sentinel}) })
 	l.elect()
 	return l
+}
+
+// scriptedSentinel has the functions that report on a sentinel.
+type scriptedSentinel struct {
+	dials  int
+	opened func(link.Verdict)
+	ended  func(fin bool)
+}
+
+// scriptedHost leaves sentinels to the test.
+type scriptedHost struct {
+	crashHost
+	latest *scriptedSentinel
+}
+
+func (h scriptedHost) DialSentinel(_ uint64, _ string, _ uint64, opened func(link.Verdict), ended func(bool)) func() {
+	*h.latest = scriptedSentinel{h.latest.dials + 1, opened, ended}
+	return func() {}
 }
 
 func (l *testLeader) setDialError(err error) { l.dial.Store(&err) }
@@ -128,9 +149,29 @@ func (l *testLeader) openSession(incarnation uint64) (id uint64) {
 	return id
 }
 
-// connect reports a connection to member 2, in the given incarnation.
+// connect reports a connection and a direct sentinel to member 2, in the given incarnation.
 func (l *testLeader) connect(incarnation uint64) {
-	inLoop(l.t, l.member, func() { l.connected(2, "10.0.0.2:7000", incarnation) })
+	l.connectWith(link.Identity{Incarnation: incarnation, Sentinels: true}, link.VerdictDirect)
+}
+
+// connectWith reports a connection to member 2, and the verdict on the sentinel if one is dialled.
+func (l *testLeader) connectWith(other link.Identity, verdict link.Verdict) {
+	inLoop(l.t, l.member, func() {
+		before := l.sentinel.dials
+		if l.connected(2, "10.0.0.2:7000", other); l.sentinel.dials > before {
+			l.sentinel.opened(verdict)
+		}
+	})
+}
+
+// endSentinel reports the end of the latest sentinel, if one was dialled.
+func (l *testLeader) endSentinel(fin bool) {
+	inLoop(l.t, l.member, func() {
+		if l.sentinel.ended != nil {
+			l.sentinel.ended(fin)
+		}
+	})
+	synctest.Wait()
 }
 
 // disconnect reports the end of that connection. Afterwards member 2 refuses connections.
@@ -140,7 +181,10 @@ func (l *testLeader) disconnect(err error) {
 	synctest.Wait()
 }
 
-func (l *testLeader) crash() { l.disconnect(io.EOF) }
+func (l *testLeader) crash() {
+	l.endSentinel(true)
+	l.disconnect(io.EOF)
+}
 
 // stayLeader lets time pass in which member 2 answers heartbeats.
 func (l *testLeader) stayLeader(d time.Duration) {

@@ -150,6 +150,7 @@ func (m *member) onTick() {
 	m.checkLinks()
 	m.checkPipes()
 	m.served.checkObservers()
+	m.checkSentinels()
 	m.ifLeading((*leader).onTick)
 	m.maybeSnapshot()
 	m.store.SaveCommit()

@@ -78,6 +78,8 @@ type member struct {
 	served     servedObservers
 	// memberList is that of the last Status, nil if it is outdated.
 	memberList []MemberStatus
+	// undetectable is Status.UndetectableCrashes. It is replaced, never modified once it is published.
+	undetectable map[string]string
 }
 
 // Start opens the state of the replica and takes part in Raft. It blocks while it reads the state.

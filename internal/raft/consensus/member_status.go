@@ -25,7 +25,7 @@ func (m *member) publish() {
 	s := m.newStatus()
 	s.State, s.RaftID, s.Members = m.describeState(basic.RaftState), m.id, m.memberList
 	s.Committed, s.SnapshotIndex = basic.GetCommit(), m.snapshots.index
-	s.Problem = m.links.Problem()
+	s.Problem, s.UndetectableCrashes = m.links.Problem(), m.undetectable
 	if m.lead != raft.None {
 		s.Stranded = m.links.StrandedNames()
 	}

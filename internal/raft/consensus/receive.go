@@ -54,6 +54,7 @@ func (m *member) receive(conn net.Conn, hello link.Hello) {
 			m.nudge(from)
 			m.connect(p)
 			m.detector.HeardOf(from, hello.Incarnation)
+			m.detector.Greeted(from, "", hello.Identity) // the sentinel must not wait for the pipes
 		}
 	})
 

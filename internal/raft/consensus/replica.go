@@ -55,6 +55,8 @@ type Config struct {
 	LongestTTL time.Duration
 	// NoCrashDetection keeps the sessions of crashed nodes until they time out (S12).
 	NoCrashDetection bool
+	// RefusalMeansCrash makes this node report a crash without a FIN (S12).
+	RefusalMeansCrash bool
 	// ReplaceAfter is how long a voter may be stuck or silent before a learner replaces it; 0 or
 	// less: never.
 	ReplaceAfter time.Duration

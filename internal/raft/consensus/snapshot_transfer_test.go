@@ -106,7 +106,7 @@ func TestSnapshotReachesMovedMember(t *testing.T) {
 		m := &pb.Message{Type: new(pb.MsgSnap), From: new(uint64(1)), To: new(uint64(2))}
 		m.Snapshot = newSnapshot(100, 3, &pb.ConfState{Voters: []uint64{1, 2, 3}})
 		inLoop(t, r, func() {
-			r.connected(2, present, 1)
+			r.connected(2, present, link.Identity{Incarnation: 1})
 			r.sendSnapshot(m)
 		})
 

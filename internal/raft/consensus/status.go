@@ -3,6 +3,7 @@ package consensus
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,6 +23,7 @@ type MemberStatus = kithtype.ConsensusMember
 func (r *Replica) Status() Status {
 	s := r.currentStatus()
 	s.Members, s.Observers = slices.Clone(s.Members), r.Observers()
+	s.UndetectableCrashes = maps.Clone(s.UndetectableCrashes)
 	s.Queue = r.proposals.Stats()
 	s.SchedulingDelay, s.StretchedTTL = r.late.Delay(), r.sessions.StretchedTTL()
 	for i, m := range s.Members {

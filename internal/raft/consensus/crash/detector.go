@@ -1,16 +1,18 @@
 // Package crash finds out that the process of another node has died.
 //
 // The kernel of a host closes the connections of a process that has died, and refuses new ones at
-// its port. A node that shuts down ends its session before it closes its port. So a node that was
-// connected to an incarnation of another one, and is refused afterwards at the very same address,
-// knows that this incarnation holds nothing any more (S12).
+// its port. A node that shuts down ends its session before it closes its port. Firewalls and proxies
+// also end connections and refuse new ones, so each voter keeps a sentinel to each node: an idle
+// connection on which only the node's own kernel sends a FIN. A voter that has seen this FIN, has
+// lost its connection to the same incarnation, and is refused at the very same address, knows that
+// this incarnation holds nothing any more (S12).
 //
-// A single voter may have been refused by a firewall. The leader ends the sessions of a node only
-// if itself and a majority of the voters have seen both, in its term and recently, and none has
+// A single voter may still be deceived. The leader ends the sessions of a node only
+// if itself and a majority of the voters have seen all that, in its term and recently, and none has
 // heard of the node since. Sessions of remote clients are never ended like that: the client is
 // another process.
 //
-// If a firewall answers in the name of live nodes, all of that proves nothing. It shows when a
+// If something forges all of that in the name of live nodes, it proves nothing. That shows when a
 // voter later reaches the incarnation that it has reported as crashed: the voter records in the log
 // that refusals are forged here, and from then on sessions in this cluster end by time-out only.
 //
@@ -31,6 +33,10 @@ type Contact struct {
 	Connected   bool
 	// Newest is the highest incarnation that this node has heard of.
 	Newest uint64
+	// EarlierRelease says that Incarnation serves no sentinels, so its refusals count without a FIN.
+	EarlierRelease bool
+
+	sentinel sentinel
 
 	// lost: the connection was closed, and this node has not heard of the incarnation since.
 	lost bool
@@ -51,7 +57,10 @@ func (c *Contact) IsLost() bool { return c.lost }
 func (c *Contact) IsReported() bool { return c.reported != 0 }
 
 // HangUp records that this node has closed the connection itself, which proves nothing.
-func (c *Contact) HangUp() { c.Addr, c.Connected, c.lost, c.answered = "", false, false, false }
+func (c *Contact) HangUp() {
+	c.Addr, c.Connected, c.lost, c.answered = "", false, false, false
+	c.CloseSentinel()
+}
 
 // Host is the member for which a Detector works. IDs are those of members or observers.
 type Host interface {
@@ -62,6 +71,13 @@ type Host interface {
 	// Probe runs [Probe] for an address in the background, and calls done where the Detector may be
 	// used.
 	Probe(id uint64, addr string, done func(Answer))
+	// DialSentinel keeps a sentinel to an incarnation in the background, until cancel is called. It
+	// calls opened if there is a verdict, and then ended in any case, where the Detector may be used.
+	DialSentinel(id uint64, addr string, incarnation uint64, opened func(link.Verdict), ended func(fin bool)) (cancel func())
+	// NeedsFIN reports whether this node votes, and reports crashes only after a FIN. TrustsRefusals
+	// reports whether it is configured to do without.
+	NeedsFIN() bool
+	TrustsRefusals() bool
 
 	// Alive says that a node has proved to be alive, Restarted that it has a newer incarnation, and
 	// Refuses that it refuses connections, which alone ends no session.
@@ -82,10 +98,11 @@ type Detector struct{ host Host }
 func NewDetector(host Host) Detector { return Detector{host} }
 
 // Connected records a new connection to a node.
-func (d Detector) Connected(id uint64, addr string, incarnation uint64) {
+func (d Detector) Connected(id uint64, addr string, other link.Identity) {
 	c := d.host.Contact(id)
-	c.Addr, c.Incarnation, c.Connected = addr, incarnation, true
-	d.HeardOf(id, incarnation)
+	c.Addr, c.Incarnation, c.EarlierRelease, c.Connected = addr, other.Incarnation, !other.Sentinels, true
+	d.HeardOf(id, other.Incarnation)
+	d.Greeted(id, addr, other)
 }
 
 // Refused records that a node to which there was no connection has refused one.
@@ -98,7 +115,9 @@ func (d Detector) Refused(id uint64) {
 // Lost records the end of a connection to a node, or of one from it. A time-out is no evidence of a
 // crash: the host may have left the address, and another one may refuse connections there.
 func (d Detector) Lost(id uint64, err error) {
-	if c := d.host.Contact(id); !c.Connected && c.Addr != "" && !link.TimedOut(err) {
+	c := d.host.Contact(id)
+	c.DoubtSentinel()
+	if !c.Connected && c.Addr != "" && !link.TimedOut(err) {
 		c.lost = true
 	}
 	d.Probe(id)
@@ -109,6 +128,7 @@ func (d Detector) Lost(id uint64, err error) {
 func (d Detector) HeardOf(id, incarnation uint64) {
 	c := d.host.Contact(id)
 	c.lost, c.answered = false, false
+	d.voidFIN(c, incarnation)
 	d.host.Alive(id)
 	if c.reported != 0 && c.reported == incarnation {
 		d.Probe(id) // the proof may be older than the report
@@ -160,8 +180,12 @@ func (d Detector) Probe(id uint64) {
 		}
 
 		// An observer has one incarnation. Another one at its address has taken over its port.
-		if a.Refused || state.IsObserverID(id) && a.Incarnation != 0 && a.Incarnation != before.Incarnation {
-			d.probeRefused(id, before)
+		replaced := state.IsObserverID(id) && a.Incarnation != 0 && a.Incarnation != before.Incarnation
+		if a.Refused || replaced {
+			d.host.Refuses(id)
+			if replaced || d.refusalCounts(c) {
+				d.report(id, before)
+			}
 		} else if a.Incarnation != 0 {
 			d.probeAnswered(id, before, a.Incarnation)
 		}
@@ -183,10 +207,9 @@ func (d Detector) probeAnswered(id uint64, before Contact, incarnation uint64) {
 	c.answered = lost && !c.Connected && incarnation == before.Incarnation
 }
 
-// probeRefused reports a crash if the connection had been lost before the probe and nothing was
+// report reports a crash if the connection had been lost before the probe and nothing was
 // heard since.
-func (d Detector) probeRefused(id uint64, before Contact) {
-	d.host.Refuses(id)
+func (d Detector) report(id uint64, before Contact) {
 	c := d.host.Contact(id)
 	if !before.lost || !c.lost || c.Addr != before.Addr || c.Incarnation != before.Incarnation {
 		return

@@ -1,0 +1,87 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
+)
+
+// checkSentinels keeps a voter's sentinels to all other nodes (S12). Once a second it notes the nodes
+// whose crash it would not detect. It is called on each tick.
+func (m *member) checkSentinels() {
+	survey := m.tick%retryTicks == 0
+	if survey {
+		m.undetectable = nil // the status shares the former map
+	}
+
+	check := func(id uint64, c *crash.Contact, addr string) {
+		m.detector.CheckSentinel(id, c, addr)
+		if !survey {
+			return
+		}
+		if obstacle := c.Obstacle(m.tick); obstacle != "" {
+			if m.undetectable == nil {
+				m.undetectable = make(map[string]string)
+			}
+			m.undetectable[m.nodeName(id)] = obstacle
+		}
+	}
+
+	for id, p := range m.allPeers() {
+		check(id, &p.contact, p.contact.Addr)
+	}
+	for id, a := range m.served.attached {
+		check(id, &a.contact, a.addr)
+	}
+}
+
+// nodeName returns the name of a member or an attached observer.
+func (m *member) nodeName(id uint64) string {
+	if a := m.served.attached[id]; a != nil {
+		return a.GetName()
+	}
+	return m.name(id)
+}
+
+func (h crashHost) TrustsRefusals() bool { return h.m.cfg.RefusalMeansCrash }
+
+func (h crashHost) NeedsFIN() bool {
+	return h.m.votes(h.m.id) && !h.m.cfg.NoCrashDetection && !h.m.cfg.RefusalMeansCrash
+}
+
+var errOtherIncarnation = errors.New("another incarnation has answered")
+
+func (h crashHost) DialSentinel(id uint64, addr string, incarnation uint64, opened func(link.Verdict), ended func(fin bool)) func() {
+	m, to := h.m, h.m.other(id).Member
+	ctx, cancel := context.WithCancel(m.ctx)
+
+	keep := func() error {
+		conn, other, err := m.cfg.Dial(ctx, to, addr, link.Sentinel)
+		if err != nil {
+			return err
+		}
+		if other.Incarnation != incarnation {
+			link.HangUp(conn)
+			return errOtherIncarnation
+		}
+
+		return link.KeepSentinel(ctx, conn, func(verdict link.Verdict) {
+			m.inbox.do(func() {
+				opened(verdict)
+				m.served.reached(id)
+			})
+		})
+	}
+
+	m.wg.Go(func() {
+		defer cancel()
+		err := keep()
+		m.inbox.do(func() { ended(err == nil) })
+		if err != nil && ctx.Err() == nil {
+			m.log.Debug("no sentinel", "node", to.GetName(), "error", err)
+		}
+	})
+	return cancel
+}
