@@ -23,6 +23,8 @@
 //                            the end of the session. Release 0.4.0 has this fault.
 //   RENEW_WITHOUT_APPLYING   A node renews its session although it applies nothing. It keeps locks
 //                            that it never learns of. Release 0.4.0 has this fault.
+//   REFUSAL_IS_CRASH         A refusal counts without a FIN. A firewall that rejects with resets makes
+//                            a live holder look crashed. Release 0.7.0 has this fault.
 //
 // Switches that break a rule, to show that the model needs it:
 //   RENEW_ALONE              The leader confirms a renewal without a read round.
@@ -30,6 +32,9 @@
 //   NO_CLOCK_MARGIN          Neither side allows for the error of clock rates.
 //   LEADER_REPORT_SUFFICES   The leader ends a session on its own crash report.
 //   ANY_INCARNATION          A report about a former process ends the session of its successor.
+//   RESET_IS_FIN             The reset of a sentinel counts as its FIN.
+//   PROXY_IS_DIRECT          A sentinel counts although a proxy has changed its source port.
+//   NO_GOODBYE               A live holder closes a sentinel without a goodbye.
 
 #include "common.h"
 
@@ -37,6 +42,7 @@
 
 // With CLOCKS time passes and the holder renews its session. With CRASHES it can crash and start
 // again, and its connections can fail. Both together have too many states for the tests.
+// CRASHES needs a FIN for a report. With EARLIER_RELEASE it does not, and the network forges less.
 // STALLS adds to CLOCKS that the session is granted another lock, which its node applies at any
 // later time, or never. It is the node's own session, so no other node renews it. A deposed
 // leader confirms nothing that was requested after the election, so STALLS leaves it out.
@@ -121,21 +127,34 @@ bool ended          // it is committed
 byte phase // ticks since the last one at which clocks could drift
 
 // Crash detection, at each voter.
+#ifdef EARLIER_RELEASE
+#define WITH_SENTINELS 0
+#else
+#define WITH_SENTINELS 1
+#endif
 typedef Contact {
 	byte incarnation = 1 // that answered on the last connection
 	bool connected = true
 	bool lost            // the connection was closed, and the holder was not heard of since
+	byte sentinel = WITH_SENTINELS // the incarnation to which a direct sentinel is open, 0 if none is
+	byte fin             // the incarnation whose sentinel has ended with a bare FIN, 0 if none has
 	byte report          // the incarnation in a report that is on its way, 0 if there is none
 	byte counted         // the incarnation in its report that the leader counts
 }
 Contact contact[N]
 byte leaderID // the voter that is leader[CURRENT]
 
-// What the network forges while the holder lives. S12 is sound only if a majority of the voters
-// does not get both resets and refusals, so here only voter 0 does. The others get one kind.
+// What the network forges while the holder lives.
+#ifdef EARLIER_RELEASE
+// That rule is sound only if a majority of the voters does not get both resets and refusals, so here
+// only voter 0 does. The others get one kind.
 bool othersGetResets
 #define forgesResets(v)   ((v) == 0 || othersGetResets)
 #define forgesRefusals(v) ((v) == 0 || !othersGetResets)
+#else
+// Every voter gets resets and refusals. Voter 0 also has a proxy that keeps the source port.
+#define forgesFIN(v) ((v) == 0)
+#endif
 
 hidden byte i, reports, holderStopsFirst, lockIsUsedOrFree
 
@@ -403,8 +422,63 @@ inline observerHangsUp(v) {
 #endif
 }
 
-// A probe at the address of the lost connection is refused, or finds another incarnation there.
-// Go: crash.Probe, crash.probeRefused
+// The holder says that a new sentinel is direct. That voids a FIN. Other contact does too, which only
+// removes behaviours.
+// Go: link.judgeSentinel, crash.sentinelOpened
+inline openSentinel(v) {
+	printf("voter %d: a direct sentinel is open\n", v)
+	contact[v].sentinel = incarnation
+	contact[v].fin = 0
+}
+
+// The sentinel ends with a FIN and no goodbye.
+// Go: link.KeepSentinel, crash.sentinelEnded
+inline sentinelGetsFIN(v) {
+	printf("voter %d: FIN on the sentinel\n", v)
+	contact[v].fin = contact[v].sentinel
+	contact[v].sentinel = 0
+}
+
+// A firewall resets the sentinel, or its keep-alives time out.
+// Go: link.KeepSentinel
+inline sentinelIsReset(v) {
+	printf("voter %d: the sentinel is reset\n", v)
+#ifdef RESET_IS_FIN
+	contact[v].fin = contact[v].sentinel
+#endif
+	contact[v].sentinel = 0
+}
+
+// The live holder closes the sentinel, as when it lacks descriptors.
+// Go: link.sayGoodbye
+inline holderYields(v) {
+	printf("voter %d: the holder closes the sentinel\n", v)
+#ifdef NO_GOODBYE
+	contact[v].fin = contact[v].sentinel
+#endif
+	contact[v].sentinel = 0
+}
+
+// A new sentinel passes a proxy that changes the source port, and that dies later.
+// Go: link.judgeSentinel, crash.sentinelOpened
+inline proxyDies(v) {
+	printf("voter %d: a sentinel passes a proxy, which dies\n", v)
+	contact[v].sentinel = 0
+#ifdef PROXY_IS_DIRECT
+	contact[v].fin = incarnation
+#else
+	contact[v].fin = 0
+#endif
+}
+
+// A probe at the address of the lost connection is refused after a FIN, or finds another incarnation
+// there.
+// Go: crash.Probe, crash.refusalCounts, crash.report
+#ifdef REFUSAL_IS_CRASH
+#define refusalCounts(v) true
+#else
+#define refusalCounts(v) (contact[v].fin == contact[v].incarnation)
+#endif
 inline probeRefused(v) {
 	printf("voter %d: probe refused\n", v)
 	contact[v].report = contact[v].incarnation
@@ -444,23 +518,43 @@ inline receiveReport(v) {
 	:: d_step { leader[l].renewal == ROUND_DONE -> confirmRenewal(l) } \
 	:: d_step { leader[l].leads && leader[l].deadline == 0 -> proposeEnd(l) }
 
-#define isGone(v) (!alive || contact[v].incarnation != incarnation)
-#define STEPS_OF_VOTER(v) \
+#define isGone(v)     (!alive || contact[v].incarnation != incarnation)
+#define isOrphaned(v) (!alive || contact[v].sentinel != incarnation)
+
+#ifdef EARLIER_RELEASE
+#define STEPS_OF_CONNECTIONS(v) \
 	:: d_step { alive && !contact[v].connected -> reconnect(v) } \
 	:: d_step { contact[v].connected && (isGone(v) || forgesResets(v)) -> connectionClosed(v) } \
 	:: d_step { contact[v].connected -> connectionTimedOut(v) } \
 	:: d_step { contact[v].connected && !isGone(v) -> observerHangsUp(v) } \
-	:: d_step { contact[v].lost && (isGone(v) || forgesRefusals(v)) -> probeRefused(v) } \
+	:: d_step { contact[v].lost && (isGone(v) || forgesRefusals(v)) -> probeRefused(v) }
+#else
+// This is the worst case, which also has fewer states: each connection is reset at once, and any
+// probe may be refused.
+#define STEPS_OF_CONNECTIONS(v) \
+	:: d_step { alive -> reconnect(v); connectionClosed(v) } \
+	:: d_step { refusalCounts(v) || alive && isGone(v) -> probeRefused(v) } \
+	:: d_step { alive -> openSentinel(v) } \
+	:: d_step { alive -> proxyDies(v) } \
+	:: d_step { contact[v].sentinel != 0 && (isOrphaned(v) || forgesFIN(v)) -> sentinelGetsFIN(v) } \
+	:: d_step { contact[v].sentinel != 0 -> sentinelIsReset(v) } \
+	:: d_step { !isOrphaned(v) -> holderYields(v) }
+#endif
+
+#define STEPS_OF_VOTER(v) \
+	STEPS_OF_CONNECTIONS(v) \
 	:: d_step { contact[v].report != 0 -> receiveReport(v) } \
 	:: d_step { beginLeading(v) }
 
 init {
 	d_step { leader[CURRENT].leads = true; newLease(CURRENT) }
-#ifdef CRASHES
+#ifdef EARLIER_RELEASE
 	if
 	:: othersGetResets = true
 	:: othersGetResets = false
 	fi
+#elif defined(CRASHES)
+	d_step { connectionClosed(0); connectionClosed(1); connectionClosed(2) }
 #endif
 
 	do
@@ -498,7 +592,7 @@ init {
 	STEPS_OF_VOTER(2)
 	:: d_step { alive -> crash() }
 	:: d_step { !alive && incarnation < INCARNATIONS -> restart() }
-	:: milestone("a crash is detected", endProposed && hasReported(leaderID))
+	:: milestone("a crash is detected", endProposed && hasReported(leaderID) && !alive && incarnation == 1)
 	:: milestone("a live holder is reported", holds && hasReported(0))
 #endif
 	:: atomic { d_step { endProposed -> commitEnd() }; break }
