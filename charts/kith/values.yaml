@@ -43,6 +43,11 @@ zone:
   # For earlier versions: the zones of the agents 0, 1, 2 and so on.
   ofPods: []
 
+# The locks of a killed container pass on at once, unless a proxy or NAT between the pods changes
+# source ports. Set at most one of these; see "Crashes" in docs/kubernetes.md.
+noCrashDetection: false # always wait for the session's TTL
+refusalMeansCrash: false # the rule of kith 0.7.0, which a firewall or proxy can deceive
+
 # Scheduled backups, if there is a claim. All agents mount it, so it must be ReadWriteMany.
 backup:
   existingClaim: ""

@@ -69,6 +69,12 @@ spec:
             - --backup-every={{ .Values.backup.every }}
             - --backup-keep={{ .Values.backup.keep }}
             {{- end }}
+            {{- if .Values.noCrashDetection }}
+            - --no-crash-detection
+            {{- end }}
+            {{- if .Values.refusalMeansCrash }}
+            - --refusal-means-crash
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}

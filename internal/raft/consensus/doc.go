@@ -86,7 +86,8 @@
 //
 // When a process dies its kernel closes its connections and refuses new ones. Followers that see
 // that of the leader campaign within milliseconds (S15, campaign.go), and the leader ends the
-// sessions of a crashed node at once (S12, crash_detection.go). Silence waits for time-outs.
+// sessions of a crashed node at once (S12, crash_detection.go). Only the latter needs proof: a FIN on
+// an idle connection (sentinels.go). Silence waits for time-outs.
 //
 // # Half failures
 //
