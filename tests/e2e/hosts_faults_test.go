@@ -28,15 +28,16 @@ var faults = []fault{
 		c.impair(c.Names...)
 		return "20 %"
 	}},
-	{"firewall refuses", func(c *hosts, rng *rand.Rand) string { return c.refuse(c.holder(rng)) }},
+	{"firewall refuses", func(c *hosts, rng *rand.Rand) string { return c.cut("reject", c.holder(rng)) }},
 	{"firewall closes and refuses", func(c *hosts, rng *rand.Rand) string {
-		name := c.refuse(c.holder(rng))
+		name := c.cut("reject", c.holder(rng))
 		c.filter()
 		for _, other := range c.Others(name) {
 			c.sh("ip netns exec %s ss -K dst %s >/dev/null 2>&1", other, c.peer(name).IPAddr)
 		}
 		return name
 	}},
+	{"proxy dies", (*hosts).killProxy},
 	{"minority paused", func(c *hosts, rng *rand.Rand) string { return c.pause(c.minority(rng)...) }},
 	{"leader paused", func(c *hosts, rng *rand.Rand) string { return c.pause(c.leader()) }},
 	{"holder paused", func(c *hosts, rng *rand.Rand) string { return c.pause(c.holder(rng)) }},
@@ -97,13 +98,6 @@ func (c *hosts) holder(rng *rand.Rand) string {
 		h.Release()
 	})
 	return c.Names[i]
-}
-
-// refuse makes a firewall refuse connections for a host. Two clients can then hold a lock: see
-// docs/guarantees.md.
-func (c *hosts) refuse(name string) string {
-	c.heals = append(c.heals, c.Unreliable(name))
-	return c.cut("reject", name)
 }
 
 func (c *hosts) cutOneWay(rng *rand.Rand) string {

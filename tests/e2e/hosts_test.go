@@ -18,17 +18,18 @@ import (
 // hosts is a cluster that has one host for each node. All hosts are on one bridge.
 type hosts struct {
 	*cluster
-	list     *peers.Peers
-	voters   []string
-	all      []*peers.Peer        // the names, ports and present addresses of all hosts
-	blocked  map[[2]string]string // drop or reject what one host sends to another
-	dropped  map[string][]string  // by host: nft expressions for incoming packets to drop
-	impaired map[string]bool      // hosts that need not serve during the present fault
-	dns      nameServer
-	logPipes map[string]*logPipe
-	loss     int      // per cent of all packets
-	heals    []func() // end faults
-	clients  sync.WaitGroup
+	list      *peers.Peers
+	voters    []string
+	all       []*peers.Peer        // the names, ports and present addresses of all hosts
+	blocked   map[[2]string]string // drop or reject what one host sends to another
+	dropped   map[string][]string  // by host: nft expressions for incoming packets to drop
+	redirects []string             // nft rules that send the connections of all hosts elsewhere
+	impaired  map[string]bool      // hosts that need not serve during the present fault
+	dns       nameServer
+	logPipes  map[string]*logPipe
+	loss      int      // per cent of all packets
+	heals     []func() // end faults
+	clients   sync.WaitGroup
 }
 
 // newHosts creates the hosts of n voters and two observers, which end with the test, and starts no node.
@@ -146,10 +147,15 @@ func (c *hosts) cut(how string, names ...string) string {
 	return c.impair(names...)
 }
 
-// filter applies loss, dropped and blocked. Packets are dropped where they arrive, and rejected
+// filter applies loss, dropped, blocked and redirects. Packets are dropped where they arrive, and rejected
 // where they are sent, so that the kernel there closes the connection.
 func (c *hosts) filter() {
 	c.T.Helper()
+	redirects := ""
+	for _, rule := range c.redirects {
+		redirects += "oif eth0 " + rule + "; "
+	}
+
 	for _, name := range c.Names {
 		in, out := fmt.Sprintf("iif eth0 numgen random mod 100 < %d drop; ", c.loss), ""
 		for _, match := range c.dropped[name] {
@@ -166,7 +172,8 @@ func (c *hosts) filter() {
 		c.sh(`ip netns exec %s nft "flush ruleset; table inet hosts {
 			chain in { type filter hook input priority 0; %s }
 			chain out { type filter hook output priority 0; %s }
-			}"`, name, in, out)
+			chain redirects { type nat hook output priority -100; %s }
+			}"`, name, in, out, redirects)
 	}
 }
 
@@ -232,7 +239,7 @@ func (c *hosts) endFaults() {
 	clear(c.blocked)
 	clear(c.dropped)
 	clear(c.impaired)
-	c.loss = 0
+	c.loss, c.redirects = 0, nil
 	c.filter()
 	c.publishNames()
 	c.heal()
