@@ -40,7 +40,7 @@ func (d *diagnosis) members() {
 		d.add(refusalsForged, "",
 			"the locks of crashed nodes are free only after a time-out, because something has refused "+
 				"connections in the name of a live node").
-			remedy(": look for firewall rules that reject with TCP resets (`nft list ruleset`)")
+			remedy(": look for a proxy between the nodes, or firewall rules that reject with TCP resets (`nft list ruleset`)")
 	}
 
 	d.undetectableCrashes()
