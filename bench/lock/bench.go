@@ -60,7 +60,7 @@ locks of their own %v after %v of warm-up, one lock %v, median of %d rounds; oth
 }
 
 func (b *bench) measure() error {
-	for _, step := range []func() error{b.startAll, b.warmUp, b.measureGrid, b.measureKills, b.measureSilence, b.measureSaturation, b.measureGroups} {
+	for _, step := range []func() error{b.startAll, b.warmUp, b.measureGrid, b.measureKills, b.measureLoadedKills, b.measureSilence, b.measureSaturation, b.measureGroups} {
 		if err := step(); err != nil {
 			return err
 		}

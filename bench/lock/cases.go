@@ -46,6 +46,10 @@ const (
 	bothKilled   = "leader and holder killed to next grant"
 	holderSilent = "holder silent to next grant"
 	bothSilent   = "leader and holder silent to next grant"
+
+	observerKilled = "observer killed to next grant"
+	loadedKilled   = "busy holder killed to next grant"
+	loadedWaited   = "busy holders killed that waited for the TTL"
 )
 
 // lostSessions names how many sessions of one second have ended on a saturated machine.

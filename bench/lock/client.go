@@ -11,6 +11,7 @@ import (
 var registry = harness.Registry[client]{
 	Kinds: map[string]func(context.Context, harness.Spec) (client, func(), error){
 		"kith":           kithServer,
+		"kith-load":      kithObserver,
 		"etcd":           etcdServer,
 		"etcd-load":      etcdLoad,
 		"zookeeper-load": zookeeperLoad,
@@ -19,6 +20,7 @@ var registry = harness.Registry[client]{
 		"lock":     func() harness.Job[client] { return new(lockJob) },
 		"hold":     func() harness.Job[client] { return new(holdJob) },
 		"failover": func() harness.Job[client] { return new(failoverJob) },
+		"burden":   func() harness.Job[client] { return new(burdenJob) },
 		"keep":     func() harness.Job[client] { return new(keepJob) },
 		"join":     func() harness.Job[client] { return new(joinJob) },
 		"leave":    func() harness.Job[client] { return new(leaveJob) },

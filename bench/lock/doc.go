@@ -44,6 +44,11 @@
 // etcd it is a process with an Election and the lowest TTL, 2 s, and in ZooKeeper a process with the
 // lowest session timeout that the server accepts, 4 s. For "leader and holder killed" both die at the
 // same time; in kith they are the same process. The waiters of etcd and ZooKeeper have long sessions.
+// "Observer killed" is for kith alone: the holder is an observer that has just started.
+//
+// With -loaded-kills, holders of kith are killed while 64 callers on each node acquire and release
+// locks of their own. The holder is a follower, the leader and an observer in turn. A takeover counts
+// as having waited for the TTL if it takes more than half of it.
 //
 // The metrics with "silent" use SIGSTOP instead, -stops times, in clusters of their own. There kith
 // and etcd have an election timeout of 100 ms, and so sessions of one second, the shortest of both.

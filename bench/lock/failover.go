@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -91,14 +92,27 @@ func (s *failoverJob) Run(ctx context.Context, c client) (any, error) {
 
 // failure is what happens to the holder of a lock.
 type failure struct {
-	metric string
-	signal syscall.Signal
-	both   bool // it also happens to the leader
+	metric   string
+	signal   syscall.Signal
+	both     bool // it also happens to the leader
+	observer bool // the holder is an observer of kith
+	loaded   bool // all nodes of kith are busy meanwhile
 }
 
-// measureKills kills lock holders, and then leaders together with lock holders.
+// measureKills kills lock holders, then leaders together with lock holders, and then observers.
 func (b *bench) measureKills() error {
-	return b.measureFailures(b.systems, failure{holderKilled, syscall.SIGKILL, false}, failure{bothKilled, syscall.SIGKILL, true})
+	err := b.measureFailures(b.systems,
+		failure{metric: holderKilled, signal: syscall.SIGKILL},
+		failure{metric: bothKilled, signal: syscall.SIGKILL, both: true})
+	if err != nil {
+		return err
+	}
+	return b.measureFailures(b.kithSystems(), failure{metric: observerKilled, signal: syscall.SIGKILL, observer: true})
+}
+
+// kithSystems returns kith and its baseline, as far as they are measured.
+func (b *bench) kithSystems() []*harness.System {
+	return slices.DeleteFunc(slices.Clone(b.systems), func(sys *harness.System) bool { return !sys.Embedded })
 }
 
 // measureSilence stops them instead, in clusters that are tuned to notice that early.
@@ -118,7 +132,9 @@ func (b *bench) measureSilence() error {
 		}
 		systems = append(systems, sys)
 	}
-	return b.measureFailures(systems, failure{holderSilent, syscall.SIGSTOP, false}, failure{bothSilent, syscall.SIGSTOP, true})
+	return b.measureFailures(systems,
+		failure{metric: holderSilent, signal: syscall.SIGSTOP},
+		failure{metric: bothSilent, signal: syscall.SIGSTOP, both: true})
 }
 
 func (b *bench) measureFailures(systems []*harness.System, failures ...failure) error {
@@ -150,8 +166,8 @@ func (b *bench) measureFailures(systems []*harness.System, failures ...failure) 
 const settleTime = 500 * time.Millisecond
 
 // failOnce signals a lock holder, and also the leader if f.both is set, and restarts what was killed.
-// In kith the holder is a server: the leader if f.both is set, otherwise a follower. In the other systems
-// it is a client process connected to that server. The next holder uses another follower.
+// In kith the holder is an observer if f.observer is set, the leader if f.both is, otherwise a follower. In the
+// other systems it is a client process connected to that server. The next holder uses another follower.
 func (b *bench) failOnce(sys *harness.System, f failure) (*failoverResult, error) {
 	c, both := sys.Cluster, f.both
 	if err := c.Resume(); err != nil {
@@ -171,7 +187,7 @@ func (b *bench) failOnce(sys *harness.System, f failure) (*failoverResult, error
 		first.Node = leader
 	}
 	holder := sys.Worker(first.Node)
-	if !sys.Embedded {
+	if !sys.Embedded || f.observer {
 		if holder, err = c.StartLoadGenerator(); err != nil {
 			return nil, err
 		}
@@ -179,6 +195,11 @@ func (b *bench) failOnce(sys *harness.System, f failure) (*failoverResult, error
 	}
 	if err := holder.Call(harness.RecoveryTimeout+harness.DrainTimeout, "hold", holdJob{first}, nil); err != nil {
 		return nil, err
+	}
+	if f.loaded {
+		if err := setBurden(true, append(slices.Clone(c.Servers), holder)...); err != nil {
+			return nil, err
+		}
 	}
 	job := &failoverJob{Target: next, PIDs: []int{holder.PID()}, Signal: f.signal, Limit: harness.RecoveryTimeout,
 		// Random, because the result depends on when the last heartbeat was sent.
@@ -190,8 +211,13 @@ func (b *bench) failOnce(sys *harness.System, f failure) (*failoverResult, error
 	if err := sys.Worker(next.Node).Call(job.Before+job.Limit+harness.DrainTimeout, "failover", job, &r); err != nil {
 		return nil, err
 	}
-	if f.signal == syscall.SIGKILL && (both || sys.Embedded) {
+	if f.signal == syscall.SIGKILL && (both || sys.Embedded) && !f.observer {
 		if _, err := c.Restart(first.Node, next.Node); err != nil {
+			return nil, err
+		}
+	}
+	if f.loaded {
+		if err := setBurden(false, c.Servers...); err != nil {
 			return nil, err
 		}
 	}

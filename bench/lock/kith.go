@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/bench/servers"
 	"github.com/kith-go/kith/group"
@@ -16,6 +17,21 @@ import (
 type kithClient struct {
 	*servers.KithNode
 	openMemberships
+	stopBurden func() // nil before the first burdenJob
+}
+
+// kithObserver is a holder that joins the servers as an observer.
+func kithObserver(ctx context.Context, s harness.Spec) (client, func(), error) {
+	node, err := servers.StartKithWith(ctx, s, kith.Config{
+		Name:     fmt.Sprint("observer-", os.Getpid()),
+		Observer: true,
+		Join:     s.Members[0].PeerAddr(),
+		Logger:   slog.New(slog.NewTextHandler(os.Stderr, nil)),
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return &kithClient{KithNode: node}, func() { node.Close() }, nil
 }
 
 func kithServer(ctx context.Context, s harness.Spec) (client, func(), error) {

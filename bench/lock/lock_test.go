@@ -27,7 +27,9 @@ func TestSmoke(t *testing.T) {
 		t.Log("without ZooKeeper:", err)
 		systems, rival = "kith,etcd", "etcd"
 	}
-	smoke.Run(t, []string{"-quick", "-systems", systems}, []string{
+	smoke.Run(t, []string{"-quick", "-systems", systems, "-loaded-kills", "3"}, []string{
+		`observer killed to next grant: kith \S+ ms`,
+		`busy holders killed that waited for the TTL: kith \d`,
 		`acquire\+release own lock c=1: kith \d+/s etcd \d+/s ratio \d+\.\d`,
 		`acquire\+release own lock c=64: kith \d+/s ` + rival + ` \d+/s ratio \d+\.\d`,
 		`acquire\+release own lock follower c=64: kith \d+/s etcd \d+/s ratio \d+\.\d`,

@@ -20,6 +20,7 @@ type options struct {
 	groups      int
 	against     string
 	stops       int
+	loadedKills int
 	saturate    time.Duration
 }
 
@@ -28,6 +29,7 @@ func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("lock", flag.ContinueOnError)
 	flags.IntVar(&o.groups, "groups", 1000, "number of groups with ten members each")
 	flags.IntVar(&o.stops, "stops", 21, "number of times that a lock holder, and then a leader and a lock holder, is stopped")
+	flags.IntVar(&o.loadedKills, "loaded-kills", 0, "number of times that a lock holder of kith is killed under full load")
 	flags.DurationVar(&o.saturate, "saturate", 0, "how long kith keeps sessions of one second while other programs saturate the CPUs")
 	flags.StringVar(&o.against, "against", "", "also measure kith in another build of this benchmark, at this `path`")
 	var err error
