@@ -32,6 +32,7 @@ backup: {existingClaim: backups}
 networkPolicy: {enabled: true}
 podMonitor: {enabled: true, labels: {release: prometheus}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
+noCrashDetection: true
 extraArgs: [--log-format=json]
 priorityClassName: high
 <<: &pod
