@@ -251,6 +251,8 @@ func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
 		ReplaceAfter:     n.cfg.ReplaceAfter,
 		Zone:             members.Zone,
 		SnapshotBytes:    n.host.SnapshotBytes,
+
+		RefusalMeansCrash: n.cfg.RefusalMeansCrash,
 	}
 
 	if n.host.Simulated {
