@@ -2,6 +2,7 @@ package kith
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kith-go/kith/internal/usage"
@@ -51,6 +52,9 @@ type Checkup struct {
 	// Load says how busy the node is, and with whose work. It contains the names of clients and
 	// the beginnings of keys.
 	Load kithtype.Load `json:"load,omitzero"`
+	// Locations say where the node has found its peers file, its key and its state directory, and
+	// why. Releases before 0.8.0 have none.
+	Locations []kithtype.Location `json:"locations,omitempty"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
 	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a
@@ -125,6 +129,7 @@ func (n *Node) newCheckup(c kithtype.Checkup) Checkup {
 		ElectionTimeout: c.ElectionTimeout,
 		SessionTTL:      c.SessionTTL,
 		Load:            c.Load,
+		Locations:       slices.Clone(c.Locations),
 		Peers:           newPeerCheckups(c.Peers),
 		Time:            c.Time,
 	}

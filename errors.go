@@ -6,8 +6,8 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/messaging"
-	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/kithtype"
@@ -18,10 +18,10 @@ import (
 var (
 	// ErrNoPeers is returned if there is no peers list although the configuration asks for a
 	// cluster. The text says what does; see Config.Standalone.
-	ErrNoPeers = peerlist.ErrNoPeers
+	ErrNoPeers = locate.ErrNoPeers
 	// ErrNoMatchingPeer is returned if no peer of the list matches this node, or several do. Set
 	// Config.Name.
-	ErrNoMatchingPeer = endpoint.ErrNoMatchingPeer
+	ErrNoMatchingPeer = locate.ErrNoMatchingPeer
 	// ErrNoKey is returned if the node would listen beyond loopback without a cluster key.
 	ErrNoKey = endpoint.ErrNoKey
 	// ErrKeyMalformed is returned if the text of the cluster key is not one that [NewKey] makes.

@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
 	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/raftnode"
@@ -27,6 +28,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/remote"
 	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/internal/timeline"
+	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/membership"
@@ -49,9 +51,10 @@ type Node struct {
 	gossip     *membership.Gossip
 	fence      *gossip.Fence
 	source     peerlist.Source
+	locations  []kithtype.Location // of the list, the key and the state
 	list       *peerlist.List
 	edits      *peerlist.Reconciler
-	search     *peerlist.FileSearch
+	search     *locate.FileSearch
 	endpoint   *endpoint.Endpoint
 	dir        string    // "" for a node that keeps its state in memory
 	dirLock    io.Closer // nil without dir

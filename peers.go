@@ -7,7 +7,7 @@ import (
 
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
-	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/raftnode"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -33,7 +33,7 @@ func (n *Node) contacts() map[string]string {
 
 // memberPeers returns the peers that a list from the server must overlap with, given the current
 // one. Until this node knows the members, those are the current peers, if it is one of them.
-func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.Peers {
+func (n *Node) memberPeers(current *peers.Peers) *peers.Peers {
 	select {
 	case <-n.started:
 		if members := n.raft.MemberPeers(); members != nil {
@@ -42,7 +42,7 @@ func (n *Node) memberPeers(self *endpoint.Config, current *peers.Peers) *peers.P
 	default:
 	}
 
-	if current == nil || !self.IsListed(current) {
+	if current == nil || !n.identity().IsListed(current) {
 		return nil
 	}
 	return current
@@ -68,16 +68,16 @@ func (c peersCluster) Releases() map[string]string {
 }
 
 // newFileSearch returns the search for peers files that this node does not use.
-func (n *Node) newFileSearch(paths []string) *peerlist.FileSearch {
+func (n *Node) newFileSearch(paths []string) *locate.FileSearch {
 	if n.source.Standalone && n.cfg.Standalone {
 		paths = nil
 	}
 
-	return &peerlist.FileSearch{
+	return &locate.FileSearch{
 		Source:  n.source,
 		Paths:   paths,
 		Current: n.list.Get,
-		MayList: n.endpoint.MayBeListed,
+		MayList: n.identity().MayBeListed,
 		Halt:    n.raft.Halt,
 		Log:     n.log,
 	}

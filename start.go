@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/internal/api/detach"
@@ -14,9 +13,11 @@ import (
 	"github.com/kith-go/kith/internal/logqueue"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/sockerr"
 	"github.com/kith-go/kith/internal/node/broadcast"
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/raftnode"
@@ -48,8 +49,8 @@ import (
 // first start with a peers list and a state directory that takes two seconds, in which it listens
 // for a cluster that it may have belonged to.
 //
-// A member whose peers file is invalid or missing starts with the list of its last run, and reports
-// the file in [Status].PeersError.
+// A member whose peers file is invalid, missing or another user's starts with the list of its last
+// run, and reports the file in [Status].PeersError.
 //
 // ctx bounds Start only. The node runs until [Node.Close] or [Node.Leave], or until another node
 // turns out to have its name first; see [Node.Context].
@@ -93,26 +94,22 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 
 func (n *Node) start(ctx context.Context) (err error) {
 	self := n.endpointConfig()
-	lists, err := startlist.Open(ctx, n.running, n.listConfig(&self), &self)
+	lists, err := startlist.Open(ctx, n.listConfig(), &self)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil && lists.FileErr != nil {
-			err = fmt.Errorf("%w\nthe node has used the peers list of its last run, because of: %w", err, lists.FileErr)
-		}
-	}()
-	n.source = lists.Source
+	defer func() { err = lists.WithFault(err) }()
+	n.source, n.locations = lists.Edits, lists.Explain()
 	list := lists.Start
 
 	if n.endpoint, err = endpoint.Find(ctx, self, list, n.source.Path); err != nil {
 		return err
 	}
-	if n.dir, n.dirLock, err = n.endpoint.OpenStateDir(list); err != nil {
+	if err := n.openState(lists.Decision); err != nil {
 		return err
 	}
 	n.list.Set(list, "")
-	n.list.SetError(lists.FileErr)
+	n.list.SetError(lists.Fault)
 	addresses := upkeep.LoadAddressFile(n.host.FS, n.dir)
 	n.endpoint.Recall(addresses.Own)
 
@@ -145,25 +142,59 @@ func (n *Node) start(ctx context.Context) (err error) {
 	return nil
 }
 
-func (n *Node) listConfig(self *endpoint.Config) startlist.Config {
+// openState opens the state directory, if the node has one, and logs where its files are.
+func (n *Node) openState(d locate.Decision) (err error) {
+	if d.DirErr != nil {
+		return d.DirErr
+	}
+	if d.Dir.Path != "" {
+		if n.dirLock, err = n.endpoint.OpenStateDir(d.Dir.Path, d.Owner); err != nil {
+			return err
+		}
+		n.dir = d.Dir.Path
+	}
+
+	peersFile, key := n.locations[0], n.locations[1]
+	n.log.Info("using these files", "peers", peersFile.Path, "key", key.Path, "dir", n.dir)
+	if warnings := d.StateWarnings(); len(warnings) > 0 {
+		n.log.Warn("starting without the state of an earlier run", "reason", warnings[0])
+		n.AddWarnings(d.StateWarnings)
+	}
+	return nil
+}
+
+func (n *Node) listConfig() startlist.Config {
 	return startlist.Config{
-		Own: peerlist.Config{
+		Settings: locate.Settings{
+			Identity:    n.identity(),
 			Peers:       n.cfg.Peers,
-			Path:        n.cfg.PeersPath,
+			PeersPath:   n.cfg.PeersPath,
+			Cluster:     n.cfg.Cluster,
 			Dir:         n.cfg.Dir,
-			Name:        n.cfg.Name,
+			Key:         n.cfg.Key,
+			Insecure:    n.cfg.Insecure,
+			Observer:    n.cfg.Observer,
+			WritePeers:  n.cfg.WritePeers,
+			Joins:       len(n.cfg.joinAddrs()) > 0,
+			Durable:     n.cfg.Join != "" || n.cfg.NoBootstrap,
+			ClusterSign: n.cfg.clusterSign(),
 			Standalone:  n.cfg.mayBeStandalone(),
 			Anonymous:   n.cfg.Standalone && n.cfg.Name == "" && n.cfg.PID == 0 && n.cfg.Dir == "",
-			ClusterSign: n.cfg.clusterSign(),
-			FS:          n.host.FS,
-			Client:      n.host.SyncClient,
-			Log:         n.log,
-			Members:     func(current *peers.Peers) *peers.Peers { return n.memberPeers(self, current) },
 		},
-		Contacts:   n.cfg.joinAddrs(),
-		JoinPort:   n.cfg.JoinPort,
-		Observer:   n.cfg.Observer,
-		WritePeers: n.cfg.WritePeers,
+		Contacts: n.cfg.joinAddrs(),
+		JoinPort: n.cfg.JoinPort,
+		Client:   n.host.SyncClient,
+		Members:  n.memberPeers,
+	}
+}
+
+func (n *Node) identity() locate.Identity {
+	return locate.Identity{
+		Name:      n.cfg.Name,
+		PID:       n.cfg.PID,
+		Advertise: n.cfg.Advertise,
+		Hostname:  n.host.Name,
+		Addresses: n.host.Addresses,
 	}
 }
 
@@ -173,16 +204,12 @@ func (n *Node) endpointConfig() endpoint.Config {
 		PID:       n.cfg.PID,
 		Cluster:   n.cfg.Cluster,
 		Dir:       n.cfg.Dir,
-		Key:       n.cfg.Key,
 		Insecure:  n.cfg.Insecure,
 		Advertise: n.cfg.Advertise,
-		Named:     n.cfg.Name != "" || n.cfg.PID != 0,
-		Durable:   n.cfg.Join != "" || n.cfg.NoBootstrap,
 		Feature:   state.Feature,
 		Network:   n.cfg.Network,
 		Host:      n.host,
 		Log:       n.log,
-		ClusterIn: func(dir string) string { return raftnode.ClusterIn(n.host.FS, dir) },
 	}
 }
 
@@ -306,7 +333,7 @@ func (n *Node) listenForControl(ctx context.Context) error {
 		Late:        n.late,
 		Log:         n.log,
 	})
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if sockerr.InUse(err) {
 		return fmt.Errorf("kith: %s cannot listen: %w; this node, or another program, already listens there (see: ss -lntup)", e.Self.Name, retry.InUse(err))
 	}
 	if err != nil {

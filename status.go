@@ -168,6 +168,7 @@ func (n *Node) healthParts(dns func() []string) doctor.Node {
 		Raft:       n.raft,
 		Messages:   n.messages,
 		Source:     &n.source,
+		Locations:  n.locations,
 		List:       n.list,
 		Search:     n.search,
 		Edits:      n.edits,

@@ -1609,7 +1609,16 @@ components:
         session_ttl_ns: {type: integer, format: int64, description: 'The TTL of its sessions, in nanoseconds'}
         load: {$ref: '#/components/schemas/Load'}
         peers: {type: array, items: {$ref: '#/components/schemas/PeerCheckup'}}
+        locations: {type: array, items: {$ref: '#/components/schemas/Location'}}
         time: {type: string, format: date-time, description: The clock of the node}
+    Location:
+      description: Where a node has found one of its files, and why
+      type: object
+      required: [what, path, reason]
+      properties:
+        what: {type: string, enum: [peers file, key, state directory]}
+        path: {type: string, description: Empty if the node has no such file}
+        reason: {type: string}
     Load:
       description: How busy a node has been in the last ten seconds
       type: object

@@ -45,6 +45,9 @@ type Checkup struct {
 	SessionTTL      time.Duration `json:"session_ttl_ns,omitzero"`
 	// Load says how busy the node is, and with whose work.
 	Load Load `json:"load,omitzero"`
+	// Locations say where the node has found its peers file, its key and its state directory, and
+	// why. Releases before 0.8.0 have none.
+	Locations []Location `json:"locations,omitempty"`
 
 	// Peers are the other nodes of the peers list, sorted by PID. Of a list of more than nine, they
 	// are the first nine, the voters, and up to 16 more that are missing or unreachable. In a
@@ -90,4 +93,21 @@ type PortCheckup struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// Took is how long the attempt took. It is set only in PeerCheckup.Large.
 	Took time.Duration `json:"took_ns,omitzero"`
+}
+
+// Values of Location.What.
+const (
+	LocationPeers = "peers file"
+	LocationKey   = "key"
+	LocationState = "state directory"
+)
+
+// Location says where a node has found one of its files, and why.
+type Location struct {
+	// What is [LocationPeers], [LocationKey] or [LocationState].
+	What string `json:"what"`
+	// Path is "" if the node has no such file.
+	Path string `json:"path"`
+	// Reason says why the node has chosen Path, or why it has none.
+	Reason string `json:"reason"`
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/netip"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 )
 
 func (a *app) doctorCommand() *cobra.Command {
-	var files doctor.Files
+	var peersPath, keyFile string
 	cmd := &cobra.Command{
 		Use:     "doctor",
 		GroupID: groupNode,
@@ -25,7 +26,8 @@ func (a *app) doctorCommand() *cobra.Command {
 		Long: `Examines the cluster, and says in words what is wrong, with the command that helps: the
 peers file and the key, the ports of each node as seen from each other one, large packets,
 DNS, nodes that are stalled, behind or busy, the quorum, versions, clocks, disks, file
-descriptors, and how much the cluster stores.
+descriptors, and how much the cluster stores. It also says why the node has chosen its
+peers file, its key and its state directory.
 
 One agent asks all nodes, which takes some seconds if a port does not answer. Without an
 agent, kith doctor examines the files of this machine, and tries the control ports of all
@@ -43,11 +45,11 @@ and do not change the code.`,
   kith doctor --json | jq -r '.findings[] | select(.level != "ok").text'`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().StringVar(&files.Peers, "peers", "", "the peers `file` (default: that of the agent, else searched, see kith peers path)")
-	cmd.Flags().StringVar(&files.Key, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")
+	cmd.Flags().StringVar(&peersPath, "peers", "", "the peers `file` (default: that of the agent, else searched, see kith peers path)")
+	cmd.Flags().StringVar(&keyFile, "key-file", "", "`file` with the cluster key (default $KITH_KEY_FILE, else key beside the peers file)")
 	cmd.Flags().BoolVar(&a.allNodes, "all", false, "ask every node of a large cluster")
 	return a.asksAgent(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
-		files.Key = cmp.Or(files.Key, a.getenv("KITH_KEY_FILE"))
+		keyFile = cmp.Or(keyFile, a.getenv("KITH_KEY_FILE"))
 		d, err := a.diagnose(ctx, c)
 		switch {
 		case noAgent(err) && ctx.Err() == nil:
@@ -55,12 +57,14 @@ and do not change the code.`,
 			if remedy := a.localRemedy(); remedy != "" {
 				a.note("%s", remedy)
 			}
+			files := doctor.Files{Local: a.localFiles(peersPath), Named: peersPath, NamedKey: keyFile}
 			d = client.Diagnosis{Findings: doctor.ExamineMachine(ctx, files), Checkups: []kithtype.Checkup{}}
 		case err != nil:
 			return err
 		case isThisMachine(c.URL()):
-			d.Findings = append(doctor.ExamineFiles(files, peersPathOf(d)), d.Findings...)
+			d.Findings = append(a.examineFiles(checkupOf(d), peersPath, keyFile), d.Findings...)
 		}
+		d.Findings = append(d.Findings, doctor.Explain(checkupOf(d).Locations)...)
 		d.Findings, d.Notices = health.SplitNotices(slices.Concat(d.Findings, d.Notices))
 		d.Healthy = health.Healthy(d.Findings)
 		err = a.print(d, func() { a.printFindings(slices.Concat(d.Findings, d.Notices)) })
@@ -86,14 +90,33 @@ func (a *app) diagnose(ctx context.Context, c *client.Client) (client.Diagnosis,
 	return either(a.allNodes, c.DiagnoseAll, c.Diagnose)(ctx)
 }
 
-// peersPathOf returns the peers file of the node that has answered, "" if it has none.
-func peersPathOf(d client.Diagnosis) string {
+// checkupOf returns the checkup of the node that has answered, zero if there is none.
+func checkupOf(d client.Diagnosis) kithtype.Checkup {
 	for _, c := range d.Checkups {
 		if c.Status.Name == d.Node {
-			return c.Status.PeersPath
+			return c
 		}
 	}
-	return ""
+	return kithtype.Checkup{}
+}
+
+// examineFiles examines the files of a node on this machine, or those that the user has named.
+func (a *app) examineFiles(c kithtype.Checkup, peersPath, keyFile string) []kithtype.Finding {
+	path := peersPath
+	if path == "" && filepath.IsAbs(c.Status.PeersPath) { // else it depends on the node's working directory
+		path = c.Status.PeersPath
+	}
+	if path == "" {
+		return nil
+	}
+
+	files := doctor.Files{Local: a.localFiles(path), Named: path, NamedKey: keyFile}
+	for _, l := range c.Locations {
+		if peersPath == "" && l.What == kithtype.LocationKey && filepath.IsAbs(l.Path) {
+			files.Local.Key.Path = l.Path
+		}
+	}
+	return doctor.ExamineFiles(files)
 }
 
 // isThisMachine reports whether an agent certainly runs on this machine.

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -16,7 +14,6 @@ import (
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/storage/safefile"
-	"github.com/kith-go/kith/peers"
 )
 
 // keyOutput is where a command writes a key.
@@ -134,7 +131,7 @@ The output is shell assignments, with the variables that examples/python-client 
 			if args[0] == "" || len(args[0]) > 255 {
 				return usageError(errors.New("NAME must have 1 to 255 bytes"))
 			}
-			key, err := loadClusterKey(cmp.Or(keyFile, a.getenv("KITH_KEY_FILE")))
+			key, err := a.loadClusterKey(cmp.Or(keyFile, a.getenv("KITH_KEY_FILE")))
 			if err != nil {
 				return fmt.Errorf("the cluster key: %w; name its file with --key-file", err)
 			}
@@ -158,25 +155,18 @@ The output is shell assignments, with the variables that examples/python-client 
 	return cmd
 }
 
-// loadClusterKey reads the key in file, or with "" the key beside the peers file that a node would use.
-func loadClusterKey(file string) (clusterkey.Key, error) {
+// loadClusterKey reads the key in file, or with "" the key that a node would use.
+func (a *app) loadClusterKey(file string) (clusterkey.Key, error) {
 	if file != "" {
 		return secret.Load(file)
 	}
 
-	peersFile, err := peers.Find()
-	if errors.Is(err, fs.ErrNotExist) { // a node that joins has a key and no peers file
-		paths := append([]string{peers.Path()}, peers.SearchPaths()...)
-		i := slices.IndexFunc(paths, func(path string) bool { return secret.IsKeyFile(keyBeside(path)) })
-		peersFile, err = paths[max(i, 0)], nil
+	local := a.localFiles("")
+	if local.FileErr != nil && !errors.Is(local.FileErr, fs.ErrNotExist) {
+		return clusterkey.Key{}, local.FileErr
 	}
-	if err != nil {
-		return clusterkey.Key{}, err
-	}
-	return secret.Load(keyBeside(peersFile))
+	return secret.Load(local.Key.Path)
 }
-
-func keyBeside(peersFile string) string { return filepath.Join(filepath.Dir(peersFile), "key") }
 
 // writeKey stores text in a file that only its owner can read.
 func writeKey(o keyOutput, text string) error {

@@ -7,14 +7,14 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/storage/apidir"
+	"github.com/kith-go/kith/internal/storage/statedir"
 )
 
 // This file finds the nodes of this user on this machine: agents, and programs that call
@@ -28,7 +28,7 @@ type defaults struct {
 }
 
 func systemDefaults() defaults {
-	return defaults{stateDir: "/var/lib/kith", tempDir: os.TempDir(), addr: client.DefaultAddr}
+	return defaults{stateDir: statedir.SystemParent, tempDir: os.TempDir(), addr: client.DefaultAddr}
 }
 
 // ownNode is a node of this user that runs, or has run, on this machine.
@@ -53,17 +53,20 @@ func answers(network, address string) bool {
 
 // stateParents returns the directories that may have the state directories of this user's nodes.
 func (a *app) stateParents() []string {
-	parents := append(filepath.SplitList(a.getenv("STATE_DIRECTORY")), a.defaults.stateDir)
-	if state := a.getenv("XDG_STATE_HOME"); state != "" && os.Geteuid() != 0 {
-		parents = append(parents, filepath.Join(state, "kith"))
-	} else if home := a.getenv(either(runtime.GOOS == "windows", "USERPROFILE", "HOME")); home != "" && os.Geteuid() != 0 {
-		parents = append(parents, filepath.Join(home, ".local", "state", "kith"))
-	}
-
+	parents := locate.StateParents(a.getenv, a.defaults.stateDir)
 	if temp := apidir.TempParent(a.defaults.tempDir); a.defaults.tempDir != "" && apidir.CheckPrivate(temp) == nil {
 		parents = append(parents, temp)
 	}
-	return slices.DeleteFunc(parents, func(parent string) bool { return parent == "" })
+	return parents
+}
+
+// localFiles returns the files that a node would use here. peersPath is its peers file, "" to search.
+func (a *app) localFiles(peersPath string) locate.Local {
+	dirs := a.stateParents()
+	for _, node := range a.ownNodes() {
+		dirs = append(dirs, node.Home)
+	}
+	return locate.FindLocal(peersPath, dirs)
 }
 
 // ownNodes returns the nodes that have an API, sorted by name. The first directory that has a node

@@ -58,11 +58,11 @@ func (a *app) loadPeers(ctx context.Context, path string) (*peers.Peers, error) 
 		}
 		return list, nil
 	case "":
-		found, err := peers.Find()
-		if err != nil {
-			return nil, withHint(err)
+		local := a.localFiles("")
+		if local.ListErr != nil {
+			return nil, withHint(local.ListErr)
 		}
-		path = found
+		path = local.List.Path
 	}
 	return peers.LoadFrom(path)
 }
@@ -115,16 +115,22 @@ func (a *app) peersPathCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "path",
 		Short: "print which peers file a node would use",
-		Long: `Prints the peers file that a node started here would use. --verbose lists all paths where
-kith looks for it, in the order of the search. Fails if there is none.`,
+		Long: `Prints the peers file that a node started here would use, or the copy of the list that a
+node has from a server. --verbose lists all paths where kith looks for it, in the order of
+the search. Fails if there is none.`,
 		Example: `  kith peers path
   kith peers path --verbose
   $EDITOR "$(kith peers path)"`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			found, findErr := peers.Find()
+			local := a.localFiles("")
+			found, findErr, places := local.List.Path, local.ListErr, local.Places
+			if found != "" && !slices.Contains(places, found) {
+				places = append(places, found)
+			}
+
 			search, t := []searchedPath{}, newTable()
-			for _, path := range peers.SearchPaths() {
+			for _, path := range places {
 				_, err := os.Stat(path)
 				p := searchedPath{path, err == nil, path == found}
 				search = append(search, p)

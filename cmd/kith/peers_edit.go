@@ -229,8 +229,9 @@ func peerNames(list *peers.Peers) string {
 func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit func(*peers.Peers) error) error {
 	found := ef.file
 	if found == "" {
-		var err error
-		if found, err = peers.Find(); err != nil && !errors.Is(err, fs.ErrNotExist) && a.api == "" && a.node == "" {
+		local := a.localFiles("")
+		found = local.File.Path
+		if err := local.FileErr; err != nil && !errors.Is(err, fs.ErrNotExist) && a.api == "" && a.node == "" {
 			return withHint(err)
 		}
 	}
@@ -247,7 +248,7 @@ func (a *app) editPeers(ctx context.Context, ef editFlags, create bool, edit fun
 	if ef.file == "" && a.meansCluster(agent, found) {
 		return a.editCluster(ctx, agent, edit)
 	}
-	path, err := editPath(ef.file, create)
+	path, err := a.editPath(ef.file, create)
 	if err != nil {
 		return err
 	}
@@ -343,16 +344,17 @@ func sameJSON(a, b *peers.Peers) bool {
 
 // editPath returns the file to edit. If there is none and one may be created, that is $PEERS_PATH or
 // peers.json in the working directory.
-func editPath(file string, create bool) (string, error) {
+func (a *app) editPath(file string, create bool) (string, error) {
 	if file == "-" {
 		return "", usageError(errors.New("standard input cannot be edited: name a file"))
 	}
 	if file != "" {
 		return file, nil
 	}
-	found, err := peers.Find()
-	if errors.Is(err, fs.ErrNotExist) && create {
-		return peers.SearchPaths()[0], nil
+
+	local := a.localFiles("")
+	if errors.Is(local.FileErr, fs.ErrNotExist) && create {
+		return local.Places[0], nil
 	}
-	return found, withHint(err)
+	return local.File.Path, withHint(local.FileErr)
 }

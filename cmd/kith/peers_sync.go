@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kith-go/kith/internal/net/secret"
-	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/peers"
@@ -33,7 +33,8 @@ refuses a list with faults, or with less than half of the present peers, unless 
 is given. An agent does this by itself every minute if $PEERS_SYNC_URL is set.
 
 Without --output it writes the file that a node would use; if there is none it creates
-peers.json in the working directory (or $PEERS_PATH).
+peers.json in the working directory (or $PEERS_PATH). It leaves a file alone that has
+another label, or other ports on the same hosts.
 
 The API key is sent as X-Api-Key. It comes from --api-key-file, or else from
 $PEERS_SYNC_APIKEY, which is only sent to the server of $PEERS_SYNC_URL.`,
@@ -69,7 +70,7 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 	if sf.output == "-" {
 		return a.printJSON(fetched, "  ")
 	}
-	path, err := editPath(sf.output, true)
+	path, err := a.editPath(sf.output, true)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 			return fmt.Errorf("the server's list has %s, the present one has %d: refused as a likely mistake, unless --force is given",
 				phrase.Count(len(fetched.Peers), "peer"), len(list.Peers))
 		}
-		if sf.output == "" && !sf.force && peerlist.Foreign(list, fetched) {
+		if sf.output == "" && !sf.force && locate.Compare(fetched, list) == locate.Foreign {
 			return fmt.Errorf("%s has the list of another cluster: name the right file with --output, or replace this one with --force", path)
 		}
 		*list = *fetched

@@ -119,10 +119,9 @@ func checkSpecs(t *testing.T, fset *token.FileSet, file *ast.File, d *ast.GenDec
 
 // environment lists the files that may read environment variables.
 var environment = map[string]bool{
-	"peers/path.go":                      true, // $PEERS_PATH
-	"peers/sync.go":                      true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY
-	"internal/node/endpoint/endpoint.go": true, // $KITH_KEY_FILE
-	"internal/node/endpoint/key_file.go": true, // the same
+	"peers/path.go":                  true, // $PEERS_PATH
+	"peers/sync.go":                  true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY
+	"internal/node/locate/survey.go": true, // $PEERS_PATH, $KITH_KEY_FILE, and the parents of state directories
 
 	"internal/storage/statedir/parent.go":   true, // $STATE_DIRECTORY, $XDG_STATE_HOME
 	"internal/storage/statedir/evidence.go": true, // whether $PEERS_PATH and $KITH_KEY_FILE are set

@@ -22,6 +22,7 @@ func (m *Monitor) facts() *health.Node {
 	f := m.consensusFacts()
 	f.Status = m.identity()
 	f.Status.Backup, f.MakesBackups = m.Backups.Status(), m.MakesBackups
+	f.Locations = m.Locations
 	f.ElectionTimeout, f.SessionTTL, f.LongestSessionTTL = m.ElectionTimeout, m.SessionTTL, m.LongestSessionTTL
 	f.Log, f.DNS, f.Problems = m.Log(), m.DNS(), m.Problems.Report()
 	f.Load, f.LastingDelay = m.load.get(), m.delay.lasting(m.Late.Delay())

@@ -20,6 +20,7 @@ import (
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/internal/storage/statedir"
@@ -28,24 +29,18 @@ import (
 	"github.com/kith-go/kith/peers"
 )
 
-// Files are the files that a node needs to start. Empty paths mean the default ones.
+// Files are the files that a node needs to start.
 type Files struct {
-	// Peers is the path of the peers file, and Key that of the cluster key.
-	Peers, Key string
+	// Local is the result of the search, which has used Named.
+	Local locate.Local
+	// Named is the peers file and NamedKey the key file that the user has named. Each may be "".
+	Named, NamedKey string
 }
 
-// ExamineFiles examines the files of a running node, which may not start again with them. inUse is
-// the path of its peers file, as its status has it.
-func ExamineFiles(files Files, inUse string) []kithtype.Finding {
-	if files.Peers == "" && filepath.IsAbs(inUse) { // else it depends on the node's working directory
-		files.Peers = inUse
-	}
-	if files.Peers == "" {
-		return nil
-	}
-
+// ExamineFiles examines the named files of a running node, which may not start again with them.
+func ExamineFiles(files Files) []kithtype.Finding {
 	var m health.Machine
-	_, m.PeersFile = readPeersFile(files.Peers)
+	_, m.PeersFile = readPeersFile(files.Named)
 	_, m.KeyFile = readKeyFile(files, false)
 	return health.Diagnose(health.Facts{Machine: &m}).List()
 }
@@ -53,19 +48,37 @@ func ExamineFiles(files Files, inUse string) []kithtype.Finding {
 // ExamineMachine examines this machine and the control ports of all peers, without the help of an
 // agent.
 func ExamineMachine(ctx context.Context, files Files) []kithtype.Finding {
-	return health.Diagnose(health.Facts{Machine: machineFacts(ctx, files)}).List()
+	findings := health.Diagnose(health.Facts{Machine: machineFacts(ctx, files)}).List()
+
+	list, key := files.Local.List, files.Local.Key
+	if files.Named == "" && list.Path != "" {
+		findings = append(findings, Explain([]kithtype.Location{{What: kithtype.LocationPeers, Path: list.Path, Reason: list.Reason}})...)
+	}
+	if files.NamedKey == "" && secret.IsKeyFile(key.Path) {
+		findings = append(findings, Explain([]kithtype.Location{{What: kithtype.LocationKey, Path: key.Path, Reason: key.Reason}})...)
+	}
+	return findings
+}
+
+// Explain returns a finding for each location. They only inform.
+func Explain(locations []kithtype.Location) (findings []kithtype.Finding) {
+	for _, l := range locations {
+		text := fmt.Sprintf("the %s is %s: %s", l.What, l.Path, l.Reason)
+		if l.Path == "" {
+			text = fmt.Sprintf("no path for the %s: %s", l.What, l.Reason)
+		}
+		findings = append(findings, kithtype.Finding{Level: kithtype.LevelOK, About: "paths", Text: text})
+	}
+	return findings
 }
 
 func machineFacts(ctx context.Context, files Files) *health.Machine {
-	if files.Peers == "" {
-		path, err := peers.Find()
-		if err != nil {
-			return &health.Machine{SearchError: phrase.Error(err)}
-		}
-		files.Peers = path
+	path := cmp.Or(files.Named, files.Local.List.Path)
+	if path == "" {
+		return &health.Machine{SearchError: phrase.Error(files.Local.ListErr)}
 	}
 
-	list, peersFile := readPeersFile(files.Peers)
+	list, peersFile := readPeersFile(path)
 	m := &health.Machine{PeersFile: peersFile}
 	if list == nil {
 		return m
@@ -83,7 +96,7 @@ func machineFacts(ctx context.Context, files Files) *health.Machine {
 	here := localPeers(list)
 	hostname, _ := os.Hostname()
 	m.Unlisted = len(here) == 0
-	m.Probed = &kithtype.Checkup{Status: kithtype.Status{Name: cmp.Or(hostname, "this machine"), PeersPath: files.Peers}}
+	m.Probed = &kithtype.Checkup{Status: kithtype.Status{Name: cmp.Or(hostname, "this machine"), PeersPath: path}}
 	ports, delays := tryControlPorts(ctx, list, key)
 	for i, port := range ports {
 		if delays[i] > 0 {
@@ -120,13 +133,13 @@ func readPeersFile(path string) (*peers.Peers, *health.PeersFile) {
 // readKeyFile returns the cluster key, zero if there is none, and the facts about its file, nil if
 // a node can start without it.
 func readKeyFile(files Files, needed bool) (clusterkey.Key, *health.KeyFile) {
-	path := cmp.Or(files.Key, filepath.Join(filepath.Dir(files.Peers), "key"))
+	path := cmp.Or(files.NamedKey, files.Local.Key.Path)
 	key, err := secret.Load(path)
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case err == nil:
 		return key, &health.KeyFile{Path: path}
-	case missing && !needed && files.Key == "":
+	case missing && !needed && files.NamedKey == "":
 		return key, nil // the node may have its key from elsewhere
 	}
 	return key, &health.KeyFile{Path: path, Error: phrase.Error(err), Missing: missing && secret.CheckPath(path) == nil}
@@ -157,6 +170,10 @@ func localPeers(list *peers.Peers) []*peers.Peer {
 		if err == nil && !slices.Contains(here, p) && slices.ContainsFunc(addresses, own) {
 			here = append(here, p)
 		}
+	}
+
+	if p, err := list.Get(host.Real(link.System{}).Name); len(here) == 0 && err == nil {
+		here = append(here, p)
 	}
 	return here
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/node/endpoint"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/messaging"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/node/raftnode"
@@ -40,9 +41,11 @@ type Node struct {
 	Messages *messaging.Messenger
 	Source   *peerlist.Source
 	List     *peerlist.List
-	Search   *peerlist.FileSearch
-	Edits    *peerlist.Reconciler
-	Shards   interface {
+	Search   *locate.FileSearch
+	// Locations say where the files of the node are.
+	Locations []kithtype.Location
+	Edits     *peerlist.Reconciler
+	Shards    interface {
 		TroubledSets() ([]shard.Status, error)
 	}
 	Backups    *autobackup.Scheduler

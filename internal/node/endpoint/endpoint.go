@@ -1,5 +1,5 @@
-// Package endpoint determines the identity of this node and where it listens: its entry in the peers list, the
-// cluster's name and key, its addresses and its state directory. All of that is fixed while the node runs.
+// Package endpoint applies the decisions of package locate: it determines where this node listens,
+// opens its state directory, and asks to join. All of that is fixed while the node runs.
 package endpoint
 
 import (
@@ -18,7 +18,6 @@ import (
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/phrase"
@@ -29,30 +28,24 @@ import (
 // ErrNoKey means that the node would listen beyond loopback without a cluster key.
 var ErrNoKey = errors.New("kith: no cluster key")
 
-// Config holds what the user has set, of kith.Config's fields with the same names.
+// Config describes the node. Fields without a comment are those of kith.Config.
 type Config struct {
-	Name       string
-	PID        uint32
-	Cluster    string
-	Dir        string
-	Key        string
-	Insecure   bool
-	Advertise  string      // the host alone
-	Named      bool        // Name or PID is configured, not found out
-	OwnsEntry  bool        // the node has joined, so it may change the address in its entry
-	Observer   *peers.Peer // the entry that an observer runs with, which is in no list; set by Observe
-	Joined     string      // the ID of the cluster that has accepted this node; set by Join and Observe
-	Server     string      // see peerlist.Source
-	Standalone bool        // the list was made for this node alone
-	Durable    bool        // the node needs a state directory even if it is the only peer
-	Feature    uint64      // see link.Identity
-	Network    link.Network
-	Host       host.Host
-	Log        *slog.Logger
-	// ClusterIn returns the ID of the cluster whose member a state directory holds, "" if none.
-	ClusterIn func(dir string) string
-
-	keyFile string // that loadKey has read Key from
+	Name      string
+	PID       uint32
+	Cluster   string
+	Dir       string
+	Key       clusterkey.Key // zero without one
+	KeyFile   string         // see Endpoint.KeyFile
+	Insecure  bool
+	Advertise string      // the host alone
+	Self      *peers.Peer // the node's entry in the list
+	OwnsEntry bool        // the node has joined, so it may change the address in its entry
+	Observer  *peers.Peer // the entry that an observer runs with, which is in no list; set by Observe
+	Joined    string      // the ID of the cluster that has accepted this node; set by Join and Observe
+	Feature   uint64      // see link.Identity
+	Network   link.Network
+	Host      host.Host
+	Log       *slog.Logger
 }
 
 // Endpoint is this node's identity and where it listens.
@@ -80,20 +73,15 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 	if e.Cluster, err = ClusterName(cfg.Cluster, list); err != nil {
 		return nil, err
 	}
-	if e.Self, err = cfg.self(list); err != nil {
-		return nil, err
-	}
+	e.Self, e.Key = cmp.Or(cfg.Observer, cfg.Self).Clone(), cfg.Key
 	if err := e.applyAdvertise(); err != nil {
 		return nil, err
 	}
 
-	if e.Key, err = findKey(cfg.Key, path); err != nil {
-		return nil, err
-	}
 	if e.Key.IsZero() && !cfg.Insecure && !e.Self.IsLoopback() {
 		create := "`kith keygen --output FILE`, name the file in $KITH_KEY_FILE or set Config.Key,"
-		if _, err := os.Stat(filepath.Dir(path)); path != "" && err == nil {
-			create = "`kith keygen --output " + phrase.Word(keyBeside(path)) + "`"
+		if _, err := os.Stat(filepath.Dir(cfg.KeyFile)); cfg.KeyFile != "" && err == nil {
+			create = "`kith keygen --output " + phrase.Word(cfg.KeyFile) + "`"
 		}
 		return nil, fmt.Errorf("%w: refusing to listen on %s, where anyone could join: run %s and copy that file to every peer, or set Config.Insecure (kith agent --insecure)",
 			ErrNoKey, e.Self.ControlEndpoint(), create)
@@ -124,33 +112,9 @@ func givenName(configured string, list *peers.Peers) string {
 	return cmp.Or(configured, name)
 }
 
-func keyBeside(peersPath string) string { return filepath.Join(filepath.Dir(peersPath), "key") }
-
-// findKey returns the cluster key, zero if there is none.
-func findKey(configured, peersPath string) (clusterkey.Key, error) {
-	if configured != "" {
-		return clusterkey.Parse(configured)
-	}
-	if file := os.Getenv("KITH_KEY_FILE"); file != "" {
-		k, err := secret.Load(file)
-		if err != nil {
-			return k, fmt.Errorf("kith: $KITH_KEY_FILE: %w", err)
-		}
-		return k, nil
-	}
-	if peersPath == "" {
-		return clusterkey.Key{}, nil
-	}
-	k, err := secret.Load(keyBeside(peersPath))
-	// A home directory that is closed to this user has no key for it.
-	if _, hidden := os.Lstat(keyBeside(peersPath)); errors.Is(hidden, os.ErrPermission) || errors.Is(err, os.ErrNotExist) {
-		return clusterkey.Key{}, nil
-	}
-	if err != nil {
-		return k, fmt.Errorf("kith: the key beside %s: %w", peersPath, err)
-	}
-	return k, nil
-}
+// KeyFile returns the file that the node takes its cluster key from when it starts. The file need
+// not exist. It returns "" if the key is part of the configuration, or if there is no place for one.
+func (e *Endpoint) KeyFile() string { return e.cfg.KeyFile }
 
 // resolve returns the IP address that other nodes dial. In some networks a name resolves only once its
 // node runs: then one of this machine's addresses must do.

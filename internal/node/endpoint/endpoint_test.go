@@ -31,7 +31,6 @@ func listAt(hosts ...int) *peers.Peers {
 
 // withNetwork runs fn in virtual time.
 func withNetwork(t *testing.T, fn func(*testing.T, *memnet.Network)) {
-	t.Setenv("KITH_KEY_FILE", "")
 	bubble.Test(t, func(t *testing.T) {
 		network := memnet.New(1)
 		t.Cleanup(func() { network.Close() })
@@ -44,47 +43,27 @@ func machine(network *memnet.Network, n int) endpoint.Config {
 	h := host.Simulate(memdisk.New().Mount(), addr(n))
 	h.Name = "machine"
 	return endpoint.Config{
-		Dir:       "/state",
-		Insecure:  true,
-		Network:   network.Host(addr(n)),
-		Host:      h,
-		Log:       slog.New(slog.DiscardHandler),
-		ClusterIn: func(string) string { return "" },
+		Dir:      "/state",
+		Insecure: true,
+		Network:  network.Host(addr(n)),
+		Host:     h,
+		Log:      slog.New(slog.DiscardHandler),
 	}
 }
 
 func TestFind(t *testing.T) {
-	for _, tc := range []struct {
-		name string
-		host int
-		edit func(*endpoint.Config)
-		want string
-		err  error
-	}{
-		{"by address", 2, func(*endpoint.Config) {}, "bravo", nil},
-		{"by name", 2, func(c *endpoint.Config) { c.Name = "charlie" }, "charlie", nil},
-		{"by PID", 2, func(c *endpoint.Config) { c.PID = 1 }, "alpha", nil},
-		{"by advertised address", 2, func(c *endpoint.Config) { c.Advertise = "10.0.0.3" }, "charlie", nil},
-		{"by host name", 9, func(c *endpoint.Config) { c.Host.Name = "first" }, "alpha", nil},
-		{"name and PID of two peers", 2, func(c *endpoint.Config) { c.Name, c.PID = "alpha", 2 }, "", endpoint.ErrNoMatchingPeer},
-		{"not listed", 9, func(*endpoint.Config) {}, "", endpoint.ErrNoMatchingPeer},
-		{"no key", 2, func(c *endpoint.Config) { c.Insecure = false }, "", endpoint.ErrNoKey},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			withNetwork(t, func(t *testing.T, network *memnet.Network) {
-				cfg := machine(network, tc.host)
-				tc.edit(&cfg)
+	withNetwork(t, func(t *testing.T, network *memnet.Network) {
+		cfg, list := machine(network, 2), listAt(1, 2, 3)
+		cfg.Self = list.Peers[1]
 
-				list := listAt(1, 2, 3)
-				list.Peers[0].Hostname = "first"
-				e, err := endpoint.Find(t.Context(), cfg, list, "")
-				if !errors.Is(err, tc.err) {
-					t.Fatalf("error %v, want %v", err, tc.err)
-				}
-				if err == nil && (e.Self.Name != tc.want || e.Advertise.String() != e.Self.IPAddr || e.Bind != ":8000") {
-					t.Errorf("%s at %v binds %q, want %s", e.Self.Name, e.Advertise, e.Bind, tc.want)
-				}
-			})
-		})
-	}
+		e, err := endpoint.Find(t.Context(), cfg, list, "")
+		if err != nil || e.Self.Name != "bravo" || e.Advertise != addr(2) || e.Bind != ":8000" {
+			t.Errorf("endpoint %+v, error %v", e, err)
+		}
+
+		cfg.Insecure = false
+		if _, err := endpoint.Find(t.Context(), cfg, list, ""); !errors.Is(err, endpoint.ErrNoKey) {
+			t.Errorf("without a key: %v", err)
+		}
+	})
 }

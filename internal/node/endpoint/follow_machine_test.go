@@ -83,6 +83,7 @@ func TestAddressOfMachine(t *testing.T) {
 				if tt.later != lan {
 					cfg.Network = renumbered{cfg.Network, netip.MustParseAddr(tt.later)}
 				}
+				cfg.Self = list.Peers[0]
 				e, err := endpoint.Find(t.Context(), cfg, list, "")
 				if err != nil {
 					t.Fatal(err)

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
-	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/kithtest/memnet"
-	"github.com/kith-go/kith/peers"
 )
 
 var production, staging = strings.Repeat("a", 32), strings.Repeat("b", 32)
@@ -89,7 +89,7 @@ func TestJoin(t *testing.T) {
 				}
 
 				cfg, began := machine(network, 9), time.Now()
-				list, err := cfg.Join(t.Context(), contacts, 0, nil)
+				list, err := cfg.Join(t.Context(), contacts, 0, locate.Run{})
 				if took := time.Since(began); took > tc.limit {
 					t.Errorf("it took %v", took)
 				}
@@ -109,14 +109,14 @@ func TestJoin(t *testing.T) {
 func TestRejoin(t *testing.T) {
 	withNetwork(t, func(t *testing.T, network *memnet.Network) {
 		cfg, list := machine(network, 2), listAt(1, 2)
-		cfg.Name, cfg.ClusterIn = "bravo", func(string) string { return production }
-		recordRun(t, cfg, list)
+		cfg.Name = "bravo"
+		run := locate.Run{Node: statedir.Node{Name: "bravo"}, Dir: cfg.Dir, Base: peerlist.Base{Read: list}, ClusterID: production}
 
 		alpha := startMember(t, network, 1, "alpha", "")
 		foreign := startMember(t, network, 3, "charlie", staging, peerlist.JoinReply{Peers: listAt(11, 12, 3)})
 		network.Host(addr(4)).PowerOff()
 
-		got, err := cfg.Join(t.Context(), []string{contact(3), contact(4)}, 0, nil)
+		got, err := cfg.Join(t.Context(), []string{contact(3), contact(4)}, 0, run)
 		if err != nil || !peerlist.Same(got, list) || cfg.Joined != "" {
 			t.Errorf("it has joined %q with %v: %v", cfg.Joined, got, err)
 		}
@@ -124,22 +124,6 @@ func TestRejoin(t *testing.T) {
 			t.Errorf("%d greetings, and %d requests to the other cluster", alpha.greetings.Load(), foreign.requests.Load())
 		}
 	})
-}
-
-// recordRun leaves the state directory as a run with this list does.
-func recordRun(t *testing.T, cfg endpoint.Config, list *peers.Peers) {
-	t.Helper()
-	e, err := endpoint.Find(t.Context(), cfg, list, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, lock, err := e.OpenStateDir(list)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(peerlist.Base{Read: list}.Save(cfg.Host.FS, dir), lock.Close()); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // A contact can become a member between the handshake and its answer. An observer needs the cluster
@@ -150,7 +134,7 @@ func TestObserveWaitsForClusterID(t *testing.T) {
 		time.AfterFunc(time.Second, func() { alpha.link.Bind(production, 1) })
 
 		cfg := machine(network, 9)
-		if _, err := cfg.Observe(t.Context(), []string{contact(1)}, nil, 7000, nil); err != nil || cfg.Joined != production {
+		if _, err := cfg.Observe(t.Context(), []string{contact(1)}, nil, 7000); err != nil || cfg.Joined != production {
 			t.Errorf("it observes %q: %v", cfg.Joined, err)
 		}
 	})
@@ -168,7 +152,7 @@ func TestObserve(t *testing.T) {
 			startMember(t, network, 3, "charlie", staging, peerlist.JoinReply{Peers: listAt(11, 12, 3)})
 
 			cfg := machine(network, 9)
-			if _, err := cfg.Observe(t.Context(), nil, listAt(1, 2, 3), 7000, nil); err != nil || cfg.Joined != want {
+			if _, err := cfg.Observe(t.Context(), nil, listAt(1, 2, 3), 7000); err != nil || cfg.Joined != want {
 				t.Fatalf("it observes %q, want %q: %v", cfg.Joined, want, err)
 			}
 			if self := cfg.Observer; self.Host() != "10.0.0.9" || !strings.HasPrefix(self.Name, "machine-") {

@@ -14,20 +14,14 @@ import (
 )
 
 // Observe asks a member for the agreed list, without being added to it. The contacts are addrs and
-// the peers of own, which may be nil. files are the paths beside which the cluster key can be. It
-// sets Name, Cluster, Key and Observer in c.
+// the peers of own, which may be nil. It sets Name, Cluster and Observer in c.
 //
 // It blocks until a member answers, the cluster refuses, or ctx ends.
-func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, port uint16, files []string) (*peers.Peers, error) {
+func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, port uint16) (*peers.Peers, error) {
 	c.Name = cmp.Or(c.Name, observerName(c.Host.Name))
 	self := &peers.Peer{Name: c.Name, PID: c.PID, Port: port}
 	if err := peerlist.CheckObserver(own, c.Name); err != nil {
 		return nil, fmt.Errorf("kith: %w", err)
-	}
-
-	key, err := c.loadKey(files)
-	if err != nil {
-		return nil, err
 	}
 
 	// Random order spreads a fleet over the members.
@@ -40,7 +34,7 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 	}
 	rand.Shuffle(len(addrs), func(i, j int) { contacts[i], contacts[j] = contacts[j], contacts[i] })
 
-	r := request{JoinRequest: peerlist.JoinRequest{Observer: true}, name: c.Name, key: key}
+	r := request{JoinRequest: peerlist.JoinRequest{Observer: true}, name: c.Name, key: c.Key}
 	if own != nil {
 		r.doubt = doubtUntil(time.Now().Add(doubtTime), own)
 	}

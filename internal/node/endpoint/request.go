@@ -12,13 +12,14 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/connlimit"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/sockerr"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/redact"
 	"github.com/kith-go/kith/membership"
@@ -44,9 +45,9 @@ type request struct {
 }
 
 // continues marks r as the request of a node that was listed under its name in an earlier run.
-func (r *request) continues(run formerRun) {
-	r.HasRun, r.greeted, r.clusterID = true, firstPeers(run.base.Read, r.name), run.clusterID
-	r.former, _ = netip.ParseAddrPort(run.entry(r.name).ControlEndpoint()) // host names are not compared
+func (r *request) continues(run locate.Run) {
+	r.HasRun, r.greeted, r.clusterID = true, firstPeers(run.Base.Read, r.name), run.ClusterID
+	r.former, _ = netip.ParseAddrPort(run.Entry(r.name).ControlEndpoint()) // host names are not compared
 }
 
 // answer is what a member that has accepted the request says.
@@ -234,7 +235,7 @@ func (r request) dialFailure(err error, addr string) attempt {
 		return attempt{verdict: refused, err: fmt.Errorf("%w; a control port is needed, by default 1000 above the message port", err)}
 	case refusal != nil, is(link.ErrWrongKey, link.ErrOnlyTheyEncrypt, link.ErrOnlyWeEncrypt, link.ErrForeignTLS, link.ErrOldRelease):
 		return attempt{verdict: refused, err: err}
-	case is(io.ErrUnexpectedEOF, syscall.ECONNRESET): // a node that has too many handshakes closes new ones
+	case is(io.ErrUnexpectedEOF), sockerr.Reset(err): // a node that has too many handshakes closes new ones
 		return attempt{verdict: busy, err: err}
 	}
 	return attempt{verdict: absent, err: err}

@@ -1,212 +1,174 @@
-// Package startlist finds the peers list with which a node starts: in its own source, at a member
-// of the cluster, or in the state of its last run.
+// Package startlist gets the peers list with which a node starts. Package locate decides where that
+// comes from; this package asks the server or a member.
 package startlist
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"net/http"
+	"path/filepath"
 
+	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/locate"
 	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/storage/safefile"
+	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/peers"
 )
 
 // Config says where to look for the list.
 type Config struct {
-	// Own describes the node's own source: a list, a file or a server.
-	Own peerlist.Config
-	// Contacts are the addresses in the node's Config.Join.
+	locate.Settings
+	// Contacts are the addresses in the node's Config.Join, and JoinPort is its Config.JoinPort.
 	Contacts []string
-	// The other fields are those of the node's Config.
-	JoinPort   uint16
-	Observer   bool
-	WritePeers bool
+	JoinPort uint16
+	// Client asks a server. Nil means the default.
+	Client *http.Client
+	// Members: see peers.Syncer.SetMembers. It may be nil.
+	Members func(current *peers.Peers) *peers.Peers
 }
 
 // Lists are the lists that a node has when it starts.
 type Lists struct {
-	// Source delivers the later edits of the list. It is zero if there are none.
-	Source peerlist.Source
-	// Joined reports that First came from the cluster, not from Source.
+	locate.Decision
+	// Edits delivers the later edits of the list. It is zero if there are none.
+	Edits peerlist.Source
+	// Joined reports that List came from the cluster, not from Edits.
 	Joined bool
-	// First is the list from the source or from the cluster.
-	First *peers.Peers
-	// Start is the list in which the node finds its entry. It is First, unless only the list of the
-	// node's last run has that entry.
-	Start *peers.Peers
-	// FileErr says why the source has no usable list. Then First is its content of the node's last run.
-	FileErr error
-	// Searched are the places where the node has looked for a file to follow.
-	Searched []string
 
 	writeBack bool
 }
 
 // Open reads the node's own list. A node without one, and every observer, gets the list from a
-// member, and Open blocks until then or until ctx ends. running is the context of later edits.
-// Open completes self with what it learns about the node.
-func Open(ctx, running context.Context, cfg Config, self *endpoint.Config) (Lists, error) {
-	l, err := cfg.openOwn(ctx, running, self)
-	if err != nil && !errors.Is(err, peerlist.ErrNoPeers) {
-		return Lists{}, err
-	}
-	if l.Source.Syncer != nil {
-		if cfg.Observer {
-			l.Source.Path = cfg.observerPath(l.Source)
-		}
-		if err := self.SearchKey(l.First, l.Source.Path, cfg.files()); err != nil {
+// member, and Open blocks until then or until ctx ends. It completes self with what it learns.
+func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error) {
+	facts := locate.Survey(cfg.Settings, self.Host.FS)
+	d, err := locate.Decide(facts)
+
+	// Other nodes of this machine may start while this one waits, so it looks at the disk again.
+	var syncer *peers.Syncer
+	if err == nil && d.Ask == locate.AskServer {
+		if syncer, err = cfg.newSyncer(facts, self); err != nil {
 			return Lists{}, err
 		}
+		facts.Served = ask(ctx, syncer)
+		d, err = locate.Decide(facts.Refresh(self.Host.FS))
+
+		// A copy shortens the first attempt, but this node cannot start with it.
+		if facts.Served.Err != nil && errors.Is(err, locate.ErrNoMatchingPeer) {
+			facts.Served = ask(ctx, syncer)
+			d, err = locate.Decide(facts.Refresh(self.Host.FS))
+		}
+	}
+	if err == nil && d.Ask == locate.AskMember && !cfg.Observer {
+		if facts.Joined, err = cfg.join(ctx, d, self); err != nil {
+			return Lists{}, err
+		}
+		d, err = locate.Decide(facts.Refresh(self.Host.FS))
 	}
 
-	switch {
-	case cfg.Observer:
-		l.First, err = cfg.observe(ctx, self, l.Source, l.First)
-		l.Source, l.Joined = peerlist.Source{}, true
-	case err != nil:
-		l.Joined = true
-		l.First, err = cfg.join(ctx, self, err)
-		if cfg.WritePeers && cfg.Own.Path != "" {
-			l.Source = peerlist.File(running, cfg.Own.Path)
-		}
+	for _, w := range d.Warnings {
+		self.Log.Warn(w.Message, w.Attrs...)
 	}
 	if err != nil {
 		return Lists{}, err
 	}
-
-	if cfg.Own.Peers == nil && !cfg.Observer {
-		l.Searched = cfg.files()
+	if cfg.Observer {
+		return cfg.observe(ctx, d, self)
 	}
-	l.Start = cfg.withEntry(l, self)
-	self.Standalone, self.OwnsEntry = l.Source.Standalone, l.Joined || len(cfg.Contacts) > 0
+
+	l := Lists{
+		Decision:  d,
+		Edits:     peerlist.Source{Path: d.File.Path, Syncer: syncer, Copy: d.Copy.Path, Standalone: d.Source == locate.Standalone},
+		Joined:    d.Source == locate.FromMember,
+		writeBack: cfg.WritePeers,
+	}
+	self.Self, self.Cluster, self.OwnsEntry = d.Self, d.Cluster, l.Joined || cfg.Joins
+	self.Key, self.KeyFile = d.Key.Key, d.Key.Path
 	return l, nil
 }
 
-// openOwn reads the node's own list. A member whose source is invalid or missing takes the last
-// valid content, as it would if it had kept running.
-func (cfg Config) openOwn(ctx, running context.Context, self *endpoint.Config) (Lists, error) {
-	cfg.Own.Self = self
-	source, own, err := peerlist.Open(ctx, running, cfg.Own)
-	self.Server = source.Server
-	if err == nil && source.Path != "" && source.Syncer == nil {
-		if _, fault := endpoint.ClusterName(self.Cluster, own); fault != nil {
-			err = &peerlist.InvalidFileError{Path: source.Path, Err: fmt.Errorf("%s: info.cluster: %w", source.Path, errors.Unwrap(fault))}
+// copies implements peers.PathChooser.
+type copies struct{ facts locate.Facts }
+
+// Paths implements peers.PathChooser.
+func (c copies) Paths(answer *peers.Peers) []string { return c.facts.RefreshFiles().Copies(answer) }
+
+// newSyncer returns a Syncer for the node's server, with the newest copy of its list.
+func (cfg Config) newSyncer(facts locate.Facts, self *endpoint.Config) (*peers.Syncer, error) {
+	if paths := facts.Copies(nil); facts.Named == "" && len(paths) > 0 {
+		if dir := filepath.Dir(paths[len(paths)-1]); safefile.CheckLinks(dir) == nil {
+			_ = self.Host.FS.MkdirAll(dir) // with the mode of a state directory; the Syncer reports a failure
 		}
 	}
 
-	l := Lists{Source: source, First: own, writeBack: cfg.WritePeers}
-	invalid, isInvalid := errors.AsType[*peerlist.InvalidFileError](err)
-	switch {
-	case err == nil || cfg.Observer:
-		return l, err
-	case isInvalid:
-		l.Source, l.FileErr = peerlist.File(running, invalid.Path), invalid.Err
-	case source.Syncer != nil:
-		l.FileErr = errors.Unwrap(err)
-	case errors.Is(err, peerlist.ErrNoPeers) && len(cfg.Contacts) == 0:
-		path := self.LastFile(cfg.files())
-		l.Source, l.FileErr = peerlist.File(running, path), fmt.Errorf("%s: %w", path, fs.ErrNotExist)
+	s, err := peers.NewSyncer(peers.SyncerConfig{
+		URL:    facts.URL,
+		APIKey: facts.APIKey,
+		Paths:  copies{facts},
+		Client: cfg.Client,
+		Logger: self.Log,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("kith: %w", err)
 	}
-
-	if l.Source.Path != "" {
-		l.First = self.LastRead(l.Source.Path)
-	}
-	if l.First == nil || l.FileErr == nil {
-		return Lists{writeBack: cfg.WritePeers}, err
-	}
-	cfg.Own.Log.Warn("no usable peers list: starting with that of the last run", "path", l.Source.Path, "error", l.FileErr)
-	return l, nil
+	s.SetMembers(cfg.Members)
+	return s, nil
 }
 
-// observerPath returns the path beside which an observer with a server looks for its key. Unlike a
-// member, an observer does not store that path. So it prefers the key beside peers.Path, which it
-// uses when there is no file, to the key beside the file of another cluster.
-func (cfg Config) observerPath(source peerlist.Source) string {
-	if cfg.Own.Path != "" || source.Path == source.Copy || !endpoint.HasKeyBeside(peers.Path()) {
-		return source.Path
-	}
-	if list, err := peers.LoadFrom(source.Path); err != nil || list.Validate() != nil {
-		return source.Path // it may be the observer's own file
-	}
-	return peers.Path()
+// ask returns the list of the server, or its last good copy while the server is unavailable.
+func ask(ctx context.Context, s *peers.Syncer) *locate.Served {
+	err := s.Once(ctx)
+	return &locate.Served{List: s.Current(), Err: err}
+}
+
+// join asks a member to add this node to the list.
+func (cfg Config) join(ctx context.Context, d locate.Decision, self *endpoint.Config) (*locate.Joined, error) {
+	self.Key = d.Key.Key
+	list, err := self.Join(ctx, cfg.Contacts, cfg.JoinPort, d.Former)
+	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, err
 }
 
 // observe gets the agreed list for an observer. Its own list, which may be nil, only provides
 // contacts: the observer neither follows nor proposes its edits.
-func (cfg Config) observe(ctx context.Context, self *endpoint.Config, source peerlist.Source, own *peers.Peers) (*peers.Peers, error) {
-	var files []string
-	switch {
-	case own == nil && len(cfg.Contacts) == 0:
-		return nil, fmt.Errorf("%w: an observer needs the address of a member: "+
-			"set Config.Join (kith agent --join), or give it the peers file of the voters",
-			peerlist.ErrNoPeers)
-	case own == nil:
-		files = cfg.files()
-	case source.Path != "":
-		files = []string{source.Path}
-	}
-	return self.Observe(ctx, cfg.Contacts, own, cfg.JoinPort, files)
-}
-
-// join gets the list for a node without its own: from a member, which adds the node to it, or from
-// the run in which it joined. If it can do neither, it returns missing.
-func (cfg Config) join(ctx context.Context, self *endpoint.Config, missing error) (*peers.Peers, error) {
-	if len(cfg.Contacts) > 0 {
-		return self.Join(ctx, cfg.Contacts, cfg.JoinPort, cfg.files())
-	}
-
-	if cfg.Own.Path == "" {
-		if list := self.Resume(cfg.files()); list != nil {
-			return list, nil
+func (cfg Config) observe(ctx context.Context, d locate.Decision, self *endpoint.Config) (Lists, error) {
+	var agreed *peers.Peers
+	var err error
+	for _, d.Key = range append([]locate.Key{d.Key}, d.OtherKeys...) {
+		self.Key, self.KeyFile = d.Key.Key, d.Key.Path
+		if agreed, err = self.Observe(ctx, cfg.Contacts, d.List, cfg.JoinPort); !errors.Is(err, link.ErrWrongKey) || ctx.Err() != nil {
+			break
 		}
 	}
-	return nil, missing
-}
-
-// files returns the paths where the peers file is searched for.
-func (cfg Config) files() []string {
-	if cfg.Own.Path != "" {
-		return []string{cfg.Own.Path}
-	}
-	return peers.SearchPaths()
-}
-
-// withEntry returns l.First, unless only the list that the cluster had last has this node. The
-// cluster may need the node's vote to agree on its removal, or l.First may be the list of another
-// cluster.
-func (cfg Config) withEntry(l Lists, self *endpoint.Config) *peers.Peers {
-	if l.Source.Standalone {
-		return l.First
-	}
-	if self.Recognise(l.First, l.Source.Path); self.IsListed(l.First) {
-		return l.First
+	if err != nil {
+		return Lists{}, d.WithFault(err)
 	}
 
-	agreed := self.LastAgreed(l.Source.Path)
-	if agreed == nil {
-		return l.First
+	if d.RecordFile != "" {
+		if err := statedir.WriteNode(self.Host.FS, d.RecordFile, d.ObserverRecord()); err != nil {
+			self.Log.Info("cannot record the files of this observer", "path", d.RecordFile, "error", err)
+		}
 	}
 
-	cfg.Own.Log.Warn("the peers list does not have this node: starting with its entry of the last run",
-		"path", l.Source.Path)
-	return agreed
+	d.List, d.Start, d.Fault, d.Searched = agreed, agreed, nil, nil
+	return Lists{Decision: d, Joined: true}, nil
 }
 
 // Apply gives edits the first list of the node with this name, and the file to write changes to.
 func (l Lists) Apply(edits *peerlist.Reconciler, name string) error {
-	edits.Describe(name, l.Source.Syncer)
-	if l.writeBack && l.Source.Path != "" && l.Source.Syncer == nil {
-		edits.WriteBack(l.Source.Path, name)
+	edits.Describe(name, l.Edits.Syncer)
+	if l.writeBack && l.Edits.Path != "" && l.Edits.Syncer == nil {
+		edits.WriteBack(l.Edits.Path, name)
 	}
 
 	if !l.Joined {
-		return edits.Edit(l.First)
+		return edits.Edit(l.List)
 	}
 
-	if l.Source.Path == "" {
+	if l.Edits.Path == "" {
 		edits.WriteBack("", name) // so that the node starts with the current list the next time
 	}
-	return edits.Adopt(l.First)
+	return edits.Adopt(l.List)
 }

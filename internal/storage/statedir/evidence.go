@@ -34,81 +34,20 @@ func Evidence(fs disk.FS, name string, files []string) string {
 	return ""
 }
 
-// Former returns the directory below parent that the node with this name, and with this fingerprint of its key, has used, "" if there is
-// none or several.
-func Former(fs disk.FS, parent, name, key string) string {
-	all, err := candidates(fs, parent)
-	if err != nil {
-		return ""
-	}
-	all = slices.DeleteFunc(all, func(c candidate) bool { return c.node.Name != name || c.node.Key != key })
-	if len(all) != 1 {
-		return ""
-	}
-	return all[0].dir
-}
-
-// All returns the state directories below parent.
-func All(fs disk.FS, parent string) (dirs []string) {
-	all, _ := candidates(fs, parent) // none if they cannot be listed
-	for _, c := range all {
-		dirs = append(dirs, c.dir)
-	}
-	return dirs
-}
-
-// WithPeersFile returns the directories below parent whose nodes have last run with the peers file
-// at this absolute path.
-func WithPeersFile(fs disk.FS, parent, path string) (dirs []string) {
-	all, _ := candidates(fs, parent) // none if they cannot be listed
-	for _, c := range all {
-		if c.node.Peers == path {
-			dirs = append(dirs, c.dir)
-		}
-	}
-	return dirs
-}
-
-// Unnamed returns the directory below parent of a node that may have had another host name: it was
-// started without a name and with this fingerprint of its key, and does not run. cluster may be "".
-// The result is "" if there is none or several.
-func Unnamed(fs disk.FS, parent, cluster, key string) string {
-	all, err := candidates(fs, parent)
-	if err != nil {
-		return ""
-	}
-	all = slices.DeleteFunc(all, func(c candidate) bool {
-		return c.node.Named || c.node.Key != key || !c.node.sameCluster(Node{Cluster: cluster, Key: key})
-	})
-	if len(all) != 1 {
-		return ""
-	}
-
-	lock, err := fs.Lock(filepath.Join(all[0].dir, "lock"))
-	if err != nil {
-		return ""
-	}
-	lock.Close()
-	return all[0].dir
-}
-
-// Owner returns the node that has used the directory last.
-func Owner(fs disk.FS, dir string) (Node, error) { return read(fs, dir) }
-
 // usedDir returns a directory below parent that was used by a node of that name or with one of the
 // peers files, "" if there is none.
 func usedDir(fs disk.FS, parent, name string, files []string) string {
-	all, err := candidates(fs, parent)
+	all, _, err := Scan(fs, parent)
 	if err != nil {
 		return ""
 	}
 	for _, c := range all {
 		used := func(file string) bool {
 			path, err := filepath.Abs(file)
-			return err == nil && path == c.node.Peers
+			return err == nil && path == c.Owner.Peers
 		}
-		if name != "" && c.node.Name == name || slices.ContainsFunc(files, used) {
-			return c.dir
+		if name != "" && c.Owner.Name == name || slices.ContainsFunc(files, used) {
+			return c.Path
 		}
 	}
 	return ""

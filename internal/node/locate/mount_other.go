@@ -1,6 +1,6 @@
 //go:build !linux
 
-package peerlist
+package locate
 
 // mountState finds mounted files only on Linux.
 func mountState(string) (mounted, replaced bool) { return false, false }

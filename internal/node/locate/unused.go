@@ -1,6 +1,7 @@
-package peerlist
+package locate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/internal/storage/safefile"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/peers"
 )
@@ -33,7 +36,7 @@ type UnusedFile struct {
 // FileSearch looks for peers files whose edits do not reach a node. Its fields must be set before
 // Run. Its methods are safe for concurrent use.
 type FileSearch struct {
-	Source Source
+	Source peerlist.Source
 	// Paths are the places where the node would look for its file at a start.
 	Paths []string
 	// Current returns the node's current list.
@@ -86,9 +89,10 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 	if used != nil && s.Source.Syncer == nil {
 		found = checkMount(s.Source.Path)
 	}
-	if s.Source.Standalone && slices.Equal(s.Paths, peers.SearchPaths()) {
+	if s.Source.Standalone && s.Paths[0] == peers.SearchPaths()[0] {
 		found = checkReach()
 	}
+	found = append(found, checkOwner(cmp.Or(s.Source.Copy, s.Source.Path))...)
 
 	for _, path := range s.Paths {
 		info, err := os.Stat(path)
@@ -96,8 +100,11 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 			continue
 		}
 
-		list, err := loadFile(path)
+		file, _ := readFile(path)
+		list, err := file.List, file.Err
 		switch {
+		case list == nil && err == nil: // it has just been removed
+		case len(s.Paths) > 1 && path == lastPlace() && (err != nil || !s.MayList(list)): // it may be any program's
 		case !s.Source.Standalone:
 			if err == nil && s.isOtherVersion(list) {
 				found = append(found, s.hidden(path, used != nil && info.ModTime().After(used.ModTime())))
@@ -117,7 +124,7 @@ func (s *FileSearch) search() (found []UnusedFile, halt error) {
 // isOtherVersion reports whether list is of this cluster, and has other peers than the current one.
 func (s *FileSearch) isOtherVersion(list *peers.Peers) bool {
 	current := s.Current()
-	return list.CheckOverlap(current) == nil && !Foreign(list, current) && !current.Diff(list).Empty()
+	return list.CheckOverlap(current) == nil && !hasOtherLabel(list, current) && !current.Diff(list).Empty()
 }
 
 // hidden describes a file with other peers. newer means that it was written after the node's own.
@@ -137,6 +144,15 @@ func (s *FileSearch) hidden(path string, newer bool) UnusedFile {
 func checkReach() []UnusedFile {
 	if _, err := peers.Find(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return []UnusedFile{{fmt.Sprintf("this node is standalone, and may have missed its peers file: %v", err), true}}
+	}
+	return nil
+}
+
+// checkOwner reports a file that another user has taken over, as rsync -a does. Its content need not
+// have changed.
+func checkOwner(path string) []UnusedFile {
+	if err := peerlist.CheckFile(path); path != "" && errors.Is(err, safefile.ErrOtherUser) {
+		return []UnusedFile{{Text: fmt.Sprintf("this node no longer accepts its %v", err)}}
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package peerlist
+package locate
 
 import "golang.org/x/sys/unix"
 

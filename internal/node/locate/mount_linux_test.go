@@ -1,4 +1,4 @@
-package peerlist
+package locate
 
 import (
 	"errors"
@@ -13,7 +13,7 @@ import (
 func TestMountedFile(t *testing.T) {
 	outside, inside := filepath.Join(t.TempDir(), "peers.json"), filepath.Join(t.TempDir(), "peers.json")
 	for _, path := range []string{outside, outside + ".new", inside} {
-		if err := os.WriteFile(path, []byte(fileOfTwo), 0o600); err != nil {
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

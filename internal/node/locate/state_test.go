@@ -1,4 +1,4 @@
-package statedir
+package locate
 
 import (
 	"errors"
@@ -6,32 +6,43 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/kith-go/kith/internal/storage/disk"
+	"github.com/kith-go/kith/internal/storage/statedir"
 	"github.com/kith-go/kith/kithtest/memdisk"
+	"github.com/kith-go/kith/peers"
 )
 
 // run starts the nodes of a list, written as "name@port name@port", one after the other on one
 // machine, and returns their directories.
-func run(fs disk.FS, cluster Node, list string) ([]string, error) {
-	var nodes []Node
-	for _, text := range strings.Fields(list) {
-		n := cluster
-		n.Name, n.Address, _ = strings.Cut(text, "@")
-		nodes = append(nodes, n)
+func run(fs disk.FS, cluster statedir.Node, text string) (dirs []string, err error) {
+	list := new(peers.Peers)
+	for entry := range strings.FieldsSeq(text) {
+		name, number, _ := strings.Cut(entry, "@")
+		port, _ := strconv.Atoi(number)
+		list.Peers = append(list.Peers, &peers.Peer{Name: name, IPAddr: "127.0.0.1", ControlPort: uint16(port)})
 	}
-	var dirs []string
-	for i, n := range nodes {
-		dir, err := Find(fs, "/state", n, slices.Delete(slices.Clone(nodes), i, i+1))
-		if err == nil {
-			err = errors.Join(fs.MkdirAll(dir), Claim(fs, dir, n))
+
+	for _, p := range list.Peers {
+		f := Facts{Settings: Settings{Durable: true}, Parent: filepath.FromSlash("/state")}
+		found, unowned, _ := statedir.Scan(fs, f.Parent)
+		for _, dir := range found {
+			f.Runs = append(f.Runs, readRun(fs, dir))
 		}
-		if err != nil {
+		f.Unowned = unowned
+
+		d := Decision{Start: list, Owner: cluster}
+		d.Owner.Name, d.Owner.Address = p.Name, p.ControlEndpoint()
+		if f.chooseDir(&d); d.DirErr != nil {
+			return dirs, d.DirErr
+		}
+		if err := errors.Join(fs.MkdirAll(d.Dir.Path), statedir.Claim(fs, d.Dir.Path, d.Owner)); err != nil {
 			return dirs, err
 		}
-		dirs = append(dirs, strings.TrimPrefix(dir, "/state/"))
+		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(d.Dir.Path), "/state/"))
 	}
 	return dirs, nil
 }
@@ -46,9 +57,9 @@ func TestSameMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	project := Node{Peers: file}
+	project := statedir.Node{Peers: file}
 	for name, tc := range map[string]struct {
-		first, second Node
+		first, second statedir.Node
 		before, after string
 		want          string // the numbers of the first run's directories; - is a new one
 		err           error
@@ -66,13 +77,14 @@ func TestSameMachine(t *testing.T) {
 		"one renamed and moved":     {first: project, second: project, before: "a@1", after: "x@9", want: "0"},
 		"all renamed and moved":     {first: project, second: project, before: "a@1 b@2 c@3", after: "x@7 y@8 z@9", err: ErrUnclear},
 		"one more":                  {first: project, second: project, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3 d@4", want: "0 1 2 -"},
-		"another project":           {first: project, second: Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3", want: "- - -"},
-		"another port, too":         {first: project, second: Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@7 b@8 c@9", want: "- - -"},
-		"the file moved":            {first: Node{Peers: gone}, second: project, before: "a@1 b@2", after: "a@1 b@2", err: ErrUnclear},
-		"a name for the cluster":    {first: project, second: Node{Peers: file, Cluster: "shop"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
-		"a key for it":              {first: project, second: Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
-		"file moved, with a key":    {first: Node{Peers: gone, Key: "k"}, second: Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@7 b@8", want: "0 1"},
-		"clusters with names":       {first: Node{Cluster: "shop", Peers: file}, second: Node{Cluster: "blog", Peers: file}, before: "a@1 b@2", after: "a@1 b@2", want: "- -"},
+		"another project":           {first: project, second: statedir.Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@1 b@2 c@3", want: "- - -"},
+		"another port, too":         {first: project, second: statedir.Node{Peers: other}, before: "a@1 b@2 c@3", after: "a@7 b@8 c@9", want: "- - -"},
+		"the file moved":            {first: statedir.Node{Peers: gone}, second: project, before: "a@1 b@2", after: "a@1 b@2", err: ErrUnclear},
+		"a name for the cluster":    {first: project, second: statedir.Node{Peers: file, Cluster: "shop"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
+		"a key for it":              {first: project, second: statedir.Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@1 b@2", want: "0 1"},
+		"file moved, with a key":    {first: statedir.Node{Peers: gone, Key: "k"}, second: statedir.Node{Peers: file, Key: "k"}, before: "a@1 b@2", after: "a@7 b@8", want: "0 1"},
+		"clusters with names":       {first: statedir.Node{Cluster: "shop", Peers: file}, second: statedir.Node{Cluster: "blog", Peers: file}, before: "a@1 b@2", after: "a@7 b@8", want: "- -"},
+		"another label":             {first: statedir.Node{Cluster: "shop", Peers: file}, second: statedir.Node{Cluster: "blog", Peers: file}, before: "a@1 b@2", after: "b@2 a@1", want: "1 0"},
 		"a list in the program":     {before: "a@1 b@2", after: "x@1 y@2", want: "0 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +99,7 @@ func TestSameMachine(t *testing.T) {
 					t.Fatalf("got %v, want %v", err, tc.err)
 				}
 				if tc.err != nil {
-					if !strings.Contains(err.Error(), "/state/kith/a") || !strings.Contains(err.Error(), "--dir") {
+					if !strings.Contains(filepath.ToSlash(err.Error()), "/state/kith/a") || !strings.Contains(err.Error(), "--dir") {
 						t.Errorf("the error lacks the remedy: %v", err)
 					}
 					return
@@ -114,29 +126,7 @@ func TestSameMachine(t *testing.T) {
 	}
 }
 
-func TestCheckAndUsedDir(t *testing.T) {
-	fs := memdisk.New().Mount()
-	if _, err := run(fs, Node{Cluster: "shop", Peers: "/etc/kith/peers.json"}, "a@1"); err != nil {
-		t.Fatal(err)
-	}
-	dir := "/state/shop/a"
-	if err := Check(fs, dir, Node{Cluster: "blog"}); !errors.Is(err, ErrOtherCluster) || !strings.Contains(err.Error(), "shop") {
-		t.Errorf("another cluster's: %v", err)
-	}
-	for _, n := range []Node{{Cluster: "shop", Name: "x"}, {Name: "a"}} {
-		if err := Check(fs, dir, n); err != nil {
-			t.Errorf("%+v: %v", n, err)
-		}
-	}
-	for want, got := range map[string]string{
-		dir + " ": usedDir(fs, "/state", "a", nil) + " ",
-		dir:       usedDir(fs, "/state", "", []string{"/x", "/etc/kith/peers.json"}),
-		"":        usedDir(fs, "/state", "b", []string{"/x"}) + usedDir(fs, "/nowhere", "a", nil),
-	} {
-		if got != want {
-			t.Errorf("found %q, want %q", got, want)
-		}
-	}
+func TestComponent(t *testing.T) {
 	for _, name := range []string{".", "..", "a/b", strings.Repeat("é", 64)} {
 		if c := component(name); c != filepath.Base(c) || strings.Trim(c, ".") == "" || len(c) > 200 {
 			t.Errorf("%q becomes %q", name, c)
@@ -165,7 +155,7 @@ func TestDirectoryOfFormerRelease(t *testing.T) {
 		{"shop", "w@6 c@5 b@4", "shop/c b a"},
 		{"shop", "w@6 c@5 b@4", "shop/c b a"},
 	} {
-		dirs, err := run(fs, Node{Cluster: tc.cluster}, tc.list)
+		dirs, err := run(fs, statedir.Node{Cluster: tc.cluster}, tc.list)
 		if got := strings.Join(dirs, " "); err != nil || got != tc.want {
 			t.Errorf("%s of %s: got %q, %v; want %q", tc.list, tc.cluster, got, err, tc.want)
 		}
@@ -175,7 +165,7 @@ func TestDirectoryOfFormerRelease(t *testing.T) {
 // TestOtherDirectoriesInParent: what an operator has moved or copied to the parent is not used. It may
 // be damaged, or lack votes.
 func TestOtherDirectoriesInParent(t *testing.T) {
-	self := Node{Cluster: "shop", Name: "a", Address: "1"}
+	self := statedir.Node{Cluster: "shop", Name: "a", Address: "127.0.0.1:1"}
 
 	for name, dirs := range map[string][]string{
 		"moved away":               {"/state/a.damaged"},
@@ -185,7 +175,7 @@ func TestOtherDirectoriesInParent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fs := memdisk.New().Mount()
 			for _, dir := range dirs {
-				err := errors.Join(fs.MkdirAll(dir), disk.WriteFile(fs, dir+"/identity.json", nil), Claim(fs, dir, self))
+				err := errors.Join(fs.MkdirAll(dir), disk.WriteFile(fs, dir+"/identity.json", nil), statedir.Claim(fs, dir, self))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -1,0 +1,203 @@
+package locate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/kith-go/kith/internal/storage/statedir"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/peers"
+)
+
+// ErrNoPeers means that there is no peers list, although the node belongs to a cluster.
+var ErrNoPeers = errors.New("kith: no peers list")
+
+// Source is where a node's own list comes from.
+type Source int
+
+// The sources.
+const (
+	FromProgram Source = iota // Config.Peers
+	FromFile
+	FromServer
+	FromMember // the node has no list of its own; it joins, or has joined in an earlier run
+	Standalone
+)
+
+// Question is what the caller of [Decide] must find out before a decision is complete.
+type Question int
+
+// The questions.
+const (
+	Nothing   Question = iota
+	AskServer          // and set Facts.Served
+	AskMember          // and set Facts.Joined; for an observer, the decision is final
+)
+
+// Choice is a path, and why it was chosen. Without a path, the reason says why there is none.
+type Choice struct{ Path, Reason string }
+
+// Decision says where a node's files are. The fields below Ask are set as far as it permits.
+type Decision struct {
+	Ask    Question
+	Source Source
+
+	// File is the peers file. The node finds its key and its state by this path, so with a server
+	// it is set even if the file is missing or another cluster's.
+	File Choice
+	// Copy is the preferred file for the list of a server.
+	Copy Choice
+	// Searched are the places where a file could appear that the node would use after a restart.
+	Searched []string
+
+	// List is the list from Source or, after Fault, its content in the node's last run.
+	List  *peers.Peers
+	Fault error
+
+	// Key is the cluster key. Its Path may be missing. If members refuse the key of an observer,
+	// the observer tries OtherKeys.
+	Key       Key
+	OtherKeys []Key
+	// Former is the last run of a node that joins. It is zero if there was none.
+	Former Run
+
+	// Cluster is the configured label, or that of the run in which the node has joined.
+	Cluster string
+	// Start is the list that has Self, the node's entry. It is List, or that of the last run.
+	Start      *peers.Peers
+	Self       *peers.Peer
+	SelfReason string
+
+	// Dir is the state directory; its Path is "" for a node that keeps its state in memory. DirErr
+	// says why the node must not start. LeftBehind is the node's state that a setting excludes.
+	Dir        Choice
+	DirErr     error
+	LeftBehind string
+	// Owner is what the node records for its next start: in Dir, or as an observer in RecordFile.
+	Owner      statedir.Node
+	RecordFile string
+
+	// Warnings are for the log.
+	Warnings []Warning
+}
+
+// Warning is a log message and its attributes.
+type Warning struct {
+	Message string
+	Attrs   []any
+}
+
+func (d *Decision) warn(message string, attrs ...any) {
+	d.Warnings = append(d.Warnings, Warning{message, attrs})
+}
+
+// Decide chooses the list, the key, the entry and the state directory, in this order. It does no
+// I/O. Errors match [ErrNoPeers] or [ErrNoMatchingPeer], or are those of files.
+func Decide(f Facts) (Decision, error) {
+	d, err := f.chooseList()
+	if err != nil || d.Ask == AskServer {
+		return d, err
+	}
+	if d.Fault != nil {
+		d.warn("no usable peers list: starting with that of the last run", "path", d.File.Path, "error", d.Fault)
+	}
+
+	d.Cluster = f.Cluster
+	f.chooseKey(&d)
+	switch {
+	case f.Observer:
+		d.Ask, d.Dir.Reason = AskMember, "an observer keeps its state in memory"
+		if d.Source == FromServer && d.Fault == nil {
+			d.Owner, d.RecordFile = f.owner(d, d.List), f.recordFile()
+		}
+		return d, d.Key.Err
+	case d.Source != FromMember:
+		return d, f.settle(&d, f.isNamed())
+	}
+
+	joined := cmp.Or(f.Joined, f.resumed())
+	if joined == nil {
+		d.Ask, d.Former = AskMember, f.formerRun(d.Key.Key)
+		return d, d.Key.Err
+	}
+
+	named := f.isNamed()
+	if f.Dir == "" && joined.Dir != "" {
+		d.Dir.Reason = "the node has joined with it"
+	}
+	d.List, d.Cluster = joined.List, joined.Cluster
+	f.Name, f.Cluster, f.Dir = joined.Name, joined.Cluster, joined.Dir
+	return d, f.settle(&d, named)
+}
+
+// settle completes a decision that has its list and its key.
+func (f Facts) settle(d *Decision, named bool) error {
+	if d.Source == Standalone {
+		d.Start, d.Self, d.SelfReason = d.List, d.List.Peers[0].Clone(), "the node is standalone"
+	} else if err := f.chooseEntry(d); err != nil {
+		return d.WithFault(err)
+	}
+	if d.Key.Err != nil {
+		return d.WithFault(d.Key.Err)
+	}
+
+	d.Owner = f.owner(*d, d.Start)
+	d.Owner.Name, d.Owner.Address, d.Owner.Named = d.Self.Name, d.Self.ControlEndpoint(), named
+	if f.Advertise != "" && (f.Joins || d.Source == FromMember) {
+		d.Owner.Address = advertised(d.Self, f.Advertise).ControlEndpoint()
+	}
+
+	f.chooseDir(d)
+	return nil
+}
+
+// owner returns what a node with this list records, except for its entry.
+func (f Facts) owner(d Decision, list *peers.Peers) statedir.Node {
+	n := statedir.Node{Cluster: f.label(list), Key: fingerprint(d.Key.Key), Peers: abs(d.File.Path)}
+	if d.Source == FromServer {
+		n.Server, n.Record.Origin, n.Record.Copy = f.serverID(), f.origin(), abs(d.Copy.Path)
+	}
+	if f.GivenKey == nil && !d.Key.Key.IsZero() {
+		n.Record.KeyFile = abs(d.Key.Path)
+	}
+
+	if n.Record.Named = f.Named != ""; !n.Record.Named {
+		n.Record.WorkDir = f.WorkDir
+	}
+	return n
+}
+
+// ObserverRecord returns Owner with the present Key, which may be one of OtherKeys.
+func (d Decision) ObserverRecord() statedir.Node {
+	n := d.Owner
+	if n.Key = fingerprint(d.Key.Key); n.Record.KeyFile != "" {
+		n.Record.KeyFile = abs(d.Key.Path)
+	}
+	return n
+}
+
+// Explain returns the paths of the list, the key and the state, and the reason for each.
+func (d Decision) Explain() []kithtype.Location {
+	list := d.File
+	if d.Source == FromServer {
+		list = d.Copy
+	}
+	if d.Key.Key.IsZero() {
+		d.Key.Path = ""
+	}
+
+	return []kithtype.Location{
+		{What: kithtype.LocationPeers, Path: list.Path, Reason: list.Reason},
+		{What: kithtype.LocationKey, Path: d.Key.Path, Reason: d.Key.Reason},
+		{What: kithtype.LocationState, Path: d.Dir.Path, Reason: d.Dir.Reason},
+	}
+}
+
+// WithFault adds to the error of a start that the node has used the list of its last run.
+func (d Decision) WithFault(err error) error {
+	if err == nil || d.Fault == nil {
+		return err
+	}
+	return fmt.Errorf("%w\nthe node has used the peers list of its last run, because of: %w", err, d.Fault)
+}

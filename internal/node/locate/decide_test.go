@@ -1,0 +1,249 @@
+package locate
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/kith-go/kith/internal/storage/statedir"
+)
+
+func TestSetups(t *testing.T) {
+	text, err := os.ReadFile("testdata/setups")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, setup := range strings.Split(strings.ReplaceAll(string(text), "\r", ""), "\n== ")[1:] {
+		lines := strings.Split(strings.TrimSpace(setup), "\n")
+		t.Run(lines[0], func(t *testing.T) {
+			m := newMachine()
+			for i, step := range lines[1:] {
+				if strings.HasPrefix(step, "\t") {
+					continue
+				}
+				if got := m.do(step); got != "" && "\t"+got != lines[i+2] {
+					t.Errorf("step %d, %s:\n got\t%s\nwant%s", i+1, step, got, lines[i+2])
+				}
+
+				// A node must decide the same with the files that it has left.
+				if strings.HasPrefix(step, "start") {
+					want := strings.TrimSuffix(strings.Replace(lines[i+2][1:], "new:", "kept:", 1), " warns")
+					if got := m.do(step); got != want {
+						t.Errorf("step %d again, %s:\n got %s\nwant %s", i+1, step, got, want)
+					}
+				}
+			}
+		})
+	}
+}
+
+// service is the configuration of a node, which an operator changes between its starts.
+type service struct {
+	label, key, place, url, state, dir string
+	host                               int
+}
+
+// deploy writes the files of the service, and returns the settings of its start.
+func (s service) deploy(m *machine) (settings []string) {
+	list := strings.TrimPrefix(fmt.Sprintf("%s/%d:6000", s.label, s.host), "/")
+	m.do(fmt.Sprint("address 10.9.0.", s.host))
+	m.do("server /list " + list)
+
+	clear(m.keys)
+	if s.place != "" {
+		m.do(fmt.Sprintf("file %s/peers.json %s", s.place, list))
+	}
+	if s.key != "" {
+		m.do("key /srv/secret " + s.key)
+		settings = append(settings, "keyfile=/srv/secret")
+	}
+
+	for name, value := range map[string]string{"url": s.url, "state": s.state, "dir": s.dir} {
+		if value != "" {
+			settings = append(settings, name+"="+value)
+		}
+	}
+	return append(settings, "insecure")
+}
+
+// Whatever changes between two starts, a node that keeps its port uses its state, stops, or warns
+// about a directory that the operator has configured.
+func TestNeverEmptyBesideState(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		pick := func(values ...string) string { return rapid.SampledFrom(values).Draw(t, "value") }
+		m, s := newMachine(), service{place: "/etc/kith", host: 1}
+		faults := []string{"", "", "", "rm", "chown", "junk", "down", "older release"}
+		changes := []func(){
+			func() { s.label = pick("", "shop", "eu") },
+			func() { s.key = pick("", "k1", "k2") },
+			func() { s.url = pick("", "/list", "/list?s=1", "/list?s=2") },
+			func() { s.host = 12 - s.host },
+			func() { m.Hostname = pick("box", "alpha", "other") },
+			func() {
+				if s.place != "" {
+					m.do("rm " + s.place + "/peers.json")
+				}
+				s.place = pick("", "/srv", "/home/u/.kith", "/home/u/.fluidfs", "/etc/kith", "/etc/fluidfs", "/etc")
+			},
+		}
+
+		for _, change := range changes {
+			change()
+		}
+		first := m.start(s.deploy(m))
+		if first.err != nil || first.Source == Standalone {
+			return // it has neither a file nor a server
+		}
+
+		for range rapid.IntRange(1, 8).Draw(t, "starts") {
+			for range rapid.IntRange(1, 3).Draw(t, "changes") {
+				changes[rapid.IntRange(0, len(changes)-1).Draw(t, "change")]()
+			}
+			s.state, s.dir = pick("", "", "", "", "/srv/state"), pick("", "", "", "", "/srv/data")
+			settings := s.deploy(m)
+			injure(m, s, pick(faults...))
+
+			last := m.runs[first.Dir.Path]
+			switch o := m.start(settings); {
+			case o.err != nil, o.Dir.Path == first.Dir.Path:
+			case conflict(last.Cluster, o.Owner.Cluster) && conflict(last.Key, o.Owner.Key) && last.hasOtherFile(o.Owner):
+				return // nothing is left that it could recognise
+			case s.state+s.dir == "":
+				t.Fatalf("%+v starts with %q, and its state is in %s", s, o.Dir.Path, first.Dir.Path)
+			case o.Source == Standalone: // it has no list, and its parent has no state
+			case o.LeftBehind != first.Dir.Path:
+				t.Fatalf("%+v starts in %q without a warning", s, o.Dir.Path)
+			default:
+				delete(m.runs, o.Dir.Path) // the operator heeds the warning
+			}
+		}
+	})
+}
+
+func injure(m *machine, s service, fault string) {
+	switch path := s.place + "/peers.json"; {
+	case fault == "down":
+		m.do("server /list down")
+	case fault == "older release":
+		for dir, run := range m.runs {
+			if !run.used("/etc/peers.json") { // it would not have found that
+				run.Record = statedir.Record{}
+				m.runs[dir] = run
+			}
+		}
+	case s.place == "" || fault == "":
+	case fault == "junk":
+		m.do("file " + path + " junk")
+	default:
+		m.do(fault + " " + path)
+	}
+}
+
+func TestErrorNamesBothChoices(t *testing.T) {
+	m := newMachine()
+	for _, step := range []string{"file /etc/kith/peers.json shop/1:6000", "key /etc/kith/key k1", "start", "key /etc/kith/key k2"} {
+		m.do(step)
+	}
+
+	err := m.start([]string{"cluster=eu"}).err
+	for _, want := range []string{`the label "shop" and another key`, "--dir", "mv ", "shop.alpha.old"} {
+		if !errors.Is(err, ErrUnclear) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: want %q", err, want)
+		}
+	}
+	if err := m.start([]string{"cluster=eu", "dir=/var/lib/kith/shop/alpha"}).err; !errors.Is(err, ErrOtherCluster) {
+		t.Errorf("with the directory: %v", err)
+	}
+}
+
+func TestEntry(t *testing.T) {
+	at := func(host string) []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.9.0." + host)} }
+
+	for name, tt := range map[string]struct {
+		id   Identity
+		want string
+	}{
+		"address":                   {Identity{Hostname: "alpha", Addresses: at("2")}, "bravo"},
+		"name":                      {Identity{Name: "alpha", Addresses: at("2")}, "alpha"},
+		"PID":                       {Identity{PID: 1, Addresses: at("2")}, "alpha"},
+		"advertised address":        {Identity{Advertise: "10.9.0.1", Addresses: at("2")}, "alpha"},
+		"host name":                 {Identity{Hostname: "first", Addresses: at("2")}, "alpha"},
+		"host called like a peer":   {Identity{Hostname: "bravo", Addresses: at("9")}, "bravo"},
+		"name and PID of two peers": {Identity{Name: "alpha", PID: 2}, ""},
+		"two addresses":             {Identity{Hostname: "bravo", Addresses: slices.Concat(at("1"), at("2"))}, ""},
+		"not listed":                {Identity{Hostname: "box", Addresses: at("9")}, ""},
+	} {
+		list := parseList("1:6000")
+		list.Peers[0].Hostname = "first"
+
+		d, err := Decide(Facts{Settings: Settings{Identity: tt.id, Peers: list}})
+		if tt.want == "" && !errors.Is(err, ErrNoMatchingPeer) || tt.want != "" && (err != nil || d.Self.Name != tt.want) {
+			t.Errorf("%s: %v, error %v, want %q", name, d.Self, err, tt.want)
+		}
+	}
+}
+
+func TestCompare(t *testing.T) {
+	for pair, want := range map[string]Verdict{
+		"1:6000 1:6000":          Mine,
+		"1:6000 2:6000":          Mine,
+		"shop/1:6000 1:6000":     Mine,
+		"shop/1:6000 eu/1:6000":  Unknown,
+		"1:6000 11:6000":         Unknown,
+		"1:6000 11:6100":         Unknown,
+		"1:6000 none":            Unknown,
+		"1:6000 1:6100":          Foreign,
+		"shop/1:6000 11:6000":    Foreign,
+		"shop/1:6000 eu/11:6000": Foreign,
+	} {
+		a, b, _ := strings.Cut(pair, " ")
+		if got, back := Compare(parseList(a), parseList(b)), Compare(parseList(b), parseList(a)); got != want || back != want {
+			t.Errorf("%s: %v and %v, want %v", pair, got, back, want)
+		}
+	}
+}
+
+// A node with a server takes the key of a searched place only if it cannot run without one.
+func TestSearchForKey(t *testing.T) {
+	m := newMachine()
+	m.do("key /etc/kith/key k1")
+	m.do("server /a 1:6000")
+	if o := m.start([]string{"url=/a", "insecure"}); o.err != nil || !o.Key.Key.IsZero() {
+		t.Errorf("with Insecure: key %q, error %v", o.Key.Path, o.err)
+	}
+
+	m.served["/a"].Peers[1].IPAddr = "127.0.0.1"
+	f := m.survey([]string{"url=/a", "dir=/srv/data"})
+	f.Name, f.Served = "bravo", m.ask(f)
+	if d, err := Decide(f); err != nil || !d.Key.Key.IsZero() {
+		t.Errorf("on loopback: key %q, error %v", d.Key.Path, err)
+	}
+}
+
+func TestCommandFindsCopy(t *testing.T) {
+	m := newMachine()
+	for _, step := range []string{"key /etc/kith/key k1", "server /a 1:6000", "server /b 1:6100"} {
+		m.do(step)
+	}
+	first := m.start([]string{"url=/a"}).Copy.Path
+
+	l := m.survey(nil).local([]string{first})
+	if l.List.Path != first || l.ListErr != nil || l.File.Path != "" || l.Key.Path != abs("/etc/kith/key") {
+		t.Errorf("beside one node: %+v", l)
+	}
+
+	copies := []string{first, m.start([]string{"url=/b", "cluster=mail", "dir=/srv/data"}).Copy.Path}
+	if l := m.survey(nil).local(copies); l.ListErr == nil || !strings.Contains(l.ListErr.Error(), first) {
+		t.Errorf("beside two clusters: %+v", l)
+	}
+	if l := m.survey([]string{"url=/a"}).local(copies); l.List.Path != first {
+		t.Errorf("with the URL: %+v", l)
+	}
+}

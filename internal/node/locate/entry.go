@@ -1,0 +1,166 @@
+package locate
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/peers"
+)
+
+// ErrNoMatchingPeer means that it is not clear which peer of the list this node is.
+var ErrNoMatchingPeer = errors.New("kith: which peer is this node?")
+
+// isNamed reports whether a setting identifies the node's entry.
+func (id Identity) isNamed() bool { return id.Name != "" || id.PID != 0 }
+
+// matches returns the entries that may be this node's, and what they have in common with it: the
+// name or PID, else the advertised address, else the machine's host name, else its addresses.
+func (id Identity) matches(list *peers.Peers) (found []*peers.Peer, by string) {
+	if id.isNamed() {
+		i := slices.IndexFunc(list.Peers, func(p *peers.Peer) bool {
+			return (id.Name == "" || p.Name == id.Name) && (id.PID == 0 || p.PID == id.PID)
+		})
+		if i >= 0 {
+			found = list.Peers[i : i+1]
+		}
+		return found, "the configured name or PID"
+	}
+
+	if found = byHost(list, id.Advertise); len(found) > 0 {
+		return found, "the address of Config.Advertise"
+	}
+	if found = list.Local(id.Hostname); len(found) > 0 {
+		return found, "this host's name"
+	}
+	return byAddress(list, id.Addresses), "an address of this host"
+}
+
+// entry returns this node's entry in the list, nil if no entry or several match.
+func (id Identity) entry(list *peers.Peers) *peers.Peer {
+	if found, _ := id.matches(list); len(found) == 1 {
+		return found[0]
+	}
+	return nil
+}
+
+// namesake returns the peer that is called like the host, if nothing else matches this node.
+func (id Identity) namesake(list *peers.Peers) *peers.Peer {
+	if found, _ := id.matches(list); len(found) > 0 || id.isNamed() {
+		return nil
+	}
+	p, _ := list.Get(id.Hostname)
+	return p
+}
+
+// IsListed reports whether exactly one entry of the list matches this node.
+func (id Identity) IsListed(list *peers.Peers) bool {
+	return id.entry(list) != nil || id.namesake(list) != nil
+}
+
+// MayBeListed reports whether one or more entries of the list match this node.
+func (id Identity) MayBeListed(list *peers.Peers) bool {
+	found, _ := id.matches(list)
+	return len(found) > 0 || id.namesake(list) != nil
+}
+
+// hasAddress reports whether the entry has an IP address of this machine that others can reach.
+func (id Identity) hasAddress(p *peers.Peer) bool {
+	return p != nil && !p.IsLoopback() && len(byAddress(&peers.Peers{Peers: []*peers.Peer{p}}, id.Addresses)) > 0
+}
+
+// unlisted returns the error for a list in which this node has no entry.
+func (id Identity) unlisted(list *peers.Peers) error {
+	const remedy = "set Config.Name (kith agent --name) to one of"
+
+	switch found, by := id.matches(list); {
+	case len(found) > 1:
+		return fmt.Errorf("%w %d peers have %s; %s: %s", ErrNoMatchingPeer, len(found), by, remedy, describe(found))
+	case !id.isNamed():
+		return fmt.Errorf("%w no peer has this host's name or one of its addresses; %s: %s", ErrNoMatchingPeer, remedy, describe(list.Peers))
+	}
+
+	var wanted []string
+	if id.Name != "" {
+		wanted = append(wanted, fmt.Sprintf("named %q", id.Name))
+	}
+	if id.PID != 0 {
+		wanted = append(wanted, fmt.Sprintf("with PID %d", id.PID))
+	}
+	return fmt.Errorf("%w no peer %s; the list has: %s", ErrNoMatchingPeer, strings.Join(wanted, " and "), describe(list.Peers))
+}
+
+// chooseEntry sets d.Start, d.Self and d.SelfReason.
+//
+// If only the list that the cluster had last has this node, the node starts with that list. The
+// cluster may need its vote to agree on its removal, or d.List may be the list of another cluster.
+func (f Facts) chooseEntry(d *Decision) error {
+	found, by := f.matches(d.List)
+	if len(found) == 1 {
+		d.Start, d.Self, d.SelfReason = d.List, found[0].Clone(), "its entry has "+by
+		return nil
+	}
+
+	var former Run
+	if d.Key.Err == nil {
+		former = f.formerRun(d.Key.Key)
+	}
+	for _, list := range []*peers.Peers{d.List, former.Base.Agreed} {
+		if list == nil {
+			continue
+		}
+		self := f.entry(list)
+		if self == nil && !f.isNamed() {
+			self, _ = list.Get(former.Name)
+		}
+		if self == nil {
+			continue
+		}
+
+		d.Start, d.Self, d.SelfReason = list, self.Clone(), "the last run in "+former.Dir+" had this name"
+		if list != d.List {
+			d.warn("the peers list does not have this node: starting with its entry of the last run", "path", d.File.Path)
+		}
+		return nil
+	}
+
+	if self := f.namesake(d.List); self != nil {
+		d.Start, d.Self, d.SelfReason = d.List, self.Clone(), "its entry is called like this host"
+		return nil
+	}
+	return f.unlisted(d.List)
+}
+
+func byHost(list *peers.Peers, host string) (found []*peers.Peer) {
+	for _, p := range list.Peers {
+		if peerlist.HasHost(p, host) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+func byAddress(list *peers.Peers, addresses []netip.Addr) (found []*peers.Peer) {
+	for _, p := range list.Peers {
+		ip, err := netip.ParseAddr(p.IPAddr)
+		if err == nil && (ip.IsLoopback() || slices.Contains(addresses, ip.Unmap())) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+func describe(list []*peers.Peer) string {
+	const limit = 10
+	var lines []string
+	for _, p := range list[:min(len(list), limit)] {
+		lines = append(lines, fmt.Sprintf("%s (pid %d, %s)", p.Name, p.PID, p.Host()))
+	}
+	if len(list) > limit {
+		lines = append(lines, fmt.Sprintf("and %d more", len(list)-limit))
+	}
+	return strings.Join(lines, ", ")
+}

@@ -1,0 +1,141 @@
+package locate
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/peers"
+)
+
+// chooseKey sets d.Key and d.OtherKeys.
+func (f Facts) chooseKey(d *Decision) {
+	switch {
+	case f.GivenKey != nil:
+		d.Key = *f.GivenKey
+	case d.Source == FromMember:
+		d.Key = f.memberKey()
+	case d.Source == FromFile:
+		d.Key = f.fileKey(d.File.Path)
+	case d.Source == FromServer:
+		d.Key, d.OtherKeys = f.serverKeys(*d)
+	}
+
+	if f.Observer && f.GivenKey == nil && !d.Key.IsKey { // it ignores files that are not keys
+		d.Key = Key{}
+	}
+	if d.Key.Key.IsZero() {
+		d.Key.Reason = "no key is configured or found"
+	}
+}
+
+// memberKey returns the key of a node that joins.
+func (f Facts) memberKey() Key {
+	if f.GivenKey != nil {
+		return *f.GivenKey
+	}
+	key, _ := f.firstKey(f.Places)
+	return key
+}
+
+// fileKey returns the key that belongs to a peers file.
+func (f Facts) fileKey(path string) Key {
+	if path != f.Last {
+		return f.keyAt(keyBeside(path), "it is beside "+path)
+	}
+
+	// /etc/key may be any program's.
+	if beside := f.Keys[keyBeside(path)]; beside.IsKey && !f.Keys[systemKey(path)].IsKey {
+		return f.keyAt(beside.Path, "it is beside "+path)
+	}
+	return f.keyAt(systemKey(path), "it is the place for the key of "+path)
+}
+
+// systemKey returns /etc/kith/key, given /etc/peers.json.
+func systemKey(last string) string { return filepath.Join(filepath.Dir(last), "kith", "key") }
+
+// serverKeys returns the key of a node with a server, and the other keys that an observer may try.
+// A node that can run without a key must not take that of another service, so it does not search.
+func (f Facts) serverKeys(d Decision) (Key, []Key) {
+	home, found := f.fileKey(d.File.Path), f.found().Path
+	var keys []Key
+	add := func(key Key) {
+		if key.IsKey && !slices.ContainsFunc(keys, func(k Key) bool { return k.Path == key.Path }) {
+			keys = append(keys, key)
+		}
+	}
+
+	needed := !f.Insecure && !slices.ContainsFunc(d.List.Peers, (*peers.Peer).IsLoopback)
+	if d.Copy.Path == d.File.Path {
+		add(home)
+	}
+	for _, run := range f.serverRuns() {
+		if needed || f.Observer && run.Dir == "" {
+			add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run"))
+		}
+	}
+	if f.Observer && f.Named == "" && Compare(f.Files[found].List, d.List) == Foreign {
+		add(f.fileKey(f.Default))
+	}
+	if len(keys) == 0 && home.Err != nil && !f.Observer {
+		return home, nil
+	}
+	add(home)
+
+	if needed || f.Observer && len(keys) > 0 {
+		for _, place := range f.Places {
+			add(f.keyAt(keyBeside(place), "it is the first key of the search"))
+		}
+		if found != "" {
+			add(f.fileKey(found))
+		}
+	}
+
+	if len(keys) == 0 {
+		return home, nil
+	}
+	return keys[0], filter(keys[1:], func(k Key) bool { return f.Observer && k.Err == nil && k.Key != keys[0].Key })
+}
+
+// keyAt returns the key in a file, which may be missing.
+func (f Facts) keyAt(path, reason string) Key {
+	key := f.Keys[path]
+	key.Choice = Choice{path, reason}
+	return key
+}
+
+// firstKey returns the key beside the first of the peers files that has one.
+func (f Facts) firstKey(places []string) (Key, bool) {
+	for _, place := range places {
+		if key := f.keyAt(keyBeside(place), "it is the first key of the search"); key.IsKey {
+			return key, true
+		}
+	}
+	return Key{}, false
+}
+
+// keepsKey reports whether the nodes that have used a peers file still find a key, if they had one.
+// A file that is out of reach may hide the key beside it.
+func (f Facts) keepsKey(path string) bool {
+	return f.GivenKey != nil || f.fileKey(path).IsKey || !slices.ContainsFunc(f.ownRuns(), func(r Run) bool {
+		return r.used(path) && r.Key != "" && !f.Keys[r.Record.KeyFile].IsKey
+	})
+}
+
+// isOtherKey reports whether the node is given other keys than the one with this fingerprint.
+func (f Facts) isOtherKey(wanted string) bool {
+	return f.GivenKey != nil && !f.GivenKey.Key.IsZero() && wanted != "" && !hasFingerprint(f.GivenKey.Key, wanted)
+}
+
+// hasFingerprint reports whether the key, or the other one of a rotation, has this fingerprint.
+func hasFingerprint(key clusterkey.Key, wanted string) bool {
+	return slices.ContainsFunc(key.All(), func(k clusterkey.Key) bool { return agree(fingerprint(k), wanted) })
+}
+
+// fingerprint returns "" for the zero key.
+func fingerprint(key clusterkey.Key) string {
+	if key.IsZero() {
+		return ""
+	}
+	return key.Fingerprint()
+}

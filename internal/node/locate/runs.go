@@ -1,0 +1,124 @@
+package locate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kith-go/kith/clusterkey"
+	"github.com/kith-go/kith/peers"
+)
+
+// This file finds a node's earlier runs before its entry is known.
+
+// ownRuns returns the runs that may be this node's: the settings do not contradict them.
+func (f Facts) ownRuns() []Run {
+	return filter(f.Runs, func(r Run) bool { return (r.Name != "" || r.Server != "") && !f.isNeighbour(r) })
+}
+
+func (f Facts) isNeighbour(r Run) bool {
+	return f.Dir == "" && (conflict(f.Cluster, r.Cluster) || f.isOtherKey(r.Key))
+}
+
+// certainRuns returns the runs of the cluster of a node with a server.
+func (f Facts) certainRuns() []Run {
+	return filter(f.ownRuns(), func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() })
+}
+
+// serverRuns returns the certainRuns or, without any, the runs whose URL differed only in its query
+// or its credentials.
+func (f Facts) serverRuns() []Run {
+	if runs := f.certainRuns(); len(runs) > 0 {
+		return runs
+	}
+	return filter(f.ownRuns(), func(r Run) bool { return agree(r.Record.Origin, f.origin()) })
+}
+
+// lastList returns the last valid list of this member, which has had the peers file at path or the
+// same server. It returns nil if there is none, or if several directories may be its own.
+func (f Facts) lastList(path string) *peers.Peers {
+	if f.Observer {
+		for _, run := range f.serverRuns() {
+			if run.Base.Read != nil {
+				return run.Base.Read
+			}
+		}
+		return nil
+	}
+
+	// Several services may have found the same file.
+	runs := filter(f.Runs, func(r Run) bool { return f.Dir != "" || r.Server == f.serverID() && (r.used(path) || f.URL != "") })
+	if len(runs) == 0 {
+		runs = filter(f.ownRuns(), func(r Run) bool { return r.used(path) })
+	}
+
+	var found []*peers.Peers
+	for _, run := range runs {
+		// The cluster may have the proposed edits, which the earlier content would undo.
+		list := cmp.Or(run.Base.Proposed, run.Base.Read)
+		if !run.isMember() || list == nil {
+			continue
+		}
+
+		// If the list does not identify this node, chooseEntry takes the name from the directory.
+		self := cmp.Or(f.entry(list), f.namesake(list))
+		if f.Dir != "" || self != nil && self.Name == run.Name || !f.isNamed() && f.entry(list) == nil && len(runs) == 1 {
+			found = append(found, list)
+		}
+	}
+
+	if len(found) != 1 {
+		return nil
+	}
+	return found[0]
+}
+
+// formerRun returns the run in the configured directory, else the only one with this key and this
+// node's name, else the only one of an unnamed node with this key. It is zero if there is none.
+func (f Facts) formerRun(key clusterkey.Key) Run {
+	if f.Dir != "" {
+		return f.runIn(f.Dir)
+	}
+
+	// The directory may have been used with the former key.
+	for _, each := range key.All() {
+		named := filter(f.Runs, func(r Run) bool { return r.Name == cmp.Or(f.Name, f.Hostname) && r.Key == fingerprint(each) })
+		if len(named) == 1 {
+			return named[0]
+		}
+	}
+
+	// Without a key, nothing says that a directory is of the same cluster.
+	for _, each := range key.All() {
+		unnamed := filter(f.Runs, func(r Run) bool {
+			return !r.Named && agree(r.Key, fingerprint(each)) && !conflict(r.Cluster, f.Cluster)
+		})
+		if !f.isNamed() && len(unnamed) == 1 && !f.InUse(unnamed[0].Dir) {
+			return unnamed[0]
+		}
+	}
+	return Run{}
+}
+
+// runIn returns the run in a directory, zero if there is none.
+func (f Facts) runIn(dir string) Run {
+	if i := slices.IndexFunc(f.Runs, func(r Run) bool { return r.Dir == dir }); i >= 0 {
+		return f.Runs[i]
+	}
+	return Run{}
+}
+
+// resumed returns what a node remembers that has joined in its last run, has never had a peers
+// file, and has no address to join now. It returns nil for other nodes.
+func (f Facts) resumed() *Joined {
+	key := f.memberKey()
+	if f.Joins || f.PeersPath != "" || key.Err != nil {
+		return nil
+	}
+
+	run := f.formerRun(key.Key)
+	name := cmp.Or(f.Name, run.Name)
+	if run.Name == "" || run.Peers != "" || run.Entry(name) == nil {
+		return nil
+	}
+	return &Joined{List: run.Base.Read, Name: name, Cluster: cmp.Or(f.Cluster, run.Cluster), Dir: run.Dir}
+}
