@@ -26,6 +26,8 @@
 //   - /etc/kith/peers.json
 //   - /etc/fluidfs/peers.json
 //
+// A node of package kith also looks at /etc/peers.json, and uses it if that file lists the node.
+//
 // [Find] only says which file that is, and treats a $PEERS_PATH without a file as a mistake. [LoadFrom] and
 // [Peers.Load] read a given file. Loading is lenient; [Peers.Validate] is strict and names every fault with its line,
 // and [Peers.Warnings] lists what is unusual but accepted.

@@ -1,0 +1,77 @@
+package cluster_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/internal/testutil/wait"
+	"github.com/kith-go/kith/kithtype"
+)
+
+// soleVoter is alpha of a pair, which needs no other node to write.
+func soleVoter() kith.Config { return kith.Config{Name: "alpha", BootstrapVoters: []string{"alpha"}} }
+
+func awaitWarning(t *testing.T, n *kith.Node, text string) {
+	t.Helper()
+	wait.Until(t, "a warning about "+text, func() bool {
+		return slices.ContainsFunc(n.Checkup(t.Context()).Warnings, func(w string) bool { return strings.Contains(w, text) })
+	})
+}
+
+func TestStateSurvivesNewLabel(t *testing.T) {
+	long.Test(t)
+	path, list := filepath.Join(isolatedEnv(t), "peers.json"), labelledPair(t, "shop")
+	writePeers(t, list, path)
+	node := startNode(t, soleVoter())
+	mustSet(t, node, "k", "v")
+	node.Close()
+
+	list.Info["cluster"] = "shop-eu"
+	writePeers(t, list, path)
+	node = startNode(t, soleVoter())
+	if got := mustGet(t, node, "k"); got != "v" || node.Status().Cluster != "shop-eu" {
+		t.Errorf("the key is %q in the cluster %s", got, node.Status().Cluster)
+	}
+
+	dir, locations := node.Status().Dir, node.Checkup(t.Context()).Locations
+	if l := locations[2]; l.What != kithtype.LocationState || l.Path != dir || !strings.Contains(l.Reason, "label") {
+		t.Errorf("locations: %v", locations)
+	}
+	node.Close()
+
+	cfg := soleVoter()
+	cfg.Dir = t.TempDir()
+	awaitWarning(t, startNode(t, cfg), dir)
+}
+
+func TestPeersFileChangesOwner(t *testing.T) {
+	long.Test(t)
+	if os.Getuid() != 0 {
+		t.Skip("only root can change the owner of files")
+	}
+	path, list := filepath.Join(isolatedEnv(t), "peers.json"), labelledPair(t, "")
+	writePeers(t, list, path)
+	node := startNode(t, soleVoter())
+	mustSet(t, node, "k", "v")
+
+	must(t, os.Chown(path, 12345, 0))
+	awaitWarning(t, node, "another user")
+	node.Close()
+
+	list.Peers[1].Description = "edited"
+	writePeers(t, list, path)
+	must(t, os.Chown(path, 12345, 0))
+	node = startNode(t, soleVoter())
+	edited := func() bool { return node.Peers().Peers[1].Description == "edited" }
+	if got := mustGet(t, node, "k"); got != "v" || edited() || !strings.Contains(node.Status().PeersError, "another user") {
+		t.Errorf("key %q, list %v, error %q", got, node.Peers().Peers, node.Status().PeersError)
+	}
+
+	must(t, os.Chown(path, 0, 0))
+	wait.Until(t, "the edit applies", func() bool { return edited() && node.Status().PeersError == "" })
+}
