@@ -70,7 +70,8 @@ type Decision struct {
 	SelfReason string
 
 	// Dir is the state directory; its Path is "" for a node that keeps its state in memory. DirErr
-	// says why the node must not start. LeftBehind is the node's state that a setting excludes.
+	// says why the node must not start. LeftBehind may have the node's state, but the operator
+	// seems to want an empty one.
 	Dir        Choice
 	DirErr     error
 	LeftBehind string

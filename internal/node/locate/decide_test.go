@@ -74,7 +74,7 @@ func (s service) deploy(m *machine) (settings []string) {
 }
 
 // Whatever changes between two starts, a node that keeps its port uses its state, stops, or warns
-// about a directory that the operator has configured.
+// because the operator has configured a directory or replaced both label and key.
 func TestNeverEmptyBesideState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pick := func(values ...string) string { return rapid.SampledFrom(values).Draw(t, "value") }
@@ -113,9 +113,7 @@ func TestNeverEmptyBesideState(t *testing.T) {
 			last := m.runs[first.Dir.Path]
 			switch o := m.start(settings); {
 			case o.err != nil, o.Dir.Path == first.Dir.Path:
-			case conflict(last.Cluster, o.Owner.Cluster) && conflict(last.Key, o.Owner.Key) && last.hasOtherFile(o.Owner):
-				return // nothing is left that it could recognise
-			case s.state+s.dir == "":
+			case s.state+s.dir == "" && !isReplaced(last, o.Owner):
 				t.Fatalf("%+v starts with %q, and its state is in %s", s, o.Dir.Path, first.Dir.Path)
 			case o.Source == Standalone: // it has no list, and its parent has no state
 			case o.LeftBehind != first.Dir.Path:
@@ -148,17 +146,17 @@ func injure(m *machine, s service, fault string) {
 
 func TestErrorNamesBothChoices(t *testing.T) {
 	m := newMachine()
-	for _, step := range []string{"file /etc/kith/peers.json shop/1:6000", "key /etc/kith/key k1", "start", "key /etc/kith/key k2"} {
+	for _, step := range []string{"file /srv/peers.json shop/1:6000", "start insecure", "file /srv/2/peers.json eu/1:6000"} {
 		m.do(step)
 	}
 
-	err := m.start([]string{"cluster=eu"}).err
-	for _, want := range []string{`the label "shop" and another key`, "--dir", "mv ", "shop.alpha.old"} {
+	err := m.start([]string{"insecure", "cwd=/srv/2"}).err
+	for _, want := range []string{`the label "shop" and the peers file`, "--dir", "mv ", "shop.alpha.old"} {
 		if !errors.Is(err, ErrUnclear) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: want %q", err, want)
 		}
 	}
-	if err := m.start([]string{"cluster=eu", "dir=/var/lib/kith/shop/alpha"}).err; !errors.Is(err, ErrOtherCluster) {
+	if err := m.start([]string{"insecure", "cwd=/srv/2", "dir=/var/lib/kith/shop/alpha"}).err; !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("with the directory: %v", err)
 	}
 }

@@ -10,7 +10,8 @@
 // guessing at its next start. Settings, and a file of the node's own cluster, win over the record.
 //
 // A node never starts empty beside state that it recognises as its own. It uses that state, or
-// fails and names the choices. Only a configured directory turns that failure into a warning.
+// fails and names the choices. It only warns if its directory is configured, or if both its label
+// and its key are new.
 //
 // testdata/setups has the decisions for each known way to run kith.
 package locate

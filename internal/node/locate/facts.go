@@ -80,7 +80,7 @@ type Facts struct {
 	Keys map[string]Key
 
 	// Parent has the state directories by default; ParentErr says why there is none, or why it
-	// cannot be read. ParentIsSet reports that $STATE_DIRECTORY names it.
+	// cannot be read. ParentIsSet reports that a variable names it.
 	Parent      string
 	ParentErr   error
 	ParentIsSet bool

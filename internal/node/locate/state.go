@@ -31,7 +31,7 @@ func (f Facts) chooseDir(d *Decision) {
 	case f.Dir != "":
 		d.Dir = Choice{abs(f.Dir), cmp.Or(d.Dir.Reason, "Config.Dir (--dir) names it")}
 		d.DirErr = f.checkDir(*d)
-		if run, ok := f.elsewhere(*d); ok && f.runIn(f.Dir).Name == "" {
+		if run, ok := f.portHolder(f.Elsewhere, d.Owner); ok && f.runIn(f.Dir).Name == "" {
 			d.LeftBehind = run.Dir
 		}
 		return
@@ -43,11 +43,13 @@ func (f Facts) chooseDir(d *Decision) {
 	if d.Dir, d.DirErr = f.existingDir(*d); d.Dir.Path != "" || d.DirErr != nil {
 		return
 	}
-	if run, ok := f.elsewhere(*d); ok && f.ParentIsSet {
+	replaced := filter(f.Runs, func(r Run) bool { return isReplaced(r, d.Owner) })
+	if run, ok := f.portHolder(slices.Concat(f.Elsewhere, replaced), d.Owner); ok {
+		if !f.ParentIsSet && !isReplaced(run, d.Owner) {
+			d.DirErr = unclear(run, "outside "+f.Parent+", where the node looks now")
+			return
+		}
 		d.LeftBehind = run.Dir
-	} else if ok {
-		d.DirErr = unclear(run, "outside "+f.Parent+", where the node looks now")
-		return
 	}
 
 	switch {
@@ -68,7 +70,7 @@ func (d Decision) StateWarnings() []string {
 	if d.LeftBehind == "" || !exists(d.LeftBehind) {
 		return nil
 	}
-	return []string{fmt.Sprintf("this node has started empty, and its earlier state is in %s: "+
+	return []string{fmt.Sprintf("this node has started empty, and %s has the state of an earlier node at its port: "+
 		"to use that state, restart it with Config.Dir (kith agent --dir %s); otherwise remove that directory",
 		d.LeftBehind, phrase.Word(d.LeftBehind))}
 }
@@ -86,7 +88,9 @@ func (f Facts) existingDir(d Decision) (Choice, error) {
 		return dir, err
 	}
 
-	changed := filter(f.Runs, func(r Run) bool { return !sameCluster(r.Node, self) && f.hadPort(r, self) })
+	changed := filter(f.Runs, func(r Run) bool {
+		return !sameCluster(r.Node, self) && !isReplaced(r, self) && f.hadPort(r, self)
+	})
 	if len(changed) == 1 && continues(changed[0].Node, d) && !changed[0].hasOtherFile(self) {
 		return Choice{changed[0].Dir, "the node has used it before its label, key or peers file changed"}, nil
 	}
@@ -115,8 +119,8 @@ func sameCluster(a, b statedir.Node) bool {
 // hadPort reports whether a run may be this node's because it had its control port, which two
 // services cannot share.
 func (f Facts) hadPort(r Run, self statedir.Node) bool {
-	// Projects with peers files of their own take turns on one port.
-	if r.hasOtherFile(self) && (isLoopback(self) || conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key)) {
+	// Projects with peers files of their own take turns on one port of the loopback interface.
+	if r.hasOtherFile(self) && isLoopback(self) {
 		return false
 	}
 	if r.Address == self.Address {
@@ -125,6 +129,12 @@ func (f Facts) hadPort(r Run, self statedir.Node) bool {
 
 	// With another address, it may be a second node on loopback, or in a container.
 	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.InUse(r.Dir)
+}
+
+// isReplaced reports whether self has both another label and another key than the run. That is how
+// an operator begins a new cluster.
+func isReplaced(r Run, self statedir.Node) bool {
+	return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key)
 }
 
 // hasOtherFile reports whether the run had another peers file than self, which still exists.
@@ -140,13 +150,13 @@ func continues(former statedir.Node, d Decision) bool {
 	return former.Address == self.Address && (hasFingerprint(d.Key.Key, former.Key) || sameSource && !conflict(former.Key, self.Key))
 }
 
-// elsewhere returns this member's state in a place that it does not search.
-func (f Facts) elsewhere(d Decision) (Run, bool) {
-	i := slices.IndexFunc(f.Elsewhere, func(r Run) bool { return r.isMember() && f.hadPort(r, d.Owner) })
+// portHolder returns the first run of a member that may be this node's because of its port.
+func (f Facts) portHolder(runs []Run, self statedir.Node) (Run, bool) {
+	i := slices.IndexFunc(runs, func(r Run) bool { return r.isMember() && f.hadPort(r, self) })
 	if i < 0 {
 		return Run{}, false
 	}
-	return f.Elsewhere[i], true
+	return runs[i], true
 }
 
 // checkDir returns an error if the configured directory was last used in another cluster.

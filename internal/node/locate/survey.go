@@ -168,7 +168,7 @@ func (f Facts) readKeys() map[string]Key {
 // readState reads the state directories, and the record of an observer.
 func (f *Facts) readState(files disk.FS) {
 	f.Runs, f.Unowned, f.Elsewhere = nil, nil, nil
-	f.ParentIsSet = os.Getenv("STATE_DIRECTORY") != ""
+	f.ParentIsSet = os.Getenv("STATE_DIRECTORY") != "" || os.Getenv("XDG_STATE_HOME") != "" && os.Geteuid() != 0
 	f.Parent, f.ParentErr = statedir.Parent(os.Geteuid())
 	f.Parent = abs(f.Parent)
 
