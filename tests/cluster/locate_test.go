@@ -16,7 +16,7 @@ import (
 // soleVoter is alpha of a pair, which needs no other node to write.
 func soleVoter() kith.Config { return kith.Config{Name: "alpha", BootstrapVoters: []string{"alpha"}} }
 
-func awaitWarning(t *testing.T, n *kith.Node, text string) {
+func awaitCheckupWarning(t *testing.T, n *kith.Node, text string) {
 	t.Helper()
 	wait.Until(t, "a warning about "+text, func() bool {
 		return slices.ContainsFunc(n.Checkup(t.Context()).Warnings, func(w string) bool { return strings.Contains(w, text) })
@@ -46,7 +46,7 @@ func TestStateSurvivesNewLabel(t *testing.T) {
 
 	cfg := soleVoter()
 	cfg.Dir = t.TempDir()
-	awaitWarning(t, startNode(t, cfg), dir)
+	awaitCheckupWarning(t, startNode(t, cfg), dir)
 }
 
 func TestPeersFileChangesOwner(t *testing.T) {
@@ -60,7 +60,7 @@ func TestPeersFileChangesOwner(t *testing.T) {
 	mustSet(t, node, "k", "v")
 
 	must(t, os.Chown(path, 12345, 0))
-	awaitWarning(t, node, "another user")
+	awaitCheckupWarning(t, node, "another user")
 	node.Close()
 
 	list.Peers[1].Description = "edited"
