@@ -105,8 +105,8 @@ type Config struct {
 	// Dir is the state directory. If it is empty, a cluster of one keeps its state in memory,
 	// unless it had other peers in an earlier run or Join or NoBootstrap is set, and other nodes
 	// use <cluster>/<name> in the first directory of $STATE_DIRECTORY, else in /var/lib/kith for
-	// root, else in $XDG_STATE_HOME/kith (by default ~/.local/state/kith). A cluster without a name
-	// and a key is identified by the path of its peers file: another path gets other directories.
+	// root, else in $XDG_STATE_HOME/kith (by default ~/.local/state/kith). Start fails rather than
+	// create a directory there beside state that seems to be this node's.
 	//
 	// The directory is the node's identity: a node that has it is the same member of the cluster
 	// whatever its name, PID and address. It is created with mode 0700 and belongs to one process

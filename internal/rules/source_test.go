@@ -123,8 +123,7 @@ var environment = map[string]bool{
 	"peers/sync.go":                  true, // $PEERS_SYNC_URL, $PEERS_SYNC_APIKEY
 	"internal/node/locate/survey.go": true, // $PEERS_PATH, $KITH_KEY_FILE, and the parents of state directories
 
-	"internal/storage/statedir/parent.go":   true, // $STATE_DIRECTORY, $XDG_STATE_HOME
-	"internal/storage/statedir/evidence.go": true, // whether $PEERS_PATH and $KITH_KEY_FILE are set
+	"internal/storage/statedir/parent.go": true, // $STATE_DIRECTORY, $XDG_STATE_HOME
 
 	"internal/mutation/on.go": true, // $KITH_MUTATION, in builds with deliberate bugs only
 }
