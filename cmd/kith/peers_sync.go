@@ -60,10 +60,7 @@ func (a *app) syncPeers(ctx context.Context, sf syncFlags) error {
 	if err != nil {
 		return err
 	}
-	fetched, err := peers.SyncContext(ctx, address, apiKey)
-	if err == nil && !sf.force {
-		err = fetched.Validate()
-	}
+	fetched, err := fetchList(ctx, address, apiKey, sf.force)
 	if err != nil {
 		return fmt.Errorf("%s: %w", serverName(address), err)
 	}
