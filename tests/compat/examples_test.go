@@ -34,18 +34,8 @@ var exampleChanges = []struct{ file, listed, replacement string }{
 // the current source, and runs their tests.
 func TestExamplesOfListedRelease(t *testing.T) {
 	long.Test(t)
-	root, err := filepath.Abs(*source)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if exec.Command("git", "-C", root, "cat-file", "-e", listedCommit+"^{commit}").Run() != nil {
-		t.Skipf("the git history lacks %s: use a full clone", listedCommit)
-	}
-
-	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "examples.tar")
-	runIn(t, root, "git", append([]string{"archive", "--output", archive, listedCommit}, oldExamples...)...)
-	runIn(t, dir, "tar", "-xf", archive)
-	makeModule(t, dir, root)
+	dir := checkOut(t, listedCommit, oldExamples...)
+	makeModule(t, dir, absolute(t, *source))
 	changeExamples(t, dir)
 
 	output := runIn(t, dir, "go", "test", "-count=1", "-timeout=10m", "-p=2", "-v", "./...")

@@ -3,98 +3,165 @@
 package compat
 
 import (
+	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kith-go/kith/internal/testutil/long"
 )
 
 var (
-	programReleases = flag.String("programs.releases", "e499a810 9760a068", "the `commits` on which TestPrograms sees what works")
+	programReleases = flag.String("programs.releases", "e499a810 5443d264", "the `commits` with which TestPrograms compares")
 	programCommit   = flag.String("programs.commit", "", "the `commit` that TestPrograms checks; default: the source")
+	programTrials   = flag.Int("programs.trials", 1, "run each program at least `n` times, to see how much it varies")
 )
 
-// calls is what a program in testdata/programs has seen.
-type calls struct {
-	Done, Failed  int
-	Mean, Slowest time.Duration
-	FirstError    string
-}
+// decidingTrials is how often a program runs if it looks worse at first. Virtual time does not fix
+// the order of goroutines or kith's random delays, so a single run can be unlucky.
+const decidingTrials = 7
 
-// regression says how now is worse than before; "" if it is not. The margins cover the order of
-// goroutines and the phases of timers, which differ from run to run.
-func regression(before, now calls) string {
-	switch {
-	case before.Failed > 0:
-		return "" // the program did not work
-	case now.Failed > 0:
-		return fmt.Sprintf("%d of %d calls fail: %s", now.Failed, now.Failed+now.Done, now.FirstError)
-	case now.Done == 0:
-		return "no call returns"
-	case now.Mean > before.Mean*3/2+10*time.Millisecond:
-		return fmt.Sprintf("a call takes %v instead of %v", now.Mean, before.Mean)
-	case now.Slowest > before.Slowest*2+time.Second:
-		return fmt.Sprintf("the slowest call takes %v instead of %v", now.Slowest, before.Slowest)
-	}
-	return ""
-}
-
-// TestPrograms runs the same ordinary programs on earlier releases and on the source, in virtual
-// time. What worked there must work here, and about as fast.
+// TestPrograms runs the same ordinary programs on earlier releases and on the source. Each must
+// work on the source, about as fast and as cheaply as on each release on which it works.
 func TestPrograms(t *testing.T) {
 	long.Test(t)
-	now := runPrograms(t, *programCommit)
-
-	compared := map[string]bool{}
-	for release := range strings.FieldsSeq(*programReleases) {
-		for name, before := range runPrograms(t, release) {
-			t.Logf("%s: %+v at %s, now %+v", name, before, release, now[name])
-			compared[name] = compared[name] || before.Failed == 0 && before.Done > 0
-			if how := regression(before, now[name]); how != "" {
-				t.Errorf("%s worked at %s, and now %s", name, release, how)
-			}
-		}
+	checked := buildSuite(t, *programCommit)
+	var releases []suite
+	for commit := range strings.FieldsSeq(*programReleases) {
+		releases = append(releases, buildSuite(t, commit))
 	}
 
-	for name := range now {
-		if !compared[name] {
-			t.Errorf("%s works on no release, so it checks nothing", name)
-		}
+	for test := range strings.FieldsSeq(runIn(t, ".", checked.binary, "-test.list=^Test")) {
+		t.Run(strings.TrimPrefix(test, "Test"), func(t *testing.T) {
+			t.Parallel()
+
+			seen := map[string][]string{} // the details of each regression, one for each trial
+			trials := 0
+			for ; trials < *programTrials || len(seen) > 0 && trials < decidingTrials; trials++ {
+				for what, details := range trial(t, test, checked, releases) {
+					seen[what] = append(seen[what], details)
+				}
+			}
+
+			for _, what := range slices.Sorted(maps.Keys(seen)) {
+				say := t.Logf
+				if len(seen[what]) > trials/2 {
+					say = t.Errorf
+				}
+				say("in %d of %d runs, %s: %s", len(seen[what]), trials, what, seen[what][0])
+			}
+		})
 	}
 }
 
-// runPrograms returns the results by program. An empty commit means the source.
-func runPrograms(t *testing.T, commit string) map[string]calls {
+// trial runs a program once with each version. It returns the details of each regression.
+func trial(t *testing.T, test string, checked suite, releases []suite) map[string]string {
+	now := checked.run(t, test)
+	if failure := now.failure(); failure != "" {
+		for _, release := range releases {
+			if release.run(t, test).failure() == "" {
+				failure += "; it works at " + release.version
+			}
+		}
+		return map[string]string{"the program fails": failure}
+	}
+
+	found := map[string]string{}
+	for _, release := range releases {
+		for figure, details := range regressions(release.run(t, test), now) {
+			found[figure+" is worse than at "+release.version] = details
+		}
+	}
+	return found
+}
+
+// suite is the test binary of testdata/programs for one version of kith.
+type suite struct{ version, binary string }
+
+// buildSuite builds the programs with a commit, or with the source if commit is empty. They become a
+// package of that module, so that they share the build cache with its other static builds.
+func buildSuite(t *testing.T, commit string) suite {
 	t.Helper()
-	root, err := filepath.Abs(*source)
+	s := suite{version: "the source", binary: filepath.Join(t.TempDir(), "programs")}
+	root := absolute(t, *source)
+	if commit != "" {
+		s.version, root = commit, checkOut(t, commit)
+	}
+	root, err := filepath.EvalSymlinks(root) // an overlay needs the paths that the go command uses
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	// The relative path of the library is the same in each run, which lets the build cache work.
-	top := t.TempDir()
-	dir, library := filepath.Join(top, "programs"), filepath.Join(top, "kith")
-	switch {
-	case commit == "":
-		runIn(t, top, "ln", "-s", root, library)
-	case exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run() != nil:
-		t.Skipf("the git history lacks %s: use a full clone", commit)
-	default:
-		runIn(t, root, "git", "archive", "--prefix=kith/", "--output", library+".tar", commit)
-		runIn(t, top, "tar", "-xf", library+".tar")
+	files := countWrites(t, root)
+	programs, _ := filepath.Glob("testdata/programs/*.go")
+	for _, path := range programs {
+		files[filepath.Join(root, "tests/programs", filepath.Base(path))] = absolute(t, path)
+	}
+	overlay, _ := json.Marshal(map[string]any{"Replace": files})
+	writeFile(t, s.binary+".json", string(overlay))
+
+	runIn(t, root, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", "-vet=off",
+		"-overlay", s.binary+".json", "-o", s.binary, "./tests/programs")
+	return s
+}
+
+// countWrites returns the files of an overlay that adds the counter Written to package memdisk.
+// The releases have no other way to measure what a node writes.
+func countWrites(t *testing.T, root string) map[string]string {
+	t.Helper()
+	const write = "c.data = slices.Clone(p)"
+	path := filepath.Join(root, "kithtest/memdisk/file.go")
+	text := readFile(t, path)
+	if !strings.Contains(text, write) {
+		t.Fatalf("%s lacks %q: adapt countWrites", path, write)
 	}
 
-	if err := os.CopyFS(dir, os.DirFS("testdata/programs")); err != nil {
-		t.Fatal(err)
+	text = strings.Replace(text, write, write+"; Written.Add(int64(len(p)))", 1)
+	text = strings.Replace(text, "import (", `import ("sync/atomic";`, 1)
+	patched := filepath.Join(t.TempDir(), "file.go")
+	writeFile(t, patched, text+"var Written atomic.Int64\n")
+	return map[string]string{path: patched}
+}
+
+// checkOut returns a directory with the paths of a commit, or with all of it. It skips the test if
+// the git history lacks the commit.
+func checkOut(t *testing.T, commit string, paths ...string) string {
+	t.Helper()
+	if exec.Command("git", "-C", *source, "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		t.Skipf("the git history lacks %s: use a full clone", commit)
 	}
-	makeModule(t, dir, library)
-	runIn(t, dir, "go", "mod", "edit", "-replace="+module+"=../kith")
-	runIn(t, dir, "env", "CGO_ENABLED=0", "go", "test", "-trimpath", "-vet=off", "-count=1", "-timeout=10m", ".")
-	return decode[map[string]calls](t, readFile(t, filepath.Join(dir, "results.json")))
+
+	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
+	runIn(t, *source, "git", append([]string{"archive", "--output", archive, commit}, paths...)...)
+	runIn(t, dir, "tar", "-xf", archive)
+	return dir
+}
+
+// run runs one program in a process of its own, and returns its report.
+func (s suite) run(t *testing.T, test string) report {
+	t.Helper()
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), s.binary, "-test.run=^"+test+"$", "-test.timeout=5m")
+	// Virtual time is cheaper and varies less with one processor.
+	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "TMPDIR=" + os.TempDir(), "GOMAXPROCS=1", "GOGC=400"}
+
+	var r report
+	output, err := cmd.CombinedOutput()
+	if _, ran := errors.AsType[*exec.ExitError](err); ran {
+		r = report{Failed: 1, FirstError: fmt.Sprintf("%v: %.2000s", err, output)}
+	} else if err != nil {
+		t.Fatal(err)
+	} else {
+		r = decode[report](t, readFile(t, filepath.Join(dir, "report.json")))
+	}
+
+	t.Logf("%s, in %.2f s of CPU time: %+v", s.version, (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), r)
+	return r
 }

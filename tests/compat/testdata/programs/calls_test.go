@@ -133,5 +133,6 @@ func TestTakeoverOfDependentShards(t *testing.T) {
 		p.Kill(reply.Peer)
 		time.Sleep(100 * time.Millisecond)
 		p.burst(count, time.Minute, p.askShards("alpha", count))
+		p.restart(reply.Peer)
 	})
 }

@@ -3,14 +3,11 @@ package programs
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"runtime/debug"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith/client"
-	"github.com/kith-go/kith/httpapi"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 )
@@ -88,23 +85,9 @@ func TestContendedLock(t *testing.T) {
 	})
 }
 
-// agent serves HTTP requests without sockets, which virtual time lacks.
-type agent struct{ handler http.Handler }
-
-func (a agent) RoundTrip(sent *http.Request) (*http.Response, error) {
-	received := sent.Clone(sent.Context())
-	received.RemoteAddr = "127.0.0.1:40000"
-
-	recorder := httptest.NewRecorder()
-	a.handler.ServeHTTP(recorder, received)
-	return recorder.Result(), nil
-}
-
 func TestClientInOutage(t *testing.T) {
 	run(t, func(p *program) {
-		c, err := client.New("127.0.0.1:2033", "", client.WithTransport(agent{httpapi.New(p.Node("charlie"), httpapi.Options{})}))
-		p.must(err)
-
+		c := p.client("charlie")
 		p.cutOff("charlie", 4200*time.Millisecond)
 		p.burst(600, 8*time.Second, func(ctx context.Context, caller int) error {
 			_, err := c.Set(ctx, fmt.Sprint("key/", caller), []byte("value"), client.WriteOptions{})

@@ -1,0 +1,192 @@
+//go:build unix
+
+package compat
+
+import (
+	"flag"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var previousTests = flag.String("previous.tests", "", "the `commit` whose tests TestPrevious runs")
+
+// differencesFile lists the tests of the latest release that fail with the source, and why they must.
+const differencesFile = "testdata/differences.txt"
+
+// nodeTests has most tests of package kith. Only its short tests run: the long ones are mainly random
+// faults, which the source has, too.
+const nodeTests = "tests/cluster"
+
+// TestPrevious runs a release's own tests of the public packages of the root module with the source.
+// Exactly the tests in differencesFile must fail, or no longer compile.
+func TestPrevious(t *testing.T) {
+	if *previousTests == "" {
+		t.Skip(`no release to take tests from; use "make test-previous"`)
+	}
+	listed, err := parseDifferences(readFile(t, differencesFile))
+	if err != nil {
+		t.Fatalf("%s: %v", differencesFile, err)
+	}
+
+	release, root := checkOut(t, *previousTests), t.TempDir()
+	runIn(t, *source, "sh", "-c",
+		`git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x -C "$1"`, "sh", root)
+
+	dirs := testedPackages(t, release)
+	for _, dir := range dirs {
+		replaceTests(t, filepath.Join(root, dir), filepath.Join(release, dir))
+	}
+	for dir := range listed {
+		if !slices.Contains(dirs, dir) {
+			t.Errorf("%s lists %s, which has no such tests in the release", differencesFile, dir)
+		}
+	}
+
+	for _, dir := range dirs {
+		t.Run(dir, func(t *testing.T) {
+			t.Parallel()
+			var flags []string
+			if dir == nodeTests {
+				flags = []string{"-test.short"}
+			}
+
+			for _, problem := range checkPackage(t, filepath.Join(root, dir), listed[dir], flags...) {
+				t.Error(problem)
+			}
+		})
+	}
+}
+
+// parseDifferences returns the listed tests by directory. The text has paragraphs, each of which is
+// a reason in lines that begin with "#", and then lines of a directory and the name of a test.
+func parseDifferences(text string) (map[string][]string, error) {
+	listed := map[string][]string{}
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		explained := false
+		for _, line := range splitLines(paragraph) {
+			switch fields := strings.Fields(line); {
+			case strings.HasPrefix(line, "#"):
+				explained = true
+			case len(fields) != 2:
+				return nil, fmt.Errorf("%q is not a directory and a test", line)
+			case !explained:
+				return nil, fmt.Errorf("%q has no reason", line)
+			default:
+				listed[fields[0]] = append(listed[fields[0]], fields[1])
+			}
+		}
+	}
+	return listed, nil
+}
+
+// testedPackages returns the directories with the tests of the root module's public packages.
+func testedPackages(t *testing.T, root string) []string {
+	t.Helper()
+	dirs := []string{nodeTests}
+	err := fs.WalkDir(os.DirFS(root), ".", func(dir string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.IsDir() {
+			return err
+		}
+
+		// Package zmq needs cgo.
+		_, err = os.Stat(filepath.Join(root, dir, "go.mod"))
+		if dir != "." && err == nil || hasElement(dir, "cmd", "examples", "internal", "testdata", "tests", "zmq") {
+			return fs.SkipDir
+		}
+		if len(testFiles(filepath.Join(root, dir))) > 0 {
+			dirs = append(dirs, dir)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dirs
+}
+
+func testFiles(dir string) []string {
+	paths, _ := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	return paths
+}
+
+// replaceTests replaces the tests and test data of a package by those in the directory from.
+func replaceTests(t *testing.T, dir, from string) {
+	t.Helper()
+	for _, path := range append(testFiles(dir), filepath.Join(dir, "testdata")) {
+		if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	data, _ := filepath.Glob(filepath.Join(from, "testdata"))
+	runIn(t, from, "cp", slices.Concat([]string{"-R"}, testFiles(from), data, []string{dir})...)
+}
+
+var failedTest = regexp.MustCompile(`(?m)^ *--- FAIL: (\S+)`)
+
+// checkPackage runs the tests in dir. It returns the failures that are not listed, and the listed
+// tests that do not fail.
+func checkPackage(t *testing.T, dir string, listed []string, flags ...string) (problems []string) {
+	t.Helper()
+	binary, removed := compileTests(t, dir)
+	run := func(args ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), binary, slices.Concat(flags, args)...)
+		cmd.Dir = dir
+		output, err := cmd.CombinedOutput()
+		return string(output), err
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(removed)) {
+		if !slices.Contains(listed, name) {
+			problems = append(problems, fmt.Sprintf("%s is not listed, and does not compile: %s", name, removed[name]))
+		}
+	}
+
+	// Each listed test has a process of its own, because it may panic or hang.
+	var skip []string
+	for _, name := range listed {
+		if removed[name] != "" {
+			continue
+		}
+
+		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
+		skip = append(skip, pattern)
+		switch output, err := run("-test.v", "-test.timeout=5m", "-test.run="+pattern); {
+		case !strings.Contains(output, "=== RUN   "+name+"\n"):
+			problems = append(problems, name+" is listed, but does not exist")
+		case err == nil:
+			problems = append(problems, name+" is listed, but does not fail")
+		}
+	}
+
+	if output, err := run("-test.timeout=30m", "-test.skip="+strings.Join(skip, "|")); err != nil {
+		var failed []string
+		for _, match := range failedTest.FindAllStringSubmatch(output, -1) {
+			failed = append(failed, match[1])
+		}
+		problems = append(problems, fmt.Sprintf("tests fail that are not listed: %s (%v)\n%s", failed, err, output))
+	}
+	return problems
+}
+
+func TestParseDifferences(t *testing.T) {
+	const text = "# A header.\n\n# A reason\n# in two lines.\nkv TestGet\nlock TestHold/late\n"
+	testEdits(t, text, []edit{
+		{"another test", "kv TestGet\n", "kv TestGet\nkv TestSet\n", ""},
+		{"reason is missing", "lock Test", "\nlock Test", "has no reason"},
+		{"directory is missing", "kv ", "", "not a directory and a test"},
+	}, func(_ *testing.T, edited string) []string {
+		if _, err := parseDifferences(edited); err != nil {
+			return []string{err.Error()}
+		}
+		return nil
+	})
+}
