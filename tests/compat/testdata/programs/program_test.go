@@ -154,11 +154,6 @@ func (p *program) rollOut(setUp func(name string)) {
 	time.Sleep(3 * time.Second)
 }
 
-// check records a call that fails with err, unless that is nil. It takes no time.
-func (p *program) check(err error) {
-	p.call(0, time.Minute, func(context.Context, int) error { return err })
-}
-
 // takeover calls stop, and records how long it takes from then until resume has succeeded. resume
 // starts a second earlier, like a standby that waits already.
 func (p *program) takeover(stop func(), resume func(context.Context) error) {

@@ -7,6 +7,7 @@ package programs
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"sync"
 	"testing"
@@ -30,6 +31,15 @@ type report struct {
 	Findings []string // why kith doctor fails at the end
 }
 
+// count adds a call with this result.
+func (r *report) count(err error) {
+	if err == nil {
+		r.Done++
+	} else if r.Failed++; r.Failed == 1 {
+		r.FirstError = err.Error()
+	}
+}
+
 // recorder makes the calls of a program, and writes its report when the test ends.
 type recorder struct {
 	t *testing.T
@@ -44,11 +54,13 @@ type operation func(ctx context.Context, caller int) error
 
 func record(t *testing.T) *recorder {
 	r := &recorder{t: t}
+	file, err := os.Create("report.json") // now, because a program may change its directory and user
+	r.must(err)
+
 	t.Cleanup(func() {
 		r.note(func(seen *report) {
 			seen.Mean = r.total / time.Duration(max(seen.Done, 1))
-			text, _ := json.Marshal(seen)
-			r.must(os.WriteFile("report.json", text, 0o644))
+			r.must(errors.Join(json.NewEncoder(file).Encode(seen), file.Close()))
 		})
 	})
 	return r
@@ -77,17 +89,17 @@ func (r *recorder) call(caller int, timeout time.Duration, op operation) {
 	err := op(ctx, caller)
 	took := time.Since(begun)
 
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err != nil {
-		if r.seen.Failed++; r.seen.Failed == 1 {
-			r.seen.FirstError = err.Error()
+	r.note(func(seen *report) {
+		if seen.count(err); err == nil {
+			seen.Slowest = max(seen.Slowest, took)
+			r.total += took
 		}
-		return
-	}
-	r.seen.Done++
-	r.seen.Slowest = max(r.seen.Slowest, took)
-	r.total += took
+	})
+}
+
+// check records a call that takes no time, and fails with err unless that is nil.
+func (r *recorder) check(err error) {
+	r.note(func(seen *report) { seen.count(err) })
 }
 
 // burst makes n calls at once, and waits for them.
