@@ -135,7 +135,7 @@ func TestLeaderSavesAfterSignal(t *testing.T) {
 		cancel()
 		p.Node("bravo").Leave(signaled)
 		p.check(<-saved)
-		p.revive("bravo")
+		p.restart("bravo")
 	})
 }
 
@@ -238,7 +238,7 @@ func TestCloseWhileHandlerCleansUp(t *testing.T) {
 			}
 			return errors.New("the lock has passed on while the handler works")
 		})
-		p.revive("bravo")
+		p.restart("bravo")
 	})
 }
 
@@ -248,7 +248,7 @@ func TestCloseBesideLongPoll(t *testing.T) {
 		p.hold("bravo")
 		p.longPoll(p.t.Context(), p.Node("bravo"))
 		p.takeover(func() { p.must(p.Node("bravo").Close()) }, p.standBy)
-		p.revive("bravo")
+		p.restart("bravo")
 	})
 }
 

@@ -111,12 +111,6 @@ func (p *program) leave(name string) {
 	p.note(func(r *report) { r.Stop = max(r.Stop, time.Since(begun)) })
 }
 
-// revive starts a node again that the program has closed itself.
-func (p *program) revive(name string) {
-	p.Kill(name) // for kithtest, it still runs
-	p.restart(name)
-}
-
 // restart starts a node again, and waits until it is ready.
 func (p *program) restart(name string) {
 	p.started = append(p.started, p.Restart(name))

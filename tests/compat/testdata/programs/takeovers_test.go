@@ -107,6 +107,6 @@ func TestHolderCloses(t *testing.T) {
 	run(t, func(p *program) {
 		p.hold("bravo")
 		p.takeover(func() { p.must(p.Node("bravo").Close()) }, p.standBy)
-		p.revive("bravo")
+		p.restart("bravo")
 	})
 }
