@@ -247,6 +247,8 @@ func TestCloseBesideLongPoll(t *testing.T) {
 	run(t, func(p *program) {
 		p.hold("bravo")
 		p.longPoll(p.t.Context(), p.Node("bravo"))
+		time.Sleep(time.Second)
+
 		p.takeover(func() { p.must(p.Node("bravo").Close()) }, p.standBy)
 		p.restart("bravo")
 	})

@@ -117,11 +117,8 @@ func (p *program) restart(name string) {
 	p.must(p.Node(name).Ready(p.t.Context()))
 }
 
-// observe starts an observer, and waits until it is ready.
-func (p *program) observe(name string) {
-	p.started = append(p.started, p.AddObserver(name))
-	p.must(p.Node(name).Ready(p.t.Context()))
-}
+// observe starts an observer.
+func (p *program) observe(name string) { p.started = append(p.started, p.AddObserver(name)) }
 
 // cutOff isolates a node from now on, for so long.
 func (p *program) cutOff(name string, d time.Duration) {
@@ -149,12 +146,12 @@ func (p *program) rollOut(setUp func(name string)) {
 }
 
 // takeover calls stop, and records how long it takes from then until resume has succeeded. resume
-// starts a second earlier, like a standby that waits already.
+// starts a moment earlier, like a standby that waits already.
 func (p *program) takeover(stop func(), resume func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer cancel()
 
-	stopAt, resumed := time.Now().Add(time.Second), make(chan struct{})
+	stopAt, resumed := time.Now().Add(20*time.Millisecond), make(chan struct{})
 	go func() {
 		defer close(resumed)
 		p.check(resume(ctx))

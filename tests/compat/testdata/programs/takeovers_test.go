@@ -42,6 +42,7 @@ func TestHolderIsKilledAsRaftLeader(t *testing.T) {
 	})
 }
 
+// An observer takes the lock as its first act, and dies at once.
 func TestHolderIsKilledAsObserver(t *testing.T) {
 	run(t, func(p *program) {
 		p.observe("web")
@@ -71,6 +72,7 @@ func TestHolderIsKilledBesideWriters(t *testing.T) {
 	run(t, func(p *program) {
 		p.hold("bravo")
 		defer p.pool(8, 5*time.Second, p.write(4<<10))()
+		time.Sleep(time.Second)
 		p.kill("bravo")
 	})
 }
@@ -85,7 +87,16 @@ func TestHolderIsKilledAfterResets(t *testing.T) {
 	})
 }
 
-// The voters that see the observer die are all younger than its session, or did not lead at its start.
+func TestHolderIsKilledAfterOutage(t *testing.T) {
+	run(t, func(p *program) {
+		p.hold("bravo")
+		p.cutOff("bravo", 2*time.Second)
+		time.Sleep(2500 * time.Millisecond)
+		p.kill("bravo")
+	})
+}
+
+// The Raft leader that sees the observer die did not lead when the observer started.
 func TestHolderIsKilledAfterRollOut(t *testing.T) {
 	run(t, func(p *program) {
 		p.observe("web")
