@@ -111,7 +111,7 @@ func TestLeaderSavesBesideLongPoll(t *testing.T) {
 		})
 		time.Sleep(time.Second)
 
-		p.leave("bravo")
+		p.Leave("bravo") // not timed: the handler uses up its head start, which 0.7.0 does not give
 		p.check(<-saved)
 		p.restart("bravo")
 	})
@@ -254,42 +254,62 @@ func TestCloseBesideLongPoll(t *testing.T) {
 	})
 }
 
-// Each one-way message becomes a key. The sender repeats a message until Send succeeds, and the
-// receiver restarts meanwhile. Only the few that are under way at the stop or start may be lost.
+// sendOrders sends one-way messages to bravo, which restarts meanwhile. Its handler calls store, which
+// sets a key. The sender repeats a message until Send succeeds, so only the few that are under way at
+// the stop or the start may be lost.
+func (p *program) sendOrders(store func(ctx context.Context, node *kith.Node, key string) error) {
+	serve := func() {
+		node := p.Node("bravo")
+		p.must(node.Handle("order", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+			return transport.Message{}, store(ctx, node, string(m.Body))
+		}))
+	}
+	serve()
+
+	var sent []string
+	stop := p.pool(1, time.Minute, func(ctx context.Context, _ int) error {
+		key := fmt.Sprint("order/", len(sent))
+		for p.Node("charlie").Send(ctx, "bravo", "order", []byte(key)) != nil && ctx.Err() == nil {
+			time.Sleep(20 * time.Millisecond)
+		}
+		sent = append(sent, key)
+		return ctx.Err()
+	})
+	time.Sleep(time.Second)
+	p.leave("bravo")
+	p.started = append(p.started, p.Restart("bravo"))
+	serve()
+	time.Sleep(3 * time.Second)
+	stop()
+
+	time.Sleep(time.Second)
+	lost := slices.DeleteFunc(sent, func(key string) bool {
+		_, err := p.Node("charlie").KV().Get(p.t.Context(), key)
+		return err == nil
+	})
+	if len(lost) > 3 {
+		p.check(fmt.Errorf("%d orders are lost, starting with %s", len(lost), lost[0]))
+	}
+}
+
+func setKey(ctx context.Context, node *kith.Node, key string) error {
+	_, err := node.KV().Set(ctx, key, nil)
+	return err
+}
+
 func TestSentOrdersAreStored(t *testing.T) {
+	run(t, func(p *program) { p.sendOrders(setKey) })
+}
+
+func TestSentOrdersAreStoredUnderLocks(t *testing.T) {
 	run(t, func(p *program) {
-		serve := func() {
-			node := p.Node("bravo")
-			p.must(node.Handle("order", func(ctx context.Context, m transport.Message) (transport.Message, error) {
-				_, err := node.KV().Set(ctx, string(m.Body), nil)
-				return transport.Message{}, err
-			}))
-		}
-		serve()
-
-		var sent []string
-		stop := p.pool(1, time.Minute, func(ctx context.Context, _ int) error {
-			key := fmt.Sprint("order/", len(sent))
-			for p.Node("charlie").Send(ctx, "bravo", "order", []byte(key)) != nil && ctx.Err() == nil {
-				time.Sleep(20 * time.Millisecond)
+		p.sendOrders(func(ctx context.Context, node *kith.Node, key string) error {
+			held, err := node.Lock(key).Acquire(ctx)
+			if err != nil {
+				return err
 			}
-			sent = append(sent, key)
-			return ctx.Err()
+			defer held.Release(ctx)
+			return setKey(ctx, node, key)
 		})
-		time.Sleep(time.Second)
-		p.leave("bravo")
-		p.started = append(p.started, p.Restart("bravo"))
-		serve()
-		time.Sleep(3 * time.Second)
-		stop()
-
-		time.Sleep(time.Second)
-		lost := slices.DeleteFunc(sent, func(key string) bool {
-			_, err := p.Node("charlie").KV().Get(p.t.Context(), key)
-			return err == nil
-		})
-		if len(lost) > 3 {
-			p.check(fmt.Errorf("%d orders are lost, starting with %s", len(lost), lost[0]))
-		}
 	})
 }
