@@ -122,10 +122,24 @@ func TestReleasesInNewDirectories(t *testing.T) {
 }
 
 // Each job of a build server has a new cluster, with a label and a key of its own, on the same ports.
+// The last job reuses a workspace.
 func TestClusterForEachJob(t *testing.T) {
 	m := newMachine(t)
-	for _, job := range []string{"job-1", "job-2"} {
-		m.install(job, job, kith.NewKey(), m.ports)
-		m.start(job, 0)
+	for job, workspace := range []string{"first", "second", "first"} {
+		m.install(workspace, fmt.Sprint("job-", job), kith.NewKey(), m.ports)
+		m.start(workspace, 0)
 	}
+}
+
+// A test suite keeps its state apart from that of the developer's own cluster.
+func TestStateHomeOfTestSuite(t *testing.T) {
+	m := newMachine(t)
+	m.install("shop", "shop", kith.NewKey(), m.ports)
+	m.start("shop", 0)
+
+	t.Setenv("XDG_STATE_HOME", filepath.Join(m.dir, "scratch"))
+	m.start("shop", 0)
+
+	t.Setenv("XDG_STATE_HOME", "")
+	m.start("shop", 1)
 }
