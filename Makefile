@@ -23,7 +23,7 @@ RUN       = $(GO) run ./tests/run -hang $(HANG)
 
 # The compiler and the simulations allocate much and keep little. With fewer collections they need
 # about a quarter less time. Benchmarks keep the default.
-demo test test-all test-install test-newest test-redis compat mixed faults mutations seeds soak lint typecheck build-all: export GOGC = 400
+demo test test-all test-install test-newest test-previous test-redis compat mixed faults mutations seeds soak lint typecheck build-all: export GOGC = 400
 
 # See internal/testutil/long. "make test" overrides this with -short.
 export LONG_TESTS = 1
@@ -140,6 +140,13 @@ OLDEST  := 97a0b79
 .PHONY: latest-release
 latest-release:
 	@echo $(REV)
+
+# Runs the tests that the commit REV has for the public packages with this source; see
+# testdata/README.md. ARGS='-run TestPrevious/shard' selects a package.
+.PHONY: test-previous
+test-previous: HANG = 40m
+test-previous: tools
+	$(RUN) in tests/compat . -timeout 90m -run '^TestPrevious$$' -previous.tests=$(REV) $(ARGS)
 
 # Writes the baselines of the commit REV to testdata/RELEASE; see testdata/README.md.
 baseline: tools
