@@ -132,7 +132,7 @@ func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(con
 	limit := drained.Add(extra).Add
 	lateWork := n.drainWork(ctx, steps)
 	if n.running.Err() != nil {
-		n.shutDown(ErrClosed, 0) // waits for Close, during whose grace the session must last
+		_ = steps.Run(messagesOvertime, n.awaitShutDown) // the next steps report that the node is closed
 	}
 
 	var raftErr, gossipErr error
@@ -157,6 +157,15 @@ func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(con
 	patience := max(handlerPatience-max(time.Since(drained), 0), slowStop)
 	lateHandlers := steps.RunUntil(closeOvertime, time.Now().Add(patience), n.awaitProgram)
 	return errors.Join(raftErr, cmp.Or(lateShards, lateWork, gossipErr, lateMessages, lateHandlers), n.closeErr)
+}
+
+// awaitShutDown waits for a Close or another Leave that has come further. Their handlers still need
+// the session.
+func (n *Node) awaitShutDown(ctx context.Context) {
+	select {
+	case <-n.ctx.Done():
+	case <-ctx.Done():
+	}
 }
 
 // outlastHolder returns ctx without a future end by ErrSessionEnded. Leave itself ends the context of
