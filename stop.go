@@ -98,29 +98,26 @@ func (n *Node) Close() error {
 //
 // Handlers must not call Leave. A function of Lead may: pass the function's context, or Leave
 // waits the whole DrainTimeout for its own caller.
-func (n *Node) Leave(ctx context.Context) error {
-	return n.leave(ctx, 0, func(ctx context.Context) error {
-		n.raft.Leave(ctx)
-		return nil
-	})
-}
+func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
 
 // Retire is [Node.Leave] for a node that will not return: it also removes the node from the peers
 // list of the whole cluster. If that leaves two peers, they have one voter. A retired node that is
 // started again fails its calls with [ErrRemoved], unless Config.Join adds it again.
 //
+// A removed node cannot use the cluster, so a peer handles its last messages in step 4. From then on,
+// [Node.Send] to it waits, and fails with transport.ErrNoPeer once the entry is removed.
+//
 // Retire blocks up to five seconds longer than Leave, and closes the node in any case. Beside the
 // errors of Leave, it returns why the entry was not removed: the errors of [Node.EditPeers], such
 // as [ErrNoQuorum], or that the node is the last peer.
-func (n *Node) Retire(ctx context.Context) error { return n.leave(ctx, retireTime, n.raft.Retire) }
+func (n *Node) Retire(ctx context.Context) error { return n.leave(ctx, true) }
 
 // DrainTimeout returns how long [Node.Leave] waits for work in progress: Config.DrainTimeout, or
 // its default.
 func (n *Node) DrainTimeout() time.Duration { return n.cfg.DrainTimeout }
 
-// leave is the sequence of an orderly stop. handOver ends the node's duties in consensus, for which
-// it may need extra time.
-func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(context.Context) error) error {
+// leave is the sequence of an orderly stop.
+func (n *Node) leave(ctx context.Context, retires bool) error {
 	n.leaving.Store(true)
 	ctx, cancel := outlastHolder(ctx)
 	defer cancel()
@@ -129,15 +126,18 @@ func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(con
 
 	lateShards := steps.Run(finishOvertime, n.drainShards)
 	drained := time.Now().Add(max(n.DrainTimeout(), 0)) // at the latest
-	limit := drained.Add(extra).Add
-	lateWork := n.drainWork(ctx, steps)
+	limit := drained.Add
+	if retires {
+		limit = drained.Add(retireTime).Add
+	}
+	lateWork := n.drainWork(ctx, steps, retires && !n.cfg.Observer)
 	if n.running.Err() != nil {
 		_ = steps.Run(messagesOvertime, n.awaitShutDown) // the next steps report that the node is closed
 	}
 
 	var raftErr, gossipErr error
 	n.handles.Close()
-	steps.RunUntil(handOverOvertime, limit(handOverLimit), func(ctx context.Context) { raftErr = handOver(ctx) })
+	steps.RunUntil(handOverOvertime, limit(handOverLimit), func(ctx context.Context) { raftErr = n.handOver(ctx, retires) })
 	n.queues.AdmitLate()
 	n.lateCalls.Resume()
 	n.stop()
@@ -157,6 +157,16 @@ func (n *Node) leave(ctx context.Context, extra time.Duration, handOver func(con
 	patience := max(handlerPatience-max(time.Since(drained), 0), slowStop)
 	lateHandlers := steps.RunUntil(closeOvertime, time.Now().Add(patience), n.awaitProgram)
 	return errors.Join(raftErr, cmp.Or(lateShards, lateWork, gossipErr, lateMessages, lateHandlers), n.closeErr)
+}
+
+// handOver ends the node's duties in consensus.
+func (n *Node) handOver(ctx context.Context, retires bool) error {
+	if retires {
+		return n.raft.Retire(ctx)
+	}
+
+	n.raft.Leave(ctx)
+	return nil
 }
 
 // awaitShutDown waits for a Close or another Leave that has come further. Their handlers still need

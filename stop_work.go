@@ -20,6 +20,7 @@ type workDrain struct {
 	began   time.Time
 	timeout time.Duration // the DrainTimeout
 	grace   time.Duration // of holders
+	removes bool          // the node is about to remove its entry, after which handlers cannot use the cluster
 
 	functions queue.Holders      // that Leave waits for
 	handled   <-chan struct{}    // closed when the handlers have finished, or after giveUp
@@ -28,7 +29,7 @@ type workDrain struct {
 
 // drainWork refuses requests, and waits for handlers, functions and holders. ctx is that of Leave,
 // whose cause it returns if the work runs out of overtime.
-func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime) error {
+func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime, removes bool) error {
 	defer n.queues.FinishStop()
 	if n.running.Err() != nil {
 		return nil
@@ -49,6 +50,7 @@ func (n *Node) drainWork(ctx context.Context, steps *drain.Overtime) error {
 		began:     time.Now(),
 		timeout:   n.DrainTimeout(),
 		grace:     min(n.DrainTimeout(), n.sessionGrace()),
+		removes:   removes,
 		functions: functions.Except(ctx),
 		handled:   handled,
 		giveUp:    giveUp,
@@ -98,6 +100,9 @@ func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	handlers, cancel := w.until(ctx, later(locksEnd, w.began.Add(w.timeout)))
 	defer cancel()
 	w.awaitHandlers(handlers)
+	if w.removes {
+		w.node.messages.Drain(handlers) // the removal ends the wait of senders
+	}
 	w.node.lateCalls.Pause(handlers)
 }
 
