@@ -52,9 +52,10 @@ const (
 // Close ends the node at once. Other nodes see it as failed, and holders get no time to stop: use
 // [Node.Leave] for an orderly end.
 //
-// Close first ends the contexts of handlers. While one of them runs and the node holds a lock, a shard
-// or the lead of a group, Close waits for the session's grace at most, half a second by default.
-// Then it ends all contexts, stops Raft and closes the ports. At last it waits for the handlers,
+// Close first closes the message port and ends the contexts of handlers, whose replies are lost. While
+// one of them runs and the node holds a lock, a shard or the lead of a group, Close waits for the
+// session's grace at most, half a second by default.
+// Then it ends all contexts, stops Raft and closes the control port. At last it waits for the handlers,
 // unless Leave has given up on them, so handlers must not call it. It waits one second at most for
 // the log. A second Close returns the result of the first.
 func (n *Node) Close() error {
