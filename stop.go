@@ -139,9 +139,9 @@ func (n *Node) leave(ctx context.Context, retires bool) error {
 	var raftErr, gossipErr error
 	n.handles.Close()
 	steps.RunUntil(handOverOvertime, limit(handOverLimit), func(ctx context.Context) { raftErr = n.handOver(ctx, retires) })
+	n.stop()
 	n.queues.AdmitLate()
 	n.lateCalls.Resume()
-	n.stop()
 	steps.Run(gossipOvertime, func(ctx context.Context) {
 		if gossipErr = context.Cause(ctx); gossipErr == nil {
 			gossipErr = translateClosed(n.gossip.Leave(ctx))

@@ -36,6 +36,6 @@ func (n *Node) endLateSession(ctx context.Context) {
 
 	grace, cancel := context.WithTimeout(ctx, n.sessionGrace())
 	defer cancel()
-	n.queues.StopAll().Wait(grace)
+	n.queues.StopLate().Wait(grace)
 	n.raft.EndSession(ctx)
 }

@@ -97,13 +97,18 @@ func (w workDrain) awaitWithLocks(ctx context.Context, due time.Time) {
 	defer cancel()
 	w.functions.Wait(functions)
 
-	handlers, cancel := w.until(ctx, later(locksEnd, w.began.Add(w.timeout)))
+	handlersEnd := later(locksEnd, w.began.Add(w.timeout))
+	handlers, cancel := w.until(ctx, handlersEnd)
 	defer cancel()
 	w.awaitHandlers(handlers)
+
+	// Messages that have just arrived get a grace, even if other work has used up the time.
+	messages, cancel := w.until(ctx, later(handlersEnd, time.Now().Add(w.grace)))
+	defer cancel()
 	if w.removes {
-		w.node.messages.Drain(handlers) // the removal ends the wait of senders
+		w.node.messages.Drain(messages) // the removal ends the wait of senders
 	}
-	w.node.lateCalls.Pause(handlers)
+	w.node.lateCalls.Pause(messages)
 }
 
 // finish stops the holders, and waits for all work until it is due or their grace is over.

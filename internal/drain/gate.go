@@ -15,6 +15,7 @@ type Gate struct {
 	begun, used atomic.Bool
 
 	mu      sync.Mutex    // guards the fields below
+	over    bool          // Resume was called
 	running int           // late calls
 	idle    chan struct{} // closed when running falls to 0; nil unless Pause waits
 	resumed chan struct{} // closed by Resume; nil unless the gate is paused
@@ -71,9 +72,14 @@ func (g *Gate) Exit() {
 	}
 }
 
-// Pause holds further calls back until Resume. It blocks until no late call runs, or ctx ends.
+// Pause holds further calls back until Resume. It blocks until no late call runs, or ctx ends. After
+// Resume it does nothing, because a second stop may follow the first.
 func (g *Gate) Pause(ctx context.Context) {
 	g.mu.Lock()
+	if g.over {
+		g.mu.Unlock()
+		return
+	}
 	if g.resumed == nil {
 		g.resumed = make(chan struct{})
 	}
@@ -96,6 +102,7 @@ func (g *Gate) Resume() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
+	g.over = true
 	if g.resumed != nil {
 		close(g.resumed)
 		g.resumed = nil

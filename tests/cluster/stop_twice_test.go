@@ -17,6 +17,11 @@ import (
 
 // A program calls Leave after a signal, and again because its Lead has returned.
 func TestSecondLeaveLetsTheFirstFinish(t *testing.T) {
+	t.Run("during the announcement", func(t *testing.T) { leaveTwice(t, false) })
+	t.Run("while a handler uses up the timeout", func(t *testing.T) { leaveTwice(t, true) })
+}
+
+func leaveTwice(t *testing.T, busy bool) {
 	withDrainTimeout(t, 3, 0, func(t *testing.T, c *kithtest.Cluster) {
 		leaver := c.Node("charlie")
 
@@ -32,12 +37,16 @@ func TestSecondLeaveLetsTheFirstFinish(t *testing.T) {
 			return m, held.Release(ctx)
 		}))
 
+		if busy {
+			startHandler(t, leaver, "poll", func(ctx context.Context) { <-ctx.Done() })
+		}
+
 		var others sync.WaitGroup
 		var accepted int64
 		others.Go(func() { accepted, _ = sendToMembers(t.Context(), c.Node("alpha"), leaver.Name()) })
 		time.Sleep(time.Second)
 		others.Go(func() {
-			time.Sleep(300 * time.Millisecond)
+			time.Sleep(900 * time.Millisecond)
 			if err := leaver.Leave(t.Context()); err != nil && !errors.Is(err, kith.ErrClosed) {
 				t.Errorf("the second Leave: %v", err)
 			}

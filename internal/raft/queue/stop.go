@@ -17,7 +17,7 @@ const holderPoll = 2 * time.Millisecond
 // stopState says how far the orderly stop of a manager has come.
 type stopState struct {
 	begun, all atomic.Bool                     // BeginStop and StopAll were called
-	late       atomic.Bool                     // AdmitLate was called after StopAll
+	late       atomic.Bool                     // between AdmitLate and StopLate
 	handled    atomic.Pointer[<-chan struct{}] // see BeginStop
 
 	over   context.Context // ends with FinishStop
@@ -45,16 +45,21 @@ func (s *Slot) AwaitHandlers() {
 // StopAll ends the contexts of all slots with ErrSessionEnded, and refuses new ones with ErrClosed.
 // It returns the slots that the program may be working with. They keep their positions.
 func (m *Manager) StopAll() Holders {
-	m.stop.late.Store(false)
 	m.stop.all.Store(true)
 
-	slots := m.slots()
+	slots := slices.DeleteFunc(m.slots(), func(s *Slot) bool { return !m.stop.refuses(s) })
 	Holders(slots).Stop()
 	return slices.DeleteFunc(slots, func(s *Slot) bool { return !s.mayBeInUse() })
 }
 
-// AdmitLate permits new slots for contexts with drain.IsLate, until the next StopAll.
+// AdmitLate exempts new slots for contexts with drain.IsLate from StopAll, also from a further call.
 func (m *Manager) AdmitLate() { m.stop.late.Store(true) }
+
+// StopLate is StopAll without the exemption of AdmitLate.
+func (m *Manager) StopLate() Holders {
+	m.stop.late.Store(false)
+	return m.StopAll()
+}
 
 // refuses reports whether the stop has come too far for a new slot.
 func (s *stopState) refuses(slot *Slot) bool { return s.all.Load() && !(slot.late && s.late.Load()) }
