@@ -126,6 +126,45 @@ func TestSentinelsAreReady(t *testing.T) {
 	}
 }
 
+// A learner that has got a vote takes part in crash detection: here no majority is left without it.
+func TestPromotedLearnerDetectsCrashes(t *testing.T) {
+	long.Test(t)
+	kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		time.Sleep(5 * time.Second)
+		c.Leave(nodeByRole(t, c, "follower").Name())
+
+		if took := timeTakeover(t, c, awaitLeader(t, c), c.Kill); took > atOnce {
+			t.Errorf("the session ended after %v", took)
+		}
+	})
+}
+
+// The notice ends when the voters get Config.RefusalMeansCrash, also at an observer that keeps running
+// with its former settings, as with the Helm chart.
+func TestCrashNoticeEndsWithTheVotersRuns(t *testing.T) {
+	long.Test(t)
+	oldRule := false
+	opts := kithtest.Options{Configure: func(_ string, cfg *kith.Config) { cfg.RefusalMeansCrash = oldRule }}
+	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		observer := observers[0]
+		putBehindProxy(c, observer)
+		if len(observer.Status().Consensus.UndetectableCrashes) == 0 {
+			t.Fatal("the observer does not know of the proxy")
+		}
+
+		oldRule = true
+		for _, voter := range otherNodes(c, observer) {
+			c.Leave(voter.Name())
+			c.Restart(voter.Name())
+			time.Sleep(15 * time.Second)
+		}
+		if got := observer.Status().Consensus.UndetectableCrashes; len(got) > 0 {
+			t.Errorf("the observer still reports %v", got)
+		}
+	})
+}
+
 // Behind a proxy a takeover takes the TTL, and a notice says so while the proxy is there.
 // Config.RefusalMeansCrash restores the takeover at once.
 func TestCrashBehindProxy(t *testing.T) {

@@ -162,6 +162,7 @@ func (l *Link) admit(raw net.Conn, host netip.Addr) (Hello, net.Conn, error) {
 	}
 	l.cfg.Late.TakeNotice(hello.Name, f.Delay)
 	l.old.forget(hello.Addr)
+	l.sentinels.noteRun(hello.Identity)
 	if hello.Purpose == Raft {
 		l.attribute(tracked, hello.Name)
 	}

@@ -120,6 +120,7 @@ func (l *Link) shakeHands(ctx context.Context, raw net.Conn, self Identity, call
 	secured, id, err := l.greet(tracked, self, call)
 	l.old.dialled(raw.RemoteAddr(), err)
 	l.noteAnswer(id, raw.RemoteAddr())
+	l.sentinels.noteRun(id)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}

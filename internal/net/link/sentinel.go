@@ -57,8 +57,14 @@ var errNoRoom = errors.New("link: too few file descriptors for a sentinel")
 type sentinels struct {
 	mu       sync.Mutex // guards the fields below
 	open     map[net.Conn]struct{}
-	yielded  time.Time          // when descriptors ran out last
-	verdicts map[string]Verdict // the latest, by the name of the dialler
+	yielded  time.Time             // when descriptors ran out last
+	verdicts map[string]runVerdict // the latest, by the name of the dialler
+}
+
+// runVerdict is a verdict for one incarnation of a dialler.
+type runVerdict struct {
+	incarnation uint64
+	verdict     Verdict
 }
 
 // add counts a sentinel, unless there is no room for it.
@@ -100,22 +106,32 @@ func (s *sentinels) yieldIfExhausted(err error) {
 	}
 }
 
-func (s *sentinels) noteVerdict(dialler string, v Verdict) {
+func (s *sentinels) noteVerdict(dialler Identity, v Verdict) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	if s.verdicts == nil || len(s.verdicts) >= maxVerdicts {
-		s.verdicts = make(map[string]Verdict)
+		s.verdicts = make(map[string]runVerdict)
 	}
-	s.verdicts[dialler] = v
+	s.verdicts[dialler.Name] = runVerdict{dialler.Incarnation, v}
+}
+
+// noteRun forgets the verdict for another incarnation of a node. This one may need no sentinels.
+func (s *sentinels) noteRun(other Identity) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.verdicts[other.Name].incarnation != other.Incarnation {
+		delete(s.verdicts, other.Name)
+	}
 }
 
 // VerdictFor returns what this link has last said about a sentinel of the node with this name, zero
-// if that node has dialled none.
+// if the present incarnation of that node has dialled none.
 func (l *Link) VerdictFor(dialler string) Verdict {
 	l.sentinels.mu.Lock()
 	defer l.sentinels.mu.Unlock()
-	return l.sentinels.verdicts[dialler]
+	return l.sentinels.verdicts[dialler].verdict
 }
 
 // serveSentinel keeps an accepted sentinel until it ends, and closes it.
@@ -123,7 +139,7 @@ func (l *Link) serveSentinel(conn net.Conn, hello Hello) {
 	defer sayGoodbye(conn)
 
 	verdict := judgeSentinel(conn, hello)
-	l.sentinels.noteVerdict(hello.Name, verdict)
+	l.sentinels.noteVerdict(hello.Identity, verdict)
 	if !l.sentinels.add(conn) {
 		return
 	}
