@@ -91,6 +91,7 @@ func TestBadValues(t *testing.T) {
 		"observers: {image: shop, healthPort: x}": "healthPort",
 
 		"{observers: {image: shop}, resources: {requests: {memory: 2Gi}}}": "to 784Mi or more",
+		"{noCrashDetection: true, refusalMeansCrash: true}":                "set at most one",
 	} {
 		if _, err := template(t, "kith", values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", values, err, want)

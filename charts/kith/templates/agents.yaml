@@ -1,6 +1,9 @@
 {{- /* The pod template must not depend on replicas or on the observers: a change restarts the quorum. */ -}}
 {{- $name := include "kith.name" . -}}
 {{- include "kith.checkStorage" . -}}
+{{- if and .Values.noCrashDetection .Values.refusalMeansCrash -}}
+{{- fail "noCrashDetection and refusalMeansCrash exclude each other: set at most one" -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
