@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/xml"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -69,6 +71,18 @@ func TestTargetsHaveRows(t *testing.T) {
 	for _, goal := range append(goals, targets...) {
 		if suite, _ := findRow(goal.figure); suite == "" || len(goal.ratios) != max(len(goal.callers), 1) {
 			t.Errorf("%+v has no row, or not one ratio for each number of callers", goal)
+		}
+	}
+}
+
+func TestSelectedKillsHaveRows(t *testing.T) {
+	lock := suites[slices.IndexFunc(suites, func(s suite) bool { return s.name == "lock" })]
+	only := regexp.MustCompile(lock.selection[slices.Index(lock.selection, "-only")+1])
+
+	for _, victim := range []string{"holder", "leader and holder", "observer"} {
+		figure := victim + " killed to next grant"
+		if suite, _ := findRow(figure); only.MatchString(figure) != (suite == lock.name) {
+			t.Errorf("%q is measured without a row, or has a row and is not measured", figure)
 		}
 	}
 }

@@ -57,7 +57,7 @@ var suites = []suite{
 	},
 	{
 		name:      "lock",
-		selection: []string{"-only", `own lock c=|one lock|grants|killed|silent|groups`},
+		selection: []string{"-only", `own lock c=|one lock|grants|holder killed|silent|groups`},
 		short:     "-time 400ms -rounds 8 -kills 3 -stops 5",
 		long:      "-time 1s -rounds 21 -kills 21 -stops 21",
 		smoke:     "-time 500ms -rounds 1 -kills 1 -stops 1",
