@@ -1387,6 +1387,7 @@ components:
         groups: {type: integer, description: The number of groups that have members}
         pending: {type: array, items: {type: string}, description: 'What the leader waits for before it changes the members. Other nodes do not know that.'}
         refusals_forged: {type: boolean, description: 'Connections to a live node were refused, so the sessions of crashed nodes end by time-out only.'}
+        undetectable_crashes: {type: object, additionalProperties: {type: string}, description: 'The nodes whose locks may pass on only after the TTL when they crash: for each name, the reason.'}
         feature_level: {type: integer, format: int64, description: 'The feature level of the cluster. Releases that do not support it cannot be members.'}
         problem: {type: string, description: What keeps the node from working}
         observer: {type: boolean, description: Whether the node is an observer}
