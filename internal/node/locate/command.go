@@ -35,7 +35,8 @@ type Local struct {
 // are state directories, and parents of those. peersPath is the file that the user has named, or "".
 func FindLocal(peersPath string, dirs []string) Local {
 	machine := host.Real(link.System{})
-	f := Survey(Settings{PeersPath: peersPath, Identity: Identity{Hostname: machine.Name, Addresses: machine.Addresses}}, disk.System{})
+	id := Identity{Hostname: machine.Name, Addresses: machine.Addresses}
+	f := survey(Settings{PeersPath: peersPath, Identity: id}, disk.System{}, false)
 
 	var copies []string
 	for _, dir := range dirs {
@@ -49,6 +50,10 @@ func FindLocal(peersPath string, dirs []string) Local {
 	}
 	return f.local(copies)
 }
+
+// BelongsToCluster reports whether the environment, a key or a state directory shows that a node
+// belongs to a cluster even if it has no peers file.
+func (f Facts) BelongsToCluster() bool { return f.sign() != "" }
 
 // local decides for a command. copies are the valid copies of all servers' lists.
 func (f Facts) local(copies []string) Local {

@@ -65,9 +65,8 @@ type Decision struct {
 	// Cluster is the configured label, or that of the run in which the node has joined.
 	Cluster string
 	// Start is the list that has Self, the node's entry. It is List, or that of the last run.
-	Start      *peers.Peers
-	Self       *peers.Peer
-	SelfReason string
+	Start *peers.Peers
+	Self  *peers.Peer
 
 	// Dir is the state directory; its Path is "" for a node that keeps its state in memory. DirErr
 	// says why the node must not start. LeftBehind may have the node's state, but the operator
@@ -135,7 +134,7 @@ func Decide(f Facts) (Decision, error) {
 // settle completes a decision that has its list and its key.
 func (f Facts) settle(d *Decision, named bool) error {
 	if d.Source == Standalone {
-		d.Start, d.Self, d.SelfReason = d.List, d.List.Peers[0].Clone(), "the node is standalone"
+		d.Start, d.Self = d.List, d.List.Peers[0].Clone()
 	} else if err := f.chooseEntry(d); err != nil {
 		return d.WithFault(err)
 	}
@@ -162,10 +161,7 @@ func (f Facts) owner(d Decision, list *peers.Peers) statedir.Node {
 	if f.GivenKey == nil && !d.Key.Key.IsZero() {
 		n.Record.KeyFile = abs(d.Key.Path)
 	}
-
-	if n.Record.Named = f.Named != ""; !n.Record.Named {
-		n.Record.WorkDir = f.WorkDir
-	}
+	n.Record.Named, n.Record.Search = f.Named != "", f.searchID()
 	return n
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/storage/statedir"
 )
 
@@ -113,7 +114,7 @@ func TestNeverEmptyBesideState(t *testing.T) {
 			last := m.runs[first.Dir.Path]
 			switch o := m.start(settings); {
 			case o.err != nil, o.Dir.Path == first.Dir.Path:
-			case s.state+s.dir == "" && !isReplaced(last, o.Owner):
+			case s.state+s.dir == "" && !o.replaces(last):
 				t.Fatalf("%+v starts with %q, and its state is in %s", s, o.Dir.Path, first.Dir.Path)
 			case o.Source == Standalone: // it has no list, and its parent has no state
 			case o.LeftBehind != first.Dir.Path:
@@ -158,6 +159,55 @@ func TestErrorNamesBothChoices(t *testing.T) {
 	}
 	if err := m.start([]string{"insecure", "cwd=/srv/2", "dir=/var/lib/kith/shop/alpha"}).err; !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("with the directory: %v", err)
+	}
+}
+
+// A node that joins, or has joined, leaves /etc/peers.json to the service that follows it.
+func TestJoinerBesideFileInEtc(t *testing.T) {
+	m := newMachine()
+	for _, step := range []string{"file /etc/peers.json shop/1:6000", "key /etc/key k1", "start", "key /home/u/.kith/key k2"} {
+		m.do(step)
+	}
+
+	f := m.survey(nil)
+	f.Joins = true
+	if d, err := Decide(f); err != nil || d.Ask != AskMember {
+		t.Errorf("with a contact: file %q, error %v", d.File.Path, err)
+	}
+
+	dir, list := abs("/var/lib/kith/web/alpha"), parseList("web/1:6100")
+	owner := statedir.Node{Cluster: "web", Key: fingerprint(m.names["k2"]), Name: "alpha"}
+	m.runs[dir] = Run{Node: owner, Base: peerlist.Base{Read: list}, ClusterID: "id"}
+	if o := m.start(nil); o.err != nil || o.Dir.Path != dir {
+		t.Errorf("without a contact: directory %q, error %v", o.Dir.Path, o.err)
+	}
+}
+
+// A standalone node halts for a file that lists it, so it must not watch one that a restart would skip.
+func TestStandaloneBesideOtherLabelInEtc(t *testing.T) {
+	m := newMachine()
+	m.do("file /etc/peers.json shop/1:6000")
+	if o := m.start([]string{"cluster=web"}); o.Source != Standalone || slices.Contains(o.Searched, abs("/etc/peers.json")) {
+		t.Errorf("source %v, watches %q, error %v", o.Source, o.Searched, o.err)
+	}
+}
+
+// A developer's programs use one port of the loopback interface in turn, without keys.
+func TestProgramsTakeTurnsOnLoopback(t *testing.T) {
+	m, list := newMachine(), parseList("1:6000")
+	list.Peers[0].IPAddr = "127.0.0.1"
+	m.write(abs("/srv/peers.json"), list)
+	former := m.start([]string{"insecure"}).Dir.Path
+
+	for _, label := range []string{"shop", "web"} {
+		f := m.survey([]string{"cluster=" + label})
+		f.Peers = list
+
+		d, err := Decide(f)
+		if err != nil || d.DirErr != nil || d.Dir.Path != abs("/var/lib/kith/"+label+"/alpha") || d.LeftBehind != former {
+			t.Fatalf("%s: directory %q, warns of %q, errors %v and %v", label, d.Dir.Path, d.LeftBehind, err, d.DirErr)
+		}
+		m.runs[d.Dir.Path] = Run{Node: d.Owner, ClusterID: "id"}
 	}
 }
 

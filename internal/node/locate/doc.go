@@ -10,8 +10,8 @@
 // guessing at its next start. Settings, and a file of the node's own cluster, win over the record.
 //
 // A node never starts empty beside state that it recognises as its own. It uses that state, or
-// fails and names the choices. It only warns if its directory is configured, or if both its label
-// and its key are new.
+// fails and names the choices. It only warns if its directory is configured, if both its label and
+// its key are new, or if only a port on loopback is the same.
 //
 // testdata/setups has the decisions for each known way to run kith.
 package locate

@@ -93,14 +93,13 @@ func (id Identity) unlisted(list *peers.Peers) error {
 	return fmt.Errorf("%w no peer %s; the list has: %s", ErrNoMatchingPeer, strings.Join(wanted, " and "), describe(list.Peers))
 }
 
-// chooseEntry sets d.Start, d.Self and d.SelfReason.
+// chooseEntry sets d.Start and d.Self.
 //
 // If only the list that the cluster had last has this node, the node starts with that list. The
 // cluster may need its vote to agree on its removal, or d.List may be the list of another cluster.
 func (f Facts) chooseEntry(d *Decision) error {
-	found, by := f.matches(d.List)
-	if len(found) == 1 {
-		d.Start, d.Self, d.SelfReason = d.List, found[0].Clone(), "its entry has "+by
+	if self := f.entry(d.List); self != nil {
+		d.Start, d.Self = d.List, self.Clone()
 		return nil
 	}
 
@@ -120,7 +119,7 @@ func (f Facts) chooseEntry(d *Decision) error {
 			continue
 		}
 
-		d.Start, d.Self, d.SelfReason = list, self.Clone(), "the last run in "+former.Dir+" had this name"
+		d.Start, d.Self = list, self.Clone()
 		if list != d.List {
 			d.warn("the peers list does not have this node: starting with its entry of the last run", "path", d.File.Path)
 		}
@@ -128,7 +127,7 @@ func (f Facts) chooseEntry(d *Decision) error {
 	}
 
 	if self := f.namesake(d.List); self != nil {
-		d.Start, d.Self, d.SelfReason = d.List, self.Clone(), "its entry is called like this host"
+		d.Start, d.Self = d.List, self.Clone()
 		return nil
 	}
 	return f.unlisted(d.List)

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kith-go/kith/clusterkey"
@@ -65,8 +66,6 @@ type Facts struct {
 	// Found is the first of Places that exists. If it is "", Missing says so.
 	Found   string
 	Missing error
-	// WorkDir is the working directory, on which Places depend.
-	WorkDir string
 	// Files are the peers files and copies that exist, by path.
 	Files map[string]File
 
@@ -167,6 +166,15 @@ func (r Run) used(path string) bool { return path != "" && abs(path) == r.Peers 
 func (r Run) lists() []*peers.Peers {
 	all := []*peers.Peers{r.Base.Read, r.Base.Proposed, r.Base.Agreed}
 	return slices.DeleteFunc(all, func(list *peers.Peers) bool { return list == nil })
+}
+
+// searchID identifies Places, which depend on the working directory and the home directory. It is ""
+// if the node does not search.
+func (f Facts) searchID() string {
+	if f.Last == "" {
+		return ""
+	}
+	return digest(strings.Join(f.Places, "\x00"))
 }
 
 // serverID identifies the list of the server, which may depend on the API key. It is "" without one.

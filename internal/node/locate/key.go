@@ -44,8 +44,8 @@ func (f Facts) fileKey(path string) Key {
 		return f.keyAt(keyBeside(path), "it is beside "+path)
 	}
 
-	// /etc/key may be any program's.
-	if beside := f.Keys[keyBeside(path)]; beside.IsKey && !f.Keys[systemKey(path)].IsKey {
+	// /etc/key may be any program's, so it comes second, unless /etc is the working directory.
+	if beside := f.Keys[keyBeside(path)]; beside.IsKey && (slices.Contains(f.Places, path) || !f.Keys[systemKey(path)].IsKey) {
 		return f.keyAt(beside.Path, "it is beside "+path)
 	}
 	return f.keyAt(systemKey(path), "it is the place for the key of "+path)
@@ -70,7 +70,9 @@ func (f Facts) serverKeys(d Decision) (Key, []Key) {
 		add(home)
 	}
 	for _, run := range f.serverRuns() {
-		if needed || f.Observer && run.Dir == "" {
+		// A run with another query and another search may be a neighbour's.
+		own := f.Dir != "" || run.Server == f.serverID() || f.searchedAlike(run)
+		if own && (needed || f.Observer && run.Dir == "") {
 			add(f.keyAt(run.Record.KeyFile, "the node has used it in its last run"))
 		}
 	}

@@ -36,7 +36,7 @@ func (f Facts) chooseList() (d Decision, err error) {
 	if f.URL != "" && f.wantsNoList() {
 		d.warn("ignoring $PEERS_SYNC_URL, because Config.Standalone is set and Config.PeersPath names a missing file")
 	}
-	if d.Searched = f.placesAndLast(); f.Joins {
+	if d.Searched = f.placesAndLast(); f.Joins || f.contradicts(f.Last) {
 		d.Searched = f.Places
 	}
 	return d, err
@@ -49,7 +49,7 @@ func (f Facts) wantsNoList() bool {
 }
 
 func (f Facts) placesAndLast() []string {
-	if f.Last == "" {
+	if f.Last == "" || slices.Contains(f.Places, f.Last) {
 		return f.Places
 	}
 	return append(slices.Clone(f.Places), f.Last)
@@ -67,29 +67,34 @@ func (f Facts) found() Choice {
 	}
 
 	last, exists := f.Files[f.Last]
-	if exists && f.hasFollowedLast() {
-		return Choice{f.Last, "the node has used it in its last run"}
-	}
+	followed, listed := f.hasFollowedLast(), last.List != nil && f.MayBeListed(last.List) && !f.contradicts(f.Last)
 
 	// A node that can join needs no file, and one that has joined accepts only that of its cluster.
-	if last.List == nil || f.Joins || f.Observer || !f.MayBeListed(last.List) || f.contradicts(f.Last) {
+	if !exists || f.Joins || f.Observer || !followed && !listed {
 		return Choice{}
 	}
 	if joined := f.resumed(); joined != nil && Compare(last.List, joined.List) != Mine {
 		return Choice{}
 	}
+
+	if followed {
+		return Choice{f.Last, "the node has used it in its last run"}
+	}
 	return Choice{f.Last, "it lists this node, and there is no other peers file"}
 }
 
-// hasFollowedLast reports whether this node has found /etc/peers.json in its last run.
+// hasFollowedLast reports whether this node has found /etc/peers.json in its last run, which may have
+// had another working directory.
 func (f Facts) hasFollowedLast() bool {
-	return slices.ContainsFunc(f.ownRuns(), func(r Run) bool { return f.searchedAlike(r) && r.used(f.Last) })
+	return slices.ContainsFunc(f.ownRuns(), func(r Run) bool {
+		return r.used(f.Last) && r.Record.Search != "" && (f.Name == r.Name || f.Name == "" && f.isNamed() == r.Named)
+	})
 }
 
 // searchedAlike reports whether the run has recorded the same search as this node makes, and has no
 // other name. Two services like that cannot be told apart.
 func (f Facts) searchedAlike(r Run) bool {
-	return f.Named == "" && agree(r.Record.WorkDir, f.WorkDir) && (f.Name == "" || f.Name == r.Name)
+	return agree(r.Record.Search, f.searchID()) && (f.Name == "" || f.Name == r.Name)
 }
 
 // fromFile returns the list in a file. A member whose file is not usable takes the last valid
@@ -195,7 +200,7 @@ func (f Facts) withoutFile() (Decision, error) {
 
 // followable returns the places whose file this node may have followed.
 func (f Facts) followable() []string {
-	if f.hasFollowedLast() {
+	if f.hasFollowedLast() && f.resumed() == nil {
 		return f.placesAndLast()
 	}
 	return f.Places
@@ -222,10 +227,6 @@ func (f Facts) sign() string {
 	}
 	return ""
 }
-
-// BelongsToCluster reports whether the environment, a key or a state directory shows that a node
-// belongs to a cluster even if it has no peers file.
-func (f Facts) BelongsToCluster() bool { return f.sign() != "" }
 
 // standalone returns the list of a cluster of one on loopback.
 func (f Facts) standalone() (Decision, error) {

@@ -116,6 +116,7 @@ func (m *machine) survey(settings []string) Facts {
 		set[name] = cmp.Or(value, "true")
 	}
 
+	home := cmp.Or(set["home"], "/home/u")
 	f := Facts{
 		Settings: Settings{
 			Identity: m.Identity,
@@ -125,8 +126,7 @@ func (m *machine) survey(settings []string) Facts {
 			Observer: set["observer"] != "",
 		},
 		Named:       abs(set["path"]),
-		Default:     abs(cmp.Or(set["path"], "/home/u/.fluidfs/peers.json")),
-		WorkDir:     abs(cmp.Or(set["cwd"], "/srv")),
+		Default:     abs(cmp.Or(set["path"], home+"/.fluidfs/peers.json")),
 		Missing:     fs.ErrNotExist,
 		Files:       m.files,
 		Keys:        m.keys,
@@ -146,7 +146,7 @@ func (m *machine) survey(settings []string) Facts {
 
 	if f.Places = []string{f.Named}; f.Named == "" {
 		f.Places, f.Last = nil, abs("/etc/peers.json")
-		for _, dir := range []string{f.WorkDir, "/home/u/.kith", "/home/u/.fluidfs", "/etc/kith", "/etc/fluidfs"} {
+		for _, dir := range []string{cmp.Or(set["cwd"], "/srv"), home + "/.kith", home + "/.fluidfs", "/etc/kith", "/etc/fluidfs"} {
 			f.Places = append(f.Places, abs(filepath.Join(dir, fileName)))
 		}
 	}

@@ -43,9 +43,9 @@ func (f Facts) chooseDir(d *Decision) {
 	if d.Dir, d.DirErr = f.existingDir(*d); d.Dir.Path != "" || d.DirErr != nil {
 		return
 	}
-	replaced := filter(f.Runs, func(r Run) bool { return isReplaced(r, d.Owner) })
+	replaced := filter(f.Runs, d.replaces)
 	if run, ok := f.portHolder(slices.Concat(f.Elsewhere, replaced), d.Owner); ok {
-		if !f.ParentIsSet && !isReplaced(run, d.Owner) {
+		if !f.ParentIsSet && !d.replaces(run) {
 			d.DirErr = unclear(run, "outside "+f.Parent+", where the node looks now")
 			return
 		}
@@ -89,7 +89,7 @@ func (f Facts) existingDir(d Decision) (Choice, error) {
 	}
 
 	changed := filter(f.Runs, func(r Run) bool {
-		return !sameCluster(r.Node, self) && !isReplaced(r, self) && f.hadPort(r, self)
+		return !sameCluster(r.Node, self) && !d.replaces(r) && f.hadPort(r, self)
 	})
 	if len(changed) == 1 && continues(changed[0].Node, d) && !changed[0].hasOtherFile(self) {
 		return Choice{changed[0].Dir, "the node has used it before its label, key or peers file changed"}, nil
@@ -131,10 +131,11 @@ func (f Facts) hadPort(r Run, self statedir.Node) bool {
 	return r.Name == self.Name && port(r.Node) == port(self) && !isLoopback(r.Node) && !isLoopback(self) && !f.InUse(r.Dir)
 }
 
-// isReplaced reports whether self has both another label and another key than the run. That is how
-// an operator begins a new cluster.
-func isReplaced(r Run, self statedir.Node) bool {
-	return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key)
+// replaces reports whether the node seems to begin a new cluster at the port of the run: it has both
+// another label and another key, or only a port on loopback in common with it.
+func (d Decision) replaces(r Run) bool {
+	self := d.Owner
+	return conflict(r.Cluster, self.Cluster) && conflict(r.Key, self.Key) || isLoopback(self) && !r.FileGone && !continues(r.Node, d)
 }
 
 // hasOtherFile reports whether the run had another peers file than self, which still exists.

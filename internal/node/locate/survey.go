@@ -22,11 +22,15 @@ import (
 
 // Survey reads the environment, the peers files, the keys, and the state directories in files. It
 // changes nothing, and blocks for the disk. What it cannot read is among the facts.
-func Survey(s Settings, files disk.FS) Facts {
-	f := Facts{Settings: s, GivenKey: readGivenKey(s.Key), InUse: func(dir string) bool { return isLocked(files, dir) }}
+func Survey(s Settings, files disk.FS) Facts { return survey(s, files, true) }
+
+// survey is Survey if a node starts. Otherwise it leaves alone what a node needs for its start: keys in
+// pipes, which can be read only once, and the locks of state directories.
+func survey(s Settings, files disk.FS, starts bool) Facts {
+	f := Facts{Settings: s, GivenKey: readGivenKey(s.Key, starts), InUse: func(dir string) bool { return starts && isLocked(files, dir) }}
 	if s.Peers == nil {
 		f.search()
-		f.Keys = f.readKeys()
+		f.Keys = f.readKeys(starts)
 
 		if url, apikey, err := peers.SyncEnv(); url != "" {
 			f.URL, f.APIKey, f.ServerErr = url, apikey, err
@@ -68,7 +72,6 @@ func (f Facts) RefreshFiles() Facts {
 
 // search looks for the first peers file.
 func (f *Facts) search() {
-	f.WorkDir, _ = os.Getwd() // without it, the search skips that place
 	f.Named, f.Places, f.Default = cmp.Or(f.PeersPath, os.Getenv("PEERS_PATH")), peers.SearchPaths(), peers.Path()
 	if f.Named == "" {
 		f.Last = lastPlace()
@@ -121,7 +124,7 @@ func readFile(path string) (File, bool) {
 	return file, true
 }
 
-func readGivenKey(text string) *Key {
+func readGivenKey(text string, pipes bool) *Key {
 	if text != "" {
 		key, err := clusterkey.Parse(text)
 		return &Key{Choice: Choice{Reason: "Config.Key (--key-file) is set"}, Key: key, Err: err}
@@ -131,14 +134,22 @@ func readGivenKey(text string) *Key {
 	if path == "" {
 		return nil
 	}
-	key, err := secret.Load(path)
-	if err != nil {
-		err = fmt.Errorf("kith: $KITH_KEY_FILE: %w", err)
+
+	key := &Key{Choice: Choice{path, "$KITH_KEY_FILE names it"}}
+	if pipes || isRegular(path) {
+		if key.Key, key.Err = secret.Load(path); key.Err != nil {
+			key.Err = fmt.Errorf("kith: $KITH_KEY_FILE: %w", key.Err)
+		}
 	}
-	return &Key{Choice: Choice{path, "$KITH_KEY_FILE names it"}, Key: key, Err: err}
+	return key
 }
 
-func (f Facts) readKeys() map[string]Key {
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func (f Facts) readKeys(pipes bool) map[string]Key {
 	keys := make(map[string]Key)
 	for _, place := range f.placesAndLast() {
 		path := keyBeside(place)
@@ -147,9 +158,8 @@ func (f Facts) readKeys() map[string]Key {
 		}
 
 		// A pipe can be read only once, and may be another program's.
-		info, err := os.Stat(path)
-		regular := err == nil && info.Mode().IsRegular()
-		if !regular && (f.GivenKey != nil || place != cmp.Or(f.Found, f.Named, f.Default)) {
+		regular := isRegular(path)
+		if !regular && (!pipes || f.GivenKey != nil || place != cmp.Or(f.Found, f.Named, f.Default)) {
 			continue
 		}
 

@@ -49,10 +49,10 @@ type Node struct {
 
 // Record has the answers of a start that the next one cannot derive. Its paths are absolute.
 type Record struct {
-	// Named means that a setting has named the peers file. Otherwise WorkDir is the working
-	// directory in which the search for it began.
-	Named   bool   `json:"named,omitempty"`
-	WorkDir string `json:"work_dir,omitempty"`
+	// Named means that a setting has named the peers file. Otherwise Search identifies the
+	// places where the node has looked for it.
+	Named  bool   `json:"named,omitempty"`
+	Search string `json:"search,omitempty"`
 	// KeyFile is the key file that the node has found, "" if there is none or a setting names it.
 	KeyFile string `json:"key_file,omitempty"`
 	// Origin is like Node.Server, but does not depend on the URL's query or on credentials.
