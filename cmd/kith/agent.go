@@ -19,7 +19,6 @@ import (
 	"github.com/kith-go/kith/internal/net/secret"
 	"github.com/kith-go/kith/internal/node/doctor"
 	"github.com/kith-go/kith/internal/node/locate"
-	"github.com/kith-go/kith/internal/storage/disk"
 )
 
 // leaveTimeout limits how long an agent takes to leave the cluster, after the drain.
@@ -222,8 +221,7 @@ func (a *app) runAgent(ctx context.Context, o agentOptions) error {
 // node of that name: the user tries kith and wants a cluster of one node.
 func onlyNamed(c kith.Config) bool {
 	return c.Name != "" && c.PID == 0 && c.Join == "" && c.Dir == "" && c.Key == "" && c.PeersPath == "" && len(c.BootstrapVoters) == 0 &&
-		!c.NoBootstrap && !c.Observer && c.Advertise == "" &&
-		!locate.Survey(locate.Settings{Identity: locate.Identity{Name: c.Name}}, disk.System{}).BelongsToCluster()
+		!c.NoBootstrap && !c.Observer && c.Advertise == "" && !locate.BelongsToCluster(c.Name)
 }
 
 // serveNode serves the API of node until ctx is done or one of them ends. Before the node leaves,

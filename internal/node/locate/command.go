@@ -51,9 +51,11 @@ func FindLocal(peersPath string, dirs []string) Local {
 	return f.local(copies)
 }
 
-// BelongsToCluster reports whether the environment, a key or a state directory shows that a node
-// belongs to a cluster even if it has no peers file.
-func (f Facts) BelongsToCluster() bool { return f.sign() != "" }
+// BelongsToCluster reports whether the environment, a key or a state directory shows that the node with
+// this name belongs to a cluster even if it has no peers file.
+func BelongsToCluster(name string) bool {
+	return survey(Settings{Identity: Identity{Name: name}}, disk.System{}, false).sign() != ""
+}
 
 // local decides for a command. copies are the valid copies of all servers' lists.
 func (f Facts) local(copies []string) Local {
