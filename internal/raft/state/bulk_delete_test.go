@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -36,6 +37,11 @@ func (f *feed) commands(all ...*statepb.Command) (results []*statepb.Result) {
 // Deleting is the cure for a full quota, so it must not need more memory than the keys have.
 func TestBulkDeleteAllocatesLessThanTheKeys(t *testing.T) {
 	const keys = 20_000
+
+	// With the race detector, slices.Grow allocates the room twice.
+	var grown []int
+	copies := uint64(testing.AllocsPerRun(1, func() { grown = slices.Grow(grown[:0:0], keys) }))
+
 	for name, command := range map[string]func(session uint64) *statepb.Command{
 		"prefix":           func(uint64) *statepb.Command { return txn(opDeletePrefix("k/")) },
 		"prefix and a put": func(uint64) *statepb.Command { return txn(opDeletePrefix("k/"), opPut("done", "")) },
@@ -54,7 +60,7 @@ func TestBulkDeleteAllocatesLessThanTheKeys(t *testing.T) {
 
 			allocated := after.TotalAlloc - before.TotalAlloc
 			t.Logf("%d bytes for each key", allocated/keys)
-			if allocated > size {
+			if allocated > copies*size {
 				t.Errorf("it allocates %d bytes for a state of %d", allocated, size)
 			}
 			if len(f.last.Changes) < keys || f.m.Len() > 1 {
