@@ -178,6 +178,7 @@ var documentedTypes = map[string][]any{
 	"Leader":            {httpapi.Leader{}},
 	"Limits":            {kith.Limits{}},
 	"Listing":           {httpapi.Listing{}},
+	"Location":          {kithtype.Location{}},
 	"MissingPeer":       {kith.MissingPeer{}},
 	"NodeChange":        {httpapi.NodeChange{}},
 	"NodeInfo":          {httpapi.NodeInfo{}},
