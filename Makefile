@@ -67,13 +67,14 @@ test: PACKAGES = ./...
 test:
 	$(QUICK) $(RUN) -modules "$(MODULES)" quick $(PACKAGES)
 
-# All tests of all modules, with the race detector. EXCEPT=DIR,DIR leaves out packages or modules.
+# All tests of all modules, with the race detector. EXCEPT=DIR,DIR leaves out packages or modules,
+# PACKAGES= the root module, and MODULES= the others.
 test-all: tools hosts-tools
 	$(RUN) -modules "$(MODULES)" -except "$(EXCEPT)" all $(PACKAGES)
 
 # What is too slow for .ci/run, and rarely changes. Takes hours, and needs root and micromamba.
 # Each step is a target. A failed one does not stop the others.
-RELEASE_STEPS := mutations models test-install test-kubernetes test-windows test-openstack \
+RELEASE_STEPS := mutations models test-demo test-install test-kubernetes test-windows test-openstack \
 	compat mixed test-previous test-newest build-all test-bench fresh-seeds
 .PHONY: release-check
 release-check:
@@ -84,6 +85,11 @@ release-check:
 .PHONY: mutations
 mutations:
 	$(RUN) in . ./internal/mutation -timeout 60m
+
+# The demo with the race detector, and with faults that it must notice.
+.PHONY: test-demo
+test-demo:
+	$(RUN) all ./examples/demo
 
 # Installs kith with the go command, from the archives and as a Debian package.
 .PHONY: test-install

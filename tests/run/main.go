@@ -2,7 +2,7 @@
 // from the root of the repository.
 //
 //	run quick PACKAGE...     the short tests, which need only Go; reuses earlier results
-//	run all PACKAGE...       all tests, also of -modules, with the race detector
+//	run all [PACKAGE...]     all tests, also of -modules, with the race detector
 //	run in DIR ARG...        go test with these arguments, in that module
 //	run watch BINARY ARG...  a test binary, until it hangs; for go test -exec
 //
@@ -37,7 +37,7 @@ func main() {
 }
 
 func (r runner) command(args []string) (err error) {
-	if len(args) < 2 {
+	if len(args) == 0 || len(args) < 2 && args[0] != "all" {
 		return errors.New(`too few arguments; see "go doc ./tests/run"`)
 	}
 

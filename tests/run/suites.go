@@ -127,6 +127,10 @@ func (r runner) shortThenLong(first, second job) error {
 
 // list returns the import paths of the packages that match the patterns, the slowest first.
 func list(patterns []string) ([]string, error) {
+	if len(patterns) == 0 {
+		return nil, nil
+	}
+
 	out, err := process.Try(exec.Command("go", append([]string{"list", "-e"}, patterns...)...))
 	return slices.Concat(partition(strings.Fields(out), slowest)), err
 }
