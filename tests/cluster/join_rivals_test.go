@@ -128,7 +128,8 @@ func TestJoinLeadsToAnotherCluster(t *testing.T) {
 		}
 
 		seed := machines[1].start(t)
-		if !warns() || !warns() || strings.Count(machines[0].log.String(), "leads to another cluster") != 1 {
+		time.Sleep(time.Minute) // so that it checks twice
+		if !warns() || strings.Count(machines[0].log.String(), "leads to another cluster") != 1 {
 			t.Errorf("its findings are %v, and its log is: %s", node.Status().Findings, machines[0].log)
 		}
 
