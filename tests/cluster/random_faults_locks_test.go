@@ -27,7 +27,7 @@ type queueSpec struct {
 }
 
 // queueSpecs are used by all clients. The last one is used with Lead.
-var queueSpecs = []queueSpec{{"k-lock", 1, false}, {"k-semaphore", 2, false}, {"k-group", 1, true}, {"k-led", 1, true}}
+var queueSpecs = []queueSpec{{"key-lock", 1, false}, {"key-semaphore", 2, false}, {"key-group", 1, true}, {"key-led", 1, true}}
 
 // queueClients are clients that use queueSpecs, some on each node.
 type queueClients struct {
@@ -352,9 +352,9 @@ func groupSlots(v group.View) (slots []check.Slot) {
 func (o *queueObserver) watch(ctx context.Context) {
 	for ctx.Err() == nil {
 		if node := o.node(); node != nil {
-			for view, err := range node.Group("k-group").Watch(ctx) {
+			for view, err := range node.Group("key-group").Watch(ctx) {
 				if err == nil {
-					o.h.WatchQueue(o.name, "k-group").Return(view.Revision, groupSlots(view))
+					o.h.WatchQueue(o.name, "key-group").Return(view.Revision, groupSlots(view))
 				}
 			}
 		}

@@ -172,7 +172,7 @@ func randomFaults(t *testing.T, seed uint64) {
 			mix, keys = check.MultiKey(), 3
 		}
 		work := check.Workload{
-			Seed: seed, Clients: 6, Keys: keys, Prefix: "k", Mix: mix, Think: 150 * time.Millisecond, Timeout: 2 * time.Second,
+			Seed: seed, Clients: 6, Keys: keys, Prefix: keyPrefix, Mix: mix, Think: 150 * time.Millisecond, Timeout: 2 * time.Second,
 		}
 		wg.Go(func() {
 			work.Run(ctx, h, func(i int) check.Client { return nodeClient{running(names[i%len(names)])} })
@@ -448,16 +448,20 @@ func healAll(t *testing.T, c *kithtest.Cluster, names []string) {
 	awaitReady(t, c)
 }
 
+// keyPrefix begins the keys of the clients. It must not match those below "kith/", which the nodes
+// write themselves, as when the removal of a voter waits.
+const keyPrefix = "key"
+
 // readAllKeys reads all keys on all nodes, after a last write that their watchers wait for.
 func readAllKeys(t *testing.T, c *kithtest.Cluster, h *check.Recorder) {
 	t.Helper()
 	last := nodeClient{func() *kith.Node { return c.Nodes()[0] }}
-	if r := h.Do(t.Context(), 1000, last, check.Op{Kind: check.Set, Key: "k-end", Value: "end"}); r.Err != nil {
+	if r := h.Do(t.Context(), 1000, last, check.Op{Kind: check.Set, Key: keyPrefix + "-end", Value: "end"}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	awaitReady(t, c)
 	for i, n := range c.Nodes() {
-		if r := h.Do(t.Context(), 1000+i, nodeClient{func() *kith.Node { return n }}, check.Op{Kind: check.All}); r.Err != nil {
+		if r := h.Do(t.Context(), 1000+i, nodeClient{func() *kith.Node { return n }}, check.Op{Kind: check.All, Key: keyPrefix}); r.Err != nil {
 			t.Fatalf("%s: %v", n.Name(), r.Err)
 		}
 	}
@@ -483,8 +487,8 @@ func recordWatch(ctx context.Context, r *check.Recorder, name string, node func(
 	for ctx.Err() == nil {
 		if n := node(); n != nil {
 			// Each watch is recorded separately, since a new one repeats an incomplete revision.
-			w := r.Watch(name, "", uint64(after))
-			for c, err := range n.KV().Watch(ctx, "", after) {
+			w := r.Watch(name, keyPrefix, uint64(after))
+			for c, err := range n.KV().Watch(ctx, keyPrefix, after) {
 				if err != nil {
 					break
 				}
