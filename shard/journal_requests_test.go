@@ -153,8 +153,15 @@ func TestQuarantineEndsWithAWorkerThatHasTheFix(t *testing.T) {
 			})
 		}
 		wantCause := func(text string) {
+			t.Helper()
 			_, err := shard.Do[int](within(t, 5*time.Second), s.set("charlie").At(0), "", hit{})
-			wantNotDone(t, err, shard.ErrNoOwner, text)
+
+			// The deadline can fall into an attempt. The error then quotes that of the attempt before.
+			if kith.OutcomeOf(err) != kith.Unknown {
+				wantNotDone(t, err, shard.ErrNoOwner, text)
+			} else if !strings.Contains(err.Error(), text) {
+				t.Fatalf("got %v; want %q", err, text)
+			}
 		}
 		wantCause("unknown format")
 		time.Sleep(2 * time.Minute)
