@@ -24,7 +24,7 @@ func (m *member) other(id uint64) *peer {
 // connected is called when there is a connection to a member.
 func (m *member) connected(id uint64, addr string, other link.Identity) {
 	m.detector.Connected(id, addr, other)
-	m.timing.since = m.tick // there may be a majority now, so elections can be fast again
+	m.timer.Restart(m.tickTime()) // there may be a majority now
 	if id == m.lead {
 		m.probeLost()
 	}
@@ -51,7 +51,7 @@ func (m *member) connectionLost(id uint64, err error) {
 	}
 	p.interrupted = true
 	if !link.TimedOut(err) {
-		m.timing.redials = true
+		m.timer.Redial()
 	}
 	m.detector.Lost(id, err)
 }

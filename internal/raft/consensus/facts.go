@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -56,6 +57,10 @@ func (f *facts) votes(id uint64) bool {
 }
 
 func (f *facts) voters() []uint64 { return f.conf.GetVoters() }
+
+func (f *facts) electorate() election.Voters {
+	return election.Voters{Self: f.id, Incoming: f.conf.GetVoters(), Outgoing: f.conf.GetVotersOutgoing()}
+}
 
 func (f *facts) isLearner() bool { return f.learns(f.id) }
 

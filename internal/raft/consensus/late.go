@@ -69,11 +69,11 @@ func (m *member) ownDelays() links.Delays { return *m.delays.Load() }
 // updateDelays notes what this member's reports say about delays. It is called on each tick.
 func (m *member) updateDelays() {
 	if m.lead == m.id && len(m.voters()) == 1 {
-		m.timing.response = 0 // no heartbeat would correct it
+		m.timer.SetResponse(0) // no heartbeat would correct it
 	}
 
 	own := links.Delays{Late: late.Report{Own: m.late.Delay()}}
-	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timing.response, m.syncs.usual(m.clock())), m.now)
+	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timer.Response(), m.syncs.usual(m.clock())), m.now)
 
 	voters, slowness := own.Late.Own, own.Slowness
 	for _, id := range m.voters() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/raft/consensus/backlog"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
@@ -46,7 +47,7 @@ type leader struct {
 	successor     *follower // of the transfer of leadership in progress, nil without one
 	transferBegan time.Duration
 
-	patience patience
+	patience election.Patience
 	// lateSince is since when another voter has had more time than this node, or 0.
 	lateSince time.Duration
 
@@ -71,13 +72,12 @@ type leader struct {
 // follower is what a leader knows about another member, voter or learner.
 type follower struct {
 	*peer
-	unanswered  unanswered
-	paced       bool // see pacing.go
-	pace        pace
-	interests   interests
-	history     planner.History
-	activeUntil int           // in patience.ticks
-	distance    time.Duration // the shortest round trip to it, 0 before the first
+	unanswered unanswered
+	paced      bool // see pacing.go
+	pace       pace
+	interests  interests
+	history    planner.History
+	distance   time.Duration // the shortest round trip to it, 0 before the first
 
 	// These are of the last call of judge.
 	verdict.Judgement
@@ -93,6 +93,7 @@ type follower struct {
 func newLeader(m *member) *leader {
 	return &leader{
 		leaderInputs: m.leaderInputs(),
+		patience:     election.NewPatience(m.timer.RaftTicks()),
 		leases:       session.Leases{Grace: m.cfg.SessionGrace},
 		crashes:      make(crash.Reports),
 		followers:    make(map[uint64]*follower),
@@ -146,6 +147,7 @@ func (l *leader) forget(id uint64) {
 	if f := l.followers[id]; f != nil {
 		f.interests.clear()
 		delete(l.followers, id)
+		l.patience.Forget(id)
 	}
 }
 

@@ -3,11 +3,9 @@ package consensus
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
@@ -213,17 +211,4 @@ func (l *leader) describeReach() string {
 		}
 	}
 	return strings.Join(missed, "; ")
-}
-
-// abstains reports whether this voter keeps its pre-votes back. Its small packets arrive, and the
-// entries that it could not commit make its log the longest: it would win, and fail again.
-func (m *member) abstains() bool {
-	if m.lead != raft.None || m.links.Leaderless() > timeouts.Abstention || m.links.DescribeBlocked() == "" {
-		return false
-	}
-
-	return slices.ContainsFunc(m.conf.GetVoters(), func(id uint64) bool {
-		p := m.peer(id)
-		return p != nil && m.links.Hears(p.link) && m.links.IsMajority(int(p.link.Report().Reach))
-	})
 }

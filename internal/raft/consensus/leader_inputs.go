@@ -21,10 +21,9 @@ type leaderInputs struct {
 	*facts
 	member leaderHost
 
-	log           *slog.Logger
-	timeline      *timeline.Log
-	replaceAfter  time.Duration
-	electionTicks int // of raft
+	log          *slog.Logger
+	timeline     *timeline.Log
+	replaceAfter time.Duration
 
 	inbox       *inbox
 	proposeNext *time.Timer
@@ -66,22 +65,21 @@ type leaderHost interface {
 
 func (m *member) leaderInputs() leaderInputs {
 	return leaderInputs{
-		facts:         &m.facts,
-		member:        m,
-		log:           m.log,
-		timeline:      m.cfg.Timeline,
-		replaceAfter:  m.cfg.ReplaceAfter,
-		electionTicks: m.timing.raftTicks(),
-		inbox:         m.inbox,
-		proposeNext:   m.proposeNext,
-		proposals:     m.proposals,
-		reads:         &m.reads,
-		sessions:      m.sessions,
-		store:         m.store,
-		links:         m.links,
-		moves:         &m.moves,
-		settling:      &m.settling,
-		attached:      m.served.attached,
+		facts:        &m.facts,
+		member:       m,
+		log:          m.log,
+		timeline:     m.cfg.Timeline,
+		replaceAfter: m.cfg.ReplaceAfter,
+		inbox:        m.inbox,
+		proposeNext:  m.proposeNext,
+		proposals:    m.proposals,
+		reads:        &m.reads,
+		sessions:     m.sessions,
+		store:        m.store,
+		links:        m.links,
+		moves:        &m.moves,
+		settling:     &m.settling,
+		attached:     m.served.attached,
 	}
 }
 

@@ -20,7 +20,7 @@ type renewals struct {
 // expireSessions proposes the end of sessions whose deadline has passed, and advances agreed time
 // when a key expires.
 func (l *leader) expireSessions() {
-	if !l.termCommitted || l.patience.isSilent() {
+	if !l.termCommitted || l.patience.IsSilent() {
 		return
 	}
 	now := l.clock()

@@ -1,14 +1,15 @@
 package consensus
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/ticker"
 )
@@ -20,7 +21,7 @@ const retryTicks = uint64(timeouts.Retry / timeouts.Tick)
 // worker is always free for the inbox.
 func (m *member) startLoop() {
 	m.wg.Go(func() {
-		ticker.Run(m.ctx, m.timing.step(), func() {
+		ticker.Run(m.ctx, m.timer.Step(), func() {
 			m.late.Queue(m.ctx)
 			m.processTick()
 		})
@@ -66,7 +67,7 @@ func (m *member) pass(tick bool) {
 	m.hung = m.diskHangs()
 	switch {
 	case !tick, m.hung:
-	case m.timing.tickIsDue(time.Now()):
+	case m.timer.TickIsDue(m.stepTime()):
 		m.onTick()
 	default: // a step between two ticks
 		m.tickRaft()
@@ -179,7 +180,8 @@ func (m *member) step(msg *pb.Message) {
 	m.checkDiscarded(msg)
 	switch msg.GetType() {
 	case pb.MsgHeartbeat:
-		m.noteHeartbeat(from)
+		m.timer.NoteGap(m.now-cmp.Or(from.heartbeat, m.now), m.tickTime())
+		from.heartbeat = m.now
 		if msg.GetTerm() >= m.term {
 			if msg.GetCommit() > m.store.LastIndex() {
 				return // the log was truncated since the message was checked
@@ -236,7 +238,7 @@ func (m *member) stepRaft(msg *pb.Message) {
 	switch kind := msg.GetType(); {
 	case kind == pb.MsgPreVote || kind == pb.MsgVote:
 		m.meetRival(msg)
-	case kind == pb.MsgPreVoteResp && !msg.GetReject() && m.campaign.outranked && msg.GetFrom() != m.id:
+	case kind == pb.MsgPreVoteResp && !msg.GetReject() && m.campaign.GivesWay() && msg.GetFrom() != m.id:
 		m.takeCommitHint(msg)
 		return
 	}
@@ -281,7 +283,7 @@ func (m *member) followLeader(rd raft.Ready) {
 	}
 
 	if lead == raft.None && m.lead != raft.None {
-		m.timing.since = m.tick
+		m.timer.Restart(m.tickTime())
 	}
 	m.setLeader(term, lead)
 
@@ -301,7 +303,7 @@ func (m *member) followLeader(rd raft.Ready) {
 	} else {
 		m.log.Info("leader", "term", term, "leader", m.name(lead), "self", lead == m.id)
 		m.recordLeader()
-		m.campaign.stop()
+		m.runPlan(election.Plan{Wait: election.Never})
 		m.probeLost()
 		m.inbox.wake()
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
+	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
@@ -65,9 +66,12 @@ type member struct {
 	snapshots snapshots
 	sizes     logSizes
 
-	timing     timing
+	timer       election.Timer
+	campaign    election.Campaign
+	campaignDue *time.Timer // nil unless this node is about to campaign
+	echo        echo
+
 	syncs      syncs
-	campaign   campaign
 	detector   crash.Detector
 	links      *links.Monitor
 	moves      moveBudgets
@@ -118,7 +122,7 @@ func Start(cfg Config) (*Replica, error) {
 
 func newMember(c *core) *member {
 	m := &member{core: c, writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
-	m.timing.own = cmp.Or(c.cfg.ElectionTimeout, timeouts.Election)
+	m.timer = election.NewTimer(cmp.Or(c.cfg.ElectionTimeout, timeouts.Election), 0)
 	m.detector = crash.NewDetector(crashHost{m})
 	m.settling = settling{facts: &c.facts, member: m, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
 	m.peers.Store(new(make(map[uint64]*peer)))
@@ -193,7 +197,7 @@ func (m *member) startRaft() (err error) {
 
 	m.node, err = raft.NewRawNode(&raft.Config{
 		ID:                        m.id,
-		ElectionTick:              m.timing.raftTicks(),
+		ElectionTick:              m.timer.RaftTicks(),
 		HeartbeatTick:             timeouts.HeartbeatTicks,
 		Storage:                   raftStorage{m.store.Log(), m},
 		AsyncStorageWrites:        true,

@@ -58,7 +58,7 @@ func (l *leader) proposeBatches(received [][]byte, registration []byte) {
 func (l *leader) proposeDelay() (time.Duration, bool) {
 	q, own := &l.queue, l.proposals.Queued()
 	switch {
-	case l.refused || l.patience.isSilent() || own == 0 && q.next() == nil:
+	case l.refused || l.patience.IsSilent() || own == 0 && q.next() == nil:
 		return 0, false
 	case l.member.isHung() || l.store.IsFull(): // a pass follows the write
 		return 0, false

@@ -147,7 +147,7 @@ func (q *reads) retryNow() { q.urgent, q.retries = len(q.rounds) > 0, 0 }
 
 // startReads asks raft for a read index if a round is due.
 func (m *member) startReads() {
-	if m.hung || m.leader != nil && m.leader.patience.isSilent() {
+	if m.hung || m.leader != nil && m.leader.patience.IsSilent() {
 		return
 	}
 	if m.lead == m.id && !m.isEstablishedLeader() {

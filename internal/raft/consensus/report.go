@@ -20,7 +20,7 @@ func (h linkHost) Votes(id uint64) bool    { return h.m.votes(id) }
 func (h linkHost) Leader() uint64          { return h.m.lead }
 func (h linkHost) Name(id uint64) string   { return h.m.name(id) }
 func (h linkHost) Lags() bool              { return h.m.lags() }
-func (h linkHost) Response() time.Duration { return h.m.timing.response }
+func (h linkHost) Response() time.Duration { return h.m.timer.Response() }
 
 func (h linkHost) Hop(id uint64) time.Duration { return h.m.hopWith(id) }
 
@@ -41,7 +41,7 @@ func (h linkHost) Links(yield func(*links.Link) bool) {
 
 func (h linkHost) ProbeLarge(id uint64, done func(error)) {
 	m, p := h.m, h.m.peer(id)
-	addr, timeout := p.contact.Addr, timeouts.LargeProbe+5*max(m.timing.response, p.response, 2*m.hopWith(id))
+	addr, timeout := p.contact.Addr, timeouts.LargeProbe+5*max(m.timer.Response(), p.response, 2*m.hopWith(id))
 	m.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(m.ctx, timeout)
 		defer cancel()

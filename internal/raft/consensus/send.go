@@ -24,10 +24,10 @@ func (m *member) dispatch(msg *pb.Message) {
 	case kind == pb.MsgStorageApply:
 		m.unapplied = append(m.unapplied, msg)
 	case kind == pb.MsgPreVote:
-		m.campaign.outranked = false
+		m.campaign.Asked()
 		m.sendMessage(msg)
 	case kind == pb.MsgVote:
-		m.campaign.outranked = false
+		m.campaign.Asked()
 		m.askForVote(msg)
 	case kind == pb.MsgSnap:
 		m.sendSnapshot(msg)
@@ -73,7 +73,7 @@ func (l *leader) send(msg *pb.Message) {
 		l.hold(to, msg)
 	case kind == pb.MsgApp:
 		l.sendAppend(to, msg)
-	case kind == pb.MsgHeartbeat && (l.patience.isSilent() || l.skipsHeartbeat(to)):
+	case kind == pb.MsgHeartbeat && (l.patience.IsSilent() || l.skipsHeartbeat(to)):
 	case kind == pb.MsgReadIndexResp:
 		l.hurry(msg.GetTo(), msg.GetIndex())
 		l.member.sendMessage(msg)

@@ -3,10 +3,13 @@ package consensus
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/raft/consensus/describe"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
@@ -100,4 +103,24 @@ func (c *core) recordDisk(text string, err error) {
 		e.Cause = err.Error()
 	}
 	c.cfg.Timeline.Add(e)
+}
+
+// warnNoLeader logs once that this node has had no leader for a while.
+func (m *member) warnNoLeader() {
+	if m.lead != raft.None || m.tick != m.leaderLost+timeouts.Ticks(timeouts.NoLeader) {
+		return
+	}
+	var missing []string
+	for id, p := range *m.peers.Load() {
+		if m.needsPipes(id) && !p.pipes.Load().up() {
+			missing = append(missing, m.name(id))
+		}
+	}
+	m.log.Warn("no leader: writes wait for a majority of the voters", "term", m.term, "not_connected", missing)
+	slices.Sort(missing)
+	m.cfg.Timeline.Add(timeline.Event{
+		Kind:  timeline.Election,
+		Text:  "there is no leader: writes wait for a majority of the voters",
+		Cause: "not connected: " + strings.Join(missing, ", "),
+	})
 }

@@ -109,7 +109,7 @@ func (l limits) checkNumbers(m *pb.Message) string {
 		return "its term is too high"
 	}
 	highest := max(m.GetCommit(), m.GetSnapshot().GetMetadata().GetIndex())
-	// Heartbeats have times in these fields (timing.go).
+	// Heartbeats have times in these fields (heartbeats.go).
 	if t := m.GetType(); t != pb.MsgHeartbeat && t != pb.MsgHeartbeatResp {
 		highest = max(highest, m.GetIndex(), m.GetRejectHint())
 	}

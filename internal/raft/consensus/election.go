@@ -1,0 +1,159 @@
+package consensus
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/raft/consensus/election"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+)
+
+// This file gives package election its facts, and carries out what it decides.
+
+// tickRaft is called on each step.
+func (m *member) tickRaft() {
+	f := election.Facts{Term: m.term}
+	switch {
+	case m.lead == m.id:
+		f.Role = election.Leader
+	case m.lead != raft.None:
+		f.Role, f.Hop = election.Follower, m.hopWith(m.lead)
+	case m.store.IsSynced():
+		f.Role, f.Hop = election.Leaderless, m.hop()
+	default:
+		f.Role = election.Voting
+	}
+
+	for range m.timer.Advance(m.timer.Timeout(f, m.tickTime()), m.late.Peak(), m.stepTime()) {
+		if m.leader == nil || m.leader.mayTick() {
+			m.node.Tick()
+		}
+	}
+	m.ifLeading((*leader).continueTransfer)
+}
+
+func (c *core) tickTime() time.Duration { return time.Duration(c.tick) * timeouts.Tick }
+
+// stepTime is far from 0, which a timer takes for the time of its last step.
+func (c *core) stepTime() time.Duration { return time.Hour + time.Since(c.created) }
+
+// mayTick reports whether raft gets its next tick.
+func (l *leader) mayTick() bool {
+	q := election.Quorum{Voters: l.electorate(), Hop: l.hop()}
+	q.Connected = q.IsMajority(func(id uint64) bool {
+		f := l.follower(id)
+		return f != nil && f.contact.Connected && !f.interrupted
+	})
+	return l.patience.Tick(q, l.now)
+}
+
+// noteMessage takes a message of another member before raft does.
+func (l *leader) noteMessage(msg *pb.Message) {
+	switch kind := msg.GetType(); {
+	case kind == pb.MsgPreVote:
+		l.patience.Challenged()
+	case (kind == pb.MsgHeartbeatResp || kind == pb.MsgAppResp) && msg.GetTerm() == l.term:
+		l.follower(msg.GetFrom()).interrupted = false
+		l.patience.Answered(msg.GetFrom())
+		l.resume()
+	}
+}
+
+// resume ends this leader's silence, if a majority is active.
+func (l *leader) resume() {
+	if extension := l.patience.Resume(l.electorate(), l.now); extension > 0 {
+		l.leases.Extend(extension)
+	}
+}
+
+// hasLostMajority reports whether the status names no leader, although raft still leads.
+func (l *leader) hasLostMajority() bool { return l.patience.HasLostMajority(l.hop(), l.now) }
+
+// memberCrashed is called when the process of a member has certainly or probably died. If it was
+// the leader, this node forgets it, so that it grants its vote at once.
+func (m *member) memberCrashed(id uint64, why string) {
+	m.late.Note(m.name(id), late.Report{})
+	if id != m.lead || id == m.id {
+		return
+	}
+
+	m.log.Info("the leader has crashed", "leader", m.name(id), "reason", why)
+	m.history.lost = m.name(id) + " has crashed: " + why
+	if err := m.node.ForgetLeader(); err != nil {
+		m.log.Debug("raft does not forget the leader", "error", err)
+	}
+	m.runPlan(m.campaign.LeaderCrashed(m.standing(), m.electorate(), id))
+}
+
+// meetRival takes a request for a vote or a pre-vote.
+func (m *member) meetRival(request *pb.Message) {
+	s := m.node.BasicStatus()
+	crossed := request.GetType() == pb.MsgPreVote && s.RaftState == raft.StatePreCandidate && request.GetTerm() == s.GetTerm()+1
+	split := request.GetType() == pb.MsgVote && s.RaftState == raft.StateCandidate && request.GetTerm() == s.GetTerm()
+	if !crossed && !split {
+		return
+	}
+
+	self := election.Candidate{ID: m.id, LastIndex: m.store.LastIndex()}
+	self.LastTerm, _ = m.store.Log().Term(self.LastIndex) // always known
+	m.campaign.Meet(self, election.Candidate{ID: request.GetFrom(), LastTerm: request.GetLogTerm(), LastIndex: request.GetIndex()})
+	if split {
+		m.runPlan(m.campaign.Split(m.standing()))
+	}
+}
+
+func (m *member) standing() election.Standing {
+	return election.Standing{
+		Term:      m.node.BasicStatus().GetTerm(),
+		HasLeader: m.lead != raft.None,
+		Unsynced:  !m.store.IsSynced(),
+		Response:  m.timer.Response(),
+	}
+}
+
+// runPlan carries out a plan for early campaigns, in place of the former one.
+func (m *member) runPlan(plan election.Plan) {
+	if m.campaignDue != nil {
+		m.campaignDue.Stop()
+		m.campaignDue = nil
+	}
+	if plan.Campaign {
+		if err := m.node.Campaign(); err != nil {
+			m.log.Debug("raft does not campaign", "error", err)
+		}
+	}
+	if plan.Wait == election.Never {
+		return
+	}
+
+	if plan.Jitter > 0 {
+		plan.Wait += rand.N(plan.Jitter)
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(plan.Wait, func() {
+		m.inbox.do(func() {
+			if m.campaignDue == timer {
+				m.runPlan(m.campaign.Due(m.standing()))
+			}
+		})
+	})
+	m.campaignDue = timer
+}
+
+// abstains reports whether this voter keeps its pre-votes back. Its small packets arrive, and the
+// entries that it could not commit make its log the longest: it would win, and fail again.
+func (m *member) abstains() bool {
+	if m.lead != raft.None || m.links.Leaderless() > timeouts.Abstention || m.links.DescribeBlocked() == "" {
+		return false
+	}
+
+	return slices.ContainsFunc(m.conf.GetVoters(), func(id uint64) bool {
+		p := m.peer(id)
+		return p != nil && m.links.Hears(p.link) && m.links.IsMajority(int(p.link.Report().Reach))
+	})
+}

@@ -1,0 +1,100 @@
+package election
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// stagger is the least head start of each voter over the next one: those that campaign at the same
+	// time split the votes.
+	stagger = 15 * time.Millisecond
+	// maxCampaigns limits the early campaigns. After them raft's election timeout applies.
+	maxCampaigns = 12
+)
+
+// Campaign makes a voter campaign early after a crash of the leader or a split vote (S15). The zero
+// value plans none.
+type Campaign struct {
+	term     uint64 // that has no leader
+	attempts int
+	// outranked: since its last request for votes or pre-votes, this node has met a better rival.
+	outranked bool
+}
+
+// Standing is where a member stands in an election.
+type Standing struct {
+	Term      uint64
+	HasLeader bool
+	Unsynced  bool          // its log, term or vote is not on disk yet
+	Response  time.Duration // see [Timer.Response]
+}
+
+// headStart returns the time that one campaign gets before the next.
+func (s Standing) headStart() time.Duration { return max(stagger, s.Response) }
+
+// Plan says what a member does next, and replaces its former plan.
+type Plan struct {
+	Campaign bool // at once
+	// [Campaign.Due] is to be called after Wait and a random part of Jitter, unless Wait is Never.
+	Wait, Jitter time.Duration
+}
+
+// Candidate is a voter that asks for votes or pre-votes, with its last entry.
+type Candidate struct{ ID, LastTerm, LastIndex uint64 }
+
+// LeaderCrashed lets the other voters campaign in the order of their IDs.
+func (c *Campaign) LeaderCrashed(s Standing, v Voters, leader uint64) Plan {
+	others := slices.DeleteFunc(slices.Sorted(slices.Values(v.Incoming)), func(id uint64) bool { return id == leader })
+	rank := slices.Index(others, v.Self)
+	if rank < 0 {
+		return Plan{Wait: Never}
+	}
+	return c.begin(s, time.Duration(rank)*s.headStart())
+}
+
+// Meet notes a rival that runs for the same term. The one with the newer log is better, and then the one
+// with the lower ID.
+func (c *Campaign) Meet(self, rival Candidate) {
+	c.outranked = c.outranked || cmp.Or(
+		cmp.Compare(rival.LastTerm, self.LastTerm),
+		cmp.Compare(rival.LastIndex, self.LastIndex),
+		cmp.Compare(self.ID, rival.ID),
+	) > 0
+}
+
+// Split follows Meet if both have voted for themselves. The better one campaigns again, after the time in
+// which one of them could still win.
+func (c *Campaign) Split(s Standing) Plan {
+	if c.outranked {
+		return Plan{Wait: Never}
+	}
+	return c.begin(s, s.headStart()+stagger)
+}
+
+// GivesWay reports whether this node must ignore the pre-votes that it gets.
+func (c *Campaign) GivesWay() bool { return c.outranked }
+
+// Asked notes that this node has sent a request for a vote or a pre-vote.
+func (c *Campaign) Asked() { c.outranked = false }
+
+func (c *Campaign) begin(s Standing, wait time.Duration) Plan {
+	c.term, c.attempts = s.Term, 0
+	return Plan{Wait: wait}
+}
+
+// Due campaigns again and again until an election begins: voters that have not noticed the crash ignore
+// the first attempts. The pauses grow, and no attempt interrupts a vote that is being written.
+func (c *Campaign) Due(s Standing) Plan {
+	switch {
+	case s.Term != c.term, c.attempts >= maxCampaigns, s.HasLeader && c.attempts > 0:
+		return Plan{Wait: Never}
+	case s.Unsynced:
+		return Plan{Wait: s.headStart()}
+	}
+
+	pause := s.headStart() << min(c.attempts/2, 5)
+	c.attempts++
+	return Plan{Campaign: true, Wait: pause, Jitter: 3 * pause}
+}

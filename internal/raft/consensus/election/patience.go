@@ -1,0 +1,82 @@
+package election
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+)
+
+// Patience keeps a leader in its term while a majority may only be late (S22). Raft steps down after
+// an election timeout without answers. But voters whose program has just become busy cannot say so in
+// time, and their election would outlast all sessions.
+//
+// So the leader first falls silent, and raft gets no ticks. To the other nodes that is the
+// same as a step down: those that are not late elect another leader. If the answers arrive, it goes on.
+type Patience struct {
+	// These count raft's ticks in this term.
+	timeout, ticks int
+	activeUntil    map[uint64]int // by Raft ID
+
+	// These last until a majority answers.
+	since time.Duration // when the leader fell silent, or 0
+	spent bool          // raft may step down: something shows that the voters are not just late
+}
+
+// Quorum is what a leader knows about its voters.
+type Quorum struct {
+	Voters
+	// Connected says that the connections to a majority have lasted since its last answers.
+	Connected bool
+	// Hop is the scheduling delay between the leader and the voters.
+	Hop time.Duration
+}
+
+// NewPatience returns the patience for one term, given [Timer.RaftTicks].
+func NewPatience(raftTicks int) Patience {
+	return Patience{timeout: raftTicks, activeUntil: make(map[uint64]int)}
+}
+
+// IsSilent reports whether the leader must send no heartbeat, and neither propose, read nor end sessions.
+func (p *Patience) IsSilent() bool { return p.since != 0 }
+
+// HasLostMajority reports whether the leader would have stepped down without its patience.
+func (p *Patience) HasLostMajority(hop, now time.Duration) bool {
+	return p.IsSilent() && now-p.since >= timeouts.Election/2+hop
+}
+
+// IsActive reports whether a member has answered recently enough for raft's next tick.
+func (p *Patience) IsActive(id uint64) bool { return p.ticks < max(p.activeUntil[id], p.timeout-1) }
+
+// Answered notes the answer of a member in this term.
+func (p *Patience) Answered(id uint64) { p.activeUntil[id] = p.ticks + p.timeout }
+
+// Forget drops a member that has left the cluster.
+func (p *Patience) Forget(id uint64) { delete(p.activeUntil, id) }
+
+// Challenged notes a request for a pre-vote, whose sender may need this node's vote.
+func (p *Patience) Challenged() { p.spent = p.IsSilent() }
+
+// Resume ends the silence if a majority is active. It then returns the time by which all sessions must
+// be extended, and otherwise 0.
+func (p *Patience) Resume(v Voters, now time.Duration) (extension time.Duration) {
+	if p.IsSilent() && v.IsMajority(p.IsActive) {
+		extension = now - p.since + timeouts.Election
+		p.since, p.spent = 0, false
+	}
+	return extension
+}
+
+// Tick reports whether raft gets its next tick.
+func (p *Patience) Tick(q Quorum, now time.Duration) bool {
+	if !p.spent && q.Connected && !q.IsMajority(p.IsActive) && !mutation.Bug(mutation.StepDownAtOnce) {
+		if p.since = cmp.Or(p.since, now); now-p.since < timeouts.Stale+timeouts.RoundHops*q.Hop {
+			return false
+		}
+	}
+
+	p.spent = p.IsSilent()
+	p.ticks++
+	return true
+}

@@ -1,0 +1,101 @@
+package consensus
+
+import (
+	"cmp"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kith-go/kith/internal/raft/consensus/election"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+)
+
+// The leader measures how long members take to answer heartbeats and informs the others with the
+// next ones. Both use fields of heartbeats that raft ignores: Index is the leader's clock, which
+// the answer repeats, RejectHint the time that a majority needs, and Vote the leader's election
+// timeout, unless that is the default.
+
+// echo is the clock in the first unanswered heartbeat, and its sender.
+type echo struct{ leader, clock uint64 }
+
+// addTiming writes times into a heartbeat or its answer. Reads cause many heartbeats; one in each
+// tick is measured.
+func (m *member) addTiming(msg *pb.Message, to *peer) {
+	switch {
+	case msg.GetType() == pb.MsgHeartbeat && to.measured != m.tick:
+		to.measured = m.tick
+		msg.Index = new(uint64(m.clock()/time.Microsecond) + 1)
+		msg.RejectHint = new(uint64(m.timer.Response() / time.Microsecond))
+		if m.timer.Setting() < timeouts.Election {
+			msg.Vote = new(uint64(m.timer.Setting() / time.Microsecond))
+		}
+	case msg.GetType() == pb.MsgHeartbeatResp && m.echo.clock != 0 && m.echo.leader == msg.GetTo():
+		msg.Index, m.echo.clock = new(m.echo.clock), 0
+	}
+}
+
+// measure reads the times in a heartbeat or its answer.
+func (m *member) measure(msg *pb.Message) {
+	switch {
+	case msg.GetIndex() == 0:
+	case msg.GetType() == pb.MsgHeartbeat && msg.GetTerm() >= m.term:
+		if m.echo.leader != msg.GetFrom() || m.echo.clock == 0 {
+			m.echo = echo{msg.GetFrom(), msg.GetIndex()}
+		}
+		m.timer.SetResponse(time.Duration(msg.GetRejectHint()) * time.Microsecond)
+		if micros := msg.GetVote(); micros != 0 && micros < uint64(timeouts.Election/time.Microsecond) {
+			m.timer.SetLeaders(time.Duration(micros)*time.Microsecond, msg.GetTerm())
+		}
+	case msg.GetType() == pb.MsgHeartbeatResp && m.lead == m.id && !m.isPaced(msg.GetFrom()):
+		if took := m.clock() - time.Duration(msg.GetIndex()-1)*time.Microsecond; took >= 0 {
+			from := m.peer(msg.GetFrom())
+			hop := max(m.late.Delay(), m.late.Of(m.name(msg.GetFrom())))
+			from.response = election.Estimate(from.response, took, hop)
+			m.timer.SetResponse(m.majorityResponse())
+			m.ifLeading(func(l *leader) { l.measureDistance(msg.GetFrom(), took) })
+		}
+	}
+}
+
+// majorityResponse returns how long a majority takes to answer. A voter that has failed was perhaps
+// the fastest, and now counts as much as the slowest one that answers.
+func (m *member) majorityResponse() time.Duration {
+	answers := func(p *peer) bool { return p != nil && p.contact.Connected && m.links.Hears(p.link) }
+	// A late voter answers many heartbeats at once, and the last of them soon.
+	takes := func(p *peer) time.Duration { return max(p.response, m.late.Of(m.name(p.GetRaftId()))) }
+
+	var slowest time.Duration
+	for _, id := range m.voters() {
+		if p := m.peer(id); answers(p) {
+			slowest = max(slowest, takes(p))
+		}
+	}
+	return m.majorityTime(func(p *peer) time.Duration {
+		if answers(p) {
+			return takes(p)
+		}
+		return max(p.response, slowest)
+	})
+}
+
+// measureDistance takes the round trip of a heartbeat. The shortest one is the network's, without
+// the queues of a load.
+func (l *leader) measureDistance(from uint64, took time.Duration) {
+	if f := l.follower(from); f.distance == 0 || took < f.distance {
+		f.distance = max(took, 1)
+	}
+	l.distance = l.member.majorityTime(func(p *peer) time.Duration {
+		return cmp.Or(l.follower(p.GetRaftId()).distance, timeouts.MaxElection)
+	})
+}
+
+// majorityTime returns how long the fastest majority takes to answer. It includes this node,
+// which takes no time.
+func (m *member) majorityTime(of func(*peer) time.Duration) time.Duration {
+	return m.electorate().MajorityTime(func(id uint64) time.Duration {
+		if p := m.peer(id); p != nil {
+			return of(p)
+		}
+		return 0
+	})
+}
