@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
@@ -63,7 +64,7 @@ type observersHost interface {
 	call(ctx context.Context, fn func()) error
 	accept(kind link.Kind, body []byte, from uint64) error
 	tryProcess()
-	isStalled() bool
+	condition() condition.Condition
 	isOverloaded() bool
 	ownDelays() links.Delays
 }
@@ -107,7 +108,7 @@ func (m *member) serveObserver(conn net.Conn, hello link.Hello) {
 	if hello.ClusterID != m.cfg.Cluster.GetId() || hello.ToID != 0 && hello.ToID != m.id {
 		return // the observer has seen that in the handshake
 	}
-	if m.isStalled() {
+	if m.condition().Has(condition.Stalled) {
 		return // its request would wait, and keep the connection, until the Raft loop runs again
 	}
 
@@ -174,7 +175,7 @@ func (s *servedObservers) serveAttached(d *feed.Conn, id uint64, hello link.Hell
 }
 
 func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind link.Kind, body []byte) error {
-	if s.member.isStalled() {
+	if s.member.condition().Has(condition.Stalled) {
 		return errStalled
 	}
 

@@ -54,12 +54,13 @@ type core struct {
 	// The Raft loop publishes these for other goroutines.
 	knownLeader atomic.Uint64 // a copy of lead
 	knownTerm   atomic.Uint64 // a copy of term, which is set before a vote leaves this node
-	slowness    atomic.Int64  // see session.Host
+	slowness    atomic.Int64  // see session.Progress
 	observers   atomic.Pointer[observerList]
 	announces   atomic.Bool // this node may be paced, so it announces its interests
 	hasState    atomic.Bool // see HasState
 	hadLeader   atomic.Bool
-	writeWait   atomic.Int64 // see Status.WriteWait
+	writeWait   atomic.Int64 // see checkWrites
+	leaderless  atomic.Int64 // see noteLeaderless
 	// isolated: this voter's large packets are lost, and it reaches no majority.
 	isolated atomic.Bool
 	// overloadedUntil is the time, by the clock, until which the leader counts as overloaded.
@@ -183,6 +184,7 @@ func (c *core) setLeader(term, lead uint64) {
 
 	c.hadLeader.Store(true)
 	c.writeWait.Store(0)
+	c.leaderless.Store(0)
 	c.proposals.NewLeader()
 	c.proposals.RetryRegistration()
 	c.proposals.Retry(c.tick)

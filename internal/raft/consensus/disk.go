@@ -158,10 +158,6 @@ func (m *member) sendWithheldCommits() {
 	clear(m.withheld)
 }
 
-// diskHangs reports whether this member is stalled by its disk. It then falls silent, so that no
-// other node counts on it: it has no ticks, and neither proposes, reads nor answers heartbeats.
-func (m *member) diskHangs() bool { return m.outlasts(m.store.Busy(), timeouts.Stale) }
-
 // leaveSlowDisk hands leadership over if a majority has stored what this node's disk is long in
 // storing. That saves the election which follows a stall. It is called on each tick.
 func (l *leader) leaveSlowDisk() {

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -327,7 +328,7 @@ func TestHungLeaderDropsRenewals(t *testing.T) {
 
 		g.holdSyncs()
 		g.do(func() { g.leader.proposeEntry(nil) })
-		for !g.diskHangs() {
+		for !g.condition().Has(condition.Hung) {
 			g.receive(message(pb.MsgHeartbeatResp, 2, 2))
 			time.Sleep(timeouts.Tick)
 		}

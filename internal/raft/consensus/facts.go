@@ -28,6 +28,9 @@ type facts struct {
 	// now is the clock at the beginning of a member's pass. A pass can be long, so leases, the agreed
 	// time and delays of microseconds read the clock themselves.
 	now time.Duration
+	// hung is condition.Hung at that time. The member then falls silent, so that no other node counts
+	// on it: it has no ticks, and neither proposes, reads nor answers heartbeats.
+	hung bool
 
 	// These belong to the Raft loop.
 	tick       uint64 // in units of timeouts.Tick

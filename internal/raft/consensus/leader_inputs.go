@@ -42,7 +42,6 @@ type leaderInputs struct {
 type leaderHost interface {
 	rawNode() *raft.RawNode
 	leading() *leader
-	isHung() bool
 	isOverloaded() bool
 	describeStall(idle time.Duration) string
 	ignoresRefusals() bool
@@ -85,5 +84,4 @@ func (m *member) leaderInputs() leaderInputs {
 
 func (m *member) rawNode() *raft.RawNode { return m.node }
 func (m *member) leading() *leader       { return m.leader }
-func (m *member) isHung() bool           { return m.hung }
 func (m *member) isOverloaded() bool     { return m.queued.Load() }

@@ -38,7 +38,7 @@ func (l *leader) expireSessions() {
 // renew confirms the renewals that a node has requested, after a read round: only a node that still
 // leads may promise anything (S11).
 func (l *leader) renew(from uint64, received time.Duration, requests []session.Request) {
-	if !l.termCommitted || l.member.isHung() {
+	if !l.termCommitted || l.hung {
 		return // the node asks again
 	}
 	if l.isConfirmedBy(from, requests) || mutation.Bug(mutation.RenewAlone) {

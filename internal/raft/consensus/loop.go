@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/ticker"
@@ -64,7 +65,7 @@ func (m *member) pass(tick bool) {
 	}
 
 	m.now = m.clock()
-	m.hung = m.diskHangs()
+	m.hung = condition.Of(condition.Facts{Write: m.store.Busy(), Own: m.late.Peak()}).Has(condition.Hung)
 	switch {
 	case !tick, m.hung:
 	case m.timer.TickIsDue(m.stepTime()):
@@ -139,6 +140,7 @@ func (m *member) stop() {
 
 func (m *member) onTick() {
 	m.tick++
+	m.noteLeaderless()
 	m.warnNoLeader()
 	m.tickRaft()
 	if m.lead != m.id { // what a leader has put into its log needs no repetition

@@ -54,7 +54,6 @@ type member struct {
 	// committedAtStart is the commit index that was on disk.
 	committedAtStart uint64
 
-	hung      bool // diskHangs at the beginning of this pass
 	halting   bool // see failAfter
 	postponed bool // applying has let a write go first
 	// These wait for the disk; see disk.go.

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
@@ -151,6 +152,7 @@ func (o *observer) pass(tick bool) {
 }
 
 func (o *observer) onTick() {
+	o.noteLeaderless()
 	if o.tick-o.pinged >= timeouts.Ticks(timeouts.Ping)-1 {
 		o.pinged = o.tick
 		o.checkSaturation()
@@ -171,7 +173,7 @@ func (o *observer) checkSaturation() {
 	}
 
 	o.noteAdvance()
-	if o.lags() || !o.HasState() {
+	if o.condition().Has(condition.Lagging) || !o.HasState() {
 		o.saturatedUntil.Store(int64(o.clock() + timeouts.Saturated))
 	}
 }
@@ -182,9 +184,10 @@ func (o *observer) isSaturated() bool { return int64(o.clock()) < o.saturatedUnt
 
 // pingVoters pings each voter, and adds a report if this observer cannot use the leader or is late.
 func (o *observer) pingVoters() {
-	r := links.Report{Linked: true, Gap: o.writesOverdue()}
+	own := o.condition()
+	r := links.Report{Linked: true, Gap: own.Has(condition.Overdue)}
 	r.Late.Own = o.late.Delay()
-	if o.isStranded() && !o.isSaturated() {
+	if own.Has(condition.Stranded) && !o.isSaturated() {
 		r.Stranded = 1
 	}
 

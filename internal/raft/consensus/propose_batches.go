@@ -60,7 +60,7 @@ func (l *leader) proposeDelay() (time.Duration, bool) {
 	switch {
 	case l.refused || l.patience.IsSilent() || own == 0 && q.next() == nil:
 		return 0, false
-	case l.member.isHung() || l.store.IsFull(): // a pass follows the write
+	case l.hung || l.store.IsFull(): // a pass follows the write
 		return 0, false
 	case q.batches.Bytes() >= q.entryBytes():
 		return 0, true

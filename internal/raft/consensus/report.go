@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -19,7 +20,7 @@ func (h linkHost) Voters() []uint64        { return h.m.voters() }
 func (h linkHost) Votes(id uint64) bool    { return h.m.votes(id) }
 func (h linkHost) Leader() uint64          { return h.m.lead }
 func (h linkHost) Name(id uint64) string   { return h.m.name(id) }
-func (h linkHost) Lags() bool              { return h.m.lags() }
+func (h linkHost) Lags() bool              { return h.m.condition().Has(condition.Lagging) }
 func (h linkHost) Response() time.Duration { return h.m.timer.Response() }
 
 func (h linkHost) Hop(id uint64) time.Duration { return h.m.hopWith(id) }
@@ -52,17 +53,17 @@ func (h linkHost) ProbeLarge(id uint64, done func(error)) {
 }
 
 func (h linkHost) NewReport() links.Report {
-	m := h.m
+	m, own := h.m, h.m.condition()
 	r := links.Report{
 		Committed:     m.applied,
 		Configuration: m.machine.Cluster().GetConfiguration().GetIndex(),
-		Gap:           m.writesOverdue(),
+		Gap:           own.Has(condition.Overdue),
 		Overloaded:    m.queued.Load(),
 		Delays:        m.ownDelays(),
 		MoveDebt:      m.moves.links.debt(m.now),
 		SpeedDebt:     m.moves.speed.debt(m.now),
 	}
-	if !m.votes(m.id) && (m.isStranded() || m.links.IsUnheard()) {
+	if !m.votes(m.id) && (own.Has(condition.Stranded) || m.links.IsUnheard()) {
 		r.Stranded = 1
 	}
 	m.ifLeading(func(l *leader) { r.Failed, r.Record = l.anyRecord() })
@@ -116,7 +117,7 @@ func (m *member) acceptReport(body []byte, from uint64) error {
 	}
 
 	m.noteReport(r)
-	if !m.isStalled() {
+	if !m.condition().Has(condition.Stalled) {
 		m.later(len(body), func() { m.takeReport(from, r) })
 	}
 	return nil

@@ -51,16 +51,21 @@ func (h sessionHost) Propose(ctx context.Context, cmd *statepb.Command) (*statep
 }
 
 func (h sessionHost) View(fn func(*state.Machine))       { h.c.View(fn) }
-func (h sessionHost) HoldsRenewalsBack() bool            { return h.c.renewsBehindWrites() }
-func (h sessionHost) Slowness() time.Duration            { return time.Duration(h.c.slowness.Load()) }
-func (h sessionHost) Lag() time.Duration                 { return h.c.allowWrite(timeouts.Lag) }
 func (h sessionHost) Lateness() string                   { return h.c.describeLateness() }
-func (h sessionHost) IsStuck() bool                      { return h.c.isStuck() }
 func (h sessionHost) Problem() string                    { return h.c.currentStatus().Problem }
 func (h sessionHost) Go(fn func()) bool                  { return h.c.spawn(fn) }
 func (h sessionHost) TimedOut(ctx context.Context) error { return h.c.timedOut(ctx) }
 
-func (h sessionHost) DueIndex() uint64 { return h.c.backlog.KnownAt(h.c.clock() - h.Lag()) }
+func (h sessionHost) Progress() session.Progress {
+	c, lag := h.c, h.c.allowWrite(timeouts.Lag)
+	return session.Progress{
+		Condition:    c.condition(),
+		BehindWrites: c.renewsBehindWrites(),
+		Lag:          lag,
+		DueIndex:     c.backlog.KnownAt(c.clock() - lag),
+		Slowness:     time.Duration(c.slowness.Load()),
+	}
+}
 
 func (h sessionHost) SendRenewal(r session.Request) bool {
 	if r.TTL != 0 && h.c.Feature() >= state.StretchFeature {

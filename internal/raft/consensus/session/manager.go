@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/leasectx"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 	"github.com/kith-go/kith/internal/timeline"
@@ -34,17 +35,9 @@ type Host interface {
 	View(fn func(*state.Machine))
 	// SendRenewal returns false if there is no leader, or no connection to it.
 	SendRenewal(request Request) bool
-	// HoldsRenewalsBack reports whether renewals travel behind overdue writes (S21).
-	HoldsRenewalsBack() bool
-	// Slowness returns the highest lasting timeouts.Slowness of this node and the voters.
-	Slowness() time.Duration
 
-	// IsStuck reports whether the node has not advanced for a while, although the cluster has.
-	IsStuck() bool
-	// Lag returns how far a sound node may be behind the commit.
-	Lag() time.Duration
-	// DueIndex returns the highest index that the node knew to be committed that long ago.
-	DueIndex() uint64
+	// Progress returns how the node is doing at present.
+	Progress() Progress
 	// Problem says what keeps the node from working, "" if nothing is known.
 	Problem() string
 	// Lateness is Problem for a program that keeps its processors busy.
@@ -58,6 +51,19 @@ type Host interface {
 	Failed(err error, result outcome.Outcome) error
 	// TimedOut returns the cause for a call whose context has ended.
 	TimedOut(ctx context.Context) error
+}
+
+// Progress says whether a node may renew its sessions (S21), and for how long (S22).
+type Progress struct {
+	Condition condition.Condition
+	// BehindWrites says that renewals travel behind overdue writes.
+	BehindWrites bool
+	// Lag is how far a sound node may be behind the commit, and DueIndex the highest index that this one
+	// knew to be committed that long ago.
+	Lag      time.Duration
+	DueIndex uint64
+	// Slowness is the highest lasting timeouts.Slowness of this node and the voters.
+	Slowness time.Duration
 }
 
 // Config describes the sessions of a node.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/outcome"
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/retry"
@@ -20,7 +21,7 @@ import (
 // on it until TTL(1-ρ) - grace after a reading of its boot-time clock before the call, with ρ =
 // 1 %.
 //
-// It first waits while this node is stuck, or is late with a grant or revocation for the session
+// It first waits while this node is hung or unfed, or is late with a grant or revocation for the session
 // (S21). Do not call it or Refresh for the node's own session, whose TTL may have changed.
 //
 // Errors are *outcome.Error with outcome.ErrSessionEnded, ErrNoQuorum around the cause of ctx,
@@ -47,7 +48,7 @@ func (s *Session) Renew(ctx context.Context) error {
 func (s *Session) confirmed(requested, ttl time.Duration, answer uint64) {
 	s.renewed(requested, ttl)
 	if answer&grantFlag == 0 || mutation.Bug(mutation.LagEndsSession) {
-		s.owed.Store(s.all.host.DueIndex())
+		s.owed.Store(s.all.host.Progress().DueIndex)
 	} else if !mutation.Bug(mutation.RenewWithoutGrant) {
 		_, revision := s.all.position()
 		s.grants.Add(answer&^grantFlag, s.all.cfg.Clock(), revision)
@@ -56,12 +57,13 @@ func (s *Session) confirmed(requested, ttl time.Duration, answer uint64) {
 
 // mayRenew reports whether this node does what others expect of the session's owner.
 func (s *Session) mayRenew() bool {
-	if s.all.host.IsStuck() && !mutation.Bug(mutation.RenewWithoutApplying) {
+	p := s.all.host.Progress()
+	if p.Condition.Has(condition.Hung|condition.Unfed) && !mutation.Bug(mutation.RenewWithoutApplying) {
 		return false
 	}
 
 	index, revision := s.all.position()
-	return index >= s.owed.Load() && s.grants.Age(revision, s.all.cfg.Clock()) < s.all.host.Lag()
+	return index >= s.owed.Load() && s.grants.Age(revision, s.all.cfg.Clock()) < p.Lag
 }
 
 // position returns what this node has applied.

@@ -60,7 +60,7 @@ func (r *renewer) renewIfDue() time.Duration {
 		return r.retry()
 	}
 
-	a := attempt{nonce: all.renewals.next(), sent: now, heldBack: all.host.HoldsRenewalsBack()}
+	a := attempt{nonce: all.renewals.next(), sent: now, heldBack: all.host.Progress().BehindWrites}
 	longest, need := all.longestTTL(), all.need()
 
 	r.mu.Lock()
@@ -93,7 +93,7 @@ func (all *Manager) need() time.Duration {
 	round := all.cfg.Late.Delay() + all.cfg.Late.Reported().Voters
 	return max(
 		all.cfg.Election*timeouts.SessionElections+timeouts.Slowness(round, 0),
-		all.cfg.Election*timeouts.RepairElections+all.host.Slowness(),
+		all.cfg.Election*timeouts.RepairElections+all.host.Progress().Slowness,
 	)
 }
 

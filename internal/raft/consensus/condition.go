@@ -8,13 +8,38 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/mutation"
+	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
-// A node can be connected and still not work: its disk hangs, entries arrive more
-// slowly than they are written, or its proposals are lost. This file finds that out without the
-// Raft loop. The status then says so. Package session decides what that means for sessions.
+// This file gathers the facts for package condition, and puts its result into the status.
+
+// ages returns what this node waits for. It does not need raftMu.
+func (c *core) ages() condition.Facts {
+	running := time.Since(c.created)
+	return condition.Facts{
+		Write:      c.driver.diskBusy(),
+		Loop:       running - time.Duration(c.ran.Load()),
+		Missing:    c.backlog.Age(c.lastApplied.Load(), c.clock()),
+		Arrival:    running - time.Duration(c.advanced.Load()),
+		Unanswered: time.Duration(c.writeWait.Load()),
+		Leaderless: time.Duration(c.leaderless.Load()),
+		Starting:   !c.HadLeader(),
+		Own:        c.late.Peak(),
+		Hop:        c.hop(),
+	}
+}
+
+// condition returns how this node is doing. It does not need raftMu.
+func (c *core) condition() condition.Condition { return condition.Of(c.ages()) }
+
+// noteLeaderless is called first on each tick.
+func (c *core) noteLeaderless() {
+	if c.lead == raft.None {
+		c.leaderless.Store(int64(c.tick-c.leaderLost) * int64(timeouts.Tick))
+	}
+}
 
 // noteReport takes what any voter's report says about the log. It does not need raftMu.
 func (c *core) noteReport(r links.Report) {
@@ -24,18 +49,8 @@ func (c *core) noteReport(r links.Report) {
 	}
 }
 
-// lags reports whether entries take more than a second to reach this node.
-func (c *core) lags() bool { return c.backlog.Age(c.lastApplied.Load(), c.clock()) > time.Second }
-
 // noteAdvance notes that the Raft loop has applied entries, or has seen their bytes arrive.
 func (c *core) noteAdvance() { c.advanced.Store(int64(time.Since(c.created))) }
-
-// isStuck reports whether the disk hangs, or committed entries are missing and none arrive.
-func (c *core) isStuck() bool {
-	unchanged := time.Since(c.created) - time.Duration(c.advanced.Load())
-	return c.outlasts(c.driver.diskBusy(), timeouts.Stale) ||
-		min(unchanged, c.backlog.Age(c.lastApplied.Load(), c.clock())) >= c.allowWrite(timeouts.Stale)
-}
 
 // checkWrites notes how long this node's writes are overdue. commitWait is how long it has led with
 // pending entries and committed none. It is called on each tick.
@@ -45,14 +60,12 @@ func (c *core) checkWrites(commitWait time.Duration) {
 	if commitWait > timeouts.Stuck {
 		wait = max(wait, commitWait)
 	}
-	if c.lead == raft.None || wait < c.allowWrite(timeouts.Stuck) {
+	if c.lead == raft.None {
 		wait = 0
 	}
 	c.writeWait.Store(int64(wait))
 	c.noteReport(links.Report{Overloaded: c.proposals.IsOverloaded(c.allowWrite(timeouts.Stale))})
 }
-
-func (c *core) writesOverdue() bool { return c.writeWait.Load() > 0 }
 
 // checkCommits returns how long this node has led with pending entries that did not advance. If
 // they advance and yet wait long, it notes an overload. It is called on each tick.
@@ -81,30 +94,12 @@ func (m *member) checkCommits() time.Duration {
 // renewsBehindWrites reports whether renewals take the connection of proposals. If that does not
 // deliver, the node cannot release its locks, so its sessions must end.
 func (c *core) renewsBehindWrites() bool {
-	return (c.writesOverdue() || c.isolated.Load()) && !mutation.Bug(mutation.RenewWithoutWriting)
-}
-
-// isStranded reports whether this node has had no leader for longer than an election or a start
-// takes.
-func (c *core) isStranded() bool {
-	patience := retryTicks
-	if !c.HadLeader() {
-		patience = 5 * retryTicks
-	}
-	return c.lead == raft.None && c.tick-c.leaderLost >= patience
+	return (c.condition().Has(condition.Overdue) || c.isolated.Load()) && !mutation.Bug(mutation.RenewWithoutWriting)
 }
 
 // noteRun notes that the Raft loop has finished some work. Ticks alone do not show that: one pass
 // can apply entries for seconds.
 func (c *core) noteRun() { c.ran.Store(int64(time.Since(c.created))) }
-
-// idle returns how long the Raft loop or the disk has finished nothing. It does not need raftMu.
-func (c *core) idle() time.Duration {
-	return max(time.Since(c.created)-time.Duration(c.ran.Load()), c.driver.diskBusy())
-}
-
-// isStalled reports whether that has lasted for a while. It does not need raftMu.
-func (c *core) isStalled() bool { return c.outlasts(c.idle(), timeouts.Stale) }
 
 // currentStatus returns the status of the last tick, corrected by what has not happened since.
 func (c *core) currentStatus() Status {
@@ -113,16 +108,18 @@ func (c *core) currentStatus() Status {
 		return s
 	}
 
+	ages := c.ages()
+	symptoms := condition.Of(ages)
 	s.Overloaded = int64(c.clock()) < c.overloadedUntil.Load()
-	if !s.Overloaded || mutation.Bug(mutation.LoadIsFault) {
-		s.WriteWait = time.Duration(c.writeWait.Load())
+	if symptoms.Has(condition.Overdue) && (!s.Overloaded || mutation.Bug(mutation.LoadIsFault)) {
+		s.WriteWait = ages.Unanswered
 	}
-	if behind := c.backlog.Age(c.lastApplied.Load(), c.clock()); behind >= c.allowWrite(timeouts.Stale) {
-		s.Behind = behind
+	if symptoms.Has(condition.Behind) {
+		s.Behind = ages.Missing
 	}
 
-	switch idle := c.idle(); {
-	case c.outlasts(idle, timeouts.Stale) && !mutation.Bug(mutation.HideStall):
+	switch idle := max(ages.Loop, ages.Write); {
+	case symptoms.Has(condition.Stalled) && !mutation.Bug(mutation.HideStall):
 		s.State, s.Leader, s.Feeder, s.Stalled = "stalled", "", "", idle
 		s.Problem = c.driver.describeStall(idle.Truncate(time.Second))
 	case s.Leader == "": // that explains the rest
