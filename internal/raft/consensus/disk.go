@@ -5,13 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
-	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/timeline"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -156,19 +153,4 @@ func (m *member) sendWithheldCommits() {
 		m.sendMessage(m.withheld[id])
 	}
 	clear(m.withheld)
-}
-
-// leaveSlowDisk hands leadership over if a majority has stored what this node's disk is long in
-// storing. That saves the election which follows a stall. It is called on each tick.
-func (l *leader) leaveSlowDisk() {
-	busy, commit := l.store.Busy(), l.store.Hard().Commit
-	behind := !l.store.IsDurable(commit) || l.store.UsableCommit() < commit
-	if !behind || !l.outlasts(busy, timeouts.SlowWrite+l.moves.speed.delay(l.now)) || l.isTransferring() || !l.transferLeadership(raft.None) {
-		return
-	}
-
-	l.moves.speed.spend(l.now)
-	cause := l.member.describeStall(busy.Truncate(timeouts.Tick))
-	l.log.Warn("transferring leadership to a voter with a faster disk", "reason", cause)
-	l.timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})
 }

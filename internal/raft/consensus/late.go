@@ -25,12 +25,6 @@ func (f *facts) allowWrite(timeout time.Duration) time.Duration {
 	return timeout + timeouts.WriteHops*f.hop()
 }
 
-// outlasts reports whether a step within this node has taken too long, even for a late node. It does
-// not need raftMu.
-func (f *facts) outlasts(took, timeout time.Duration) bool {
-	return took >= timeout && took >= timeout+timeouts.RoundHops*f.late.Peak()
-}
-
 // describeLateness returns "" unless a busy program explains why a renewal has failed.
 func (c *core) describeLateness() string {
 	const remedy = "bound the number of goroutines that compute"

@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
+	"github.com/kith-go/kith/internal/raft/consensus/handover"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
@@ -44,14 +45,9 @@ type leader struct {
 	commitDelay commitDelay
 	distance    time.Duration // the shortest round trip to a majority; see measureDistance
 
-	successor     *follower // of the transfer of leadership in progress, nil without one
-	transferBegan time.Duration
-
+	handover handover.Policy
 	patience election.Patience
-	// lateSince is since when another voter has had more time than this node, or 0.
-	lateSince time.Duration
 
-	reach    int // the voters that it reached at the last tick
 	leases   session.Leases
 	deferred []renewals // until the next tick
 	crashes  crash.Reports
@@ -84,15 +80,15 @@ type follower struct {
 	role  planner.Role
 	match uint64
 
-	// betterSince is when its reports began to show it as the better leader, 0 if they do not.
-	// committedAtReport is what this node had applied at its last report.
-	betterSince       time.Duration
+	// These are of its last report: what this node had applied, and handover.Voter.Behind.
 	committedAtReport uint64
+	behind            bool
 }
 
 func newLeader(m *member) *leader {
 	return &leader{
 		leaderInputs: m.leaderInputs(),
+		handover:     handover.NewPolicy(&m.moves),
 		patience:     election.NewPatience(m.timer.RaftTicks()),
 		leases:       session.Leases{Grace: m.cfg.SessionGrace},
 		crashes:      make(crash.Reports),
@@ -157,9 +153,7 @@ func (l *leader) onTick() {
 	l.renewDeferred()
 	l.expireSessions()
 	l.judge()
-	l.watchReach()
-	l.leaveSlowDisk()
-	l.leaveBusyProcess()
+	l.considerHandover()
 	l.controlMembers()
 	l.removeGoneObservers()
 	l.sendPaced()

@@ -33,7 +33,6 @@ type leaderInputs struct {
 
 	store    *store.Store
 	links    *links.Monitor
-	moves    *moveBudgets
 	settling *settling
 	attached map[uint64]*attachment // read-only
 }
@@ -76,7 +75,6 @@ func (m *member) leaderInputs() leaderInputs {
 		sessions:     m.sessions,
 		store:        m.store,
 		links:        m.links,
-		moves:        &m.moves,
 		settling:     &m.settling,
 		attached:     m.served.attached,
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/election"
+	"github.com/kith-go/kith/internal/raft/consensus/handover"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/store"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
@@ -73,7 +74,7 @@ type member struct {
 	syncs      syncs
 	detector   crash.Detector
 	links      *links.Monitor
-	moves      moveBudgets
+	moves      handover.Budget
 	slowFloor  timeouts.Floor
 	settling   settling
 	lostClaims lostClaims

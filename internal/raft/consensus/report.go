@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/condition"
+	"github.com/kith-go/kith/internal/raft/consensus/handover"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -60,8 +61,8 @@ func (h linkHost) NewReport() links.Report {
 		Gap:           own.Has(condition.Overdue),
 		Overloaded:    m.queued.Load(),
 		Delays:        m.ownDelays(),
-		MoveDebt:      m.moves.links.debt(m.now),
-		SpeedDebt:     m.moves.speed.debt(m.now),
+		MoveDebt:      m.moves.Debt(handover.Links, m.now),
+		SpeedDebt:     m.moves.Debt(handover.Speed, m.now),
 	}
 	if !m.votes(m.id) && (own.Has(condition.Stranded) || m.links.IsUnheard()) {
 		r.Stranded = 1
@@ -96,8 +97,8 @@ func (m *member) takeReport(from uint64, r links.Report) {
 		m.late.Note(a.GetName(), r.Late)
 		m.links.TakeComplaint(&a.peer, r)
 	} else if p := m.peer(from); p != nil {
-		m.moves.links.adopt(r.MoveDebt, m.now)
-		m.moves.speed.adopt(r.SpeedDebt, m.now)
+		m.moves.Adopt(handover.Links, r.MoveDebt, m.now)
+		m.moves.Adopt(handover.Speed, r.SpeedDebt, m.now)
 		if failed := m.peer(r.Failed); failed != nil && !mutation.Bug(mutation.ForgetFailures) {
 			failed.record, failed.recordedAt = r.Record, m.links.Now()
 		}

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,7 +13,6 @@ import (
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -94,57 +92,5 @@ func (m *member) requestTransfer(to uint64) {
 		m.leader.transferLeadership(to)
 	} else {
 		m.sendToLeader(link.KindTransfer, binary.AppendUvarint(nil, to))
-	}
-}
-
-// transferLeadership begins to transfer leadership from this node to a voter, or to the one that
-// works best if to is raft.None. It returns false if that voter, or every one, is silent
-// or stops: raft accepts no proposals during a transfer.
-func (l *leader) transferLeadership(to uint64) bool {
-	l.judge()
-	var able []*follower
-	for _, id := range l.voters() {
-		f := l.follower(id)
-		if f == nil || to != raft.None && to != id {
-			continue
-		}
-		if f.match > 0 && f.Verdict != verdict.Silent && !l.settling.isStopping(f.peer) {
-			able = append(able, f)
-		}
-	}
-	if len(able) == 0 {
-		return false
-	}
-
-	best := slices.MaxFunc(able, func(a, b *follower) int {
-		return cmp.Or(
-			cmp.Compare(a.Verdict, b.Verdict),
-			cmp.Compare(l.late.Of(b.GetName())/timeouts.Tick, l.late.Of(a.GetName())/timeouts.Tick),
-			cmp.Compare(a.match, b.match),
-			cmp.Compare(l.links.Silence(b.link), l.links.Silence(a.link)),
-		)
-	})
-	if !l.isTransferring() {
-		l.transferBegan = l.now
-	}
-	l.successor = best
-	l.member.rawNode().TransferLeader(best.GetRaftId())
-	return true
-}
-
-func (l *leader) isTransferring() bool { return l.successor != nil }
-
-// continueTransfer is called after raft's ticks. Raft gives a transfer up after an election timeout.
-// A successor that answers gets longer, because its disk may need that for the last entries.
-func (l *leader) continueTransfer() {
-	if !l.isTransferring() || l.member.rawNode().BasicStatus().LeadTransferee != raft.None {
-		return
-	}
-
-	lateness := timeouts.RoundHops * l.hopWith(l.successor.GetRaftId())
-	if l.now-l.transferBegan < timeouts.SlowWrite+lateness && l.links.Silence(l.successor.link) < timeouts.Election/2+lateness {
-		l.member.rawNode().TransferLeader(l.successor.GetRaftId())
-	} else {
-		l.successor = nil
 	}
 }

@@ -1,0 +1,63 @@
+package handover
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/raft/consensus/verdict"
+)
+
+// Facts are what a leader knows about itself and the other voters.
+type Facts struct {
+	// Others are the other voters.
+	Others []Voter
+	// Majority is the number of voters that can commit, and Reach how many the leader may still reach.
+	// Both count the leader.
+	Majority, Reach int
+	// ProbeLead is how much earlier than the other voters the leader may have found a blocked link.
+	ProbeLead time.Duration
+	// Distance is the shortest round trip to a majority.
+	Distance time.Duration
+
+	// Delay is the leader's scheduling delay. Peak includes single pauses.
+	Delay, Peak time.Duration
+	// Write is the age of the leader's write to its disk, 0 unless a majority is ahead of that disk.
+	Write time.Duration
+	// ShortestTTL is that of the nodes' own sessions.
+	ShortestTTL time.Duration
+}
+
+// Voter is a possible successor.
+type Voter struct {
+	ID       uint64
+	Verdict  verdict.Verdict
+	Stopping bool
+	// Match is the last index that it has stored.
+	Match uint64
+	// Silence is the time since the leader has heard it, and Distance the shortest round trip to it.
+	Silence, Distance time.Duration
+	// Blocked says that the leader's entries do not reach it.
+	Blocked bool
+
+	// Reach is the number of voters that it certainly reaches, 0 if it has other voters than the leader.
+	Reach int
+	// Behind says that at its last report it lacked what was committed at the one before.
+	Behind bool
+
+	// Delay is its scheduling delay, and Election that of the fastest majority which can elect it.
+	Delay, Election time.Duration
+	// EarlierRelease says that it reports no delay.
+	EarlierRelease bool
+}
+
+// round returns what scheduling delays add to a question to a voter and its answer.
+func (f *Facts) round(v *Voter) time.Duration { return timeouts.RoundHops * max(f.Peak, v.Delay) }
+
+// voter returns nil if there is no such voter.
+func (f *Facts) voter(id uint64) *Voter {
+	if i := slices.IndexFunc(f.Others, func(v Voter) bool { return v.ID == id }); i >= 0 {
+		return &f.Others[i]
+	}
+	return nil
+}
