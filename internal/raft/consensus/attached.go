@@ -40,38 +40,35 @@ var errStalled = errors.New("the Raft loop of this node is stalled")
 // servedObservers are the observers that a member serves. It belongs to the Raft loop.
 type servedObservers struct {
 	*facts
+	*roster
+	*tasks
 	member   observersHost
 	inbox    *inbox
 	detector *crash.Detector
 	prober   crash.Host
 	source   feed.Source
 
-	attached map[uint64]*attachment // by the observer's ID
-	lastView view                   // the last one that was sent, without the voters
-	reported []*attachment          // forgotten after a crash report, which they may still refute
+	lastView view          // the last one that was sent, without the voters
+	reported []*attachment // forgotten after a crash report, which they may still refute
 }
 
 // observersHost is what servedObservers asks of its member.
 type observersHost interface {
-	leading() *leader
 	ifLeading(fn func(*leader))
-	peer(id uint64) *peer
 	connectionLost(id uint64, err error)
 
 	// These are for the goroutines that read connections.
-	Context() context.Context
-	spawn(fn func()) bool
 	call(ctx context.Context, fn func()) error
 	accept(kind link.Kind, body []byte, from uint64) error
 	tryProcess()
 	condition() condition.Condition
-	isOverloaded() bool
-	ownDelays() links.Delays
 }
 
 func newServedObservers(m *member) servedObservers {
 	return servedObservers{
 		facts:    &m.facts,
+		roster:   m.roster,
+		tasks:    &m.tasks,
 		member:   m,
 		inbox:    m.inbox,
 		detector: &m.detector,
@@ -82,7 +79,6 @@ func newServedObservers(m *member) servedObservers {
 			Snapshot: m.Snapshot,
 			Turns:    m.transfers.turns,
 		},
-		attached: make(map[uint64]*attachment),
 	}
 }
 
@@ -160,12 +156,12 @@ func (s *servedObservers) serveRequest(d *feed.Conn, hello link.Hello) error {
 
 func (s *servedObservers) serveAttached(d *feed.Conn, id uint64, hello link.Hello) error {
 	attached := make(chan *attachment, 1)
-	if err := s.member.call(s.member.Context(), func() { attached <- s.attach(d, id, hello) }); err != nil {
+	if err := s.member.call(s.ctx, func() { attached <- s.attach(d, id, hello) }); err != nil {
 		return err
 	}
 
 	a := <-attached
-	s.member.spawn(d.Pump)
+	s.spawn(d.Pump)
 	err := d.ReadAll(func(kind link.Kind, body []byte) error {
 		a.pinged.Store(true)
 		return s.acceptFromObserver(a, d, kind, body)
@@ -181,7 +177,7 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind l
 
 	switch kind {
 	case link.KindPing:
-		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.member.isOverloaded(), Delays: s.member.ownDelays()}.Encode())
+		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.queued.Load(), Delays: *s.delays.Load()}.Encode())
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:
@@ -296,7 +292,7 @@ func (s *servedObservers) encodeView() []byte {
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		voter := viewVoter{ID: id, Name: s.name(id)}
-		if p := s.member.peer(id); p != nil {
+		if p := s.peer(id); p != nil {
 			voter.Addr = p.contact.Addr
 		}
 		v.Voters = append(v.Voters, voter)
@@ -378,8 +374,8 @@ func (l *leader) removeGoneObservers() {
 	}
 
 	l.removing = true
-	l.member.spawn(func() {
-		ctx, cancel := context.WithTimeout(l.member.Context(), l.allowWrite(time.Second))
+	l.spawn(func() {
+		ctx, cancel := context.WithTimeout(l.ctx, l.allowWrite(time.Second))
 		defer cancel()
 
 		_ = l.member.removeObservers(ctx, gone...) // a later tick tries again

@@ -56,7 +56,7 @@ func (m *member) maybeTrimLog() {
 // discard drops the entries up to an index from memory, except those that other nodes need.
 func (m *member) discard(upTo uint64) {
 	if m.leader != nil {
-		upTo = m.leader.neededByOthers(upTo)
+		upTo = m.leader.neededByOthers(upTo, m.oldestKeepable())
 	}
 	m.store.Discard(upTo)
 	m.sizes.discard(upTo)
@@ -80,8 +80,7 @@ func (m *member) compact() {
 // snapshot, and then the entries that were committed meanwhile. The leader keeps these up to the
 // size of the newest snapshot: so one snapshot is enough as long as the other node receives faster
 // than others write.
-func (l *leader) neededByOthers(upTo uint64) uint64 {
-	oldest := l.member.oldestKeepable()
+func (l *leader) neededByOthers(upTo, oldest uint64) uint64 {
 	keep := func(has uint64) {
 		if has >= oldest {
 			upTo = min(upTo, has)
@@ -91,7 +90,7 @@ func (l *leader) neededByOthers(upTo uint64) uint64 {
 	for _, f := range l.feeds {
 		keep(f.Has())
 	}
-	l.member.rawNode().WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		switch other := l.follower(id); {
 		case other == nil:
 		case other.transfer != nil:

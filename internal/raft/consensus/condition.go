@@ -121,7 +121,7 @@ func (c *core) currentStatus() Status {
 	switch idle := max(ages.Loop, ages.Write); {
 	case symptoms.Has(condition.Stalled) && !mutation.Bug(mutation.HideStall):
 		s.State, s.Leader, s.Feeder, s.Stalled = "stalled", "", "", idle
-		s.Problem = c.driver.describeStall(idle.Truncate(time.Second))
+		s.Problem = describeStall(c.driver.diskProblem(), ages.Write, idle.Truncate(time.Second))
 	case s.Leader == "": // that explains the rest
 	case s.Behind > 0:
 		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("this node is %v behind the leader %s: "+
@@ -134,6 +134,14 @@ func (c *core) currentStatus() Status {
 	return s
 }
 
-func describeIdleLoop(idle time.Duration) string {
+// describeStall says why a node has finished nothing for so long. shortage is what its disk lacks, if
+// anything, and write the age of the write in progress.
+func describeStall(shortage string, write, idle time.Duration) string {
+	switch {
+	case shortage != "":
+		return shortage
+	case write > 0:
+		return fmt.Sprintf("a write or fsync of the log has not returned for %v: check the disk", idle)
+	}
 	return fmt.Sprintf("the Raft loop has not run for %v: the process is overloaded or stuck", idle)
 }

@@ -62,7 +62,7 @@ func (l *leader) controlMembers() {
 	default:
 		l.pending, l.promotion = append(l.pending, awaitsMajority), 0
 		next.Change.Expected = cluster.GetConfiguration().GetIndex()
-		if err := l.member.rawNode().ProposeConfChange(encodeConfChange(next.Change)); err != nil {
+		if err := l.node.ProposeConfChange(encodeConfChange(next.Change)); err != nil {
 			l.log.Debug("raft refused a configuration change", "error", err)
 		}
 	}
@@ -111,7 +111,7 @@ func (l *leader) candidates(c *statepb.Cluster) []planner.Member {
 	var all []planner.Member
 	for _, mb := range c.GetMembers() {
 		candidate := planner.Member{ID: mb.GetRaftId(), Name: mb.GetName(), PID: mb.GetPid()}
-		zone, known := l.member.zone(mb.GetName())
+		zone, known := l.zone(mb.GetName())
 		candidate.Zone, candidate.ZoneUnknown = zone, !known
 
 		if f := l.follower(candidate.ID); f != nil {

@@ -28,14 +28,9 @@ import (
 // node's sessions. It lives as long as the replica. It has neither Raft nor a log.
 type core struct {
 	facts
+	tasks
 	cfg Config
 	log *slog.Logger
-
-	ctx context.Context // ends with the replica; the cause says why
-	wg  sync.WaitGroup
-	// closeMu guards closed: after it is set, spawn starts no goroutine.
-	closeMu sync.Mutex
-	closed  bool
 
 	sessions *session.Manager
 	driver   driver
@@ -104,14 +99,18 @@ type driver interface {
 	diskProblem() string
 	// diskBusy returns the age of the write in progress, or 0. It does not need raftMu.
 	diskBusy() time.Duration
-	// describeStall says why the node has been stalled for so long. It does not need raftMu.
-	describeStall(idle time.Duration) string
 }
 
 // newCore returns a core without a state and a driver.
 func newCore(cfg Config) *core {
 	c := &core{
-		facts:     facts{id: cfg.Self, clock: cfg.Clock, late: cfg.Late},
+		facts: facts{
+			id:               cfg.Self,
+			clock:            cfg.Clock,
+			late:             cfg.Late,
+			zoneOf:           cfg.Zone,
+			noCrashDetection: cfg.NoCrashDetection,
+		},
 		cfg:       cfg,
 		log:       cfg.Log,
 		created:   time.Now(),
@@ -196,16 +195,6 @@ func (c *core) endCalls() {
 	cause := context.Cause(c.ctx)
 	c.proposals.Close(cause)
 	c.reads.close(cause)
-}
-
-// spawn runs fn in a goroutine that Close waits for. After Close it does nothing and returns false.
-func (c *core) spawn(fn func()) bool {
-	c.closeMu.Lock()
-	defer c.closeMu.Unlock()
-	if !c.closed {
-		c.wg.Go(fn)
-	}
-	return !c.closed
 }
 
 // Stop ends the replica with a cause, which calls and sessions report. It does not block; Close

@@ -13,14 +13,6 @@ import (
 	"github.com/kith-go/kith/internal/timeline"
 )
 
-// other returns the member or the attached observer with this ID, nil if there is none.
-func (m *member) other(id uint64) *peer {
-	if a := m.served.attached[id]; a != nil {
-		return &a.peer
-	}
-	return m.peer(id)
-}
-
 // connected is called when there is a connection to a member.
 func (m *member) connected(id uint64, addr string, other link.Identity) {
 	m.detector.Connected(id, addr, other)
@@ -63,7 +55,7 @@ func (m *member) probeLost() {
 			m.detector.Probe(id)
 		}
 	}
-	for id, a := range m.served.attached {
+	for id, a := range m.attached {
 		if a.contact.IsLost() {
 			m.detector.Probe(id)
 		}
@@ -151,8 +143,8 @@ func (h crashHost) Refuted(id uint64) {
 }
 
 // ignoresRefusals reports whether refused connections prove nothing here.
-func (m *member) ignoresRefusals() bool {
-	return m.cfg.NoCrashDetection || m.machine.Cluster().GetRefusalsForged()
+func (f *facts) ignoresRefusals() bool {
+	return f.noCrashDetection || f.machine.Cluster().GetRefusalsForged()
 }
 
 // TrustRefusals enables crash detection again after [Status.RefusalsForged]. It blocks as Propose

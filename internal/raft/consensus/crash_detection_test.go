@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/testutil/bubble"
 )
 
@@ -84,9 +85,12 @@ func (l *testLeader) crashCommand(line string) (err error) {
 		d, err = time.ParseDuration(arg)
 		l.stayLeader(d)
 	case "no-crash-detection":
-		inLoop(l.t, l.member, func() { l.cfg.NoCrashDetection = true })
+		inLoop(l.t, l.member, func() { l.noCrashDetection = true })
 	case "refusal-means-crash":
-		inLoop(l.t, l.member, func() { l.cfg.RefusalMeansCrash = true })
+		inLoop(l.t, l.member, func() {
+			l.cfg.RefusalMeansCrash = true
+			l.detector = crash.NewDetector(scriptedHost{crashHost{l.member}, &l.sentinel}, true)
+		})
 	default:
 		err = fmt.Errorf("unknown command")
 	}

@@ -8,7 +8,7 @@ import (
 
 // crashReported takes a report on the leader.
 func (l *leader) crashReported(voter uint64, report crash.Report) {
-	if l.member.ignoresRefusals() || voter == report.Member || !slices.Contains(l.conf.GetVoters(), voter) {
+	if l.ignoresRefusals() || voter == report.Member || !slices.Contains(l.conf.GetVoters(), voter) {
 		return
 	}
 	l.crashes.Add(report, voter, l.tick)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/consensus/election"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
@@ -16,14 +17,19 @@ import (
 // facts are what a replica knows about itself and the cluster. The core and its driver change them;
 // the parts of a member only read them.
 type facts struct {
-	id    uint64
-	clock func() time.Duration
-	late  *late.Meter
+	// These are from Config.
+	id               uint64
+	clock            func() time.Duration
+	late             *late.Meter
+	zoneOf           func(name string) (string, bool)
+	noCrashDetection bool
 
 	// The Raft loop publishes these for other goroutines.
 	status      atomic.Pointer[Status]
 	cluster     atomic.Pointer[statepb.Cluster]
-	lastApplied atomic.Uint64 // a copy of applied
+	lastApplied atomic.Uint64                // a copy of applied
+	delays      atomic.Pointer[links.Delays] // for the reports of a member
+	queued      atomic.Bool                  // it leads, and entries wait long for their commit
 
 	// now is the clock at the beginning of a member's pass. A pass can be long, so leases, the agreed
 	// time and delays of microseconds read the clock themselves.
@@ -74,3 +80,13 @@ func (f *facts) learns(id uint64) bool {
 
 // Feature returns the feature level of the cluster, as far as this node knows.
 func (f *facts) Feature() uint64 { return f.cluster.Load().GetFeature() }
+
+// zone returns the zone of a node, and false if that is not known yet.
+func (f *facts) zone(name string) (zone string, known bool) {
+	if f.zoneOf == nil {
+		return "", true
+	}
+	return f.zoneOf(name)
+}
+
+func (f *facts) needsPipes(id uint64) bool { return f.votes(f.id) || f.votes(id) || id == f.lead }

@@ -39,7 +39,7 @@ func (l *leader) raiseFeature() {
 	if level < state.Feature {
 		level = supportedFeature(s)
 	}
-	for level > s.FeatureLevel && l.member.obstacleTo(level) != nil {
+	for level > s.FeatureLevel && l.obstacleTo(level) != nil {
 		level--
 	}
 
@@ -52,7 +52,7 @@ func (l *leader) raiseFeature() {
 	}
 
 	l.featureSince = l.tick
-	l.member.spawn(func() { l.member.proposeFeature(level) })
+	l.spawn(func() { l.member.proposeFeature(level) })
 }
 
 func (c *core) proposeFeature(level uint64) {
@@ -123,12 +123,12 @@ func (l *leader) raiseNow(level uint64) *obstacle {
 	if !l.termCommitted || l.raising || l.Feature() >= level {
 		return nil
 	}
-	if o := l.member.obstacleTo(level); o != nil {
+	if o := l.obstacleTo(level); o != nil {
 		return o
 	}
 
 	l.raising = true
-	l.member.spawn(func() {
+	l.spawn(func() {
 		l.member.proposeFeature(level)
 		l.inbox.do(func() { l.raising = false })
 	})

@@ -49,24 +49,24 @@ func (o *obstacle) String() string {
 
 // obstacleTo returns a node that did not support the level when this one met it last, or else one
 // that it has never met, or else nil.
-func (m *member) obstacleTo(level uint64) (unknown *obstacle) {
-	for _, mb := range m.machine.Cluster().GetMembers() {
-		switch p := m.peer(mb.GetRaftId()); {
+func (r *roster) obstacleTo(level uint64) (unknown *obstacle) {
+	for _, mb := range r.known.machine.Cluster().GetMembers() {
+		switch p := r.peer(mb.GetRaftId()); {
 		case p == nil || p.feature >= level:
 		case p.greeted:
 			return &obstacle{Node: mb.GetName(), Supports: max(p.feature, 1)}
-		case m.needsPipes(mb.GetRaftId()):
+		case r.known.needsPipes(mb.GetRaftId()):
 			unknown = &obstacle{Node: mb.GetName()}
 		}
 	}
 
-	for _, a := range m.served.attached { // also those that have not registered yet
+	for _, a := range r.attached { // also those that have not registered yet
 		if supports := max(a.feature, state.ObserverFeature); supports < level {
 			return &obstacle{Node: a.GetName(), Supports: supports, Observer: true}
 		}
 	}
-	for _, o := range m.machine.Observers() {
-		if m.served.attached[o.GetId()] == nil {
+	for _, o := range r.known.machine.Observers() {
+		if r.attached[o.GetId()] == nil {
 			unknown = &obstacle{Node: o.GetName(), Observer: true}
 		}
 	}
@@ -176,7 +176,7 @@ func (m *member) acceptRequire(body []byte, from uint64) error {
 func (l *leader) answerRequire(level, from uint64) {
 	if o := l.raiseNow(level); o != nil {
 		answer, _ := json.Marshal(o) // numbers and text
-		l.member.send(from, link.KindObstacle, answer)
+		l.sendFrame(from, link.KindObstacle, answer)
 	}
 }
 

@@ -23,12 +23,10 @@ func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 
 	f := &servedFeed{Sender: feed.NewSender(s.source, d, request), conn: d}
 	s.inbox.do(func() {
-		l := s.member.leading()
-		if l == nil {
+		if s.lead != s.id {
 			d.Fail(feed.ErrHungUp) // the observer is about to learn who leads
-			return
 		}
-		l.startFeed(f, request)
+		s.member.ifLeading(func(l *leader) { l.startFeed(f, request) })
 	})
 	defer s.inbox.do(func() { s.member.ifLeading(func(l *leader) { l.removeFeed(request.Observer, f) }) })
 
@@ -49,7 +47,7 @@ func (s *servedObservers) serveFeed(d *feed.Conn, request feed.Request) error {
 func (l *leader) startFeed(f *servedFeed, request feed.Request) {
 	l.endFeed(request.Observer)
 	l.feeds[request.Observer] = f
-	l.member.spawn(func() { f.conn.Fail(f.Run()) })
+	l.spawn(func() { f.conn.Fail(f.Run()) })
 }
 
 // endFeed closes the connection of an observer's feed, if it has one.

@@ -83,7 +83,7 @@ func (l *leader) considerHandover() {
 
 	if l.handover.LeavesDisk(f, l.now) && l.transferLeadership(raft.None) {
 		l.handover.SpendSpeed(l.now)
-		cause := l.member.describeStall(f.Write.Truncate(timeouts.Tick))
+		cause := describeStall(l.store.Shortage(), f.Write, f.Write.Truncate(timeouts.Tick))
 		l.log.Warn("transferring leadership to a voter with a faster disk", "reason", cause)
 		l.timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})
 	}
@@ -119,18 +119,18 @@ func (l *leader) compareReach(f *follower, steady bool) {
 func (l *leader) transferLeadership(to uint64) bool {
 	l.judge()
 	if to = l.handover.Transfer(l.handoverFacts(), to, l.now); to != raft.None {
-		l.member.rawNode().TransferLeader(to)
+		l.node.TransferLeader(to)
 	}
 	return to != raft.None
 }
 
 // continueTransfer is called after raft's ticks, which give a transfer up after an election timeout.
 func (l *leader) continueTransfer() {
-	if !l.handover.IsTransferring() || l.member.rawNode().BasicStatus().LeadTransferee != raft.None {
+	if !l.handover.IsTransferring() || l.node.BasicStatus().LeadTransferee != raft.None {
 		return
 	}
 	if to := l.handover.Prolong(l.handoverFacts(), l.now); to != raft.None {
-		l.member.rawNode().TransferLeader(to)
+		l.node.TransferLeader(to)
 	}
 }
 
@@ -142,7 +142,7 @@ func (l *leader) recordMove(to uint64, cause string) {
 func (l *leader) describeReach() string {
 	var missed []string
 	for _, id := range l.conf.GetVoters() {
-		switch p := l.member.peer(id); {
+		switch p := l.peer(id); {
 		case p == nil:
 		case p.link.IsBlocked():
 			missed = append(missed, "its large packets to "+l.name(id)+" are lost")

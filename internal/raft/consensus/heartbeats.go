@@ -84,18 +84,7 @@ func (l *leader) measureDistance(from uint64, took time.Duration) {
 	if f := l.follower(from); f.distance == 0 || took < f.distance {
 		f.distance = max(took, 1)
 	}
-	l.distance = l.member.majorityTime(func(p *peer) time.Duration {
+	l.distance = l.majorityTime(func(p *peer) time.Duration {
 		return cmp.Or(l.follower(p.GetRaftId()).distance, timeouts.MaxElection)
-	})
-}
-
-// majorityTime returns how long the fastest majority takes to answer. It includes this node,
-// which takes no time.
-func (m *member) majorityTime(of func(*peer) time.Duration) time.Duration {
-	return m.electorate().MajorityTime(func(id uint64) time.Duration {
-		if p := m.peer(id); p != nil {
-			return of(p)
-		}
-		return 0
 	})
 }

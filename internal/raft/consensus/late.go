@@ -57,9 +57,6 @@ func (s *syncs) usual(now time.Duration) time.Duration {
 	return min(s.took[0], s.took[1])
 }
 
-// ownDelays returns the result of updateDelays. It does not need raftMu.
-func (m *member) ownDelays() links.Delays { return *m.delays.Load() }
-
 // updateDelays notes what this member's reports say about delays. It is called on each tick.
 func (m *member) updateDelays() {
 	if m.lead == m.id && len(m.voters()) == 1 {

@@ -27,6 +27,7 @@ const recordLife = time.Minute
 // loop.
 type leader struct {
 	leaderInputs
+	resigned bool
 
 	// termCommitted: it has applied an entry of its own term, at the tick ledSince.
 	termCommitted bool
@@ -102,13 +103,14 @@ func newLeader(m *member) *leader {
 
 // resign ends the feeds. Their observers continue with the next leader.
 func (l *leader) resign() {
+	l.resigned = true
 	for _, f := range l.feeds {
 		f.conn.Fail(feed.ErrHungUp)
 	}
 }
 
 // isCurrent reports whether l still leads. Work that l has put off must check that before it acts.
-func (l *leader) isCurrent() bool { return l.member.leading() == l }
+func (l *leader) isCurrent() bool { return !l.resigned }
 
 // follower returns another member, nil if this node has not heard of it or it has left the cluster.
 func (l *leader) follower(id uint64) *follower {
@@ -117,7 +119,7 @@ func (l *leader) follower(id uint64) *follower {
 		return f
 	}
 
-	if p := l.member.peer(id); p != nil {
+	if p := l.peer(id); p != nil {
 		f = &follower{peer: p}
 		if l.links.Now()-p.recordedAt < recordLife {
 			f.history = p.record.Resume(l.links.Now())
@@ -189,9 +191,9 @@ func (l *leader) beginLeading() {
 // judge updates the verdicts of the other members (S21).
 func (l *leader) judge() {
 	progress := make(map[uint64]tracker.Progress)
-	l.member.rawNode().WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { progress[id] = p })
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { progress[id] = p })
 
-	for id := range l.member.allPeers() {
+	for id := range l.allPeers() {
 		f := l.follower(id)
 		e := l.links.Evidence(f.link)
 		e.Connected, e.Patience = e.Connected && f.contact.Connected, e.Patience+f.response
@@ -220,7 +222,7 @@ func (l *leader) judge() {
 // reportToLearners sends a report to the learners that lack committed entries or are not heard, and
 // to all during an overload or while a node is late. Raft's messages show a learner none of these.
 func (l *leader) reportToLearners() {
-	toAll := l.member.isOverloaded() || l.late.Cluster() >= timeouts.Tick
+	toAll := l.queued.Load() || l.late.Cluster() >= timeouts.Tick
 	for _, f := range l.followers {
 		if f.role == planner.Learner && (f.match < l.applied || f.Verdict == verdict.Silent || toAll) {
 			l.links.SendReport(f.link)

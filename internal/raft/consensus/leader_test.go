@@ -45,7 +45,7 @@ func newTestLeader(t *testing.T) *testLeader {
 		<-ctx.Done() // the test reports connections itself
 		return nil, link.Identity{}, ctx.Err()
 	})
-	inLoop(t, l.member, func() { l.detector = crash.NewDetector(scriptedHost{crashHost{l.member}, &l.sentinel}) })
+	inLoop(t, l.member, func() { l.detector = crash.NewDetector(scriptedHost{crashHost{l.member}, &l.sentinel}, false) })
 	l.elect()
 	return l
 }

@@ -97,6 +97,6 @@ func (l *leader) confirmRenewals(from uint64, received time.Duration, requests [
 	if from == l.id {
 		l.sessions.Confirm(confirmed)
 	} else if len(confirmed) > 0 {
-		l.member.send(from, link.KindRenewed, encodeValues(confirmed...))
+		l.sendFrame(from, link.KindRenewed, encodeValues(confirmed...))
 	}
 }

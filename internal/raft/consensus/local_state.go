@@ -61,11 +61,3 @@ func (c *core) Snapshot(ctx context.Context) (*state.Snapshot, error) {
 func (c *core) IsOnlyVoter() bool {
 	return slices.Equal(c.cluster.Load().GetConfiguration().GetVoters(), []uint64{c.id})
 }
-
-// zone returns the zone of a node, and false if that is not known yet.
-func (c *core) zone(name string) (zone string, known bool) {
-	if c.cfg.Zone == nil {
-		return "", true
-	}
-	return c.cfg.Zone(name)
-}

@@ -297,7 +297,7 @@ func (m *member) followLeader(rd raft.Ready) {
 	}
 
 	m.announced, m.memberList = announced{}, nil
-	m.markUrgent()
+	m.rolesChanged()
 	m.served.sendViews()
 	if lead == raft.None {
 		m.log.Info("no leader", "term", term)

@@ -32,6 +32,7 @@ const (
 // the first group it belongs to the Raft loop.
 type member struct {
 	*core
+	*roster
 	store *store.Store
 	// unwritten is the batch that no worker has taken yet, and writeDue wakes one for it.
 	unwritten atomic.Pointer[store.Batch]
@@ -39,13 +40,9 @@ type member struct {
 	// snapshotProblem says what this node lacks to write its snapshots.
 	snapshotProblem store.Problem
 
-	limits messageLimits
-	// peers has the other members, by Raft ID. The Raft loop replaces it, never modifies it.
-	peers        atomic.Pointer[map[uint64]*peer]
+	limits       messageLimits
 	transfers    transfers
-	delays       atomic.Pointer[links.Delays] // for reports
-	manyLearners atomic.Bool                  // the leader paces some learners
-	queued       atomic.Bool                  // it leads, and entries wait long for their commit
+	manyLearners atomic.Bool // the leader paces some learners
 
 	node *raft.RawNode
 	// leader exists from this node's election until it loses that leadership.
@@ -101,7 +98,7 @@ func Start(cfg Config) (*Replica, error) {
 	m.transfers = newTransfers(m)
 	m.served = newServedObservers(m)
 	m.lastApplied.Store(m.applied)
-	m.links = links.NewMonitor(m.id, linkHost{m}, m.log, m.clock())
+	m.links = links.NewMonitor(m.id, linkHost{m}, m.late, m.log, m.clock())
 	m.rememberPeers()
 	m.agreedTime = agreedClock{base: m.machine.Time(), at: m.clock(), heard: m.machine.Time()}
 	if err := m.startRaft(); err != nil {
@@ -121,11 +118,10 @@ func Start(cfg Config) (*Replica, error) {
 }
 
 func newMember(c *core) *member {
-	m := &member{core: c, writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
+	m := &member{core: c, roster: newRoster(&c.facts), writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
 	m.timer = election.NewTimer(cmp.Or(c.cfg.ElectionTimeout, timeouts.Election), 0)
-	m.detector = crash.NewDetector(crashHost{m})
-	m.settling = settling{facts: &c.facts, member: m, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
-	m.peers.Store(new(make(map[uint64]*peer)))
+	m.detector = crash.NewDetector(crashHost{m}, c.cfg.RefusalMeansCrash)
+	m.settling = settling{facts: &c.facts, roster: m.roster, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
 	m.delays.Store(new(links.Delays))
 	c.driver = m
 	return m
@@ -245,17 +241,6 @@ func (m *member) diskProblem() string { return m.store.Shortage() }
 
 // diskBusy implements driver.
 func (m *member) diskBusy() time.Duration { return m.store.Busy() }
-
-// describeStall implements driver.
-func (m *member) describeStall(idle time.Duration) string {
-	if problem := m.diskProblem(); problem != "" {
-		return problem
-	}
-	if m.store.Busy() > 0 {
-		return fmt.Sprintf("a write or fsync of the log has not returned for %v: check the disk", idle)
-	}
-	return describeIdleLoop(idle)
-}
 
 // ifLeading calls fn if this node leads. Requests that only a leader answers are dropped on other
 // nodes: their senders repeat them.

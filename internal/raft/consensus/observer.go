@@ -225,9 +225,6 @@ func (o *observer) requestRenewal(request session.Request) bool {
 	return true
 }
 
-// describeStall implements driver.
-func (o *observer) describeStall(idle time.Duration) string { return describeIdleLoop(idle) }
-
 // requestTransfer implements role.
 func (o *observer) requestTransfer(to uint64) {
 	o.sendToLeader(link.KindTransfer, binary.AppendUvarint(nil, to))

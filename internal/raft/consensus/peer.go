@@ -10,7 +10,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
-	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
@@ -22,7 +21,7 @@ type peer struct {
 
 	pipes  atomic.Pointer[pipes] // nil while this node keeps no connections to it
 	used   uint64                // the tick at which they were needed last
-	urgent atomic.Bool           // see markUrgent
+	urgent atomic.Bool           // see rolesChanged
 
 	// bulkIncarnation is the one that the bulk pipe was connected to last.
 	bulkIncarnation uint64
@@ -47,12 +46,6 @@ type peer struct {
 	snapshotIndex    uint64    // of the last snapshot that it has installed
 	snapshotFailures int       // since the last success
 }
-
-// peer returns another member, nil if this node has not heard of it or it has left the cluster.
-func (m *member) peer(id uint64) *peer { return (*m.peers.Load())[id] }
-
-// allPeers returns the other members, by Raft ID. The result is read-only.
-func (m *member) allPeers() map[uint64]*peer { return *m.peers.Load() }
 
 // updatePeers connects to new members, and closes the connections to those that have left the
 // cluster. If this node has, it stops.
@@ -82,7 +75,7 @@ func (m *member) updatePeers() {
 		}
 	}
 	m.peers.Store(&all)
-	m.markUrgent()
+	m.rolesChanged()
 }
 
 func newPeer(mb *statepb.Member) *peer {
@@ -141,18 +134,7 @@ func (m *member) meet(hello link.Hello) *peer {
 	return m.peer(hello.RaftID)
 }
 
-// send sends a frame to another member or, on the Raft loop, to an observer. It returns false if
-// the frame was not queued.
-func (m *member) send(to uint64, kind link.Kind, body []byte) bool {
-	switch p := m.peer(to); {
-	case p != nil:
-		return p.pipes.Load().send(kind, body)
-	case state.IsObserverID(to):
-		a := m.served.attached[to]
-		return a != nil && a.conn.Send(kind, body)
-	}
-	return false
-}
-
 // sendToLeader implements driver.
-func (m *member) sendToLeader(kind link.Kind, body []byte) bool { return m.send(m.lead, kind, body) }
+func (m *member) sendToLeader(kind link.Kind, body []byte) bool {
+	return m.sendFrame(m.lead, kind, body)
+}

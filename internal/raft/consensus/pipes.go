@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
@@ -44,8 +45,6 @@ func (p *pipes) close() {
 		p.bulk.Close()
 	}
 }
-
-func (m *member) needsPipes(id uint64) bool { return m.votes(m.id) || m.votes(id) || id == m.lead }
 
 // connect returns the pipes to a member, and opens them if there are none.
 func (m *member) connect(to *peer) *pipes {
@@ -131,9 +130,17 @@ func (m *member) newPipe(to *peer, owner *pipes, up func(addr string, other link
 	})
 }
 
-// markUrgent notes the connections whose failure must be noticed at once, also among many learners:
-// those between voters, and those of a learner to the leader.
-func (m *member) markUrgent() {
+// rolesChanged is called when the leader or the members have changed. It notes the connections whose
+// failure must be noticed at once, also among many learners: those between voters, and those of a learner
+// to the leader.
+func (m *member) rolesChanged() {
+	m.links.SetRoles(links.Roles{
+		Voters:   m.conf.GetVoters(),
+		Outgoing: m.conf.GetVotersOutgoing(),
+		Leader:   m.lead,
+		Cluster:  m.cluster.Load(),
+	})
+
 	m.manyLearners.Store(len(m.conf.GetLearners()) > spareLearners)
 	m.announces.Store(m.manyLearners.Load() && !m.votes(m.id))
 	for id, p := range m.allPeers() {

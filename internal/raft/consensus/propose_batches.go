@@ -140,7 +140,7 @@ func (l *leader) proposeEntry(batches [][]byte) bool {
 	}
 
 	// Raft refuses proposals while this node transfers leadership.
-	if err := l.member.rawNode().Propose(data); err != nil {
+	if err := l.node.Propose(data); err != nil {
 		l.log.Debug("raft refused a proposal", "error", err)
 		l.proposals.Retry(l.tick) // other nodes send theirs to the next leader
 		l.queue.refused()

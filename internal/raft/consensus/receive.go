@@ -124,7 +124,7 @@ func (m *member) accept(kind link.Kind, body []byte, from uint64) error {
 		if err != nil {
 			return err
 		}
-		later(func() { m.settling.answerRole(from, questions) })
+		later(func() { m.settling.answerRole(m.leader, from, questions) })
 	case link.KindSettled:
 		questions, err := decodeValues[roleQuestion](body)
 		if err != nil {

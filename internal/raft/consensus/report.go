@@ -17,14 +17,7 @@ import (
 // linkHost implements links.Host. It belongs to the Raft loop.
 type linkHost struct{ m *member }
 
-func (h linkHost) Voters() []uint64        { return h.m.voters() }
-func (h linkHost) Votes(id uint64) bool    { return h.m.votes(id) }
-func (h linkHost) Leader() uint64          { return h.m.lead }
-func (h linkHost) Name(id uint64) string   { return h.m.name(id) }
-func (h linkHost) Lags() bool              { return h.m.condition().Has(condition.Lagging) }
 func (h linkHost) Response() time.Duration { return h.m.timer.Response() }
-
-func (h linkHost) Hop(id uint64) time.Duration { return h.m.hopWith(id) }
 
 func (h linkHost) Link(id uint64) *links.Link {
 	if p := h.m.peer(id); p != nil {
@@ -41,7 +34,7 @@ func (h linkHost) Links(yield func(*links.Link) bool) {
 	}
 }
 
-func (h linkHost) ProbeLarge(id uint64, done func(error)) {
+func (h linkHost) ProbeLarge(id uint64, done func(err error, lagging bool)) {
 	m, p := h.m, h.m.peer(id)
 	addr, timeout := p.contact.Addr, timeouts.LargeProbe+5*max(m.timer.Response(), p.response, 2*m.hopWith(id))
 	m.wg.Go(func() {
@@ -49,7 +42,7 @@ func (h linkHost) ProbeLarge(id uint64, done func(error)) {
 		defer cancel()
 
 		_, _, err := m.cfg.Dial(ctx, p.Member, addr, link.LargeProbe)
-		m.inbox.do(func() { done(err) })
+		m.inbox.do(func() { done(err, m.condition().Has(condition.Lagging)) })
 	})
 }
 
@@ -60,7 +53,7 @@ func (h linkHost) NewReport() links.Report {
 		Configuration: m.machine.Cluster().GetConfiguration().GetIndex(),
 		Gap:           own.Has(condition.Overdue),
 		Overloaded:    m.queued.Load(),
-		Delays:        m.ownDelays(),
+		Delays:        *m.delays.Load(),
 		MoveDebt:      m.moves.Debt(handover.Links, m.now),
 		SpeedDebt:     m.moves.Debt(handover.Speed, m.now),
 	}
@@ -93,7 +86,7 @@ func (m *member) checkLinks() {
 
 // takeReport takes the report of a member or an observer.
 func (m *member) takeReport(from uint64, r links.Report) {
-	if a := m.served.attached[from]; a != nil {
+	if a := m.attached[from]; a != nil {
 		m.late.Note(a.GetName(), r.Late)
 		m.links.TakeComplaint(&a.peer, r)
 	} else if p := m.peer(from); p != nil {

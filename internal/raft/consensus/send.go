@@ -92,7 +92,7 @@ func (l *leader) sendAppend(to *follower, msg *pb.Message) {
 func (l *leader) appendAnswered(answer *pb.Message) {
 	stale := false
 	if answer.GetReject() {
-		l.member.rawNode().WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 			stale = stale || id == answer.GetFrom() && precedesProbe(answer.GetIndex(), p)
 		})
 	}

@@ -32,23 +32,13 @@ func (m *member) checkSentinels() {
 	for id, p := range m.allPeers() {
 		check(id, &p.contact, p.contact.Addr)
 	}
-	for id, a := range m.served.attached {
+	for id, a := range m.attached {
 		check(id, &a.contact, a.addr)
 	}
 }
 
-// nodeName returns the name of a member or an attached observer.
-func (m *member) nodeName(id uint64) string {
-	if a := m.served.attached[id]; a != nil {
-		return a.GetName()
-	}
-	return m.name(id)
-}
-
-func (h crashHost) TrustsRefusals() bool { return h.m.cfg.RefusalMeansCrash }
-
 func (h crashHost) NeedsFIN() bool {
-	return h.m.votes(h.m.id) && !h.m.cfg.NoCrashDetection && !h.m.cfg.RefusalMeansCrash
+	return h.m.votes(h.m.id) && !h.m.noCrashDetection && !h.m.cfg.RefusalMeansCrash
 }
 
 var errOtherIncarnation = errors.New("another incarnation has answered")

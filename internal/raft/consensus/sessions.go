@@ -105,6 +105,6 @@ func (m *member) requestRenewal(request session.Request) bool {
 			pipes := p.pipes.Load()
 			return pipes != nil && pipes.bulk.Send(link.KindRenew, encodeValues(request.Values()...))
 		}
-		return m.send(lead, link.KindRenew, encodeValues(request.Values()...))
+		return m.sendFrame(lead, link.KindRenew, encodeValues(request.Values()...))
 	}
 }

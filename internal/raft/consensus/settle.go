@@ -34,21 +34,13 @@ type stop struct{ Member, Incarnation uint64 }
 // settling asks and answers these questions for a member. It belongs to the Raft loop.
 type settling struct {
 	*facts
-	member      settlingHost
+	*roster
 	ownName     string
 	incarnation uint64
 
 	stopping        bool              // this node
 	asked, answered uint64            // numbers of its latest questions
 	stops           map[uint64]uint64 // incarnations, by member
-}
-
-// settlingHost is what settling asks of its member.
-type settlingHost interface {
-	leading() *leader
-	peer(id uint64) *peer
-	allPeers() map[uint64]*peer
-	send(to uint64, kind link.Kind, body []byte) bool
 }
 
 // isStopping reports whether a member has announced an orderly stop and has not started again.
@@ -63,7 +55,7 @@ func (s *settling) addStops(stops ...stop) {
 	}
 	for _, one := range stops {
 		// A member that is known to stop stays so: the report may be older.
-		if p := s.member.peer(one.Member); p == nil || !s.isStopping(p) {
+		if p := s.peer(one.Member); p == nil || !s.isStopping(p) {
 			s.stops[one.Member] = one.Incarnation
 		}
 	}
@@ -74,12 +66,12 @@ func (s *settling) addStops(stops ...stop) {
 func (s *settling) sendStops(to uint64) {
 	var stops []stop
 	for _, id := range s.conf.GetVoters() {
-		if p := s.member.peer(id); p != nil && id != to && s.isStopping(p) {
+		if p := s.peer(id); p != nil && id != to && s.isStopping(p) {
 			stops = append(stops, stop{id, s.stops[id]})
 		}
 	}
 	if len(stops) > 0 {
-		s.member.send(to, link.KindStopped, encodeValues(stops...))
+		s.sendFrame(to, link.KindStopped, encodeValues(stops...))
 	}
 }
 
@@ -119,7 +111,7 @@ func (m *member) awaitRole(ctx context.Context) error {
 			if first == 0 {
 				first = s.asked + 1
 			}
-			settled = s.answered >= first || s.askRole()
+			settled = s.answered >= first || s.askRole(m.leader)
 		})
 		if err != nil || settled {
 			return err
@@ -131,17 +123,18 @@ func (m *member) awaitRole(ctx context.Context) error {
 	}
 }
 
-// askRole sends the next question. It returns true if there is no need to wait for an answer.
-func (s *settling) askRole() bool {
+// askRole sends the next question. It returns true if there is no need to wait for an answer. l is nil
+// unless this node leads.
+func (s *settling) askRole(l *leader) bool {
 	s.asked++
 	question := encodeValues(roleQuestion{s.incarnation, s.asked, s.stopping})
-	for id := range s.member.allPeers() {
+	for id := range s.allPeers() {
 		if id == s.lead || s.stopping {
-			s.member.send(id, link.KindRole, question)
+			s.sendFrame(id, link.KindRole, question)
 		}
 	}
 
-	switch l, other := s.member.leading(), s.member.peer(s.lead); {
+	switch other := s.peer(s.lead); {
 	case l != nil && s.stopping && l.transferLeadership(raft.None):
 		return false
 	case l != nil:
@@ -158,7 +151,7 @@ func (s *settling) askRole() bool {
 func (s *settling) reachesMajority() bool {
 	voters, reached := s.conf.GetVoters(), 0
 	for _, id := range voters {
-		if p := s.member.peer(id); id == s.id || p != nil && p.contact.Connected {
+		if p := s.peer(id); id == s.id || p != nil && p.contact.Connected {
 			reached++
 		}
 	}
@@ -174,14 +167,14 @@ func (s *settling) awaitsVote() bool {
 
 // answerRole records whether a member stops, and answers if this node leads and the role is
 // settled.
-func (s *settling) answerRole(from uint64, questions []roleQuestion) {
+func (s *settling) answerRole(l *leader, from uint64, questions []roleQuestion) {
 	for _, q := range questions {
 		if q.Stopping {
 			delete(s.stops, from)
 			s.addStops(stop{from, q.Incarnation})
 		}
-		if l := s.member.leading(); l != nil && l.isSettled(from) {
-			s.member.send(from, link.KindSettled, encodeValues(q))
+		if l != nil && l.isSettled(from) {
+			s.sendFrame(from, link.KindSettled, encodeValues(q))
 		}
 	}
 }

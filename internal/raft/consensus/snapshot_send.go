@@ -37,6 +37,7 @@ const (
 // goroutine, outside the Raft loop.
 type transfers struct {
 	ctx     context.Context
+	cluster string // its ID
 	id      uint64
 	log     *slog.Logger
 	dial    func(context.Context, *statepb.Member, string, link.Purpose) (net.Conn, link.Identity, error)
@@ -51,7 +52,6 @@ type transfers struct {
 
 // transfersHost is what transfers asks of its member.
 type transfersHost interface {
-	route(to uint64) link.Route
 	currentKeys() state.FrozenKeys
 	checkSnapshot(msg *pb.Message, received *state.Machine) error
 	offerSnapshot(msg *pb.Message, received *state.Machine) error
@@ -60,6 +60,7 @@ type transfersHost interface {
 func newTransfers(m *member) transfers {
 	t := transfers{
 		ctx:       m.ctx,
+		cluster:   m.cfg.Cluster.GetId(),
 		id:        m.id,
 		log:       m.log,
 		dial:      m.cfg.Dial,
@@ -210,7 +211,7 @@ func (s *transfers) transferSnapshot(to *peer, t *transfer, msg *pb.Message, wai
 }
 
 func (s *transfers) sendChunks(conn net.Conn, t *transfer, msg *pb.Message, file io.Reader) error {
-	route := s.member.route(msg.GetTo())
+	route := link.Route{Tag: link.TagOf(s.cluster), From: s.id, To: msg.GetTo()}
 	var frame []byte
 	send := func(body []byte) error {
 		conn.SetDeadline(time.Now().Add(chunkTimeout))

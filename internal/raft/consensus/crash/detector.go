@@ -74,10 +74,8 @@ type Host interface {
 	// DialSentinel keeps a sentinel to an incarnation in the background, until cancel is called. It
 	// calls opened if there is a verdict, and then ended in any case, where the Detector may be used.
 	DialSentinel(id uint64, addr string, incarnation uint64, opened func(link.Verdict), ended func(fin bool)) (cancel func())
-	// NeedsFIN reports whether this node votes, and reports crashes only after a FIN. TrustsRefusals
-	// reports whether it is configured to do without.
+	// NeedsFIN reports whether this node votes, and reports crashes only after a FIN.
 	NeedsFIN() bool
-	TrustsRefusals() bool
 
 	// Alive says that a node has proved to be alive, Restarted that it has a newer incarnation, and
 	// Refuses that it refuses connections, which alone ends no session.
@@ -92,10 +90,13 @@ type Host interface {
 
 // Detector follows a member's connections to other nodes, and probes those that it has lost. Its
 // state is in their contacts, which must exist.
-type Detector struct{ host Host }
+type Detector struct {
+	host           Host
+	trustsRefusals bool
+}
 
-// NewDetector returns a detector for a member.
-func NewDetector(host Host) Detector { return Detector{host} }
+// NewDetector returns a detector for a member. With trustsRefusals it reports a crash without a FIN.
+func NewDetector(host Host, trustsRefusals bool) Detector { return Detector{host, trustsRefusals} }
 
 // Connected records a new connection to a node.
 func (d Detector) Connected(id uint64, addr string, other link.Identity) {

@@ -147,7 +147,7 @@ func (d Detector) voidFIN(c *Contact, incarnation uint64) {
 // refusalCounts reports whether a refusal at the contact's address means a crash.
 func (d Detector) refusalCounts(c *Contact) bool {
 	hasFIN := c.sentinel.finOf != 0 && c.sentinel.finOf == c.Incarnation
-	return hasFIN || c.EarlierRelease || d.host.TrustsRefusals() || mutation.Bug(mutation.RefusalIsCrash)
+	return hasFIN || c.EarlierRelease || d.trustsRefusals || mutation.Bug(mutation.RefusalIsCrash)
 }
 
 // Obstacle returns why this voter would not detect a crash of a connected node, "" if it knows of no

@@ -24,7 +24,7 @@ const (
 
 // recheck finds out when a blocked link works again.
 func (s *Monitor) recheck(p *Link) {
-	matters := s.host.Leader() == s.id || s.host.Votes(s.id) && s.host.Votes(p.GetRaftId())
+	matters := s.roles.Leader == s.id || s.roles.votes(s.id) && s.roles.votes(p.GetRaftId())
 	if p.blocked = p.blocked && matters && s.Hears(p); p.blocked {
 		s.Probe(p)
 	}
@@ -32,7 +32,7 @@ func (s *Monitor) recheck(p *Link) {
 
 // probeAll probes the links to the other voters.
 func (s *Monitor) probeAll() {
-	for _, id := range s.host.Voters() {
+	for _, id := range s.roles.Voters {
 		if p := s.host.Link(id); p != nil && p.sendsReports() && s.Hears(p) {
 			s.Probe(p)
 		}
@@ -46,15 +46,15 @@ func (s *Monitor) Probe(p *Link) {
 	}
 
 	p.probing, p.competed = true, false
-	s.host.ProbeLarge(p.GetRaftId(), func(err error) { s.probed(p, err) })
+	s.host.ProbeLarge(p.GetRaftId(), func(err error, lagging bool) { s.probed(p, err, lagging) })
 }
 
-func (s *Monitor) probed(p *Link, err error) {
+func (s *Monitor) probed(p *Link, err error, lagging bool) {
 	was, unsure := p.blocked, s.isUnsure(p)
 	switch p.probing = false; {
 	case link.FailureOf(err) != link.FailureSilent, !s.Hears(p), s.FlowsTo(p), p.competed:
 		p.blocked = false
-	case s.FlowsFrom(p) && s.host.Lags(): // the answers have waited behind the entries for this node
+	case s.FlowsFrom(p) && lagging: // the answers have waited behind the entries for this node
 	default:
 		p.blocked = true
 	}
@@ -109,7 +109,7 @@ func (s *Monitor) IsIsolated() bool {
 
 // blockedVoters returns the Raft IDs of the voters that this node's large packets do not reach.
 func (s *Monitor) blockedVoters() (blocked []uint64) {
-	for _, id := range s.host.Voters() {
+	for _, id := range s.roles.Voters {
 		if p := s.host.Link(id); p != nil && p.blocked {
 			blocked = append(blocked, id)
 		}
@@ -120,13 +120,13 @@ func (s *Monitor) blockedVoters() (blocked []uint64) {
 // DescribeBlocked returns "" unless lost packets keep this voter from the leader or a majority.
 func (s *Monitor) DescribeBlocked() string {
 	ids := s.blockedVoters()
-	if len(ids) == 0 || !slices.Contains(ids, s.host.Leader()) && !s.IsIsolated() {
+	if len(ids) == 0 || !slices.Contains(ids, s.roles.Leader) && !s.IsIsolated() {
 		return ""
 	}
 
 	var blocked []string
 	for _, id := range ids {
-		blocked = append(blocked, s.host.Name(id))
+		blocked = append(blocked, s.roles.name(id))
 	}
 	slices.Sort(blocked)
 	return fmt.Sprintf("large packets from this node to %s are lost, and small ones arrive: "+

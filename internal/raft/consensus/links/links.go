@@ -17,9 +17,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/raft/state/statepb"
 )
 
 const (
@@ -35,24 +38,28 @@ type Host interface {
 	Link(id uint64) *Link
 	// Links yields those of all other members.
 	Links(yield func(*Link) bool)
-	Voters() []uint64
-	// Votes also counts the outgoing voters of a joint change.
-	Votes(id uint64) bool
-	// Leader returns 0 if there is none.
-	Leader() uint64
-	Name(id uint64) string
-	// Lags reports whether entries take long to reach this node.
-	Lags() bool
 	// Response returns how long a majority takes to answer the leader.
 	Response() time.Duration
-	// Hop returns the scheduling delay of this node or of a member, whichever is higher.
-	Hop(id uint64) time.Duration
 	// NewReport returns a report without what it says about links.
 	NewReport() Report
 	// ProbeLarge dials a member with large packets in the background, and calls done where the
-	// Monitor may be used.
-	ProbeLarge(id uint64, done func(error))
+	// Monitor may be used. lagging says whether entries then take long to reach this node.
+	ProbeLarge(id uint64, done func(err error, lagging bool))
 }
+
+// Roles says who votes and who leads, by Raft ID. Its fields are read-only.
+type Roles struct {
+	Voters, Outgoing []uint64
+	Leader           uint64           // 0 if there is none
+	Cluster          *statepb.Cluster // has the names
+}
+
+// votes also counts the outgoing voters of a joint change.
+func (r *Roles) votes(id uint64) bool {
+	return slices.Contains(r.Voters, id) || slices.Contains(r.Outgoing, id)
+}
+
+func (r *Roles) name(id uint64) string { return state.FindMember(r.Cluster, id).GetName() }
 
 // Peer is the other end of a link.
 type Peer interface {
@@ -68,9 +75,11 @@ type Peer interface {
 
 // Monitor is what a member knows about its links to other nodes. Most of its state is in each Link.
 type Monitor struct {
-	id   uint64
-	host Host
-	log  *slog.Logger
+	id    uint64
+	host  Host
+	roles Roles
+	late  *late.Meter
+	log   *slog.Logger
 
 	// now is the time for which the Raft loop has run, at the last tick. It skips long pauses
 	// of the process, during which other nodes were not silent but unheard. All times here are of it.
@@ -84,9 +93,12 @@ type Monitor struct {
 }
 
 // NewMonitor returns the monitor of the member with this Raft ID. clock is the time, as for OnTick.
-func NewMonitor(id uint64, host Host, log *slog.Logger, clock time.Duration) *Monitor {
-	return &Monitor{id: id, host: host, log: log, ticked: clock, stranded: make(map[uint64]complaint)}
+func NewMonitor(id uint64, host Host, meter *late.Meter, log *slog.Logger, clock time.Duration) *Monitor {
+	return &Monitor{id: id, host: host, late: meter, log: log, ticked: clock, stranded: make(map[uint64]complaint)}
 }
+
+// SetRoles must be called after each change of the roles.
+func (s *Monitor) SetRoles(r Roles) { s.roles = r }
 
 // Now returns for how long this node has listened to the others.
 func (s *Monitor) Now() time.Duration { return s.now }
@@ -149,7 +161,12 @@ func (s *Monitor) Patience(p *Link) time.Duration {
 
 // lateness returns what scheduling delays add to the time between two frames of a member (S22).
 func (s *Monitor) lateness(p *Link) time.Duration {
-	return timeouts.RoundHops * s.host.Hop(p.GetRaftId())
+	return timeouts.RoundHops * s.hop(p)
+}
+
+// hop returns the scheduling delay of this node or of a member, whichever is higher.
+func (s *Monitor) hop(p *Link) time.Duration {
+	return max(s.late.Peak(), s.late.Of(s.roles.name(p.GetRaftId())))
 }
 
 // Slowness returns that of a member's report, 0 if it is not fresh.
@@ -178,7 +195,7 @@ func (s *Monitor) Evidence(p *Link) verdict.Evidence {
 		Connected: !deaf,
 		Silence:   s.Silence(p),
 		Patience:  s.Patience(p),
-		Hop:       s.host.Hop(p.GetRaftId()),
+		Hop:       s.hop(p),
 		Blocked:   p.blocked,
 		Receiving: s.FlowsTo(p),
 	}
@@ -198,7 +215,7 @@ func (s *Monitor) surelyReaches(p *Link) bool {
 
 // Count returns the number of voters that match. This node always does.
 func (s *Monitor) Count(match func(*Link) bool) (n int) {
-	for _, id := range s.host.Voters() {
+	for _, id := range s.roles.Voters {
 		if p := s.host.Link(id); id == s.id || p != nil && match(p) {
 			n++
 		}
@@ -207,14 +224,14 @@ func (s *Monitor) Count(match func(*Link) bool) (n int) {
 }
 
 // IsMajority reports whether so many voters are a majority.
-func (s *Monitor) IsMajority(voters int) bool { return 2*voters > len(s.host.Voters()) }
+func (s *Monitor) IsMajority(voters int) bool { return 2*voters > len(s.roles.Voters) }
 
 // IsUp reports whether a member with a connection counts as connected in the status.
 func (s *Monitor) IsUp(p *Link) bool {
 	switch {
-	case s.host.Leader() == 0 && p.heard <= s.leaderSeen:
+	case s.roles.Leader == 0 && p.heard <= s.leaderSeen:
 		return false
-	case p.sendsReports() && s.host.Votes(s.id) && s.host.Votes(p.GetRaftId()):
+	case p.sendsReports() && s.roles.votes(s.id) && s.roles.votes(p.GetRaftId()):
 		// One report without Linked is normal after a start.
 		return s.Hears(p) && !p.blocked && p.unlinked < 2
 	}
@@ -224,7 +241,7 @@ func (s *Monitor) IsUp(p *Link) bool {
 // IsUnheard reports whether the leader keeps reporting that it has no link to this node. After a
 // pause of this node's Raft loop that says nothing about the network.
 func (s *Monitor) IsUnheard() bool {
-	p := s.host.Link(s.host.Leader())
+	p := s.host.Link(s.roles.Leader)
 	return p != nil && p.unlinked > 1 && s.hasFreshReport(p) && s.now-s.paused > timeouts.LinkSilence+s.lateness(p)
 }
 
@@ -233,7 +250,7 @@ func (s *Monitor) Problem() string {
 	lost := s.DescribeBlocked()
 	if lost == "" && s.IsUnheard() {
 		return fmt.Sprintf("the leader %s reports that its link to this node does not work: "+
-			"check the network between the two", s.host.Name(s.host.Leader()))
+			"check the network between the two", s.roles.name(s.roles.Leader))
 	}
 	return lost
 }
@@ -245,7 +262,7 @@ func (s *Monitor) OnTick(clock time.Duration) bool {
 	if elapsed > timeouts.Report {
 		s.paused = s.now
 	}
-	if s.host.Leader() != 0 {
+	if s.roles.Leader != 0 {
 		s.leaderSeen = s.now
 	}
 
@@ -264,8 +281,8 @@ func (s *Monitor) sendReports() {
 	for p := range s.host.Links {
 		s.lookAtArrivals(p)
 		switch {
-		case !s.host.Votes(p.GetRaftId()):
-		case s.host.Votes(s.id):
+		case !s.roles.votes(p.GetRaftId()):
+		case s.roles.votes(s.id):
 			s.sendMark(p)
 			s.SendReport(p)
 		case own.Stranded > 0 || own.Gap || own.Late.Own > 0 || s.FlowsFrom(p):
@@ -298,7 +315,7 @@ func (s *Monitor) sendMark(p *Link) {
 func (s *Monitor) SendReport(p *Link) {
 	r := s.host.NewReport()
 	r.Linked, r.Flowing, r.Unsure = s.Hears(p) && !p.blocked, s.FlowsFrom(p), s.isUnsure(p)
-	if s.host.Votes(s.id) {
+	if s.roles.votes(s.id) {
 		r.Reach, r.Blocked = uint8(max(1, s.Count(s.surelyReaches))), len(s.blockedVoters()) > 0
 		r.Gap = p.arrivals.skipped.Swap(false) || p.reportedAt-p.bulkHeard >= timeouts.MarkSilence+s.lateness(p)
 	}
@@ -311,11 +328,11 @@ func (s *Monitor) TakeReport(p *Link, r Report) {
 	p.record(r, p.Incarnation(), s.now)
 	p.reportClock = s.ticked
 	switch {
-	case !s.host.Votes(s.id):
+	case !s.roles.votes(s.id):
 	case r.Reach == 0: // it takes itself for a learner, and needs an answer to know of the link
 		s.TakeComplaint(p, r)
 		s.SendReport(p)
-	case !s.host.Votes(p.GetRaftId()):
+	case !s.roles.votes(p.GetRaftId()):
 	case isNew: // it need not wait for the next report to learn that it is heard
 		p.bulkHeard = s.now
 		s.SendReport(p)
@@ -343,11 +360,11 @@ func (p *Link) record(r Report, incarnation uint64, now time.Duration) {
 // TakeComplaint takes the report of a node that has no vote and cannot use the leader.
 func (s *Monitor) TakeComplaint(from Peer, r Report) {
 	if r.Stranded > 0 && r.Linked {
-		s.stranded[from.GetRaftId()] = complaint{cmp.Or(s.host.Name(from.GetRaftId()), from.GetName()), s.now}
+		s.stranded[from.GetRaftId()] = complaint{cmp.Or(s.roles.name(from.GetRaftId()), from.GetName()), s.now}
 	}
 
 	// If the fault is the leader's, large packets from this node are lost too.
-	if leader := s.host.Link(s.host.Leader()); r.Gap && leader != nil && leader.sendsReports() {
+	if leader := s.host.Link(s.roles.Leader); r.Gap && leader != nil && leader.sendsReports() {
 		s.Probe(leader)
 	}
 }
