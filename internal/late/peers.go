@@ -8,7 +8,7 @@ import (
 // A report counts for reportLife, and for reportHops delays of its sender or of this node.
 const (
 	reportLife = 3 * time.Second
-	reportHops = 4
+	reportHops = RoundTrip
 )
 
 // Report contains the scheduling delays that a node sends to other nodes. The zero value means that

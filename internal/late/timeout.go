@@ -7,19 +7,6 @@ import (
 	"time"
 )
 
-// The hops of common exchanges if all nodes are late, with a margin: a goroutine that another one
-// wakes can be late too.
-const (
-	// RoundTrip is a message and its answer on an open connection.
-	RoundTrip = 4
-	// Handshake opens a connection.
-	Handshake = 10
-	// Question is a round trip on a new connection.
-	Question = Handshake + RoundTrip
-	// Commit is a write or a linearizable read.
-	Commit = 10
-)
-
 // Recheck is how often a time-out that only a delay holds open looks at that delay again. So one
 // pause of the process extends it by this much at most.
 const Recheck = 500 * time.Millisecond

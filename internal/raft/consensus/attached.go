@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
@@ -363,7 +364,7 @@ func (l *leader) removeGoneObservers() {
 		if a := l.attached[o.GetId()]; a != nil {
 			heard, crashed = max(heard, a.heard), a.contact.IsLost() && a.contact.IsReported()
 		}
-		patience := timeouts.ObserverGone + timeouts.RoundHops*l.late.Of(o.GetName())
+		patience := timeouts.ObserverGone + late.RaftRound*l.late.Of(o.GetName())
 		if (crashed || l.tick-heard >= timeouts.Ticks(patience)) && !l.machine.HasSession(o.GetId()) {
 			gone = append(gone, o.GetId())
 		}

@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
@@ -95,7 +96,7 @@ func (l *leader) neededByOthers(upTo, oldest uint64) uint64 {
 		case other == nil:
 		case other.transfer != nil:
 			keep(max(p.Match, other.snapshotIndex, other.transfer.index))
-		case other.contact.Connected && l.links.Silence(other.link) < timeouts.Stale+timeouts.RoundHops*l.hopWith(other.GetRaftId()): // it may wait for its disk
+		case other.contact.Connected && l.links.Silence(other.link) < timeouts.Stale+late.RaftRound*l.hopWith(other.GetRaftId()): // it may wait for its disk
 			keep(max(p.Match, other.snapshotIndex))
 		}
 	})

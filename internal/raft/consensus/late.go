@@ -22,16 +22,16 @@ func (f *facts) hopWith(id uint64) time.Duration { return max(f.late.Peak(), f.l
 // allowWrite returns a time-out for something that takes as many hops as a write. It does not need
 // raftMu.
 func (f *facts) allowWrite(timeout time.Duration) time.Duration {
-	return timeout + timeouts.WriteHops*f.hop()
+	return timeout + late.RaftWrite*f.hop()
 }
 
 // describeLateness returns "" unless a busy program explains why a renewal has failed.
 func (c *core) describeLateness() string {
 	const remedy = "bound the number of goroutines that compute"
-	enough := c.cfg.SessionTTL / timeouts.WriteHops
+	enough := c.cfg.SessionTTL / late.RaftWrite
 	own, voters := c.late.Peak().Round(timeouts.Tick), c.late.Reported().Voters.Round(timeouts.Tick)
 	switch {
-	case own >= enough && c.late.Delay() >= enough/timeouts.RoundHops:
+	case own >= enough && c.late.Delay() >= enough/late.RaftRound:
 		return fmt.Sprintf("the program keeps all processors busy, so kith runs %v late: %s", own, remedy)
 	case own >= enough: // one probe cannot tell the two apart
 		return fmt.Sprintf("kith runs %v late: the program keeps all processors busy, or the process was paused", own)

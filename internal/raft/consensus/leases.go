@@ -3,10 +3,10 @@ package consensus
 import (
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/session"
-	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 )
 
@@ -25,7 +25,7 @@ func (l *leader) expireSessions() {
 	}
 	now := l.clock()
 	l.leases.Track(l.machine, now)
-	unread := timeouts.RoundHops * l.late.Peak() // renewals of that time may still wait in this process
+	unread := late.RaftRound * l.late.Peak() // renewals of that time may still wait in this process
 	for _, id := range l.leases.Expire(now - unread) {
 		l.log.Info("session expired", "session", id)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
@@ -106,7 +107,7 @@ func (o *observer) connTo(ctx context.Context, conn net.Conn, to uint64) *feed.C
 // mayBeLate reports whether scheduling delays explain why a ping has no answer (S22).
 func (o *observer) mayBeLate(silence time.Duration) bool {
 	hop := max(o.hop(), o.late.Allow(0, 1)) // before the first report, the handshake has told it
-	return silence < timeouts.Ping+timeouts.WriteHops*hop
+	return silence < timeouts.Ping+late.RaftWrite*hop
 }
 
 // openConn is connTo, and sends the first frame.

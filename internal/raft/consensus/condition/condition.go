@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
 
@@ -57,7 +58,7 @@ var names = [...]string{"hung", "stalled", "lagging", "behind", "unfed", "overdu
 
 // Of returns the condition of a node.
 func Of(f Facts) (c Condition) {
-	within, through := timeouts.RoundHops*f.Own, timeouts.WriteHops*f.Hop
+	within, through := late.RaftRound*f.Own, late.RaftWrite*f.Hop
 	election := timeouts.Retry
 	if f.Starting {
 		election *= 5

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/wakeup"
@@ -28,7 +29,7 @@ func Probe(ctx context.Context, hop time.Duration, dial func(context.Context) (l
 			break
 		}
 
-		attempt, cancel := context.WithTimeout(ctx, timeouts.CrashProbe+timeouts.WriteHops*hop)
+		attempt, cancel := context.WithTimeout(ctx, timeouts.CrashProbe+late.RaftWrite*hop)
 		id, err := dial(attempt)
 		silent := attempt.Err() != nil
 		cancel()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -71,7 +72,7 @@ func (p *Patience) Resume(v Voters, now time.Duration) (extension time.Duration)
 // Tick reports whether raft gets its next tick.
 func (p *Patience) Tick(q Quorum, now time.Duration) bool {
 	if !p.spent && q.Connected && !q.IsMajority(p.IsActive) && !mutation.Bug(mutation.StepDownAtOnce) {
-		if p.since = cmp.Or(p.since, now); now-p.since < timeouts.Stale+timeouts.RoundHops*q.Hop {
+		if p.since = cmp.Or(p.since, now); now-p.since < timeouts.Stale+late.RaftRound*q.Hop {
 			return false
 		}
 	}

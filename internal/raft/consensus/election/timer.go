@@ -117,7 +117,7 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	case Voting:
 		return Never
 	case Leaderless:
-		return t.stretch(t.own, t.response, now-t.since) + timeouts.RoundHops*f.Hop
+		return t.stretch(t.own, t.response, now-t.since) + late.RaftRound*f.Hop
 	}
 
 	// The leader's heartbeats are only as frequent as its own setting requires.
@@ -125,7 +125,7 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	if t.leadersTerm == f.Term && now >= t.patientUntil {
 		timeout = max(t.own, t.leaders)
 	}
-	return t.stretch(timeout, round, 0) + timeouts.RoundHops*f.Hop
+	return t.stretch(timeout, round, 0) + late.RaftRound*f.Hop
 }
 
 // stretch lengthens a timeout when a round takes almost half of it. It also grows with the time
@@ -166,5 +166,5 @@ func Estimate(estimate, sample, hop time.Duration) time.Duration {
 }
 
 func limit(response, hop time.Duration) time.Duration {
-	return min(response, maxResponse+timeouts.RoundHops*hop)
+	return min(response, maxResponse+late.RaftRound*hop)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 )
 
@@ -52,7 +52,7 @@ type Voter struct {
 }
 
 // round returns what scheduling delays add to a question to a voter and its answer.
-func (f *Facts) round(v *Voter) time.Duration { return timeouts.RoundHops * max(f.Peak, v.Delay) }
+func (f *Facts) round(v *Voter) time.Duration { return late.RaftRound * max(f.Peak, v.Delay) }
 
 // voter returns nil if there is no such voter.
 func (f *Facts) voter(id uint64) *Voter {

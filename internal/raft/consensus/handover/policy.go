@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
@@ -63,7 +64,7 @@ func (f *Facts) couldLead(v *Voter) bool { return v.Reach >= f.Majority && !v.St
 
 // LeavesDisk reports whether the leader's disk is too slow.
 func (p *Policy) LeavesDisk(f *Facts, now time.Duration) bool {
-	return p.successor == 0 && f.Write >= timeouts.SlowWrite+p.budget.delay(Speed, now)+timeouts.RoundHops*f.Peak
+	return p.successor == 0 && f.Write >= timeouts.SlowWrite+p.budget.delay(Speed, now)+late.RaftRound*f.Peak
 }
 
 // LeavesProgram returns a voter that has had more time than the leader for a while, or 0.
@@ -79,7 +80,7 @@ func (p *Policy) LeavesProgram(f *Facts, now time.Duration) uint64 {
 
 	v := f.Others[i]
 	p.lateSince = cmp.Or(p.lateSince, now)
-	if now-p.lateSince < timeouts.Lasting+p.budget.delay(Speed, now)+2*timeouts.WriteHops*v.Election ||
+	if now-p.lateSince < timeouts.Lasting+p.budget.delay(Speed, now)+2*late.RaftWrite*v.Election ||
 		f.ShortestTTL < timeouts.Slowness(v.Election, 0) {
 		return 0
 	}

@@ -161,7 +161,7 @@ func (s *Monitor) Patience(p *Link) time.Duration {
 
 // lateness returns what scheduling delays add to the time between two frames of a member (S22).
 func (s *Monitor) lateness(p *Link) time.Duration {
-	return timeouts.RoundHops * s.hop(p)
+	return late.RaftRound * s.hop(p)
 }
 
 // hop returns the scheduling delay of this node or of a member, whichever is higher.

@@ -87,14 +87,6 @@ const (
 	CrashReport = 3 * Retry
 )
 
-// Hops of late nodes (S22), each with one to spare: goroutines that are woken together queue, too.
-const (
-	// RoundHops are those of a question and its answer.
-	RoundHops = 3
-	// WriteHops are those of a write: two rounds, and an fsync in each.
-	WriteHops = 2 * (RoundHops + 1)
-)
-
 // Sessions that stretch (S11). A session outlasts the replacement of a silent leader, which takes
 // SessionElections election timeouts and the result of Slowness.
 const (

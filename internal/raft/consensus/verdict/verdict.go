@@ -5,6 +5,7 @@ package verdict
 import (
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -63,7 +64,7 @@ func Judge(j Judgement, e Evidence) Judgement {
 	if !j.begun {
 		j = Judgement{begun: true, sound: e.Now, waiting: e.Now, due: e.Committed, next: e.Committed, noted: e.Now}
 	}
-	if e.Now-j.noted >= timeouts.Lag+timeouts.WriteHops*e.Hop {
+	if e.Now-j.noted >= timeouts.Lag+late.RaftWrite*e.Hop {
 		j.due, j.next, j.noted = j.next, e.Committed, e.Now
 	}
 
@@ -78,7 +79,7 @@ func Judge(j Judgement, e Evidence) Judgement {
 		j.Verdict = Silent
 	case e.Blocked:
 		j.Verdict, j.Cause = Stuck, "it does not answer large packets from the leader: check the MTU of that path"
-	case e.Now-j.waiting >= timeouts.Stuck+timeouts.WriteHops*e.Hop:
+	case e.Now-j.waiting >= timeouts.Stuck+late.RaftWrite*e.Hop:
 		j.Verdict, j.Cause = Stuck, "it stores no entries: check its disk, and the MTU of the path from the leader"
 	case !e.Replicating || e.Match < j.due:
 		j.Verdict = Lags
