@@ -77,7 +77,7 @@ func (m *member) batchWritten(b *store.Batch) {
 	}
 
 	if b.SyncTime > 0 {
-		m.syncs.add(b.SyncTime, m.clock())
+		m.syncs.add(b.SyncTime, m.now)
 		m.proposals.Synced(b.Bytes, b.SyncTime)
 		m.ifLeading(func(l *leader) { l.queue.window.Synced(b.Bytes, b.SyncTime) })
 	}

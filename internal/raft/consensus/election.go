@@ -29,18 +29,13 @@ func (m *member) tickRaft() {
 		f.Role = election.Voting
 	}
 
-	for range m.timer.Advance(m.timer.Timeout(f, m.tickTime()), m.late.Peak(), m.stepTime()) {
+	for range m.timer.Advance(m.timer.Timeout(f, m.now), m.late.Peak(), m.now) {
 		if m.leader == nil || m.leader.mayTick() {
 			m.node.Tick()
 		}
 	}
 	m.ifLeading((*leader).continueTransfer)
 }
-
-func (c *core) tickTime() time.Duration { return time.Duration(c.tick) * timeouts.Tick }
-
-// stepTime is far from 0, which a timer takes for the time of its last step.
-func (c *core) stepTime() time.Duration { return time.Hour + time.Since(c.created) }
 
 // mayTick reports whether raft gets its next tick.
 func (l *leader) mayTick() bool {

@@ -31,8 +31,8 @@ type facts struct {
 	delays      atomic.Pointer[links.Delays] // for the reports of a member
 	queued      atomic.Bool                  // it leads, and entries wait long for their commit
 
-	// now is the clock at the beginning of a member's pass. A pass can be long, so leases, the agreed
-	// time and delays of microseconds read the clock themselves.
+	// now is the clock at the beginning of a member's pass, and the time of its decisions. A pass can be
+	// long, so leases, the agreed time and delays of microseconds read the clock themselves.
 	now time.Duration
 	// hung is condition.Hung at that time. The member then falls silent, so that no other node counts
 	// on it: it has no ticks, and neither proposes, reads nor answers heartbeats.

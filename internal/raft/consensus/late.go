@@ -64,7 +64,7 @@ func (m *member) updateDelays() {
 	}
 
 	own := links.Delays{Late: late.Report{Own: m.late.Delay()}}
-	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timer.Response(), m.syncs.usual(m.clock())), m.now)
+	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timer.Response(), m.syncs.usual(m.now)), m.now)
 
 	voters, slowness := own.Late.Own, own.Slowness
 	for _, id := range m.voters() {

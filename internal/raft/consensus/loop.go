@@ -68,7 +68,7 @@ func (m *member) pass(tick bool) {
 	m.hung = condition.Of(condition.Facts{Write: m.store.Busy(), Own: m.late.Peak()}).Has(condition.Hung)
 	switch {
 	case !tick, m.hung:
-	case m.timer.TickIsDue(m.stepTime()):
+	case m.timer.TickIsDue(m.now):
 		m.onTick()
 	default: // a step between two ticks
 		m.tickRaft()
@@ -182,7 +182,7 @@ func (m *member) step(msg *pb.Message) {
 	m.checkDiscarded(msg)
 	switch msg.GetType() {
 	case pb.MsgHeartbeat:
-		m.timer.NoteGap(m.now-cmp.Or(from.heartbeat, m.now), m.tickTime())
+		m.timer.NoteGap(m.now-cmp.Or(from.heartbeat, m.now), m.now)
 		from.heartbeat = m.now
 		if msg.GetTerm() >= m.term {
 			if msg.GetCommit() > m.store.LastIndex() {
@@ -285,7 +285,7 @@ func (m *member) followLeader(rd raft.Ready) {
 	}
 
 	if lead == raft.None && m.lead != raft.None {
-		m.timer.Restart(m.tickTime())
+		m.timer.Restart(m.now)
 	}
 	m.setLeader(term, lead)
 

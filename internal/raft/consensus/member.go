@@ -119,7 +119,8 @@ func Start(cfg Config) (*Replica, error) {
 
 func newMember(c *core) *member {
 	m := &member{core: c, roster: newRoster(&c.facts), writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
-	m.timer = election.NewTimer(cmp.Or(c.cfg.ElectionTimeout, timeouts.Election), 0)
+	m.now = m.clock()
+	m.timer = election.NewTimer(cmp.Or(c.cfg.ElectionTimeout, timeouts.Election), m.now)
 	m.detector = crash.NewDetector(crashHost{m}, c.cfg.RefusalMeansCrash)
 	m.settling = settling{facts: &c.facts, roster: m.roster, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
 	m.delays.Store(new(links.Delays))
