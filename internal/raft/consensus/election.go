@@ -39,6 +39,8 @@ func (m *member) tickRaft() {
 
 // mayTick reports whether raft gets its next tick.
 func (l *leader) mayTick() bool {
+	l.resume() // the voters may have changed
+
 	q := election.Quorum{Voters: l.electorate(), Hop: l.hop()}
 	q.Connected = q.IsMajority(func(id uint64) bool {
 		f := l.follower(id)
