@@ -54,7 +54,7 @@ func (l *leader) controlMembers() {
 
 	switch {
 	case next.HandOver:
-		if !l.transferLeadership(next.Successor) {
+		if !l.transferLeadership(next.Successors...) {
 			l.pending = append(l.pending, "this leader is to leave, and no other voter answers")
 		}
 	case next.Change == nil:

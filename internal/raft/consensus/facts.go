@@ -39,13 +39,15 @@ type facts struct {
 	hung bool
 
 	// These belong to the Raft loop.
-	tick       uint64 // in units of timeouts.Tick
-	term       uint64
-	lead       uint64 // the leader's Raft ID, raft.None if there is none
-	applied    uint64
-	conf       *pb.ConfState
-	agreedTime agreedClock
-	machine    *state.Machine // other goroutines read it under core.mu
+	tick        uint64 // in units of timeouts.Tick
+	term        uint64
+	lead        uint64 // the leader's Raft ID, raft.None if there is none
+	applied     uint64
+	conf        *pb.ConfState
+	agreedTime  agreedClock
+	syncs       syncs
+	shortestTTL time.Duration  // of the nodes' own sessions
+	machine     *state.Machine // other goroutines read it under core.mu
 }
 
 // IsRemoved reports whether the member with this Raft ID was removed from the cluster, as far as

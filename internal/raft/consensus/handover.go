@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/handover"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -25,7 +24,8 @@ func (l *leader) handoverFacts() *handover.Facts {
 		Distance:    l.distance,
 		Delay:       l.late.Delay(),
 		Peak:        l.late.Peak(),
-		ShortestTTL: l.shortestTTL(),
+		ShortestTTL: l.shortestTTL,
+		Sync:        l.syncs.latest(),
 	}
 	if commit := l.store.Hard().Commit; !l.store.IsDurable(commit) || l.store.UsableCommit() < commit {
 		f.Write = l.store.Busy()
@@ -49,6 +49,8 @@ func (l *leader) voterFacts(f *follower, ownDelay time.Duration) handover.Voter 
 		Distance:       f.distance,
 		Blocked:        !l.links.MayReach(f.link),
 		Behind:         f.behind,
+		ReportAge:      l.now - f.reportedAt,
+		Sync:           f.link.Report().Sync,
 		Delay:          l.late.Of(l.name(f.GetRaftId())),
 		EarlierRelease: f.feature < state.StretchFeature,
 	}
@@ -65,63 +67,40 @@ func (l *leader) voterFacts(f *follower, ownDelay time.Duration) handover.Voter 
 	return v
 }
 
-// shortestTTL returns that of the members' own sessions.
-func (l *leader) shortestTTL() time.Duration {
-	shortest := election.Never
-	for _, mb := range l.machine.Cluster().GetMembers() {
-		for s := range l.machine.SessionsOf(mb.GetRaftId()) {
-			shortest = min(shortest, time.Duration(s.TTL)*time.Millisecond)
-		}
-	}
-	return shortest
-}
-
 // considerHandover is called on each tick.
 func (l *leader) considerHandover() {
 	f := l.handoverFacts()
-	l.handover.WatchReach(f, l.links.Now())
-
-	if l.handover.LeavesDisk(f, l.now) && l.transferLeadership(raft.None) {
-		l.handover.SpendSpeed(l.now)
-		cause := describeStall(l.store.Shortage(), f.Write, f.Write.Truncate(timeouts.Tick))
-		l.log.Warn("transferring leadership to a voter with a faster disk", "reason", cause)
-		l.timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " gives up leadership", Cause: cause})
-	}
-
-	if to := l.handover.LeavesProgram(f, l.now); to != raft.None && l.transferLeadership(to) {
-		l.handover.SpendSpeed(l.now)
-		cause := fmt.Sprintf("its program keeps all processors busy, so it runs %v late", f.Delay.Round(time.Millisecond))
-		l.log.Info("transferring leadership to a voter that has time", "to", l.name(to), "reason", cause)
-		l.recordMove(to, cause)
+	if move, ok := l.handover.Decide(f, l.now); ok && l.beginMove(move) {
+		l.recordMove(move, f)
 	}
 }
 
-// compareReach is called with each report of a member. steady is false if it follows a silence.
-func (l *leader) compareReach(f *follower, steady bool) {
-	f.behind, f.committedAtReport = f.match < f.committedAtReport, l.applied
-	to := f.GetRaftId()
-	move, forced := l.handover.CompareReach(l.handoverFacts(), to, steady, l.links.Now(), l.now)
-	if !move {
-		return
-	}
-
-	cause := l.describeReach()
-	l.log.Warn("transferring leadership to a voter that more voters reach", "to", f.GetName(), "reason", cause)
-	l.recordMove(to, cause)
-	if forced {
-		l.member.sendMessage(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(l.id), To: &to, Term: new(l.term)})
-	} else {
-		l.transferLeadership(to)
+// reported is called after each report of a member.
+func (l *leader) reported(f *follower) {
+	f.behind = f.match < f.committedAtReport
+	f.reportedAt, f.committedAtReport = l.now, l.applied
+	if !l.hung { // the other facts are those of the last tick
+		l.considerHandover()
 	}
 }
 
-// transferLeadership begins to transfer leadership to a voter, or to the best one if to is raft.None.
-func (l *leader) transferLeadership(to uint64) bool {
+// transferLeadership begins a transfer to the best of these voters, or of all if there are none. It returns
+// false if none of them can lead.
+func (l *leader) transferLeadership(among ...uint64) bool {
 	l.judge()
-	if to = l.handover.Transfer(l.handoverFacts(), to, l.now); to != raft.None {
-		l.node.TransferLeader(to)
+	move, ok := handover.Request(l.handoverFacts(), among...)
+	return ok && l.beginMove(move)
+}
+
+// beginMove returns false if the move has not begun.
+func (l *leader) beginMove(move handover.Move) bool {
+	if !move.Forced {
+		l.node.TransferLeader(move.To)
+	} else if !l.member.sendMessage(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(l.id), To: &move.To, Term: new(l.term)}) {
+		return false
 	}
-	return to != raft.None
+	l.handover.Began(move, l.now)
+	return true
 }
 
 // continueTransfer is called after raft's ticks, which give a transfer up after an election timeout.
@@ -134,8 +113,24 @@ func (l *leader) continueTransfer() {
 	}
 }
 
-func (l *leader) recordMove(to uint64, cause string) {
-	l.timeline.Add(timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " hands leadership over to " + l.name(to), Cause: cause})
+// recordMove logs a move that this leader has decided, and adds it to the timeline.
+func (l *leader) recordMove(move handover.Move, f *handover.Facts) {
+	to := l.name(move.To)
+	e := timeline.Event{Kind: timeline.Election, Text: l.name(l.id) + " hands leadership over to " + to}
+
+	switch move.Reason {
+	case handover.SlowDisk:
+		e.Text = l.name(l.id) + " gives up leadership"
+		e.Cause = describeStall(l.store.Shortage(), f.Write, f.Write.Truncate(timeouts.Tick))
+		l.log.Warn("transferring leadership to a voter with a faster disk", "to", to, "reason", e.Cause)
+	case handover.Busy:
+		e.Cause = fmt.Sprintf("its program keeps all processors busy, so it runs %v late", f.Delay.Round(time.Millisecond))
+		l.log.Info("transferring leadership to a voter that has time", "to", to, "reason", e.Cause)
+	default:
+		e.Cause = l.describeReach()
+		l.log.Warn("transferring leadership to a voter that more voters reach", "to", to, "reason", e.Cause)
+	}
+	l.timeline.Add(e)
 }
 
 // describeReach says which voters this leader does not reach.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 )
@@ -54,7 +55,27 @@ func (s *syncs) usual(now time.Duration) time.Duration {
 	if now-s.at > 2*timeouts.Lasting {
 		return 0
 	}
-	return min(s.took[0], s.took[1])
+	return s.latest()
+}
+
+// latest is usual, however old the fsyncs are.
+func (s *syncs) latest() time.Duration { return min(s.took[0], s.took[1]) }
+
+// noteTTL updates shortestTTL. It is called with each round of reports.
+func (m *member) noteTTL() {
+	m.shortestTTL = election.Never
+	note := func(node uint64) {
+		for s := range m.machine.SessionsOf(node) {
+			m.shortestTTL = min(m.shortestTTL, time.Duration(s.TTL)*time.Millisecond)
+		}
+	}
+
+	for _, mb := range m.machine.Cluster().GetMembers() {
+		note(mb.GetRaftId())
+	}
+	for _, o := range m.machine.Observers() {
+		note(o.GetId())
+	}
 }
 
 // updateDelays notes what this member's reports say about delays. It is called on each tick.

@@ -81,7 +81,8 @@ type follower struct {
 	role  planner.Role
 	match uint64
 
-	// These are of its last report: what this node had applied, and handover.Voter.Behind.
+	// These are of its last report: its arrival, what this node had applied, and handover.Voter.Behind.
+	reportedAt        time.Duration
 	committedAtReport uint64
 	behind            bool
 }

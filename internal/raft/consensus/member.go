@@ -68,7 +68,6 @@ type member struct {
 	campaignDue *time.Timer // nil unless this node is about to campaign
 	echo        echo
 
-	syncs      syncs
 	detector   crash.Detector
 	links      *links.Monitor
 	moves      handover.Budget

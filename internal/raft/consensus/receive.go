@@ -117,7 +117,7 @@ func (m *member) accept(kind link.Kind, body []byte, from uint64) error {
 		if n <= 0 {
 			return errors.New("invalid transfer of leadership")
 		}
-		toLeader(func(l *leader) { l.transferLeadership(to) })
+		toLeader(func(l *leader) { l.transferRequested(to) })
 
 	case link.KindRole:
 		questions, err := decodeValues[roleQuestion](body)

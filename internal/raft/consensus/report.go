@@ -54,6 +54,7 @@ func (h linkHost) NewReport() links.Report {
 		Gap:           own.Has(condition.Overdue),
 		Overloaded:    m.queued.Load(),
 		Delays:        *m.delays.Load(),
+		Sync:          m.syncs.latest(),
 		MoveDebt:      m.moves.Debt(handover.Links, m.now),
 		SpeedDebt:     m.moves.Debt(handover.Speed, m.now),
 	}
@@ -70,6 +71,7 @@ func (m *member) checkLinks() {
 	if !m.links.OnTick(m.now) {
 		return
 	}
+	m.noteTTL()
 	m.isolated.Store(m.links.IsIsolated())
 	m.ifLeading((*leader).reportToLearners)
 
@@ -96,10 +98,9 @@ func (m *member) takeReport(from uint64, r links.Report) {
 			failed.record, failed.recordedAt = r.Record, m.links.Now()
 		}
 
-		steady := m.links.Hears(p.link)
 		m.late.Note(cmp.Or(m.name(from), p.GetName()), r.Late)
 		m.links.TakeReport(p.link, r)
-		m.ifLeading(func(l *leader) { l.compareReach(l.follower(from), steady) })
+		m.ifLeading(func(l *leader) { l.reported(l.follower(from)) })
 	}
 }
 

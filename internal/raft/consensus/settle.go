@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
-
 	"github.com/kith-go/kith/internal/net/link"
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
@@ -135,7 +133,7 @@ func (s *settling) askRole(l *leader) bool {
 	}
 
 	switch other := s.peer(s.lead); {
-	case l != nil && s.stopping && l.transferLeadership(raft.None):
+	case l != nil && s.stopping && l.transferLeadership():
 		return false
 	case l != nil:
 		return l.isSettled(s.id)

@@ -89,8 +89,17 @@ func findVoter(s *Status, name, leader string) (id uint64, err error) {
 // requestTransfer implements role.
 func (m *member) requestTransfer(to uint64) {
 	if m.leader != nil {
-		m.leader.transferLeadership(to)
+		m.leader.transferRequested(to)
 	} else {
 		m.sendToLeader(link.KindTransfer, binary.AppendUvarint(nil, to))
+	}
+}
+
+// transferRequested serves TransferLeader. raft.None means any voter.
+func (l *leader) transferRequested(to uint64) {
+	if to == raft.None {
+		l.transferLeadership()
+	} else {
+		l.transferLeadership(to)
 	}
 }

@@ -24,6 +24,8 @@ type Facts struct {
 	Delay, Peak time.Duration
 	// Write is the age of the leader's write to its disk, 0 unless a majority is ahead of that disk.
 	Write time.Duration
+	// Sync is how long its latest fsyncs took, which includes its delay.
+	Sync time.Duration
 	// ShortestTTL is that of the nodes' own sessions.
 	ShortestTTL time.Duration
 }
@@ -44,6 +46,8 @@ type Voter struct {
 	Reach int
 	// Behind says that at its last report it lacked what was committed at the one before.
 	Behind bool
+	// ReportAge is the time since that report, and Sync how long its latest fsyncs took.
+	ReportAge, Sync time.Duration
 
 	// Delay is its scheduling delay, and Election that of the fastest majority which can elect it.
 	Delay, Election time.Duration

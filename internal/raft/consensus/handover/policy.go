@@ -1,4 +1,3 @@
-// Package handover decides whether leadership moves, and to whom.
 package handover
 
 import (
@@ -6,120 +5,111 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith/internal/late"
-	"github.com/kith-go/kith/internal/mutation"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
-	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 )
+
+// Move is a hand-over.
+type Move struct {
+	Reason Reason
+	To     uint64
+	// Forced says that the election begins at once. Raft's transfer waits until the voter has the whole
+	// log, which may never arrive. Votes still go only to a candidate with all committed entries.
+	Forced bool
+}
 
 // Policy has the decisions of one term.
 type Policy struct {
 	budget *Budget
+	// since says since when each voter has been the better leader.
+	since map[comparison]time.Duration
 
-	reach       int                      // at the last tick
-	betterSince map[uint64]time.Duration // by Raft ID
-	lateSince   time.Duration
-
-	successor uint64 // of the transfer in progress, or 0
+	successor uint64 // of raft's transfer in progress, or 0
 	began     time.Duration
 }
 
-// NewPolicy returns the policy of a new leader.
-func NewPolicy(budget *Budget) Policy {
-	return Policy{budget: budget, betterSince: make(map[uint64]time.Duration)}
+type comparison struct {
+	reason Reason
+	voter  uint64
 }
 
-// WatchReach begins the comparison as soon as the leader loses a voter. A later report decides.
-func (p *Policy) WatchReach(f *Facts, listened time.Duration) {
-	for _, v := range f.Others {
-		if f.Reach < p.reach && v.Reach > f.Reach {
-			p.betterSince[v.ID] = cmp.Or(p.betterSince[v.ID], listened)
+// NewPolicy returns the policy of a new leader.
+func NewPolicy(budget *Budget) Policy { return Policy{budget: budget} }
+
+// Decide returns the move that is due, if there is one. The leader calls it on each tick, and after each
+// report.
+func (p *Policy) Decide(f *Facts, now time.Duration) (move Move, ok bool) {
+	// A transfer that can succeed is left alone. On slow disks, it outlasts several reports.
+	next := f.voter(p.successor)
+	moving := next != nil && !next.Blocked && f.Reach >= f.Majority
+
+	former := p.since
+	p.since = nil
+	for reason := range Requested {
+		if to := best(f, p.compare(f, reason, former, now)); to.due && !ok && !moving {
+			move, ok = Move{Reason: reason, To: to.ID, Forced: to.Blocked || f.Reach < f.Majority}, true
 		}
 	}
-	p.reach = f.Reach
+	return move, ok
 }
 
-// CompareReach decides after a report whether its sender takes over, and whether that is forced.
-func (p *Policy) CompareReach(f *Facts, from uint64, steady bool, listened, now time.Duration) (move, forced bool) {
-	v := f.voter(from)
-	if v == nil || !steady || v.Reach <= f.Reach || v.Behind || !f.couldLead(v) || mutation.Bug(mutation.KeepLeader) {
-		delete(p.betterSince, from)
-		return false, false
-	}
+// compare returns the voters that are better for one reason, and notes since when.
+func (p *Policy) compare(f *Facts, reason Reason, former map[comparison]time.Duration, now time.Duration) (better []candidate) {
+	rule := rules[reason]
+	for i := range f.Others {
+		v := &f.Others[i]
+		if !canLead(v) || !rule.better(f, v) {
+			continue
+		}
 
-	p.betterSince[from] = cmp.Or(p.betterSince[from], listened)
-	switch better, next := listened-p.betterSince[from]-2*f.round(v), f.voter(p.successor); {
-	case f.Reach < f.Majority && better >= moveDelays[0]:
-		forced = true
-	case next != nil && !next.Blocked, better < p.budget.delay(Links, now)+f.ProbeLead:
-		return false, false
-	default:
-		p.budget.spend(Links, now)
+		if p.since == nil {
+			p.since = make(map[comparison]time.Duration)
+		}
+		key := comparison{reason, v.ID}
+		p.since[key] = cmp.Or(former[key], now)
+		better = append(better, candidate{v, now-p.since[key]-p.budget.delay(rule.account, now) >= rule.wait(f, v)})
 	}
-	clear(p.betterSince)
-	return true, forced || v.Blocked
+	return better
 }
 
-func (f *Facts) couldLead(v *Voter) bool { return v.Reach >= f.Majority && !v.Stopping }
-
-// LeavesDisk reports whether the leader's disk is too slow.
-func (p *Policy) LeavesDisk(f *Facts, now time.Duration) bool {
-	return p.successor == 0 && f.Write >= timeouts.SlowWrite+p.budget.delay(Speed, now)+late.RaftRound*f.Peak
-}
-
-// LeavesProgram returns a voter that has had more time than the leader for a while, or 0.
-func (p *Policy) LeavesProgram(f *Facts, now time.Duration) uint64 {
-	i := slices.IndexFunc(f.Others, func(v Voter) bool {
-		faster := !v.EarlierRelease && v.Delay <= f.Delay/4 && v.Distance <= f.Distance+f.Delay
-		return faster && v.Verdict == verdict.Works && v.Reach >= f.Reach && f.couldLead(&v)
-	})
-	if f.Delay < timeouts.Tick || i < 0 || p.successor != 0 {
-		p.lateSince = 0
-		return 0
+// Request returns a move to the best of these voters, or of all if there are none. It returns false if none
+// of them can lead.
+func Request(f *Facts, among ...uint64) (move Move, ok bool) {
+	var able []candidate
+	for i := range f.Others {
+		if v := &f.Others[i]; canLead(v) && (len(among) == 0 || slices.Contains(among, v.ID)) {
+			able = append(able, candidate{Voter: v})
+		}
 	}
 
-	v := f.Others[i]
-	p.lateSince = cmp.Or(p.lateSince, now)
-	if now-p.lateSince < timeouts.Lasting+p.budget.delay(Speed, now)+2*late.RaftWrite*v.Election ||
-		f.ShortestTTL < timeouts.Slowness(v.Election, 0) {
-		return 0
-	}
-	return v.ID
-}
-
-// SpendSpeed charges a move away from a slow disk or a busy program.
-func (p *Policy) SpendSpeed(now time.Duration) { p.budget.spend(Speed, now) }
-
-// Transfer returns the successor of a transfer to a voter, or to any if to is 0. It returns 0 if there is none.
-func (p *Policy) Transfer(f *Facts, to uint64, now time.Duration) uint64 {
-	able := slices.DeleteFunc(slices.Clone(f.Others), func(v Voter) bool {
-		return to != 0 && to != v.ID || v.Match == 0 || v.Verdict == verdict.Silent || v.Stopping
-	})
 	if len(able) == 0 {
-		return 0
+		return Move{}, false
+	}
+	return Move{Reason: Requested, To: best(f, able).ID}, true
+}
+
+// Began notes that a move has begun. Only then does it count.
+func (p *Policy) Began(move Move, now time.Duration) {
+	if move.Reason != Requested {
+		p.budget.spend(rules[move.Reason].account, now)
+		p.since = nil
+	}
+	if move.Forced {
+		return
 	}
 
 	if p.successor == 0 {
 		p.began = now
 	}
-	p.successor = slices.MaxFunc(able, func(a, b Voter) int {
-		return cmp.Or(
-			cmp.Compare(a.Verdict, b.Verdict),
-			cmp.Compare(b.Delay/timeouts.Tick, a.Delay/timeouts.Tick),
-			cmp.Compare(a.Match, b.Match),
-			cmp.Compare(b.Silence, a.Silence),
-		)
-	}).ID
-	return p.successor
+	p.successor = move.To
 }
 
-// IsTransferring reports whether a transfer is in progress.
+// IsTransferring reports whether raft's transfer is in progress.
 func (p *Policy) IsTransferring() bool { return p.successor != 0 }
 
-// Prolong is called when raft has given a transfer up. It returns the successor if that gets longer.
+// Prolong is called when raft has given its transfer up. A successor that answers gets longer, because its
+// disk may need that for the last entries. Prolong returns that successor, or 0.
 func (p *Policy) Prolong(f *Facts, now time.Duration) uint64 {
-	v := f.voter(p.successor)
-	if v == nil || now-p.began >= timeouts.SlowWrite+f.round(v) || v.Silence >= timeouts.Election/2+f.round(v) {
+	if v := f.voter(p.successor); v == nil || !isPrompt(f, v) || now-p.began >= timeouts.SlowWrite+f.round(v) {
 		p.successor = 0
 	}
 	return p.successor

@@ -65,10 +65,10 @@ func (m Member) isSteady() bool { return !m.Unsteady || mutation.Bug(mutation.Gr
 // Plan is what the leader does next. At most one of its fields is set, apart from the reasons.
 type Plan struct {
 	Change *state.Reconfiguration
-	// handOver: this leader is to leave, or to lose its vote, and another voter must lead first:
-	// successor, or any if that is 0.
-	HandOver  bool
-	Successor uint64
+	// HandOver: this leader is to leave, or to lose its vote, and another voter must lead first:
+	// one of Successors, or any if there are none.
+	HandOver   bool
+	Successors []uint64
 	// Reasons say what the leader waits for, for Status.
 	Reasons []string
 }
@@ -130,8 +130,8 @@ func (p *planner) plan() Plan {
 		return p.Plan
 	}
 	if p.keepLeader(next) {
-		p.Successor = p.remainingVoter(next)
-		if p.HandOver = p.Successor != 0 || len(next.Voters)+len(next.Learners)+len(next.Removed) == 0; p.HandOver {
+		p.Successors = p.remainingVoters(next)
+		if p.HandOver = len(p.Successors) > 0 || len(next.Voters)+len(next.Learners)+len(next.Removed) == 0; p.HandOver {
 			return p.Plan
 		}
 	}
@@ -155,16 +155,15 @@ func (p *planner) keepLeader(next *state.Reconfiguration) bool {
 	return len(next.Learners)+len(next.Removed) < before
 }
 
-// remainingVoter returns another voter that keeps its vote in a change and can lead, 0 if there is
-// none.
-func (p *planner) remainingVoter(next *state.Reconfiguration) uint64 {
+// remainingVoters returns the other voters that work, and keep their votes in a change.
+func (p *planner) remainingVoters(next *state.Reconfiguration) (ids []uint64) {
 	for _, m := range p.Members {
 		changed := slices.Contains(next.Learners, m.ID) || slices.Contains(next.Removed, m.ID)
 		if m.Role == Voter && m.ID != p.Self && !changed && m.works() && !m.Stopping {
-			return m.ID
+			ids = append(ids, m.ID)
 		}
 	}
-	return 0
+	return ids
 }
 
 // divide returns the members that stay and those that leave: they are not listed, or their node has

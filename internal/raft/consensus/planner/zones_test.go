@@ -64,8 +64,8 @@ func parseZones(t *testing.T, members string) Cluster {
 // step applies the next plan to c. It returns false if there is nothing to do.
 func step(c *Cluster) (Plan, bool) {
 	p := Next(*c)
-	if p.HandOver && p.Successor != 0 {
-		c.Self = p.Successor
+	if p.HandOver && len(p.Successors) > 0 {
+		c.Self = p.Successors[0]
 		return p, true
 	}
 	if p.Change == nil {

@@ -108,5 +108,8 @@ const (
 // each fsync waits for another.
 func Slowness(round, sync time.Duration) time.Duration { return 12*round + 8*min(sync, 2*SlowSync) }
 
+// IsPunctual reports whether a node with this delay has much more time than a leader that is late.
+func IsPunctual(delay, leaders time.Duration) bool { return leaders >= Tick && delay <= leaders/4 }
+
 // Ticks returns the number of whole ticks in d, which must not be negative.
 func Ticks(d time.Duration) uint64 { return uint64(d / Tick) }

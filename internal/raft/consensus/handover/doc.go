@@ -1,0 +1,27 @@
+// Package handover decides whether leadership moves, and to whom (S21, S22). Raft keeps a leader while a
+// majority answers its heartbeats, even if it works badly. So the leader compares itself with the other
+// voters. If none is better, nothing moves.
+//
+//	reason      the leader                     the successor                      after   account
+//	NoMajority  reaches no majority            reaches one, and has the log       0.25 s  none
+//	FewerLinks  misses a voter                 reaches more, and has the log      budget  Links
+//	SlowDisk    has been writing for 1.25 s    (a majority is ahead)              budget  Speed
+//	Busy        runs 50 ms late or more        has a quarter of that delay, and   3 s and Speed
+//	                                           no worse links or disk             budget
+//	Requested   stops, loses its vote, or      is among those that were named     at once none
+//	            was asked by an operator
+//
+// The first reason that is due applies. In a busy program, the times grow by scheduling delays. The first
+// two reasons need a report that has arrived after their time. Busy also waits until all sessions would
+// outlast the election.
+//
+// A successor hears and answers the leader, has stored entries of its term, and does not stop. The best one
+// has, in this order: the best verdict, a recent answer, the most links, the lowest sum of scheduling
+// delay and fsync, the longest log.
+//
+// The [Budget] is that of the whole cluster. The first two moves of an account wait 0.25 s, and further
+// ones 7 s, 30 s and five minutes. One move is forgotten every five minutes. A move counts once, when it
+// begins: even one that fails has interrupted writes.
+//
+// The scripts in testdata show each row. Nothing here blocks, reads a clock, or is safe for concurrent use.
+package handover
