@@ -16,7 +16,7 @@ import (
 // connected is called when there is a connection to a member.
 func (m *member) connected(id uint64, addr string, other link.Identity) {
 	m.detector.Connected(id, addr, other)
-	m.timer.Restart(m.now) // there may be a majority now
+	m.timer.Connected(m.now)
 	if id == m.lead {
 		m.probeLost()
 	}

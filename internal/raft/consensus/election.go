@@ -15,9 +15,8 @@ import (
 
 // This file gives package election its facts, and carries out what it decides.
 
-// tickRaft is called on each step.
-func (m *member) tickRaft() {
-	f := election.Facts{Term: m.term}
+func (m *member) electionFacts() election.Facts {
+	f := election.Facts{Term: m.term, ShortestTTL: m.lastingTTL}
 	switch {
 	case m.lead == m.id:
 		f.Role = election.Leader
@@ -29,7 +28,18 @@ func (m *member) tickRaft() {
 		f.Role = election.Voting
 	}
 
-	for range m.timer.Advance(m.timer.Timeout(f, m.now), m.late.Peak(), m.now) {
+	f.Others = max(m.late.Peak()+m.syncs.latest(), m.electorate().MajorityTime(func(id uint64) time.Duration {
+		if p := m.peer(id); p != nil && id != m.lead && m.links.MayReach(p.link) {
+			return m.late.Of(m.name(id)) + p.link.Report().Sync
+		}
+		return election.Never
+	}))
+	return f
+}
+
+// tickRaft is called on each step.
+func (m *member) tickRaft() {
+	for range m.timer.Advance(m.timer.Timeout(m.electionFacts(), m.now), m.late.Peak(), m.now) {
 		if m.leader == nil || m.leader.mayTick() {
 			m.node.Tick()
 		}
@@ -74,7 +84,7 @@ func (l *leader) hasLostMajority() bool { return l.patience.HasLostMajority(l.ho
 // memberCrashed is called when the process of a member has certainly or probably died. If it was
 // the leader, this node forgets it, so that it grants its vote at once.
 func (m *member) memberCrashed(id uint64, why string) {
-	m.late.Note(m.name(id), late.Report{})
+	defer m.late.Note(m.name(id), late.Report{})
 	if id != m.lead || id == m.id {
 		return
 	}
@@ -84,6 +94,7 @@ func (m *member) memberCrashed(id uint64, why string) {
 	if err := m.node.ForgetLeader(); err != nil {
 		m.log.Debug("raft does not forget the leader", "error", err)
 	}
+	m.timer.LeaderLost(m.electionFacts(), m.now)
 	m.runPlan(m.campaign.LeaderCrashed(m.standing(), m.electorate(), id))
 }
 

@@ -61,7 +61,7 @@ func (s *syncs) usual(now time.Duration) time.Duration {
 // latest is usual, however old the fsyncs are.
 func (s *syncs) latest() time.Duration { return min(s.took[0], s.took[1]) }
 
-// noteTTL updates shortestTTL. It is called with each round of reports.
+// noteTTL updates shortestTTL and lastingTTL. It is called with each round of reports.
 func (m *member) noteTTL() {
 	m.shortestTTL = election.Never
 	note := func(node uint64) {
@@ -76,6 +76,7 @@ func (m *member) noteTTL() {
 	for _, o := range m.machine.Observers() {
 		note(o.GetId())
 	}
+	m.lastingTTL = m.ttlFloor.Add(m.shortestTTL, m.now)
 }
 
 // updateDelays notes what this member's reports say about delays. It is called on each tick.

@@ -285,7 +285,7 @@ func (m *member) followLeader(rd raft.Ready) {
 	}
 
 	if lead == raft.None && m.lead != raft.None {
-		m.timer.Restart(m.now)
+		m.timer.LeaderLost(m.electionFacts(), m.now)
 	}
 	m.setLeader(term, lead)
 

@@ -67,6 +67,9 @@ type member struct {
 	campaign    election.Campaign
 	campaignDue *time.Timer // nil unless this node is about to campaign
 	echo        echo
+	// lastingTTL follows shortestTTL when the holders have had time to renew with it.
+	lastingTTL time.Duration
+	ttlFloor   timeouts.Floor
 
 	detector   crash.Detector
 	links      *links.Monitor

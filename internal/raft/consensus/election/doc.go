@@ -1,2 +1,27 @@
-// Package election decides how long a member waits for a leader or a majority, and when it campaigns.
+// Package election decides how long a member waits for a leader or a majority, and when it campaigns
+// (S15, S22). A timeout is 500 ms by default. It grows in whole multiples, up to 4 s, until the response of
+// a majority is less than two fifths of it. A delay is a scheduling delay.
+//
+//	a member that                    waits for                                 and then
+//	follows                          1 to 2 × (timeout + 3 delays)             campaigns
+//	  a late leader, beside a        the same, but for the leader's sake
+//	  punctual majority              only a third of the shortest session
+//	has no leader                    the same, and longer each time; a         campaigns again
+//	                                 punctual majority allows for no one else
+//	writes its vote                  its disk                                  goes on
+//	knows of the leader's crash      a response for each voter before it       campaigns, up to 12 times
+//	has split the vote, and is best  a response                                the same
+//	leads                            the default timeout, for a majority       falls silent
+//	is silent                        3 s + 3 delays, a request for a           steps down
+//	                                 pre-vote, or a lost connection
+//
+// A silent leader goes on as soon as a majority of its present voters has answered. A majority is punctual
+// if its delay and fsync are a quarter of the late node's delay at most.
+//
+// A shorter configured timeout makes a leader's heartbeats more frequent, and its followers less patient. A
+// leader always waits as long as by default, because its step down helps no other node.
+//
+// [Timer] has the waits that raft counts in ticks, [Campaign] the early campaigns, and [Patience] the silence
+// of a leader. The scripts in testdata show each row. Nothing here blocks, reads a clock, or is safe for
+// concurrent use.
 package election

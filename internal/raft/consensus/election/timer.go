@@ -19,6 +19,9 @@ const (
 	tickParts = 840
 	// minSteps is the least number of steps in an election timeout, however late they come.
 	minSteps = timeouts.ElectionTicks / timeouts.HeartbeatTicks
+	// timeoutsPerTTL leaves two thirds of a session to its last renewal and to the election, after the two
+	// timeouts for which raft may wait.
+	timeoutsPerTTL = 6
 	// maxResponse is the answer time that leads to timeouts.MaxElection.
 	maxResponse = timeouts.MaxElection * 2 / 5
 )
@@ -40,6 +43,11 @@ type Facts struct {
 	Term uint64
 	// Hop is the scheduling delay between this node and its leader, or the voters if it has none.
 	Hop time.Duration
+	// Others is the scheduling delay and fsync of the fastest majority that this node can form without its
+	// leader, or Never.
+	Others time.Duration
+	// ShortestTTL is one on which the sessions of all nodes can rely.
+	ShortestTTL time.Duration
 }
 
 // Timer decides when raft's ticks happen. Raft counts them: a follower that hears nothing for its
@@ -101,23 +109,26 @@ func (t *Timer) NoteGap(gap, now time.Duration) {
 // Redial notes that a connection was closed.
 func (t *Timer) Redial() { t.redials = true }
 
-// Restart makes elections fast again, when the leader is lost or a member connects.
-func (t *Timer) Restart(now time.Duration) { t.since = now }
+// LeaderLost takes the last facts about a leader. Its delay does not slow the next election.
+func (t *Timer) LeaderLost(f Facts, now time.Duration) {
+	_, t.response = t.needed(f)
+	t.since = now
+}
+
+// Connected notes a new connection to a member. There may be a majority now, so elections are fast again.
+func (t *Timer) Connected(now time.Duration) { t.since = now }
 
 // Timeout returns the present election timeout. Raft campaigns after one to two of them.
 func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
-	round := t.response
-	if t.redials {
-		round *= 2
-	}
-
+	hop, response := t.needed(f)
 	switch f.Role {
 	case Leader:
-		return t.stretch(timeouts.Election, round, 0) / timeouts.Election * time.Duration(t.RaftTicks()) * t.Step()
+		ratio := t.stretch(timeouts.Election, t.heartbeat(t.response), 0) / timeouts.Election
+		return ratio * time.Duration(t.RaftTicks()) * t.Step()
 	case Voting:
 		return Never
 	case Leaderless:
-		return t.stretch(t.own, t.response, now-t.since) + late.RaftRound*f.Hop
+		return t.stretch(t.own, t.response, now-t.since) + late.RaftRound*hop
 	}
 
 	// The leader's heartbeats are only as frequent as its own setting requires.
@@ -125,7 +136,26 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	if t.leadersTerm == f.Term && now >= t.patientUntil {
 		timeout = max(t.own, t.leaders)
 	}
-	return t.stretch(timeout, round, 0) + late.RaftRound*f.Hop
+	forLeader := t.stretch(timeout, t.heartbeat(t.response), 0) + late.RaftRound*f.Hop
+	forMajority := t.stretch(timeout, t.heartbeat(response), 0) + late.RaftRound*hop
+	return min(forLeader, max(forMajority, f.ShortestTTL/timeoutsPerTTL))
+}
+
+// needed returns the scheduling delay and the response of the voters that an election needs. A punctual
+// majority needs no late node.
+func (t *Timer) needed(f Facts) (hop, response time.Duration) {
+	if !timeouts.IsPunctual(f.Others, f.Hop) {
+		return f.Hop, t.response
+	}
+	return f.Others, max(0, t.response-late.RaftRound*(f.Hop-f.Others))
+}
+
+// heartbeat returns how long the next heartbeat may take.
+func (t *Timer) heartbeat(response time.Duration) time.Duration {
+	if t.redials {
+		return 2 * response
+	}
+	return response
 }
 
 // stretch lengthens a timeout when a round takes almost half of it. It also grows with the time
