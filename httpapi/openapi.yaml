@@ -1372,6 +1372,8 @@ components:
         write_wait_ns: {type: integer, format: int64, description: "How long writes through the node have waited without any being committed; absent below 5 s"}
         scheduling_delay_ns: {type: integer, format: int64, description: How long the node waits for a processor after each message}
         stretched_ttl_ns: {type: integer, format: int64, description: 'The TTL of its session, while that is longer than configured'}
+        stretched_by: {type: string, description: The node for which its session stretches}
+        stretch_cause: {type: string, description: 'Why it does, in words'}
         overloaded: {type: boolean, description: Writes arrive faster than a majority stores them}
         stranded: {type: array, items: {type: string}, description: The learners and observers that reach this voter and not the leader}
         disk_full: {type: boolean, description: The node waits for space to write its log}

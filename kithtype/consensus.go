@@ -80,6 +80,10 @@ type ConsensusStatus struct {
 	// StretchedTTL is how long the takeover of this node's locks can take after a silent failure,
 	// while that is more than its SessionTTL. Otherwise it is 0.
 	StretchedTTL time.Duration `json:"stretched_ttl_ns,omitzero"`
+	// StretchedBy names the node for which a session of this node stretches, and StretchCause says why, in
+	// words. Both are "" if no session would stretch, or if this node does not know the cause.
+	StretchedBy  string `json:"stretched_by,omitempty"`
+	StretchCause string `json:"stretch_cause,omitempty"`
 	// Queue describes the writes that wait on this node.
 	Queue WriteQueue `json:"-"`
 	// Stranded names the learners and observers that reach this voter and not the leader, sorted.

@@ -16,7 +16,8 @@ const (
 type Report struct {
 	// Own is the sender's delay.
 	Own time.Duration
-	// Voters and All are the highest Own of a voter and of any node. Only voters set them.
+	// Voters is the highest Own of a voter that leads or that an election may need, and All that of any
+	// node. Only voters set them.
 	Voters, All time.Duration
 }
 

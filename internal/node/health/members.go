@@ -16,6 +16,8 @@ var (
 	refusalsForged = kind{"refusals-forged", warning, aboutQuorum, 0}
 	// A crash of some nodes would not be detected, so a takeover takes the session's TTL.
 	crashUndetectable = kind{"crash-undetectable", notice, aboutQuorum, 0}
+	// Sessions stretch because of a slow node, so a takeover after a silent failure takes longer.
+	sessionStretched = kind{"session-stretched", notice, aboutQuorum, 0}
 	// A member answers the leader, and stores nothing.
 	memberStuck = kind{"member-stuck", problem, aboutMembers, unhealthy}
 	// A member stores writes seconds after the majority.
@@ -44,6 +46,7 @@ func (d *diagnosis) members() {
 	}
 
 	d.undetectableCrashes()
+	d.stretchedSessions()
 	d.verdicts(c)
 	d.stranded()
 }
@@ -61,6 +64,22 @@ func (d *diagnosis) undetectableCrashes() {
 		slices.Sort(names[reason])
 		d.add(crashUndetectable, "", "a crash of %s cannot be detected, so a takeover then takes the session's TTL: %s",
 			phrase.Some(slices.Compact(names[reason])), reason)
+	}
+}
+
+// stretchedSessions adds one notice for each node that makes sessions stretch.
+func (d *diagnosis) stretchedSessions() {
+	holders, causes := make(map[string][]string), make(map[string]string)
+	for _, n := range d.nodes {
+		if by := n.Consensus.StretchedBy; by != "" {
+			holders[by], causes[by] = append(holders[by], n.Status.Name), n.Consensus.StretchCause
+		}
+	}
+
+	for _, by := range slices.Sorted(maps.Keys(holders)) {
+		slices.Sort(holders[by])
+		d.add(sessionStretched, by, "a takeover after a silent failure of %s takes longer, because sessions stretch for %s: %s",
+			phrase.Some(holders[by]), by, causes[by])
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/kith-go/kith/internal/raft/consensus/condition"
 	"github.com/kith-go/kith/internal/raft/consensus/crash"
 	"github.com/kith-go/kith/internal/raft/consensus/feed"
-	"github.com/kith-go/kith/internal/raft/consensus/links"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -178,7 +177,9 @@ func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind l
 
 	switch kind {
 	case link.KindPing:
-		d.Send(link.KindReport, links.Report{Committed: s.lastApplied.Load(), Overloaded: s.queued.Load(), Delays: *s.delays.Load()}.Encode())
+		r := *s.delays.Load()
+		r.Committed, r.Overloaded = s.lastApplied.Load(), s.queued.Load()
+		d.Send(link.KindReport, r.Encode())
 	case link.KindSilence:
 		return errors.New("the observer hears nothing")
 	case link.KindRead:

@@ -49,7 +49,7 @@ type core struct {
 	// The Raft loop publishes these for other goroutines.
 	knownLeader atomic.Uint64 // a copy of lead
 	knownTerm   atomic.Uint64 // a copy of term, which is set before a vote leaves this node
-	slowness    atomic.Int64  // see session.Progress
+	allowance   atomic.Pointer[session.Allowance]
 	observers   atomic.Pointer[observerList]
 	announces   atomic.Bool // this node may be paced, so it announces its interests
 	hasState    atomic.Bool // see HasState
@@ -69,8 +69,9 @@ type core struct {
 	// raftMu guards the fields below, and the member, leader or observer; see tryProcess.
 	raftMu sync.Mutex
 
-	leaderLost uint64 // the tick at which the last leader was lost
-	announced  announced
+	leaderLost  uint64 // the tick at which the last leader was lost
+	announced   announced
+	stretchedBy session.Cause // for the status
 	// live: this node has applied everything that was committed before it started. The timeline
 	// begins there, because other nodes have recorded the rest with the right time.
 	live bool
@@ -119,6 +120,7 @@ func newCore(cfg Config) *core {
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.sessions = session.NewManager(c.ctx, c.sessionConfig(), sessionHost{c})
+	c.allowance.Store(new(session.Allowance))
 	c.observers.Store(&observerList{})
 	return c
 }

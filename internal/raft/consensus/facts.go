@@ -28,7 +28,7 @@ type facts struct {
 	status      atomic.Pointer[Status]
 	cluster     atomic.Pointer[statepb.Cluster]
 	lastApplied atomic.Uint64                // a copy of applied
-	delays      atomic.Pointer[links.Delays] // for the reports of a member
+	delays      atomic.Pointer[links.Report] // with a member's Delays and Sync
 	queued      atomic.Bool                  // it leads, and entries wait long for their commit
 
 	// now is the clock at the beginning of a member's pass, and the time of its decisions. A pass can be

@@ -7,7 +7,9 @@ import (
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/links"
+	"github.com/kith-go/kith/internal/raft/consensus/session"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+	"github.com/kith-go/kith/internal/raft/state"
 )
 
 // A program that keeps its processors busy makes its node late on each hop (S22). Reports tell the
@@ -85,30 +87,52 @@ func (m *member) updateDelays() {
 		m.timer.SetResponse(0) // no heartbeat would correct it
 	}
 
-	own := links.Delays{Late: late.Report{Own: m.late.Delay()}}
+	own := session.Drag{Node: m.cfg.Name, Leads: m.lead == m.id, Delay: m.late.Delay(), Sync: m.syncs.latest()}
 	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timer.Response(), m.syncs.usual(m.now)), m.now)
 
-	voters, slowness := own.Late.Own, own.Slowness
+	var heard []session.Drag
 	for _, id := range m.voters() {
-		if p := m.peer(id); p != nil && m.links.Hears(p.link) {
-			voters, slowness = max(voters, m.late.Of(m.name(id))), max(slowness, m.links.Slowness(p.link))
+		if p := m.peer(id); id == m.id {
+			heard = append(heard, own)
+		} else if p != nil && m.links.Hears(p.link) {
+			heard = append(heard, m.drag(id, m.links.Slowness(p.link), p.link.Report().Sync))
 		}
 	}
-	if m.votes(m.id) {
-		own.Late.Voters, own.Late.All = voters, max(voters, m.late.Reported().Own)
-	}
+	allowance := m.allow(own, heard)
 
-	m.delays.Store(&own)
-	m.slowness.Store(int64(slowness))
+	delays := links.Delays{Late: late.Report{Own: own.Delay}, Slowness: own.Slowness}
+	if m.votes(m.id) {
+		delays.Late.Voters, delays.Late.All = allowance.Voters, max(own.Delay, m.late.Reported().Own)
+	}
+	m.delays.Store(&links.Report{Delays: delays, Sync: own.Sync})
 }
 
-// updateSlowness notes the highest slowness that a voter reports.
-func (o *observer) updateSlowness() {
-	var slowness int64
-	for _, v := range o.voters {
-		if v.conn != nil {
-			slowness = max(slowness, v.slowness.Load())
+// updateAllowance is called with each ping.
+func (o *observer) updateAllowance() {
+	var heard []session.Drag
+	for _, id := range o.facts.voters() {
+		if v := o.voters[id]; v != nil && v.conn != nil {
+			heard = append(heard, o.drag(id, time.Duration(v.slowness.Load()), time.Duration(v.sync.Load())))
 		}
 	}
-	o.slowness.Store(slowness)
+	o.allow(session.Drag{Node: o.cfg.Name, Delay: o.late.Delay()}, heard)
+}
+
+func (f *facts) drag(id uint64, slowness, sync time.Duration) session.Drag {
+	name := f.name(id)
+	return session.Drag{Node: name, Leads: id == f.lead, Delay: f.late.Of(name), Slowness: slowness, Sync: sync}
+}
+
+// allow updates what this node's session allows for. The status keeps the cause while the session is
+// stretched.
+func (c *core) allow(own session.Drag, heard []session.Drag) session.Allowance {
+	a := session.Allow(own, heard, len(c.voters()))
+	c.allowance.Store(&a)
+
+	if c.sessions.Stretches(a) && c.Feature() >= state.StretchFeature {
+		c.stretchedBy = a.Cause
+	} else if c.sessions.StretchedTTL() == 0 {
+		c.stretchedBy = session.Cause{}
+	}
+	return a
 }

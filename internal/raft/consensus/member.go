@@ -125,7 +125,7 @@ func newMember(c *core) *member {
 	m.timer = election.NewTimer(cmp.Or(c.cfg.ElectionTimeout, timeouts.Election), m.now)
 	m.detector = crash.NewDetector(crashHost{m}, c.cfg.RefusalMeansCrash)
 	m.settling = settling{facts: &c.facts, roster: m.roster, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
-	m.delays.Store(new(links.Delays))
+	m.delays.Store(new(links.Report))
 	c.driver = m
 	return m
 }

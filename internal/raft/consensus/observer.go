@@ -156,7 +156,7 @@ func (o *observer) onTick() {
 	if o.tick-o.pinged >= timeouts.Ticks(timeouts.Ping)-1 {
 		o.pinged = o.tick
 		o.checkSaturation()
-		o.updateSlowness()
+		o.updateAllowance()
 		o.pingVoters()
 	}
 

@@ -52,9 +52,9 @@ type search struct {
 type voterLink struct {
 	target atomic.Pointer[viewVoter] // its name, and the address at which it was reached last
 	// sendsReports: the voter has answered a ping on the current connection with a report.
-	sendsReports atomic.Bool
-	slowness     atomic.Int64 // of that report
-	end          context.CancelFunc
+	sendsReports   atomic.Bool
+	slowness, sync atomic.Int64 // of that report
+	end            context.CancelFunc
 
 	conn  *feed.Conn    // nil while there is none
 	other link.Identity // of the process at the other end
@@ -268,6 +268,7 @@ func (o *observer) acceptReport(v *voterLink, body []byte) error {
 	r, err := links.DecodeReport(body)
 	v.sendsReports.Store(true)
 	v.slowness.Store(int64(r.Slowness))
+	v.sync.Store(int64(r.Sync))
 	o.late.Note(v.name(), r.Late)
 	o.noteReport(r)
 	return err

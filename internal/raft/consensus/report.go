@@ -53,7 +53,7 @@ func (h linkHost) NewReport() links.Report {
 		Configuration: m.machine.Cluster().GetConfiguration().GetIndex(),
 		Gap:           own.Has(condition.Overdue),
 		Overloaded:    m.queued.Load(),
-		Delays:        *m.delays.Load(),
+		Delays:        m.delays.Load().Delays,
 		Sync:          m.syncs.latest(),
 		MoveDebt:      m.moves.Debt(handover.Links, m.now),
 		SpeedDebt:     m.moves.Debt(handover.Speed, m.now),

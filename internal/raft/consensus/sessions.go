@@ -63,7 +63,7 @@ func (h sessionHost) Progress() session.Progress {
 		BehindWrites: c.renewsBehindWrites(),
 		Lag:          lag,
 		DueIndex:     c.backlog.KnownAt(c.clock() - lag),
-		Slowness:     time.Duration(c.slowness.Load()),
+		Allowance:    *c.allowance.Load(),
 	}
 }
 

@@ -50,6 +50,8 @@ func (c *core) newStatus() *Status {
 		Ticked:         time.Now(),
 		AgreedTime:     c.agreedTime.now(c.clock()),
 		FeatureLevel:   c.machine.Cluster().GetFeature(),
+		StretchedBy:    c.stretchedBy.Node,
+		StretchCause:   c.stretchedBy.Why,
 		RefusalsForged: c.machine.Cluster().GetRefusalsForged(),
 	}
 }

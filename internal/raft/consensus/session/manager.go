@@ -60,10 +60,9 @@ type Progress struct {
 	BehindWrites bool
 	// Lag is how far a sound node may be behind the commit, and DueIndex the highest index that this one
 	// knew to be committed that long ago.
-	Lag      time.Duration
-	DueIndex uint64
-	// Slowness is the highest lasting timeouts.Slowness of this node and the voters.
-	Slowness time.Duration
+	Lag       time.Duration
+	DueIndex  uint64
+	Allowance Allowance
 }
 
 // Config describes the sessions of a node.

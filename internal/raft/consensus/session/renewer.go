@@ -90,11 +90,21 @@ func (r *renewer) claim(now time.Duration) time.Duration {
 
 // need returns the TTL that late nodes, or slow links and disks, call for.
 func (all *Manager) need() time.Duration {
-	round := all.cfg.Late.Delay() + all.cfg.Late.Reported().Voters
+	a := all.host.Progress().Allowance
+	a.Voters = all.cfg.Late.Reported().Voters // the voters also count those that this node does not hear
+	return all.ttlFor(a)
+}
+
+func (all *Manager) ttlFor(a Allowance) time.Duration {
 	return max(
-		all.cfg.Election*timeouts.SessionElections+timeouts.Slowness(round, 0),
-		all.cfg.Election*timeouts.RepairElections+all.host.Progress().Slowness,
+		all.cfg.Election*timeouts.SessionElections+timeouts.Slowness(all.cfg.Late.Delay()+a.Voters, 0),
+		all.cfg.Election*timeouts.RepairElections+a.Slowness,
 	)
+}
+
+// Stretches reports whether an allowance calls for a longer TTL, and the configuration permits one.
+func (all *Manager) Stretches(a Allowance) bool {
+	return min(all.ttlFor(a), all.cfg.LongestTTL) > all.cfg.TTL
 }
 
 // longestTTL returns how far the node's session may stretch at present.

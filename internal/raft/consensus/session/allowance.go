@@ -1,0 +1,77 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+)
+
+// Drag is how much one node slows renewals and elections.
+type Drag struct {
+	Node  string
+	Leads bool
+	// Delay is its scheduling delay, Slowness its lasting timeouts.Slowness, and Sync the time of its
+	// latest fsyncs.
+	Delay, Slowness, Sync time.Duration
+}
+
+// Allowance is what the session of a node must allow for (S22). The zero value is that of a fast cluster.
+type Allowance struct {
+	// Voters is the scheduling delay of the voters that count.
+	Voters time.Duration
+	// Slowness is the highest of those voters and this node.
+	Slowness time.Duration
+	// Cause has the largest share of these, or of this node's own delay.
+	Cause Cause
+}
+
+// Cause names a node for which sessions stretch, and says why. The zero value is an unknown cause.
+type Cause struct{ Node, Why string }
+
+// Allow returns the allowance of a node, given the number of voters and those that it hears, including itself
+// if it votes. It reorders heard.
+//
+// The voters that count are the leader, and the fastest majority after the worst further failure. That
+// majority ends with the slowest of three voters, the second slowest of five, or the slowest if one is down.
+func Allow(own Drag, heard []Drag, voters int) Allowance {
+	byDelay := func(a, b Drag) int { return cmp.Compare(a.Delay, b.Delay) }
+	bySlowness := func(a, b Drag) int { return cmp.Compare(a.Slowness, b.Slowness) }
+
+	var leader Drag
+	if i := slices.IndexFunc(heard, func(d Drag) bool { return d.Leads }); i >= 0 {
+		leader = heard[i]
+	}
+	worst := func(by func(a, b Drag) int, also Drag) Drag {
+		if len(heard) == 0 {
+			return also
+		}
+		slices.SortStableFunc(heard, by)
+		return slices.MaxFunc([]Drag{leader, heard[min(voters/2+1, len(heard)-1)], also}, by)
+	}
+
+	slowest := worst(bySlowness, own)
+	return Allowance{
+		Voters:   worst(byDelay, leader).Delay,
+		Slowness: slowest.Slowness,
+		Cause:    blame(worst(byDelay, own), slowest, leader),
+	}
+}
+
+// blame finds the largest share of an allowance. Scheduling delays are also a part of the measured fsyncs and
+// rounds.
+func blame(latest, slowest, leader Drag) Cause {
+	delays := timeouts.Slowness(late.RaftRound*latest.Delay, 0)
+	disk := min(slowest.Slowness, timeouts.Slowness(0, max(0, slowest.Sync-late.RaftRound*slowest.Delay)))
+	switch max(delays, disk, slowest.Slowness-disk-delays) {
+	case 0:
+		return Cause{}
+	case delays:
+		return Cause{latest.Node, "it runs late"}
+	case disk:
+		return Cause{slowest.Node, "its disk is slow"}
+	}
+	return Cause{leader.Node, "it leads, and its links to a majority are slow"}
+}
