@@ -97,10 +97,12 @@ func Start(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 
+	m.now = m.clock()
+	m.timer = election.NewTimer(cmp.Or(cfg.ElectionTimeout, timeouts.Election), m.now)
 	m.transfers = newTransfers(m)
 	m.served = newServedObservers(m)
 	m.lastApplied.Store(m.applied)
-	m.links = links.NewMonitor(m.id, linkHost{m}, m.late, m.log, m.clock())
+	m.links = links.NewMonitor(m.id, linkHost{m}, m.late, m.log, m.now)
 	m.rememberPeers()
 	m.agreedTime = agreedClock{base: m.machine.Time(), at: m.clock(), heard: m.machine.Time()}
 	if err := m.startRaft(); err != nil {
@@ -121,8 +123,6 @@ func Start(cfg Config) (*Replica, error) {
 
 func newMember(c *core) *member {
 	m := &member{core: c, roster: newRoster(&c.facts), writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
-	m.now = m.clock()
-	m.timer = election.NewTimer(cmp.Or(c.cfg.ElectionTimeout, timeouts.Election), m.now)
 	m.detector = crash.NewDetector(crashHost{m}, c.cfg.RefusalMeansCrash)
 	m.settling = settling{facts: &c.facts, roster: m.roster, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
 	m.delays.Store(new(links.Report))
