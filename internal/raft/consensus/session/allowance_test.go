@@ -1,0 +1,48 @@
+package session
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
+)
+
+func TestAllow(t *testing.T) {
+	const sync, delay = 500 * time.Millisecond, time.Second
+	slow, far := timeouts.Slowness(0, sync), timeouts.Slowness(300*time.Millisecond, 0)
+	drags := map[rune]Drag{
+		'.': {},
+		'd': {Sync: sync, Slowness: slow},
+		'l': {Delay: delay},
+		'w': {Delay: delay, Sync: delay, Slowness: 2 * slow}, // late, and writing
+		'f': {Slowness: far},
+	}
+
+	// Each character is a voter, and x one that is down. Voter 0 leads, and 1 is this node.
+	for voters, want := range map[string]Allowance{
+		"...":   {},
+		"..d":   {0, slow, Cause{"2", "its disk is slow"}},
+		"..l":   {delay, 0, Cause{"2", "it runs late"}},
+		"..w":   {delay, 2 * slow, Cause{"2", "it runs late"}},
+		"fff":   {0, far, Cause{"0", "it leads, and its links to a majority are slow"}},
+		"....d": {},
+		"....l": {},
+		"...dd": {0, slow, Cause{"3", "its disk is slow"}},
+		"...xd": {0, slow, Cause{"4", "its disk is slow"}},
+		".d...": {0, slow, Cause{"1", "its disk is slow"}},
+		".l...": {0, 0, Cause{"1", "it runs late"}},
+		"l....": {delay, 0, Cause{"0", "it runs late"}},
+	} {
+		var heard []Drag
+		for i, kind := range voters {
+			if d, ok := drags[kind]; ok {
+				d.Node, d.Leads = strconv.Itoa(i), i == 0
+				heard = append(heard, d)
+			}
+		}
+		if got := Allow(heard[1], heard, len(voters)); got != want {
+			t.Errorf("%s: got %+v, want %+v", voters, got, want)
+		}
+	}
+}
