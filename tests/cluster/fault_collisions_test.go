@@ -1,0 +1,133 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/testutil/long"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/peers"
+)
+
+// These tests combine two faults whose remedies get in each other's way.
+
+// The former voters fall silent while the leader's disk writes the end of the change.
+func TestSoleVoterEndsItsSilence(t *testing.T) {
+	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		leader := awaitLeader(t, c)
+		slowSyncs(c, []string{leader.Name()}, 900*time.Millisecond)
+		list := c.Peers().Clone()
+		list.Peers = slices.DeleteFunc(list.Peers, func(p *peers.Peer) bool { return p.Name != leader.Name() })
+		c.SetPeers(list)
+
+		c.Await("the joint change", func() bool { return len(voterNames(leader)) == 1 })
+		time.Sleep(100 * time.Millisecond) // the others acknowledge its end
+		c.Partition([]string{leader.Name()})
+		time.Sleep(5 * time.Second)
+		mustSet(t, leader, "k", "v")
+	})
+}
+
+// The leader freezes before, while or after the sessions stretch for it.
+func TestPunctualNodesOutliveLateLeader(t *testing.T) {
+	long.Test(t)
+	for _, load := range []struct {
+		voters, goroutines int
+		ramp               time.Duration
+	}{{3, 48, 2 * time.Second}, {5, 48, time.Second}, {3, 22, 0}, {3, 32, 0}} {
+		for busy := 300 * time.Millisecond; busy < 5*time.Second; busy += 450 * time.Millisecond {
+			t.Run(fmt.Sprint(load, busy), func(t *testing.T) {
+				withVoters(t, load.voters, func(t *testing.T, c *kithtest.Cluster) {
+					leader := awaitLeader(t, c)
+					c.AddObserver("web")
+					sessions := make(map[string]context.Context)
+					for _, n := range otherNodes(c, leader) {
+						sessions[n.Name()] = sessionContext(t, n)
+					}
+
+					for n := range load.goroutines {
+						compute(c, n+1, leader)
+						time.Sleep(load.ramp / time.Duration(load.goroutines))
+					}
+					time.Sleep(busy)
+					c.PowerOff(leader.Name())
+
+					time.Sleep(recoveryTime)
+					for name, session := range sessions {
+						if session.Err() != nil {
+							t.Errorf("%s: %v", name, context.Cause(session))
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestSessionsStretchOnlyForNeededVoters(t *testing.T) {
+	long.Test(t)
+	for cause, slowDown := range map[string]func(*kithtest.Cluster, *kith.Node){
+		"disk": func(c *kithtest.Cluster, n *kith.Node) { slowSyncs(c, []string{n.Name()}, 600*time.Millisecond) },
+		"late": func(c *kithtest.Cluster, n *kith.Node) { compute(c, 30, n) },
+	} {
+		withVoters(t, 5, func(t *testing.T, c *kithtest.Cluster) {
+			followers := otherNodes(c, awaitLeader(t, c))
+			slow := followers[0]
+			c.AddObserver("web")
+			holdLocks(t, c)
+			slowDown(c, slow)
+
+			check := func(needed bool) {
+				t.Helper()
+				for range 30 {
+					mustSet(t, followers[1], "k", "v")
+					time.Sleep(500 * time.Millisecond)
+				}
+				for _, n := range c.Nodes() {
+					s, want := n.Status(), needed || n == slow
+					named := slices.ContainsFunc(s.Notices, func(f kithtype.Finding) bool {
+						return f.Code == "session-stretched" && f.Subject == slow.Name() && strings.Contains(f.Text, cause)
+					})
+					if s.Consensus.StretchedTTL > 0 != want || named != want {
+						t.Errorf("%s of %s: %s has the TTL %v and the notices %v", cause, slow.Name(), n.Name(), s.Consensus.StretchedTTL, s.Notices)
+					}
+				}
+			}
+
+			check(false)
+			c.PowerOff(followers[2].Name())
+			check(true)
+			c.Heal()
+		})
+	}
+}
+
+func TestBusyLeaderAvoidsSlowDisks(t *testing.T) {
+	for _, slow := range [][]int{{0}, {1}, {0, 1}} {
+		withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+			leader := awaitLeader(t, c)
+			followers, want := otherNodes(c, leader), leader
+			if len(slow) == 1 {
+				want = followers[1-slow[0]]
+			}
+			for _, i := range slow {
+				slowSyncs(c, []string{followers[i].Name()}, 450*time.Millisecond)
+				mustSet(t, followers[i], "k", "1")
+				mustSet(t, followers[i], "k", "2")
+			}
+
+			compute(c, 6, leader)
+			time.Sleep(recoveryTime)
+			if got := awaitLeader(t, c); got != want {
+				t.Errorf("with slow disks on the followers %v, %s leads, want %s", slow, got.Name(), want.Name())
+			}
+			c.Heal()
+		})
+	}
+}
