@@ -43,7 +43,16 @@
 // Each is a type with a file of that name. The core calls only the interface driver, so neither it
 // nor an observer has a path to Raft or the log. A member creates a new leader for each election
 // that it wins, and never resets one. Only the drivers see the core. The parts of a member get the
-// facts (facts.go), and an interface with the calls that they need. These parts are packages:
+// facts (facts.go) and the other nodes (roster.go), and call back only for effects.
+//
+// Three packages have the decisions that depend on time. Each takes facts and returns what to do, and its
+// documentation is one table. The file of the same name here gathers the facts, and acts:
+//
+//	condition  how this node is doing
+//	election   how long to wait for a leader or a majority, and when to campaign
+//	handover   whether leadership moves, and to whom
+//
+// These parts are packages too:
 //
 //	store     the log, hard state and snapshots     timeouts  time-outs that depend on each other
 //	session   holders and leases (S11)              crash     evidence that a process died (S12)
@@ -72,28 +81,27 @@
 //
 // There are two connections to each member: entries and proposals can occupy one of them for
 // seconds, everything else uses the other. A slow disk delays no heartbeat, read or renewal
-// (disk.go). Raft's ticks become longer where a majority answers slowly (timing.go), and messages
+// (disk.go). Raft's ticks become longer where a majority answers slowly (heartbeats.go), and messages
 // without an answer are repeated at growing intervals.
 //
 // # Busy programs
 //
 // A program that keeps its processors busy makes its node late on each hop. Reports carry that delay,
 // and time-outs allow for it (S22, late.go). Sessions stretch (package session). A leader waits for
-// voters that may just have become late (leader_patience.go), and hands over to one that has time
-// (leader_choice.go).
+// voters that may just have become late, and hands over to one that has time.
 //
 // # Crashes
 //
 // When a process dies its kernel closes its connections and refuses new ones. Followers that see
-// that of the leader campaign within milliseconds (S15, campaign.go), and the leader ends the
+// that of the leader campaign within milliseconds (S15), and the leader ends the
 // sessions of a crashed node at once (S12, crash_detection.go). Only the latter needs proof: a FIN on
 // an idle connection (sentinels.go). Silence waits for time-outs.
 //
 // # Half failures
 //
 // Voters exchange reports about their links (report.go). The leader
-// forms one verdict for each member (leader.judge), and hands over to a voter that more voters reach
-// (leader_choice.go). A node finds out by itself whether it is stuck (progress.go). It then renews no
+// forms one verdict for each member (leader.judge), and hands over to a voter that more voters reach.
+// A node finds out by itself whether its disk hangs or no entries arrive. It then renews no
 // session, nor one whose grant it does not apply in time.
 //
 // # Nodes that do not vote
