@@ -21,14 +21,20 @@ import (
 func TestSoleVoterEndsItsSilence(t *testing.T) {
 	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		leader := awaitLeader(t, c)
-		slowSyncs(c, []string{leader.Name()}, 900*time.Millisecond)
+		slowSyncs(c, []string{leader.Name()}, 450*time.Millisecond)
 		list := c.Peers().Clone()
 		list.Peers = slices.DeleteFunc(list.Peers, func(p *peers.Peer) bool { return p.Name != leader.Name() })
-		c.SetPeers(list)
+		for _, n := range c.Nodes() {
+			if err := n.SetPeers(t.Context(), list); err != nil {
+				t.Fatal(err)
+			}
+		}
 
 		c.Await("the joint change", func() bool { return len(voterNames(leader)) == 1 })
 		time.Sleep(100 * time.Millisecond) // the others acknowledge its end
-		c.Partition([]string{leader.Name()})
+		for _, n := range otherNodes(c, leader) {
+			c.PowerOff(n.Name())
+		}
 		time.Sleep(5 * time.Second)
 		mustSet(t, leader, "k", "v")
 	})
