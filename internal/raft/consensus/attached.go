@@ -365,8 +365,8 @@ func (l *leader) removeGoneObservers() {
 		if a := l.attached[o.GetId()]; a != nil {
 			heard, crashed = max(heard, a.heard), a.contact.IsLost() && a.contact.IsReported()
 		}
-		patience := timeouts.ObserverGone + late.RaftRound*l.late.Of(o.GetName())
-		if (crashed || l.tick-heard >= timeouts.Ticks(patience)) && !l.machine.HasSession(o.GetId()) {
+		overdue := time.Duration(l.tick-heard)*timeouts.Tick - timeouts.ObserverGone
+		if (crashed || overdue >= 0 && overdue >= late.RaftRound*l.late.Of(o.GetName())) && !l.machine.HasSession(o.GetId()) {
 			gone = append(gone, o.GetId())
 		}
 	}

@@ -71,6 +71,7 @@ func (d Detector) CheckSentinel(id uint64, c *Contact, addr string) {
 	switch {
 	case !d.host.NeedsFIN():
 		c.CloseSentinel()
+	case c.sentinel.settled && c.sentinel.incarnation == c.Incarnation: // as on almost every tick
 	case c.Connected && !c.EarlierRelease:
 		d.dialSentinel(id, addr, c.Incarnation)
 	}
