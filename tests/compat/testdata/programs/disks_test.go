@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/kithtest/memdisk"
+	"github.com/kith-go/kith/kithtest/memnet"
 )
 
 // slowDisk makes each fsync of a node's log take so long.
@@ -46,5 +47,32 @@ func TestHolderOutlivesLeaderBesideSlowDisk(t *testing.T) {
 
 		p.slowDisk("echo", 0)
 		p.restart("alpha")
+	})
+}
+
+// The Raft leader restarts. bravo has the fastest disk, but runs in another region.
+func TestReadersAfterRestartBesideDistantVoter(t *testing.T) {
+	run(t, func(p *program) {
+		far := memnet.Conditions{Delay: 80 * time.Millisecond}
+		for _, name := range []string{"alpha", "charlie"} {
+			p.Network().SetPath(p.Addr(name), p.Addr("bravo"), far)
+			p.Network().SetPath(p.Addr("bravo"), p.Addr(name), far)
+			p.slowDisk(name, 60*time.Millisecond)
+		}
+
+		stop := p.pool(1, 10*time.Second, p.write(100))
+		time.Sleep(3 * time.Second)
+		p.leave("alpha")
+		p.restart("alpha")
+		stop()
+		time.Sleep(3 * time.Second)
+
+		p.forget()
+		for range 20 {
+			p.call(0, 10*time.Second, func(ctx context.Context, _ int) error {
+				_, err := p.Node("charlie").KV().Get(ctx, "key/0")
+				return err
+			})
+		}
 	})
 }
