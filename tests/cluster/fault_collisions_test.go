@@ -133,6 +133,12 @@ func TestBusyLeaderAvoidsSlowDisks(t *testing.T) {
 			if got := awaitLeader(t, c); got != want {
 				t.Errorf("with slow disks on the followers %v, %s leads, want %s", slow, got.Name(), want.Name())
 			}
+
+			// No write shows that the disks have recovered.
+			slowSyncs(c, kithtest.Names(3), 0)
+			if time.Sleep(2 * recoveryTime); awaitLeader(t, c) == leader {
+				t.Error("the busy leader stays after the disks have recovered")
+			}
 			c.Heal()
 		})
 	}

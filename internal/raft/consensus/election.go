@@ -32,7 +32,7 @@ func (m *member) electionFacts() election.Facts {
 		return f // no node is late, so Others does not matter
 	}
 
-	f.Others = max(m.late.Peak()+m.syncs.latest(), m.electorate().MajorityTime(func(id uint64) time.Duration {
+	f.Others = max(m.late.Peak()+m.syncs.latest(m.now), m.electorate().MajorityTime(func(id uint64) time.Duration {
 		if p := m.peer(id); p != nil && id != m.lead && m.links.MayReach(p.link) {
 			return m.late.Of(m.name(id)) + p.link.Report().Sync
 		}

@@ -25,7 +25,7 @@ func (l *leader) handoverFacts() *handover.Facts {
 		Delay:       l.late.Delay(),
 		Peak:        l.late.Peak(),
 		ShortestTTL: l.shortestTTL,
-		Sync:        l.syncs.latest(),
+		Sync:        l.syncs.latest(l.now),
 	}
 	if commit := l.store.Hard().Commit; !l.store.IsDurable(commit) || l.store.UsableCommit() < commit {
 		f.Write = l.store.Busy()

@@ -53,15 +53,17 @@ type syncs struct {
 func (s *syncs) add(took, now time.Duration) { s.took, s.at = [2]time.Duration{s.took[1], took}, now }
 
 // usual returns how long the next fsync is likely to take, 0 without a recent one.
-func (s *syncs) usual(now time.Duration) time.Duration {
-	if now-s.at > 2*timeouts.Lasting {
+func (s *syncs) usual(now time.Duration) time.Duration { return s.since(now - 2*timeouts.Lasting) }
+
+// latest is usual, for as long as sessions remember a slow disk.
+func (s *syncs) latest(now time.Duration) time.Duration { return s.since(now - timeouts.Calm) }
+
+func (s *syncs) since(oldest time.Duration) time.Duration {
+	if s.at < oldest {
 		return 0
 	}
-	return s.latest()
+	return min(s.took[0], s.took[1])
 }
-
-// latest is usual, however old the fsyncs are.
-func (s *syncs) latest() time.Duration { return min(s.took[0], s.took[1]) }
 
 // noteTTL updates shortestTTL and lastingTTL. It is called with each round of reports.
 func (m *member) noteTTL() {
@@ -87,7 +89,7 @@ func (m *member) updateDelays() {
 		m.timer.SetResponse(0) // no heartbeat would correct it
 	}
 
-	own := session.Drag{Node: m.cfg.Name, Leads: m.lead == m.id, Delay: m.late.Delay(), Sync: m.syncs.latest()}
+	own := session.Drag{Node: m.cfg.Name, Leads: m.lead == m.id, Delay: m.late.Delay(), Sync: m.syncs.latest(m.now)}
 	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timer.Response(), m.syncs.usual(m.now)), m.now)
 
 	var heard []session.Drag

@@ -54,7 +54,7 @@ func (h linkHost) NewReport() links.Report {
 		Gap:           own.Has(condition.Overdue),
 		Overloaded:    m.queued.Load(),
 		Delays:        m.delays.Load().Delays,
-		Sync:          m.syncs.latest(),
+		Sync:          m.syncs.latest(m.now),
 		MoveDebt:      m.moves.Debt(handover.Links, m.now),
 		SpeedDebt:     m.moves.Debt(handover.Speed, m.now),
 	}

@@ -5,9 +5,10 @@
 //	reason      the leader                     the successor                      after   account
 //	NoMajority  reaches no majority            reaches one, and has the log       0.25 s  none
 //	FewerLinks  misses a voter                 reaches more, and has the log      budget  Links
-//	SlowDisk    has been writing for 1.25 s    (a majority is ahead)              budget  Speed
+//	SlowDisk    has written for 1.25 s what    is any voter                       budget  Speed
+//	            a majority has stored
 //	Busy        runs 50 ms late or more        has a quarter of that delay, and   3 s and Speed
-//	                                           no worse links or disk             budget
+//	                                           links and a disk that cost less    budget
 //	Requested   stops, loses its vote, or      is among those that were named     at once none
 //	            was asked by an operator
 //
@@ -16,8 +17,8 @@
 // outlast the election.
 //
 // A successor hears and answers the leader, has stored entries of its term, and does not stop. The best one
-// has, in this order: the best verdict, a recent answer, the most links, the lowest sum of scheduling
-// delay and fsync, the longest log.
+// has, in this order: the best verdict, a recent answer, the most links, the least scheduling delay,
+// distance and fsync, the longest log.
 //
 // The [Budget] is that of the whole cluster. The first two moves of an account wait 0.25 s, and further
 // ones 7 s, 30 s and five minutes. One move is forgotten every five minutes. A move counts once, when it

@@ -71,10 +71,11 @@ func hasTime(f *Facts, v *Voter) bool {
 
 // isNoWorse reports whether the links and the disk of a voter cost less than the leader's delay does.
 func isNoWorse(f *Facts, v *Voter) bool {
+	ownSync, gain := max(0, f.Sync-f.Delay), min(late.RaftRound*f.Delay, timeouts.SlowSync)
 	return v.Verdict == verdict.Works &&
 		v.Reach >= max(f.Reach, f.Majority) &&
 		v.Distance <= f.Distance+f.Delay &&
-		v.Sync <= min(max(f.Sync, f.Delay), timeouts.SlowWrite)
+		v.Sync <= min(ownSync+gain, timeouts.SlowWrite)
 }
 
 // untilStretched holds back an election that needs late voters, until the sessions outlast it.
@@ -90,6 +91,12 @@ func canLead(v *Voter) bool { return v.Match > 0 && v.Verdict != verdict.Silent 
 
 // isPrompt reports whether a voter has answered the latest heartbeats.
 func isPrompt(f *Facts, v *Voter) bool { return v.Silence < timeouts.Election/2+f.round(v) }
+
+// cost says how much a voter would slow the cluster, in ticks. All calls wait for a leader that is late or far,
+// and only its own for its disk.
+func cost(v *Voter) uint64 {
+	return timeouts.Ticks(late.RaftRound*(v.Delay+v.Distance) + max(0, v.Sync))
+}
 
 // candidate is a voter that may take over, now if it is due.
 type candidate struct {
@@ -107,7 +114,7 @@ func best(f *Facts, all []candidate) candidate {
 			cmp.Compare(a.Verdict, b.Verdict),
 			falseFirst(isPrompt(f, a.Voter), isPrompt(f, b.Voter)),
 			cmp.Compare(a.Reach, b.Reach),
-			cmp.Compare((b.Delay+b.Sync)/timeouts.Tick, (a.Delay+a.Sync)/timeouts.Tick),
+			cmp.Compare(cost(b.Voter), cost(a.Voter)),
 			falseFirst(a.due, b.due),
 			cmp.Compare(a.Match, b.Match),
 			cmp.Compare(b.Silence, a.Silence),

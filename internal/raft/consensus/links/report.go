@@ -42,7 +42,7 @@ type Report struct {
 	Delays
 	// SpeedDebt is MoveDebt for moves away from a slow disk or a busy program.
 	SpeedDebt time.Duration
-	// Sync is how long the sender's latest fsyncs took, however long ago. Releases up to 0.7.0 lack it.
+	// Sync is how long the sender's latest fsyncs took, 0 without recent ones. Releases up to 0.7.0 lack it.
 	Sync time.Duration
 }
 
