@@ -71,7 +71,7 @@ type core struct {
 
 	leaderLost  uint64 // the tick at which the last leader was lost
 	announced   announced
-	stretchedBy session.Cause // for the status
+	stretchedBy session.Reason // for the status
 	// live: this node has applied everything that was committed before it started. The timeline
 	// begins there, because other nodes have recorded the rest with the right time.
 	live bool

@@ -125,16 +125,19 @@ func (f *facts) drag(id uint64, slowness, sync time.Duration) session.Drag {
 	return session.Drag{Node: name, Leads: id == f.lead, Delay: f.late.Of(name), Slowness: slowness, Sync: sync}
 }
 
-// allow updates what this node's session allows for. The status keeps the cause while the session is
-// stretched.
+// allow updates what this node's session allows for.
 func (c *core) allow(own session.Drag, heard []session.Drag) session.Allowance {
+	if len(heard) > 3 { // fewer are all needed
+		for i := range heard {
+			heard[i].Zone, _ = c.zone(heard[i].Node)
+		}
+	}
+
 	a := session.Allow(own, heard, len(c.voters()))
 	c.allowance.Store(&a)
 
-	if c.sessions.Stretches(a) && c.Feature() >= state.StretchFeature {
-		c.stretchedBy = a.Cause
-	} else if c.sessions.StretchedTTL() == 0 {
-		c.stretchedBy = session.Cause{}
+	if c.Feature() >= state.StretchFeature {
+		c.sessions.Explain(&c.stretchedBy, a, time.Duration(c.tick)*timeouts.Tick)
 	}
 	return a
 }

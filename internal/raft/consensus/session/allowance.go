@@ -11,8 +11,8 @@ import (
 
 // Drag is how much one node slows renewals and elections.
 type Drag struct {
-	Node  string
-	Leads bool
+	Node, Zone string
+	Leads      bool
 	// Delay is its scheduling delay, Slowness its lasting timeouts.Slowness, and Sync the time of its
 	// latest fsyncs.
 	Delay, Slowness, Sync time.Duration
@@ -35,7 +35,8 @@ type Cause struct{ Node, Why string }
 // if it votes. It reorders heard.
 //
 // The voters that count are the leader, and the fastest majority after the worst further failure. That
-// majority ends with the slowest of three voters, the second slowest of five, or the slowest if one is down.
+// majority ends with the slowest of three voters, the second slowest of five, or the slowest if one is down
+// or two can fail with their zone.
 func Allow(own Drag, heard []Drag, voters int) Allowance {
 	byDelay := func(a, b Drag) int { return cmp.Compare(a.Delay, b.Delay) }
 	bySlowness := func(a, b Drag) int { return cmp.Compare(a.Slowness, b.Slowness) }
@@ -49,7 +50,7 @@ func Allow(own Drag, heard []Drag, voters int) Allowance {
 			return also
 		}
 		slices.SortStableFunc(heard, by)
-		return slices.MaxFunc([]Drag{leader, heard[min(voters/2+1, len(heard)-1)], also}, by)
+		return slices.MaxFunc([]Drag{leader, heard[min(voters/2+failTogether(heard, voters), len(heard)-1)], also}, by)
 	}
 
 	slowest := worst(bySlowness, own)
@@ -58,6 +59,23 @@ func Allow(own Drag, heard []Drag, voters int) Allowance {
 		Slowness: slowest.Slowness,
 		Cause:    blame(worst(byDelay, own), slowest, leader),
 	}
+}
+
+// failTogether returns the most voters in a zone whose loss leaves a majority, and at least 1.
+func failTogether(heard []Drag, voters int) int {
+	most := 1
+	for _, d := range heard {
+		n := 0
+		for _, other := range heard {
+			if d.Zone != "" && other.Zone == d.Zone {
+				n++
+			}
+		}
+		if 2*n < voters {
+			most = max(most, n)
+		}
+	}
+	return most
 }
 
 // blame finds the largest share of an allowance. Scheduling delays are also a part of the measured fsyncs and
@@ -74,4 +92,23 @@ func blame(latest, slowest, leader Drag) Cause {
 		return Cause{slowest.Node, "its disk is slow"}
 	}
 	return Cause{leader.Node, "it leads, and its links to a majority are slow"}
+}
+
+// Reason remembers why a session is stretched. A load leaves slow rounds and fsyncs in the measurements for a
+// while, so a cause gives way only to a greater one, or after a calm time. The zero value knows none.
+type Reason struct {
+	Cause
+	need, at time.Duration
+}
+
+// Explain updates r with the present allowance.
+func (all *Manager) Explain(r *Reason, a Allowance, now time.Duration) {
+	switch need := fit(all.cfg.TTL, all.ttlFor(a), all.cfg.LongestTTL); {
+	case need == all.cfg.TTL:
+		if all.StretchedTTL() == 0 {
+			*r = Reason{}
+		}
+	case need > r.need, need == r.need && a.Cause == r.Cause, now-r.at >= timeouts.Calm:
+		*r = Reason{a.Cause, need, now}
+	}
 }

@@ -13,6 +13,7 @@ func TestAllow(t *testing.T) {
 	slow, far := timeouts.Slowness(0, sync), timeouts.Slowness(300*time.Millisecond, 0)
 	drags := map[rune]Drag{
 		'.': {},
+		'z': {Zone: "east"},
 		'd': {Sync: sync, Slowness: slow},
 		'l': {Delay: delay},
 		'w': {Delay: delay, Sync: delay, Slowness: 2 * slow}, // late, and writing
@@ -27,6 +28,8 @@ func TestAllow(t *testing.T) {
 		"..w":   {delay, 2 * slow, Cause{"2", "it runs late"}},
 		"fff":   {0, far, Cause{"0", "it leads, and its links to a majority are slow"}},
 		"....d": {},
+		".zzzd": {},
+		"..zzd": {0, slow, Cause{"4", "its disk is slow"}},
 		"....l": {},
 		"...dd": {0, slow, Cause{"3", "its disk is slow"}},
 		"...xd": {0, slow, Cause{"4", "its disk is slow"}},
@@ -43,6 +46,30 @@ func TestAllow(t *testing.T) {
 		}
 		if got := Allow(heard[1], heard, len(voters)); got != want {
 			t.Errorf("%s: got %+v, want %+v", voters, got, want)
+		}
+	}
+}
+
+// The fsyncs of a node look slow for some seconds after its load has ended.
+func TestReasonOutlastsItsCause(t *testing.T) {
+	all := NewManager(t.Context(), Config{TTL: 5 * time.Second, LongestTTL: time.Minute, Election: timeouts.Election}, nil)
+	load := Allowance{Voters: time.Second, Slowness: 8 * time.Second, Cause: Cause{"a", "late"}}
+	disk := Allowance{Slowness: 8 * time.Second, Cause: Cause{"b", "disk"}}
+
+	var r Reason
+	for _, step := range []struct {
+		at   time.Duration
+		is   Allowance
+		want Cause
+	}{
+		{0, load, load.Cause},
+		{time.Minute, load, load.Cause},
+		{time.Minute + 5*time.Second, disk, load.Cause},
+		{2 * time.Minute, disk, disk.Cause},
+		{2*time.Minute + time.Second, Allowance{}, Cause{}},
+	} {
+		if all.Explain(&r, step.is, step.at); r.Cause != step.want {
+			t.Errorf("at %v the cause is %v, want %v", step.at, r.Cause, step.want)
 		}
 	}
 }

@@ -102,11 +102,6 @@ func (all *Manager) ttlFor(a Allowance) time.Duration {
 	)
 }
 
-// Stretches reports whether an allowance calls for a longer TTL, and the configuration permits one.
-func (all *Manager) Stretches(a Allowance) bool {
-	return min(all.ttlFor(a), all.cfg.LongestTTL) > all.cfg.TTL
-}
-
 // longestTTL returns how far the node's session may stretch at present.
 func (all *Manager) longestTTL() (longest time.Duration) {
 	all.host.View(func(m *state.Machine) {
