@@ -237,7 +237,7 @@ inline applyChanges(n, newConf) {
 
 // Node n wins an election with the votes of a set of nodes. Spare votes and failed elections are
 // left out: they only raise terms, which has the effect of lost messages.
-// Go: consensus.tryCampaign, consensus.step, consensus.followLeader
+// Go: consensus.runPlan, consensus.step, consensus.followLeader
 inline elect(n, votes) {
 	ok = has(votes, n) && isQuorum(votes, node[n].conf)
 	for (a : 0 .. N - 1) {
