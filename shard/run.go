@@ -231,12 +231,19 @@ func (w *worker) join() (*localMember, error) {
 // nextSession returns the session to join in. The worker of a client stays in its first one, and
 // waits until it can rely on that again.
 func (w *worker) nextSession() (replica.Session, error) {
-	var err error
 	if w.set.client && w.session.ID != 0 {
-		_, err = w.set.queues.Lease(w.ctx, w.session)
-	} else {
-		w.session, err = w.set.queues.Session(w.ctx)
+		_, err := w.set.queues.Lease(w.ctx, w.session)
+		return w.session, err
 	}
+
+	if w.set.client { // this node may still have a session that the client has ended through another
+		if err := w.replica.Barrier(w.ctx); err != nil {
+			return replica.Session{}, err
+		}
+	}
+
+	var err error
+	w.session, err = w.set.queues.Session(w.ctx)
 	return w.session, err
 }
 

@@ -3,6 +3,7 @@ package remote_test
 import (
 	"context"
 	"errors"
+	"maps"
 	"testing"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/shard"
 )
 
 // behind runs fn with the leader and a node that applies each change 20 ms later.
@@ -47,6 +50,19 @@ var sessionCalls = map[string]func(context.Context, *kith.Client) error{
 		txn := kv.Txn().If(kv.IfExists().Of("absent")).Else(kv.OpSet(c.ID(), nil, kv.Ephemeral()))
 		return errorOf(c.KV().Commit(ctx, txn))
 	},
+	"try named": func(ctx context.Context, c *kith.Client) error {
+		return errorOf(c.Lock(c.ID(), lock.As("holder")).TryAcquire(ctx))
+	},
+	"join": func(ctx context.Context, c *kith.Client) error { return errorOf(c.Group(c.ID()).Join(ctx)) },
+	"run shards": func(ctx context.Context, c *kith.Client) error {
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+
+		return c.Shards("jobs", 1).Run(ctx, func(context.Context, *shard.Shard) error {
+			stop()
+			return nil
+		})
+	},
 }
 
 func TestLateNodeContinuesInNextSession(t *testing.T) {
@@ -67,6 +83,26 @@ func TestLateNodeContinuesInNextSession(t *testing.T) {
 				} else if next, _, err := client.Session(ctx); err != nil || next <= ended {
 					t.Errorf("%s: session %d follows %d: %v", id, next, ended, err)
 				}
+			}
+		}
+	})
+}
+
+// The late node's handle has used the session, so End waits for it, and it sees the end begin.
+func TestLateHandleContinuesAfterEnd(t *testing.T) {
+	calls := maps.Clone(sessionCalls)
+	calls["lead"] = func(ctx context.Context, c *kith.Client) error {
+		return c.Group(c.ID()).Lead(ctx, 1, context.Cause)
+	}
+
+	behind(t, func(t *testing.T, leader, late *kith.Node) {
+		for id, call := range calls {
+			near, far := leader.Client(id, time.Minute), late.Client(id, time.Minute)
+			defer near.Close()
+			defer far.Close()
+
+			if err := errors.Join(call(t.Context(), far), near.End(t.Context()), call(t.Context(), far)); err != nil {
+				t.Errorf("%s: %v", id, err)
 			}
 		}
 	})
