@@ -58,6 +58,8 @@ type ConsensusStatus struct {
 	Syncs uint64 `json:"syncs"`
 	// SyncTime is the total duration of those fsyncs.
 	SyncTime time.Duration `json:"-"`
+	// SlowSyncs is how many of them took more than 100 ms.
+	SlowSyncs uint64 `json:"-"`
 
 	// StateQuota is the limit of StateBytes; see [Limits].
 	StateQuota int64 `json:"state_quota"`
@@ -221,6 +223,7 @@ func newConsensusStatus(s *kithtype.ConsensusStatus) *ConsensusStatus {
 		SyncP99:         s.SyncP99,
 		Syncs:           s.Syncs,
 		SyncTime:        s.SyncTime,
+		SlowSyncs:       s.SlowSyncs,
 		StateQuota:      s.StateQuota,
 		Counts:          Counts(s.Counts),
 		Ticked:          s.Ticked,

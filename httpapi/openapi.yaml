@@ -1597,6 +1597,7 @@ components:
         status: {$ref: '#/components/schemas/NodeStatus'}
         consensus: {$ref: '#/components/schemas/Consensus'}
         sync_p99_ns: {type: integer, format: int64, description: 'The 99th percentile of recent fsync times, in nanoseconds'}
+        disk_recovered: {type: boolean, description: 'The disk is fast again, and `sync_p99_ns` is high only because of former fsyncs'}
         faults: {type: array, items: {type: string}, description: The problems that concern this node itself}
         warnings: {type: array, items: {type: string}, description: 'What works now and may fail later, because of the configuration of this node'}
         state_limit: {type: integer, format: int64, description: 'The quota of the state in bytes, 0 if the node does not know it'}

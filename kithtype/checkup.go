@@ -13,6 +13,10 @@ type Checkup struct {
 	Consensus *ConsensusStatus `json:"consensus"`
 	// SyncP99 is Consensus.SyncP99, which JSON omits, less what waits for a processor explain.
 	SyncP99 time.Duration `json:"sync_p99_ns"`
+	// DiskRecovered reports that SyncP99 is high only because of former fsyncs: none has been slow
+	// for 20 s. From its third stall on, a disk must stay fast three times as long as between the
+	// stalls, up to an hour. An idle node tests a slow disk with one small fsync every few seconds.
+	DiskRecovered bool `json:"disk_recovered,omitempty"`
 
 	// Faults are the Status.Problems that concern this node itself, not other nodes or the quorum,
 	// and the other reasons why it is not ready.

@@ -17,12 +17,11 @@ type budget struct {
 	network memnet.Conditions
 	sync    time.Duration          // of each fsync
 	short   func(node string) bool // whether it has sessions of one second
-	stalled map[string]bool        // the nodes whose disks a fault has slowed down or stopped
 }
 
 // newBudget returns the budget of a cluster with fast disks and default sessions.
 func newBudget(network memnet.Conditions) *budget {
-	return &budget{network: network, short: func(string) bool { return false }, stalled: make(map[string]bool)}
+	return &budget{network: network, short: func(string) bool { return false }}
 }
 
 // write returns how long a write on the leader takes.

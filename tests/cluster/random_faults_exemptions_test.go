@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
-	"github.com/kith-go/kith/kithtype"
 )
 
 // This file has every case in which the checks of half failures accept less than the promise. Each
@@ -28,7 +27,6 @@ const (
 	slowElection exemption = "election on slow disks"
 	suddenDelay  exemption = "sudden delay"
 	missedWrites exemption = "missed writes"
-	formerStall  exemption = "former stall of a disk"
 	probation    exemption = "probation"
 	rebalance    exemption = "rebalance"
 	clientWorker exemption = "worker of a client"
@@ -43,7 +41,6 @@ var statedLimits = map[exemption]string{
 	slowElection: "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
 	suddenDelay:  "Sudden delays beyond the election timeout cause elections",
 	missedWrites: "A node that has missed writes must receive them",
-	formerStall:  "reports a slow disk for up to 1,024 further fsyncs",
 	probation:    "a member that has failed repeatedly for up to three minutes",
 	rebalance:    "restoring the balance can move shards of sound nodes",
 	clientWorker: "A client that renews through a node with a fault",
@@ -167,14 +164,6 @@ func (b *budget) backlogGrace(missed time.Duration) grace {
 
 // probationGrace is for doctor, after the links of a member have kept failing and recovering.
 var probationGrace = grace{probation, 3*time.Minute - cleanTime}
-
-// outdated excuses a finding whose cause has ended.
-func (b *budget) outdated(f kithtype.Finding) exemption {
-	if f.Code == "disk-slow" && b.stalled[f.Subject] {
-		return formerStall
-	}
-	return notExempt
-}
 
 // exemption excuses the loss of shards on a sound node that has kept its session.
 func (l shardLoss) exemption(may tolerance) exemption {

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -129,14 +128,6 @@ var halfFaults = []halfFault{
 		harmless: true,
 		dns:      true,
 	},
-}
-
-// inject applies the fault, and notes it in the budget.
-func (f halfFault) inject(c *kithtest.Cluster, b *budget, node, other string) {
-	f.apply(c, node, other)
-	if f.disk {
-		b.stalled[node] = true
-	}
 }
 
 // provokeWarning makes a node log that it has rejected a connection. The caller has another address
@@ -310,7 +301,7 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witne
 		election = b.electionGrace()
 	}
 
-	f.inject(c, b, f.node.Name(), f.other.Name())
+	f.apply(c, f.node.Name(), f.other.Name())
 	began := time.Now()
 	load := startLoad(t, c, randomBytes(largeValue))
 	resume := load.addRequests(t, f.node, bystander)
@@ -391,7 +382,7 @@ func (f halfFailure) checkTruth(t *testing.T, c *kithtest.Cluster, b *budget, wi
 
 	time.Sleep(time.Until(due))
 	checkNow(t, g, func() error {
-		findings, _ := findFaults(t, c, b, witness)
+		findings := findFaults(t, c, b, witness)
 		if blames(findings, f.node.Name()) || f.link && blames(findings, f.other.Name()) {
 			return nil
 		}
@@ -400,30 +391,17 @@ func (f halfFailure) checkTruth(t *testing.T, c *kithtest.Cluster, b *budget, wi
 }
 
 // findFaults returns the findings of doctor that the cluster's setup does not explain.
-func findFaults(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node) (current, outdated []kithtype.Finding) {
+func findFaults(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node) []kithtype.Finding {
 	t.Helper()
-	for _, f := range diagnose(t, c, on) {
-		switch {
-		case f.Level == kithtype.LevelOK || b.explains(c, f):
-		case b.outdated(f) != notExempt:
-			outdated = append(outdated, f)
-		default:
-			current = append(current, f)
-		}
-	}
-	return current, outdated
+	return slices.DeleteFunc(diagnose(t, c, on), func(f kithtype.Finding) bool { return f.Level == kithtype.LevelOK || b.explains(c, f) })
 }
 
 // awaitCleanDoctor fails the test unless doctor finds nothing within cleanTime and the grace.
 func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node, g grace) {
 	t.Helper()
 	clean := func() error {
-		current, outdated := findFaults(t, c, b, on)
-		if len(current) > 0 {
-			return fmt.Errorf("against Truth: all is well, and doctor on %s finds:\n%s", on.Name(), faultsText(current))
-		}
-		for _, f := range outdated {
-			b.outdated(f).excuse(t, errors.New(f.Text))
+		if findings := findFaults(t, c, b, on); len(findings) > 0 {
+			return fmt.Errorf("against Truth: all is well, and doctor on %s finds:\n%s", on.Name(), faultsText(findings))
 		}
 		return nil
 	}

@@ -94,7 +94,7 @@ func randomRequestFaults(t *testing.T, seed uint64) {
 			}
 
 			before := history.answers.Load()
-			(&nemesis{c: c, names: names, chance: chance, budget: b}).run(withTimeout(t, 25*time.Second))
+			(&nemesis{c: c, names: names, chance: chance}).run(withTimeout(t, 25*time.Second))
 			answers += history.answers.Load() - before
 			t.Logf("%d answers during faults", answers)
 			healAll(t, c, names)

@@ -88,7 +88,7 @@ func randomShardFaults(t *testing.T, seed uint64) {
 			wg.Go(func() { s.call(name) })
 		}
 
-		(&nemesis{c: c, names: names, chance: chance, budget: b, onStop: s.nodeStopped}).run(faults)
+		(&nemesis{c: c, names: names, chance: chance, onStop: s.nodeStopped}).run(faults)
 		healAll(t, c, names)
 		s.shared.end(t)
 		if released {

@@ -111,7 +111,7 @@ func (s strain) check(t *testing.T, c *kithtest.Cluster, b *budget, node *kith.N
 	may, harm := s.tolerance(c, b, node, awaitLeader(t, c)), watchHarm(t, c)
 
 	ctx, cancel := context.WithCancel(t.Context())
-	run := &strained{ctx: ctx, c: c, budget: b, node: node}
+	run := &strained{ctx: ctx, c: c, node: node}
 	s.apply(run)
 	load := startLoad(t, c, nil)
 	time.Sleep(strainTime)
@@ -125,11 +125,10 @@ func (s strain) check(t *testing.T, c *kithtest.Cluster, b *budget, node *kith.N
 
 // strained is a cluster under a strain.
 type strained struct {
-	ctx    context.Context // ends with the strain
-	wg     sync.WaitGroup
-	c      *kithtest.Cluster
-	budget *budget
-	node   *kith.Node
+	ctx  context.Context // ends with the strain
+	wg   sync.WaitGroup
+	c    *kithtest.Cluster
+	node *kith.Node
 }
 
 // atEnd calls undo when the strain ends.
@@ -188,7 +187,6 @@ func (s *strained) moveFar(nodes ...*kith.Node) {
 func (s *strained) slowDown(nodes ...*kith.Node) {
 	for _, n := range nodes {
 		slowSyncs(s.c, []string{n.Name()}, slowestSync)
-		s.budget.stalled[n.Name()] = true
 		s.atEnd(func() { slowSyncs(s.c, []string{n.Name()}, 0) })
 	}
 }

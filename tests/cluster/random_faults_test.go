@@ -192,7 +192,7 @@ func randomFaults(t *testing.T, seed uint64) {
 			slow.nodeKilled(c.Node(name))
 		}
 
-		(&nemesis{c: c, names: names, chance: chance, budget: b, onStop: onStop}).run(ctx)
+		(&nemesis{c: c, names: names, chance: chance, onStop: onStop}).run(ctx)
 		stop()
 		wg.Wait()
 		stopAgents()
@@ -216,7 +216,6 @@ type nemesis struct {
 	c      *kithtest.Cluster
 	names  []string
 	chance *rand.Rand
-	budget *budget
 	onStop func(name string) // called before a process ends, if not nil
 }
 
@@ -311,7 +310,7 @@ func (m *nemesis) injectFault() {
 func (m *nemesis) failInPart(name string) {
 	fault, other := halfFaults[m.chance.IntN(len(halfFaults))], m.randomNode()
 	if m.running(name) && other != name {
-		fault.inject(m.c, m.budget, name, other)
+		fault.apply(m.c, name, other)
 		time.Sleep(time.Duration(m.chance.IntN(3000)) * time.Millisecond)
 		m.afterWhile(m.c.Heal)
 	}

@@ -174,7 +174,7 @@ func (r *lateRun) checkService(l busyLoad) {
 // checkDoctor checks that doctor blames the program, and nothing else.
 func (r *lateRun) checkDoctor(l busyLoad) {
 	n := r.anyOf(r.c.Nodes())
-	findings, _ := findFaults(r.t, r.c, r.budget, n)
+	findings := findFaults(r.t, r.c, r.budget, n)
 	others := slices.DeleteFunc(slices.Clone(findings), func(f kithtype.Finding) bool { return f.Code == "program-busy" })
 	if len(others) > 0 {
 		r.fail(n, "doctor finds:\n%s", faultsText(others))

@@ -235,7 +235,7 @@ func (r *lateRun) checkSafety(seed uint64) {
 	queuers := &queueClients{h: h, seed: seed, names: r.names, node: running, think: 10 * time.Second}
 	wg.Go(func() { queuers.run(ctx, 1) })
 
-	m := &nemesis{c: c, names: r.names, chance: r.chance, budget: r.budget, onStop: func(name string) {
+	m := &nemesis{c: c, names: r.names, chance: r.chance, onStop: func(name string) {
 		queuers.nodeStopped(name)
 		r.shards.nodeStopped(name)
 	}}

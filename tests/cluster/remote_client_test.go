@@ -25,7 +25,7 @@ func TestRemoteClientDuringRandomFaults(t *testing.T) {
 			kithtest.Virtual(t, 5, kithtest.Options{Seed: seed, Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
 				awaitReady(t, c)
 				names := kithtest.Names(5)
-				w := &nemesis{c: c, names: names, chance: rand.New(rand.NewPCG(seed, 1)), budget: newBudget(lan)}
+				w := &nemesis{c: c, names: names, chance: rand.New(rand.NewPCG(seed, 1))}
 				ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 				defer stop()
 				client := &remoteClient{t: t, c: c, ttl: ttl, chance: rand.New(rand.NewPCG(seed, 2))}

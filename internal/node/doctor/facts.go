@@ -12,7 +12,7 @@ import (
 func (m *Monitor) consensusFacts() *health.Node {
 	raft := m.Raft.Status()
 	return &health.Node{
-		Checkup: kithtype.Checkup{Consensus: &raft, SyncP99: m.delay.diskTime(raft.SyncP99, m.Late.Delay()), DiskFree: -1},
+		Checkup: m.diskFacts(&raft),
 		StuckTo: m.stuckWrites.to(),
 	}
 }

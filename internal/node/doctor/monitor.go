@@ -77,6 +77,7 @@ type Monitor struct {
 
 	files       Guard[fileCheckup]
 	disk        diskWatch
+	syncs       syncWatch
 	stuckWrites stuckWrites
 	load        loadWatch
 	delay       delayWatch
@@ -99,6 +100,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		raft := m.Raft.Status()
 		m.watchLoad(&raft)
 		m.delay.update(time.Now(), m.Late.Delay(), uint64(raft.Syncs))
+		m.watchSyncs(ctx, &raft, &watching)
 		m.stuckWrites.update(&raft, func(name string) Port { return m.tryLeader(ctx, &raft, name) })
 		m.Conditions.recheck(ctx)
 	}

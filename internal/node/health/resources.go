@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/kithtype"
 )
 
 var (
 	// A clock differs from the others by more than half a second.
 	clockOffset = kind{"clock-offset", warning, aboutClocks, 0}
-	// One fsync in 100 takes more than 100 ms.
+	// One fsync in 100 takes more than 100 ms, and the disk has not recovered since.
 	diskSlow = kind{"disk-slow", warning, aboutDisks, 0}
 	// A disk is almost full.
 	diskLow = kind{"disk-low", warning, aboutDisks, 0}
@@ -70,6 +71,11 @@ func (d *diagnosis) clocks() {
 	d.fine(aboutClocks, "all within %v", max(time.Millisecond, (ahead[len(ahead)-1]-ahead[0]).Round(time.Millisecond)))
 }
 
+// HasSlowSyncs reports whether the recorded fsyncs of a node are those of a slow disk.
+func HasSlowSyncs(c *kithtype.Checkup) bool {
+	return c.SyncP99 > maxSync && c.Consensus.Syncs >= minSyncs
+}
+
 // disks adds those that are slow or almost full.
 func (d *diagnosis) disks() {
 	least, slowest := int64(-1), time.Duration(0)
@@ -77,7 +83,7 @@ func (d *diagnosis) disks() {
 		if n.Status.Dir == "" {
 			continue
 		}
-		if n.SyncP99 > maxSync && n.Consensus.Syncs >= minSyncs {
+		if HasSlowSyncs(&n.Checkup) && !n.DiskRecovered {
 			d.add(diskSlow, n.Status.Name, "one in 100 writes to the disk of %s takes %v or more, which delays all writes",
 				n.Status.Name, n.SyncP99.Round(time.Millisecond)).
 				remedy(": see what else uses %s (`iostat -x 1`), or move it to a faster disk", n.Status.Dir)

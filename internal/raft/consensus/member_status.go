@@ -98,7 +98,7 @@ func (m *member) completeStatus(s *Status) {
 
 	stats := m.store.Stats()
 	s.LogBytes, s.SyncP50, s.SyncP99 = stats.DiskBytes, stats.SyncP50, stats.SyncP99
-	s.Syncs, s.SyncTime = stats.Syncs, stats.SyncTime
+	s.Syncs, s.SyncTime, s.SlowSyncs = stats.Syncs, stats.SyncTime, stats.SlowSyncs
 	if meta, ok := m.store.Snapshots().Latest(); ok {
 		s.SnapshotBytes = meta.Size
 	}

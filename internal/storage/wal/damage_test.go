@@ -246,7 +246,7 @@ func TestForeignFiles(t *testing.T) {
 	})
 	t.Run("other files", func(t *testing.T) {
 		c := d.Clone()
-		for _, name := range []string{"README", "1.wal", "0000000G.wal", "00000001.wal.bak", "+0000001.tmp"} {
+		for _, name := range []string{"README", "probe.wal", "1.wal", "0000000G.wal", "00000001.wal.bak", "+0000001.tmp"} {
 			f, err := c.Mount().Create(filepath.Join(dir, name))
 			must(t, errors.Join(err, f.Close()))
 		}

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// SlowSync is the time above which [Stats] counts a sync as slow.
+const SlowSync = 100 * time.Millisecond
+
 // Stats describes a log at one moment.
 type Stats struct {
 	First, Last uint64        // indexes of the entries held; First is Last+1 when there are none
@@ -15,6 +18,7 @@ type Stats struct {
 	SyncP99     time.Duration
 	Syncs       uint64        // since the log was opened
 	SyncTime    time.Duration // that they took together
+	SlowSyncs   uint64        // those that took more than SlowSync
 }
 
 // statsKeeper keeps a copy of the log's statistics, so that [Log.Stats] does not wait for the disk.
@@ -23,6 +27,7 @@ type statsKeeper struct {
 	latest Stats      // without those of syncs
 	recent [1024]time.Duration
 	syncs  int
+	slow   uint64
 	total  time.Duration // of all syncs
 }
 
@@ -32,6 +37,9 @@ func (k *statsKeeper) addSync(took time.Duration) {
 	k.recent[k.syncs%len(k.recent)] = took
 	k.syncs++
 	k.total += took
+	if took > SlowSync {
+		k.slow++
+	}
 }
 
 func (k *statsKeeper) set(s Stats) {
@@ -43,7 +51,7 @@ func (k *statsKeeper) set(s Stats) {
 func (k *statsKeeper) get() Stats {
 	k.mu.Lock()
 	s, recent, n := k.latest, k.recent, min(k.syncs, len(k.recent))
-	s.Syncs, s.SyncTime = uint64(k.syncs), k.total
+	s.Syncs, s.SyncTime, s.SlowSyncs = uint64(k.syncs), k.total, k.slow
 	k.mu.Unlock()
 	if n > 0 {
 		slices.Sort(recent[:n])
