@@ -103,10 +103,18 @@ func (b *budget) lossInElection(node string) exemption {
 	return notExempt
 }
 
+// leavesBehind reports whether the fault keeps the leader's entries from n.
+func (f halfFailure) leavesBehind(n, leader *kith.Node) bool {
+	if f.link {
+		return f.hits(leader) && f.hits(n) && n != leader
+	}
+	return f.hits(n) && !f.harmless
+}
+
 // lossInBacklog excuses the end of the session of a follower whose link to the leader has failed, if
-// it must then catch up over a narrow link.
+// it then needs a second or more for the writes that it has missed until leadership has moved.
 func (b *budget) lossInBacklog(f halfFailure, n, leader *kith.Node) exemption {
-	if f.link && f.hits(n) && n != leader && b.network.Bandwidth > 0 {
+	if f.leavesBehind(n, leader) && b.backlog(moveTime) >= time.Second {
 		return missedWrites
 	}
 	return notExempt
@@ -157,9 +165,12 @@ func (b *budget) sessionGrace(node string) grace {
 	return grace{}
 }
 
-// backlogGrace is for the calls of a node that has missed the load for some time.
-func (b *budget) backlogGrace(missed time.Duration) grace {
-	return grace{missedWrites, b.backlog(missed)}
+// backlogGrace is for the calls of n, if the fault has kept the load from it for some time.
+func (b *budget) backlogGrace(f halfFailure, n, leader *kith.Node, missed time.Duration) grace {
+	if extra := b.backlog(missed); extra > 0 && f.leavesBehind(n, leader) {
+		return grace{missedWrites, extra}
+	}
+	return grace{}
 }
 
 // probationGrace is for doctor, after the links of a member have kept failing and recovering.

@@ -27,6 +27,8 @@ const (
 	recoveryTime = 15 * time.Second
 	// cleanTime is how long doctor may report a fault that has healed.
 	cleanTime = 2 * recoveryTime
+	// moveTime is how long a leader may stay when its link to a voter has failed.
+	moveTime = 6 * time.Second
 	// callTime is the time that a write or an acquisition may take on a slow cluster.
 	callTime = 6 * time.Second
 )
@@ -311,10 +313,7 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witne
 	var checks sync.WaitGroup
 	time.Sleep(time.Until(began.Add(recoveryTime - callTime)))
 	for _, n := range may.sound {
-		g := election
-		if f.link && f.hits(n) {
-			g = g.plus(b.backlogGrace(recoveryTime))
-		}
+		g := election.plus(b.backlogGrace(f, n, leader, recoveryTime))
 		checks.Go(func() {
 			if may.exempt[n] == noRelay {
 				noRelay.excuse(t, tryWrite(t, n))
@@ -333,7 +332,8 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witne
 	return witness, func() {
 		c.Heal()
 		resume()
-		load.checkRecovery(t, f.node, b.backlogGrace(time.Since(began)))
+		missed := time.Since(began)
+		load.checkRecovery(t, f.node, cmp.Or(b.backlogGrace(f, f.node, leader, missed), b.backlogGrace(f, f.other, leader, missed)))
 		locks.end()
 		awaitCleanDoctor(t, c, b, witness, grace{})
 	}
