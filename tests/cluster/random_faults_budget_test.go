@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/kithtype"
@@ -26,16 +25,6 @@ func newBudget(network memnet.Conditions) *budget {
 
 // write returns how long a write on the leader takes.
 func (b *budget) write() time.Duration { return 2*b.network.Delay + b.network.Jitter + b.sync }
-
-// stretch returns how much longer than by default the session of a node may be. It doubles until it
-// outlasts the replacement of a leader (S22).
-func (b *budget) stretch(node string) time.Duration {
-	need := 7*kith.DefaultElectionTimeout + 12*2*(b.network.Delay+b.network.Jitter) + 8*b.sync
-	if b.short(node) || need <= kith.MinSessionTTL {
-		return 0
-	}
-	return 2*need - kith.DefaultSessionTTL
-}
 
 // backlog returns how long a link takes for what the load writes in some time.
 func (b *budget) backlog(missed time.Duration) time.Duration {

@@ -36,7 +36,7 @@ const (
 var statedLimits = map[exemption]string{
 	noRelay:      "A learner or observer that cannot reach the leader stays out",
 	shortSession: "A session shorter than eight election timeouts can end",
-	longSession:  "a lock can take that much longer to pass on",
+	longSession:  "up to 15 s where a round trip and an fsync together take 50 to 800 ms",
 	longRenewal:  "a jump to more than 32 can cost such a node one session",
 	slowElection: "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
 	suddenDelay:  "Sudden delays beyond the election timeout cause elections",
@@ -158,11 +158,11 @@ func (b *budget) electionGrace() grace {
 }
 
 // sessionGrace is for the locks of a node that has failed.
-func (b *budget) sessionGrace(node string) grace {
-	if extra := b.stretch(node); extra > 0 {
-		return grace{longSession, extra}
+func (b *budget) sessionGrace() grace {
+	if b.write() < 50*time.Millisecond {
+		return grace{}
 	}
-	return grace{}
+	return grace{longSession, 15 * time.Second}
 }
 
 // backlogGrace is for the calls of n, if the fault has kept the load from it for some time.

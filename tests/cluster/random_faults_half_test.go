@@ -325,7 +325,7 @@ func (f halfFailure) endure(t *testing.T, c *kithtest.Cluster, b *budget) (witne
 	checks.Go(func() { f.checkTruth(t, c, b, witness, election) })
 
 	time.Sleep(callTime)
-	checkNow(t, b.sessionGrace(f.node.Name()).plus(election), func() error { return locks.check(bystander) })
+	checkNow(t, b.sessionGrace().plus(election), func() error { return locks.check(bystander) })
 	checks.Wait()
 	harm.check(t, may)
 
