@@ -154,7 +154,7 @@ func TestShortTimeoutsSettleOnNarrowLinks(t *testing.T) {
 			mustSet(t, c.Nodes()[0], "large", string(randomBytes(narrowLink/4)))
 			time.Sleep(time.Second)
 		}
-		harm.check(t, tolerance{elections: 2})
+		harm.check(t, tolerance{moreElections: narrowElections})
 	})
 }
 

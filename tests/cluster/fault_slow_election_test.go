@@ -26,7 +26,7 @@ func TestSessionsOutlastSlowElection(t *testing.T) {
 
 				c.PowerOff(awaitLeader(t, c).Name())
 				time.Sleep(recoveryTime + kith.DefaultSessionTTL)
-				harm.check(t, tolerance{sound: c.Nodes(), elections: 3})
+				harm.check(t, tolerance{sound: c.Nodes(), elections: 1, moreElections: slowElections})
 			})
 		})
 	}

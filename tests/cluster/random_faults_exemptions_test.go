@@ -26,6 +26,9 @@ const (
 	longRenewal  exemption = "renewal with four hops"
 	slowElection exemption = "election on slow disks"
 	suddenDelay  exemption = "sudden delay"
+	extraLeader  exemption = "further election"
+	lossyVoter   exemption = "voter that loses packets"
+	lateVoters   exemption = "late voters"
 	missedWrites exemption = "missed writes"
 	probation    exemption = "probation"
 	rebalance    exemption = "rebalance"
@@ -40,6 +43,9 @@ var statedLimits = map[exemption]string{
 	longRenewal:  "a jump to more than 32 can cost such a node one session",
 	slowElection: "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
 	suddenDelay:  "Sudden delays beyond the election timeout cause elections",
+	extraLeader:  "Replacing a leader can take a second election, or a third on slow links or disks",
+	lossyVoter:   "A voter whose links keep failing and recovering can cause four elections",
+	lateVoters:   "leadership can move twice as the load begins, and once as it ends",
 	missedWrites: "A node that has missed writes must receive them",
 	probation:    "a member that has failed repeatedly for up to three minutes",
 	rebalance:    "restoring the balance can move shards of sound nodes",
@@ -147,6 +153,33 @@ func (b *budget) electionsUnder(s strain, node, leader *kith.Node) allowance[int
 		return allowance[int]{suddenDelay, 1}
 	}
 	return allowance[int]{}
+}
+
+var (
+	// secondElection is for a leader that half works: it can win once more, with the longer log.
+	secondElection = allowance[int]{extraLeader, 1}
+	// slowElections is for a silent leader on far links or slow disks.
+	slowElections = allowance[int]{extraLeader, 2}
+	// lossyElections is for a voter whose links keep failing and recovering.
+	lossyElections = allowance[int]{lossyVoter, 4}
+	// narrowElections is for short timeouts on links that suddenly delay heartbeats.
+	narrowElections = allowance[int]{suddenDelay, 2}
+)
+
+// elections excuses those beyond the hand-over of a late leader, as the load begins and as it ends.
+// A leader may hand over to a voter that has not yet reported its delay, and one voter is the first
+// to have time again.
+func (l busyLoad) elections(leader *kith.Node) (begin, end allowance[int]) {
+	voters := voterNames(leader)
+	if !l.hits(leader.Name()) && !l.hitsMajority(voters) {
+		return begin, end
+	}
+
+	begin = allowance[int]{lateVoters, 2 - l.handOvers(leader)}
+	if !l.isFree() { // each may have a turn
+		begin = allowance[int]{suddenDelay, len(leader.Peers().Peers) - l.handOvers(leader)}
+	}
+	return begin, allowance[int]{lateVoters, 1}
 }
 
 // electionGrace is for Progress and Truth while a failed leader is replaced.

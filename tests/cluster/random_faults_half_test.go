@@ -194,7 +194,7 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster, b *budget) {
 	lossy := nodeByRole(t, c, "follower")
 	t.Logf("%s (follower): it loses packets", lossy.Name())
 	// It loses its vote, gets it back once, and loses it again (S6). Each change moves two votes.
-	may := tolerance{sound: otherNodes(c, lossy), elections: 4, votes: 6, clients: true, exempt: make(map[*kith.Node]exemption)}
+	may := tolerance{sound: otherNodes(c, lossy), moreElections: lossyElections, votes: 6, clients: true, exempt: make(map[*kith.Node]exemption)}
 	for _, n := range may.sound {
 		may.exempt[n] = b.lossInElection(n.Name())
 	}
@@ -267,7 +267,7 @@ func (f halfFailure) tolerance(c *kithtest.Cluster, b *budget, leader *kith.Node
 		}
 	}
 	if f.deposes(leader) {
-		may.elections = 2 // the former leader can win once more, with the longer log
+		may.elections, may.moreElections = 1, secondElection
 	}
 
 	for _, n := range may.sound {

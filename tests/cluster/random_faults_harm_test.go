@@ -35,7 +35,7 @@ type tolerance struct {
 	sound      []*kith.Node // they lose nothing
 	shards     []int        // these may move anyway
 	uncallable string       // this node hands its shards over
-	elections  int          // new leaders
+	elections  int          // new leaders that the fault calls for: 0 or 1
 	votes      int          // votes that are given or taken
 
 	exempt        map[*kith.Node]exemption // for sound nodes that lose their session

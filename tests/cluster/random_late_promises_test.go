@@ -28,6 +28,8 @@ func (r *lateRun) checkPromises() {
 	c.AwaitAlive()
 	l, harm := r.randomLoad(), watchHarm(t, c)
 	time.Sleep(r.between(time.Second, 4*time.Second))
+	leader := awaitLeader(t, c)
+	atBegin, atEnd := l.elections(leader)
 
 	stopWatching := r.watchNodes()
 	defer stopWatching()
@@ -37,14 +39,13 @@ func (r *lateRun) checkPromises() {
 		defer writeInTurns(t, c, nil)()
 	}
 
-	// A leader may hand over to a voter that has not yet reported its delay.
-	may := tolerance{sound: c.Nodes(), elections: 2, exempt: make(map[*kith.Node]exemption)}
+	may := tolerance{sound: c.Nodes(), elections: l.handOvers(leader), moreElections: atBegin, exempt: make(map[*kith.Node]exemption)}
 	for _, n := range may.sound {
 		may.exempt[n] = l.lossOf(n)
 	}
 	time.Sleep(l.ramp + 2*recoveryTime)
 	if !l.isFree() {
-		may = tolerance{elections: len(c.Peers().Peers)}
+		may.sound = nil
 		r.shards.awaitSlowBalance(len(r.names), "recovered-", lateWriteHops*l.delay)
 	}
 	r.checkService(l)
@@ -59,12 +60,12 @@ func (r *lateRun) checkPromises() {
 
 	stopLoad()
 	time.Sleep(calmTime)
-	may.elections++ // one voter is the first to have time again
+	may.moreElections = atBegin.plus(atEnd)
 	harm.check(t, may)
 	stopWatching()
 	awaitCleanDoctor(t, c, r.budget, c.Nodes()[0], grace{})
 
-	leader := awaitLeader(t, c)
+	leader = awaitLeader(t, c)
 	r.checkTakeover("a power loss", r.anyOf(otherNodes(c, leader)), leader, c.PowerOff, kith.DefaultSessionTTL*11/10)
 }
 

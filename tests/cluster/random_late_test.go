@@ -150,6 +150,14 @@ func (l busyLoad) isFree() bool {
 
 func (l busyLoad) hits(name string) bool { return slices.Contains(l.nodes, name) }
 
+// handOvers returns how many moves of leadership the load calls for.
+func (l busyLoad) handOvers(leader *kith.Node) int {
+	if l.hits(leader.Name()) {
+		return 1
+	}
+	return 0
+}
+
 // hitsMajority reports whether each majority of the voters has one that is late or stopped.
 func (l busyLoad) hitsMajority(voters []string, stopped ...string) bool {
 	punctual := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return l.hits(name) || slices.Contains(stopped, name) })
