@@ -125,6 +125,21 @@ func (w *harmWatch) sample(after time.Duration) {
 // fault lasts.
 func (w *harmWatch) check(t *testing.T, may tolerance) {
 	t.Helper()
+	w.checkCluster(t, may)
+	w.checkDuties(t, may)
+
+	var releases sync.WaitGroup
+	defer releases.Wait()
+	for _, d := range w.duties {
+		// They go on in the background.
+		releases.Go(func() { _ = d.held.Release(withTimeout(t, time.Millisecond)) })
+		releases.Go(func() { _ = d.slot.Leave(withTimeout(t, time.Millisecond)) })
+	}
+}
+
+// checkCluster is the part of check for readiness, elections and votes. It ends the counting.
+func (w *harmWatch) checkCluster(t *testing.T, may tolerance) {
+	t.Helper()
 	if err := anyReady(t, w.c.Nodes()); err != nil {
 		t.Errorf("No harm: no node is ready:\n%v", err)
 	}
@@ -137,18 +152,16 @@ func (w *harmWatch) check(t *testing.T, may tolerance) {
 	if len(w.votes) > may.votes {
 		t.Errorf("No harm: %d changes of votes, want at most %d: %q", len(w.votes), may.votes, w.votes)
 	}
+}
 
-	var releases sync.WaitGroup
-	defer releases.Wait()
+// checkDuties is the part of check for what the sound nodes hold. It can be called repeatedly.
+func (w *harmWatch) checkDuties(t *testing.T, may tolerance) {
+	t.Helper()
 	for _, d := range w.duties {
 		if e, err := d.lost(may); err != nil && slices.Contains(may.sound, d.node) {
 			e.excuse(t, fmt.Errorf("against No harm: %s (%s) is sound, and has lost %w; new leaders: %q",
 				d.node.Name(), d.node.Status().Consensus.State, err, w.elections))
 		}
-
-		// They go on in the background.
-		releases.Go(func() { _ = d.held.Release(withTimeout(t, time.Millisecond)) })
-		releases.Go(func() { _ = d.slot.Leave(withTimeout(t, time.Millisecond)) })
 	}
 }
 

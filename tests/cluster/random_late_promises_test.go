@@ -52,9 +52,10 @@ func (r *lateRun) checkPromises() {
 	r.checkDoctor(l)
 
 	if r.chance.IntN(4) != 0 {
-		harm.check(t, may)
+		harm.checkCluster(t, may)
+		harm.checkDuties(t, may)
 		stopWatching()
-		r.checkCrash(l)
+		r.checkFailureUnderLoad(l, harm)
 		return
 	}
 
@@ -187,9 +188,9 @@ func (r *lateRun) checkDoctor(l busyLoad) {
 
 // checkCrash checks that the takeover after a crash does not wait for a stretched session, and
 // that the crash of a follower makes no late node the leader.
-func (r *lateRun) checkCrash(l busyLoad) {
+func (r *lateRun) checkCrash(l busyLoad) (victim *kith.Node) {
 	leader := awaitLeader(r.t, r.c)
-	victim := r.anyOf(otherNodes(r.c, leader))
+	victim = r.anyOf(otherNodes(r.c, leader))
 
 	// The voters notice the reset, dial, and report the refusal. Then the leader writes.
 	const hops = 3 + lateWriteHops
@@ -199,6 +200,7 @@ func (r *lateRun) checkCrash(l busyLoad) {
 	if next := awaitLeader(r.t, r.c); next != leader && l.hits(next.Name()) {
 		r.fail(next, "it has replaced %s after the crash of %s", leader.Name(), victim.Name())
 	}
+	return victim
 }
 
 // checkTakeover stops a node, and fails the test unless the witness sees its session end in time.

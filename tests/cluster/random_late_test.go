@@ -30,6 +30,7 @@ const (
 // TestRandomLateNodes makes one, some or all nodes late, slowly or suddenly, while they hold locks,
 // slots and shards. Three of four seeds check the promises to a busy program. The others add the
 // faults of TestRandomFaults and long partitions, and check safety while sessions stretch and shrink.
+// Both kinds check No harm when a node fails: under a lasting load, or just as it gets late.
 func TestRandomLateNodes(t *testing.T) {
 	forSeeds(t, (*faultsSeeds+1)/2, func(t *testing.T, seed uint64) {
 		chance := rand.New(rand.NewPCG(seed, 4))
@@ -49,6 +50,7 @@ func TestRandomLateNodes(t *testing.T) {
 
 			defer r.startWorkers()()
 			if mixed {
+				r.checkFailureOfLateNode()
 				r.checkSafety(seed)
 			} else {
 				r.checkPromises()
