@@ -32,7 +32,8 @@ type machine struct {
 	hostName string // "" if it is listed by its address
 	zone     string // "" without one
 	disk     *memdisk.Disk
-	dir      string // the state directory, on disk
+	dir      string        // the state directory, on disk
+	sync     time.Duration // how long an fsync of the log takes, also on a new disk
 
 	file       string       // the path of the peers file, "" without one
 	original   *peers.Peers // the file that a rebuilt machine gets, nil if it gets none
@@ -72,6 +73,15 @@ type process struct {
 
 // simulate returns the hardware of a machine, for one process.
 func (o *operator) simulate(m *machine) *kith.Simulation {
+	if sync := m.sync; sync > 0 {
+		m.disk.OnOp(func(op memdisk.Op) error {
+			if op.Kind == memdisk.Sync && filepath.Ext(op.Path) == ".wal" {
+				time.Sleep(sync)
+			}
+			return nil
+		})
+	}
+
 	h := host.Simulate(m.disk.Mount(), m.addr)
 	h.SnapshotBytes = o.snapshotBytes
 	if o.server != nil {
@@ -102,6 +112,9 @@ func (o *operator) newMachine() *machine {
 	}
 	if o.hostNames {
 		m.hostName = name + "." + service
+	}
+	if o.sync > 0 && (o.seed+uint64(o.hosts))%uint64(o.slowShare) == 0 {
+		m.sync = o.sync
 	}
 	m.file = m.defaultFile()
 	o.all = append(o.all, m)

@@ -36,6 +36,8 @@ const (
 	// maxMachines is five voters and a learner. A roll-out adds one more for a moment. A cluster with
 	// zones may begin with seven.
 	maxMachines = 6
+	// slowestSync is the limit of "slow, not failed" in docs/guarantees.md.
+	slowestSync = 500 * time.Millisecond
 )
 
 func TestOperator(t *testing.T) {
@@ -80,8 +82,10 @@ type setup struct {
 	loss          float64
 	encrypted     bool // rarely: handshakes double the cost of a seed
 	observerCount int
-	hostNames     bool   // in place of addresses
-	zones         string // one of zonePatterns, "" without zones
+	hostNames     bool          // in place of addresses
+	zones         string        // one of zonePatterns, "" without zones
+	sync          time.Duration // of the log on a slow disk, 0 without slow disks
+	slowShare     int           // one machine in so many has a slow disk
 }
 
 func newSetup(seed uint64) setup {
@@ -107,14 +111,19 @@ func newSetup(seed uint64) setup {
 		s.zones, s.size = pick(d, zonePatterns), pick(d, []int{3, 5, 6, 7})
 		s.observerCount = min(s.observerCount, 1)
 	}
+	if d.oneIn(4) {
+		s.sync = pick(d, []time.Duration{slowestSync / 10, slowestSync / 2, slowestSync})
+		s.slowShare = pick(d, []int{1, 1, 2, 3})
+	}
 	return s
 }
 
 func (s setup) String() string {
 	return fmt.Sprintf("%d machines by %s, WritePeers %v, NoBootstrap %v, ReplaceAfter %v, ForgetAfter %v, "+
-		"snapshots after %d bytes, packet loss %v, encrypted %v, %d observers, host names %v, zones %q",
+		"snapshots after %d bytes, packet loss %v, encrypted %v, %d observers, host names %v, zones %q, "+
+		"fsyncs of %v on one machine in %d",
 		s.size, s.source, s.writePeers, s.noBootstrap, s.replaceAfter, s.forgetAfter, s.snapshotBytes, s.loss, s.encrypted,
-		s.observerCount, s.hostNames, s.zones)
+		s.observerCount, s.hostNames, s.zones, s.sync, s.slowShare)
 }
 
 // operator runs the machines of one cluster. Only the test's goroutine uses it.
