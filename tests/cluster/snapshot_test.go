@@ -318,3 +318,32 @@ func checkNoPartialSnapshots(t *testing.T, d *memdisk.Disk, dir string) {
 		}
 	}
 }
+
+// The sender only waits for the answer, so no write shows it that the connection is dead.
+func TestReceiverLosesPowerAfterLastChunk(t *testing.T) {
+	kithtest.Virtual(t, 3, kithtest.Options{SnapshotBytes: 16 << 10}, func(t *testing.T, c *kithtest.Cluster) {
+		awaitReady(t, c)
+		name := nodeByRole(t, c, "follower").Name()
+		c.Kill(name)
+		time.Sleep(5 * time.Second)
+		for range 30 {
+			mustSet(t, c.Nodes()[0], "k", string(randomBytes(4<<10)))
+			time.Sleep(100 * time.Millisecond)
+		}
+
+		var storing atomic.Bool
+		c.Disk(name).OnOp(func(op memdisk.Op) error {
+			if op.Kind == memdisk.Sync && strings.Contains(op.Path, "/snapshots/") && storing.CompareAndSwap(false, true) {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		c.Restart(name)
+		c.Await("the snapshot has arrived", storing.Load)
+		c.PowerOff(name)
+
+		if err := c.Restart(name).Ready(withTimeout(t, recoveryTime)); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -109,6 +109,9 @@ func (h crashHost) Restarted(id, incarnation uint64) {
 			p.bulk.Renew()
 		}
 	}
+	if other.transfer != nil {
+		other.transfer.cancel()
+	}
 	h.m.memberCrashed(id, "it has restarted")
 }
 

@@ -85,6 +85,8 @@ type transfer struct {
 	// unreachable is set if the transfer has failed before the file was read.
 	unreachable bool
 	turn        *feed.Turn
+	// cancel ends it when the member has restarted: a host that loses power resets no connection.
+	cancel context.CancelFunc
 }
 
 // sendSnapshot sends a snapshot to a member that lacks entries which the log does not have
@@ -96,7 +98,8 @@ func (m *member) sendSnapshot(msg *pb.Message) {
 	}
 
 	of := msg.GetSnapshot().GetMetadata()
-	t := &transfer{index: of.GetIndex()}
+	ctx, cancel := context.WithCancel(m.ctx)
+	t := &transfer{index: of.GetIndex(), cancel: cancel}
 	// A member of a former release ignores a snapshot that was written before it joined.
 	ignored := !inConfState(of.GetConfState(), msg.GetTo()) && to.snapshotIndex == t.index
 	if ignored || !m.canSendFile() || t.index != m.snapshots.index {
@@ -109,7 +112,8 @@ func (m *member) sendSnapshot(msg *pb.Message) {
 	to.transfer = t
 	failures, waits := to.snapshotFailures, m.isPaced(to.GetRaftId())
 	m.wg.Go(func() {
-		err := m.transfers.transferSnapshot(to, t, msg, waits)
+		defer cancel()
+		err := m.transfers.transferSnapshot(ctx, to, t, msg, waits)
 		if err != nil {
 			m.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
 			m.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
@@ -157,8 +161,8 @@ func (m *member) replaceIfDamaged(of *pb.SnapshotMetadata, t *transfer) {
 
 // dialForSnapshot connects to a member. If that fails, it tries the address of the Raft connection:
 // a member that has moved corrects its entry in the peers list only after it has caught up.
-func (s *transfers) dialForSnapshot(to *peer, t *transfer) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, chunkTimeout)
+func (s *transfers) dialForSnapshot(ctx context.Context, to *peer, t *transfer) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, chunkTimeout)
 	defer cancel()
 
 	conn, _, err := s.dial(ctx, to.Member, "", link.Snapshot)
@@ -179,26 +183,26 @@ func (s *transfers) open(t *transfer, term uint64) (io.ReadCloser, int64, error)
 
 // transferSnapshot sends a snapshot to a member. If waits is set, it waits for a turn after it has
 // opened the file, because a newer snapshot may replace that file during the wait.
-func (s *transfers) transferSnapshot(to *peer, t *transfer, msg *pb.Message, waits bool) error {
+func (s *transfers) transferSnapshot(ctx context.Context, to *peer, t *transfer, msg *pb.Message, waits bool) error {
 	file, size, err := s.open(t, msg.GetSnapshot().GetMetadata().GetTerm())
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	if waits {
-		if t.turn, err = s.turns.Await(s.ctx, nil); err != nil {
+		if t.turn, err = s.turns.Await(ctx, nil); err != nil {
 			return err
 		}
 		defer t.turn.End()
 	}
 
-	conn, err := s.dialForSnapshot(to, t)
+	conn, err := s.dialForSnapshot(ctx, to, t)
 	if err != nil {
 		t.unreachable = true
 		return err
 	}
 	defer conn.Close()
-	stop := context.AfterFunc(s.ctx, func() { conn.Close() })
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	began := time.Now()
 	s.log.Info("sending a snapshot", "to", to.GetName(), "index", t.index, "bytes", size)
