@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/internal/raft/state"
@@ -23,7 +24,7 @@ const (
 	// settleLimit is how long a problem with other nodes must last to be in a checkup.
 	settleLimit = 500 * time.Millisecond
 	// checkHops is how often a check of files or conditions may wait for a processor.
-	checkHops = 4
+	checkHops = late.RoundTrip
 )
 
 // Checkup examines the node, and tries the ports of its peers. It blocks until that is done, for

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/health"
 )
 
@@ -13,7 +14,7 @@ const (
 	// syncWindow is how many fsyncs the quantiles in the status cover.
 	syncWindow = 1024
 	// syncHops is how many scheduling delays the measured time of an fsync can include.
-	syncHops = 3
+	syncHops = late.RaftRound
 )
 
 // delayWatch has the history of a node's scheduling delay. The zero value is that of a punctual

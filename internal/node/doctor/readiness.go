@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/node/health"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
@@ -15,8 +16,8 @@ import (
 // background, and probes rely on the last read until the next one is overdue.
 
 // confirmHops is how many scheduling delays can lie between two confirmations. A learner needs three
-// round trips for one, each of up to four hops, and the pause can end late, too.
-const confirmHops = 14
+// round trips for one, and the pause can end late, too.
+const confirmHops = 3*late.RoundTrip + 2
 
 // CheckReady returns the reasons why the node is not ready, or the error of ready, which waits for
 // the cluster. It blocks until it has the result or ctx ends.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/kithtype"
 )
@@ -39,7 +40,7 @@ const (
 )
 
 // replyHops is how many goroutines handle a checkup between its end and its arrival.
-const replyHops = 6
+const replyHops = late.RoundTrip + 2
 
 // clocks adds nodes whose clock differs from that of the median.
 func (d *diagnosis) clocks() {
