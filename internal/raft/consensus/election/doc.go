@@ -4,10 +4,9 @@
 //
 //	a member that                    waits for                                 and then
 //	follows                          1 to 2 × (timeout + 3 delays)             campaigns
-//	  a late leader, beside a        the same, but for the leader's sake
-//	  punctual majority              only a third of the shortest session
-//	has no leader                    the same, and longer each time; a         campaigns again
-//	                                 punctual majority allows for no one else
+//	  and would lose sessions so     a third of the shortest session, or what  campaigns
+//	                                 the voters of an election need
+//	has no leader                    as in the first row, longer each time     campaigns again
 //	writes its vote                  its disk                                  goes on
 //	knows of the leader's crash      a response for each voter before it       campaigns, up to 12 times
 //	has split the vote, and is best  a response                                the same
@@ -15,8 +14,8 @@
 //	is silent                        3 s + 3 delays, a request for a           steps down
 //	                                 pre-vote, or a lost connection
 //
-// A silent leader goes on as soon as a majority of its present voters has answered. A majority is punctual
-// if its delay and fsync are a quarter of the late node's delay at most.
+// A silent leader goes on as soon as a majority of its present voters has answered. An election needs no
+// late leader if the others are a punctual majority: their delay and fsync are a quarter of its delay at most.
 //
 // A shorter configured timeout makes a leader's heartbeats more frequent, and its followers less patient. A
 // leader always waits as long as by default, because its step down helps no other node.

@@ -109,7 +109,8 @@ func (t *Timer) NoteGap(gap, now time.Duration) {
 // Redial notes that a connection was closed.
 func (t *Timer) Redial() { t.redials = true }
 
-// LeaderLost takes the last facts about a leader. Its delay does not slow the next election.
+// LeaderLost takes the last facts about a leader. Its share of the response does not slow the next
+// campaigns.
 func (t *Timer) LeaderLost(f Facts, now time.Duration) {
 	_, t.response = t.needed(f)
 	t.since = now
@@ -120,7 +121,6 @@ func (t *Timer) Connected(now time.Duration) { t.since = now }
 
 // Timeout returns the present election timeout. Raft campaigns after one to two of them.
 func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
-	hop, response := t.needed(f)
 	switch f.Role {
 	case Leader:
 		ratio := t.stretch(timeouts.Election, t.heartbeat(t.response), 0) / timeouts.Election
@@ -128,7 +128,7 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	case Voting:
 		return Never
 	case Leaderless:
-		return t.stretch(t.own, t.response, now-t.since) + late.RaftRound*hop
+		return t.stretch(t.own, t.response, now-t.since) + late.RaftRound*f.Hop
 	}
 
 	// The leader's heartbeats are only as frequent as its own setting requires.
@@ -136,9 +136,12 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	if t.leadersTerm == f.Term && now >= t.patientUntil {
 		timeout = max(t.own, t.leaders)
 	}
-	forLeader := t.stretch(timeout, t.heartbeat(t.response), 0) + late.RaftRound*f.Hop
-	forMajority := t.stretch(timeout, t.heartbeat(response), 0) + late.RaftRound*hop
-	return min(forLeader, max(forMajority, f.ShortestTTL/timeoutsPerTTL))
+	generous := t.stretch(timeout, t.heartbeat(t.response), 0) + late.RaftRound*f.Hop
+
+	// The response includes the delays, once it has been measured with them.
+	hop, response := t.needed(f)
+	least := max(t.stretch(timeout, t.heartbeat(response), 0), timeout+late.RaftRound*hop)
+	return min(generous, max(least, f.ShortestTTL/timeoutsPerTTL))
 }
 
 // needed returns the scheduling delay and the response of the voters that an election needs. A punctual

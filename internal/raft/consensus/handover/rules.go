@@ -83,7 +83,8 @@ func untilStretched(f *Facts, v *Voter) time.Duration {
 	if f.ShortestTTL < timeouts.Slowness(v.Election, 0) {
 		return math.MaxInt64
 	}
-	return timeouts.Lasting + 2*late.RaftWrite*v.Election
+	// A voter that has become as late at the same moment needs a round to say so.
+	return max(timeouts.Lasting, late.RaftRound*f.Delay) + 2*late.RaftWrite*v.Election
 }
 
 // canLead reports whether a hand-over to a voter can begin. Raft accepts no proposals during one.
