@@ -82,7 +82,7 @@ func (a *app) ownNodes() (all []ownNode) {
 	}
 
 	slices.SortStableFunc(all, func(x, y ownNode) int { return cmp.Compare(x.Name, y.Name) })
-	return slices.CompactFunc(all, func(x, y ownNode) bool { return x.Socket == y.Socket })
+	return slices.CompactFunc(all, func(x, y ownNode) bool { return cmp.Or(x.Socket, x.Home) == cmp.Or(y.Socket, y.Home) })
 }
 
 func isPrimary(o ownNode) bool { return !o.Secondary }
