@@ -89,7 +89,8 @@ type Monitor struct {
 	reported   time.Duration // when the last reports were sent
 	leaderSeen time.Duration // when there last was a leader
 
-	stranded map[uint64]complaint // by the node's ID
+	stranded      map[uint64]complaint // about the present leader, by the node's ID
+	leaderChanged time.Duration        // by the replica's clock
 }
 
 // NewMonitor returns the monitor of the member with this Raft ID. clock is the time, as for OnTick.
@@ -98,7 +99,13 @@ func NewMonitor(id uint64, host Host, meter *late.Meter, log *slog.Logger, clock
 }
 
 // SetRoles must be called after each change of the roles.
-func (s *Monitor) SetRoles(r Roles) { s.roles = r }
+func (s *Monitor) SetRoles(r Roles) {
+	if r.Leader != s.roles.Leader {
+		clear(s.stranded)
+		s.leaderChanged = s.ticked
+	}
+	s.roles = r
+}
 
 // Now returns for how long this node has listened to the others.
 func (s *Monitor) Now() time.Duration { return s.now }
@@ -359,7 +366,9 @@ func (p *Link) record(r Report, incarnation uint64, now time.Duration) {
 
 // TakeComplaint takes the report of a node that has no vote and cannot use the leader.
 func (s *Monitor) TakeComplaint(from Peer, r Report) {
-	if r.Stranded > 0 && r.Linked {
+	// A late node still gets the reports from the time of the election.
+	current := s.ticked-s.leaderChanged >= late.RaftRound*s.late.Peak()
+	if r.Stranded > 0 && r.Linked && current {
 		s.stranded[from.GetRaftId()] = complaint{cmp.Or(s.roles.name(from.GetRaftId()), from.GetName()), s.now}
 	}
 

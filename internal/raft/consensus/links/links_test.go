@@ -28,3 +28,24 @@ func TestFlowCountsThreeLooks(t *testing.T) {
 		}
 	}
 }
+
+// observer is a node without a vote, and the host of a monitor without links.
+type observer struct {
+	Peer
+	Host
+}
+
+func (observer) GetRaftId() uint64 { return 9 }
+func (observer) GetName() string   { return "web" }
+func (observer) Link(uint64) *Link { return nil }
+
+func TestComplaintsEndWithTheElection(t *testing.T) {
+	s := NewMonitor(1, observer{}, nil, nil, 0)
+	s.TakeComplaint(observer{}, Report{Stranded: 1, Linked: true})
+	if s.SetRoles(Roles{Leader: 2}); s.StrandedNames() != nil {
+		t.Error("a complaint from before the election counts against the leader")
+	}
+	if s.TakeComplaint(observer{}, Report{Stranded: 1, Linked: true}); s.StrandedNames() == nil {
+		t.Error("a later complaint does not count")
+	}
+}
