@@ -44,6 +44,7 @@ var steps = []step{
 	{"scale", (*scenario).scaleToFive},
 	{"shrink", (*scenario).scaleToOne},
 	{"kill", (*scenario).killLeader},
+	{"crash", (*scenario).killHolder},
 	{"volume", (*scenario).replaceVolume},
 	{"pods", (*scenario).deleteAllPods},
 	{"typo", (*scenario).breakConfigMap},

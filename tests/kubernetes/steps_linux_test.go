@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/kv"
 )
@@ -218,6 +220,51 @@ func (s *scenario) killLeader(t *testing.T) {
 	s.kill(t, leader)
 	s.checkReplacement(t, began, leader)
 	s.checkNoPause(t, began)
+}
+
+// killHolder checks that the network of the pods carries the evidence of a crash.
+func (s *scenario) killHolder(t *testing.T) {
+	pods := make(map[string]pod) // by the name of its process
+	for _, p := range s.pods(t, "kith-observers") {
+		_, rest, _ := strings.Cut(s.kubectl(t, "logs", p.Metadata.Name), "this is ")
+		name, _, _ := strings.Cut(rest, "\n")
+		pods[name] = p
+	}
+
+	var victim hold
+	await(t, func() error {
+		_, victim = s.lastHolds()
+		if _, ok := pods[victim.holder]; !ok || time.Since(victim.first) > 3*time.Second {
+			return fmt.Errorf("no observer has just got the lock: %+v", victim)
+		}
+		return nil
+	})
+	s.kill(t, pods[victim.holder])
+
+	await(t, func() error {
+		before, next := s.lastHolds()
+		if next.holder == victim.holder {
+			return errors.New("the lock has not passed on")
+		}
+
+		took := next.first.Sub(before.last)
+		if t.Logf("the lock has passed on after %v", took); took > kith.DefaultSessionTTL/2 {
+			t.Error("the takeover has waited for the TTL")
+		}
+		return nil
+	})
+	s.awaitPods(t, "kith-observers", len(pods), pod.ready)
+}
+
+// lastHolds returns the two latest holds of the lock.
+func (s *scenario) lastHolds() (before, last hold) {
+	h := s.history
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, token := range slices.Sorted(maps.Keys(h.holds)) {
+		before, last = last, h.holds[token]
+	}
+	return before, last
 }
 
 func (s *scenario) replaceVolume(t *testing.T) {
