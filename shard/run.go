@@ -236,14 +236,15 @@ func (w *worker) nextSession() (replica.Session, error) {
 		return w.session, err
 	}
 
-	if w.set.client { // this node may still have a session that the client has ended through another
-		if err := w.replica.Barrier(w.ctx); err != nil {
-			return replica.Session{}, err
-		}
+	var err error
+	if w.session, err = w.set.queues.Session(w.ctx); err != nil || !w.set.client {
+		return w.session, err
 	}
 
-	var err error
-	w.session, err = w.set.queues.Session(w.ctx)
+	// The client may have ended that session through another node.
+	if err = w.replica.Barrier(w.ctx); err == nil {
+		w.session, err = w.set.queues.Session(w.ctx)
+	}
 	return w.session, err
 }
 
