@@ -4,8 +4,8 @@
 //
 //	a member that                    waits for                                 and then
 //	follows                          1 to 2 × (timeout + 3 delays)             campaigns
-//	  and would lose sessions so     a third of the shortest session, or what  campaigns
-//	                                 the voters of an election need
+//	follows, with short sessions     a third of the shortest one, unless the   campaigns
+//	                                 voters of an election need longer
 //	has no leader                    as in the first row, longer each time     campaigns again
 //	writes its vote                  its disk                                  goes on
 //	knows of the leader's crash      a response for each voter before it       campaigns, up to 12 times

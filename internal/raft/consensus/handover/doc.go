@@ -2,14 +2,14 @@
 // majority answers its heartbeats, even if it works badly. So the leader compares itself with the other
 // voters. If none is better, nothing moves.
 //
-//	reason      the leader                     the successor                      after   account
-//	NoMajority  reaches no majority            reaches one, and has the log       0.25 s  none
-//	FewerLinks  misses a voter                 reaches more, and has the log      budget  Links
-//	SlowDisk    has written for 1.25 s what    is any voter                       budget  Speed
-//	            a majority has stored
-//	Busy        runs 50 ms late or more        has a quarter of that delay, and   3 s and Speed
-//	                                           links and a disk that cost less    budget
-//	Requested   stops, loses its vote, or      is among those that were named     at once none
+//	reason      the leader                    the successor                      after         account
+//	NoMajority  reaches no majority           reaches one, and has the log       0.25 s        none
+//	FewerLinks  misses a voter                reaches more, and has the log      budget        Links
+//	SlowDisk    waits 1.25 s for its disk,    is any voter                       budget        Speed
+//	            while a majority is ahead
+//	Busy        runs 50 ms late or more       has a quarter of that delay, and   3 s + budget  Speed
+//	                                          fast enough links and disk
+//	Requested   stops, loses its vote, or     is among those that were named     no time       none
 //	            was asked by an operator
 //
 // The first reason that is due applies. In a busy program, the times grow by scheduling delays. The first
