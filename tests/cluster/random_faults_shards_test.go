@@ -304,7 +304,12 @@ func (s *shardService) awaitSlowBalance(workers int, prefix string, move time.Du
 		if len(status.Workers) == workers && !slices.ContainsFunc(status.Workers, unbalanced) && !slices.ContainsFunc(status.Shards, unsettled) {
 			break
 		}
-		if time.Now().After(deadline) {
+
+		var suspicion time.Duration // a suspect has no successor, until it has outlasted its former runs
+		if slices.ContainsFunc(status.Shards, func(i shard.Info) bool { return i.Suspect && i.Owner != "" }) {
+			suspicion = 15 * time.Minute
+		}
+		if time.Since(deadline) > suspicion {
 			s.t.Fatalf("no balance %v after the faults: %+v, error %v", limit, status, err)
 		}
 	}
