@@ -47,6 +47,7 @@ func (l *leader) voterFacts(f *follower, ownDelay time.Duration) handover.Voter 
 		Match:          f.match,
 		Silence:        l.links.Silence(f.link),
 		Distance:       f.distance,
+		Response:       f.response,
 		Blocked:        !l.links.MayReach(f.link),
 		Behind:         f.behind,
 		ReportAge:      l.now - f.reportedAt,

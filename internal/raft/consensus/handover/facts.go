@@ -39,6 +39,8 @@ type Voter struct {
 	Match uint64
 	// Silence is the time since the leader has heard it, and Distance the shortest round trip to it.
 	Silence, Distance time.Duration
+	// Response is how long it takes to answer at present, including scheduling delays.
+	Response time.Duration
 	// Blocked says that the leader's entries do not reach it.
 	Blocked bool
 

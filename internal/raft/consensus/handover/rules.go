@@ -95,8 +95,9 @@ func isPrompt(f *Facts, v *Voter) bool { return v.Silence < timeouts.Election/2+
 
 // cost says how much a voter would slow the cluster, in ticks. All calls wait for a leader that is late or far,
 // and only its own for its disk.
-func cost(v *Voter) uint64 {
-	return timeouts.Ticks(late.RaftRound*(v.Delay+v.Distance) + max(0, v.Sync))
+func cost(f *Facts, v *Voter) uint64 {
+	distance := max(v.Distance, v.Response-f.round(v))
+	return timeouts.Ticks(late.RaftRound*(v.Delay+distance) + max(0, v.Sync))
 }
 
 // candidate is a voter that may take over, now if it is due.
@@ -115,7 +116,7 @@ func best(f *Facts, all []candidate) candidate {
 			cmp.Compare(a.Verdict, b.Verdict),
 			falseFirst(isPrompt(f, a.Voter), isPrompt(f, b.Voter)),
 			cmp.Compare(a.Reach, b.Reach),
-			cmp.Compare(cost(b.Voter), cost(a.Voter)),
+			cmp.Compare(cost(f, b.Voter), cost(f, a.Voter)),
 			falseFirst(a.due, b.due),
 			cmp.Compare(a.Match, b.Match),
 			cmp.Compare(b.Silence, a.Silence),
