@@ -58,7 +58,7 @@ func (n *Node) announce() {
 			continue
 		}
 
-		s := replica.Status()
+		s := replica.LastStatus()
 		missing, survey := n.silentPeers(s), false
 		if tick%ticksPerPause == 0 && (s.State == "leader" || s.Leader == "") {
 			missing = append(missing, unconnected(n.announcesTo(s), s)...)

@@ -61,7 +61,7 @@ type observersHost interface {
 	call(ctx context.Context, fn func()) error
 	accept(kind link.Kind, body []byte, from uint64) error
 	tryProcess()
-	condition() condition.Condition
+	ownAges() condition.Facts
 }
 
 func newServedObservers(m *member) servedObservers {
@@ -104,7 +104,7 @@ func (m *member) serveObserver(conn net.Conn, hello link.Hello) {
 	if hello.ClusterID != m.cfg.Cluster.GetId() || hello.ToID != 0 && hello.ToID != m.id {
 		return // the observer has seen that in the handshake
 	}
-	if m.condition().Has(condition.Stalled) {
+	if condition.Of(m.ownAges()).Has(condition.Stalled) {
 		return // its request would wait, and keep the connection, until the Raft loop runs again
 	}
 
@@ -171,13 +171,13 @@ func (s *servedObservers) serveAttached(d *feed.Conn, id uint64, hello link.Hell
 }
 
 func (s *servedObservers) acceptFromObserver(a *attachment, d *feed.Conn, kind link.Kind, body []byte) error {
-	if s.member.condition().Has(condition.Stalled) {
+	if condition.Of(s.member.ownAges()).Has(condition.Stalled) {
 		return errStalled
 	}
 
 	switch kind {
 	case link.KindPing:
-		r := *s.delays.Load()
+		r := s.delays.load()
 		r.Committed, r.Overloaded = s.lastApplied.Load(), s.queued.Load()
 		d.Send(link.KindReport, r.Encode())
 	case link.KindSilence:

@@ -15,20 +15,25 @@ import (
 
 // This file gathers the facts for package condition, and puts its result into the status.
 
-// ages returns what this node waits for. It does not need raftMu.
-func (c *core) ages() condition.Facts {
-	running := time.Since(c.created)
+// ownAges has the facts for the symptoms Hung and Stalled, which are cheap enough for each frame. It does not
+// need raftMu.
+func (c *core) ownAges() condition.Facts {
 	return condition.Facts{
-		Write:      c.driver.diskBusy(),
-		Loop:       running - time.Duration(c.ran.Load()),
-		Missing:    c.backlog.Age(c.lastApplied.Load(), c.clock()),
-		Arrival:    running - time.Duration(c.advanced.Load()),
-		Unanswered: time.Duration(c.writeWait.Load()),
-		Leaderless: time.Duration(c.leaderless.Load()),
-		Starting:   !c.HadLeader(),
-		Own:        c.late.Peak(),
-		Hop:        c.hop(),
+		Write: c.driver.diskBusy(),
+		Loop:  time.Since(c.created) - time.Duration(c.ran.Load()),
+		Own:   c.late.Peak(),
 	}
+}
+
+// ages returns all that this node waits for. It does not need raftMu.
+func (c *core) ages() condition.Facts {
+	f := c.ownAges()
+	f.Missing = c.backlog.Age(c.lastApplied.Load(), c.clock())
+	f.Arrival = time.Since(c.created) - time.Duration(c.advanced.Load())
+	f.Unanswered = time.Duration(c.writeWait.Load())
+	f.Leaderless, f.Starting = time.Duration(c.leaderless.Load()), !c.HadLeader()
+	f.Hop = c.hop()
+	return f
 }
 
 // condition returns how this node is doing. It does not need raftMu.

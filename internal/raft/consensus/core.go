@@ -49,7 +49,7 @@ type core struct {
 	// The Raft loop publishes these for other goroutines.
 	knownLeader atomic.Uint64 // a copy of lead
 	knownTerm   atomic.Uint64 // a copy of term, which is set before a vote leaves this node
-	allowance   atomic.Pointer[session.Allowance]
+	allowance   published[session.Allowance]
 	observers   atomic.Pointer[observerList]
 	announces   atomic.Bool // this node may be paced, so it announces its interests
 	hasState    atomic.Bool // see HasState
@@ -120,7 +120,6 @@ func newCore(cfg Config) *core {
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.sessions = session.NewManager(c.ctx, c.sessionConfig(), sessionHost{c})
-	c.allowance.Store(new(session.Allowance))
 	c.observers.Store(&observerList{})
 	return c
 }

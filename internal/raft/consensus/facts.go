@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,9 +28,9 @@ type facts struct {
 	// The Raft loop publishes these for other goroutines.
 	status      atomic.Pointer[Status]
 	cluster     atomic.Pointer[statepb.Cluster]
-	lastApplied atomic.Uint64                // a copy of applied
-	delays      atomic.Pointer[links.Report] // with a member's Delays and Sync
-	queued      atomic.Bool                  // it leads, and entries wait long for their commit
+	lastApplied atomic.Uint64           // a copy of applied
+	delays      published[links.Report] // with a member's Delays and Sync
+	queued      atomic.Bool             // it leads, and entries wait long for their commit
 
 	// now is the clock at the beginning of a member's pass, and the time of its decisions. A pass can be
 	// long, so leases, the agreed time and delays of microseconds read the clock themselves.
@@ -92,3 +93,22 @@ func (f *facts) zone(name string) (zone string, known bool) {
 }
 
 func (f *facts) needsPipes(id uint64) bool { return f.votes(f.id) || f.votes(id) || id == f.lead }
+
+// published is a value that the Raft loop replaces on each tick, and other goroutines read. Unlike an
+// atomic.Pointer it makes no garbage.
+type published[T any] struct {
+	mu    sync.Mutex
+	value T
+}
+
+func (p *published[T]) store(value T) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.value = value
+}
+
+func (p *published[T]) load() T {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.value
+}

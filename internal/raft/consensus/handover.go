@@ -16,8 +16,9 @@ import (
 
 // This file gives package handover its facts, and carries out what it decides.
 
-func (l *leader) handoverFacts() *handover.Facts {
-	f := &handover.Facts{
+// ownFacts is handoverFacts without the other voters.
+func (l *leader) ownFacts() handover.Facts {
+	f := handover.Facts{
 		Majority:    len(l.voters())/2 + 1,
 		Reach:       l.links.Count(l.links.MayReach),
 		ProbeLead:   l.links.ProbeLead(),
@@ -30,7 +31,11 @@ func (l *leader) handoverFacts() *handover.Facts {
 	if commit := l.store.Hard().Commit; !l.store.IsDurable(commit) || l.store.UsableCommit() < commit {
 		f.Write = l.store.Busy()
 	}
+	return f
+}
 
+func (l *leader) handoverFacts() *handover.Facts {
+	f := new(l.ownFacts())
 	for _, id := range l.voters() {
 		if other := l.follower(id); other != nil {
 			f.Others = append(f.Others, l.voterFacts(other, f.Delay))
@@ -70,6 +75,11 @@ func (l *leader) voterFacts(f *follower, ownDelay time.Duration) handover.Voter 
 
 // considerHandover is called on each tick.
 func (l *leader) considerHandover() {
+	if own := l.ownFacts(); own.IsSound(len(l.voters())) {
+		l.handover.Reset()
+		return
+	}
+
 	f := l.handoverFacts()
 	if move, ok := l.handover.Decide(f, l.now); ok && l.beginMove(move) {
 		l.recordMove(move, f)

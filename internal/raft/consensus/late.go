@@ -92,7 +92,7 @@ func (m *member) updateDelays() {
 	own := session.Drag{Node: m.cfg.Name, Leads: m.lead == m.id, Delay: m.late.Delay(), Sync: m.syncs.latest(m.now)}
 	own.Slowness = m.slowFloor.Add(timeouts.Slowness(m.timer.Response(), m.syncs.usual(m.now)), m.now)
 
-	var heard []session.Drag
+	heard := make([]session.Drag, 0, election.MaxVoters)
 	for _, id := range m.voters() {
 		if p := m.peer(id); id == m.id {
 			heard = append(heard, own)
@@ -106,12 +106,12 @@ func (m *member) updateDelays() {
 	if m.votes(m.id) {
 		delays.Late.Voters, delays.Late.All = allowance.Voters, max(own.Delay, m.late.Reported().Own)
 	}
-	m.delays.Store(&links.Report{Delays: delays, Sync: own.Sync})
+	m.delays.store(links.Report{Delays: delays, Sync: own.Sync})
 }
 
 // updateAllowance is called with each ping.
 func (o *observer) updateAllowance() {
-	var heard []session.Drag
+	heard := make([]session.Drag, 0, election.MaxVoters)
 	for _, id := range o.facts.voters() {
 		if v := o.voters[id]; v != nil && v.conn != nil {
 			heard = append(heard, o.drag(id, time.Duration(v.slowness.Load()), time.Duration(v.sync.Load())))
@@ -134,7 +134,7 @@ func (c *core) allow(own session.Drag, heard []session.Drag) session.Allowance {
 	}
 
 	a := session.Allow(own, heard, len(c.voters()))
-	c.allowance.Store(&a)
+	c.allowance.store(a)
 
 	if c.Feature() >= state.StretchFeature {
 		c.sessions.Explain(&c.stretchedBy, a, time.Duration(c.tick)*timeouts.Tick)

@@ -125,7 +125,6 @@ func newMember(c *core) *member {
 	m := &member{core: c, roster: newRoster(&c.facts), writeDue: make(chan struct{}, 1), withheld: make(map[uint64]*pb.Message)}
 	m.detector = crash.NewDetector(crashHost{m}, c.cfg.RefusalMeansCrash)
 	m.settling = settling{facts: &c.facts, roster: m.roster, ownName: c.cfg.Name, incarnation: c.cfg.Incarnation}
-	m.delays.Store(new(links.Report))
 	c.driver = m
 	return m
 }

@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/kith-go/kith/internal/raft/consensus/election"
 	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
@@ -16,9 +17,12 @@ import (
 func (m *member) publish() {
 	basic := m.node.BasicStatus()
 	if m.memberList == nil || !m.manyLearners.Load() || m.tick%timeouts.ElectionTicks == 0 {
-		m.memberList = m.memberStatus()
+		members := m.appendMembers(make([]MemberStatus, 0, election.MaxVoters))
 		if m.leader != nil && basic.RaftState == raft.StateLeader {
-			m.leader.addProgress(m.memberList)
+			m.leader.addProgress(members)
+		}
+		if !slices.Equal(members, m.memberList) {
+			m.memberList = append([]MemberStatus(nil), members...)
 		}
 	}
 
@@ -52,9 +56,9 @@ func (m *member) describeState(s raft.StateType) string {
 	return "follower"
 }
 
-func (m *member) memberStatus() []MemberStatus {
+func (m *member) appendMembers(all []MemberStatus) []MemberStatus {
 	members := m.machine.Cluster().GetMembers()
-	all := slices.Grow([]MemberStatus(nil), len(members))
+	all = slices.Grow(all, len(members))
 	for _, mb := range members {
 		s := m.newMemberStatus(mb)
 		if p := m.peer(s.RaftID); p == nil { // this node

@@ -53,7 +53,7 @@ func (h linkHost) NewReport() links.Report {
 		Configuration: m.machine.Cluster().GetConfiguration().GetIndex(),
 		Gap:           own.Has(condition.Overdue),
 		Overloaded:    m.queued.Load(),
-		Delays:        m.delays.Load().Delays,
+		Delays:        m.delays.load().Delays,
 		Sync:          m.syncs.latest(m.now),
 		MoveDebt:      m.moves.Debt(handover.Links, m.now),
 		SpeedDebt:     m.moves.Debt(handover.Speed, m.now),
@@ -112,7 +112,7 @@ func (m *member) acceptReport(body []byte, from uint64) error {
 	}
 
 	m.noteReport(r)
-	if !m.condition().Has(condition.Stalled) {
+	if !condition.Of(m.ownAges()).Has(condition.Stalled) {
 		m.later(len(body), func() { m.takeReport(from, r) })
 	}
 	return nil

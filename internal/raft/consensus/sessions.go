@@ -63,7 +63,7 @@ func (h sessionHost) Progress() session.Progress {
 		BehindWrites: c.renewsBehindWrites(),
 		Lag:          lag,
 		DueIndex:     c.backlog.KnownAt(c.clock() - lag),
-		Allowance:    *c.allowance.Load(),
+		Allowance:    c.allowance.load(),
 	}
 }
 

@@ -35,6 +35,10 @@ func (r *Replica) Status() Status {
 	return s
 }
 
+// LastStatus is the part of Status that the last tick has published, which costs no allocation. Its slices
+// and maps are read-only.
+func (r *Replica) LastStatus() Status { return r.currentStatus() }
+
 // newStatus returns what members and observers report alike.
 func (c *core) newStatus() *Status {
 	return &Status{

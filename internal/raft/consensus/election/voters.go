@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// MaxVoters is the usual limit of voters. Lists of that capacity stay on the stack.
+const MaxVoters = 5
+
 // Voters are the Raft IDs of the voters. Outgoing is empty outside a joint change, in which a majority
 // must be one of both lists.
 type Voters struct {
@@ -33,10 +36,12 @@ func (v Voters) median(ids []uint64, of func(id uint64) time.Duration) time.Dura
 		return 0
 	}
 
-	times := make([]time.Duration, len(ids))
-	for i, id := range ids {
-		if id != v.Self {
-			times[i] = of(id)
+	times := make([]time.Duration, 0, MaxVoters)
+	for _, id := range ids {
+		if id == v.Self {
+			times = append(times, 0)
+		} else {
+			times = append(times, of(id))
 		}
 	}
 	slices.Sort(times)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/consensus/verdict"
 )
 
@@ -55,6 +56,11 @@ type Voter struct {
 	Delay, Election time.Duration
 	// EarlierRelease says that it reports no delay.
 	EarlierRelease bool
+}
+
+// IsSound reports whether no voter can be better than this leader of so many, whatever Others says.
+func (f *Facts) IsSound(voters int) bool {
+	return f.Reach == voters && f.Delay < timeouts.Tick && f.Write < timeouts.SlowWrite
 }
 
 // round returns what scheduling delays add to a question to a voter and its answer.

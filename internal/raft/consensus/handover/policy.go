@@ -52,6 +52,9 @@ func (p *Policy) Decide(f *Facts, now time.Duration) (move Move, ok bool) {
 	return move, ok
 }
 
+// Reset replaces Decide while the leader is sound.
+func (p *Policy) Reset() { p.since = nil }
+
 // compare returns the voters that are better for one reason, and notes since when.
 func (p *Policy) compare(f *Facts, reason Reason, former map[comparison]time.Duration, now time.Duration) (better []candidate) {
 	rule := rules[reason]

@@ -110,7 +110,11 @@ func (s *script) tick() {
 	if s.policy.IsTransferring() && s.policy.Prolong(&s.facts, s.now) == 0 {
 		fmt.Fprintf(&s.out, "%v: given up\n", s.now-origin)
 	}
-	s.begin(s.policy.Decide(&s.facts, s.now))
+	if s.facts.IsSound(len(s.facts.Others) + 1) {
+		s.policy.Reset()
+	} else {
+		s.begin(s.policy.Decide(&s.facts, s.now))
+	}
 
 	s.now += timeouts.Tick
 	for i := range s.facts.Others {
