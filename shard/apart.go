@@ -2,7 +2,6 @@ package shard
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"slices"
 )
 
@@ -61,7 +60,7 @@ func (p placement) placeSuspects(owners []int, fixed []bool) {
 		died := func(w int) bool { return slices.Contains(s.avoid, p.workers[w].node) }
 		cost := func(w int) []int {
 			chosen := cmp.Or(p.workers[w].run, p.workers[w].id) == s.on
-			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), oneIf(!chosen), loads[w].count, s.rank(p.workers[w]), held[w], -w}
+			return []int{oneIf(died(w)), oneIf(!loads[w].admits(s)), oneIf(!chosen), loads[w].count, held[w], -w}
 		}
 		switch best := slices.MinFunc(choices, func(a, b int) int { return slices.Compare(cost(a), cost(b)) }); {
 		case loads[best].admits(s):
@@ -74,15 +73,6 @@ func (p placement) placeSuspects(owners []int, fixed []bool) {
 			give(s, best)
 		}
 	}
-}
-
-// rank orders the workers at random, anew after each death. Any fixed preference could match the
-// order in which workers are killed from outside. In a trial all ranks are equal.
-func (s suspect) rank(c candidate) int {
-	if s.draw == 0 {
-		return 0
-	}
-	return int(rand.NewPCG(s.draw, c.id).Uint64() >> 33)
 }
 
 func oneIf(condition bool) int {

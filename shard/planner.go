@@ -182,13 +182,6 @@ func makePlan(set string, c content, input placement, before *plan) *plan {
 	if slices.Contains(p.Owners, none) {
 		p.Workers = append(p.Workers, planWorker{})
 	}
-
-	keepsSuspect := make(map[int]bool)
-	for i := range p.Apart.all() {
-		if was, _ := before.of(i); p.Owners[i] != none && workers[p.Owners[i]].id == was {
-			keepsSuspect[p.Owners[i]] = true
-		}
-	}
 	for i, owner := range p.Owners {
 		if owner == none {
 			p.Owners[i] = len(workers)
@@ -197,7 +190,7 @@ func makePlan(set string, c content, input placement, before *plan) *plan {
 		was, _ := before.of(i)
 		if now, _ := p.of(i); now != was {
 			p.Moves++
-			if now != 0 && p.Apart.has(i) && !keepsSuspect[owner] {
+			if now != 0 && p.Apart.has(i) {
 				p.Workers[owner].Suspected = instant(c.time)
 			}
 		}

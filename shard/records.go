@@ -115,7 +115,7 @@ type planWorker struct {
 	Tries    int      `json:"tries,omitempty"` // the shard of that trial
 
 	Run       uint64  `json:"run,omitempty"`       // as in its record
-	Suspected instant `json:"suspected,omitempty"` // when it last got a suspect while it had none
+	Suspected instant `json:"suspected,omitempty"` // when it last got a suspect
 }
 
 // run returns what identifies the worker across its sessions.

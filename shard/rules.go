@@ -106,7 +106,6 @@ type suspect struct {
 	trial bool     // it is in quarantine
 	on    uint64   // the Run of the worker that should try it; 0 for any
 	avoid []string // the nodes that have died with it
-	draw  uint64   // differs after each of its deaths; 0 in a trial
 }
 
 // instant is an agreed time in milliseconds.

@@ -12,12 +12,8 @@ import (
 
 const (
 	// A shard is a suspect after suspectDeaths of its owners on different nodes, or after loneDeaths
-	// on one.
-	suspectDeaths, loneDeaths = 3, 5
-
-	// A suspect is quarantined after quarantineDeaths at the earliest. Each other shard of its last
-	// owner must have been absent from separateDeaths of the latest ones. See culprit.
-	quarantineDeaths, separateDeaths = 5, 2
+	// on one. It is quarantined after provenDeaths as the only suspect.
+	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
 
 	// A shard is cleared when it has run twice as long as it took to fail, and at least minClearing.
 	// A suspect waits for its turn only if that is at most maxTurn.
@@ -44,17 +40,16 @@ type ledger struct {
 	Troubles []trouble `json:"troubles,omitempty"`
 }
 
-// death is the loss of a worker. Shards are those that may have caused it. A death without any stays
-// in the ledger while workers keep dying, and shows how often they die for other reasons.
+// death is the loss of a worker, for as long as any of its shards may have caused it.
 type death struct {
 	Run    uint64        `json:"run"`
 	Node   string        `json:"node"`
 	At     instant       `json:"at"`
 	Shards bitmap        `json:"shards"`
-	Lasted time.Duration `json:"lasted,omitempty"` // at most, since they had started, or the suspects among them
+	Lasted time.Duration `json:"lasted,omitempty"` // at most, since they had started
 
 	Suspects int  `json:"suspects,omitempty"` // how many of them were suspects afterwards
-	Proven   bool `json:"proven,omitempty"`   // one was the only suspect, before and afterwards; for older planners
+	Proven   bool `json:"proven,omitempty"`   // one was the only suspect, before and afterwards
 }
 
 // trouble is a shard that has failed or is in quarantine, until it runs well.
@@ -89,16 +84,6 @@ func (t trouble) isQuarantined() bool { return t.Quarantine.Cause != "" }
 
 func (l ledger) isEmpty() bool { return l.Deaths == nil && l.Troubles == nil }
 
-// openDeaths returns the deaths that a shard may have caused, nil if there are none.
-func (l ledger) openDeaths() (open []death) {
-	for _, d := range l.Deaths {
-		if d.Shards != nil {
-			open = append(open, d)
-		}
-	}
-	return open
-}
-
 // find returns the trouble of a shard, nil if it has none.
 func (l ledger) find(index int) *trouble {
 	if i := slices.IndexFunc(l.Troubles, func(t trouble) bool { return t.Index == index }); i >= 0 {
@@ -124,9 +109,6 @@ type shardJudge struct {
 func judgeShards(f setFacts) shardVerdict {
 	j := &shardJudge{setFacts: f}
 	j.ledger = ledger{slices.Clone(f.ledger.Deaths), slices.Clone(f.ledger.Troubles)}
-	for i, d := range j.ledger.Deaths {
-		j.ledger.Deaths[i].Shards = slices.Clone(d.Shards)
-	}
 
 	nodes := make(map[string]bool)
 	for _, w := range f.workers {
@@ -135,8 +117,8 @@ func judgeShards(f setFacts) shardVerdict {
 	for _, l := range f.losses {
 		nodes[l.Node] = true
 	}
-	for _, d := range j.ledger.openDeaths() {
-		nodes[d.Node] = true
+	for i, d := range j.ledger.Deaths {
+		nodes[d.Node], j.ledger.Deaths[i].Shards = true, slices.Clone(d.Shards)
 	}
 	j.oneNode = len(nodes) == 1
 
@@ -150,11 +132,11 @@ func judgeShards(f setFacts) shardVerdict {
 
 // deathRecord sums up the deaths of a shard's owners.
 type deathRecord struct {
-	deaths   int
-	nodes    []string
-	last     death
-	suspect  bool
-	clearing time.Duration // how long it must run to be cleared
+	deaths, proven int
+	nodes          []string
+	last           death
+	suspect        bool
+	clearing       time.Duration // how long it must run to be cleared
 }
 
 func (j *shardJudge) deathsOf(index int) (r deathRecord) {
@@ -166,8 +148,10 @@ func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 		if r.deaths++; r.deaths == 1 { // before that it may have run for months
 			d.Lasted = 0
 		} else {
-			d.Lasted = min(d.Lasted, d.At.since(r.last.At))
 			r.clearing = min(max(2*d.Lasted, 2*r.last.Lasted, minClearing), memory)
+		}
+		if d.Proven {
+			r.proven++
 		}
 		if !slices.Contains(r.nodes, d.Node) {
 			r.nodes = append(r.nodes, d.Node)
@@ -228,62 +212,48 @@ func (j *shardJudge) countDeaths() {
 	}
 }
 
-// addDeath counts a death against the shards of a worker. If a suspect has now lost two owners in a
-// row, it spares the shards without an earlier death, so that the search narrows. Other suspects must
-// not hide a shard that has begun to kill. A trial in quarantine takes all the blame.
+// addDeath counts a death against the shards of a worker. If it had suspects, it spares those without
+// an earlier death, so that the search narrows. A trial in quarantine takes all the blame.
 func (j *shardJudge) addDeath(l loss) {
 	suspects := j.suspectsAmong(l.shards)
 	trial := len(suspects) == 1 && j.ledger.isQuarantined(suspects[0])
-	n := len(j.ledger.Deaths)
-	narrows := slices.ContainsFunc(suspects, func(i int) bool {
-		return j.ledger.isQuarantined(i) || j.ledger.Deaths[n-1].Shards.has(i)
-	})
 
 	d := death{Run: l.run(), Node: l.Node, At: j.now}
 	var started instant
 	for _, index := range l.shards {
-		if r := j.deathsOf(index); !narrows || r.deaths > 0 && !trial || j.ledger.isQuarantined(index) {
+		if r := j.deathsOf(index); len(suspects) == 0 || r.deaths > 0 && !trial || j.ledger.isQuarantined(index) {
 			d.Shards, started = d.Shards.with(index), max(started, r.last.At)
 		}
 	}
 	if len(suspects) > 0 {
-		started = j.now
-		for _, index := range suspects {
-			started = min(started, max(j.deathsOf(index).last.At, l.Suspected))
-		}
+		started = max(started, l.Suspected)
 	}
 	d.Lasted = min(j.now.since(started), memory)
 
 	j.ledger.Deaths = append(j.ledger.Deaths, d)
-	added := &j.ledger.Deaths[n]
+	added := &j.ledger.Deaths[len(j.ledger.Deaths)-1]
 	added.Suspects = len(j.suspectsAmong(l.shards))
-	added.Proven = len(suspects) == 1 && added.Suspects == 1
-
-	if trial {
-		j.quarantineKiller(suspects[0], d)
-	} else if index := j.culprit(suspects); index != none {
-		j.quarantineKiller(index, d)
-	} else {
+	if added.Proven = len(suspects) == 1 && added.Suspects == 1; !added.Proven {
 		j.separate(suspects)
+		return
 	}
-}
 
-// quarantineKiller begins the next pause of the shard that has caused a death.
-func (j *shardJudge) quarantineKiller(index int, d death) {
-	r := j.deathsOf(index)
-	t := j.open(index, j.now)
-	if r.deaths > 1 {
-		t.Lasted = r.clearing / 2
+	index := suspects[0]
+	if r := j.deathsOf(index); r.proven >= provenDeaths || trial {
+		t := j.open(index, j.now)
+		if r.deaths > 1 {
+			t.Lasted = r.clearing / 2
+		}
+		t.Lasted = max(t.Lasted, min(d.Lasted, r.clearing/2))
+
+		kills := t.Quarantine.Kills + 1
+		pause := retry.Backoff{Min: minDeathPause, Max: maxQuarantinePause}.After(2*kills - 1)
+		cause := fmt.Sprintf("its owners keep dying, the last on %s", l.Node)
+		t.Quarantine = quarantine{Cause: cause, Kills: kills, Revision: j.revision, Due: j.now.add(pause)}
+
+		// It explains its deaths, so they count against no other shard.
+		j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return d.Shards.has(index) })
 	}
-	t.Lasted = max(t.Lasted, min(d.Lasted, r.clearing/2))
-
-	kills := t.Quarantine.Kills + 1
-	pause := retry.Backoff{Min: minDeathPause, Max: maxQuarantinePause}.After(2*kills - 1)
-	cause := fmt.Sprintf("its owners keep dying, the last on %s", d.Node)
-	t.Quarantine = quarantine{Cause: cause, Kills: kills, Revision: j.revision, Due: j.now.add(pause)}
-
-	// It explains its deaths, so they count against no other shard.
-	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return d.Shards.has(index) })
 }
 
 // separate ends the trials of shards whose worker has died while they were tried together. From now
@@ -422,14 +392,7 @@ func (j *shardJudge) clearShards() {
 			cleared = cleared.with(index)
 		}
 	}
-	for i, d := range j.ledger.Deaths {
-		if !d.Shards.remove(cleared) {
-			j.ledger.Deaths[i].Shards = nil
-		}
-	}
-	if n := len(j.ledger.Deaths); n > 0 && j.now.since(j.ledger.Deaths[n-1].At) >= memory {
-		j.ledger.Deaths = j.ledger.openDeaths()
-	}
+	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return !d.Shards.remove(cleared) })
 	j.ledger.Deaths = j.ledger.Deaths[max(len(j.ledger.Deaths)-maxDeaths, 0):]
 
 	var recovered *quarantine
@@ -478,12 +441,11 @@ func (j *shardJudge) verdict() (v shardVerdict) {
 	v.ledger.Troubles = append(v.ledger.Troubles, j.ledger.Troubles...)
 
 	// The suspects of a death are divided among the workers, so each further death leaves fewer.
-	parts, odds := max(len(j.workers), 2), j.odds()
+	parts := max(len(j.workers), 2)
 	for index := range j.shards {
 		if r := j.deathsOf(index); r.suspect {
 			limit := max((r.last.Suspects+parts-1)/parts, 1)
-			waits := r.clearing <= maxTurn && odds.of(index) <= maxChanceToWait
-			v.suspects = append(v.suspects, suspect{index: index, limit: limit, waits: waits, avoid: r.nodes, draw: r.last.Run})
+			v.suspects = append(v.suspects, suspect{index: index, limit: limit, waits: r.clearing <= maxTurn, avoid: r.nodes})
 		}
 	}
 	slices.SortStableFunc(v.suspects, func(a, b suspect) int { return b.limit - a.limit })
