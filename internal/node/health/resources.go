@@ -72,7 +72,7 @@ func (d *diagnosis) clocks() {
 	d.fine(aboutClocks, "all within %v", max(time.Millisecond, (ahead[len(ahead)-1]-ahead[0]).Round(time.Millisecond)))
 }
 
-// HasSlowSyncs reports whether the recorded fsyncs of a node are those of a slow disk.
+// HasSlowSyncs reports whether a node's recorded fsyncs show a slow disk.
 func HasSlowSyncs(c *kithtype.Checkup) bool {
 	return c.SyncP99 > maxSync && c.Consensus.Syncs >= minSyncs
 }

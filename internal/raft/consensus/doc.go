@@ -43,7 +43,7 @@
 // Each is a type with a file of that name. The core calls only the interface driver, so neither it
 // nor an observer has a path to Raft or the log. A member creates a new leader for each election
 // that it wins, and never resets one. Only the drivers see the core. The parts of a member get the
-// facts (facts.go) and the other nodes (roster.go), and call back only for effects.
+// facts (facts.go) and the other nodes (roster.go), and a small interface for the rest.
 //
 // Three packages have the decisions that depend on time. Each takes facts and returns what to do, and its
 // documentation is one table. The file of the same name here gathers the facts, and acts:

@@ -90,7 +90,7 @@ func (l *leader) considerHandover() {
 func (l *leader) reported(f *follower) {
 	f.behind = f.match < f.committedAtReport
 	f.reportedAt, f.committedAtReport = l.now, l.applied
-	if !l.hung { // the other facts are those of the last tick
+	if !l.hung { // a hung member has no ticks, so its verdicts are outdated
 		l.considerHandover()
 	}
 }

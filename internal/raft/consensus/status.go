@@ -35,7 +35,7 @@ func (r *Replica) Status() Status {
 	return s
 }
 
-// LastStatus is the part of Status that the last tick has published, which costs no allocation. Its slices
+// LastStatus is the part of Status that the last tick has published. It copies nothing, so its slices
 // and maps are read-only.
 func (r *Replica) LastStatus() Status { return r.currentStatus() }
 

@@ -10,7 +10,7 @@
 //	Behind    the same                         3 s + 8 delays   is unready
 //	Unfed     that, and the last arrival       3 s + 8 delays   renews no session
 //	Overdue   a write without a result         5 s + 8 delays   is unready, renews behind its writes
-//	Stranded  the loss of its leader           1 s; first 5 s   tells the voters, unless it votes
+//	Stranded  the loss of its leader           1 s (start: 5 s) reports it, if it has no vote
 //
 // A node needs no answer and no Raft loop to find these. Package verdict has the leader's view of other
 // members, with words of its own.

@@ -14,7 +14,7 @@ import (
 // TestCampaign runs testdata/campaign.txt. Each "voter id=N" is one of the voters 1 to 3, with an empty log.
 // Its lines print the next plan:
 //
-//	crash FIELD=VALUE...   the leader 1 crashes; the fields are those of Standing
+//	crash FIELD=VALUE...   the leader 1 crashes; sets fields of Standing
 //	due FIELD=VALUE...     the wait of the last plan is over
 //	split FIELD=VALUE...   this Candidate has voted for itself too
 func TestCampaign(t *testing.T) {

@@ -20,7 +20,7 @@
 // has, in this order: the best verdict, a recent answer, the most links, the least scheduling delay,
 // distance and fsync, the longest log.
 //
-// The [Budget] is that of the whole cluster. The first two moves of an account wait 0.25 s, and further
+// The whole cluster shares one [Budget]. The first two moves of an account wait 0.25 s, and further
 // ones 7 s, 30 s and five minutes. One move is forgotten every five minutes. A move counts once, when it
 // begins: even one that fails has interrupted writes.
 //

@@ -27,7 +27,7 @@ type Facts struct {
 	Write time.Duration
 	// Sync is how long its latest fsyncs took, which includes its delay.
 	Sync time.Duration
-	// ShortestTTL is that of the nodes' own sessions.
+	// ShortestTTL is the lowest TTL of any node's own session.
 	ShortestTTL time.Duration
 }
 
@@ -58,7 +58,7 @@ type Voter struct {
 	EarlierRelease bool
 }
 
-// IsSound reports whether no voter can be better than this leader of so many, whatever Others says.
+// IsSound reports whether the leader has no reason to move, given the number of voters. It ignores Others.
 func (f *Facts) IsSound(voters int) bool {
 	return f.Reach == voters && f.Delay < timeouts.Tick && f.Write < timeouts.SlowWrite
 }

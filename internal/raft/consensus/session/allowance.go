@@ -18,7 +18,7 @@ type Drag struct {
 	Delay, Slowness, Sync time.Duration
 }
 
-// Allowance is what the session of a node must allow for (S22). The zero value is that of a fast cluster.
+// Allowance has the delays that a node's session must outlast (S22). The zero value has none.
 type Allowance struct {
 	// Voters is the scheduling delay of the voters that count.
 	Voters time.Duration
