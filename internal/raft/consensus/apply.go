@@ -49,18 +49,22 @@ func (c *core) applyToMachine(entries []*pb.Entry) (all state.Outcome, err error
 		c.rememberPeers()
 		c.driver.entryApplied(e, out.Answers)
 
-		for i, a := range out.Answers {
-			if c.isOwn(a) {
-				all.Answers = slices.Grow(all.Answers, len(out.Answers)-i)
-				all.Answers = append(all.Answers, a)
-			}
-		}
-		all.Changes = append(all.Changes, out.Changes...)
+		own := slices.DeleteFunc(out.Answers, func(a state.Answer) bool { return !c.isOwn(a) })
+		all.Answers = join(all.Answers, own)
+		all.Changes = join(all.Changes, out.Changes)
 		all.Ended = append(all.Ended, out.Ended...)
 		all.Events = append(all.Events, out.Events...)
 		all.Imported, all.Observers = all.Imported || out.Imported, all.Observers || out.Observers
 	}
 	return all, nil
+}
+
+// join is append without a copy if all is empty. Most passes apply one entry.
+func join[T any](all, more []T) []T {
+	if len(all) == 0 {
+		return slices.Clip(more)
+	}
+	return append(all, more...)
 }
 
 // isOwn reports whether an answer is for this node. Incarnations are not unique, so a registration

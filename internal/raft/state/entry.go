@@ -30,16 +30,21 @@ func AppendBatch(dst, batch []byte) []byte {
 // CheckBatch reports why a leader must not add an encoded statepb.Batch to an entry: it is malformed or was made by a
 // newer release, so that Apply would stop every node. It is safe for concurrent use.
 func CheckBatch(data []byte) error {
-	var b statepb.Batch
+	b := statepb.BatchFromVTPool()
+	defer b.ReturnToVTPool()
+
 	if err := b.UnmarshalVT(data); err != nil {
 		return err
 	}
-	return checkBatch(&b)
+	return checkBatch(b)
 }
 
 // decodeEntry decodes an entry, unless it has anything that this release does not know (S9).
+//
+// The entry comes from a pool. Once it is returned, its batches, commands, transactions, conditions
+// and operations are reused. Their strings, values and other messages may be kept.
 func decodeEntry(data []byte) (*statepb.Entry, error) {
-	e := new(statepb.Entry)
+	e := statepb.EntryFromVTPool()
 	if err := e.UnmarshalVT(data); err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"slices"
 	"sort"
 	"strings"
 
@@ -56,6 +55,7 @@ func (h *history) add(c Change) {
 	if mutation.Bug(mutation.DropChange) && c.Revision%64 == 0 {
 		return
 	}
+	h.reserve(1)
 	h.changes = append(h.changes, c)
 	h.bytes += c.size()
 	h.unindexed++
@@ -63,8 +63,17 @@ func (h *history) add(c Change) {
 
 // reserve makes room for n changes, and returns the position of the first.
 func (h *history) reserve(n int) (first int) {
-	h.changes = slices.Grow(h.changes, n)
+	if len(h.changes)+n > cap(h.changes) {
+		h.move(n)
+	}
 	return len(h.changes)
+}
+
+// move copies the changes to a new array with room for n more. It at least doubles, so a full
+// history copies each change once.
+func (h *history) move(n int) {
+	room := max(n, len(h.changes))
+	h.changes, h.dropped = append(make([]Change, 0, len(h.changes)+room), h.changes...), 0
 }
 
 // index brings last up to date.
@@ -96,7 +105,7 @@ func (h *history) trim(l *statepb.Limits) {
 	h.index()
 
 	if h.dropped > len(h.changes) { // the array keeps what was dropped in memory
-		h.changes, h.dropped = slices.Clone(h.changes), 0
+		h.move(0)
 	}
 }
 

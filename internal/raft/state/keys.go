@@ -50,6 +50,16 @@ func (m *Machine) NextExpiry() (agreed uint64, ok bool) {
 
 // replaceItem replaces old by new in the state and its indexes; nil means absent.
 func (m *Machine) replaceItem(old, new *Item) {
+	if new == nil {
+		m.items.Delete(old.Key)
+	} else {
+		m.items.Set(new.Key, new)
+	}
+	m.indexItem(old, new)
+}
+
+// indexItem updates the indexes and the quota after new has replaced old in the tree.
+func (m *Machine) indexItem(old, new *Item) {
 	if old != nil {
 		m.keyBytes -= old.size()
 		if old.Expires != 0 {
@@ -59,17 +69,14 @@ func (m *Machine) replaceItem(old, new *Item) {
 			delete(s.keys, old.Key)
 		}
 	}
-	if new == nil {
-		m.items.Delete(old.Key)
-		return
-	}
-	m.items.Set(new.Key, new)
-	m.keyBytes += new.size()
-	if new.Expires != 0 {
-		m.expiring.Set(new)
-	}
-	if s, ok := m.sessions.Get(new.Session); ok {
-		s.addKey(new.Key)
+	if new != nil {
+		m.keyBytes += new.size()
+		if new.Expires != 0 {
+			m.expiring.Set(new)
+		}
+		if s, ok := m.sessions.Get(new.Session); ok {
+			s.addKey(new.Key)
+		}
 	}
 }
 

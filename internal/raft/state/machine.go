@@ -59,7 +59,7 @@ type Machine struct {
 	registered bool // a new proposer was created
 }
 
-// Outcome is the result of an entry. It is read-only.
+// Outcome is the result of an entry. It is read-only, except that the caller may filter Answers.
 type Outcome struct {
 	Answers []Answer // one for each command, in order
 	Changes []Change // in order
@@ -109,6 +109,8 @@ func (m *Machine) Apply(index, term uint64, data []byte) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, &UnknownCommandError{Index: index, Err: fmt.Errorf("%w: %w", ErrNewer, err)}
 	}
+	defer entry.ReturnToVTPool()
+
 	if err := m.checkImport(entry.Import); err != nil {
 		return Outcome{}, &UnknownCommandError{Index: index, Err: err}
 	}

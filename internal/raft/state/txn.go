@@ -141,42 +141,43 @@ const notChanged = -1
 // keyChange has a key's item before the transaction and now; nil means absent.
 type keyChange struct{ before, now *Item }
 
+// apply searches the tree once for each key.
 func (t *txnRun) apply(op *statepb.Op) *statepb.OpResult {
-	if op.Kind == statepb.Op_DELETE_PREFIX {
-		return &statepb.OpResult{Deleted: t.deletePrefix(op.Key)}
-	}
-	item, exists := t.items.Get(op.Key)
-	if op.Kind == statepb.Op_GET {
-		if !exists {
-			return &statepb.OpResult{}
-		}
-		t.read += len(item.Value)
-		return &statepb.OpResult{Found: true, Value: item.Value, Revision: item.Revision, Created: item.Created}
-	}
 	result := &statepb.OpResult{}
-	if exists {
-		result.Previous = item.Revision
-	}
-	switch {
-	case op.Kind == statepb.Op_SET:
-		t.set(op, item)
-	case exists:
-		t.replace(item, nil)
-		result.Deleted = 1
+	switch op.Kind {
+	case statepb.Op_SET:
+		result.Previous = t.set(op)
+	case statepb.Op_DELETE:
+		if old, ok := t.items.Delete(op.Key); ok {
+			t.replaced(old, nil)
+			result.Previous, result.Deleted = old.Revision, 1
+		}
+	case statepb.Op_DELETE_PREFIX:
+		result.Deleted = t.deletePrefix(op.Key)
+	case statepb.Op_GET:
+		if item, ok := t.items.Get(op.Key); ok {
+			t.read += len(item.Value)
+			result.Found, result.Value = true, item.Value
+			result.Revision, result.Created = item.Revision, item.Created
+		}
 	}
 	return result
 }
 
-func (t *txnRun) set(op *statepb.Op, old *Item) {
+// set returns the key's former revision, 0 if it had none.
+func (t *txnRun) set(op *statepb.Op) (previous uint64) {
 	revision := t.revision + 1
 	now := &Item{Key: op.Key, Value: op.Value, Revision: revision, Created: revision, Session: op.Session}
-	if old != nil {
-		now.Created = old.Created
-	}
 	if op.TtlMs != 0 {
 		now.Expires = t.time + op.TtlMs
 	}
-	t.replace(old, now)
+
+	old, existed := t.items.Set(op.Key, now)
+	if existed {
+		now.Created, previous = old.Created, old.Revision
+	}
+	t.replaced(old, now)
+	return previous
 }
 
 func (t *txnRun) deletePrefix(prefix string) uint64 {
@@ -189,7 +190,8 @@ func (t *txnRun) deletePrefix(prefix string) uint64 {
 
 	t.ascendPrefix(prefix, func(item *Item) { deleted = append(deleted, item) })
 	for _, item := range deleted {
-		t.replace(item, nil)
+		t.items.Delete(item.Key)
+		t.replaced(item, nil)
 	}
 	return uint64(len(deleted))
 }
@@ -205,8 +207,9 @@ func (t *txnRun) ascendPrefix(prefix string, fn func(*Item)) {
 	})
 }
 
-func (t *txnRun) replace(old, now *Item) {
-	t.replaceItem(old, now)
+// replaced records that now has replaced old in the tree.
+func (t *txnRun) replaced(old, now *Item) {
+	t.indexItem(old, now)
 	if t.index != nil {
 		key := now
 		if key == nil {

@@ -9,6 +9,7 @@ import (
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	io "io"
+	sync "sync"
 )
 
 const (
@@ -3152,6 +3153,119 @@ func (m *Change) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
+var vtprotoPool_Entry = sync.Pool{
+	New: func() interface{} {
+		return &Entry{}
+	},
+}
+
+func (m *Entry) ResetVT() {
+	if m != nil {
+		for _, mm := range m.Batches {
+			mm.ResetVT()
+		}
+		f0 := m.Batches[:0]
+		f1 := m.Ended[:0]
+		m.Reset()
+		m.Batches = f0
+		m.Ended = f1
+	}
+}
+func (m *Entry) ReturnToVTPool() {
+	if m != nil {
+		m.ResetVT()
+		vtprotoPool_Entry.Put(m)
+	}
+}
+func EntryFromVTPool() *Entry {
+	return vtprotoPool_Entry.Get().(*Entry)
+}
+
+var vtprotoPool_Batch = sync.Pool{
+	New: func() interface{} {
+		return &Batch{}
+	},
+}
+
+func (m *Batch) ResetVT() {
+	if m != nil {
+		for _, mm := range m.Commands {
+			mm.ResetVT()
+		}
+		f0 := m.Commands[:0]
+		m.Reset()
+		m.Commands = f0
+	}
+}
+func (m *Batch) ReturnToVTPool() {
+	if m != nil {
+		m.ResetVT()
+		vtprotoPool_Batch.Put(m)
+	}
+}
+func BatchFromVTPool() *Batch {
+	return vtprotoPool_Batch.Get().(*Batch)
+}
+
+var vtprotoPool_Command = sync.Pool{
+	New: func() interface{} {
+		return &Command{}
+	},
+}
+
+func (m *Command) ResetVT() {
+	if m != nil {
+		if oneof, ok := m.Op.(*Command_Txn); ok {
+			oneof.Txn.ReturnToVTPool()
+		}
+		m.Reset()
+	}
+}
+func (m *Command) ReturnToVTPool() {
+	if m != nil {
+		m.ResetVT()
+		vtprotoPool_Command.Put(m)
+	}
+}
+func CommandFromVTPool() *Command {
+	return vtprotoPool_Command.Get().(*Command)
+}
+
+var vtprotoPool_Txn = sync.Pool{
+	New: func() interface{} {
+		return &Txn{}
+	},
+}
+
+func (m *Txn) ResetVT() {
+	if m != nil {
+		for _, mm := range m.Conditions {
+			mm.Reset()
+		}
+		f0 := m.Conditions[:0]
+		for _, mm := range m.Then {
+			mm.Reset()
+		}
+		f1 := m.Then[:0]
+		for _, mm := range m.Otherwise {
+			mm.Reset()
+		}
+		f2 := m.Otherwise[:0]
+		m.Reset()
+		m.Conditions = f0
+		m.Then = f1
+		m.Otherwise = f2
+	}
+}
+func (m *Txn) ReturnToVTPool() {
+	if m != nil {
+		m.ResetVT()
+		vtprotoPool_Txn.Put(m)
+	}
+}
+func TxnFromVTPool() *Txn {
+	return vtprotoPool_Txn.Get().(*Txn)
+}
 func (m *Entry) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -4636,7 +4750,14 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Batches = append(m.Batches, &Batch{})
+			if len(m.Batches) == cap(m.Batches) {
+				m.Batches = append(m.Batches, &Batch{})
+			} else {
+				m.Batches = m.Batches[:len(m.Batches)+1]
+				if m.Batches[len(m.Batches)-1] == nil {
+					m.Batches[len(m.Batches)-1] = &Batch{}
+				}
+			}
 			if err := m.Batches[len(m.Batches)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -4693,7 +4814,7 @@ func (m *Entry) UnmarshalVT(dAtA []byte) error {
 					}
 				}
 				elementCount = count
-				if elementCount != 0 && len(m.Ended) == 0 {
+				if elementCount != 0 && len(m.Ended) == 0 && cap(m.Ended) < elementCount {
 					m.Ended = make([]uint64, 0, elementCount)
 				}
 				for iNdEx < postIndex {
@@ -5160,7 +5281,14 @@ func (m *Batch) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Commands = append(m.Commands, &Command{})
+			if len(m.Commands) == cap(m.Commands) {
+				m.Commands = append(m.Commands, &Command{})
+			} else {
+				m.Commands = m.Commands[:len(m.Commands)+1]
+				if m.Commands[len(m.Commands)-1] == nil {
+					m.Commands[len(m.Commands)-1] = &Command{}
+				}
+			}
 			if err := m.Commands[len(m.Commands)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -5780,7 +5908,7 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 			} else {
-				v := &Txn{}
+				v := TxnFromVTPool()
 				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 					return err
 				}
@@ -6441,7 +6569,14 @@ func (m *Txn) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Conditions = append(m.Conditions, &Condition{})
+			if len(m.Conditions) == cap(m.Conditions) {
+				m.Conditions = append(m.Conditions, &Condition{})
+			} else {
+				m.Conditions = m.Conditions[:len(m.Conditions)+1]
+				if m.Conditions[len(m.Conditions)-1] == nil {
+					m.Conditions[len(m.Conditions)-1] = &Condition{}
+				}
+			}
 			if err := m.Conditions[len(m.Conditions)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -6475,7 +6610,14 @@ func (m *Txn) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Then = append(m.Then, &Op{})
+			if len(m.Then) == cap(m.Then) {
+				m.Then = append(m.Then, &Op{})
+			} else {
+				m.Then = m.Then[:len(m.Then)+1]
+				if m.Then[len(m.Then)-1] == nil {
+					m.Then[len(m.Then)-1] = &Op{}
+				}
+			}
 			if err := m.Then[len(m.Then)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
@@ -6509,7 +6651,14 @@ func (m *Txn) UnmarshalVT(dAtA []byte) error {
 			if postIndex > l {
 				return io.ErrUnexpectedEOF
 			}
-			m.Otherwise = append(m.Otherwise, &Op{})
+			if len(m.Otherwise) == cap(m.Otherwise) {
+				m.Otherwise = append(m.Otherwise, &Op{})
+			} else {
+				m.Otherwise = m.Otherwise[:len(m.Otherwise)+1]
+				if m.Otherwise[len(m.Otherwise)-1] == nil {
+					m.Otherwise[len(m.Otherwise)-1] = &Op{}
+				}
+			}
 			if err := m.Otherwise[len(m.Otherwise)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
