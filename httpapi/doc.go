@@ -261,7 +261,7 @@
 // Programs of this machine can read /livez, /readyz and /metrics without a token. [Health] serves them to everyone.
 //
 // The status of /livez is 503 if the node has ended, if it is an observer that has halted, or if
-// its Raft loop has been stuck for a minute without a known cause. It is 200 without a majority.
+// its disk or Raft loop has been stuck for a minute. It is 200 without a majority, or on a full disk.
 // While the API shuts down it is 503, except at the port of [Config].HealthAddr.
 //
 // # Status page

@@ -68,7 +68,7 @@ func isOpen(r *http.Request) bool {
 }
 
 // livez serves /livez. It fails if a restart of the process helps: when the node has ended, which
-// [Handler.serve] checks, its Raft loop is stuck, or it is an observer that has halted. A loop
+// [Handler.serve] checks, it is stalled, or it is an observer that has halted. A node
 // that waits for space on the disk is not a reason: it continues by itself.
 func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 	if p := parse(r); p.err != nil {
@@ -81,8 +81,7 @@ func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 		return refuse(http.StatusServiceUnavailable, "this observer has halted: %s", c.Problem)
 	}
 	if c != nil && isStuck(c) {
-		return refuse(http.StatusServiceUnavailable, "the Raft loop has been stuck since %s: %s",
-			c.Ticked.Format(time.RFC3339), cmp.Or(c.Problem, "the cause is unknown"))
+		return refuse(http.StatusServiceUnavailable, "this node is stalled: %s", cmp.Or(c.Problem, "the cause is unknown"))
 	}
 
 	return reply(w, struct {
@@ -90,7 +89,7 @@ func (h *Handler) livez(w http.ResponseWriter, r *http.Request) error {
 	}{true})
 }
 
-// isStuck reports whether the Raft loop should run, and has not for a long time.
+// isStuck reports whether the disk or the Raft loop has made no progress for a long time.
 func isStuck(c *kith.ConsensusStatus) bool {
 	if c.Stalled > 0 {
 		return c.Stalled > stalledAfter && !c.DiskFull

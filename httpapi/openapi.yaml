@@ -67,7 +67,7 @@ paths:
       operationId: getLive
       summary: Whether the node runs
       description: |
-        It fails if a restart helps: the node has ended, it is an observer that has halted, or its Raft loop has been stuck for a minute without a known cause.
+        It fails if a restart helps: the node has ended, it is an observer that has halted, or its disk or Raft loop has been stuck for a minute, unless the disk is full.
         It also fails while the API shuts down, except at the port of `--health`. It does not depend on a majority.
       responses:
         '200':
@@ -1368,7 +1368,7 @@ components:
         state_bytes: {type: integer, format: int64, description: What counts towards the quota}
         state_quota: {type: integer, format: int64, description: The limit of `state_bytes`}
         log_bytes: {type: integer, format: int64, description: The size of the log on disk}
-        stalled_ns: {type: integer, format: int64, description: "How long the Raft loop has not run; absent below 3 s"}
+        stalled_ns: {type: integer, format: int64, description: "How long the disk or the Raft loop has made no progress; absent below 3 s"}
         write_wait_ns: {type: integer, format: int64, description: "How long writes through the node have waited without any being committed; absent below 5 s"}
         scheduling_delay_ns: {type: integer, format: int64, description: How long the node waits for a processor after each message}
         stretched_ttl_ns: {type: integer, format: int64, description: 'The TTL of its session, while that is longer than configured'}

@@ -73,7 +73,7 @@ func (o output) consensus(s *kith.ConsensusStatus, named map[string]bool) {
 		gauge(o, "kith_consensus_state", "1 for the state of this node in consensus, 0 for the others.", truth(s.State == state), "state", state)
 	}
 	gauge(o, "kith_consensus_has_leader", "Whether this node knows a leader.", truth(s.Leader != ""))
-	gauge(o, "kith_consensus_stalled_seconds", "Time since the Raft loop last ran; 0 below three seconds.", s.Stalled.Seconds())
+	gauge(o, "kith_consensus_stalled_seconds", "How long the disk or the Raft loop has made no progress; 0 below three seconds.", s.Stalled.Seconds())
 	gauge(o, "kith_consensus_behind_seconds", "Age of the oldest committed entry that this node has not applied; 0 below three seconds.", s.Behind.Seconds())
 	gauge(o, "kith_consensus_write_wait_seconds", "Time for which no write of this node was committed; 0 unless they are overdue.", s.WriteWait.Seconds())
 	gauge(o, "kith_scheduling_delay_seconds", "Time that this node waits for a processor after each message; 0 below 15 ms.", s.SchedulingDelay.Seconds())

@@ -79,7 +79,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "The Raft loop of a does not run"
+              summary: "The node a is stalled"
               description: "Its disk hangs or is full, or the process is stuck. Run kith status there: it names the cause."
       - alertname: KithBehind
         eval_time: 2m

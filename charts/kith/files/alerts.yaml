@@ -43,7 +43,7 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "The Raft loop of {{ $labels.instance }} does not run"
+          summary: "The node {{ $labels.instance }} is stalled"
           description: "Its disk hangs or is full, or the process is stuck. Run kith status there: it names the cause."
       - alert: KithBehind
         expr: sum without (code, level, subject) (kith_findings{code="node-behind"})
@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "One in a hundred fsyncs on {{ $labels.instance }} takes more than 100 ms"
-          description: "Each write waits for the disks of a majority. Look for other programs that write to the same disk."
+          description: "A slow disk slows its own node, and all nodes if no majority of the voters has fast disks. Look for other programs that write to the same disk."
       - alert: KithDiskLow
         expr: sum without (code, level, subject) (kith_findings{code="disk-low"})
         for: 5m

@@ -15,7 +15,7 @@ var (
 	nodeOut = kind{"node-out", problem, aboutNodes, unhealthy | unready}
 	// The node waits for space to write its log.
 	diskFull = kind{"disk-full", problem, aboutNodes, unhealthy | unready | impairs}
-	// The Raft loop does not run, as when the disk hangs.
+	// A write to the disk hangs, or the process is overloaded or stuck.
 	nodeStalled = kind{"node-stalled", problem, aboutNodes, unhealthy | unready | impairs}
 	// The node applies writes more slowly than they are committed.
 	nodeBehind = kind{"node-behind", problem, aboutNodes, unhealthy | unready | impairs}

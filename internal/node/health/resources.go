@@ -85,7 +85,7 @@ func (d *diagnosis) disks() {
 			continue
 		}
 		if HasSlowSyncs(&n.Checkup) && !n.DiskRecovered {
-			d.add(diskSlow, n.Status.Name, "one in 100 writes to the disk of %s takes %v or more, which delays all writes",
+			d.add(diskSlow, n.Status.Name, "one in 100 writes to the disk of %s takes %v or more, which slows that node",
 				n.Status.Name, n.SyncP99.Round(time.Millisecond)).
 				remedy(": see what else uses %s (`iostat -x 1`), or move it to a faster disk", n.Status.Dir)
 		}
