@@ -13,7 +13,7 @@ var (
 	link           = regexp.MustCompile(`\]\(([^):\s]+)\)`) // without a scheme
 	heading        = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	notInAnchor    = regexp.MustCompile(`[^\pL\pN _-]`)
-	otherDocuments = []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "bench/README.md"}
+	otherDocuments = []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "bench/README.md"}
 )
 
 // prose returns the text of a document without its fenced blocks.
