@@ -125,9 +125,9 @@ func (c *Client) Renew(ctx context.Context) (id uint64, ttl time.Duration, err e
 // to it. It blocks until that is committed, or until ctx or the node ends. The error is
 // [ErrSessionEnded] if there is no session.
 //
-// A handle whose node is cut off or has crashed cannot confirm that it has stopped. If one that has
-// held something is not closed, End waits until the session times out. If ctx ends during that
-// wait, the session can no longer be renewed, and still times out.
+// A handle whose node is cut off, or has ended without Leave or Retire, cannot confirm that it has
+// stopped. If one that has held something is not closed, End waits until the session times out. If
+// ctx ends during that wait, the session can no longer be renewed, and still times out.
 func (c *Client) End(ctx context.Context) error {
 	const op = "end session"
 	if c.id == "" {

@@ -29,6 +29,10 @@ type Owned interface {
 // hold a snapshot of the state and the events since, both as JSON. Every node has all keys in
 // memory, so a journal is for state of up to some megabytes.
 //
+// At a full quota, events that do not enlarge the state still work. Those that shrink it have a
+// reserve of 512 KiB for their request IDs and results. The part of a snapshot beyond 4 MiB is written
+// beside the old snapshot, so a larger state needs room for three times its size.
+//
 // [OpenJournal] returns one. It is safe for concurrent use, and ends with its shard. If events come
 // from other replicas or have results, use a [Machine].
 type Journal[State, Event any] struct {
@@ -45,13 +49,19 @@ type Journal[State, Event any] struct {
 // request; see [Rehearsals]. So it must have no other effect, must not depend on clocks, chance or the
 // order of a map, and must not call the journal. It never runs twice at a time for one shard, except
 // that a call that takes a minute counts as a panic, and is left behind with its state. If that call
-// returns after all, later ones in this process get four times as long as it took.
+// returns after all, later ones in this process get four times as long as it took. While it
+// hangs, reads and other events wait, and [Do] gives up with an unknown outcome. If the shard moves
+// meanwhile, the event stays stored.
 //
 // After each snapshot the state is what JSON has decoded from it, also on the owner that wrote it.
 // Snapshots follow as the events grow. An owner that has appended also writes one when the shard
 // drains, for two seconds at most. It writes one two seconds after the last event, at most every ten
 // seconds, if that takes at most 4 KiB or four times the bytes of the new events. It omits these two
 // kinds if they would split a shared pointer, map or slice, or clear a field with the tag `json:"-"`.
+//
+// The draining shards of one worker share a budget of 64 MiB of snapshots. If a drain omits its
+// snapshot, each later owner replays the events until the shard gets a new one. If that snapshot
+// fails, as in a slow cluster, only the log says so.
 //
 // Errors:
 //   - [ErrInvalid]: the shard already has a journal, or JSON would lose a part of State or Event,

@@ -42,6 +42,10 @@ type Journals interface {
 // to the old count while the report stands. A conversion that fails leaves it too, unless the new
 // journals needed its room.
 //
+// If the quota is tight, Reshard writes the copy last, if it fits, so an interruption can leave the set
+// without one. A report that does not fit appears only in the log. A write deletes no copy that an
+// unfinished UndoReshard needs, and none if it goes through a node before release 0.7.0.
+//
 // Reshard blocks until it is done, or until ctx ends. It waits up to 70 seconds for workers of the
 // old count to go, which outlast their processes after a full stop. Errors are [ErrInvalid], also
 // if they stay or split panics; [ErrUnreadable]; and those of writing keys.
@@ -69,6 +73,10 @@ var (
 // UndoReshard replaces the journals of a set by the former copy that [Reshard] has kept, and returns
 // their count. The count of set does not matter. With force it also does so if the journals have
 // changed since, and those events are lost.
+//
+// It can need room in the quota for the old journals beside the current ones and the copy. Without
+// that room it fails with kv.ErrQuota before it deletes anything. If other writes take the room
+// meanwhile, raise the quota and call it again with force.
 //
 // It blocks until it is done, or until ctx ends. If it is interrupted, call it again with force.
 // Errors are [ErrNoFormerJournals], [ErrJournalsChanged], [ErrInvalid] while the set has workers, and
