@@ -46,6 +46,11 @@ func (n *Node) TransferLeader(ctx context.Context, name string) error {
 
 // Limits bound what the cluster stores. They are part of the replicated state, so they are the same
 // on all nodes and survive restarts. In [Node.SetLimits] a zero field means the default.
+//
+// If clients fill the quota of sessions, locks and groups, or the limit Sessions or QueueSlots,
+// nodes can still use half as much again. Events never fail at the quota, and never take the room
+// that a lock needs: the cluster forgets the oldest instead. kith's own small keys, such as drain
+// marks, may exceed the quota by 1 MiB.
 type Limits struct {
 	// StateBytes is the quota of all keys and values, with 160 bytes on top for each key; the
 	// default is 1 GiB. Locks, groups, sessions and events may use an eighth of it in addition, so

@@ -43,6 +43,9 @@ const (
 // line, all former jobs stay scheduled. To remove all jobs, leave a comment in the file. Changes do
 // not affect calls in progress. They apply at once if a rename replaces the file, and otherwise
 // when it has stayed the same for two seconds.
+//
+// If an invalid line has no "name", its previous job is the most similar one that the file has
+// lost.
 func AddFile(ctx context.Context, node Node, path string, options ...Option) (*Schedule, error) {
 	text, err := readText(path)
 	if err != nil {

@@ -26,6 +26,15 @@
 // The oldest worker plans an owner and a successor for each shard, so the end of a session passes
 // all its shards on at once. A wrong or old plan costs balance, never safety.
 //
+// # Balance
+//
+// Shards are spread by weight, with the fewest moves. Failing or stuck shards disturb the balance,
+// as do workers that fail, flap, are drained or are full. Unequal weights can cause a few more
+// moves. So do sets with fewer than two shards per worker, on nodes with four sets or more.
+//
+// A shard that loses its owner waits for the next plan if its successor fails too, if it is
+// suspected of crashes, or if the quota of locks is almost used up.
+//
 // # Failures
 //
 // A shard whose function fails goes to another worker. One that keeps failing or killing its owners

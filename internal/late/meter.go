@@ -5,6 +5,17 @@
 // up to 20 ms for each that computes. That wait is the scheduling delay. A goroutine that a timer
 // wakes often skips the queue, so a time-out can fire while its answer waits to be read. Time-outs
 // therefore allow one delay for each hop: each time that the answer needs a goroutine to wake (S22).
+//
+// Garbage collection near GOMEMLIMIT, and other processes on the same processors, add to the delay.
+//
+// # What a delay costs
+//
+// A write takes up to six delays. So does each move of a shard, and restoring the balance after a
+// lost session can take minutes. A busy node needs several delays more to report a silent node; in
+// a cluster of more than eight nodes, so do the idle ones.
+//
+// Package client leaves an agent whose reads take five seconds for a faster one, and its shards
+// then move.
 package late
 
 import (
