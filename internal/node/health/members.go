@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/phrase"
+	"github.com/kith-go/kith/internal/raft/consensus/planner"
 	"github.com/kith-go/kith/kithtype"
 )
 
@@ -35,7 +36,9 @@ func isStuck(m kithtype.ConsensusMember) bool { return m.Verdict == "stuck" && m
 func (d *diagnosis) members() {
 	c := d.bestInformed().Consensus
 	for _, p := range c.Pending {
-		d.add(changeWaits, "", "the leader waits before it changes the members: %s", p)
+		if p != planner.NewLeader { // the rules on the quorum report a leader that cannot commit
+			d.add(changeWaits, "", "the leader waits before it changes the members: %s", p)
+		}
 	}
 
 	if c.RefusalsForged {

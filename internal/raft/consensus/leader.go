@@ -96,7 +96,7 @@ func newLeader(m *member) *leader {
 		crashes:      make(crash.Reports),
 		followers:    make(map[uint64]*follower),
 		feeds:        make(map[uint64]*servedFeed),
-		pending:      []string{"a majority must confirm the new leader, and the changes of the voters that are under way"},
+		pending:      []string{planner.NewLeader},
 		featureSince: m.tick,
 		waitingSince: m.now,
 	}

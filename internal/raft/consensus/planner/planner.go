@@ -62,6 +62,10 @@ func (m Member) advances() bool { return m.Verdict >= verdict.Lags }
 func (m Member) works() bool    { return m.Verdict == verdict.Works }
 func (m Member) isSteady() bool { return !m.Unsteady || mutation.Bug(mutation.GrowForUnsteady) }
 
+// NewLeader is the reason of a leader that has made no plan yet. It follows every election, whether
+// or not a change is due.
+const NewLeader = "a majority must confirm the new leader, and the changes of the voters that are under way"
+
 // Plan is what the leader does next. At most one of its fields is set, apart from the reasons.
 type Plan struct {
 	Change *state.Reconfiguration
