@@ -143,3 +143,36 @@ func TestBusyLeaderAvoidsSlowDisks(t *testing.T) {
 		})
 	}
 }
+
+// The leader and another voter fail at once, so the election needs a voter with a slow disk. Both
+// remedies of docs/upgrading.md keep the sessions.
+func TestSessionsOutlastTwoFailuresBesideSlowDisk(t *testing.T) {
+	long.Test(t)
+	racks := map[string]string{"alpha": "a", "bravo": "a", "charlie": "b", "delta": "b", "echo": "c"}
+	for name, remedy := range map[string]func(string, *kith.Config){
+		"zones": func(node string, c *kith.Config) { c.Zone = racks[node] },
+		"TTL":   func(_ string, c *kith.Config) { c.SessionTTL = 20 * time.Second },
+	} {
+		opts := quietly()
+		opts.Configure = remedy
+		kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {
+			awaitReady(t, c)
+			if err := c.Node("alpha").TransferLeader(t.Context(), "alpha"); err != nil {
+				t.Fatal(err)
+			}
+			session := sessionContext(t, c.Node("charlie"))
+			slowSyncs(c, []string{"echo"}, 900*time.Millisecond)
+			for range 30 {
+				mustSet(t, c.Node("delta"), "k", "v")
+				time.Sleep(500 * time.Millisecond)
+			}
+
+			c.PowerOff("alpha")
+			c.PowerOff("bravo")
+			if time.Sleep(time.Minute); session.Err() != nil {
+				t.Errorf("with %s: %v", name, context.Cause(session))
+			}
+			c.Heal()
+		})
+	}
+}
