@@ -28,13 +28,16 @@ func TestProviderTasks(t *testing.T) {
 	b.offer(t, "Fail/60-simple.sock", "null", "missing guest_id")
 	b.offer(t, "Echo/60-simple.sock", "stream", "")
 
+	// The tasks become known one by one.
+	for _, task := range []string{"CPUInfo", "Fail", "Echo"} {
+		wait.Until(t, "alpha knows "+task, func() bool {
+			_, err := alpha.Call(t.Context(), task, []byte(`{}`))
+			return !errors.Is(err, transport.ErrNoHandler)
+		})
+	}
+
 	// From a node without a provider.
-	var reply transport.Message
-	var err error
-	wait.Until(t, "the task in the cluster", func() bool {
-		reply, err = alpha.Call(t.Context(), "CPUInfo", []byte(`{"guest_id":"a"}`))
-		return !errors.Is(err, transport.ErrNoHandler)
-	})
+	reply, err := alpha.Call(t.Context(), "CPUInfo", []byte(`{"guest_id":"a"}`))
 	if err != nil || string(reply.Body) != `[{"mhz":2600}]` || reply.Peer != "bravo" {
 		t.Errorf("got %+v, %v", reply, err)
 	}
@@ -62,7 +65,7 @@ func TestProviderTasks(t *testing.T) {
 		stream.Close()
 	}
 	for task, want := range map[string]string{"Missing": "no providers available for task", "../CPUInfo": "no providers available for task", "": "request missing task"} {
-		if _, err := a.call(t, "coordinator/alpha.sock", task, `{}`); err == nil || err.Error() != want {
+		if err := a.refusal(t, task); err.Error() != want {
 			t.Errorf("task %q: %v", task, err)
 		}
 	}
@@ -253,7 +256,7 @@ func TestOrderOfProviders(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer refusing.Close()
-	if _, err := m.call(t, "coordinator/alpha.sock", "T", `{}`); err == nil || err.Error() != "busy" {
+	if err := m.refusal(t, "T"); err.Error() != "busy" {
 		t.Errorf("got %v", err)
 	}
 	wait.Until(t, "the caller gets the reason", func() bool {

@@ -71,7 +71,6 @@ func startMachine(t *testing.T, node Node, options ...func(*Options)) machine {
 	return m
 }
 
-// await waits until a socket exists, or does not.
 // await waits until a server listens at the socket, or until the socket is removed.
 func (m machine) await(t *testing.T, socket string, listens bool) {
 	t.Helper()
@@ -97,6 +96,20 @@ func (m machine) call(t *testing.T, socket, task, args string) (acomm.Response, 
 		return acomm.Response{}, err
 	}
 	return <-responses, nil
+}
+
+// refusal returns the error with which alpha's coordinator refuses a task. It retries if the search
+// for a node takes longer than ackDelay, because the error is in the response then.
+func (m machine) refusal(t *testing.T, task string) (err error) {
+	t.Helper()
+	wait.Until(t, "the refusal of "+task, func() bool {
+		var got acomm.Response
+		if got, err = m.call(t, "coordinator/alpha.sock", task, `{}`); err == nil && got.Error == "" {
+			t.Fatalf("task %q has run: %+v", task, got)
+		}
+		return err != nil
+	})
+	return err
 }
 
 // offer starts a provider with one task, which answers with the result, or with the error if that is not empty.
@@ -402,7 +415,7 @@ func TestRefusedDirectories(t *testing.T) {
 	}
 	// Nor are tasks in a directory that another user has made.
 	m.offer(t, "foreign/50-simple.sock", `1`, "")
-	if _, err := m.call(t, "coordinator/alpha.sock", "foreign", `{}`); err == nil || err.Error() != "no providers available for task" {
+	if err := m.refusal(t, "foreign"); err.Error() != "no providers available for task" {
 		t.Errorf("got %v", err)
 	}
 }
