@@ -7,35 +7,57 @@ import "slices"
 type prefixIndex[V comparable] struct {
 	byPrefix map[string][]V
 	ofLength [MaxSubject + 1]int // number of prefixes of each length
+	// positions has the index of each value in byPrefix. The usual one, 0, needs no entry.
+	positions map[prefixValue[V]]int
+}
+
+type prefixValue[V comparable] struct {
+	prefix string
+	value  V
+}
+
+// find returns the values under a prefix, and the index of v if it is one of them.
+func (x *prefixIndex[V]) find(prefix string, v V) (values []V, i int, found bool) {
+	values, i = x.byPrefix[prefix], x.positions[prefixValue[V]{prefix, v}]
+	return values, i, len(values) > 0 && values[i] == v
 }
 
 // add registers v under a prefix, once. It reports whether it is the first value there.
 func (x *prefixIndex[V]) add(prefix string, v V) (first bool) {
-	values := x.byPrefix[prefix]
-	if slices.Contains(values, v) {
+	values, _, found := x.find(prefix, v)
+	if found {
 		return false
 	}
 	if x.byPrefix == nil {
-		x.byPrefix = map[string][]V{}
+		x.byPrefix, x.positions = map[string][]V{}, map[prefixValue[V]]int{}
 	}
 	x.byPrefix[prefix] = append(values, v)
 	if first = len(values) == 0; first {
 		x.ofLength[len(prefix)]++
+	} else {
+		x.positions[prefixValue[V]{prefix, v}] = len(values)
 	}
 	return first
 }
 
 // remove reports whether v was the last value under the prefix.
 func (x *prefixIndex[V]) remove(prefix string, v V) (last bool) {
-	values := x.byPrefix[prefix]
-	i := slices.Index(values, v)
-	if i < 0 {
+	values, i, found := x.find(prefix, v)
+	if !found {
 		return false
 	}
-	if len(values) > 1 {
-		x.byPrefix[prefix] = slices.Delete(values, i, i+1)
+
+	delete(x.positions, prefixValue[V]{prefix, v})
+	end := len(values) - 1
+	if i < end {
+		values[i] = values[end]
+		x.positions[prefixValue[V]{prefix, values[i]}] = i
+	}
+	if end > 0 {
+		x.byPrefix[prefix] = slices.Delete(values, end, end+1)
 		return false
 	}
+
 	delete(x.byPrefix, prefix)
 	x.ofLength[len(prefix)]--
 	return true

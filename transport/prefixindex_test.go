@@ -60,7 +60,7 @@ func TestPrefixIndex(t *testing.T) {
 		for _, o := range model {
 			x.remove(o.prefix, o.value)
 		}
-		if len(x.byPrefix) != 0 || x.ofLength != [MaxSubject + 1]int{} {
+		if len(x.byPrefix) != 0 || len(x.positions) != 0 || x.ofLength != [MaxSubject + 1]int{} {
 			t.Fatalf("not empty: %+v", x)
 		}
 	})
