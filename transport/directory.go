@@ -269,7 +269,8 @@ func (d *directory) update(c *peerConn, h head) error {
 	return nil
 }
 
-// sweep ends the lookups that no call has needed for a while.
+// sweep ends the lookups that no call has needed for a while. Then it repeats the watches that
+// a hub may have refused.
 func (d *directory) sweep() (again bool) {
 	var ended []*lookup
 	d.mu.Lock()
@@ -291,7 +292,28 @@ func (d *directory) sweep() (again bool) {
 			c.sendFromReceiver(packet{kind: kindUnwatch, id: l.id})
 		}
 	}
+	for c, watches := range d.unanswered() {
+		for _, p := range watches {
+			c.sendFromReceiver(p)
+		}
+	}
 	return again
+}
+
+// unanswered returns the watches that each hub has not answered for a sweepInterval.
+func (d *directory) unanswered() map[*peerConn][]packet {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+
+	watches := map[*peerConn][]packet{}
+	for _, l := range d.byID {
+		for c, report := range l.reports {
+			if !report.complete && d.m.uptime()-max(l.begun, d.opened) >= sweepInterval {
+				watches[c] = append(watches[c], l.watchPacket())
+			}
+		}
+	}
+	return watches
 }
 
 // sweepLocked reports whether the lookup is idle.

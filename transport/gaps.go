@@ -102,7 +102,10 @@ func (t *subscriptions) confirm(c *peerConn, h head) {
 	}
 
 	delete(c.announced.unconfirmed, h.id)
-	if h.value == hasCarried || c.resumed && t.m.inFleet() {
+	if c.announced.refused[prefix] { // the gap ends here
+		delete(c.announced.refused, prefix)
+		t.reportRefusalLocked(prefix, c)
+	} else if h.value == hasCarried || c.resumed && t.m.inFleet() {
 		t.reportGapLocked(prefix, c.remote.Name)
 	}
 	t.establishLocked(prefix)

@@ -109,7 +109,7 @@ func (m *Messenger) Unhandle(subject string) {
 	m.services.mu.Lock()
 	s := m.services.bySubject[subject]
 	delete(m.services.bySubject, subject)
-	m.services.changedLocked()
+	m.services.changedLocked(subject)
 	m.services.mu.Unlock()
 	if s != nil {
 		s.close(statusNoHandler, refuseAll)
@@ -123,6 +123,7 @@ type services struct {
 	bySubject map[string]*service
 	revision  uint64        // of bySubject and closed
 	changed   chan struct{} // closed and replaced when they change
+	log       fifo[string]  // the subject of each of the latest revisions
 }
 
 func (s *services) add(v *service) error {
@@ -141,7 +142,7 @@ func (s *services) add(v *service) error {
 		err = ErrHandled
 	default:
 		s.bySubject[v.subject] = v
-		s.changedLocked()
+		s.changedLocked(v.subject)
 		return nil
 	}
 	return fmt.Errorf("handle %.100q: %w", v.subject, err)
@@ -164,7 +165,7 @@ func (s *services) all() []*service {
 func (s *services) close(which refused) {
 	s.mu.Lock()
 	s.closed = true
-	s.changedLocked()
+	s.notifyLocked()
 	s.mu.Unlock()
 	for _, v := range s.all() {
 		v.close(statusClosing, which)

@@ -12,11 +12,9 @@ import (
 // revision in the request.
 const subjectHandlers = "kith.handlers"
 
-// handlerList is the reply to subjectHandlers.
-type handlerList struct {
-	Revision   uint64         `json:"revision"`
-	Priorities map[string]int `json:"priorities"` // by subject
-}
+// changesHeader, if not empty, lets subjectHandlers reply with the changes alone. Releases before
+// 0.8.0 neither send nor read it.
+const changesHeader = "changes"
 
 // appendFromMesh appends the connected peers that handle the subject and were not asked yet.
 func (s *search) appendFromMesh(all []candidate) ([]candidate, findings) {
@@ -36,10 +34,10 @@ func (s *search) appendFromMesh(all []candidate) ([]candidate, findings) {
 			continue
 		}
 
-		handled := c.handles.Load()
-		if handled == nil {
+		priority, handled, known := c.handles.find(s.subject)
+		if !known {
 			found.complete, found.awaited = false, true
-		} else if priority, ok := (*handled)[s.subject]; ok && !s.hasAsked(p.name) {
+		} else if handled && !s.hasAsked(p.name) {
 			all = append(all, candidate{name: p.name, priority: priority, load: c.pending.len(), state: Up})
 		}
 	}
@@ -75,17 +73,26 @@ func (c *peerConn) followHandlers() {
 	}
 	c.m.spawn(func() {
 		var wait retryDelay
-		request := Message{Subject: subjectHandlers}
+		request := Message{Subject: subjectHandlers, Header: Header{changesHeader: "1"}}
 		for !c.isClosed() {
 			a, _ := c.request(c.m.handlers, request)
 			var list handlerList
 			switch {
 			case a.err == nil && json.Unmarshal(a.body, &list) == nil:
-				c.handles.Store(&list.Priorities)
+				c.handles.update(list)
 				request.Body, _ = json.Marshal(list.Revision)
 				continue
+			case errors.Is(a.err, ErrTooLarge) && request.Body != nil: // the whole list may be shorter
+				request.Body = nil
+				continue
+			case errors.Is(a.err, ErrTooLarge):
+				c.warn("a peer's list of handlers exceeds Limits.Message", "err", a.err)
+				c.handles.update(handlerList{})
+				if !c.m.sleep(sweepInterval) {
+					return
+				}
 			case a.err != nil && !errors.Is(a.err, ErrOverloaded): // the peer is closing, or of an earlier version
-				c.handles.Store(new(map[string]int))
+				c.handles.update(handlerList{})
 				return
 			}
 			select {
@@ -100,37 +107,15 @@ func (c *peerConn) followHandlers() {
 func (m *Messenger) listHandlers(ctx context.Context, r Message) (Message, error) {
 	var known uint64
 	_ = json.Unmarshal(r.Body, &known) // empty in the first request
-	for {
-		list, changed := m.services.list()
-		if list.Revision != known {
-			body, err := json.Marshal(list)
-			return Message{Body: body}, err
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return Message{}, ctx.Err()
-		}
+	select {
+	case <-m.services.changedSince(known):
+	case <-ctx.Done():
+		return Message{}, ctx.Err()
 	}
-}
 
-// list returns the subjects that have handlers for requests, and a channel that is closed when
-// they change.
-func (s *services) list() (list handlerList, changed <-chan struct{}) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	list = handlerList{Revision: s.revision, Priorities: map[string]int{}}
-	for subject, v := range s.bySubject {
-		if v.handler != nil && !s.closed {
-			list.Priorities[subject] = v.priority
-		}
+	if r.Header[changesHeader] == "" {
+		known = 0
 	}
-	return list, s.changed
-}
-
-// changedLocked informs peers.
-func (s *services) changedLocked() {
-	s.revision++
-	close(s.changed)
-	s.changed = make(chan struct{})
+	body, err := json.Marshal(m.services.list(known))
+	return Message{Body: body}, err
 }

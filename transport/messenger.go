@@ -76,7 +76,8 @@ type Limits struct {
 	// Streams is how many streams one connection may have open: 1024.
 	Streams int
 	// Prefixes is how many prefixes one connection may subscribe to: 100,000. At a hub, it also
-	// limits the handlers that a node offers and the subjects that it calls at a time.
+	// limits the handlers that a node offers and the subjects that it calls at a time. Those
+	// beyond it are logged as a warning, and take effect within seconds once there is room.
 	Prefixes int
 }
 

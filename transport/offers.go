@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"time"
 )
 
 // priorityChange says that a handler was added or removed.
@@ -49,20 +50,13 @@ func parseChanges(h head) (priorityChanges, error) {
 	return changes, nil
 }
 
-// diffPriorities returns the changes that turn before into after.
-func diffPriorities(before, after map[string]int) priorityChanges {
-	changes := priorityChanges{}
-	for name := range before {
-		if _, remains := after[name]; !remains {
-			changes[name] = priorityChange{removed: true}
+func (changes priorityChanges) hasRemoval() bool {
+	for _, change := range changes {
+		if change.removed {
+			return true
 		}
 	}
-	for name, priority := range after {
-		if former, existed := before[name]; !existed || former != priority {
-			changes[name] = priorityChange{priority: priority}
-		}
-	}
-	return changes
+	return false
 }
 
 // offerHandlers keeps the hub at the other end informed of this node's handlers and of its round as
@@ -73,20 +67,40 @@ func (c *peerConn) offerHandlers() {
 	}
 }
 
+// keepOffering sends all offers, and then their changes. If the hub may have refused some, and
+// others have been removed, it sends all again.
 func (c *peerConn) keepOffering() {
-	list, handlersChanged := c.m.services.list()
+	list := c.m.services.list(0)
+	offered := list.Priorities
 	round, roundChanged := c.m.carrier.offer()
-	changes := diffPriorities(nil, list.Priorities)
-	maps.Copy(changes, round)
+	all := func() priorityChanges {
+		changes := handlerList{Priorities: offered}.diff(nil)
+		maps.Copy(changes, round)
+		return changes
+	}
 
-	for c.sendOffers(changes) == nil {
+	var refused, removed bool // since all were sent
+	var retry <-chan time.Time
+	for changes := all(); c.sendOffers(changes) == nil; {
+		if refused && removed && retry == nil {
+			retry = time.After(sweepInterval)
+		}
+
 		select {
-		case <-handlersChanged:
-			offered := list.Priorities
-			list, handlersChanged = c.m.services.list()
-			changes = diffPriorities(offered, list.Priorities)
+		case <-c.m.services.changedSince(list.Revision):
+			list = c.m.services.list(list.Revision)
+			changes = list.diff(offered)
+			// A hub that sends no kindRefused is assumed to have the limit of this node.
+			refused = refused || len(offered)+len(changes) >= c.m.config.Limits.Prefixes
+			removed = removed || changes.hasRemoval()
+			offered = list.applyTo(offered)
 		case <-roundChanged:
-			changes, roundChanged = c.m.carrier.offer()
+			round, roundChanged = c.m.carrier.offer()
+			changes = round
+		case <-c.offerRefused:
+			changes, refused = nil, true
+		case <-retry:
+			changes, refused, removed, retry = all(), false, false, nil
 		case <-c.closed:
 			return
 		}

@@ -20,22 +20,25 @@ type peerConn struct {
 
 	resumed bool // dialed: the previous connection to the peer broke; set before the first use
 
-	pending      inProgress[chan answer]        // dialed: requests that wait for replies
-	announced    announcements                  // dialed: subscriptions that the peer was sent
-	serving      inProgress[*call]              // accepted: requests that wait for handlers or are processed
-	lastTopic    atomic.Pointer[string]         // dialed: see topicOf
-	dropped      atomic.Uint64                  // accepted: see publish
-	following    atomic.Bool                    // dialed: a goroutine keeps handles up to date
-	handles      atomic.Pointer[map[string]int] // dialed: priorities of the subjects that the peer handles; nil: unknown
-	streams      inProgress[*Stream]            // both
-	uses         useCount                       // dialed: calls, so that an idle connection can be closed
-	offering     atomic.Bool                    // dialed: a goroutine tells the hub of this node's handlers
-	takesRelayed atomic.Bool                    // accepted: the subscriber understands kindRelay
-	hasRelayed   atomic.Bool                    // accepted: the peer has sent publications to be passed on
+	pending      inProgress[chan answer] // dialed: requests that wait for replies
+	announced    announcements           // dialed: subscriptions that the peer was sent
+	serving      inProgress[*call]       // accepted: requests that wait for handlers or are processed
+	lastTopic    atomic.Pointer[string]  // dialed: see topicOf
+	dropped      atomic.Uint64           // accepted: see publish
+	following    atomic.Bool             // dialed: a goroutine keeps handles up to date
+	handles      peerHandlers            // dialed: the subjects that the peer handles
+	streams      inProgress[*Stream]     // both
+	uses         useCount                // dialed: calls, so that an idle connection can be closed
+	offering     atomic.Bool             // dialed: a goroutine tells the hub of this node's handlers
+	takesRelayed atomic.Bool             // accepted: the subscriber understands kindRelay
+	hasRelayed   atomic.Bool             // accepted: the peer has sent publications to be passed on
 
 	gotOneWay  lastUse     // accepted: it has carried messages from Send
 	unflushed  lastUse     // both: this node has sent something that Drain waits for
 	peerDrains atomic.Bool // dialed: see announceDrain
+
+	offerRefused chan struct{} // dialed: wakes keepOffering
+	nextWarning  atomic.Int64  // both: uptime; see warn
 
 	delayed   atomic.Int32 // answers that wait for room outside of handlers
 	closeOnce sync.Once
@@ -45,6 +48,7 @@ type peerConn struct {
 
 func newPeerConn(m *Messenger, c Conn, r Remote, p *Peer) *peerConn {
 	conn := &peerConn{m: m, conn: withClasses(c), remote: r, peer: p, closed: make(chan struct{})}
+	conn.offerRefused = make(chan struct{}, 1)
 	conn.announced.init()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -170,6 +174,9 @@ func (c *peerConn) Receive(rawHead, body []byte) {
 	if err != nil {
 		c.m.rejected.Add(1)
 		c.m.log.Debug("rejected a packet", "peer", c.remote.Name, "from", c.remote.Endpoint, "err", err)
+		if errors.Is(err, errPrefixLimit) {
+			c.reportLimit(h)
+		}
 	}
 }
 
@@ -184,7 +191,7 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 		return nil
 	case kindRelay, kindGap:
 		return c.receiveRelayed(h, rawHead, body)
-	case kindReply, kindError, kindPublish, kindSubscribed, kindLag, kindProviders:
+	case kindReply, kindError, kindPublish, kindSubscribed, kindLag, kindProviders, kindRefused:
 		if !c.remote.Dialed {
 			return errDirection
 		}
@@ -205,6 +212,8 @@ func (c *peerConn) dispatch(h head, rawHead, body []byte) error {
 		c.m.subs.deliver(c, c.remote.Name, h, body)
 	case kindSubscribed:
 		c.m.subs.confirm(c, h)
+	case kindRefused:
+		c.takeRefusal(h)
 	case kindLag:
 		c.m.subs.deliverLag(c.remote.Name, h.id)
 	case kindRequest, kindSend:

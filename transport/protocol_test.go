@@ -312,7 +312,7 @@ func TestStatus(t *testing.T) {
 // is a list of packets: connection, length of the head, length of the body, head, body.
 func FuzzReceive(f *testing.F) {
 	var seed []byte
-	for k := range kindProviders + 2 {
+	for k := range kindRefused + 2 {
 		for _, subject := range []string{"", "echo", "stream"} {
 			head := rawHead(k, 1, 1000, subject)
 			seed = append(append(seed, byte(k&1), byte(len(head)), 3), head...)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 
 	"github.com/kith-go/kith/internal/outcome"
@@ -119,7 +118,7 @@ func (s *subscribers) add(c *peerConn, prefix string) error {
 		s.prefixes[c] = own
 	}
 	if _, ok := own[prefix]; !ok && len(own) >= c.m.config.Limits.Prefixes {
-		return fmt.Errorf("kith: more than %d subscriptions on one connection", len(own))
+		return errPrefixLimit
 	}
 	own[prefix] = struct{}{}
 	s.index.add(prefix, c)

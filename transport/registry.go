@@ -2,7 +2,6 @@ package transport
 
 import (
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 )
@@ -76,16 +75,22 @@ func (r *registry) offer(c *peerConn, h head) error {
 		return err
 	}
 
-	for subject, change := range changes {
-		switch {
-		case change.removed:
+	for subject, change := range changes { // first, because they make room
+		if change.removed {
 			delete(p.offered, subject)
-		case len(p.offered) >= c.m.config.Limits.Prefixes && c.remote.Name != c.m.self.Name:
-			err = fmt.Errorf("kith: more than %d handlers on one connection", len(p.offered))
-			continue
-		default:
-			p.offered[subject] = struct{}{}
+			r.changeLocked(c, subject, change)
+			delete(changes, subject)
 		}
+	}
+
+	for subject, change := range changes {
+		_, known := p.offered[subject]
+		exempt := known || subject == subjectCarrier || c.remote.Name == c.m.self.Name
+		if !exempt && len(p.offered) >= c.m.config.Limits.Prefixes {
+			err = errPrefixLimit
+			continue
+		}
+		p.offered[subject] = struct{}{}
 		r.changeLocked(c, subject, change)
 	}
 	return err
@@ -127,7 +132,7 @@ func (r *registry) watch(c *peerConn, h head) error {
 	case p.watches[w.id] != nil:
 		return errDuplicate
 	case len(p.watches) >= c.m.config.Limits.Prefixes:
-		return fmt.Errorf("kith: more than %d watched subjects on one connection", len(p.watches))
+		return errPrefixLimit
 	}
 
 	p.watches[w.id] = w

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"strings"
 	"sync"
 )
 
@@ -15,8 +16,8 @@ type LagError struct {
 	// fast enough. In a fleet it may be a hub, and then those of any node may be missing.
 	Peer string
 	// Lost is the number of missing publications; 0 means unknown, because the connection to the
-	// peer broke or there was none. If a peer was too slow to send, some of them may have been for
-	// other subscriptions of this node.
+	// peer broke, there was none, or it was at Limits.Prefixes. If a peer was too slow to send, some
+	// of them may have been for other subscriptions of this node.
 	Lost uint64
 }
 
@@ -26,7 +27,7 @@ func (e *LagError) Error() string {
 	case e.Peer == "":
 		return fmt.Sprintf("kith: %d publications lost: the subscription is not read fast enough", e.Lost)
 	case e.Lost == 0:
-		return fmt.Sprintf("kith: publications of %s may be lost: it was not connected for a while", e.Peer)
+		return fmt.Sprintf("kith: publications of %s may be lost: it was not connected for a while, or at its limit of prefixes", e.Peer)
 	}
 	return fmt.Sprintf("kith: %d publications of %s lost: the connection is too slow", e.Lost, e.Peer)
 }
@@ -68,6 +69,9 @@ type delivery struct {
 // Subscribe returns the publications of all peers and this node, from now on, whose topics begin with prefix, which
 // may be empty. Peers are informed of the subscription in the background, including those that connect later, and
 // send only matching publications; Ready waits until they are informed. The error is ErrSubject or ErrClosed.
+//
+// A subscription beyond a node's Limits.Prefixes gets a LagError in place of that node's
+// publications. It begins to work, after a second LagError, within two seconds of there being room.
 func (m *Messenger) Subscribe(prefix string, opts ...SubscribeOption) (*Subscription, error) {
 	s := &Subscription{m: m, prefix: prefix, limit: 4096}
 	for _, opt := range opts {
@@ -96,7 +100,8 @@ func (s *Subscription) Waiting() int {
 // Ready waits until all peers that are up or connecting, and this node, know of the
 // subscription. Peers that are down are informed when they connect. In a fleet it waits for the
 // hubs, through which the other nodes publish. From then on, the subscription gets each matching
-// publication or a LagError, whether Ready was called or not.
+// publication or a LagError, whether Ready was called or not. Beyond Limits.Prefixes it waits for
+// room, and its error names that limit if ctx ends first.
 func (s *Subscription) Ready(ctx context.Context) error {
 	for {
 		ready, changed, err := s.m.subs.ready(s)
@@ -109,6 +114,9 @@ func (s *Subscription) Ready(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
+			if full := s.m.subs.refusers(s.prefix); len(full) > 0 {
+				return fmt.Errorf("%w: too many subscriptions for Limits.Prefixes of %s", contextError(ctx), strings.Join(full, ", "))
+			}
 			return contextError(ctx)
 		}
 	}

@@ -19,14 +19,27 @@ type subscriptions struct {
 // the subscriptions, not their history. Guarded by subscriptions.mu.
 type announcements struct {
 	dirty       map[string]struct{} // prefixes that may have to be announced or withdrawn
+	queue       fifo[string]        // the dirty prefixes, in the order of their changes
 	sent        map[string]uint64   // announced prefixes and the IDs of the packets
 	unconfirmed map[uint64]string   // by ID
+	refused     map[string]bool     // the unconfirmed prefixes for which the peer had no room
 	watch       watchState
 	sending     bool // a goroutine is sending announcements
+
+	retrying  bool   // a goroutine calls retryPrefixes
+	retryUpTo uint64 // the last ID before the latest withdrawal
 }
 
 func (a *announcements) init() {
 	a.dirty, a.sent, a.unconfirmed = map[string]struct{}{}, map[string]uint64{}, map[uint64]string{}
+	a.refused = map[string]bool{}
+}
+
+func (a *announcements) markDirty(prefix string) {
+	if _, dirty := a.dirty[prefix]; !dirty {
+		a.dirty[prefix] = struct{}{}
+		a.queue.push(prefix)
+	}
 }
 
 func (a *announcements) confirmed(prefix string) bool {
@@ -51,7 +64,10 @@ func (t *subscriptions) add(s *Subscription) error {
 	if t.index.add(s.prefix, s) {
 		t.announceLocked(s.prefix)
 	}
-	t.establishLocked(s.prefix)
+	s.established = t.isReadyLocked(s.prefix)
+	for _, peer := range t.refusersLocked(s.prefix) {
+		s.push(delivery{lag: &LagError{Peer: peer}})
+	}
 	return nil
 }
 
@@ -66,7 +82,7 @@ func (t *subscriptions) remove(s *Subscription) {
 // announceLocked informs all peers that a prefix was added or removed.
 func (t *subscriptions) announceLocked(prefix string) {
 	for c := range t.conns {
-		c.announced.dirty[prefix] = struct{}{}
+		c.announced.markDirty(prefix)
 		t.sendLocked(c)
 	}
 }
@@ -97,18 +113,23 @@ func (t *subscriptions) nextAnnouncement(c *peerConn) (packet, bool) {
 		return packet{kind: kindWatch, id: carrierWatchID, subject: subjectCarrier}, true
 	}
 
-	for prefix := range a.dirty {
+	for a.queue.len() > 0 {
+		prefix, _ := a.queue.pop()
 		delete(a.dirty, prefix)
 		_, wanted := t.index.byPrefix[prefix]
 		id, sent := a.sent[prefix]
 		switch {
-		case wanted && !sent:
-			id = c.m.lastID.Add(1)
-			a.sent[prefix], a.unconfirmed[id] = id, prefix
+		case wanted && !a.confirmed(prefix):
+			if !sent {
+				id = c.m.lastID.Add(1)
+				a.sent[prefix], a.unconfirmed[id] = id, prefix
+			}
 			return packet{kind: kindSubscribe, id: id, value: wantsRelayed, subject: prefix}, true
 		case sent && !wanted:
 			delete(a.sent, prefix)
 			delete(a.unconfirmed, id)
+			delete(a.refused, prefix)
+			t.madeRoomLocked(c)
 			return packet{kind: kindUnsubscribe, subject: prefix}, true
 		}
 	}
@@ -128,7 +149,7 @@ func (t *subscriptions) connOpened(c *peerConn) {
 	if _, known := t.conns[c]; !known {
 		t.conns[c] = struct{}{}
 		for prefix := range t.index.byPrefix {
-			c.announced.dirty[prefix] = struct{}{}
+			c.announced.markDirty(prefix)
 		}
 	}
 	if t.m.inFleet() && c.announced.watch == watchNotNeeded {

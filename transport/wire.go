@@ -55,6 +55,9 @@ const (
 	kindWatch     // id, subject: the sender wants to know which nodes handle it
 	kindUnwatch   // id
 	kindProviders // id, value = lastPart or 0, headers = changes, by node
+
+	// Only between nodes: see refusal.go.
+	kindRefused // id, value = the kind of a packet that exceeds Limits.Prefixes
 )
 
 const (
