@@ -14,16 +14,12 @@ import (
 	"github.com/kith-go/kith/internal/api/journal"
 	"github.com/kith-go/kith/internal/phrase"
 	"github.com/kith-go/kith/internal/raft/state"
-	"github.com/kith-go/kith/internal/storage/textfile"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/shard"
 )
 
-const (
-	maxJournalFile = 1 << 30
-	// defaultImportWait outlasts the session of a worker that has died.
-	defaultImportWait = 10 * time.Second
-)
+// defaultImportWait outlasts the session of a worker that has died.
+const defaultImportWait = 10 * time.Second
 
 func importWaitFlag(cmd *cobra.Command) *time.Duration {
 	wait := defaultImportWait
@@ -122,7 +118,7 @@ Only a worker can check that the values fit the program's types, so keep the exp
 		}
 
 		if *dryRun {
-			_, err = f.Replaces(ctx, journalStore(c, f.Set), *force)
+			err = checkImport(ctx, c, f, *force)
 		} else {
 			err = importJournal(ctx, c, f, *wait, *force)
 		}
@@ -194,26 +190,10 @@ The current journals stay, and the workers can keep running.`,
 	})
 }
 
-func (a *app) readJournalFile(path string) (f journal.File, text []byte, err error) {
-	if isStdin(path) {
-		text, err = textfile.Read(a.stdin, maxJournalFile)
-	} else {
-		text, err = textfile.ReadFile(path, maxJournalFile)
-	}
-	if err != nil {
-		return f, nil, err
-	}
-
-	if f, err = journal.ParseFile(text); err != nil {
-		err = fmt.Errorf("%s: %w", backupName(path), err)
-	}
-	return f, text, err
-}
-
 // importJournal imports a file while it holds the lock of its shard.
 func importJournal(ctx context.Context, c *client.Client, f journal.File, wait time.Duration, force bool) error {
-	if set, err := c.ShardSet(ctx, f.Set); err == nil && set.Count != f.Count {
-		return fmt.Errorf("the file is for %d shards, and the workers use %d", f.Count, set.Count)
+	if err := checkWorkersCount(ctx, c, f); err != nil {
+		return err
 	}
 
 	session, err := c.Session(ctx, client.SessionOptions{})

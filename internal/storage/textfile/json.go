@@ -51,6 +51,23 @@ func CheckJSONSyntax(text []byte) error {
 	return errorAt(text, at, "not JSON: "+problem, hint, err)
 }
 
+// CheckJSONStart checks that the first bytes of a file, as they were saved, can begin one JSON
+// value. Its errors are those of [Decode] and [CheckJSONSyntax].
+func CheckJSONStart(data []byte) error {
+	const longestCut = 3 // bytes of an incomplete character
+
+	text, err := Decode(data)
+	for cut := 1; err != nil && cut <= min(longestCut, len(data)); cut++ {
+		if shorter, problem := Decode(data[:len(data)-cut]); problem == nil {
+			text, err = shorter, nil
+		}
+	}
+	if err != nil || beginsJSON(text) {
+		return err
+	}
+	return CheckJSONSyntax(text)
+}
+
 // beginsJSON reports whether text is one JSON value, or more input could make it one.
 func beginsJSON(text []byte) bool {
 	err := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/kith-go/kith/client"
+	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/transport"
+)
+
+// checkWorkersCount refuses a file for another number of shards than the running workers use.
+func checkWorkersCount(ctx context.Context, c *client.Client, f journal.File) error {
+	if set, err := c.ShardSet(ctx, f.Set); err == nil && set.Count != f.Count {
+		return fmt.Errorf("the file is for %d shards, and the workers use %d", f.Count, set.Count)
+	}
+	return nil
+}
+
+// checkImport returns why importJournal would fail if the shard had no owner. It changes nothing.
+func checkImport(ctx context.Context, c *client.Client, f journal.File, force bool) error {
+	if err := checkWorkersCount(ctx, c, f); err != nil {
+		return err
+	}
+	plan, err := journal.PlanImport(ctx, journalStore(c, f.Set), f, force)
+	if err != nil {
+		return err
+	}
+
+	limits, err := c.Limits(ctx)
+	if err != nil {
+		return err
+	}
+	for _, ops := range plan.Txns {
+		if err := checkImportTxn(ops, limits); err != nil {
+			return err
+		}
+	}
+
+	if need, free := plan.Growth(), max(int64(limits.StateBytes)-usedQuota(ctx, c), 0); need > free {
+		return fmt.Errorf("%w: the import needs %d bytes, and the limit state_bytes leaves %d", kv.ErrQuota, need, free)
+	}
+	return nil
+}
+
+// usedQuota returns how much of state_bytes the keys use, or 0 if the agent does not report it.
+func usedQuota(ctx context.Context, c *client.Client) int64 {
+	status, err := c.Status(ctx)
+	if err != nil || status.Consensus == nil {
+		return 0
+	}
+
+	var checkup kithtype.Checkup
+	reply, err := c.Request(ctx, status.Name, transport.SubjectCheckup, nil, client.CallOptions{})
+	if err != nil || json.Unmarshal(reply.Body, &checkup) != nil {
+		return 0
+	}
+	return status.Consensus.StateBytes - int64(checkup.LockBytes)
+}
+
+// checkImportTxn applies the limits that the agent and the cluster have for one transaction.
+func checkImportTxn(ops []journal.Op, limits kithtype.Limits) error {
+	if uint64(len(ops)) > limits.TxnOps {
+		return fmt.Errorf("%w: %d operations, the limit txn_ops is %d", kv.ErrTooLarge, len(ops), limits.TxnOps)
+	}
+
+	size := 0
+	for _, op := range ops {
+		if uint64(len(op.Key)) > limits.KeyBytes {
+			return fmt.Errorf("%w: a key of %d bytes, the limit key_bytes is %d", kv.ErrTooLarge, len(op.Key), limits.KeyBytes)
+		}
+		value, _ := json.Marshal(client.Value(op.Value)) // never fails
+		size += len(op.Key) + len(value)
+	}
+	if size > client.MaxTxnBody {
+		return fmt.Errorf("%w: a request of %d bytes, the limit is %d", kv.ErrTooLarge, size, client.MaxTxnBody)
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kith-go/kith/kv"
+)
+
+// ErrOutdated refuses to import a file that was not exported from the journal as it is now.
+var ErrOutdated = errors.New("the journal has changed since the export")
+
+// Import replaces the journal of a shard by a file. fence is the shard's lock. It fails if PlanImport
+// does. If it is interrupted, a sound journal stays as it was, and a damaged one stays unreadable.
+func Import(ctx context.Context, store Store, fence kv.Holder, f File, force bool) error {
+	plan, err := PlanImport(ctx, store, f, force)
+	if err != nil {
+		return err
+	}
+	return commitAll(ctx, store, fence, plan.Txns...)
+}
+
+// ImportPlan has the transactions of an Import, in order.
+type ImportPlan struct {
+	Txns   [][]Op
+	stored []kv.Entry
+}
+
+// PlanImport returns what an Import of f would write. It fails if the set has another count, with
+// kv.ErrTooLarge if an event does not fit into a value and, without force, with ErrOutdated.
+func PlanImport(ctx context.Context, store Store, f File, force bool) (ImportPlan, error) {
+	if err := checkCount(ctx, store, f.Set, f.Count); err != nil {
+		return ImportPlan{}, fmt.Errorf("the file is for %d shards: %w", f.Count, err)
+	}
+
+	k := keysOf(f.Set, f.Count, f.Index)
+	entries, err := store.List(ctx, string(k), 0)
+	if err != nil {
+		return ImportPlan{}, err
+	}
+	if len(entries) > 0 && k.version(entries) != f.Version && !force {
+		return ImportPlan{}, ErrOutdated
+	}
+
+	limits, err := store.Limits(ctx)
+	if err != nil {
+		return ImportPlan{}, err
+	}
+	snapshot, records, err := f.encode(limits.chunk())
+	if err != nil {
+		return ImportPlan{}, err
+	}
+	for i, record := range records {
+		if len(record) > limits.ValueBytes { // it has one event then
+			const text = "%w: event %d has %d bytes, the limit value_bytes is %d"
+			return ImportPlan{}, refused(fmt.Errorf(text, kv.ErrTooLarge, len(eventsOf(records[:i]))+1, len(record), limits.ValueBytes))
+		}
+	}
+
+	c, damage := k.parse(entries)
+	txns := k.planGeneration(c.head.generation, snapshot, records, limits)
+	if damage != nil {
+		txns[0][0] = Op{Kind: OpDeletePrefix, Key: string(k)} // in place of the next generation alone
+	}
+	txns[len(txns)-1] = append(txns[len(txns)-1], k.setHead(headOf(c.head.generation+1, snapshot)))
+	return ImportPlan{Txns: txns, stored: entries}, nil
+}
+
+// Growth returns how many bytes of the quota must be free for all transactions to succeed.
+func (p ImportPlan) Growth() (peak int64) {
+	const keyOverhead = 160 // see kithtype.Limits.StateBytes
+	sizeOf := func(key string, value []byte) int64 { return int64(len(key) + len(value) + keyOverhead) }
+
+	sizes := make(map[string]int64)
+	for _, e := range p.stored {
+		sizes[e.Key] = sizeOf(e.Key, e.Value)
+	}
+
+	var growth int64
+	for _, ops := range p.Txns {
+		for _, op := range ops {
+			if op.Kind == OpSet {
+				size := sizeOf(op.Key, op.Value)
+				growth, sizes[op.Key] = growth+size-sizes[op.Key], size
+				continue
+			}
+			for key, size := range sizes {
+				if strings.HasPrefix(key, op.Key) {
+					growth -= size
+					delete(sizes, key)
+				}
+			}
+		}
+		peak = max(peak, growth)
+	}
+	return peak
+}
