@@ -57,8 +57,9 @@ type Slot struct {
 
 // wait is a call of Await.
 type wait struct {
-	n    int
-	done chan struct{} // closed when the slot holds and is among the first n
+	n      int
+	done   chan struct{} // closed when the slot holds and is among the first n
+	blocks bool          // it was not granted at once, and watch.awaited counts it
 }
 
 // valuesOf is the parent of a slot's context: its lease, with the values of another context.

@@ -54,7 +54,7 @@ func (ws *Watches) release(w *watch) {
 }
 
 // watch follows one queue. After a change it looks only at the slots that the change can affect:
-// those that were withdrawn, and those at the head.
+// those that were withdrawn, and those that have moved past a position that matters.
 type watch struct {
 	name    queueName
 	replica replica.Replica
@@ -64,12 +64,10 @@ type watch struct {
 	mu sync.Mutex // guards the fields below; taken within View
 	// slots are indexed by token. Several managers have the same slot if they use the same session.
 	slots    map[uint64][]*Slot
-	added    []uint64 // tokens of the slots that were added since the last look
-	revision uint64   // of the queue at the last look
-	// reach is the highest n of all calls of Await. Where all slots hold, only the first reach of
-	// them have their exact position. The others may be closer to the head than they know.
-	reach    int
-	stale    bool // the next look is needed even if the queue has not changed
+	unsure   []uint64    // tokens of the slots that the next look must find, even without a change
+	revision uint64      // of the queue at the last look; 0 if it had no slots
+	holding  int         // at the last look
+	awaited  map[int]int // the number of calls of Await that block, by their n
 	looks    uint64
 	compared uint64 // slots in all looks; tests limit it
 }
@@ -94,17 +92,18 @@ func (w *watch) look() {
 		defer w.mu.Unlock()
 
 		q, _ := m.Queue(w.name.kind, w.name.name)
-		if q.Revision == w.revision && !w.stale {
+		if q.Revision == w.revision && len(w.unsure) == 0 {
 			return
 		}
 		w.looks++
 
 		if withdrawals, ok := m.Withdrawals(w.name.kind, w.name.name, w.revision); ok {
 			w.compareChanged(m, q, withdrawals, &l)
-		} else {
+		} else if w.revision != 0 { // otherwise all slots of this node are new
 			w.compareAll(m, q, &l)
 		}
-		w.revision, w.stale, w.added = q.Revision, false, w.added[:0]
+		w.compareUnsure(m, q, &l)
+		w.revision, w.holding = q.Revision, q.Holding()
 	})
 
 	for _, s := range l.revoked {
@@ -116,40 +115,49 @@ func (w *watch) look() {
 	}
 }
 
-// compareChanged compares the slots that were withdrawn or added, and those at the head. mu is held.
+// compareChanged compares the slots that were withdrawn, that have begun to hold, and that have
+// reached an awaited position. Other slots may be closer to the head than they know. mu is held.
 func (w *watch) compareChanged(m *state.Machine, q state.Queue, withdrawals []state.Withdrawal, l *losses) {
+	removed := 0 // no holder has moved further than this
 	for _, withdrawal := range withdrawals {
 		if withdrawal.Removed {
+			removed++
 			w.missing(m, withdrawal.Token, l)
 		} else {
 			l.revoked = append(l.revoked, w.slots[withdrawal.Token]...)
 		}
 	}
 
+	unchanged := min(w.holding-removed, q.Holding()) // the slots before it held at the last look
+	for n := range w.awaited {
+		w.compareRange(q, n-removed, min(n, unchanged), l)
+	}
+	w.compareRange(q, unchanged, q.Holding(), l)
+}
+
+// compareRange compares the slots in q[from:to]; from may be negative. mu is held.
+func (w *watch) compareRange(q state.Queue, from, to int, l *losses) {
 	holding := q.Holding()
-	for _, token := range w.added {
+	for i := max(from, 0); i < to; i++ {
+		w.found(q.Slots[i], i, holding, l)
+	}
+}
+
+// compareUnsure compares the slots in w.unsure, and empties it. mu is held.
+func (w *watch) compareUnsure(m *state.Machine, q state.Queue, l *losses) {
+	for _, token := range w.unsure {
 		if i, ok := q.Find(token); ok {
-			w.found(q.Slots[i], i, holding, l)
+			w.compareRange(q, i, i+1, l)
 		} else {
 			w.missing(m, token, l)
 		}
 	}
-
-	head := holding
-	if q.Slots[0].Limit == 0 { // all slots hold
-		head = min(head, w.reach)
-	}
-	for i, slot := range q.Slots[:head] {
-		w.found(slot, i, holding, l)
-	}
+	w.unsure = w.unsure[:0]
 }
 
 // compareAll compares every slot. mu is held.
 func (w *watch) compareAll(m *state.Machine, q state.Queue, l *losses) {
-	holding := q.Holding()
-	for i, slot := range q.Slots {
-		w.found(slot, i, holding, l)
-	}
+	w.compareRange(q, 0, len(q.Slots), l)
 
 	for token, slots := range w.slots {
 		if slots[0].look != w.looks {
@@ -198,7 +206,7 @@ func (w *watch) grant(s *Slot) {
 func (w *watch) add(s *Slot) {
 	w.mu.Lock()
 	w.slots[s.token] = append(w.slots[s.token], s)
-	w.added, w.stale = append(w.added, s.token), true
+	w.unsure = append(w.unsure, s.token)
 	s.position = int(s.result.Position)
 	s.holds = s.result.Limit == 0 || s.result.Position < s.result.Limit
 	w.mu.Unlock()
@@ -234,17 +242,26 @@ func (w *watch) cancelOthers(s *Slot) {
 	}
 }
 
+// addWait grants a wait now, or makes a later look grant it. Call removeWait in both cases.
 func (w *watch) addWait(s *Slot, new *wait) {
 	w.mu.Lock()
-	if new.n > w.reach {
-		w.reach, w.stale = new.n, true
-	}
 	s.waits = append(s.waits, new)
 	w.grant(s)
-	uncertain := w.stale && s.holds && len(s.waits) > 0 // s may be within the new reach
+
+	if new.blocks = slices.Contains(s.waits, new); new.blocks {
+		if w.awaited == nil {
+			w.awaited = make(map[int]int)
+		}
+		w.awaited[new.n]++
+	}
+
+	unsure := s.holds && new.blocks // s may have moved up since it was last compared
+	if unsure {
+		w.unsure = append(w.unsure, s.token)
+	}
 	w.mu.Unlock()
 
-	if uncertain {
+	if unsure {
 		w.look()
 	}
 }
@@ -252,7 +269,14 @@ func (w *watch) addWait(s *Slot, new *wait) {
 func (w *watch) removeWait(s *Slot, gone *wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	if !gone.blocks {
+		return
+	}
 	s.waits = slices.DeleteFunc(s.waits, func(other *wait) bool { return other == gone })
+	if w.awaited[gone.n]--; w.awaited[gone.n] == 0 {
+		delete(w.awaited, gone.n)
+	}
 }
 
 // lossCause returns why a slot is not in the queue although its owner did not leave.

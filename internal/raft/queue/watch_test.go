@@ -79,6 +79,46 @@ func handoverCost(t *testing.T, r queue.Request, waiters int, oneManager bool) (
 	return compared
 }
 
+// TestCostDoesNotDependOnHolders: a slot of another node comes and waits, and a holder makes room.
+func TestCostDoesNotDependOnHolders(t *testing.T) {
+	cost := func(r queue.Request, holders int) (compared uint64) {
+		bubble.Test(t, func(t *testing.T) {
+			c := replicatest.New(nil)
+			_, manager := start(t, c)
+			_, other := start(t, c)
+
+			var holder *queue.Slot
+			for range holders {
+				holder = must(manager.Enter(t.Context(), "enter", r))
+				must(0, holder.Await(t.Context(), holders))
+			}
+			synctest.Wait()
+			before := holder.Compared()
+
+			waiter := must(other.Enter(t.Context(), "enter", r))
+			granted := make(chan error)
+			go func() { granted <- waiter.Await(t.Context(), holders) }()
+			synctest.Wait()
+			must(0, holder.Leave(t.Context()))
+			must(0, <-granted)
+
+			compared = holder.Compared() - before + waiter.Compared()
+		})
+		return compared
+	}
+
+	const holders = 300
+	for name, r := range map[string]queue.Request{
+		"semaphore":     {Queue: "q", Kind: statepb.QueueName_LOCK, Limit: holders},
+		"group":         {Queue: "q", Kind: statepb.QueueName_GROUP},
+		"group, by PID": {Queue: "q", Kind: statepb.QueueName_GROUP, Limit: holders, Precedence: 7},
+	} {
+		if compared := cost(r, holders); compared > holders/10 {
+			t.Errorf("%s: compared %d slots beside %d holders", name, compared, holders)
+		}
+	}
+}
+
 // followed is a slot with a call of Await.
 type followed struct {
 	*queue.Slot
@@ -104,7 +144,7 @@ func TestWatchFollowsTheState(t *testing.T) {
 	})
 
 	rapid.Check(t, func(rt *rapid.T) {
-		limit := rapid.Uint64Range(0, 3).Draw(rt, "limit")
+		limit := rapid.SampledFrom([]uint64{0, 1, 2, 3, 6}).Draw(rt, "limit")
 		script := rapid.SliceOfN(steps, 10, 30).Draw(rt, "steps")
 
 		var failure error
