@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
+	"slices"
 
 	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/internal/raft/queue"
@@ -90,40 +92,48 @@ func (g *Group) checkFirst(n int) error {
 // Members returns the members in order; the first one is the leader. It blocks until a majority has
 // confirmed them, or until ctx or the node ends; on a stale group it does not block.
 func (g *Group) Members(ctx context.Context) ([]MemberInfo, error) {
-	e, err := g.explain(ctx, "list members")
+	e, err := g.explain(ctx, "list members", allMembers)
 	return e.Members, err
 }
 
 // Explain returns the members and how they are ordered. It blocks as Members does.
-func (g *Group) Explain(ctx context.Context) (Explanation, error) { return g.explain(ctx, "explain") }
+func (g *Group) Explain(ctx context.Context) (Explanation, error) {
+	return g.explain(ctx, "explain", allMembers)
+}
 
-func (g *Group) explain(ctx context.Context, op string) (e Explanation, err error) {
+func (g *Group) explain(ctx context.Context, op string, limit int) (e Explanation, err error) {
 	if err = g.barrier(ctx); err == nil {
-		e, _, err = g.read()
+		e, _, err = g.read(limit)
 	}
 	return e, outcome.With(op, g.name, err, outcome.NotDone)
 }
 
 // Leader returns the first member, or ErrNoMember if there is none. It blocks as Members does.
 func (g *Group) Leader(ctx context.Context) (MemberInfo, error) {
-	members, err := g.Members(ctx)
-	if err == nil && len(members) == 0 {
+	e, err := g.explain(ctx, "list members", 1)
+	if err == nil && len(e.Members) == 0 {
 		err = notDone("find leader", g.name, ErrNoMember)
 	}
 	if err != nil {
 		return MemberInfo{}, err
 	}
-	return members[0], nil
+	return e.Members[0], nil
 }
 
-// read returns the group as this node has it, and the revision of its last change.
-func (g *Group) read() (e Explanation, changed uint64, err error) {
+// allMembers is the limit with which read leaves out no member.
+const allMembers = math.MaxInt
+
+// read returns the group as this node has it, with up to limit members, and the revision of its
+// last change.
+func (g *Group) read(limit int) (e Explanation, changed uint64, err error) {
 	err = g.replica.View(func(m *state.Machine) {
 		q, _ := m.Queue(statepb.QueueName_GROUP, g.name)
 		e.Name, e.Leaders, e.Revision = g.name, int(q.Limit()), m.Revision()
 		changed = q.Revision
 
-		for i, s := range q.Slots {
+		slots := q.Slots[:min(limit, len(q.Slots))]
+		e.Members = slices.Grow(e.Members, len(slots))
+		for i, s := range slots {
 			e.Members = append(e.Members, newMemberInfo(g.queues.Describe(m, s, i)))
 		}
 	})
@@ -142,7 +152,7 @@ func (g *Group) Watch(ctx context.Context) iter.Seq2[View, error] {
 			var e Explanation
 			var revision uint64
 			err = replica.Follow(ctx, g.replica, changed, func() (err error) {
-				e, revision, err = g.read()
+				e, revision, err = g.read(allMembers)
 				return err
 			})
 			if err != nil {

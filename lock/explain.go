@@ -67,20 +67,20 @@ func (e Explanation) String() string {
 // has confirmed them, or until ctx or the node ends. Unlike Explain it writes nothing to the log, so
 // the ages are as of the last change in the cluster.
 func (l *Lock) Owners(ctx context.Context) ([]Contender, error) {
-	e, err := l.read(ctx, "list owners", l.queues.Replica().Barrier)
+	e, err := l.read(ctx, "list owners", holders, l.queues.Replica().Barrier)
 	return e.Holders, err
 }
 
 // Waiters returns those that wait for the lock, in order. It blocks as Owners does.
 func (l *Lock) Waiters(ctx context.Context) ([]Contender, error) {
-	e, err := l.read(ctx, "list waiters", l.queues.Replica().Barrier)
+	e, err := l.read(ctx, "list waiters", waiters, l.queues.Replica().Barrier)
 	return e.Waiters, err
 }
 
 // Explain returns the holders of the lock and the waiters. It blocks until a majority has confirmed
 // that, or until ctx or the node ends.
 func (l *Lock) Explain(ctx context.Context) (Explanation, error) {
-	return l.read(ctx, "explain", l.updateTime)
+	return l.read(ctx, "explain", holders|waiters, l.updateTime)
 }
 
 // updateTime brings the agreed time, and with it the ages, up to date. No slot has the token 0, so
@@ -92,12 +92,20 @@ func (l *Lock) updateTime(ctx context.Context) error {
 	return err
 }
 
+// parts selects the lists of an Explanation.
+type parts uint8
+
+const (
+	holders parts = 1 << iota
+	waiters
+)
+
 // read returns the lock as this node has it after catchUp.
-func (l *Lock) read(ctx context.Context, op string, catchUp func(context.Context) error) (Explanation, error) {
+func (l *Lock) read(ctx context.Context, op string, wanted parts, catchUp func(context.Context) error) (Explanation, error) {
 	var e Explanation
 	err := catchUp(ctx)
 	if err == nil {
-		err = l.queues.Replica().View(func(m *state.Machine) { e = l.explanation(m) })
+		err = l.queues.Replica().View(func(m *state.Machine) { e = l.explanation(m, wanted) })
 	}
 
 	if err != nil {
@@ -108,21 +116,24 @@ func (l *Lock) read(ctx context.Context, op string, catchUp func(context.Context
 	return e, nil
 }
 
-func (l *Lock) explanation(m *state.Machine) Explanation {
+func (l *Lock) explanation(m *state.Machine, wanted parts) Explanation {
 	e := Explanation{Name: l.name, Limit: int(l.limit), Revision: m.Revision()}
 	q, _ := m.Queue(statepb.QueueName_LOCK, l.name)
 	if len(q.Slots) > 0 {
 		e.Limit = int(q.Limit())
 	}
 
-	holding := q.Holding()
-	for i, s := range q.Slots {
-		c := Contender(l.queues.Describe(m, s, i))
-		if i < holding {
-			e.Holders = append(e.Holders, c)
-		} else {
-			e.Waiters = append(e.Waiters, c)
+	describe := func(from, to int) (list []Contender) {
+		for i := from; i < to; i++ {
+			list = append(list, Contender(l.queues.Describe(m, q.Slots[i], i)))
 		}
+		return list
+	}
+	if wanted&holders != 0 {
+		e.Holders = describe(0, q.Holding())
+	}
+	if wanted&waiters != 0 {
+		e.Waiters = describe(q.Holding(), len(q.Slots))
 	}
 	return e
 }
