@@ -82,8 +82,13 @@ func (s *Set) checkLimits(m *state.Machine, id uint64) error {
 	}
 
 	usage, needed := m.UsageFor(s.client), setBytes(s.name, s.count, workers, node)
-	others := usage.Other - group.Size() + s.manager.promisedBytes(m, group)
-	if free := usage.OtherQuota - reserve(usage) - others; needed > free {
+	room, others := usage.OtherQuota-reserve(usage), usage.Other-group.Size()
+	if others+s.manager.sizes.total(m)+needed <= room { // promisedBytes is less, and reads every lock
+		return nil
+	}
+
+	others += s.manager.promisedBytes(m, group)
+	if free := room - others; needed > free {
 		const mebibyte = 1 << 20
 		enough := state.StateBytesFor(others+needed+mebibyte)/mebibyte + 1
 		return &outcome.Error{

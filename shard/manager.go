@@ -38,6 +38,8 @@ type Manager struct {
 	zone         func(node string) (string, bool) // may be nil
 	drainTimeout time.Duration                    // the default
 
+	sizes setSizes
+
 	mu       sync.Mutex // guards the fields below
 	draining bool
 	workers  map[*worker]bool
