@@ -362,6 +362,12 @@ bench-busy:
 bench-memory:
 	cd bench && CGO_ENABLED=0 $(GO) run ./memory -rounds 1 $(ARGS)
 
+# Measures the cost of each operation at three sizes, and marks those that grow, in about a minute.
+# ARGS='-only semaphore' selects rows; ARGS=-write rewrites the table in bench/README.md.
+.PHONY: bench-growth
+bench-growth:
+	cd bench/growth && CGO_ENABLED=0 $(GO) test -timeout 30m -run '^TestGrowth$$' -full $(ARGS)
+
 # Runs each fuzz target for FUZZTIME.
 fuzz: tools
 	@for pkg in $$($(GO) list $(PACKAGES)); do \

@@ -1,0 +1,89 @@
+package growth
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+var (
+	full  = flag.Bool("full", false, "measure all sizes, and print the table")
+	only  = flag.String("only", "", "run only the rows that match this regular expression")
+	write = flag.Bool("write", false, "rewrite the table in bench/README.md")
+)
+
+const readme = "../README.md"
+
+// operation is a row of the table.
+type operation struct {
+	name  string
+	usual int // the smallest n
+	run   func(*trial)
+	cause string // of a cost that is known to grow
+}
+
+func TestGrowth(t *testing.T) {
+	if *write && (!*full || *only != "") {
+		t.Fatal("-write needs the whole table: pass -full, and omit -only")
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	factors := []int{1}
+	if *full {
+		factors = []int{1, 10, 100}
+		fmt.Print(header())
+	}
+
+	var rows []row
+	for _, op := range selected(t) {
+		r := row{operation: op}
+		for _, factor := range factors {
+			r.costs = append(r.costs, runTrial(t, op, op.usual*factor))
+		}
+		if rows = append(rows, r); *full {
+			fmt.Print(r)
+		}
+	}
+	if *full {
+		fmt.Print(causes(rows))
+	}
+
+	if *write && !t.Failed() {
+		if err := publish(readme, rows); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// selected returns the operations that match -only.
+func selected(t *testing.T) []operation {
+	pattern, err := regexp.Compile(*only)
+	if err != nil {
+		t.Fatalf("-only: %v", err)
+	}
+
+	all := slices.Concat(keys, watches, locks, groups, sessions, services, jobs, messages, shards, journals)
+	all = slices.DeleteFunc(all, func(op operation) bool { return !pattern.MatchString(op.name) })
+	if len(all) == 0 {
+		t.Fatalf("-only: no row matches %q", *only)
+	}
+	return all
+}
+
+// publish replaces the table in a file.
+func publish(path string, rows []row) error {
+	old, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	text, err := replaceTable(string(old), rows)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return os.WriteFile(path, []byte(text), 0o644)
+}
