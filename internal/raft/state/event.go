@@ -1,7 +1,6 @@
 package state
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/kith-go/kith/internal/raft/state/statepb"
@@ -55,24 +54,23 @@ func (m *Machine) sessionEvent(s Session, end SessionEnd) Event {
 	return Event{Index: m.index, Session: s.ID, Node: m.NodeName(s.Member), Client: s.Client != "", End: end}
 }
 
-// loss completes e for a queue that is about to lose the slots that match. It returns false if none of them holds.
-func (e Event) loss(q Queue, gone func(*Slot) bool) (Event, bool) {
-	holding := q.Slots[:q.Holding()]
-	i := slices.IndexFunc(holding, gone)
-	if i < 0 {
-		return e, false
-	}
-	e.Kind, e.Queue, e.Member, e.first = q.Kind, q.Name, SlotName(holding[i].Member), i == 0
-	if q.Kind == statepb.QueueName_GROUP {
-		return e, true
-	}
-
-	for _, s := range holding {
-		if !gone(s) {
-			e.kept++
+// loss completes e for a queue that is about to lose the first count slots in q[from:] that match.
+// It returns false if none of them holds.
+func (e Event) loss(q Queue, from, count int, gone func(*Slot) bool) (Event, bool) {
+	lost := 0
+	for i := from; i < q.Holding() && lost < count; i++ {
+		if !gone(q.Slots[i]) {
+			continue
+		}
+		if lost++; lost == 1 {
+			e.Kind, e.Queue, e.Member, e.first = q.Kind, q.Name, SlotName(q.Slots[i].Member), i == 0
 		}
 	}
-	return e, true
+
+	if q.Kind == statepb.QueueName_LOCK {
+		e.kept = q.Holding() - lost
+	}
+	return e, lost > 0
 }
 
 // recordLoss records e after the slots were removed.

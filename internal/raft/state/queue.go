@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"iter"
-	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -52,22 +51,13 @@ type Queue struct {
 	Name     string
 	Revision uint64  // of the queue's last change
 	Slots    []*Slot // from the head; read-only
+
+	holders holders
 }
 
 // Holding returns how many slots hold. They are at the head: a slot holds if its
 // position is below the limit of every slot up to and including itself.
-func (q Queue) Holding() int {
-	least := uint64(math.MaxUint64)
-	for i, s := range q.Slots {
-		if s.Limit == 0 { // so have all slots of this queue
-			return len(q.Slots)
-		}
-		if least = min(least, s.Limit); uint64(i) >= least {
-			return i
-		}
-	}
-	return len(q.Slots)
-}
+func (q Queue) Holding() int { return q.holders.count }
 
 // Limit returns how many slots may hold until the queue changes, 0 for all.
 func (q Queue) Limit() uint64 {
@@ -77,7 +67,7 @@ func (q Queue) Limit() uint64 {
 	if holding := q.Holding(); holding < len(q.Slots) {
 		return uint64(holding)
 	}
-	return slices.MinFunc(q.Slots, func(a, b *Slot) int { return cmp.Compare(a.Limit, b.Limit) }).Limit
+	return q.holders.limit
 }
 
 // Find returns the position of the slot with the token, where 0 is the head.
@@ -166,6 +156,7 @@ func queueSize(name string) int64 { return int64(len(name)) + queueOverhead }
 
 func (m *Machine) insertSlot(q *queue, i int, s *Slot) {
 	q.Slots = slices.Insert(q.Slots, i, s)
+	q.holders.extend(q.Slots)
 	owner, _ := m.sessions.Get(s.Session)
 	owner.addSlot(slotKey{q.Kind, q.Name, s.Member}, s.Token)
 	m.chargeSlot(q, owner.Session, s, 1)
@@ -184,6 +175,9 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 		}
 
 		count--
+		if len(kept) < q.holders.count {
+			q.holders.remove(s)
+		}
 		if len(kept) < q.granted {
 			q.granted--
 		}
@@ -203,6 +197,7 @@ func (m *Machine) removeSlots(q *queue, from, count int, match func(*Slot) bool)
 	} else {
 		q.Slots = slices.Delete(q.Slots, len(kept), to)
 	}
+	q.holders.extend(q.Slots)
 
 	if len(q.Slots) == 0 {
 		m.queues[q.Kind].Delete(q.Name)
@@ -271,10 +266,8 @@ func (m *Machine) enter(e *statepb.Enter) *statepb.Result {
 		Token: m.revision + 1, Session: e.Session, Member: e.Member, Data: e.Data,
 		Revision: m.revision + 1, Since: m.time, Precedence: e.Precedence, Limit: e.Limit,
 	}
-	if e.OnlyIfHeld {
-		if (Queue{Slots: append(q.Slots[:i:i], slot)}).Holding() <= i {
-			return m.notHeld(q)
-		}
+	if e.OnlyIfHeld && (i > q.Holding() || !q.holders.admits(e.Limit)) {
+		return m.notHeld(q)
 	}
 	if m.isFull(m.slotGauge(e.Queue), s.isClient()) {
 		return m.refuse(statepb.Result_QUEUE_FULL, "the queue has %d slots", len(q.Slots))
@@ -357,7 +350,7 @@ func (m *Machine) leave(l *statepb.Leave) *statepb.Result {
 		return m.removeSlot(q, i)
 	}
 	owner, _ := m.Session(s.Session)
-	loss, _ := m.sessionEvent(owner, SessionOpen).loss(q, func(other *Slot) bool { return other == s })
+	loss, _ := m.sessionEvent(owner, SessionOpen).loss(q, i, 1, func(other *Slot) bool { return other == s })
 	result := m.removeSlot(q, i)
 	m.recordLoss(loss)
 	return result

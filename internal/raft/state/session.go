@@ -206,15 +206,17 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 	}
 	m.nextRevision()
 	m.deleteKeysOf(s)
-	counts := make(map[slotKey]int) // of the session's slots in each queue
-	for key := range s.slots {
-		counts[slotKey{kind: key.kind, name: key.name}]++
-	}
-	for _, key := range slices.SortedFunc(maps.Keys(counts), compareQueues) {
-		q := m.mutableQueue(key.kind, key.name)
+	shares := s.shares()
+	for _, key := range slices.SortedFunc(maps.Keys(shares), compareQueues) {
+		q, share := m.mutableQueue(key.kind, key.name), shares[key]
+		from := 0
+		if share.count == 1 { // of several, the first need not have the lowest token
+			from, _ = q.Find(share.token)
+		}
+
 		owned := func(slot *Slot) bool { return slot.Session == id }
-		loss, lost := event.loss(q.Queue, owned)
-		m.removeSlots(q, 0, counts[key], owned)
+		loss, lost := event.loss(q.Queue, from, share.count, owned)
+		m.removeSlots(q, from, share.count, owned)
 		m.recordQueue(q)
 		if lost && !(routine && q.Kind == statepb.QueueName_LOCK) {
 			m.recordLoss(loss)
@@ -233,6 +235,22 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 	}
 	m.out.Ended = append(m.out.Ended, id)
 	return true
+}
+
+// queueShare describes the slots that a session has in one queue.
+type queueShare struct {
+	count int
+	token uint64 // of any of them
+}
+
+// shares returns the session's share of each queue, by keys without a member.
+func (s *session) shares() map[slotKey]queueShare {
+	shares := make(map[slotKey]queueShare)
+	for key, token := range s.slots {
+		key.member = ""
+		shares[key] = queueShare{shares[key].count + 1, token}
+	}
+	return shares
 }
 
 // deleteKeysOf deletes the keys of a session in the current revision.
