@@ -14,7 +14,7 @@ import (
 // use, and its methods are safe for concurrent use.
 type Notifier struct {
 	mu          sync.Mutex // guards the fields below
-	subscribers map[string][]*subscriber
+	subscribers map[string]subscriberList
 	// lengths counts the keys of subscribers by length, so that a change needs as many lookups as
 	// there are lengths.
 	lengths map[int]int
@@ -27,6 +27,33 @@ type subscriber struct {
 	exact  bool // changes of key, not of everything below it
 	notify func(revision uint64)
 	found  uint64 // the last call of Notifier.Notify that concerned it; guarded by Notifier.mu
+
+	previous, next *subscriber // in its subscriberList; guarded by Notifier.mu
+}
+
+// subscriberList links the subscribers of one key, oldest first.
+type subscriberList struct{ first, last *subscriber }
+
+func (l subscriberList) with(s *subscriber) subscriberList {
+	if l.first == nil {
+		return subscriberList{s, s}
+	}
+	s.previous, l.last.next = l.last, s
+	return subscriberList{l.first, s}
+}
+
+func (l subscriberList) without(s *subscriber) subscriberList {
+	if s == l.first {
+		l.first = s.next
+	} else {
+		s.previous.next = s.next
+	}
+	if s == l.last {
+		l.last = s.previous
+	} else {
+		s.next.previous = s.previous
+	}
+	return l
 }
 
 // Subscribe returns a channel with room for one value, which receives the revision of a change
@@ -60,11 +87,11 @@ func (n *Notifier) ListenBelow(prefix string, fn func()) (cancel func()) {
 func (n *Notifier) add(s *subscriber) (cancel func()) {
 	n.mu.Lock()
 	if n.subscribers == nil {
-		n.subscribers, n.lengths = make(map[string][]*subscriber), make(map[int]int)
+		n.subscribers, n.lengths = make(map[string]subscriberList), make(map[int]int)
 	}
-	n.subscribers[s.key] = append(n.subscribers[s.key], s)
+	n.subscribers[s.key] = n.subscribers[s.key].with(s)
 	n.lengths[len(s.key)]++
-	first, newName := len(n.subscribers[s.key]) == 1, n.newName
+	first, newName := s.previous == nil, n.newName
 	n.mu.Unlock()
 
 	if first && newName != nil {
@@ -97,8 +124,8 @@ func (n *Notifier) Count() int {
 func (n *Notifier) remove(s *subscriber) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	left := slices.DeleteFunc(n.subscribers[s.key], func(o *subscriber) bool { return o == s })
-	if n.subscribers[s.key] = left; len(left) == 0 {
+	left := n.subscribers[s.key].without(s)
+	if n.subscribers[s.key] = left; left.first == nil {
 		delete(n.subscribers, s.key)
 	}
 	if n.lengths[len(s.key)]--; n.lengths[len(s.key)] == 0 {
@@ -117,7 +144,7 @@ func (n *Notifier) Notify(changes []state.Change) {
 			if length > len(c.Name) {
 				continue
 			}
-			for _, s := range n.subscribers[c.Name[:length]] {
+			for s := n.subscribers[c.Name[:length]].first; s != nil; s = s.next {
 				if s.found != n.calls && (!s.exact || length == len(c.Name)) {
 					s.found = n.calls
 					found, revisions = append(found, s), append(revisions, c.Revision)
@@ -137,7 +164,9 @@ func (n *Notifier) WakeAll() {
 	var all []*subscriber
 	n.mu.Lock()
 	for _, subscribers := range n.subscribers {
-		all = append(all, subscribers...)
+		for s := subscribers.first; s != nil; s = s.next {
+			all = append(all, s)
+		}
 	}
 	n.mu.Unlock()
 	for _, s := range all {

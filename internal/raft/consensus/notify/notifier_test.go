@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -108,5 +109,39 @@ func TestNotifierConcurrentNotify(t *testing.T) {
 	two.Wait()
 	if n := calls.Load(); n != 2000 {
 		t.Errorf("called %d times, want 2000", n)
+	}
+}
+
+func TestCancelKeepsOrder(t *testing.T) {
+	var n Notifier
+	var cancels []func()
+	var want, got []int
+	listen := func() {
+		i := len(cancels)
+		cancels, want = append(cancels, n.Listen("a", func() { got = append(got, i) })), append(want, i)
+	}
+	for range 4 {
+		listen()
+	}
+
+	for _, gone := range []int{3, 0, 2, 4, 7, 1} { // at the end, at the start and between
+		cancels[gone]()
+		want, got = slices.DeleteFunc(want, func(i int) bool { return i == gone }), nil
+		listen()
+
+		if n.Notify([]state.Change{{Name: "a"}}); !slices.Equal(got, want) {
+			t.Fatalf("without %d: called %v, want %v", gone, got, want)
+		}
+	}
+}
+
+// TestRemovalNeedsOnlyNeighbours: no search could find b, because both ends are cut off.
+func TestRemovalNeedsOnlyNeighbours(t *testing.T) {
+	var first, a, b, c, last subscriber
+	list := subscriberList{}.with(&first).with(&a).with(&b).with(&c).with(&last)
+	first.next, last.previous = nil, nil
+
+	if list.without(&b) != list || a.next != &c || c.previous != &a {
+		t.Error("the subscriber was not removed")
 	}
 }
