@@ -12,7 +12,8 @@ import (
 
 const (
 	// A shard is a suspect after suspectDeaths of its owners on different nodes, or after loneDeaths
-	// on one. It is quarantined after provenDeaths as the only suspect.
+	// on one. It is accused after provenDeaths as the only suspect, and quarantined if it then
+	// stands out from other deaths: see standsOut.
 	suspectDeaths, loneDeaths, provenDeaths = 3, 5, 2
 
 	// A shard is cleared when it has run twice as long as it took to fail, and at least minClearing.
@@ -30,7 +31,7 @@ const (
 	// harm no other shard, so after those it is a tenth of the time in quarantine.
 	minDeathPause, minErrorPause, maxQuarantinePause = 15 * time.Second, time.Minute, time.Hour
 
-	// A ledger has at most so many deaths, and so many shards with errors.
+	// A ledger has at most so many open deaths, as many closed ones, and so many shards with errors.
 	maxDeaths, maxTroubles = 32, 32
 )
 
@@ -40,7 +41,9 @@ type ledger struct {
 	Troubles []trouble `json:"troubles,omitempty"`
 }
 
-// death is the loss of a worker, for as long as any of its shards may have caused it.
+// death is the loss of a worker. It is open while any of its shards may have caused it. After that
+// it has no Shards, and only shows how often workers die for other reasons. A planner of release
+// 0.7.0 drops such a closed death.
 type death struct {
 	Run    uint64        `json:"run"`
 	Node   string        `json:"node"`
@@ -84,6 +87,18 @@ func (t trouble) isQuarantined() bool { return t.Quarantine.Cause != "" }
 
 func (l ledger) isEmpty() bool { return l.Deaths == nil && l.Troubles == nil }
 
+func (d death) isClosed() bool { return d.Shards == nil }
+
+// openDeaths returns the deaths that a shard may have caused, nil if there are none.
+func (l ledger) openDeaths() (open []death) {
+	for _, d := range l.Deaths {
+		if !d.isClosed() {
+			open = append(open, d)
+		}
+	}
+	return open
+}
+
 // find returns the trouble of a shard, nil if it has none.
 func (l ledger) find(index int) *trouble {
 	if i := slices.IndexFunc(l.Troubles, func(t trouble) bool { return t.Index == index }); i >= 0 {
@@ -109,6 +124,9 @@ type shardJudge struct {
 func judgeShards(f setFacts) shardVerdict {
 	j := &shardJudge{setFacts: f}
 	j.ledger = ledger{slices.Clone(f.ledger.Deaths), slices.Clone(f.ledger.Troubles)}
+	for i, d := range j.ledger.Deaths {
+		j.ledger.Deaths[i].Shards = slices.Clone(d.Shards)
+	}
 
 	nodes := make(map[string]bool)
 	for _, w := range f.workers {
@@ -117,8 +135,8 @@ func judgeShards(f setFacts) shardVerdict {
 	for _, l := range f.losses {
 		nodes[l.Node] = true
 	}
-	for i, d := range j.ledger.Deaths {
-		nodes[d.Node], j.ledger.Deaths[i].Shards = true, slices.Clone(d.Shards)
+	for _, d := range j.ledger.openDeaths() {
+		nodes[d.Node] = true
 	}
 	j.oneNode = len(nodes) == 1
 
@@ -138,6 +156,8 @@ type deathRecord struct {
 	suspect        bool
 	clearing       time.Duration // how long it must run to be cleared
 }
+
+func (r deathRecord) isAccused() bool { return r.proven >= provenDeaths }
 
 func (j *shardJudge) deathsOf(index int) (r deathRecord) {
 	for _, d := range j.ledger.Deaths {
@@ -239,7 +259,7 @@ func (j *shardJudge) addDeath(l loss) {
 	}
 
 	index := suspects[0]
-	if r := j.deathsOf(index); r.proven >= provenDeaths || trial {
+	if r := j.deathsOf(index); trial || r.isAccused() && j.standsOut(index) {
 		t := j.open(index, j.now)
 		if r.deaths > 1 {
 			t.Lasted = r.clearing / 2
@@ -392,8 +412,12 @@ func (j *shardJudge) clearShards() {
 			cleared = cleared.with(index)
 		}
 	}
-	j.ledger.Deaths = slices.DeleteFunc(j.ledger.Deaths, func(d death) bool { return !d.Shards.remove(cleared) })
-	j.ledger.Deaths = j.ledger.Deaths[max(len(j.ledger.Deaths)-maxDeaths, 0):]
+	for i, d := range j.ledger.Deaths {
+		if !d.Shards.remove(cleared) {
+			j.ledger.Deaths[i] = death{Run: d.Run, Node: d.Node, At: d.At}
+		}
+	}
+	j.forgetDeaths()
 
 	var recovered *quarantine
 	j.ledger.Troubles = slices.DeleteFunc(j.ledger.Troubles, func(t trouble) bool {
@@ -407,6 +431,23 @@ func (j *shardJudge) clearShards() {
 	for i, t := range j.ledger.Troubles { // the others may have had the same cause
 		if q := &j.ledger.Troubles[i].Quarantine; recovered != nil && t.isQuarantined() && q.Kills == 0 && q.Trial == 0 {
 			q.Due, q.Trial, q.On, q.Together = min(q.Due, j.now), j.now, recovered.On, true
+		}
+	}
+}
+
+// forgetDeaths drops the oldest deaths, and all closed ones once workers have stopped dying. A closed
+// death never displaces an open one.
+func (j *shardJudge) forgetDeaths() {
+	all, open := j.ledger.Deaths, len(j.ledger.openDeaths())
+	j.ledger.Deaths = nil
+	for i, d := range all {
+		keep := len(all)-i <= maxDeaths && j.now.since(all[len(all)-1].At) < memory
+		if !d.isClosed() {
+			keep = open <= maxDeaths
+			open--
+		}
+		if keep {
+			j.ledger.Deaths = append(j.ledger.Deaths, d)
 		}
 	}
 }

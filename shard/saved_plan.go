@@ -47,19 +47,19 @@ func (p *plan) mustOutlive(minWorkers int) bool {
 	for _, w := range p.Workers {
 		nodes[w.Node] = true
 	}
-	for _, d := range p.Ledger.Deaths {
+	for _, d := range p.Ledger.openDeaths() {
 		nodes[d.Node] = true
 	}
 	delete(nodes, "")
 
 	unwitnessed := len(nodes) == 2 || len(nodes) == 1 && len(p.Owners) > 1 // or there is nothing else to protect
-	return len(p.Ledger.Deaths) > 1 || p.Apart != nil || unwitnessed || len(p.workerIDs()) < minWorkers
+	return len(p.Ledger.openDeaths()) > 1 || p.Apart != nil || unwitnessed || len(p.workerIDs()) < minWorkers
 }
 
 // onlyErrorsSince reports whether p can differ from an earlier plan, which may be nil, only because
 // functions return errors. Such plans are frequent, and would fill the history of keys.
 func (p *plan) onlyErrorsSince(earlier *plan) bool {
-	plain := func(p *plan) bool { return p != nil && p.Ledger.Deaths == nil && p.Apart == nil }
+	plain := func(p *plan) bool { return p != nil && p.Ledger.openDeaths() == nil && p.Apart == nil }
 	return p.Ledger.Troubles != nil && plain(p) && plain(earlier) && maps.Equal(p.workerIDs(), earlier.workerIDs())
 }
 

@@ -1,0 +1,86 @@
+package shard
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Workers also die for reasons other than their shards, and among many shards one is always unlucky.
+// So an accused shard, one with provenDeaths, is compared with a control group: the workers that
+// have died without an accused shard. Several shards that kill pass for random kills of each other
+// only until they are accused.
+
+const (
+	// maxChance is how likely the deaths of a shard in quarantine may be by chance. It is small
+	// because every death tests many shards. A tenth of it costs about one more crash.
+	maxChance = 1e-5
+
+	// minLife is the least time that counts between two deaths. A planner may see both at once.
+	minLife = time.Second
+)
+
+// standsOut reports whether the owners of an accused shard die clearly faster than other workers.
+// That is always so if no others die.
+func (j *shardJudge) standsOut(index int) bool {
+	own := j.ledger.deathsWith(index)
+	rate := j.controlRate(own[0].At)
+
+	// It may have been unlucky before it began to kill, so its latest deaths can suffice.
+	var lived time.Duration
+	for i := len(own) - 1; i > 0; i-- {
+		life := own[i].At.since(own[i-1].At)
+		if own[i].Proven { // it may have waited for its turn
+			life = min(life, own[i].Lasted)
+		}
+		lived += max(life, minLife)
+
+		if isUnlikely(len(own)-i, rate*lived.Seconds()) {
+			return true
+		}
+	}
+	return false
+}
+
+// controlRate returns the deaths per second of a worker without an accused shard. Kills come in
+// waves, so it is the highest mean of the periods that reach back to from, or further.
+func (j *shardJudge) controlRate(from instant) float64 {
+	var accused []int
+	for index := range j.shards {
+		if j.deathsOf(index).isAccused() {
+			accused = append(accused, index)
+		}
+	}
+
+	// Until it is a suspect, a shard can also kill its successor. One plan then sees both deaths.
+	withSuccessor := make(map[instant]bool)
+	for _, index := range accused {
+		own := j.ledger.deathsWith(index)
+		for _, d := range own[:min(len(own), suspectDeaths)] {
+			withSuccessor[d.At] = true
+		}
+	}
+
+	var deaths, rate float64
+	latest := j.ledger.Deaths[max(len(j.ledger.Deaths)-maxDeaths, 0):] // before these, closed ones are missing
+	for i, d := range slices.Backward(latest) {
+		if !slices.ContainsFunc(accused, d.Shards.has) && !withSuccessor[d.At] {
+			deaths++
+		}
+		if d.At <= from || i == 0 {
+			rate = max(rate, deaths/max(j.now.since(d.At), minLife).Seconds())
+		}
+	}
+	return rate / float64(max(j.planned-1, 1))
+}
+
+// deathsWith returns the deaths that count against a shard, oldest first.
+func (l ledger) deathsWith(index int) []death {
+	return slices.DeleteFunc(slices.Clone(l.Deaths), func(d death) bool { return !d.Shards.has(index) })
+}
+
+// isUnlikely reports whether so many deaths are too many for a Poisson distribution with this mean.
+func isUnlikely(deaths int, mean float64) bool {
+	n := float64(deaths)
+	return n > mean && math.Exp(-mean)*math.Pow(mean, n)/math.Gamma(n+1) <= maxChance
+}
