@@ -5,19 +5,43 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/kith-go/kith/internal/outcome"
 	"github.com/kith-go/kith/membership"
 )
 
 // Members returns the nodes that gossip knows, including this one, sorted by PID and name. The
-// caller owns the slice. Observers are included while they run.
+// caller owns the slice. It includes nodes that have failed or left, so check their Status.
+// Observers are included only while they run.
 func (n *Node) Members() []membership.Member { return n.gossip.Members() }
 
 // WatchMembers streams what gossip knows: first the current members, without changes, then a view
 // after each change. Slow readers get several changes in one view; View.Skipped counts changes that
 // were dropped. The stream ends when ctx ends, or with [ErrClosed] when the node has ended.
+// [Node.SetTags] causes no view here; see [Node.WatchTags].
 func (n *Node) WatchMembers(ctx context.Context) iter.Seq2[membership.View, error] {
+	return translateViews(n.gossip.Watch(ctx))
+}
+
+// WatchTags is [Node.WatchMembers], and also reports a member as [membership.Updated] when
+// [Node.SetTags] has changed its tags. It may skip tags that were soon replaced.
+func (n *Node) WatchTags(ctx context.Context) iter.Seq2[membership.View, error] {
+	return translateViews(n.gossip.WatchTags(ctx))
+}
+
+// SetTags replaces this node's tags with a copy of tags, until it restarts with Config.Tags. It does
+// not block, and needs no majority. [Node.Members] has the tags at once on this node, and on others
+// when gossip has reached them. The node announces its latest tags once a second at most.
+//
+// The tag "zone" keeps its value from Config.Tags, also if tags omits it. Another value is an error.
+// The other errors are [ErrClosed], and [membership.ErrTooLarge] above [membership.MaxTags], or
+// somewhat earlier with a long Config.Zone. After an error the tags are unchanged.
+func (n *Node) SetTags(tags map[string]string) error {
+	return outcome.With("set tags", "", translateClosed(n.gossip.SetTags(tags)), NotDone)
+}
+
+func translateViews(views iter.Seq2[membership.View, error]) iter.Seq2[membership.View, error] {
 	return func(yield func(membership.View, error) bool) {
-		for view, err := range n.gossip.Watch(ctx) {
+		for view, err := range views {
 			if !yield(view, translateClosed(err)) {
 				return
 			}

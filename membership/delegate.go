@@ -2,6 +2,7 @@ package membership
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/netip"
 	"time"
 
@@ -24,14 +25,27 @@ type meta struct {
 	Zone        string            `json:"z,omitempty"`
 }
 
-func (g *Gossip) encodeMeta() []byte {
+// checkSize returns ErrTooLarge if this node could not announce these tags, even while it leaves.
+func (g *Gossip) checkSize(tags map[string]string) error {
+	if err := ValidateTags(tags); err != nil {
+		return err
+	}
+	if size := len(g.metaWith(tags, true)); size > memberlist.MetaMaxSize {
+		return fmt.Errorf("%w: tags, zone and version take %d bytes (limit %d)", ErrTooLarge, size, memberlist.MetaMaxSize)
+	}
+	return nil
+}
+
+func (g *Gossip) encodeMeta() []byte { return g.metaWith(g.tags.get(), g.leaving.Load()) }
+
+func (g *Gossip) metaWith(tags map[string]string, leaving bool) []byte {
 	text, _ := json.Marshal(meta{
 		Incarnation: g.self.Incarnation,
 		PID:         g.self.PID,
 		MessagePort: g.self.MessagePort,
 		Version:     g.self.Version,
-		Leaving:     g.leaving.Load(),
-		Tags:        g.self.Tags,
+		Leaving:     leaving,
+		Tags:        tags,
 		Observer:    g.self.Observer,
 		Feature:     g.self.Feature,
 		Zone:        g.self.Zone,
@@ -78,6 +92,9 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	m := decodeMember(n)
 	m.Local = m.Name == d.self.Name
+	if m.Local {
+		d.tags.setAnnounced(n.Meta)
+	}
 	if previous, _ := d.members.get(m.Name); previous.Incarnation != m.Incarnation {
 		d.coordinates.forget(m.Name) // it may run elsewhere now
 	}

@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -96,7 +95,7 @@ type Self struct {
 	Version     string
 	// MessagePort is where this node receives messages, 0 if it does not.
 	MessagePort uint16
-	// Tags are labels for others to read; see ValidateTags.
+	// Tags are labels for others to read; see ValidateTags and [Gossip.SetTags].
 	Tags map[string]string
 	// Zone is this node's zone, "" to leave it to the peers list and the tags; see [Member].Zone.
 	Zone string
@@ -117,18 +116,6 @@ func ValidateCluster(name string) error {
 	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
 	if !utf8.ValidString(name) || strings.ContainsFunc(name, unprintable) {
 		return fmt.Errorf("membership: the cluster's name %q is not printable UTF-8", name)
-	}
-	return nil
-}
-
-// MaxTags limits the size of all tags together, encoded as a JSON object. Gossip carries
-// them in every packet about the member.
-const MaxTags = 400
-
-// ValidateTags returns the error that Start would: ErrTooLarge.
-func ValidateTags(tags map[string]string) error {
-	if text, err := json.Marshal(tags); err != nil || len(text) > MaxTags {
-		return fmt.Errorf("%w: as JSON the tags take %d bytes (limit %d)", ErrTooLarge, len(text), MaxTags)
 	}
 	return nil
 }
@@ -160,6 +147,7 @@ type Gossip struct {
 	logs        *logqueue.Queue
 	members     *memberTable
 	failures    pendingFailures
+	tags        ownTags
 	seeds       *seedPeers
 	moves       *droppedMoves
 	coordinates *coordinates
@@ -171,7 +159,7 @@ type Gossip struct {
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
-	joining    chan struct{} // holds a token during a join, and from Leave on
+	joining    chan struct{} // holds a token during a join or an update of tags, and from Leave on
 	ending     chan struct{} // holds a token during the Leave and the Shutdown of memberlist, which panics in the wrong order
 	joined     chan struct{} // closed by joinedOnce when another member is alive
 	joinedOnce func()
@@ -195,6 +183,7 @@ func New(cfg Config) (*Gossip, error) {
 		timing:      cfg.Timing.WithDefaults(),
 		members:     newMemberTable(),
 		failures:    pendingFailures{byName: make(map[string]context.CancelFunc)},
+		tags:        ownTags{changed: make(chan struct{}, 1)},
 		seeds:       newSeedPeers(),
 		moves:       newDroppedMoves(),
 		coordinates: newCoordinates(cfg.Timing.WithDefaults()),
@@ -237,10 +226,11 @@ func (g *Gossip) start(ctx context.Context, t Transport, self Self) error {
 
 	self.Tags = maps.Clone(self.Tags)
 	g.self, g.transport, g.late = self, t, late.From(ctx)
-	const leaving = `,"l":true` // Leave adds it
-	if size := len(g.encodeMeta()) + len(leaving); size > memberlist.MetaMaxSize {
-		return fmt.Errorf("%w: tags, zone and version take %d bytes (limit %d)", ErrTooLarge, size, memberlist.MetaMaxSize)
+	if err := g.checkSize(self.Tags); err != nil {
+		return err
 	}
+	g.tags.set(self.Tags)
+
 	lines := newMemberlistLog(g.log, g.late)
 	g.wg.Go(func() { lines.run(g.ctx) })
 	cfg := g.memberlistConfig(log.New(lines, "", 0))
@@ -259,6 +249,7 @@ func (g *Gossip) start(ctx context.Context, t Transport, self Self) error {
 	g.wg.Go(g.forgetMembers)
 	g.wg.Go(g.resolveConflicts)
 	g.wg.Go(g.syncState)
+	g.wg.Go(g.announceTags)
 	return g.findMembers(ctx)
 }
 
@@ -422,7 +413,7 @@ func (g *Gossip) Member(name string) (Member, bool) { return g.members.get(name)
 // Watch streams views: the current one first, then one after each change or, for a slow reader,
 // after several. With more than 16 members, views are at least a millisecond apart for each further
 // member, up to half a second. The stream ends when ctx does; after Close its last element is
-// ErrClosed.
+// ErrClosed. A change of tags alone causes no view; see [Gossip.WatchTags].
 func (g *Gossip) Watch(ctx context.Context) iter.Seq2[View, error] { return g.members.watch(ctx) }
 
 // handleChanges logs changes and has the seed peers dialled that were lost.

@@ -104,6 +104,9 @@ func (g *Gossip) awaitRefutation(ctx context.Context, m Member) {
 
 // show updates the view. The caller holds failures.mu.
 func (g *Gossip) show(m Member) {
+	if m.Local {
+		m.Tags = g.tags.get() // memberlist gets them later
+	}
 	g.members.update(m, time.Now())
 	g.late.SetClusterSize(g.members.running())
 	if !m.isRunning() {

@@ -104,7 +104,8 @@ const (
 	// Restarted: a member that was alive is alive in another incarnation. It restarted faster than
 	// failures are detected.
 	Restarted
-	// Updated: its tags, zone, precedence, version or address changed.
+	// Updated: its tags, zone, precedence, version or address changed. Only [Gossip.WatchTags]
+	// reports a change of tags alone.
 	Updated
 	// Leaving: it announced that it leaves.
 	Leaving

@@ -39,6 +39,8 @@ type reader struct {
 	pending []Change
 	skipped int
 	wake    chan struct{} // capacity 1
+
+	wantsTags bool // it also gets the changes of tags alone
 }
 
 func newMemberTable() *memberTable {
@@ -91,6 +93,12 @@ func kindOf(previous, next Member) ChangeKind {
 		return Updated
 	}
 	return 0
+}
+
+// changesOnlyTags reports whether c would be no change without its tags.
+func changesOnlyTags(c Change) bool {
+	c.Member.Tags = c.Previous.Tags
+	return c.Kind == Updated && kindOf(c.Previous, c.Member) == 0
 }
 
 // forget removes members that left or failed before the given time.
@@ -177,7 +185,11 @@ func (t *memberTable) setReachable(name string, err error, certain bool) {
 }
 
 func (t *memberTable) publishLocked(c Change) {
+	onlyTags := changesOnlyTags(c)
 	for r := range t.readers {
+		if onlyTags && !r.wantsTags {
+			continue
+		}
 		if r.pending = append(r.pending, c); len(r.pending) > maxPending {
 			r.skipped++
 			r.pending = slices.Delete(r.pending, 0, 1)
@@ -224,8 +236,12 @@ func (t *memberTable) close() {
 
 // watch streams views; see Gossip.Watch.
 func (t *memberTable) watch(ctx context.Context) iter.Seq2[View, error] {
+	return t.stream(ctx, false)
+}
+
+func (t *memberTable) stream(ctx context.Context, wantsTags bool) iter.Seq2[View, error] {
 	return func(yield func(View, error) bool) {
-		r := &reader{wake: make(chan struct{}, 1)}
+		r := &reader{wake: make(chan struct{}, 1), wantsTags: wantsTags}
 		view := t.addReader(r)
 		defer t.removeReader(r)
 		for yield(view, nil) {
