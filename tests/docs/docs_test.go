@@ -128,7 +128,7 @@ var imports = map[string]string{
 	"kith": "github.com/kith-go/kith", "kv": "github.com/kith-go/kith/kv", "lock": "github.com/kith-go/kith/lock",
 	"group": "github.com/kith-go/kith/group", "transport": "github.com/kith-go/kith/transport", "httpapi": "github.com/kith-go/kith/httpapi",
 	"cron": "github.com/kith-go/kith/cron", "client": "github.com/kith-go/kith/client", "shard": "github.com/kith-go/kith/shard",
-	"service": "github.com/kith-go/kith/service",
+	"service": "github.com/kith-go/kith/service", "membership": "github.com/kith-go/kith/membership",
 }
 
 // TestFragments runs all fragments of Go on a cluster of one.
