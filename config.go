@@ -48,12 +48,27 @@ type Config struct {
 	// of them forms the cluster, and the others join it. If no node answers, the list applies.
 	// The status and the log warn if an address leads to another cluster.
 	Join string
+	// Expect lets new nodes with the same Join form a cluster without a peers file. It is the least
+	// number of nodes for that, the same on all, usually 3. With 0, Join alone never forms a cluster.
+	//
+	// A node without state asks every address that Join resolves to, and joins any cluster that it
+	// finds. Otherwise the nodes form one when all addresses answer, and at least Expect nodes have
+	// all found each other there. Further nodes join. Start waits for this as long as its context
+	// allows, and logs the reason, as a warning after 30 s. The node's control port is that of the
+	// addresses in Join, unless JoinPort is set. If its IP address can change, set Advertise to a
+	// stable host name.
+	//
+	// Expect empty nodes whose Join leads to no member form a second cluster. So prefer fixed names
+	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.
+	// Observers do not count; one that Join leads to needs Expect and JoinPort, so that it answers.
+	// Expect has no effect on a member, or on a node with a peers file or a list server.
+	Expect int
 	// JoinPort is the message port of a node that joins; the control port is 1000 above it. 0 means
 	// the ports of the member that it asks or, on the same machine, the next free ones of the list.
 	// For an observer, 0 means ports that the system chooses.
 	JoinPort uint16
 	// Advertise is the IP address or host name at which other nodes reach this one, for NAT, load
-	// balancers and pods. The node listens on all addresses in any case. HOST:PORT also names the
+	// balancers and pods. It does not change where the node listens. HOST:PORT also names the
 	// control port, in place of JoinPort; forwarded ports must keep their numbers.
 	//
 	// If it is empty, a node that joins has the address that the member sees, and an observer the
@@ -63,6 +78,14 @@ type Config struct {
 	//
 	// [Status].Problems reports an address that members cannot reach.
 	Advertise string
+	// Bind is the one IP address of this machine on which the control port and the message port
+	// listen. If it is empty, 0.0.0.0 or ::, they listen on all addresses, unless the node's entry
+	// is on loopback. A standalone node stays on loopback in any case.
+	//
+	// For an observer or a node that joins, it is also the default of Advertise. Start fails if the
+	// node's entry has another address of this machine. The system still chooses the source address
+	// of outgoing connections.
+	Bind string
 	// Observer makes this node an observer: it has the whole API and a copy of the state in memory,
 	// but is in no peers list and never votes. It needs no disk and no stable name, only the key and
 	// a contact: Join, or the voters' list in Peers or a peers file. Edits of that list do not apply

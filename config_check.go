@@ -38,6 +38,7 @@ func (c Config) validate() error {
 		"Backups":   c.Backups.Dir,
 		"Join":      c.Join,
 		"Advertise": c.Advertise,
+		"Bind":      c.Bind,
 		"Zone":      c.Zone,
 		"Tags":      fmt.Sprint(c.Tags),
 	} {
@@ -60,6 +61,12 @@ func (c Config) validate() error {
 		check("Standalone", errors.New("must not be set if Join is"))
 	}
 	check("Advertise", c.checkAdvertise())
+	check("Expect", c.checkExpect())
+	if c.Expect > 0 || c.Observer { // no list or member has checked the name
+		check("Name", c.checkName())
+	}
+	_, err := endpoint.ParseBind(c.Bind)
+	check("Bind", err)
 	if c.JoinPort > 65535-endpoint.ControlOffset {
 		check("JoinPort", fmt.Errorf("%d leaves no room for the control port, which is 1000 above it", c.JoinPort))
 	}
@@ -137,11 +144,35 @@ func (c Config) checkObserver(check func(field string, err error)) {
 	forbid(len(c.BootstrapVoters)+len(c.Founders) > 0, "BootstrapVoters", "--bootstrap-voters", "an observer never forms a cluster")
 	forbid(c.WritePeers, "WritePeers", "--write-peers", "an observer writes no files")
 	forbid(c.mayBeStandalone(), "Standalone", "--standalone", "an observer needs a cluster of voters")
+}
 
-	if c.Name != "" {
-		entry := &peers.Peer{PID: 1, Name: c.Name, IPAddr: "127.0.0.1", Port: 1}
-		check("Name", (&peers.Peers{Peers: []*peers.Peer{entry}}).Validate())
+func (c Config) checkName() error {
+	if c.Name == "" {
+		return nil
 	}
+	entry := &peers.Peer{PID: 1, Name: c.Name, IPAddr: "127.0.0.1", Port: 1}
+	return (&peers.Peers{Peers: []*peers.Peer{entry}}).Validate()
+}
+
+func (c Config) checkExpect() error {
+	switch {
+	case c.Expect == 0:
+		return nil
+	case c.Expect < 0 || c.Expect > MaxPeers:
+		return fmt.Errorf("%d is not between 1 and %d", c.Expect, MaxPeers)
+	case len(c.joinAddrs()) == 0:
+		return errors.New("needs Join, with the addresses of the expected nodes")
+	case c.Peers != nil:
+		return errors.New("must not be set if Peers is")
+	case len(c.BootstrapVoters)+len(c.Founders) > 0:
+		return errors.New("must not be set if BootstrapVoters is")
+	case c.Observer || c.NoBootstrap:
+		return nil
+	}
+
+	_, advertised, _ := endpoint.ParseAdvertise(c.Advertise) // 0 without a port
+	_, err := endpoint.SeedPort(cmp.Or(c.JoinPort, advertised), c.joinAddrs())
+	return err
 }
 
 // withDefaults returns a copy of c that shares nothing with the caller's.

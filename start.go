@@ -40,7 +40,7 @@ import (
 // the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
 // member has added it to the cluster's list: ten seconds at most, or a minute if the members are
 // busy, and longer if they wait for processors. An observer waits for its cluster as long as ctx
-// allows.
+// allows, and so does a new node with Config.Expect for a member or for the expected nodes.
 //
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
@@ -94,6 +94,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 
 func (n *Node) start(ctx context.Context) (err error) {
 	self := n.endpointConfig()
+	if err := self.CheckBind(ctx); err != nil {
+		return err
+	}
 	lists, err := startlist.Open(ctx, n.listConfig(), &self)
 	if err != nil {
 		return err
@@ -105,7 +108,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if n.endpoint, err = endpoint.Find(ctx, self, list, n.source.Path); err != nil {
 		return err
 	}
-	if err := n.openState(lists.Decision); err != nil {
+	if err := n.openState(lists.Decision, &self); err != nil {
 		return err
 	}
 	n.list.Set(list, "")
@@ -113,7 +116,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	addresses := upkeep.LoadAddressFile(n.host.FS, n.dir)
 	n.endpoint.Recall(addresses.Own)
 
-	if err := n.assemble(lists.Joined, self.Joined); err != nil {
+	if err := n.assemble(lists, &self); err != nil {
 		return err
 	}
 	n.search = n.newFileSearch(lists.Searched)
@@ -143,12 +146,12 @@ func (n *Node) start(ctx context.Context) (err error) {
 }
 
 // openState opens the state directory, if the node has one, and logs where its files are.
-func (n *Node) openState(d locate.Decision) (err error) {
+func (n *Node) openState(d locate.Decision, self *endpoint.Config) (err error) {
 	if d.DirErr != nil {
 		return d.DirErr
 	}
 	if d.Dir.Path != "" {
-		if n.dirLock, err = n.endpoint.OpenStateDir(d.Dir.Path, d.Owner); err != nil {
+		if n.dirLock, err = self.OpenStateDir(d.Dir.Path, d.Owner); err != nil {
 			return err
 		}
 		n.dir = d.Dir.Path
@@ -181,10 +184,11 @@ func (n *Node) listConfig() startlist.Config {
 			Standalone:  n.cfg.mayBeStandalone(),
 			Anonymous:   n.cfg.Standalone && n.cfg.Name == "" && n.cfg.PID == 0 && n.cfg.Dir == "",
 		},
-		Contacts: n.cfg.joinAddrs(),
-		JoinPort: n.cfg.JoinPort,
-		Client:   n.host.SyncClient,
-		Members:  n.memberPeers,
+		Contacts:    n.cfg.joinAddrs(),
+		JoinPort:    n.cfg.JoinPort,
+		NoBootstrap: n.cfg.NoBootstrap,
+		Client:      n.host.SyncClient,
+		Members:     n.memberPeers,
 	}
 }
 
@@ -199,12 +203,15 @@ func (n *Node) identity() locate.Identity {
 }
 
 func (n *Node) endpointConfig() endpoint.Config {
+	bind, _ := endpoint.ParseBind(n.cfg.Bind) // validate has checked it
 	return endpoint.Config{
 		Name:      n.cfg.Name,
 		PID:       n.cfg.PID,
 		Cluster:   n.cfg.Cluster,
 		Dir:       n.cfg.Dir,
 		Insecure:  n.cfg.Insecure,
+		Expect:    n.cfg.Expect,
+		Bind:      bind,
 		Advertise: n.cfg.Advertise,
 		Feature:   state.Feature,
 		Network:   n.cfg.Network,
@@ -213,9 +220,8 @@ func (n *Node) endpointConfig() endpoint.Config {
 	}
 }
 
-// assemble creates the parts of the node that need no socket. joined reports that its list came
-// from a member. clusterID is that member's, "" if that was in an earlier run.
-func (n *Node) assemble(joined bool, clusterID string) error {
+// assemble creates the parts of the node that need no socket.
+func (n *Node) assemble(lists startlist.Lists, self *endpoint.Config) error {
 	n.timeline = timeline.New(n.Name(), n.host.Now)
 	n.timeline.Add(timeline.Event{Kind: timeline.Node, Text: "it has started, version " + Version})
 
@@ -223,7 +229,7 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 	if n.gossip, err = membership.New(membership.Config{Timing: n.cfg.Timing, Log: n.log}); err != nil {
 		return fmt.Errorf("kith: %w", err)
 	}
-	if n.raft, err = raftnode.New(n.ctx, n.raftConfig(joined, clusterID)); err != nil {
+	if n.raft, err = raftnode.New(n.ctx, n.raftConfig(lists, self)); err != nil {
 		return err
 	}
 	if n.edits, err = peerlist.NewReconciler(peersCluster{n.raft, n.gossip}, n.host.FS, n.dir, n.log, n.apply); err != nil {
@@ -241,7 +247,7 @@ func (n *Node) assemble(joined bool, clusterID string) error {
 	return nil
 }
 
-func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
+func (n *Node) raftConfig(lists startlist.Lists, self *endpoint.Config) raftnode.Config {
 	list, members := n.list, n.gossip
 	cfg := raftnode.Config{
 		Name:             n.Name(),
@@ -255,12 +261,13 @@ func (n *Node) raftConfig(joined bool, clusterID string) raftnode.Config {
 		Opinion:          func() peerlist.Opinion { return n.edits.Opinion() },
 		Restored:         func() *peers.Peer { return n.edits.Restored() },
 		JoinAddrs:        n.cfg.joinAddrs(),
-		Advertise:        n.cfg.Advertise,
+		Advertise:        self.JoinHost(),
 		Observer:         n.cfg.Observer,
 		MessagePort:      func() uint16 { return n.messages.Port() },
 		BootstrapVoters:  n.cfg.BootstrapVoters,
-		Join:             joined,
-		Joined:           clusterID,
+		Join:             lists.Joined,
+		Discovered:       lists.Discovered,
+		Joined:           self.Joined,
 		NoBootstrap:      n.cfg.NoBootstrap,
 		Unknown:          n.source.Standalone || n.host.Pristine,
 		FS:               n.host.FS,

@@ -59,7 +59,8 @@ node belongs to a cluster, unless --standalone is given.
 
 On a new machine, --join adds the node to a running cluster. It needs the cluster key and
 the address of any member's control port, and no peers file. Later starts with the same
-command work even if that member is gone.
+command work even if that member is gone. With --expect, new machines that all have the same
+--join form the cluster themselves, once that many have found each other.
 
 The command line of the same user reaches the agent at a unix socket, http.sock in the
 state directory. Other programs use --http: without a cluster key, every user of this
@@ -73,6 +74,7 @@ its name, the agent fails with the reason.`,
 		Example: `  kith agent
   kith agent --name alpha --peers ./peers.json --http 127.0.0.1:0
   kith agent --join 10.0.0.1:7000 --key-file key            on a new machine
+  kith agent --join a:7000,b:7000,c:7000 --expect 3 --key-file key
   kith agent --http 0.0.0.0:2033 --http-token-file token    for other machines, too
   kith agent --proxy /api7=http://127.0.0.1:8888 --proxy /admin=group:db
   kith agent --zone eu-west-1a --tag rack=7 --log-format json`,
@@ -88,8 +90,10 @@ its name, the agent fails with the reason.`,
 	f := cmd.Flags()
 	f.StringVar(&o.config.Name, "name", "", "`name` of this node in the list of peers")
 	f.Var(flagvalue.Joined(&o.config.Join), "join", "join the cluster of the member whose control port is `host:port`; several with commas")
+	f.IntVar(&o.config.Expect, "expect", 0, "form a cluster without a peers file when --join leads to this `number` of new nodes, and to no member")
 	numberFlag(f, &o.config.JoinPort, "port", "with --join, the message `port` of this node; the control port is 1000 above it (default: as that member)")
 	f.StringVar(&o.config.Advertise, "advertise", "", "IP address or name of the `host` at which other nodes reach this one, behind NAT (default: found out)")
+	f.StringVar(&o.config.Bind, "bind", "", "IP `address` on which the control port and the message port listen (default: all addresses)")
 	f.BoolVar(&o.config.Observer, "observer", false, "run without a disk and a vote, outside the peers list; needs the key, and --join or the voters' peers file")
 	f.BoolVar(&o.config.WritePeers, "write-peers", false, "write the list that the cluster has agreed on to the peers file")
 	timeFlag(f, &o.config.ForgetAfter, "forget-after", "`time` after which a peer that is down and has no vote is removed from the peers list (default: never)")

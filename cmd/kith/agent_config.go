@@ -11,10 +11,12 @@ import (
 var configFlags = map[string]string{
 	"Advertise":         "--advertise",
 	"Backups":           "--backup-dir, --backup-every or --backup-keep",
+	"Bind":              "--bind",
 	"BootstrapVoters":   "--bootstrap-voters",
 	"Cluster":           "--cluster",
 	"Dir":               "--dir",
 	"ElectionTimeout":   "--election-timeout",
+	"Expect":            "--expect",
 	"ForgetAfter":       "--forget-after",
 	"Founders":          "--founders",
 	"Join":              "--join",

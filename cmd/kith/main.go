@@ -122,9 +122,10 @@ func (a *app) rootCommand() *cobra.Command {
 		Short: "cluster membership, replicated keys, locks and messages",
 		Long: `kith turns the replicas named in a peers.json into one cluster.
 
-Programs that use the library do not need these commands. They edit and check the peers
-file, run a node as a separate process, show the state of a cluster, read and write its
-keys, call functions on any node, and run other programs on as many replicas as you want.`,
+These commands create the cluster key, edit and check the peers file, and inspect, back up
+and recover a cluster, also one of programs that use the library. They run a node as a
+separate process, read and write keys, call functions on any node, and run other programs
+on as many replicas as you want.`,
 		Example: `  kith peers add alpha --ip 10.0.0.1 --port 6000
   kith agent                 run a node
   kith nodes                 list the nodes and their state

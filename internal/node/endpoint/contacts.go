@@ -131,7 +131,7 @@ func (s *search) run(ctx context.Context) (answer, error) {
 
 		case <-review.C:
 			if s.isOver(time.Since(began), patient) {
-				return answer{}, s.failure()
+				return answer{}, s.timeout()
 			}
 			s.log.Warn("cannot join yet, retrying", "waited", time.Since(began).Round(time.Second), "error", s.failure())
 			review.Reset(min(time.Since(began), s.remaining(time.Since(began))))
@@ -251,6 +251,19 @@ func (s *search) allRefuse() bool {
 		records := s.failures[contact].records
 		return !refuses(contact) && (!slices.ContainsFunc(records, refuses) || slices.ContainsFunc(records, mayAccept))
 	})
+}
+
+// unansweredError is the error of a search that has reached no node.
+type unansweredError struct{ error }
+
+func (e unansweredError) Unwrap() error { return e.error }
+
+// timeout returns the error of a search whose time is over.
+func (s *search) timeout() error {
+	if s.has(refused) || s.has(busy) {
+		return s.failure()
+	}
+	return unansweredError{s.failure()}
 }
 
 // failure returns the latest error of each contact, the answers of nodes first.

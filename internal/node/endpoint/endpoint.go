@@ -37,6 +37,8 @@ type Config struct {
 	Key       clusterkey.Key // zero without one
 	KeyFile   string         // see Endpoint.KeyFile
 	Insecure  bool
+	Expect    int
+	Bind      netip.Addr  // zero for the default
 	Advertise string      // the host alone
 	Self      *peers.Peer // the node's entry in the list
 	OwnsEntry bool        // the node has joined, so it may change the address in its entry
@@ -61,6 +63,7 @@ type Endpoint struct {
 	FormerHost string
 
 	cfg         Config
+	bound       netip.Addr // of both ports, zero for all addresses
 	provisional bool       // Advertise is not known to be right; see FollowName
 	guessed     bool       // the name resolves to loopback, so Advertise is a guess; see FollowMachine
 	stale       netip.Addr // of an earlier run, to which the name has resolved; see Recall
@@ -86,14 +89,16 @@ func Find(ctx context.Context, cfg Config, list *peers.Peers, path string) (*End
 		return nil, fmt.Errorf("%w: refusing to listen on %s, where anyone could join: run %s and copy that file to every peer, or set Config.Insecure (kith agent --insecure)",
 			ErrNoKey, e.Self.ControlEndpoint(), create)
 	}
+	if cfg.Bind.IsValid() { // the node answers at no other one
+		e.cfg.Host.Addresses = []netip.Addr{cfg.Bind}
+	}
 	if e.Advertise, err = e.resolve(ctx, list); err != nil {
 		return nil, err
 	}
-	bind := "" // all addresses: the one that others dial may not be known to this machine (NAT)
-	if e.Self.IsLoopback() {
-		bind = e.Advertise.String()
+	if e.bound, err = e.chooseBind(cfg.Host.Addresses); err != nil {
+		return nil, err
 	}
-	e.Bind = net.JoinHostPort(bind, strconv.Itoa(int(e.Self.Control())))
+	e.Bind = net.JoinHostPort(hostOf(e.bound), strconv.Itoa(int(e.Self.Control())))
 	e.warn(list)
 	return e, nil
 }
@@ -166,19 +171,15 @@ func (e *Endpoint) warn(list *peers.Peers) {
 	case e.Advertise.IsLoopback() && remote && len(list.Peers) > 1:
 		e.cfg.Log.Warn("this node's address is on loopback, where the peers on other hosts cannot reach it; give it an ip_address",
 			"name", e.Self.Name, "host", e.Self.Host(), "resolves_to", e.Advertise)
-	case !e.Advertise.IsLoopback() && !e.cfg.Host.Simulated && e.cfg.Advertise == "" && !slices.Contains(e.cfg.Host.Addresses, e.Advertise):
+	case !e.Advertise.IsLoopback() && !e.cfg.Host.Simulated && e.cfg.JoinHost() == "" && !slices.Contains(e.cfg.Host.Addresses, e.Advertise):
 		e.cfg.Log.Warn("this node's address is not one of this machine's: listening on all of them, as behind NAT; check the name",
 			"name", e.Self.Name, "addr", e.Advertise)
 	}
 }
 
-// MessageEndpoint is where messages arrive, in ZeroMQ's notation: like the control port, on the peer's own
-// address if that is on loopback, else on all.
+// MessageEndpoint is where messages arrive, in ZeroMQ's notation: on the addresses of the control port.
 func (e *Endpoint) MessageEndpoint() string {
-	host, port := "*", "*"
-	if e.Self.IsLoopback() {
-		host = e.Advertise.String()
-	}
+	host, port := cmp.Or(hostOf(e.bound), "*"), "*"
 	if e.Self.Port != 0 {
 		port = strconv.Itoa(int(e.Self.Port))
 	}

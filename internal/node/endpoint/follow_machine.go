@@ -54,7 +54,7 @@ func (e *Endpoint) outwardAddress(ctx context.Context, list *peers.Peers, loopba
 // or not one of its machine.
 func (e *Endpoint) FollowMachine(ctx context.Context, current netip.Addr, ask func(netip.Addr) Reach, moved func(netip.Addr), unreachable func()) {
 	_, notIP := netip.ParseAddr(e.Self.Host())
-	fixed := e.cfg.advertised().IsValid() || notIP == nil && e.cfg.Observer == nil
+	fixed := e.cfg.advertised().IsValid() || e.cfg.Bind.IsValid() || notIP == nil && e.cfg.Observer == nil
 	if fixed || !e.guessed && (current.IsLoopback() || !e.IsOwn(current)) {
 		return
 	}

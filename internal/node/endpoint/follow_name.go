@@ -158,6 +158,7 @@ func (e *Endpoint) lookUp(ctx context.Context, host string) ([]netip.Addr, error
 // that all nodes choose the same.
 func (e *Endpoint) choose(ips []netip.Addr) netip.Addr {
 	for _, good := range []func(netip.Addr) bool{
+		func(ip netip.Addr) bool { return ip == e.cfg.Bind },
 		func(ip netip.Addr) bool { return ip.Is4() && e.IsOwn(ip) && !ip.IsLoopback() },
 		func(ip netip.Addr) bool { return ip.Is4() && e.IsOwn(ip) },
 		netip.Addr.Is4,

@@ -14,13 +14,14 @@ import (
 
 // Join asks the members at the addresses to add this node to the peers list, and returns that. If
 // none does, it returns the list of run, the node's last one, if that has this node. It sets the
-// fields of c that it finds out: Name, Cluster and Dir. It blocks for busyTimeout at most.
+// fields of c that it finds out: Name, Cluster and Dir. It blocks for busyTimeout at most, but a
+// new node with c.Expect waits as long as ctx allows.
 //
 // A node without a configured name keeps the one that its state directory has.
 func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run locate.Run) (*peers.Peers, error) {
 	name := cmp.Or(c.Name, c.Host.Name)
 	r := request{
-		JoinRequest:  peerlist.JoinRequest{PID: c.PID, Port: port, Addresses: c.Host.Addresses, Advertise: c.Advertise},
+		JoinRequest:  peerlist.JoinRequest{PID: c.PID, Port: port, Addresses: c.Host.Addresses, Advertise: c.JoinHost()},
 		name:         name,
 		key:          c.Key,
 		patience:     joinTimeout,
@@ -42,7 +43,15 @@ func (c *Config) Join(ctx context.Context, addrs []string, port uint16, run loca
 	if run.Entry(name) != nil {
 		return c.rejoin(ctx, r, run, addrs)
 	}
+	if c.Expect > 0 {
+		r.patience, r.busyPatience = 0, 0
+	}
+
 	a, err := c.send(ctx, r, addrs)
+	if _, alone := errors.AsType[unansweredError](err); alone {
+		err = fmt.Errorf("%w\nif the cluster does not exist yet, give all its nodes their expected number "+
+			"with Config.Expect (kith agent --expect)", err)
+	}
 	return a.list, c.joinError(ctx, err)
 }
 

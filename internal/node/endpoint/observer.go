@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kith-go/kith/internal/node/discovery"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/peers"
 )
@@ -22,6 +23,14 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 	self := &peers.Peer{Name: c.Name, PID: c.PID, Port: port}
 	if err := peerlist.CheckObserver(own, c.Name); err != nil {
 		return nil, fmt.Errorf("kith: %w", err)
+	}
+
+	// The addresses to join may lead to this port, and the expected nodes would wait for a silent one.
+	if c.Expect > 0 && port != 0 && own == nil {
+		report := discovery.Report{Self: self.Clone(), Observer: true, Expect: c.Expect}
+		if _, err := c.Discover(ctx, discovery.Config{Contacts: addrs, Report: report}); err != nil {
+			return nil, err
+		}
 	}
 
 	// Random order spreads a fleet over the members.
@@ -48,7 +57,7 @@ func (c *Config) Observe(ctx context.Context, addrs []string, own *peers.Peers, 
 	if !addr.IsValid() || addr.IsLoopback() {
 		addr = a.member.Addr.Addr()
 	}
-	peerlist.SetHost(self, cmp.Or(c.Advertise, addr.String()))
+	peerlist.SetHost(self, cmp.Or(c.JoinHost(), addr.String()))
 
 	c.Observer = self
 	return a.list, nil

@@ -15,10 +15,10 @@ import (
 
 // OpenStateDir creates and locks the state directory, records its owner, and migrates the state of
 // release 0.2.0. The caller closes lock.
-func (e *Endpoint) OpenStateDir(dir string, self statedir.Node) (lock io.Closer, err error) {
+func (c *Config) OpenStateDir(dir string, self statedir.Node) (lock io.Closer, err error) {
 	const remedy = "name one that this user may write with Config.Dir (kith agent --dir) or $STATE_DIRECTORY"
-	fs := e.cfg.Host.FS
-	if err := e.createDir(dir); err != nil {
+	fs := c.Host.FS
+	if err := c.createDir(dir); err != nil {
 		return nil, fmt.Errorf("kith: state directory: %w; %s", err, remedy)
 	}
 	lock, err = fs.Lock(filepath.Join(dir, "lock"))
@@ -30,10 +30,10 @@ func (e *Endpoint) OpenStateDir(dir string, self statedir.Node) (lock io.Closer,
 	}
 
 	if err := statedir.Claim(fs, dir, self); err != nil {
-		e.cfg.Log.Warn("cannot record the owner of the state directory: it may not be found after a change of name and address", "dir", dir, "error", err)
+		c.Log.Warn("cannot record the owner of the state directory: it may not be found after a change of name and address", "dir", dir, "error", err)
 	}
 
-	if err := migrate.Run(fs, dir, e.cfg.Log); err != nil {
+	if err := migrate.Run(fs, dir, c.Log); err != nil {
 		return nil, errors.Join(fmt.Errorf("kith: %w", err), lock.Close())
 	}
 	return lock, nil
@@ -41,14 +41,14 @@ func (e *Endpoint) OpenStateDir(dir string, self statedir.Node) (lock io.Closer,
 
 // createDir creates a missing directory. It rejects a directory or a symbolic link that another user
 // may have created.
-func (e *Endpoint) createDir(dir string) error {
-	if e.cfg.Host.Simulated {
-		return e.cfg.Host.FS.MkdirAll(dir)
+func (c *Config) createDir(dir string) error {
+	if c.Host.Simulated {
+		return c.Host.FS.MkdirAll(dir)
 	}
 	if err := safefile.CheckLinks(dir); err != nil {
 		return err
 	}
-	if err := e.cfg.Host.FS.MkdirAll(dir); err != nil {
+	if err := c.Host.FS.MkdirAll(dir); err != nil {
 		return err
 	}
 	_, err := safefile.Check(dir)

@@ -29,6 +29,9 @@ type Base struct {
 	Revision uint64       `json:"revision,omitempty"`
 	// Served are the peers that a server has listed; see comparison. Releases before 0.7.0 ignore and drop it.
 	Served []string `json:"served,omitempty"`
+	// Discovered means that Read comes from package discovery, and that no cluster has confirmed it.
+	// Releases before 0.8.0 ignore and drop it.
+	Discovered bool `json:"discovered,omitempty"`
 }
 
 // LoadBase returns the base in a state directory, the zero one if there is none.

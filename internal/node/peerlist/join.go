@@ -53,6 +53,8 @@ type JoinRequest struct {
 	Observer bool `json:"observer,omitempty"`
 	// DialBack asks only whether the member reaches the control port of the node, which runs.
 	DialBack bool `json:"dial_back,omitempty"`
+	// Discover asks a node without a cluster for its discovery.Report. Releases before 0.8.0 reject it.
+	Discover bool `json:"discover,omitempty"`
 }
 
 // JoinReply is the answer: the agreed list with the node, or the reason why it was not added.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kith-go/kith/internal/late"
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/discovery"
 	"github.com/kith-go/kith/internal/node/peerlist"
 	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/raft/consensus"
@@ -27,11 +28,24 @@ func (n *Node) answerJoin(ctx context.Context, hello link.Hello, from net.Addr, 
 	var request peerlist.JoinRequest
 	reply := peerlist.Reject(false, "malformed request to join")
 	if address, err := netip.ParseAddrPort(from.String()); err == nil && json.Unmarshal(question, &request) == nil {
+		if request.Discover {
+			return n.discoveryReport().Encode()
+		}
 		reply = n.join(ctx, hello, address.Addr(), request)
 	}
 
 	answer, _ := json.Marshal(reply) // the list came from JSON
 	return answer
+}
+
+// discoveryReport lets the other nodes of a discovered list start. It is zero for any other list,
+// and once this node knows of a cluster.
+func (n *Node) discoveryReport() discovery.Report {
+	phase := n.bootstrap.State().Phase
+	if !n.cfg.Discovered || phase != bootstrap.Waiting && phase != bootstrap.Promised {
+		return discovery.Report{}
+	}
+	return discovery.Report{Self: n.cfg.Self, Set: discovery.SetOf(n.cfg.Peers())}
 }
 
 func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {

@@ -61,6 +61,8 @@ type Config struct {
 	BootstrapVoters []string
 	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.
 	Join, NoBootstrap, Unknown bool
+	// Discovered means that the list comes from package discovery.
+	Discovered bool
 	// Joined is the ID of the cluster that has just accepted this node's request to join, "" if none
 	// has. An observer needs it, and follows no other cluster.
 	Joined string

@@ -1,5 +1,5 @@
 // Package startlist gets the peers list with which a node starts. Package locate decides where that
-// comes from; this package asks the server or a member.
+// comes from; this package asks the server, a member or the expected nodes.
 package startlist
 
 import (
@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"path/filepath"
 
 	"github.com/kith-go/kith/internal/net/link"
@@ -24,6 +25,8 @@ type Config struct {
 	// Contacts are the addresses in the node's Config.Join, and JoinPort is its Config.JoinPort.
 	Contacts []string
 	JoinPort uint16
+	// NoBootstrap makes the node wait for a member, however many nodes it expects.
+	NoBootstrap bool
 	// Client asks a server. Nil means the default.
 	Client *http.Client
 	// Members: see peers.Syncer.SetMembers. It may be nil.
@@ -37,6 +40,8 @@ type Lists struct {
 	Edits peerlist.Source
 	// Joined reports that List came from the cluster, not from Edits.
 	Joined bool
+	// Discovered reports that it came from the expected nodes instead, which may form a cluster.
+	Discovered bool
 
 	writeBack bool
 }
@@ -62,8 +67,9 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 			d, err = locate.Decide(facts.Refresh(self.Host.FS))
 		}
 	}
+	discovered := false
 	if err == nil && d.Ask == locate.AskMember && !cfg.Observer {
-		if facts.Joined, err = cfg.join(ctx, d, self); err != nil {
+		if facts.Joined, discovered, err = cfg.discoverOrJoin(ctx, facts, d, self); err != nil {
 			return Lists{}, err
 		}
 		d, err = locate.Decide(facts.Refresh(self.Host.FS))
@@ -80,13 +86,17 @@ func Open(ctx context.Context, cfg Config, self *endpoint.Config) (Lists, error)
 	}
 
 	l := Lists{
-		Decision:  d,
-		Edits:     peerlist.Source{Path: d.File.Path, Syncer: syncer, Copy: d.Copy.Path, Standalone: d.Source == locate.Standalone},
-		Joined:    d.Source == locate.FromMember,
-		writeBack: cfg.WritePeers,
+		Decision:   d,
+		Edits:      peerlist.Source{Path: d.File.Path, Syncer: syncer, Copy: d.Copy.Path, Standalone: d.Source == locate.Standalone},
+		Joined:     d.Source == locate.FromMember && !discovered,
+		Discovered: discovered,
+		writeBack:  cfg.WritePeers,
 	}
 	self.Self, self.Cluster, self.OwnsEntry = d.Self, d.Cluster, l.Joined || cfg.Joins
 	self.Key, self.KeyFile = d.Key.Key, d.Key.Path
+	if l.Edits.Standalone {
+		self.Bind = netip.Addr{} // it stays on loopback
+	}
 	return l, nil
 }
 
@@ -124,13 +134,6 @@ func ask(ctx context.Context, s *peers.Syncer) *locate.Served {
 	return &locate.Served{List: s.Current(), Err: err}
 }
 
-// join asks a member to add this node to the list.
-func (cfg Config) join(ctx context.Context, d locate.Decision, self *endpoint.Config) (*locate.Joined, error) {
-	self.Key = d.Key.Key
-	list, err := self.Join(ctx, cfg.Contacts, cfg.JoinPort, d.Former)
-	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, err
-}
-
 // observe gets the agreed list for an observer. Its own list, which may be nil, only provides
 // contacts: the observer neither follows nor proposes its edits.
 func (cfg Config) observe(ctx context.Context, d locate.Decision, self *endpoint.Config) (Lists, error) {
@@ -163,12 +166,22 @@ func (l Lists) Apply(edits *peerlist.Reconciler, name string) error {
 		edits.WriteBack(l.Edits.Path, name)
 	}
 
-	if !l.Joined {
+	if !l.Joined && !l.Discovered {
 		return edits.Edit(l.List)
 	}
 
 	if l.Edits.Path == "" {
 		edits.WriteBack("", name) // so that the node starts with the current list the next time
 	}
-	return edits.Adopt(l.List)
+	if l.Joined {
+		return edits.Adopt(l.List)
+	}
+
+	// The list is the base already, and stays marked as discovered until the cluster exists.
+	if l.Edits.Path != "" {
+		if err := l.List.Dump(l.Edits.Path); err != nil {
+			return fmt.Errorf("kith: %w", err)
+		}
+	}
+	return edits.Edit(l.List)
 }

@@ -1,0 +1,136 @@
+package discovery
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kith-go/kith/peers"
+)
+
+// maxSet bounds a set, unless more nodes are expected. Further nodes would not vote, and can join.
+const maxSet = 5
+
+// Report describes an empty node to the others.
+type Report struct {
+	// Self is its entry. The PID may be 0, and the host is missing before its first round.
+	Self *peers.Peer `json:"self"`
+	// Observer means that the node does not count.
+	Observer bool `json:"observer,omitempty"`
+	Expect   int  `json:"expect,omitempty"`
+	// Found has the sorted names of its last round, with its own. It is nil if an address was silent.
+	Found []string `json:"found,omitempty"`
+	// Set has the sorted names that it has recorded.
+	Set []string `json:"set,omitempty"`
+}
+
+// SetOf returns the set that a list stands for, nil for a nil list.
+func SetOf(list *peers.Peers) (names []string) {
+	for _, p := range list.Sorted() {
+		names = append(names, p.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// reports are those of one round in which all addresses have answered, by name. They include this
+// node's, and none of an observer.
+type reports map[string]Report
+
+func (r reports) names() []string { return slices.Sorted(maps.Keys(r)) }
+
+// decide returns the set that the node called self records or, if it has done so, starts with.
+// Otherwise it returns what the node waits for. It has no effects.
+func (r reports) decide(self string) (set, waits []string) {
+	own := r[self]
+	if own.Set != nil {
+		return unless(r.missing(own.Set, len(own.Set)), own.Set)
+	}
+
+	for _, name := range r.names() {
+		begun := r[name].Set
+		switch place := slices.Index(begun, self); {
+		case begun == nil:
+		case place < 0 || len(begun) < own.Expect:
+			waits = append(waits, fmt.Sprintf("%s forms a cluster of %s", name, join(begun)))
+		case len(r.missing(begun, place)) > 0:
+			waits = append(waits, r.missing(begun, place)...)
+		default:
+			return begun, nil
+		}
+	}
+	if len(waits) > 0 {
+		return nil, waits
+	}
+	return unless(r.objections(self), r.names()[:min(len(r), max(maxSet, own.Expect))])
+}
+
+func unless(waits, set []string) (_, _ []string) {
+	if len(waits) > 0 {
+		return nil, waits
+	}
+	return set, nil
+}
+
+// missing describes the nodes of a set that are absent, and those of its first n that have not
+// recorded it.
+func (r reports) missing(set []string, n int) (waits []string) {
+	for i, name := range set {
+		switch other, found := r[name]; {
+		case !found:
+			waits = append(waits, fmt.Sprintf("%s is at no address to join: start it or, if no cluster has formed, "+
+				"remove the state directories of %s", name, join(set)))
+		case other.Set != nil && !slices.Equal(other.Set, set):
+			waits = append(waits, fmt.Sprintf("%s forms a cluster of %s", name, join(other.Set)))
+		case other.Set == nil && i < n:
+			waits = append(waits, name+" has not recorded the list yet")
+		}
+	}
+	return waits
+}
+
+// objections returns why the node called self does not begin a set.
+func (r reports) objections(self string) (waits []string) {
+	names, expect := r.names(), r[self].Expect
+	if len(names) < expect {
+		return []string{fmt.Sprintf("Config.Join (--join) leads to %d of %d expected nodes", len(names), expect)}
+	}
+
+	for _, name := range names {
+		switch other := r[name]; {
+		case other.Expect != expect:
+			waits = append(waits, fmt.Sprintf("%s expects %d nodes: give all the same Config.Expect (--expect)", name, other.Expect))
+		case other.Found == nil:
+			waits = append(waits, name+" waits for one of its addresses to join")
+		case !slices.Equal(other.Found, names):
+			waits = append(waits, fmt.Sprintf("%s has found %s", name, join(other.Found)))
+		}
+	}
+	if len(waits) == 0 && names[0] != self {
+		return []string{names[0] + " has not recorded the list yet"}
+	}
+	return waits
+}
+
+// list returns the present entries of a set. Those without a PID get the lowest free ones.
+func (r reports) list(set []string) (*peers.Peers, error) {
+	list, taken := new(peers.Peers), map[uint32]bool{0: true}
+	for _, name := range set {
+		list.Peers = append(list.Peers, r[name].Self.Clone())
+		taken[r[name].Self.PID] = true
+	}
+
+	for _, p := range list.Peers {
+		if p.PID != 0 {
+			continue
+		}
+		for taken[p.PID] {
+			p.PID++
+		}
+		taken[p.PID] = true
+	}
+	return list, list.Validate()
+}
+
+func join(names []string) string { return strings.Join(names, ", ") }

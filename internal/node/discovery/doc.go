@@ -1,0 +1,16 @@
+// Package discovery produces the first peers list of nodes that have only addresses to join and an
+// expected number (S1). Package bootstrap then forms the cluster, as from a peers file.
+//
+// An empty node opens its control port, and asks all addresses for a [Report], round after round.
+// If a node of a cluster answers, it joins that. While an address is silent, it waits. Otherwise:
+//
+//  1. When enough nodes have all found the same nodes, the first by name records them on its disk as
+//     the set.
+//  2. Each other node of the set records it when all nodes before it have. A node records one set
+//     only.
+//  3. A node starts with the set as its list when all nodes of the set have recorded it.
+//
+// So the lists that reach the bootstrap have the same nodes, or none in common. Two sets that
+// overlap can be begun while DNS changes. They take their nodes in the same order, as one takes
+// locks, so one of them is completed. The remaining nodes join its cluster.
+package discovery

@@ -1,0 +1,166 @@
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/net/connlimit"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/node/peerlist"
+)
+
+// answerTimeout limits the wait for a report, after the handshake.
+const answerTimeout = 2 * time.Second
+
+// seed is what one address to join has yielded in a round.
+type seed struct {
+	contact string
+	err     error    // of DNS
+	answers []answer // one for each record
+}
+
+// answer is the result of asking at one IP address.
+type answer struct {
+	remote, local netip.Addr // the ends of the connection
+	node          link.Identity
+	report        Report
+	err           error
+}
+
+// poll asks at all addresses. It returns early, with true, if a node of a cluster answers.
+func (n *node) poll(ctx context.Context) (seeds []seed, exists bool) {
+	found, finish := context.WithCancel(ctx)
+	defer finish()
+
+	var wg sync.WaitGroup
+	seeds = make([]seed, len(n.Contacts))
+	for i, contact := range n.Contacts {
+		wg.Go(func() {
+			records, err := link.Records(found, n.Link.Network, contact)
+			slices.Sort(records)
+			answers := make([]answer, len(records))
+			seeds[i] = seed{contact, err, answers}
+
+			for j, record := range records {
+				wg.Go(func() {
+					if answers[j] = n.ask(found, record); answers[j].node.ClusterID != "" {
+						finish()
+					}
+				})
+			}
+		})
+	}
+	wg.Wait()
+	return seeds, found.Err() != nil && ctx.Err() == nil
+}
+
+// ask gets the report of the node at IP:PORT, unless that belongs to a cluster.
+func (n *node) ask(ctx context.Context, addr string) answer {
+	conn, id, err := n.joiner.Dial(ctx, addr)
+	a := answer{remote: connlimit.Host(addr), node: id, err: err}
+	if err != nil {
+		// A member refuses this node's name until it has noticed the end of its last run.
+		if refuser := link.RefuserOf(err); n.Link.Cluster == "" || refuser.Cluster == n.Link.Cluster {
+			a.node = refuser
+		}
+		return a
+	}
+	defer conn.Close()
+	if a.local = connlimit.Host(conn.LocalAddr().String()); id.ClusterID != "" {
+		return a
+	}
+
+	ctx, cancel := n.Link.Late.WithTimeout(ctx, answerTimeout, late.RoundTrip)
+	defer cancel()
+	question, _ := json.Marshal(peerlist.JoinRequest{Discover: true}) // a flag
+	text, err := link.Exchange(ctx, conn, question)
+	if err != nil {
+		a.err = &link.PeerError{Name: id.Name, Addr: addr, Err: err}
+	} else if json.Unmarshal(text, &a.report) != nil || a.report.Self == nil || a.report.Self.Name != id.Name {
+		a.err = fmt.Errorf("%s at %s has a peers list, and is not a member of a cluster yet", id.Name, addr)
+	}
+	return a
+}
+
+// failures describes the addresses of the seed that may hide a member.
+func (s seed) failures() (waits []string) {
+	if s.err != nil {
+		return []string{fmt.Sprintf("%s: %v", s.contact, s.err)}
+	}
+
+	all, answered := make(map[bool]int), make(map[bool]int) // by Is4
+	for _, a := range s.answers {
+		if all[a.remote.Is4()]++; a.err == nil {
+			answered[a.remote.Is4()]++
+		}
+	}
+
+	for _, a := range s.answers {
+		// The other family stands for this one, unless this one works and has more nodes.
+		family := a.remote.Is4()
+		if a.err == nil || answered[!family] > 0 && (answered[family] == 0 ||
+			answered[!family] == all[!family] && all[!family] >= all[family]) {
+			continue
+		}
+
+		why := a.err.Error()
+		if _, err := netip.ParseAddrPort(s.contact); err != nil {
+			why = s.contact + ": " + why
+		}
+		waits = append(waits, why)
+	}
+	return waits
+}
+
+// collect returns the reports of the nodes that count, and why there may be more such nodes.
+func collect(seeds []seed, self link.Identity) (found reports, waits []string) {
+	found = make(reports)
+	runs := map[string]uint64{self.Name: self.Incarnation}
+	for _, s := range seeds {
+		waits = append(waits, s.failures()...)
+
+		for _, a := range s.answers {
+			if a.err != nil || a.report.Observer {
+				continue
+			}
+			name := a.node.Name
+			if run, known := runs[name]; known && run != a.node.Incarnation {
+				waits = append(waits, fmt.Sprintf("two nodes are called %s: give each its own Config.Name (--name)", name))
+			}
+			found[name], runs[name] = a.report, a.node.Incarnation
+		}
+	}
+	return found, waits
+}
+
+// ownAddress returns the address at which this node has reached itself, else one from which it has
+// reached others, else that of self. IPv4 comes first, and loopback does not count.
+func ownAddress(seeds []seed, self link.Identity) netip.Addr {
+	var reached, sources []netip.Addr
+	for _, s := range seeds {
+		for _, a := range s.answers {
+			switch {
+			case a.err != nil || a.remote.IsLoopback() || a.remote.IsLinkLocalUnicast():
+			case a.node.Name == self.Name:
+				reached = append(reached, a.remote)
+			default:
+				sources = append(sources, a.local)
+			}
+		}
+	}
+	return cmp.Or(lowest(reached), lowest(sources), self.Addr.Addr())
+}
+
+func lowest(addrs []netip.Addr) netip.Addr {
+	if len(addrs) == 0 {
+		return netip.Addr{}
+	}
+	return slices.MinFunc(addrs, netip.Addr.Compare)
+}

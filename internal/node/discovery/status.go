@@ -1,0 +1,55 @@
+package discovery
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+)
+
+const (
+	// warnAfter is how far apart nodes may start without a warning, and warnPause the time between
+	// two warnings.
+	warnAfter = 30 * time.Second
+	warnPause = time.Minute
+	// maxWaits bounds the reasons in one message.
+	maxWaits = 8
+)
+
+// status logs what a node waits for.
+type status struct {
+	log     *slog.Logger
+	expect  int
+	warning time.Time // when the next one is due
+	found   []string
+	waits   string
+}
+
+func newStatus(log *slog.Logger, expect int) *status {
+	return &status{log: log, expect: expect, warning: time.Now().Add(warnAfter)}
+}
+
+// update takes the result of a round, and reports whether it differs from the last one.
+func (s *status) update(found, waits []string) (changed bool) {
+	if waits = slices.Compact(slices.Sorted(slices.Values(waits))); len(waits) > maxWaits {
+		waits = append(waits[:maxWaits], fmt.Sprintf("and %d more", len(waits)-maxWaits))
+	}
+	text := strings.Join(waits, "; ")
+
+	// Numbers, such as source ports in errors, differ each time.
+	changed = !slices.Equal(found, s.found) ||
+		!slices.Equal(strings.FieldsFunc(text, unicode.IsDigit), strings.FieldsFunc(s.waits, unicode.IsDigit))
+	s.found, s.waits = found, text
+
+	const message = "waiting for the expected nodes"
+	attrs := []any{"expect", s.expect, "found", join(found), "reason", text}
+	if now := time.Now(); now.After(s.warning) {
+		s.warning = now.Add(warnPause)
+		s.log.Warn(message, attrs...)
+	} else if changed {
+		s.log.Info(message, attrs...)
+	}
+	return changed
+}

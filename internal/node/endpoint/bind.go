@@ -1,0 +1,62 @@
+package endpoint
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// ParseBind returns the address in kith.Config.Bind, the zero one if that stands for all.
+func ParseBind(text string) (netip.Addr, error) {
+	ip, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"))
+	switch ip = ip.Unmap(); {
+	case text == "" || ip.IsUnspecified():
+		return netip.Addr{}, nil
+	case err != nil || ip.IsMulticast() || ip.Zone() != "":
+		return netip.Addr{}, fmt.Errorf("%.80q is not usable: give one IP address of this machine, without a port or zone", text)
+	}
+	return ip, nil
+}
+
+// JoinHost returns the host for the entry of a node that joins, "" if no setting determines it. A
+// bound node may connect from another address than the one on which it listens.
+func (c *Config) JoinHost() string { return cmp.Or(c.Advertise, hostOf(c.Bind)) }
+
+// CheckBind returns an error if the machine cannot listen on c.Bind. A node must know that before
+// it asks to be listed there.
+func (c *Config) CheckBind(ctx context.Context) error {
+	if !c.Bind.IsValid() {
+		return nil
+	}
+
+	socket, err := c.Network.ListenPacket(ctx, netip.AddrPortFrom(c.Bind, 0).String())
+	if err != nil {
+		return fmt.Errorf("kith: cannot listen on Config.Bind (--bind): %w; give an IP address of this machine", err)
+	}
+	return socket.Close()
+}
+
+// chooseBind returns the address to listen on, the zero one for all: the one that others dial may
+// not be among those of the machine (NAT).
+func (e *Endpoint) chooseBind(machine []netip.Addr) (netip.Addr, error) {
+	switch bind := e.cfg.Bind; {
+	case !bind.IsValid() && e.Self.IsLoopback():
+		return e.Advertise, nil
+	case bind.IsValid() && bind != e.Advertise && (e.Advertise.IsLoopback() || slices.Contains(machine, e.Advertise)):
+		return bind, fmt.Errorf("kith: Config.Bind (--bind) is %s, and other nodes dial %s at %s, another address of this machine: "+
+			"change one of them", bind, e.Self.Name, e.Advertise)
+	default:
+		return bind, nil
+	}
+}
+
+// hostOf returns the text of an address, "" for the zero one.
+func hostOf(ip netip.Addr) string {
+	if !ip.IsValid() {
+		return ""
+	}
+	return ip.String()
+}

@@ -1,0 +1,78 @@
+package startlist
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/kith-go/kith/internal/node/discovery"
+	"github.com/kith-go/kith/internal/node/endpoint"
+	"github.com/kith-go/kith/internal/node/locate"
+	"github.com/kith-go/kith/internal/node/peerlist"
+	"github.com/kith-go/kith/peers"
+)
+
+// isEmpty reports whether a run has neither belonged to a cluster nor had a list of another origin
+// than discovery.
+func isEmpty(run locate.Run) bool {
+	return run.ClusterID == "" && (run.Base.Read == nil || run.Base.Discovered)
+}
+
+// discoverOrJoin gets the list of a node that has none. discovered means that the list comes from
+// the expected nodes, and not from a cluster.
+func (cfg Config) discoverOrJoin(ctx context.Context, facts locate.Facts, d locate.Decision, self *endpoint.Config) (_ *locate.Joined, discovered bool, _ error) {
+	self.Key = d.Key.Key
+	if self.Expect > 0 && !cfg.NoBootstrap && isEmpty(d.Former) {
+		own := &locate.Joined{Name: cmp.Or(self.Name, d.Former.Name, self.Host.Name), Cluster: self.Cluster, Dir: self.Dir}
+		result, err := cfg.discover(ctx, facts, d.Former, own, self)
+		if err != nil || !result.Exists {
+			return own, true, err
+		}
+
+		// The cluster may need this node's vote, if the node has recorded a list meanwhile.
+		if d, err = locate.Decide(facts.Refresh(self.Host.FS)); err != nil {
+			return nil, false, err
+		}
+	}
+
+	list, err := self.Join(ctx, cfg.Contacts, cfg.JoinPort, d.Former)
+	return &locate.Joined{List: list, Name: self.Name, Cluster: self.Cluster, Dir: self.Dir}, false, err
+}
+
+// discover looks for the expected nodes, and sets own.List to what it records.
+func (cfg Config) discover(ctx context.Context, facts locate.Facts, former locate.Run, own *locate.Joined, self *endpoint.Config) (discovery.Result, error) {
+	port, _ := endpoint.SeedPort(cfg.JoinPort, cfg.Contacts) // Start has checked it
+	report := discovery.Report{Self: &peers.Peer{Name: own.Name, PID: self.PID, Port: port}, Expect: self.Expect}
+	if former.Entry(own.Name) != nil {
+		report.Set = discovery.SetOf(former.Base.Read)
+	}
+
+	return self.Discover(ctx, discovery.Config{
+		Contacts: cfg.Contacts,
+		Report:   report,
+		Record: func(list *peers.Peers) error {
+			own.List, facts.Joined = list, own
+			return record(facts.Refresh(self.Host.FS), self)
+		},
+	})
+}
+
+// record saves facts.Joined in the state directory that the node has with that list.
+func record(facts locate.Facts, self *endpoint.Config) error {
+	d, err := locate.Decide(facts)
+	if err = cmp.Or(err, d.DirErr); err != nil {
+		return err
+	}
+	for _, run := range facts.Runs {
+		if run.Dir == d.Dir.Path && !isEmpty(run) {
+			return fmt.Errorf("%s has the state of an earlier run: name it with Config.Dir (kith agent --dir), or move it away", run.Dir)
+		}
+	}
+
+	lock, err := self.OpenStateDir(d.Dir.Path, d.Owner)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	return peerlist.Base{Read: d.List, Discovered: true}.Save(self.Host.FS, d.Dir.Path)
+}
