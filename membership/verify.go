@@ -85,7 +85,8 @@ type deadMessage struct {
 // deadPacket returns the packet in which self reports the death of a node.
 func deadPacket(self Self, name string, now time.Time) ([]byte, error) {
 	// memberlist does not reveal the counter. The time exceeds it unless the node has refuted a report
-	// from a clock that is ahead. Then this report is ignored, and the ordinary probes find the node.
+	// from a clock that is ahead, or has changed its tags every second since a refutation. Then this
+	// report is ignored, and the ordinary probes find the node.
 	message := deadMessage{Incarnation: uint32(now.Unix()), Node: name, From: self.Name}
 
 	var body []byte
