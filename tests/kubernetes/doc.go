@@ -1,4 +1,4 @@
-// Package kubernetes tests the Helm chart. It has tests only.
+// Package kubernetes tests the Helm chart and the manifest of examples/counter. It has tests only.
 //
 // Most of them render the chart, and need only Helm. With -update, TestGeneratedFiles writes the
 // plain manifests and the chart's copy of the alert rules:
@@ -11,4 +11,5 @@
 //
 //	make test-kubernetes
 //	make test-kubernetes IMAGE=kith_0.8.0_oci.tar ARGS='-steps restore,recover'
+//	make test-kubernetes ARGS='-steps counter' # only examples/counter, without the chart
 package kubernetes

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
@@ -22,11 +23,17 @@ func imageName(t *testing.T, archive string) string {
 	return index.Manifests[0].Annotations["io.containerd.image.name"]
 }
 
-// writeImage writes an image that runs a static program with an argument, as "docker save" would.
-func writeImage(t *testing.T, path, name, program, argument string) {
-	layer := tarOf(t, map[string]string{"program": readFile(t, program)})
-	config := fmt.Sprintf(`{"os": "linux", "architecture": %q, "config": {"Entrypoint": ["/program"], "Cmd": [%q]}, `+
-		`"rootfs": {"type": "layers", "diff_ids": ["sha256:%x"]}}`, runtime.GOARCH, argument, sha256.Sum256(layer))
+// writeImage writes an image with static programs in /usr/bin, as "docker save" would. It runs the
+// first one, by default with argument.
+func writeImage(t *testing.T, path, name, argument string, programs ...string) {
+	files := make(map[string]string)
+	for _, program := range programs {
+		files["usr/bin/"+filepath.Base(program)] = readFile(t, program)
+	}
+
+	layer := tarOf(t, files)
+	config := fmt.Sprintf(`{"os": "linux", "architecture": %q, "config": {"Env": ["PATH=/usr/bin"], "Entrypoint": [%q], "Cmd": [%q]}, `+
+		`"rootfs": {"type": "layers", "diff_ids": ["sha256:%x"]}}`, runtime.GOARCH, filepath.Base(programs[0]), argument, sha256.Sum256(layer))
 
 	must(t, os.WriteFile(path, tarOf(t, map[string]string{
 		"layer.tar":     string(layer),

@@ -36,7 +36,7 @@ func isolate(t *testing.T) {
 	programs, image := absolute(t, *programsFlag), absolute(t, *imageFlag)
 	work := t.TempDir()
 
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(work, "workload"), "./testdata/workload")
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", work, "./testdata/workload", root+"/examples/counter", root+"/cmd/kith")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	process.Run(t, build)
 

@@ -17,7 +17,7 @@ import (
 var (
 	imageFlag    = flag.String("image", "", "run TestKubernetes with this `archive` of make dist")
 	programsFlag = flag.String("programs", root+"/bin/kubernetes", "the `directory` of install-programs")
-	stepsFlag    = flag.String("steps", "", "after the installation, run only the steps with these `names`, separated by commas")
+	stepsFlag    = flag.String("steps", "", "run only the steps with these `names`, separated by commas; all but counter install the chart")
 )
 
 // resumeLimit is how long writes may wait once the pods that they need run.
@@ -58,7 +58,7 @@ func TestKubernetes(t *testing.T) {
 	if *imageFlag == "" {
 		t.Skip(`"make test-kubernetes" runs it`)
 	}
-	chosen := chosenSteps(t)
+	chosen, withCounter := chosenSteps(t)
 
 	work := os.Getenv(workVariable)
 	if work == "" {
@@ -67,8 +67,13 @@ func TestKubernetes(t *testing.T) {
 	}
 	checkIsolation(t)
 
+	r := startRig(t, work, *imageFlag)
+	if withCounter {
+		t.Run(counterStep, r.testCounter)
+	}
+
 	s := &scenario{
-		rig:     startRig(t, work, *imageFlag),
+		rig:     r,
 		release: release{namespace},
 		image:   imageName(t, *imageFlag),
 		history: record(t),
@@ -90,13 +95,22 @@ func TestKubernetes(t *testing.T) {
 	}
 }
 
-func chosenSteps(t *testing.T) []step {
-	if *stepsFlag == "" {
-		return steps
+// chosenSteps returns the steps of the chart that -steps selects, and whether it selects testCounter.
+func chosenSteps(t *testing.T) (chosen []step, withCounter bool) {
+	switch *stepsFlag {
+	case "":
+		return steps, true
+	case counterStep:
+		return nil, true
 	}
 
-	chosen := []step{steps[0]}
+	chosen = []step{steps[0]}
 	for name := range strings.SplitSeq(*stepsFlag, ",") {
+		if name == counterStep {
+			withCounter = true
+			continue
+		}
+
 		i := slices.IndexFunc(steps, func(s step) bool { return s.name == name })
 		if i < 0 {
 			t.Fatalf("-steps: there is no step %q", name)
@@ -105,7 +119,7 @@ func chosenSteps(t *testing.T) []step {
 			chosen = append(chosen, steps[i])
 		}
 	}
-	return chosen
+	return chosen, withCounter
 }
 
 // record collects the reports of the workload until the test ends.
@@ -229,7 +243,7 @@ var commandBlock = regexp.MustCompile("(?s)```bash\n(.*?)```")
 
 // follow runs the commands below a heading of docs/kubernetes.md. changes are pairs of a text in
 // them and its replacement.
-func (s *scenario) follow(t *testing.T, heading string, changes ...string) {
+func (r *rig) follow(t *testing.T, heading string, changes ...string) {
 	t.Helper()
 	_, section, _ := strings.Cut(readFile(t, root+"/docs/kubernetes.md"), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
@@ -239,7 +253,7 @@ func (s *scenario) follow(t *testing.T, heading string, changes ...string) {
 	}
 
 	script := strings.NewReplacer(append(changes, "charts/kith", absolute(t, chart))...).Replace(block[1])
-	run(t, "timeout", fmt.Sprint(patience.Seconds()), "env", "--chdir", s.work, "bash", "-euc", script)
+	run(t, "timeout", fmt.Sprint(patience.Seconds()), "env", "--chdir", r.work, "bash", "-euc", script)
 }
 
 // upgrade changes values of the release, and waits for its pods.

@@ -135,9 +135,8 @@ func (r release) awaitHealthy(t *testing.T, n int) {
 		if err != nil {
 			return err
 		}
-		idle := func(m client.ConsensusMember) bool { return !m.Voter || !m.Connected }
-		if members := s.Consensus.Members; len(members) != n || slices.ContainsFunc(members, idle) {
-			return fmt.Errorf("want %d voters, have %+v", n, members)
+		if err := checkVoters(s, n); err != nil {
+			return err
 		}
 
 		d, err := c.Diagnose(call(t))
@@ -148,6 +147,15 @@ func (r release) awaitHealthy(t *testing.T, n int) {
 		}
 		return err
 	})
+}
+
+// checkVoters returns an error unless the cluster has n members, which all vote and are connected.
+func checkVoters(s client.Status, n int) error {
+	idle := func(m client.ConsensusMember) bool { return !m.Voter || !m.Connected }
+	if members := s.Consensus.Members; len(members) != n || slices.ContainsFunc(members, idle) {
+		return fmt.Errorf("want %d voters, have %+v", n, members)
+	}
+	return nil
 }
 
 // isExpected reports whether a warning is about this machine, which all nodes share, or about a

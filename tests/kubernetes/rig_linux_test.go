@@ -43,9 +43,10 @@ type rig struct {
 // startRig returns when pods can run. image is the archive of "make dist".
 func startRig(t *testing.T, work, image string) *rig {
 	r := &rig{work: work, nodes: make(map[int]*process.Process)}
-	r.images = []string{image, r.path("pause.tar"), r.path("workload.tar")}
-	writeImage(t, r.images[1], "example.test/pause:1", r.path("workload"), "pause")
-	writeImage(t, r.images[2], workloadImage, r.path("workload"), "observer")
+	r.images = []string{image, r.path("pause.tar"), r.path("workload.tar"), r.path("counter.tar")}
+	writeImage(t, r.images[1], "example.test/pause:1", "pause", r.path("workload"))
+	writeImage(t, r.images[2], workloadImage, "observer", r.path("workload"))
+	writeImage(t, r.images[3], counterImage, "-help", r.path("counter"), r.path("kith"))
 
 	r.startControlPlane(t)
 	for i := range nodeZones {
@@ -178,7 +179,7 @@ spec:
 	}
 
 	add("shared", "shared", "ReadWriteMany", "a, b, c")
-	for i := range 30 {
+	for i := range 48 {
 		add(fmt.Sprint("disk-", i), "zonal", "ReadWriteOnce", nodeZones[i%3])
 	}
 	apply(t, manifest)

@@ -1,0 +1,88 @@
+// Command counter is a web service whose replicas are the whole cluster: there is no agent and no
+// peers file. Any replica answers "POST /next" with the next number.
+//
+// kubernetes.yaml and compose.yaml run three replicas; see docs/kubernetes.md. Without flags and a
+// key it is a cluster of one.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/httpapi"
+	"github.com/kith-go/kith/kv"
+)
+
+const requestTimeout = 5 * time.Second
+
+func main() {
+	cfg := kith.Config{Key: os.Getenv("COUNTER_KEY")} // the node is named after its host
+	flag.StringVar(&cfg.Join, "join", "", "`HOST:PORT` of the first replicas, with commas; the same on all")
+	flag.IntVar(&cfg.Expect, "expect", 0, "number of replicas that form the cluster")
+	flag.StringVar(&cfg.Advertise, "advertise", "", "stable host name of this replica")
+	listen := flag.String("listen", "localhost:8080", "serve /next at this address")
+	health := flag.String("health", "", "serve /livez, /readyz and /metrics at this address")
+	flag.Parse()
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, cfg, *listen, *health); err != nil && ctx.Err() == nil {
+		log.Fatal(err)
+	}
+}
+
+// run serves until ctx or the node ends. The state is below $STATE_DIRECTORY.
+func run(ctx context.Context, cfg kith.Config, listen, health string) error {
+	node, err := kith.Start(ctx, cfg) // the first start waits here for the other replicas
+	if err != nil {
+		return err
+	}
+	defer node.Leave(context.Background())
+
+	// This serves the probes, and lets the kith command in the container find the node.
+	api, err := httpapi.Start(ctx, node, httpapi.Config{HealthAddr: health})
+	if err != nil {
+		return err
+	}
+	defer api.Close()
+
+	server := &http.Server{Addr: listen, Handler: newHandler(node), ReadTimeout: requestTimeout}
+	failed := make(chan error, 1)
+	go func() { failed <- server.ListenAndServe() }()
+	defer server.Shutdown(context.Background()) // requests finish before the node leaves
+
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-node.Context().Done():
+		return context.Cause(node.Context())
+	case err := <-failed:
+		return err
+	}
+}
+
+func newHandler(node *kith.Node) http.Handler {
+	counters := kv.Typed[int](node.KV(), "counters/", nil)
+
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /next", func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+		defer cancel()
+
+		n, _, err := counters.Update(ctx, "next", func(n int) (int, error) { return n + 1, nil })
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, n)
+	})
+	return mux
+}
