@@ -54,7 +54,7 @@ type Config struct {
 	// A node without state asks every address that Join resolves to, and joins any cluster that it
 	// finds. Otherwise the nodes form one when all addresses answer, and at least Expect nodes have
 	// all found each other there. Further nodes join. Start waits for this as long as its context
-	// allows, and logs the reason, as a warning after 30 s. The node's control port is that of the
+	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
 	// addresses in Join, unless JoinPort is set. If its IP address can change, set Advertise to a
 	// stable host name.
 	//

@@ -40,7 +40,8 @@ import (
 // the node is standalone: a cluster of one, on loopback. With Config.Join, it first waits until a
 // member has added it to the cluster's list: ten seconds at most, or a minute if the members are
 // busy, and longer if they wait for processors. An observer waits for its cluster as long as ctx
-// allows, and so does a new node with Config.Expect for a member or for the expected nodes.
+// allows, and so does a new node with Config.Expect for a member or for the expected nodes. With
+// Config.Expect, a node that a member has answered also takes up to five seconds to catch up.
 //
 // Start returns when it has reached one other peer or knows that none answers, after three seconds
 // at most. Missing peers are not an error: the node looks for them as long as it runs. Keys, locks
@@ -139,8 +140,12 @@ func (n *Node) start(ctx context.Context) (err error) {
 	}
 
 	n.run(addresses)
-	if len(list.Peers) == 1 && !n.cfg.Observer {
+	switch {
+	case n.cfg.Observer:
+	case len(list.Peers) == 1:
 		n.awaitSingle(ctx)
+	case n.cfg.Expect > 0 && self.Joined != "":
+		n.awaitReturn(ctx)
 	}
 	return nil
 }
@@ -266,7 +271,7 @@ func (n *Node) raftConfig(lists startlist.Lists, self *endpoint.Config) raftnode
 		MessagePort:      func() uint16 { return n.messages.Port() },
 		BootstrapVoters:  n.cfg.BootstrapVoters,
 		Join:             lists.Joined,
-		Discovered:       lists.Discovered,
+		Expected:         n.cfg.Expect > 0,
 		Joined:           self.Joined,
 		NoBootstrap:      n.cfg.NoBootstrap,
 		Unknown:          n.source.Standalone || n.host.Pristine,
@@ -492,6 +497,14 @@ func (n *Node) upkeep(addresses upkeep.AddressFile) upkeep.Node {
 		Addresses: addresses,
 		DNS:       new(upkeep.DNSHealth),
 	}
+}
+
+// awaitReturn keeps the first calls of a retired replica that starts with its former state from
+// failing. A member has just listed it again, so the cluster works.
+func (n *Node) awaitReturn(ctx context.Context) {
+	ctx, cancel := n.late.WithTimeout(ctx, 5*time.Second, late.Handshake+2*late.Commit)
+	defer cancel()
+	n.raft.AwaitReturn(ctx)
 }
 
 // awaitSingle waits until a cluster of one is ready. If its disk prevents that, Status has the

@@ -52,6 +52,17 @@ var models = []model{
 		},
 	},
 	{
+		name:   "discovery",
+		bounds: []string{"FIRST_START", "EMPTIED"},
+		faults: []fault{
+			{"SILENCE_IS_ABSENCE", "EMPTIED", "oneCluster"},
+			{"SET_NOT_DURABLE", "FIRST_START", "oneCluster"},
+			{"START_AT_ONCE", "FIRST_START", "oneCluster"},
+			{"ANY_ORDER", "FIRST_START", "noDeadlock"},
+			{"DNS_OMITS_MEMBERS", "EMPTIED", "oneCluster"},
+		},
+	},
+	{
 		name:   "sessions",
 		bounds: []string{"CLOCKS TTL=6", "CRASHES", "CRASHES EARLIER_RELEASE", "CLOCKS STALLS", "CLOCKS STALLS LAG=10"},
 		large:  []string{"CLOCKS TTL=10", "CLOCKS STALLS TTL=8"},

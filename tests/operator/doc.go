@@ -1,4 +1,4 @@
-// Package operator contains only a test, TestOperator. It does to a cluster what docs/operations.md
+// Package operator contains only tests. TestOperator does to a cluster what docs/operations.md
 // tells operators to do, in random order and in virtual time, while machines crash and the network
 // fails. It knows the cluster only as an operator does: by its files, its status and its answers.
 //
@@ -20,6 +20,10 @@
 // Availability is checked after each orderly stop, and after each procedure: when the faults have
 // ended, all machines must serve the same keys, and the votes must be with machines that run,
 // spread over the zones.
+//
+// TestSameConfiguration makes the same checks on machines that form their cluster by Config.Expect:
+//
+//	go run ./tests/repeat expect:1-1000
 //
 // exclusions_test.go lists the situations that the test avoids.
 package operator

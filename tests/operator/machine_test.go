@@ -169,6 +169,7 @@ func (o *operator) spawn(m *machine) {
 		Dir:          m.dir,
 		PeersPath:    m.file,
 		Join:         m.join,
+		Expect:       o.expect,
 		WritePeers:   m.writePeers,
 		ReplaceAfter: o.replaceAfter,
 		ForgetAfter:  o.forgetAfter,

@@ -67,12 +67,17 @@ const (
 	byFile source = "file"
 	byJoin source = "join"
 	bySync source = "sync URL"
+
+	// With Config.Expect, Join names the expected machines, or a service that has all.
+	bySeeds   source = "seeds"
+	byService source = "service"
 )
 
 // setup is what stays the same during a run.
 type setup struct {
 	seed          uint64
 	size          int
+	expect        int
 	source        source
 	writePeers    bool // on machines that get a peers file from the operator
 	noBootstrap   bool // from the moment when the cluster has formed
@@ -262,7 +267,7 @@ func (o *operator) begin(n uint64, name string) {
 
 // command returns the command that repeats this seed: that of tests/repeat, if it has started the test.
 func (o *operator) command() string {
-	plain := fmt.Sprintf("go test ./tests/operator -operator.from %d -operator.seeds 1 -operator.log -v", o.seed)
+	plain := fmt.Sprintf("go test ./tests/operator -run %s -operator.from %d -operator.seeds 1 -operator.log -v", o.t.Name(), o.seed)
 	return cmp.Or(os.Getenv("REPEAT_COMMAND"), plain)
 }
 

@@ -21,6 +21,7 @@ var suites = []suite{
 	{"stops", "./tests/cluster", "TestRandomStops", "faults"},
 	{"late", "./tests/cluster", "TestRandomLateNodes", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},
+	{"expect", "./tests/operator", "TestSameConfiguration", "operator"},
 	{"memory", "./tests/repeat/testdata/memory", "TestMemory", "memory"},
 }
 

@@ -58,7 +58,12 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	defer port.Close()
+	defer func() {
+		// A caller whose handshake breaks off tests for release 0.2.0, which this node would log.
+		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+		defer cancel()
+		port.Shutdown(ctx)
+	}()
 
 	status := newStatus(cfg.Link.Log, cfg.Report.Expect)
 	backoff := retry.Backoff{Min: minPause, Max: maxPause}
@@ -146,7 +151,10 @@ func (n *node) listen(ctx context.Context) (port *link.Link, err error) {
 		// The caller retries after a failure.
 		_ = link.Answer(ctx, conn, func(_ context.Context, question []byte) []byte {
 			var request peerlist.JoinRequest
-			if json.Unmarshal(question, &request) == nil && request.Discover {
+			switch err := json.Unmarshal(question, &request); {
+			case err != nil || request.DialBack: // a rejection would mean that the caller is unreachable
+				return nil
+			case request.Discover:
 				return n.latest.Load().Encode()
 			}
 			reply, _ := json.Marshal(peerlist.Reject(true, "%s", excuse)) // text

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/kith-go/kith/internal/raft/bootstrap"
 )
 
 const (
-	// warnAfter is how far apart nodes may start without a warning, and warnPause the time between
-	// two warnings.
-	warnAfter = 30 * time.Second
+	// warnPause is the time between two warnings.
 	warnPause = time.Minute
 	// maxWaits bounds the reasons in one message.
 	maxWaits = 8
@@ -28,7 +28,7 @@ type status struct {
 }
 
 func newStatus(log *slog.Logger, expect int) *status {
-	return &status{log: log, expect: expect, warning: time.Now().Add(warnAfter)}
+	return &status{log: log, expect: expect, warning: time.Now().Add(bootstrap.WarnAfter)}
 }
 
 // update takes the result of a round, and reports whether it differs from the last one.

@@ -65,6 +65,7 @@ type Endpoint struct {
 	cfg         Config
 	bound       netip.Addr // of both ports, zero for all addresses
 	provisional bool       // Advertise is not known to be right; see FollowName
+	unresolved  bool       // the name had no address at the start
 	guessed     bool       // the name resolves to loopback, so Advertise is a guess; see FollowMachine
 	stale       netip.Addr // of an earlier run, to which the name has resolved; see Recall
 }
@@ -133,10 +134,9 @@ func (e *Endpoint) resolve(ctx context.Context, list *peers.Peers) (netip.Addr, 
 		return netip.Addr{}, context.Cause(ctx)
 	}
 	if err != nil || len(ips) == 0 {
-		e.provisional = !e.Self.IsLoopback()
+		e.provisional, e.unresolved = !e.Self.IsLoopback(), true
 		addr := likelyAddress(e.cfg.Host.Addresses)
-		e.cfg.Log.Warn("this node's own name does not resolve: advertising an address of this machine; set ip_address in the peers file if it is the wrong one",
-			"host", e.Self.Host(), "addr", addr, "error", err)
+		e.cfg.Log.Info("this node's own name does not resolve yet", "host", e.Self.Host(), "addr", addr, "error", err)
 		return addr, nil
 	}
 

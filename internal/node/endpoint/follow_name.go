@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/internal/late"
+	"github.com/kith-go/kith/internal/raft/bootstrap"
 	"github.com/kith-go/kith/internal/wakeup"
 )
 
@@ -60,12 +61,19 @@ func (e *Endpoint) FollowName(ctx context.Context, ask func(netip.Addr) Reach, m
 	}
 
 	choice, began := addressChoice{current: e.Advertise, stale: e.stale}, time.Now()
+	warn := e.unresolved
 	for pause := stalePause; wakeup.Sleep(ctx, pause); {
 		if time.Since(began) > staleTime {
 			pause = natPause
 		}
 
 		ips, err := e.lookUp(ctx, e.Self.Host())
+		if warn = warn && len(ips) == 0; warn && time.Since(began) > bootstrap.WarnAfter {
+			warn = false
+			e.cfg.Log.Warn("this node's own name does not resolve: advertising an address of this machine; set ip_address in the peers file if it is the wrong one",
+				"host", e.Self.Host(), "addr", choice.current, "error", err)
+		}
+
 		ips = slices.DeleteFunc(ips, netip.Addr.IsLoopback) // useless to other hosts
 		if err != nil || len(ips) == 0 {
 			continue

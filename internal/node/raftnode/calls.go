@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/replica"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/raft/state/statepb"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/internal/usage"
 )
 
@@ -64,6 +65,17 @@ func (n *Node) Ready(ctx context.Context) error {
 		return err
 	}
 	return r.Ready(ctx)
+}
+
+// AwaitReturn blocks while this node turns out to be a removed member and returns as a new one, or
+// until ctx ends. Calls fail with ErrRemoved during that time.
+func (n *Node) AwaitReturn(ctx context.Context) {
+	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: 250 * time.Millisecond}
+	for errors.Is(n.Barrier(ctx), outcome.ErrRemoved) {
+		if !backoff.Sleep(ctx) {
+			return
+		}
+	}
 }
 
 var errNoState = errors.New("kith: no state yet")
@@ -175,9 +187,9 @@ func (n *Node) warnWaiting() {
 
 	reason := n.waitReason()
 	n.mu.Lock()
-	due := reason != "" && n.replica == nil && (n.warned.IsZero() || time.Since(n.warned) >= time.Minute)
+	due := reason != "" && n.replica == nil && time.Now().After(n.warnAt)
 	if due {
-		n.warned = time.Now()
+		n.warnAt = time.Now().Add(time.Minute)
 	}
 	n.mu.Unlock()
 	if due {

@@ -38,11 +38,11 @@ func (n *Node) answerJoin(ctx context.Context, hello link.Hello, from net.Addr, 
 	return answer
 }
 
-// discoveryReport lets the other nodes of a discovered list start. It is zero for any other list,
-// and once this node knows of a cluster.
+// discoveryReport lets the other nodes of a discovered list start. This node may have read that
+// from a file by now, which it has written itself. The report is zero once it knows of a cluster.
 func (n *Node) discoveryReport() discovery.Report {
 	phase := n.bootstrap.State().Phase
-	if !n.cfg.Discovered || phase != bootstrap.Waiting && phase != bootstrap.Promised {
+	if !n.cfg.Expected || n.cfg.Join || n.cfg.NoBootstrap || phase != bootstrap.Waiting && phase != bootstrap.Promised {
 		return discovery.Report{}
 	}
 	return discovery.Report{Self: n.cfg.Self, Set: discovery.SetOf(n.cfg.Peers())}

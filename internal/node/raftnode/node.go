@@ -61,8 +61,8 @@ type Config struct {
 	BootstrapVoters []string
 	// Join means that the cluster exists. NoBootstrap forbids forming one. Unknown means that no member can know this node.
 	Join, NoBootstrap, Unknown bool
-	// Discovered means that the list comes from package discovery.
-	Discovered bool
+	// Expected means that other nodes may wait for this one in package discovery.
+	Expected bool
 	// Joined is the ID of the cluster that has just accepted this node's request to join, "" if none
 	// has. An observer needs it, and follows no other cluster.
 	Joined string
@@ -131,7 +131,7 @@ type Node struct {
 	err     error                // why there is no replica and will be none
 	problem string               // what keeps the replica from starting for now
 	changed chan struct{}        // closed and replaced whenever one of the fields above changes
-	warned  time.Time            // when calls that wait for the bootstrap were last logged
+	warnAt  time.Time            // when calls that wait for the bootstrap are next logged
 	names   map[uint64]string    // of members that this node has met, by Raft ID
 	callers map[string]string    // addresses of members that this node has met, by name
 	asking  map[string]time.Time // when nodes have last asked to be admitted, by name
@@ -154,6 +154,7 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		parent:    ctx,
 		strangers: make(chan bootstrap.Event, maxCallers),
 		changed:   make(chan struct{}),
+		warnAt:    time.Now().Add(bootstrap.WarnAfter),
 		names:     make(map[uint64]string),
 		callers:   make(map[string]string),
 		asking:    make(map[string]time.Time),

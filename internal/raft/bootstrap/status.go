@@ -9,6 +9,10 @@ import (
 	"time"
 )
 
+// WarnAfter is how long a node waits at its start for other nodes, or for DNS, before that is worth
+// a warning. Machines and their records appear some seconds apart.
+const WarnAfter = 20 * time.Second
+
 // Phase is how far the bootstrap of a node has come.
 type Phase string
 
