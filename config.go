@@ -56,7 +56,7 @@ type Config struct {
 	// all found each other there. Further nodes join. Start waits for this as long as its context
 	// allows, and logs the reason, as a warning after 20 s. The node's control port is that of the
 	// addresses in Join, unless JoinPort is set. If its IP address can change, set Advertise to a
-	// stable host name.
+	// stable host name; a name in Join whose first part is the node's name serves as one.
 	//
 	// Expect empty nodes whose Join leads to no member form a second cluster. So prefer fixed names
 	// to one whose records omit stopped nodes. With NoBootstrap the node only waits for a member.

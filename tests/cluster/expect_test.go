@@ -26,6 +26,7 @@ type statefulSet struct {
 	network *memnet.Network
 	config  kith.Config
 	disks   map[int]*memdisk.Disk
+	subnet  byte
 
 	mu  sync.Mutex // guards log
 	log strings.Builder
@@ -59,7 +60,9 @@ func (s *statefulSet) logged() string {
 	return s.log.String()
 }
 
-func (*statefulSet) addr(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}) }
+func (s *statefulSet) addr(i int) netip.Addr {
+	return netip.AddrFrom4([4]byte{10, 0, s.subnet, byte(i + 1)})
+}
 
 // publish puts the first n replicas into DNS.
 func (s *statefulSet) publish(n int) {
@@ -237,6 +240,24 @@ func TestExpectedNodesScale(t *testing.T) {
 		delete(s.disks, 0)
 		s.oneCluster(replicas[1], s.start(0, advertiseOwnName))
 		s.oneCluster(replicas[1], s.start(3, advertiseOwnName))
+	})
+}
+
+// Seeds that Join names after their nodes need no Advertise to find each other at new addresses.
+func TestExpectedNodesReturnElsewhere(t *testing.T) {
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		s.config.Join = "app-0:7000,app-1:7000,app-2:7000"
+		clusters := make(map[string]bool)
+		for s.subnet = range 2 {
+			s.publish(3)
+			for _, node := range s.oneCluster(s.start(0), s.start(1), s.start(2)) {
+				clusters[node.Status().Consensus.ClusterID] = true
+				node.Close()
+			}
+		}
+		if len(clusters) != 1 {
+			t.Errorf("clusters: %v", clusters)
+		}
 	})
 }
 

@@ -100,7 +100,7 @@ func (n *node) publish(seeds []seed) (found reports, waits []string) {
 	}
 
 	if own.Self = n.Report.Self.Clone(); own.Self.Host() == "" {
-		peerlist.SetHost(own.Self, ownAddress(seeds, n.self).String())
+		peerlist.SetHost(own.Self, cmp.Or(ownName(seeds, n.self), ownAddress(seeds, n.self).String()))
 	}
 	own.Found = nil
 	if found[n.self.Name] = own; len(waits) == 0 {

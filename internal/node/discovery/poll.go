@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -138,6 +140,20 @@ func collect(seeds []seed, self link.Identity) (found reports, waits []string) {
 		}
 	}
 	return found, waits
+}
+
+// ownName returns a host name among the seeds that leads to this node and is called after it, "" if
+// there is none. Any other name may stand for several nodes later.
+func ownName(seeds []seed, self link.Identity) string {
+	for _, s := range seeds {
+		host, _, _ := net.SplitHostPort(s.contact)
+		reached := slices.ContainsFunc(s.answers, func(a answer) bool { return a.node.Name == self.Name })
+		shared := slices.ContainsFunc(s.answers, func(a answer) bool { return a.err == nil && a.node.Name != self.Name })
+		if reached && !shared && strings.HasPrefix(host+".", self.Name+".") {
+			return host
+		}
+	}
+	return ""
 }
 
 // ownAddress returns the address at which this node has reached itself, else one from which it has
