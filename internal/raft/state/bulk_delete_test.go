@@ -70,6 +70,22 @@ func TestBulkDeleteAllocatesLessThanTheKeys(t *testing.T) {
 	}
 }
 
+// An entry often has further changes, such as those of the locks of a session that ends.
+func TestChangesAfterBulkDeleteDoNotCopyTheHistory(t *testing.T) {
+	const keys, further = 20_000, 100
+
+	var h history
+	h.reserve(keys)
+	reserved := cap(h.changes)
+	for range keys + further {
+		h.add(Change{Revision: 1})
+	}
+
+	if cap(h.changes) != reserved {
+		t.Errorf("the room has grown from %d to %d changes", reserved, cap(h.changes))
+	}
+}
+
 // The history forgets only at the end of an entry. Earlier releases do the same (S9).
 func TestBulkDeleteBeyondTheHistory(t *testing.T) {
 	const keys = 20

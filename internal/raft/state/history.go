@@ -70,9 +70,10 @@ func (h *history) reserve(n int) (first int) {
 }
 
 // move copies the changes to a new array with room for n more. It at least doubles, so a full
-// history copies each change once.
+// history copies each change once. A large revision gets spare room, so that the other changes of
+// its entry do not double the array.
 func (h *history) move(n int) {
-	room := max(n, len(h.changes))
+	room := max(n+n/32, len(h.changes))
 	h.changes, h.dropped = append(make([]Change, 0, len(h.changes)+room), h.changes...), 0
 }
 
