@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/api/journal"
+	"github.com/kith-go/kith/internal/retry"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/transport"
@@ -40,15 +42,26 @@ func checkImport(ctx context.Context, c *client.Client, f journal.File, force bo
 		}
 	}
 
-	if need, free := plan.Growth(), max(int64(limits.StateBytes)-usedQuota(ctx, c), 0); need > free {
+	need, free := plan.Growth(), int64(limits.StateBytes)-usedQuota(ctx, c, f.Set)
+	if need <= max(free, 0) {
+		return ctx.Err()
+	}
+
+	// A caller that may not read the former copies cannot tell whether they make room.
+	borrowed, err := journal.BorrowedBytes(ctx, journalStore(c, f.Set))
+	if free = max(free+borrowed, 0); err == nil && need > free {
 		return fmt.Errorf("%w: the import needs %d bytes, and the limit state_bytes leaves %d", kv.ErrQuota, need, free)
 	}
-	return nil
+	return ctx.Err()
 }
 
 // usedQuota returns how much of state_bytes the keys use, or 0 if the agent does not report it.
-func usedQuota(ctx context.Context, c *client.Client) int64 {
-	status, err := c.Status(ctx)
+func usedQuota(ctx context.Context, c *client.Client, set string) int64 {
+	page, err := c.List(ctx, journal.SetPrefix(set), "", 1)
+	if err != nil {
+		return 0
+	}
+	status, err := statusAt(ctx, c, page.Revision)
 	if err != nil || status.Consensus == nil {
 		return 0
 	}
@@ -59,6 +72,20 @@ func usedQuota(ctx context.Context, c *client.Client) int64 {
 		return 0
 	}
 	return status.Consensus.StateBytes - int64(checkup.LockBytes)
+}
+
+// statusAt waits for a status that includes a revision. An agent renews its status only at each tick.
+func statusAt(ctx context.Context, c *client.Client, revision kv.Revision) (client.Status, error) {
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
+	for {
+		status, err := c.Status(ctx)
+		if err != nil || status.Consensus == nil || status.Consensus.Revision >= uint64(revision) {
+			return status, err
+		}
+		if !backoff.Sleep(ctx) {
+			return status, ctx.Err()
+		}
+	}
 }
 
 // checkImportTxn applies the limits that the agent and the cluster have for one transaction.

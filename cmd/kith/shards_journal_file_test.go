@@ -9,6 +9,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/textfile"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/shard"
@@ -68,4 +69,29 @@ func TestJournalDryRunAgreesWithImport(t *testing.T) {
 			kith("shards", "journal", "import", c.set, "0", file, "--force", flag).want(t, c.code, c.want)
 		}
 	}
+}
+
+func TestJournalDryRunCountsFormerCopiesAsRoom(t *testing.T) {
+	long.Test(t)
+	kith, _, dir := startAgentForLocks(t)
+	kith("limits", "state_bytes=65536").want(t, exitOK)
+
+	const format = `{"set": "s", "count": 1, "index": 0, "snapshot": {"value": %q}, "events": []}`
+	file, value := filepath.Join(dir, "journal.json"), strings.Repeat("v", 40_000)
+	if err := os.WriteFile(file, fmt.Appendf(nil, format, value), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	importEnds := func(code int, want ...string) {
+		for _, flag := range []string{"--dry-run", "--dry-run=false"} {
+			kith("shards", "journal", "import", "s", "0", file, flag).want(t, code, want...)
+		}
+	}
+
+	const former = state.FormerPrefix + "other/"
+	kith("set", former+"0/key", value).want(t, exitOK)
+	kith("set", former+state.FormerPin, "1").want(t, exitOK)
+	importEnds(exitFailed, "state_bytes")
+
+	kith("rm", former+state.FormerPin).want(t, exitOK)
+	importEnds(exitOK)
 }

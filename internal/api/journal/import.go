@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kv"
 )
 
@@ -70,19 +71,16 @@ func PlanImport(ctx context.Context, store Store, f File, force bool) (ImportPla
 
 // Growth returns how many bytes of the quota must be free for all transactions to succeed.
 func (p ImportPlan) Growth() (peak int64) {
-	const keyOverhead = 160 // see kithtype.Limits.StateBytes
-	sizeOf := func(key string, value []byte) int64 { return int64(len(key) + len(value) + keyOverhead) }
-
 	sizes := make(map[string]int64)
 	for _, e := range p.stored {
-		sizes[e.Key] = sizeOf(e.Key, e.Value)
+		sizes[e.Key] = quotaOf(e.Key, e.Value)
 	}
 
 	var growth int64
 	for _, ops := range p.Txns {
 		for _, op := range ops {
 			if op.Kind == OpSet {
-				size := sizeOf(op.Key, op.Value)
+				size := quotaOf(op.Key, op.Value)
 				growth, sizes[op.Key] = growth+size-sizes[op.Key], size
 				continue
 			}
@@ -96,4 +94,34 @@ func (p ImportPlan) Growth() (peak int64) {
 		peak = max(peak, growth)
 	}
 	return peak
+}
+
+// BorrowedBytes returns how much of the quota the former copies of all sets give up if a write
+// needs it. It reads them all.
+func BorrowedBytes(ctx context.Context, store Store) (total int64, _ error) {
+	entries, err := store.List(ctx, state.FormerPrefix, 0)
+	if err != nil {
+		return 0, err
+	}
+
+	sizes, pinned := make(map[string]int64), make(map[string]bool)
+	for _, e := range entries {
+		if set, rest, ok := strings.Cut(strings.TrimPrefix(e.Key, state.FormerPrefix), "/"); ok {
+			sizes[set] += quotaOf(e.Key, e.Value)
+			pinned[set] = pinned[set] || rest == state.FormerPin
+		}
+	}
+
+	for set, size := range sizes {
+		if !pinned[set] {
+			total += size
+		}
+	}
+	return total, nil
+}
+
+// quotaOf returns the bytes that a key takes of the quota.
+func quotaOf(key string, value []byte) int64 {
+	const keyOverhead = 160 // see kithtype.Limits.StateBytes
+	return int64(len(key) + len(value) + keyOverhead)
 }
