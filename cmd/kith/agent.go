@@ -59,8 +59,8 @@ node belongs to a cluster, unless --standalone is given.
 
 On a new machine, --join adds the node to a running cluster. It needs the cluster key and
 the address of any member's control port, and no peers file. Later starts with the same
-command work even if that member is gone. With --expect, new machines that all have the same
---join form the cluster themselves, once that many have found each other.
+command work even if that member is gone. With --expect, new machines that all have
+the same --join form the cluster themselves, once that many have found each other.
 
 The command line of the same user reaches the agent at a unix socket, http.sock in the
 state directory. Other programs use --http: without a cluster key, every user of this
