@@ -243,7 +243,7 @@ models: tools
 seeds:
 	@mkdir -p bin
 	all=$(FROM)-$$(($(FROM) + $(SEEDS) - 1)) quarter=$(FROM)-$$(($(FROM) + ($(SEEDS) - 1) / 4)) && \
-		$(REPEAT) faults:$$all shards:$$all requests:$$quarter stops:$$all late:$$all operator:$$all
+		$(REPEAT) faults:$$all shards:$$all requests:$$quarter stops:$$all late:$$all operator:$$all expect:$$all
 
 # Seeds that no earlier run has had.
 fresh-seeds:

@@ -156,7 +156,7 @@ type Config struct {
 	// underscores, and begins with a letter or a digit.
 	Zone string
 	// Tags are labels of this node that others see in [membership.Member], at most
-	// membership.MaxTags bytes as JSON.
+	// membership.MaxTags bytes as JSON. [Node.SetTags] changes them.
 	Tags map[string]string
 
 	// Messages configures the messages between nodes.

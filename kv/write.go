@@ -28,7 +28,7 @@ func (Lifetime) setOption() {}
 func TTL(ttl time.Duration) Lifetime { return Lifetime{ttl: ttl} }
 
 // Ephemeral deletes the key when the session of the node that writes it ends: when the node leaves,
-// crashes, or is cut off for too long.
+// crashes, or is cut off for too long. The context from kith's Node.Session reports that.
 func Ephemeral() Lifetime { return Lifetime{ephemeral: true} }
 
 // Set writes the key and returns the revision of the change. Options are conditions and lifetimes.
