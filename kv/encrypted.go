@@ -60,8 +60,7 @@ func (s *Store) Reencrypt(ctx context.Context, prefix string, keyring *Keyring) 
 		return 0, notDone(op, prefix, err)
 	}
 
-	current := &Store{replica: s.replica} // a stale copy could lack keys
-	snapshot, err := current.snapshot(ctx, op, prefix)
+	snapshot, err := s.current().snapshot(ctx, op, prefix) // a stale copy could lack keys
 	if err != nil {
 		return 0, err
 	}

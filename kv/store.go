@@ -37,16 +37,22 @@ type Entry struct {
 // Store reads and writes the cluster's keys. kith's Node.KV returns one. It is safe for concurrent use.
 type Store struct {
 	replica replica.Replica
-	stale   bool // reads do not ask the cluster
+	stale   bool   // reads do not ask the cluster
+	turns   *turns // of Update; shared with the result of Stale
 }
 
 // NewStore returns the keys of a node's replica. Only kith itself has one: applications call
 // Node.KV.
-func NewStore(r replica.Replica) *Store { return &Store{replica: r} }
+func NewStore(r replica.Replica) *Store { return &Store{replica: r, turns: new(turns)} }
 
 // Stale returns a store that reads this node's own copy of the keys, without asking the cluster. The copy is usually
 // up to date, but can be old on a node that is cut off. It never goes back while the node runs. Writes are the same.
-func (s *Store) Stale() *Store { return &Store{s.replica, true} }
+func (s *Store) Stale() *Store {
+	return &Store{replica: s.replica, stale: true, turns: s.turns}
+}
+
+// current returns a store whose reads ask the cluster.
+func (s *Store) current() *Store { return &Store{replica: s.replica, turns: s.turns} }
 
 // barrier waits until this node's copy is current enough for a read.
 func (s *Store) barrier(ctx context.Context, op, name string) error {
@@ -77,7 +83,7 @@ func (s *Store) barrierSince(ctx context.Context, op, name string, revision Revi
 		behind := false
 		err := s.replica.View(func(m *state.Machine) { behind = uint64(revision) > m.Revision() })
 		if err != nil || behind {
-			s = &Store{replica: s.replica}
+			s = s.current()
 		}
 	}
 	return s.barrier(ctx, op, name)

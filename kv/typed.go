@@ -3,7 +3,6 @@ package kv
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -78,9 +77,9 @@ func (v *View[T]) Get(ctx context.Context, key string) (Item[T], error) {
 
 // Set writes the key: see [Store.Set].
 func (v *View[T]) Set(ctx context.Context, key string, value T, options ...SetOption) (Revision, error) {
-	data, err := v.codec.Encode(value)
+	data, err := v.encode(key, value)
 	if err != nil {
-		return 0, notDone("set", v.prefix+key, fmt.Errorf("%w: the value cannot be encoded: %w", ErrInvalid, err))
+		return 0, err
 	}
 	return v.store.Set(ctx, v.prefix+key, data, options...)
 }
@@ -88,35 +87,32 @@ func (v *View[T]) Set(ctx context.Context, key string, value T, options ...SetOp
 // Update reads the key's value, calls fn with it, and writes what fn returns, unless the key has
 // changed meanwhile. In that case it repeats all three steps, so fn must have no side effects. fn
 // gets the zero value if the key does not exist. If fn returns an error, or the old value cannot
-// be decoded, Update returns that error and writes nothing.
+// be decoded, Update returns that error and writes nothing. Callers take turns as in
+// [Store.Update].
 //
 // The options are those of Set: with [IfHeld] only the holder of a lock or shard can write, and
 // without a [Lifetime] the key becomes permanent. Update returns the written value and its revision.
 func (v *View[T]) Update(ctx context.Context, key string, fn func(old T) (T, error), options ...SetOption) (T, Revision, error) {
-	var none T
-	for {
-		old, err := v.Get(ctx, key)
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return none, 0, err
+	var none, value T
+	compute := func(e Entry) (_ []byte, err error) {
+		old := none
+		if e.Revision != 0 {
+			if old, err = v.decode("get", &e); err != nil {
+				return nil, err
+			}
 		}
-
-		value, err := fn(old.Value)
-		if err != nil {
-			return none, 0, err
+		if value, err = fn(old); err != nil {
+			return nil, err
 		}
-
-		unchanged := IfRevision(old.Revision).Of(v.prefix + key)
-		revision, err := v.Set(ctx, key, value, append([]SetOption{unchanged}, options...)...)
-		if err == nil {
-			return value, revision, nil
-		}
-
-		// Another conflict is with a condition of the caller, and would occur again.
-		conflict, ok := errors.AsType[*ConflictError](err)
-		if !ok || conflict.Wanted != unchanged {
-			return none, 0, err
-		}
+		return v.encode(key, value)
 	}
+
+	u := update{store: v.store, key: v.prefix + key, options: options, compute: compute}
+	revision, err := u.run(ctx)
+	if err != nil {
+		return none, 0, err
+	}
+	return value, revision, nil
 }
 
 // Delete deletes the key: see [Store.Delete].
@@ -155,6 +151,15 @@ func (v *View[T]) Watch(ctx context.Context, after Revision) iter.Seq2[ItemChang
 			}
 		}
 	}
+}
+
+// encode returns the bytes of a value for the key.
+func (v *View[T]) encode(key string, value T) ([]byte, error) {
+	data, err := v.codec.Encode(value)
+	if err != nil {
+		return nil, notDone("set", v.prefix+key, fmt.Errorf("%w: the value cannot be encoded: %w", ErrInvalid, err))
+	}
+	return data, nil
 }
 
 // decode returns the entry's value, and removes the prefix from its key.

@@ -2,7 +2,6 @@ package kv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -68,28 +67,6 @@ func (s *Store) DeletePrefix(ctx context.Context, prefix string, conditions ...C
 		return 0, 0, err
 	}
 	return int(r.Ops[0].Deleted), Revision(r.Revision), nil
-}
-
-// Update reads the value of a key, calls fn with it, and writes what fn returns, unless the key has
-// changed meanwhile. In that case it repeats all three steps, so fn must have no side effects. fn gets
-// nil if the key does not exist. If fn returns an error, Update returns it and writes nothing.
-//
-// Update returns the revision of the write. It blocks and fails as Set does. The key becomes permanent.
-func (s *Store) Update(ctx context.Context, key string, fn func(old []byte) ([]byte, error)) (Revision, error) {
-	for {
-		entry, err := s.Get(ctx, key)
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return 0, err
-		}
-		value, err := fn(entry.Value)
-		if err != nil {
-			return 0, err
-		}
-		revision, err := s.Set(ctx, key, value, IfRevision(entry.Revision))
-		if _, conflict := errors.AsType[*ConflictError](err); !conflict {
-			return revision, err
-		}
-	}
 }
 
 // change commits one operation. Conditions without a key are about that of the operation.

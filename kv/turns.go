@@ -1,0 +1,199 @@
+package kv
+
+import (
+	"container/list"
+	"context"
+	"math/rand/v2"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// Of all attempts that have read the same revision of a key, only one can succeed. So the first
+// caller of a node to read a revision has the turn. The others skip their attempts, and read again
+// when these would have failed. The oldest caller never skips, and goes first in a tie.
+//
+// They do not form a queue, because nodes compete by timing alone. If the next caller began at once,
+// the leader would leave no gap for the writes of other nodes. If it began with a read, a node would
+// make fewer updates, and lose more often against the others.
+//
+// Turns only save attempts. The condition of each write keeps updates correct.
+
+const (
+	// fewContenders is how many compete without turns. They waste few attempts, and any change of
+	// their timing would favor some nodes.
+	fewContenders = 8
+	// contendersPerRound is the number for which a pause can grow by one round. At most twice as
+	// many then read in an average round, which is enough for one to see the next revision soon.
+	contendersPerRound = 16
+	// timerResolution is about the shortest time for which an idle process can sleep.
+	timerResolution = time.Millisecond
+)
+
+// turns coordinates the updates of a node that have had a conflict. The zero value is ready to use,
+// and it is safe for concurrent use.
+type turns struct {
+	mu   sync.Mutex // guards keys and its values
+	keys map[string]*contendedKey
+}
+
+// contendedKey exists while a key has contenders.
+type contendedKey struct {
+	name       string
+	contenders list.List     // in order of arrival
+	current    *turn         // nil if the latest turn has ended
+	wake       chan struct{} // a send ends one pause
+}
+
+// turn is an attempt to replace one revision of a key.
+type turn struct {
+	revision Revision
+	began    time.Time
+
+	ended    chan struct{} // closed when the fields below are set
+	took     time.Duration
+	replaced bool // the key has changed, by this attempt or by another write
+}
+
+// pace is how long a caller's last read and attempt took. Together they are a round.
+type pace struct{ read, attempt time.Duration }
+
+// round estimates the time of the next round, given that of another attempt. It uses the shorter
+// times, because any of them can include an outage.
+func (p pace) round(other time.Duration) time.Duration {
+	attempt := min(p.attempt, other)
+	return min(p.read, attempt) + attempt
+}
+
+// contender is an update that has had a conflict.
+type contender struct {
+	turns    *turns
+	key      *contendedKey
+	position *list.Element
+}
+
+// join adds a contender for the key. The caller must call leave.
+func (ts *turns) join(name string) contender {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+
+	if ts.keys == nil {
+		ts.keys = make(map[string]*contendedKey)
+	}
+	key := ts.keys[name]
+	if key == nil {
+		key = &contendedKey{name: name, wake: make(chan struct{})}
+		ts.keys[name] = key
+	}
+	return contender{turns: ts, key: key, position: key.contenders.PushBack(nil)}
+}
+
+func (c contender) leave() {
+	c.turns.mu.Lock()
+	defer c.turns.mu.Unlock()
+
+	c.key.contenders.Remove(c.position)
+	if c.key.contenders.Len() == 0 {
+		delete(c.turns.keys, c.key.name)
+	}
+}
+
+// yieldsLocked reports whether the update at a position gives way to others. The position of a first
+// attempt is nil.
+func (k *contendedKey) yieldsLocked(position *list.Element) bool {
+	return k.contenders.Len() > fewContenders && k.contenders.Front() != position
+}
+
+// letOldestRun is called after a read. Concurrent reads end together and tend to keep their order,
+// so without it a few loops could win every round.
+func (ts *turns) letOldestRun(name string, position *list.Element) {
+	ts.mu.Lock()
+	key := ts.keys[name]
+	yields := key != nil && key.yieldsLocked(position)
+	ts.mu.Unlock()
+
+	if yields {
+		runtime.Gosched()
+	}
+}
+
+// take returns a turn for the revision, which the caller must end. If another contender has that
+// turn, it blocks, and returns nil when it is time to read the key again or ctx has ended.
+//
+// The other one's function may block, even on this caller. So turns overlap if one takes much longer
+// than this caller's last attempt.
+func (c contender) take(ctx context.Context, revision Revision, own pace) *turn {
+	c.turns.letOldestRun(c.key.name, c.position)
+
+	c.turns.mu.Lock()
+	other := c.key.current
+	if other == nil || other.revision != revision || !c.key.yieldsLocked(c.position) {
+		defer c.turns.mu.Unlock()
+		return c.beginLocked(revision)
+	}
+	c.turns.mu.Unlock()
+
+	behind := time.Since(other.began)
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-other.ended:
+		if other.replaced {
+			c.pause(ctx, min(behind, own.attempt), own.round(other.took))
+			return nil
+		}
+	case <-time.After(2*own.attempt + timerResolution - behind):
+	}
+
+	c.turns.mu.Lock()
+	defer c.turns.mu.Unlock()
+	return c.beginLocked(revision)
+}
+
+func (c contender) beginLocked(revision Revision) *turn {
+	c.key.current = &turn{revision: revision, began: time.Now(), ended: make(chan struct{})}
+	return c.key.current
+}
+
+// end ends a turn, and releases the contenders that wait for it.
+func (c contender) end(t *turn, replaced bool) {
+	c.turns.mu.Lock()
+	if c.key.current == t {
+		c.key.current = nil
+	}
+	c.turns.mu.Unlock()
+
+	t.took, t.replaced = time.Since(t.began), replaced
+	close(t.ended)
+}
+
+// pause waits for the rest of a skipped attempt and, among many contenders, for a random number of
+// rounds. It returns early if ctx ends.
+func (c contender) pause(ctx context.Context, rest, round time.Duration) {
+	rounds := 0
+	c.turns.mu.Lock()
+	if c.key.yieldsLocked(c.position) {
+		rounds = rand.N(1 + c.key.contenders.Len()/contendersPerRound)
+	}
+	c.turns.mu.Unlock()
+
+	if rounds == 0 && rest < timerResolution {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-c.key.wake:
+	case <-time.After(rest + time.Duration(rounds)*round):
+	}
+}
+
+// failed ends two pauses. The other updates may fail for the same reason, such as a counter at its
+// limit, and then learn that in a logarithmic number of rounds.
+func (c contender) failed() {
+	for range 2 {
+		select {
+		case c.key.wake <- struct{}{}:
+		default:
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// errChanged means that an attempt has written nothing, because the key has changed since its read.
+var errChanged = errors.New("kv: the key has changed")
+
+// Update reads the value of a key, calls fn with it, and writes what fn returns, unless the key has
+// changed meanwhile. In that case it repeats all three steps, so fn must have no side effects. fn gets
+// nil if the key does not exist. If fn returns an error, Update returns it and writes nothing.
+//
+// If more than eight callers on this node have had a conflict, they take turns, in no particular order.
+// fn may block or call Update: a caller waits for another one's turn at most about twice as long as
+// its own last attempt took. Nodes do not take turns with each other, so a loop of updates on the
+// leader can starve the other nodes.
+//
+// Update returns the revision of the write. It blocks and fails as Set does. The key becomes permanent.
+func (s *Store) Update(ctx context.Context, key string, fn func(old []byte) ([]byte, error)) (Revision, error) {
+	u := update{store: s, key: key, compute: func(old Entry) ([]byte, error) { return fn(old.Value) }}
+	return u.run(ctx)
+}
+
+// update is a call of [Store.Update] or [View.Update].
+type update struct {
+	store   *Store
+	key     string
+	options []SetOption
+	// compute returns the new value. old is zero if the key does not exist. It runs the program's code.
+	compute func(old Entry) ([]byte, error)
+
+	pace pace
+}
+
+// run makes attempts until one has written or failed. The first needs no turn.
+func (u *update) run(ctx context.Context) (Revision, error) {
+	old, err := u.read(ctx)
+	if err != nil {
+		return 0, err
+	}
+	u.store.turns.letOldestRun(u.key, nil)
+	revision, err := u.attempt(ctx, old)
+	if err != errChanged {
+		return revision, err
+	}
+
+	c := u.store.turns.join(u.key)
+	defer c.leave()
+	for err == errChanged {
+		before := u.pace
+		if revision, err = u.retry(ctx, c); err == errChanged {
+			c.pause(ctx, 0, before.round(u.pace.attempt)) // like the callers that have skipped this attempt
+		}
+	}
+	if err != nil {
+		c.failed()
+	}
+	return revision, err
+}
+
+// retry reads the key until the caller has the turn, and then makes an attempt.
+func (u *update) retry(ctx context.Context, c contender) (revision Revision, err error) {
+	var old Entry
+	var own *turn
+	for own == nil {
+		if old, err = u.read(ctx); err != nil {
+			return 0, err
+		}
+		own = c.take(ctx, old.Revision, u.pace)
+	}
+
+	defer func() { c.end(own, revision != 0 || err == errChanged) }() // also after a panic
+	return u.attempt(ctx, old)
+}
+
+// read returns the key's entry, which is zero if the key does not exist.
+func (u *update) read(ctx context.Context) (Entry, error) {
+	began := time.Now()
+	entry, err := u.store.Get(ctx, u.key)
+	u.pace.read = time.Since(began)
+
+	if errors.Is(err, ErrNotFound) {
+		return Entry{}, nil
+	}
+	return entry, err
+}
+
+// attempt computes the new value and writes it. It returns errChanged if old is out of date.
+func (u *update) attempt(ctx context.Context, old Entry) (Revision, error) {
+	began := time.Now()
+	value, err := u.compute(old)
+	if err != nil {
+		return 0, err
+	}
+
+	unchanged := IfRevision(old.Revision).Of(u.key)
+	revision, err := u.store.Set(ctx, u.key, value, append([]SetOption{unchanged}, u.options...)...)
+	u.pace.attempt = time.Since(began)
+
+	// Another conflict is with a condition of the caller, and would occur again.
+	if conflict, ok := errors.AsType[*ConflictError](err); ok && conflict.Wanted == unchanged {
+		return 0, errChanged
+	}
+	return revision, err
+}
