@@ -58,7 +58,7 @@ func (b *bench) compareWithLimit(w io.Writer, limit harness.Limit) {
 
 func (b *bench) measure() error {
 	for _, step := range []func() error{
-		b.startAll, b.measureIdle, b.measureGrid, b.measureZones, b.measureSlowDisk,
+		b.startAll, b.measureIdle, b.measureGrid, b.measureUpdates, b.measureZones, b.measureSlowDisk,
 		b.measureKills, b.measureWatchers, b.measureCrowds, b.measureExtra,
 	} {
 		if err := step(); err != nil {

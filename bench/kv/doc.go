@@ -36,6 +36,9 @@
 // Other systems are paused with SIGSTOP meanwhile, and the
 // disks are synchronized before the next measurement. CPU times include the servers and the callers.
 //
+// For "updates of one key", 64 callers at the leader increment one counter: with kith's Update, and
+// with the STM of etcd's client at its default isolation.
+//
 // For "leader killed", a caller writes through a follower, the leader is killed with SIGKILL, and the
 // result is the time until a write that started later is acknowledged. Each write has a timeout of
 // 50 ms, because etcd does not answer proposals that were lost with the leader.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/kith-go/kith/bench/harness"
 	"github.com/kith-go/kith/bench/servers"
@@ -96,6 +97,15 @@ func (c etcdConn) read(ctx context.Context, key string) error {
 
 func (c etcdConn) readLocal(ctx context.Context, key string) error {
 	return found(c.client.Get(ctx, key, clientv3.WithSerializable()))
+}
+
+// update implements updater.
+func (c etcdConn) update(ctx context.Context, key string, fn func([]byte) []byte) error {
+	_, err := concurrency.NewSTM(c.client, func(stm concurrency.STM) error {
+		stm.Put(key, string(fn([]byte(stm.Get(key)))))
+		return nil
+	}, concurrency.WithAbortContext(ctx))
+	return err
 }
 
 // watch implements watcher.

@@ -53,3 +53,9 @@ func (c kithConn) readLocal(ctx context.Context, key string) error {
 	_, err := c.stale.Get(ctx, key)
 	return err
 }
+
+// update implements updater.
+func (c kithConn) update(ctx context.Context, key string, fn func([]byte) []byte) error {
+	_, err := c.store.Update(ctx, key, func(old []byte) ([]byte, error) { return fn(old), nil })
+	return err
+}

@@ -33,7 +33,7 @@ const (
 	localReads operation = "local reads"
 )
 
-// loadJob is a closed loop in which each caller does Op with random keys.
+// loadJob is a closed loop in which each caller does Op.
 type loadJob struct {
 	harness.Loop
 	Op   operation
@@ -53,7 +53,7 @@ func (l *loadJob) Run(ctx context.Context, c client) (any, error) {
 	return l.Loop.Run(ctx, func(i int) func(context.Context) error { return l.Op.with(conns[i], keys) })
 }
 
-// with returns a function that does the operation with a random key.
+// with returns a function that does the operation with a random key. Updates all use the same key.
 func (op operation) with(to conn, keys []string) func(context.Context) error {
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	value := make([]byte, valueSize)
@@ -64,6 +64,7 @@ func (op operation) with(to conn, keys []string) func(context.Context) error {
 		},
 		reads:      to.read,
 		localReads: to.readLocal,
+		updates:    func(ctx context.Context, _ string) error { return increment(ctx, to) },
 	}[op]
 	return func(ctx context.Context) error { return do(ctx, keys[random.IntN(len(keys))]) }
 }

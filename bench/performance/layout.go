@@ -61,6 +61,7 @@ var tables = []table{
 		{label: "linearizable reads at a follower", figure: "linearizable reads follower", callers: keyCallers, without: "nats"},
 		{label: "linearizable reads over HTTP", figure: "linearizable reads leader over HTTP", callers: keyCallers, without: "nats"},
 		{label: "local reads", figure: "local reads follower", callers: []int{64}},
+		{label: "updates of one key", figure: "updates of one key", callers: []int{64}, without: "nats"},
 	}},
 	{"libraries", "kv", []string{"dragonboat", "hashicorp"}, []row{
 		{label: "puts at the leader", figure: "puts leader", callers: keyCallers},
@@ -329,6 +330,7 @@ var targets = []target{
 	{"etcd", "linearizable reads leader", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads follower", []int{64, 256}, []float64{8, 8}},
 	{"etcd", "linearizable reads leader over HTTP", []int{64}, []float64{1.6}},
+	{"etcd", "updates of one key", []int{64}, []float64{10}},
 	{"etcd", "zones: put p99 at the leader", nil, []float64{1.1}},
 	{"etcd", "zones: read p99 at the leader", nil, []float64{1.3}},
 	{"etcd", "zones: read p99 at a follower", nil, []float64{1.3}},
@@ -377,6 +379,7 @@ var goals = []target{
 	{"etcd", "idle CPU of three nodes", nil, []float64{2}},
 	{"limit", "puts of one caller", nil, []float64{0.3}},
 	{"etcd", watchersP99, nil, []float64{1}},
+	{"etcd", "updates of one key", []int{64}, []float64{50}},
 }
 
 // ceiling is a value that a figure of kith stays below in all releases.

@@ -26,7 +26,7 @@ const longLimit = time.Hour
 var suites = []suite{
 	{
 		name:      "kv",
-		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=64|killed|watchers|handover`},
+		selection: []string{"-only", `^(puts|linearizable reads) (leader|follower|leader over HTTP) c=|^local reads follower c=64|^updates|killed|watchers|handover`},
 		short:     "-time 250ms -rounds 8 -kills 5",
 		long:      "-time 1s -rounds 21 -kills 11",
 		smoke:     "-time 50ms -rounds 1 -kills 1",
