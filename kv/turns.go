@@ -11,7 +11,7 @@ import (
 
 // Of all attempts that have read the same revision of a key, only one can succeed. So the first
 // caller of a node to read a revision has the turn. The others skip their attempts, and read again
-// when these would have failed. The oldest caller never skips, and goes first in a tie.
+// at random times after these would have failed. In a tie, the oldest caller goes first.
 //
 // They do not form a queue, because nodes compete by timing alone. If the next caller began at once,
 // the leader would leave no gap for the writes of other nodes. If it began with a read, a node would
@@ -25,12 +25,12 @@ const (
 	fewContenders = 8
 	// contendersPerRound is the number for which a pause can grow by one round. At most twice as
 	// many then read in an average round, which is enough for one to see the next revision soon.
-	contendersPerRound = 16
+	contendersPerRound = 8
 	// timerResolution is about the shortest time for which an idle process can sleep.
 	timerResolution = time.Millisecond
 )
 
-// turns coordinates the updates of a node that have had a conflict. The zero value is ready to use,
+// turns coordinates the updates of a node. The zero value is ready to use,
 // and it is safe for concurrent use.
 type turns struct {
 	mu   sync.Mutex // guards keys and its values
@@ -65,7 +65,7 @@ func (p pace) round(other time.Duration) time.Duration {
 	return min(p.read, attempt) + attempt
 }
 
-// contender is an update that has had a conflict.
+// contender is an update in progress.
 type contender struct {
 	turns    *turns
 	key      *contendedKey
@@ -98,61 +98,51 @@ func (c contender) leave() {
 	}
 }
 
-// yieldsLocked reports whether the update at a position gives way to others. The position of a first
-// attempt is nil.
-func (k *contendedKey) yieldsLocked(position *list.Element) bool {
-	return k.contenders.Len() > fewContenders && k.contenders.Front() != position
-}
-
 // letOldestRun is called after a read. Concurrent reads end together and tend to keep their order,
 // so without it a few loops could win every round.
-func (ts *turns) letOldestRun(name string, position *list.Element) {
-	ts.mu.Lock()
-	key := ts.keys[name]
-	yields := key != nil && key.yieldsLocked(position)
-	ts.mu.Unlock()
+func (c contender) letOldestRun() {
+	c.turns.mu.Lock()
+	yields := c.key.contenders.Len() > fewContenders && c.key.contenders.Front() != c.position
+	c.turns.mu.Unlock()
 
 	if yields {
 		runtime.Gosched()
 	}
 }
 
-// take returns a turn for the revision, which the caller must end. If another contender has that
-// turn, it blocks, and returns nil when it is time to read the key again or ctx has ended.
-//
-// The other one's function may block, even on this caller. So turns overlap if one takes much longer
-// than this caller's last attempt.
-func (c contender) take(ctx context.Context, revision Revision, own pace) *turn {
-	c.turns.letOldestRun(c.key.name, c.position)
-
-	c.turns.mu.Lock()
-	other := c.key.current
-	if other == nil || other.revision != revision || !c.key.yieldsLocked(c.position) {
-		defer c.turns.mu.Unlock()
-		return c.beginLocked(revision)
-	}
-	c.turns.mu.Unlock()
-
-	behind := time.Since(other.began)
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-other.ended:
-		if other.replaced {
-			c.pause(ctx, min(behind, own.attempt), own.round(other.took))
-			return nil
-		}
-	case <-time.After(2*own.attempt + timerResolution - behind):
-	}
+// take returns the turn for the revision. If own is true, the caller has it and must end it.
+func (c contender) take(revision Revision) (t *turn, own bool) {
+	c.letOldestRun()
 
 	c.turns.mu.Lock()
 	defer c.turns.mu.Unlock()
-	return c.beginLocked(revision)
+
+	if t := c.key.current; t != nil && t.revision == revision && c.key.contenders.Len() > fewContenders {
+		return t, false
+	}
+	c.key.current = &turn{revision: revision, began: time.Now(), ended: make(chan struct{})}
+	return c.key.current, true
 }
 
-func (c contender) beginLocked(revision Revision) *turn {
-	c.key.current = &turn{revision: revision, began: time.Now(), ended: make(chan struct{})}
-	return c.key.current
+// skip waits for another contender's turn, and reports whether that has made an attempt pointless.
+// In this case it blocks until it is time to read the key again, or until ctx ends.
+//
+// The other one's function may block, even on this caller. So skip gives up if the turn takes much
+// longer than this caller's last attempt.
+func (c contender) skip(ctx context.Context, other *turn, own pace) bool {
+	behind := time.Since(other.began)
+	select {
+	case <-ctx.Done():
+		return true
+	case <-time.After(2*own.attempt + timerResolution - behind):
+		return false
+	case <-other.ended:
+	}
+
+	if other.replaced {
+		c.pause(ctx, min(behind, own.attempt), own.round(other.took))
+	}
+	return other.replaced
 }
 
 // end ends a turn, and releases the contenders that wait for it.
@@ -167,23 +157,21 @@ func (c contender) end(t *turn, replaced bool) {
 	close(t.ended)
 }
 
-// pause waits for the rest of a skipped attempt and, among many contenders, for a random number of
-// rounds. It returns early if ctx ends.
+// pause waits for the rest of a skipped attempt, and for a random time that grows with the number of
+// contenders. Reads in lockstep would always lose to the same node. It returns early if ctx ends.
 func (c contender) pause(ctx context.Context, rest, round time.Duration) {
-	rounds := 0
 	c.turns.mu.Lock()
-	if c.key.yieldsLocked(c.position) {
-		rounds = rand.N(1 + c.key.contenders.Len()/contendersPerRound)
-	}
+	contenders := c.key.contenders.Len()
 	c.turns.mu.Unlock()
 
-	if rounds == 0 && rest < timerResolution {
+	delay := rest + rand.N(1+round*time.Duration(contenders)/contendersPerRound)
+	if delay < timerResolution {
 		return
 	}
 	select {
 	case <-ctx.Done():
 	case <-c.key.wake:
-	case <-time.After(rest + time.Duration(rounds)*round):
+	case <-time.After(delay):
 	}
 }
 

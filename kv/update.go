@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// errChanged means that an attempt has written nothing, because the key has changed since its read.
+// errChanged means that a round has written nothing, because the key has changed since its read.
 var errChanged = errors.New("kv: the key has changed")
 
 // Update reads the value of a key, calls fn with it, and writes what fn returns, unless the key has
 // changed meanwhile. In that case it repeats all three steps, so fn must have no side effects. fn gets
 // nil if the key does not exist. If fn returns an error, Update returns it and writes nothing.
 //
-// If more than eight callers on this node have had a conflict, they take turns, in no particular order.
-// fn may block or call Update: a caller waits for another one's turn at most about twice as long as
-// its own last attempt took. Nodes do not take turns with each other, so a loop of updates on the
-// leader can starve the other nodes.
+// If more than eight callers on this node update the key, they take turns after a conflict, in no
+// fixed order. fn may block or call Update: a caller waits for another one's turn at most about twice
+// as long as its own last attempt took. Nodes do not take turns with each other, so a loop of updates
+// on the leader can starve the other nodes.
 //
 // Update returns the revision of the write. It blocks and fails as Set does. The key becomes permanent.
 func (s *Store) Update(ctx context.Context, key string, fn func(old []byte) ([]byte, error)) (Revision, error) {
@@ -32,28 +32,19 @@ type update struct {
 	// compute returns the new value. old is zero if the key does not exist. It runs the program's code.
 	compute func(old Entry) ([]byte, error)
 
-	pace pace
+	retries bool // it has had a conflict
+	pace    pace
 }
 
-// run makes attempts until one has written or failed. The first needs no turn.
+// run repeats rounds until one has written or failed.
 func (u *update) run(ctx context.Context) (Revision, error) {
-	old, err := u.read(ctx)
-	if err != nil {
-		return 0, err
-	}
-	u.store.turns.letOldestRun(u.key, nil)
-	revision, err := u.attempt(ctx, old)
-	if err != errChanged {
-		return revision, err
-	}
-
 	c := u.store.turns.join(u.key)
 	defer c.leave()
+
+	revision, err := u.round(ctx, c)
 	for err == errChanged {
-		before := u.pace
-		if revision, err = u.retry(ctx, c); err == errChanged {
-			c.pause(ctx, 0, before.round(u.pace.attempt)) // like the callers that have skipped this attempt
-		}
+		u.retries = true
+		revision, err = u.round(ctx, c)
 	}
 	if err != nil {
 		c.failed()
@@ -61,18 +52,19 @@ func (u *update) run(ctx context.Context) (Revision, error) {
 	return revision, err
 }
 
-// retry reads the key until the caller has the turn, and then makes an attempt.
-func (u *update) retry(ctx context.Context, c contender) (revision Revision, err error) {
-	var old Entry
-	var own *turn
-	for own == nil {
-		if old, err = u.read(ctx); err != nil {
-			return 0, err
-		}
-		own = c.take(ctx, old.Revision, u.pace)
+// round reads the key, and makes an attempt or skips it. The first round never skips, so a caller
+// whose function returns an error does not wait for others.
+func (u *update) round(ctx context.Context, c contender) (revision Revision, err error) {
+	old, err := u.read(ctx)
+	if err != nil {
+		return 0, err
 	}
 
-	defer func() { c.end(own, revision != 0 || err == errChanged) }() // also after a panic
+	if turn, own := c.take(old.Revision); own {
+		defer func() { c.end(turn, revision != 0 || err == errChanged) }() // also after a panic
+	} else if u.retries && c.skip(ctx, turn, u.pace) {
+		return 0, errChanged
+	}
 	return u.attempt(ctx, old)
 }
 
