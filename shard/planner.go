@@ -75,8 +75,11 @@ func (m *localMember) nextPlan() (p *plan, settled bool) {
 
 	spread := m.set.count < 2*len(all) && m.set.manager.runningSets() >= manySets
 	p = makePlan(m.set.name, c, placement{workers: all, verdict: verdict, spread: spread}, before)
-	if !p.Ledger.isEmpty() && uint64(len(encodeWorker(m.record(), p))) > c.valueBytes { // owners matter more
-		p.Ledger = ledger{}
+	for _, smaller := range []ledger{{p.Ledger.openDeaths(), p.Ledger.Troubles}, {}} { // owners matter most
+		if p.Ledger.isEmpty() || uint64(len(encodeWorker(m.record(), p))) <= c.valueBytes {
+			break
+		}
+		p.Ledger = smaller
 	}
 
 	m.planner.basis, m.planner.verdict, m.planner.blocked = all, verdict, describeUnplaced(p)
@@ -93,7 +96,10 @@ func (m *localMember) ledgerIsDue() bool {
 	if v.suspects != nil || v.ledger.Troubles != nil {
 		return m.due(m.planner.made.Add(reviewInterval + 5*time.Duration(m.set.count)*replanPausePerShard))
 	}
-	return v.ledger.Deaths != nil && m.due(m.planner.made.Add(deathReview))
+	if v.ledger.openDeaths() != nil {
+		return m.due(m.planner.made.Add(deathReview))
+	}
+	return v.ledger.Deaths != nil && m.due(m.planner.made.Add(memory)) // closed deaths only expire
 }
 
 // eligible returns the members that a plan should have now, and whether no others wait for that.
