@@ -10,6 +10,7 @@ var messages = []operation{
 	{
 		name:  "handlers: one `Handle` and `Unhandle` beside n",
 		usual: 30,
+		cause: "The node samples its load at intervals, and copies the statistics of each subject for that.",
 		run: func(r *trial) {
 			r.handleAll()
 			r.probe(func(int) {
