@@ -292,3 +292,13 @@ func TestBadExpectOrBind(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeThatOnlyJoinsNamesSilentSeed(t *testing.T) {
+	withStatefulSet(t, func(t *testing.T, s *statefulSet) {
+		s.publish(2)
+		_, err := s.start(0, func(c *kith.Config) { c.NoBootstrap = true })()
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), s.addr(1).String()) {
+			t.Errorf("got %v", err)
+		}
+	})
+}

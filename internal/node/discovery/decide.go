@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,6 +24,17 @@ type Report struct {
 	Found []string `json:"found,omitempty"`
 	// Set has the sorted names that it has recorded.
 	Set []string `json:"set,omitempty"`
+	// PIDs are those of the list with which it has started, by name.
+	PIDs map[string]uint32 `json:"pids,omitempty"`
+}
+
+// ReportOf returns the report of a node that has started with a list.
+func ReportOf(self *peers.Peer, list *peers.Peers) Report {
+	r := Report{Self: self, Set: SetOf(list), PIDs: make(map[string]uint32)}
+	for _, p := range list.Sorted() {
+		r.PIDs[p.Name] = p.PID
+	}
+	return r
 }
 
 // SetOf returns the set that a list stands for, nil for a nil list.
@@ -113,12 +125,16 @@ func (r reports) objections(self string) (waits []string) {
 	return waits
 }
 
-// list returns the present entries of a set. Those without a PID get the lowest free ones.
+// list returns the present entries of a set. Those without a PID get the one from the list of a node
+// that has started, else the lowest free ones.
 func (r reports) list(set []string) (*peers.Peers, error) {
 	list, taken := new(peers.Peers), map[uint32]bool{0: true}
 	for _, name := range set {
-		list.Peers = append(list.Peers, r[name].Self.Clone())
-		taken[r[name].Self.PID] = true
+		p := r[name].Self.Clone()
+		for _, other := range set {
+			p.PID = cmp.Or(p.PID, r[other].PIDs[name])
+		}
+		list.Peers, taken[p.PID] = append(list.Peers, p), true
 	}
 
 	for _, p := range list.Peers {

@@ -119,3 +119,18 @@ func TestSilenceInTwoFamilies(t *testing.T) {
 		}
 	}
 }
+
+// The bootstrap needs equal PIDs on all nodes, also if one has them from a peers file.
+func TestListTakesPIDsOfStartedNode(t *testing.T) {
+	file := &peers.Peers{Peers: []*peers.Peer{
+		{PID: 30, Name: "a", IPAddr: "10.0.0.1", Port: 6000},
+		{PID: 20, Name: "b", IPAddr: "10.0.0.2", Port: 6000},
+	}}
+	found := reports{
+		"a": ReportOf(file.Peers[0], file),
+		"b": {Self: &peers.Peer{Name: "b", IPAddr: "10.0.0.2", Port: 6000}},
+	}
+	if list, err := found.list(SetOf(file)); err != nil || list.Peers[0].PID != 30 || list.Peers[1].PID != 20 {
+		t.Errorf("got %v, %v", list, err)
+	}
+}

@@ -65,7 +65,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		port.Shutdown(ctx)
 	}()
 
-	status := newStatus(cfg.Link.Log, cfg.Report.Expect)
+	status := newStatus(cfg.Link.Log.With("listening", cfg.Link.Bind), cfg.Report.Expect)
 	backoff := retry.Backoff{Min: minPause, Max: maxPause}
 	for {
 		seeds, exists := n.poll(ctx)

@@ -45,7 +45,7 @@ func (n *Node) discoveryReport() discovery.Report {
 	if !n.cfg.Expected || n.cfg.Join || n.cfg.NoBootstrap || phase != bootstrap.Waiting && phase != bootstrap.Promised {
 		return discovery.Report{}
 	}
-	return discovery.Report{Self: n.cfg.Self, Set: discovery.SetOf(n.cfg.Peers())}
+	return discovery.ReportOf(n.cfg.Self, n.cfg.Peers())
 }
 
 func (n *Node) join(ctx context.Context, hello link.Hello, from netip.Addr, request peerlist.JoinRequest) peerlist.JoinReply {
