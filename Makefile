@@ -223,12 +223,13 @@ check: lint test
 # that follow those of "make test-all". They repeat exactly, which the first ones check. Two more
 # run with Go's own scheduler and the race detector.
 REPEAT = $(GO) run ./tests/repeat -hang $(HANG)
+LAST_SEED ?= 100
 .PHONY: faults-twice faults-once faults-race
 faults: tools faults-twice faults-once faults-race
 faults-twice:
 	$(REPEAT) -twice memory:1 faults:9-10 shards:9-10 requests:3 stops:5 late:5 operator:9-12
 faults-once:
-	$(REPEAT) faults:11-100 shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-100
+	$(REPEAT) faults:11-$(LAST_SEED) shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-$(LAST_SEED)
 faults-race:
 	@mkdir -p bin
 	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
