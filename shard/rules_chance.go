@@ -44,6 +44,8 @@ func (j *shardJudge) standsOut(index int) bool {
 
 // controlRate returns the deaths per second of a worker without an accused shard. Kills come in
 // waves, so it is the highest mean of the periods that reach back to from, or further.
+//
+// It includes one standard error. The count is small, and is lowest just when a shard is unlucky.
 func (j *shardJudge) controlRate(from instant) float64 {
 	var accused []int
 	for index := range j.shards {
@@ -68,7 +70,7 @@ func (j *shardJudge) controlRate(from instant) float64 {
 			deaths++
 		}
 		if d.At <= from || i == 0 {
-			rate = max(rate, deaths/max(j.now.since(d.At), minLife).Seconds())
+			rate = max(rate, (deaths+math.Sqrt(deaths))/max(j.now.since(d.At), minLife).Seconds())
 		}
 	}
 	return rate / float64(max(j.planned-1, 1))

@@ -93,3 +93,21 @@ func TestDeathOfSuccessorIsNoRandomKill(t *testing.T) {
 		t.Errorf("other workers die %v times a second", rate)
 	}
 }
+
+// One of four workers is killed at a time, and two thirds of the kills hit the same shard. One shard
+// in some thousands is that unlucky.
+func TestFewOtherDeathsProveNoLowRate(t *testing.T) {
+	const hits, pause = "-xx-xx-x-x-xx-xxxxx", 20 * time.Second
+	j := shardJudge{setFacts: setFacts{planned: 4, shards: make([]shardFacts, 1)}}
+	for _, hit := range hits {
+		j.now = j.now.add(pause)
+		d := death{At: j.now}
+		if hit == 'x' {
+			d.Shards, d.Proven, d.Lasted = d.Shards.with(0), true, memory
+		}
+		j.ledger.Deaths = append(j.ledger.Deaths, d)
+	}
+	if j.standsOut(0) {
+		t.Error("the shard stands out")
+	}
+}
