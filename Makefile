@@ -298,7 +298,7 @@ bench: tools
 	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big
 	cd bench && CGO_ENABLED=0 $(GO) run ./start
 
-# Runs all benchmarks, in half an hour, and rewrites the figures of docs/performance.md and
+# Runs all benchmarks, in under an hour, and rewrites the figures of docs/performance.md and
 # README.md. ARGS=kv repeats one suite; see bench/performance.
 .PHONY: performance
 performance: tools
