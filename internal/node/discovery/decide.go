@@ -24,7 +24,7 @@ type Report struct {
 	Found []string `json:"found,omitempty"`
 	// Set has the sorted names that it has recorded.
 	Set []string `json:"set,omitempty"`
-	// PIDs are those of the list with which it has started, by name.
+	// PIDs maps names to PIDs, once the node has started with a list.
 	PIDs map[string]uint32 `json:"pids,omitempty"`
 }
 
@@ -46,7 +46,7 @@ func SetOf(list *peers.Peers) (names []string) {
 	return names
 }
 
-// reports are those of one round in which all addresses have answered, by name. They include this
+// reports maps names to their reports, from a round in which every address answered. They include this
 // node's, and none of an observer.
 type reports map[string]Report
 

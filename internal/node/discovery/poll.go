@@ -36,7 +36,7 @@ type answer struct {
 	err           error
 }
 
-// poll asks at all addresses. It returns early, with true, if a node of a cluster answers.
+// poll queries every address. It returns early, with true, if a node of a cluster answers.
 func (n *node) poll(ctx context.Context) (seeds []seed, exists bool) {
 	found, finish := context.WithCancel(ctx)
 	defer finish()
