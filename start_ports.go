@@ -1,0 +1,180 @@
+package kith
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/kith-go/kith/internal/api/detach"
+	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/net/sockerr"
+	"github.com/kith-go/kith/internal/node/broadcast"
+	"github.com/kith-go/kith/internal/node/gossip"
+	"github.com/kith-go/kith/internal/node/messaging"
+	"github.com/kith-go/kith/internal/raft/state"
+	"github.com/kith-go/kith/internal/retry"
+	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/transport"
+)
+
+// listen opens the control port and the message port.
+func (n *Node) listen(ctx context.Context) error {
+	if err := n.listenForControl(ctx); err != nil {
+		return err
+	}
+	if err := n.listenForMessages(); err != nil {
+		return err
+	}
+	n.router = messaging.NewRouter(n.messages, n.list, n.gossip, n.raft)
+	n.shards = n.newShards()
+
+	// The system has chosen the ports of a standalone node, and perhaps of an observer.
+	e := n.endpoint
+	if e.Self.Control() == 0 {
+		e.Self.ControlPort = n.link.Addr().Port()
+	}
+	if e.Self.Port == 0 {
+		e.Self.Port = n.messages.Port()
+	}
+
+	n.log.Info("listening", "name", e.Self.Name, "addr", n.link.Addr(), "cluster", e.Cluster,
+		"encrypted", !e.Key.IsZero(), "incarnation", e.ID)
+	return nil
+}
+
+func (n *Node) listenForControl(ctx context.Context) error {
+	e := n.endpoint
+
+	var err error
+	n.link, err = link.Listen(ctx, link.Config{
+		Network:     n.cfg.Network,
+		Bind:        e.Bind,
+		Advertise:   e.Advertise,
+		Cluster:     e.Cluster,
+		Name:        e.Self.Name,
+		Incarnation: uint64(e.ID),
+		Feature:     state.Feature,
+		Key:         e.Key,
+		Heard:       n.raft.Heard,
+		Admit:       n.admit,
+		OnPacket:    n.fence.HandlePacket,
+		OnStream:    n.handleStream,
+		Late:        n.late,
+		Log:         n.log,
+	})
+	if sockerr.InUse(err) {
+		return fmt.Errorf("kith: %s cannot listen: %w; this node, or another program, already listens there (see: ss -lntup)", e.Self.Name, retry.InUse(err))
+	}
+	if err != nil {
+		return fmt.Errorf("kith: %s cannot listen: %w", e.Self.Name, err)
+	}
+
+	n.raft.Attach(n.link)
+	return nil
+}
+
+// admit decides whether a caller may use the control port. Nil means that it may.
+func (n *Node) admit(ctx context.Context, h link.Hello) *link.Refusal {
+	if refusal := n.raft.Refuse(h); refusal != nil {
+		return refusal
+	}
+	if refusal := n.fence.Admit(ctx, h); refusal != nil {
+		return refusal
+	}
+
+	n.health.Greetings.Add(h.Name)
+	return nil
+}
+
+// handleStream passes a connection of the control port to the part that it is for.
+func (n *Node) handleStream(conn net.Conn, h link.Hello) {
+	n.raft.Met(h.Identity)
+
+	if h.Purpose == link.Gossip {
+		n.gossip.HandleStream(conn)
+	} else {
+		n.raft.HandleConn(conn, h)
+	}
+}
+
+func (n *Node) listenForMessages() error {
+	m := n.cfg.Messages
+	port := messaging.Port{Off: m.Off, Engine: m.Engine, Clients: m.Clients, Resolve: messaging.Resolver(n.link, n.list)}
+	if port.Engine == nil {
+		port.Engine = n.host.Engine
+	}
+	// The sockets of link.System are tuned for the control port; the engine opens its own.
+	if _, system := n.cfg.Network.(link.System); !system {
+		port.Network = n.cfg.Network
+	}
+
+	scheduled := &detach.Runner{Node: n.Name(), Running: n.running, Replica: n.raft, Keys: n.kv}
+
+	var err error
+	n.messages, err = messaging.Start(transport.Config{
+		Cluster:   messaging.WithMeter(n.fence, n.late),
+		Limits:    m.Limits,
+		Handlers:  slices.Clone(m.Handlers),
+		Callers:   m.Callers,
+		Outermost: func(h transport.Handler) transport.Handler { return n.passLate(scheduled.Wrap(h)) },
+		Leader:    n.leaderOf,
+		RTT:       n.gossip.RTT,
+		Version:   Version,
+		Log:       n.log,
+		Builtin: map[string]transport.Handler{
+			transport.SubjectTimeline:  n.handleTimeline,
+			transport.SubjectCheckup:   n.handleCheckup,
+			broadcast.SubjectBroadcast: n.broadcasts.ServeBroadcast,
+			broadcast.SubjectQuery:     n.broadcasts.ServeQuery,
+		},
+	}, n.endpoint, port)
+	return err
+}
+
+// startGossip contacts the other peers.
+func (n *Node) startGossip(ctx context.Context, list *peers.Peers) error {
+	e := n.endpoint
+	self := membership.Self{
+		Cluster:     e.Cluster,
+		Name:        e.Self.Name,
+		PID:         e.Self.PID,
+		Incarnation: e.ID,
+		Version:     Version,
+		Feature:     state.Feature,
+		Tags:        n.cfg.Tags,
+		Zone:        n.cfg.Zone,
+		MessagePort: n.messages.Port(),
+		Observer:    n.cfg.Observer,
+	}
+	if !e.Key.IsZero() {
+		keys := e.Key.All()
+		self.Key = keys[0].Gossip()
+		for _, other := range keys[1:] {
+			self.OtherKeys = append(self.OtherKeys, other.Gossip())
+		}
+	}
+
+	// Gossip waits for a member, and the host names of all may lead to former addresses.
+	waiting, stop := context.WithCancel(n.running)
+	defer stop()
+	n.wg.Go(func() { n.raft.Survey(waiting) })
+
+	gossip.SetPeers(n.gossip, list, n.Name())
+	control := gossip.Transport{Link: n.link, Fence: n.fence, Name: n.Name(), Met: n.raft.Met}
+	if err := n.gossip.Start(ctx, control, self); err != nil {
+		return n.gossipError(ctx, err)
+	}
+	return nil
+}
+
+// gossipError returns the error of a node that gossip has stopped. If another node has its name, it
+// asks that one whether it also has its state.
+func (n *Node) gossipError(ctx context.Context, err error) error {
+	if taken, ok := errors.AsType[*membership.NameTakenError](err); ok {
+		err = n.raft.ExplainName(ctx, taken.Holder, err)
+	}
+	return fmt.Errorf("kith: %w", err)
+}
