@@ -89,7 +89,7 @@ func (n *Node) Close() error {
 //     passes its context gets its locks and ephemeral keys in a last session.
 //  7. This node's own calls finish, new ones fail with [ErrClosed], and the node closes.
 //
-// An idle node leaves in one or two seconds. After the shards, Leave takes up to thirteen seconds more
+// An idle node leaves within three seconds. After the shards, Leave takes up to thirteen seconds more
 // than the DrainTimeout if a learner is catching up, there is no quorum, or a handler ignores its
 // context. Leave logs work that does not stop, and returns without it.
 //

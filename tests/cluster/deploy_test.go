@@ -142,6 +142,10 @@ func sendToMembers(ctx context.Context, from *kith.Node, name string) (accepted 
 	return accepted, nil
 }
 
+// announceTime bounds Leave after the end of the session. Gossip takes up to two and a half seconds: it picks
+// its receivers at random, and an observer has only two rounds a second. The last handlers follow.
+const announceTime = 2500*time.Millisecond + 250*time.Millisecond
+
 func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 	long.Test(t)
 	for name, tt := range map[string]struct {
@@ -192,7 +196,7 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 
 				ended, start := recordEnd(session), time.Now()
 				must(t, leaver.Leave(tt.ctx))
-				if passed, took := ended().Sub(start), time.Since(start); passed > want || took > want+2*time.Second {
+				if passed, took := ended().Sub(start), time.Since(start); passed > want || took > want+announceTime {
 					t.Errorf("the session ends after %v, and Leave after %v", passed, took)
 				}
 				if sender.Wait(); handled.Load() != accepted {
