@@ -99,13 +99,17 @@ func TestOutdated(t *testing.T)       { helper() }
 func TestListedOutdated(t *testing.T) { helper() }
 func TestListedPanic(t *testing.T)    { panic("changed") }
 func TestPasses(t *testing.T)         {}
+func TestLucky(t *testing.T)          {}
+func TestUnlucky(t *testing.T)        { t.Fail() }
 func TestTable(t *testing.T) {
 	t.Run("listed", func(t *testing.T) { t.Fail() })
 	t.Run("other", func(t *testing.T) { t.Fail() })
 }
 `)
 
-	got := checkPackage(t, dir, []string{"TestListedOutdated", "TestListedPanic", "TestPasses", "TestMissing", "TestTable/listed"})
+	got := checkPackage(t, dir, []string{
+		"TestListedOutdated", "TestListedPanic", "TestPasses", "TestLucky?", "TestUnlucky?", "TestMissing", "TestTable/listed",
+	})
 	want := []string{
 		"TestOutdated is not listed, and does not compile",
 		"TestPasses is listed, but does not fail",

@@ -39,6 +39,10 @@ func TestPrevious(t *testing.T) {
 	release, root := checkOut(t, *previousTests), t.TempDir()
 	runIn(t, *source, "sh", "-c",
 		`git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -x -C "$1"`, "sh", root)
+	// "make tools" puts programs there.
+	if err := os.Symlink(filepath.Join(absolute(t, *source), "bin"), filepath.Join(root, "bin")); err != nil {
+		t.Fatal(err)
+	}
 
 	dirs := testedPackages(t, release)
 	for _, dir := range dirs {
@@ -133,7 +137,7 @@ func replaceTests(t *testing.T, dir, from string) {
 var failedTest = regexp.MustCompile(`(?m)^ *--- FAIL: (\S+)`)
 
 // checkPackage runs the tests in dir. It returns the failures that are not listed, and the listed
-// tests that do not fail.
+// tests that do not fail. One with a "?" after its name may pass or fail.
 func checkPackage(t *testing.T, dir string, listed []string, flags ...string) (problems []string) {
 	t.Helper()
 	binary, removed := compileTests(t, dir)
@@ -153,6 +157,7 @@ func checkPackage(t *testing.T, dir string, listed []string, flags ...string) (p
 	// Each listed test has a process of its own, because it may panic or hang.
 	var skip []string
 	for _, name := range listed {
+		name, mayPass := strings.CutSuffix(name, "?")
 		if removed[name] != "" {
 			continue
 		}
@@ -162,7 +167,7 @@ func checkPackage(t *testing.T, dir string, listed []string, flags ...string) (p
 		switch output, err := run("-test.v", "-test.timeout=5m", "-test.run="+pattern); {
 		case !strings.Contains(output, "=== RUN   "+name+"\n"):
 			problems = append(problems, name+" is listed, but does not exist")
-		case err == nil:
+		case err == nil && !mayPass:
 			problems = append(problems, name+" is listed, but does not fail")
 		}
 	}
