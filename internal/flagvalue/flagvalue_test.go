@@ -36,6 +36,8 @@ func TestFlags(t *testing.T) {
 		{"int", []string{"1.5"}, `"1.5" for "--int" flag: give a whole number`},
 		{"int", []string{"99999999999999999999"}, "out of range"},
 		{"uint", []string{"-1"}, "not negative"},
+		{"uint", []string{""}, "not negative"},
+		{"uint", []string{"65536"}, "out of range"},
 		{"float", []string{"1,5"}, "give a number"},
 		{"bool", []string{"yes"}, "give true or false"},
 	} {
@@ -50,7 +52,7 @@ func TestFlags(t *testing.T) {
 		f.Var(Joined(&joined), "joined", "")
 		f.Var(Pairs(&pairs), "pairs", "")
 		f.Int("int", 0, "")
-		f.Uint("uint", 0, "")
+		f.Uint16("uint", 0, "")
 		f.Float64("float", 0, "")
 		f.Bool("bool", false, "")
 
