@@ -142,13 +142,15 @@ func TestHangIsShownWithGoroutines(t *testing.T) {
 }
 
 func TestProgressOfRealOutput(t *testing.T) {
-	var marks []string
-	for line := range strings.Lines(process.Run(t, process.Self("-test.v=test2json", "-test.run=^TestSlowestStartFirst$"))) {
-		w := progressWriter{out: io.Discard, progress: func() { marks = append(marks, line) }}
-		w.Write([]byte(line))
-	}
-	if len(marks) != 2 {
-		t.Errorf("want the start and the end of one test: %q", marks)
+	for _, verbose := range []string{"-test.v=test2json", "-test.v"} {
+		var marks []string
+		for line := range strings.Lines(process.Run(t, process.Self(verbose, "-test.run=^TestSlowestStartFirst$"))) {
+			w := progressWriter{out: io.Discard, progress: func() { marks = append(marks, line) }}
+			w.Write([]byte(line))
+		}
+		if len(marks) != 2 {
+			t.Errorf("%s: want the start and the end of one test: %q", verbose, marks)
+		}
 	}
 }
 

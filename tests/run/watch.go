@@ -37,8 +37,9 @@ func watch(limit time.Duration, binary string, args []string) error {
 	return p.Wait()
 }
 
-// progressMarks matches the start or the end of a test in the output of -test.v=test2json.
-var progressMarks = regexp.MustCompile(`\x16 *(=== RUN|=== CONT|--- )`)
+// progressMarks matches the start or the end of a test in the output of -test.v=test2json, or of a
+// -v that overrides it.
+var progressMarks = regexp.MustCompile(`(?m)(\x16|^) *(=== RUN|=== CONT|--- )`)
 
 // progressWriter copies the output of a test binary, and calls progress when a test starts or ends.
 type progressWriter struct {
