@@ -64,7 +64,8 @@ func TestRealKeystone(t *testing.T) {
 	}
 	wg.Wait()
 	elapsed := time.Since(start)
-	if n, limit := int(logins.Load()), int(elapsed/lifetime)+1; n > limit {
+	// Keystone rounds the end of a token down to a whole second.
+	if n, limit := int(logins.Load()), int(elapsed/(lifetime-time.Second))+1; n > limit {
 		t.Errorf("%d logins in %v, want at most %d: one per expiry", n, elapsed, limit)
 	}
 	t.Logf("%d calls, %d logins in %v", callers*calls, logins.Load(), elapsed)
