@@ -119,7 +119,9 @@ func (s *shardService) surviveBadRelease(tight bool) {
 	}
 
 	set := s.set(node)
-	unserved := func(i shard.Info) bool { return i.Age == 0 || !slices.Contains(r.good, i.Owner) }
+	unserved := func(i shard.Info) bool {
+		return i.Age == 0 || !slices.Contains(r.good, i.Owner) || r.defects[i.Planned] != ""
+	}
 	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(200 * time.Millisecond) {
 		status, err := set.Status()
 		if err == nil && !slices.ContainsFunc(status.Shards, unserved) {
