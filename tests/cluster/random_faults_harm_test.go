@@ -28,6 +28,7 @@ type harmWatch struct {
 	term             uint64
 	voters           []string
 	elections, votes []string // one text for each change
+	workers          workerLog
 }
 
 // tolerance is what a fault may cost.
@@ -55,7 +56,7 @@ type duties struct {
 func watchHarm(t *testing.T, c *kithtest.Cluster) *harmWatch {
 	t.Helper()
 	nodes := c.Nodes()
-	w := &harmWatch{c: c, duties: make([]*duties, len(nodes))}
+	w := &harmWatch{c: c, duties: make([]*duties, len(nodes)), workers: make(workerLog)}
 
 	var wg sync.WaitGroup
 	errs := make([]error, len(nodes))
@@ -100,7 +101,7 @@ func takeDuties(ctx context.Context, n *kith.Node) (*duties, error) {
 	return &duties{n, held, slot, sets}, err
 }
 
-// sample notes changes of the leader and of its voters.
+// sample notes changes of the leader, of its voters, and of the workers that it knows.
 func (w *harmWatch) sample(after time.Duration) {
 	for _, n := range w.c.Nodes() {
 		s := n.Status().Consensus
@@ -118,6 +119,7 @@ func (w *harmWatch) sample(after time.Duration) {
 			}
 		}
 		w.term, w.voters = s.Term, voters
+		w.workers.note(n)
 	}
 }
 
@@ -158,7 +160,7 @@ func (w *harmWatch) checkCluster(t *testing.T, may tolerance) {
 func (w *harmWatch) checkDuties(t *testing.T, may tolerance) {
 	t.Helper()
 	for _, d := range w.duties {
-		if e, err := d.lost(may); err != nil && slices.Contains(may.sound, d.node) {
+		if e, err := d.lost(may, w.workers); err != nil && slices.Contains(may.sound, d.node) {
 			e.excuse(t, fmt.Errorf("against No harm: %s (%s) is sound, and has lost %w; new leaders: %q",
 				d.node.Name(), d.node.Status().Consensus.State, err, w.elections))
 		}
@@ -166,7 +168,7 @@ func (w *harmWatch) checkDuties(t *testing.T, may tolerance) {
 }
 
 // lost returns the first duty that the node no longer has, and what excuses that.
-func (d *duties) lost(may tolerance) (exemption, error) {
+func (d *duties) lost(may tolerance, workers workerLog) (exemption, error) {
 	if err := context.Cause(d.held.Context()); err != nil {
 		return may.exempt[d.node], fmt.Errorf("its lock: %w", err)
 	}
@@ -184,6 +186,7 @@ func (d *duties) lost(may tolerance) (exemption, error) {
 			return notExempt, fmt.Errorf("the set %s", before.Name)
 		}
 		if loss := lostShards(d.node.Name(), before, sets[i], may); len(loss.shards) > 0 {
+			loss.displaced += workers.ownedBetween(before, sets[i])
 			return loss.exemption(may), fmt.Errorf("shards of %s: %+v", before.Name, loss)
 		}
 	}
@@ -217,6 +220,36 @@ func lostShards(node string, before, now shard.Status, may tolerance) (loss shar
 		}
 	}
 	return loss
+}
+
+// workerLog has the most shards that each worker has owned.
+type workerLog map[workerID]int
+
+type workerID struct {
+	set   string
+	token uint64
+}
+
+func (l workerLog) note(n *kith.Node) {
+	sets, _ := n.ShardSets() // a node that has stopped has none
+	for _, s := range sets {
+		for _, w := range s.Workers {
+			id := workerID{s.Name, w.Token}
+			l[id] = max(l[id], w.Owned)
+		}
+	}
+}
+
+// ownedBetween returns the shards of the workers that have both joined and ended between two looks at a
+// set. A lasting fault can end several workers of one node in a row.
+func (l workerLog) ownedBetween(before, now shard.Status) (shards int) {
+	seen := slices.Concat(before.Workers, now.Workers)
+	for id, owned := range l {
+		if id.set == now.Name && !slices.ContainsFunc(seen, func(w shard.Worker) bool { return w.Token == id.token }) {
+			shards += owned
+		}
+	}
+	return shards
 }
 
 // anyReady returns nil if one of the nodes passes its readiness probe, and otherwise all errors.

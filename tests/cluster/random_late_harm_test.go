@@ -76,7 +76,7 @@ func (r *lateRun) checkFailureOfLateNode() {
 func (r *lateRun) checkFailureUnderLoad(l busyLoad, harm *harmWatch) {
 	var intact []*kith.Node
 	for _, d := range harm.duties {
-		if _, err := d.lost(tolerance{}); err == nil {
+		if _, err := d.lost(tolerance{}, harm.workers); err == nil {
 			intact = append(intact, d.node)
 		}
 	}
