@@ -119,6 +119,33 @@ func TestShardThatKillsIsQuarantined(t *testing.T) {
 	}
 }
 
+// A load that needs too much memory sometimes fails before the process dies.
+func TestShardThatKillsOrFailsIsQuarantined(t *testing.T) {
+	long.Test(t)
+	withService(t, 3, 6, func(t *testing.T, s *service) {
+		witness := s.AddObserver("witness")
+		var attempts atomic.Int64
+		deaths, stop := s.runMortal(kithtest.Names(3), func(die func()) function {
+			return func(ctx context.Context, owned *shard.Shard) error {
+				if owned.Index() == 5 {
+					if attempts.Add(1)%3 == 0 {
+						return errors.New("out of memory")
+					}
+					die()
+				}
+				return echo(ctx, owned)
+			}
+		})
+		defer stop()
+
+		info := s.awaitQuarantine(witness, 5).Shards[5]
+		t.Logf("%d deaths", deaths.Load())
+		if !strings.Contains(info.Quarantine, "keep dying") {
+			t.Errorf("the shard is %+v", info)
+		}
+	})
+}
+
 func TestReleaseThatCrashesCostsNoShard(t *testing.T) {
 	long.Test(t)
 	withService(t, 1, 12, func(t *testing.T, s *service) {

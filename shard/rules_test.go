@@ -31,7 +31,7 @@ import (
 //	join name=c
 //	run shards=(1,2)
 //	die name=a shards=(1,2) [returns]
-//	error name=a shards=1 [failing] [worked]
+//	error name=a shards=1 [failing] [worked] [avoids]
 //	retry shards=1
 func TestRules(t *testing.T) {
 	datadriven.Walk(t, "testdata/rules", func(t *testing.T, path string) {
@@ -197,6 +197,9 @@ func (s *script) addSetFact(l line) {
 		w.Worked = l.HasArg("worked")
 		for _, index := range shards {
 			w.Recent = append(w.Recent, failedAttempt{Index: index, Began: now})
+			if l.HasArg("avoids") {
+				w.Failed = w.Failed.with(index)
+			}
 		}
 	case "retry":
 		s.set.retries = map[int]uint64{shards[0]: s.set.revision + 1}
