@@ -16,6 +16,8 @@ type budget struct {
 	network memnet.Conditions
 	sync    time.Duration          // of each fsync
 	short   func(node string) bool // whether it has sessions of one second
+
+	earlierFaults bool // have ended, but the leader remembers them
 }
 
 // newBudget returns the budget of a cluster with fast disks and default sessions.

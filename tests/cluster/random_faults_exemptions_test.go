@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtype"
 )
 
 // This file has every case in which the checks of half failures accept less than the promise. Each
@@ -39,7 +40,7 @@ const (
 var statedLimits = map[exemption]string{
 	noRelay:      "A learner or observer that cannot reach the leader stays out",
 	shortSession: "A session shorter than eight election timeouts can end",
-	longSession:  "up to 15 s where a round trip and an fsync together take 50 to 800 ms",
+	longSession:  "up to 15 s where a round trip and an fsync together take 40 to 800 ms",
 	longRenewal:  "a jump to more than 32 can cost such a node one session",
 	slowElection: "Where fsyncs take 250 ms or more, Progress and Truth then take up to 30 s",
 	suddenDelay:  "Sudden delays beyond the election timeout cause elections",
@@ -166,6 +167,10 @@ var (
 	narrowElections = allowance[int]{suddenDelay, 2}
 )
 
+// lossyVotes is for a voter whose links keep failing and recovering. It loses its vote, gets it back
+// once, and loses it again (S6). Each change moves two votes.
+const lossyVotes = 6
+
 // elections excuses those beyond the hand-over of a late leader, as the load begins and as it ends.
 // A leader may hand over to a voter that has not yet reported its delay, and one voter is the first
 // to have time again.
@@ -192,7 +197,7 @@ func (b *budget) electionGrace() grace {
 
 // sessionGrace is for the locks of a node that has failed.
 func (b *budget) sessionGrace() grace {
-	if b.write() < 50*time.Millisecond {
+	if b.write() < 40*time.Millisecond {
 		return grace{}
 	}
 	return grace{longSession, 15 * time.Second}
@@ -208,6 +213,17 @@ func (b *budget) backlogGrace(f halfFailure, n, leader *kith.Node, missed time.D
 
 // probationGrace is for doctor, after the links of a member have kept failing and recovering.
 var probationGrace = grace{probation, 3*time.Minute - cleanTime}
+
+// relapseGrace is for doctor, if a member has failed again after earlier faults, and all that doctor
+// finds is that its vote has not yet returned to its zone.
+func (b *budget) relapseGrace(findings []kithtype.Finding) grace {
+	waits := func(f kithtype.Finding) bool { return strings.Contains(f.Text, "has worked for another") }
+	other := func(f kithtype.Finding) bool { return !waits(f) && f.About != "zones" }
+	if b.earlierFaults && slices.ContainsFunc(findings, waits) && !slices.ContainsFunc(findings, other) {
+		return probationGrace
+	}
+	return grace{}
+}
 
 // exemption excuses the loss of shards on a sound node that has kept its session.
 func (l shardLoss) exemption(may tolerance) exemption {

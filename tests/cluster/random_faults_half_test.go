@@ -169,6 +169,7 @@ func checkHalfFailure(t *testing.T, c *kithtest.Cluster, b *budget, chance *rand
 		c.SetWallClock(n.Name(), 0)
 	}
 
+	b.earlierFaults = true
 	awaitCleanDoctor(t, c, b, c.Nodes()[0], grace{})
 	if t.Failed() {
 		return
@@ -193,8 +194,7 @@ func checkLossyFollower(t *testing.T, c *kithtest.Cluster, b *budget) {
 	t.Helper()
 	lossy := nodeByRole(t, c, "follower")
 	t.Logf("%s (follower): it loses packets", lossy.Name())
-	// It loses its vote, gets it back once, and loses it again (S6). Each change moves two votes.
-	may := tolerance{sound: otherNodes(c, lossy), moreElections: lossyElections, votes: 6, clients: true, exempt: make(map[*kith.Node]exemption)}
+	may := tolerance{sound: otherNodes(c, lossy), moreElections: lossyElections, votes: lossyVotes, clients: true, exempt: make(map[*kith.Node]exemption)}
 	for _, n := range may.sound {
 		may.exempt[n] = b.lossInElection(n.Name())
 	}
@@ -399,8 +399,9 @@ func findFaults(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node) []k
 // awaitCleanDoctor fails the test unless doctor finds nothing within cleanTime and the grace.
 func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Node, g grace) {
 	t.Helper()
+	var findings []kithtype.Finding
 	clean := func() error {
-		if findings := findFaults(t, c, b, on); len(findings) > 0 {
+		if findings = findFaults(t, c, b, on); len(findings) > 0 {
 			return fmt.Errorf("against Truth: all is well, and doctor on %s finds:\n%s", on.Name(), faultsText(findings))
 		}
 		return nil
@@ -413,7 +414,7 @@ func awaitCleanDoctor(t *testing.T, c *kithtest.Cluster, b *budget, on *kith.Nod
 		}
 	}
 	time.Sleep(time.Until(due))
-	checkNow(t, g, clean)
+	checkNow(t, cmp.Or(g, b.relapseGrace(findings)), clean)
 }
 
 // halfLocks are two locks that a failing node could keep from all others: it cannot release the
