@@ -4,8 +4,8 @@
 // An empty node opens its control port, and asks all addresses for a [Report], round after round.
 // If a node of a cluster answers, it joins that. While an address is silent, it waits. Otherwise:
 //
-//  1. When enough nodes have all found the same nodes, the first by name records them on its disk as
-//     the set.
+//  1. When enough nodes all expect the same number and have found the same nodes, the first by name
+//     records the set on its disk: the first five of them, or the expected number if that is higher.
 //  2. Each other node of the set records it when all nodes before it have. A node records one set
 //     only.
 //  3. A node starts with the set as its list when all nodes of the set have recorded it.

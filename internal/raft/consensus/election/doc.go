@@ -1,12 +1,15 @@
 // Package election decides how long a member waits for a leader or a majority, and when it campaigns
-// (S15, S22). A timeout is 500 ms by default. It grows in whole multiples, up to 4 s, until the response of
-// a majority is less than two fifths of it. A delay is a scheduling delay.
+// (S15, S22). A timeout is 500 ms by default. It grows in whole multiples until the response of a majority
+// is less than two fifths of it. After a lost connection, the response counts twice. Only a response above
+// 1.6 s raises the timeout beyond 4 s. A delay is a scheduling delay.
 //
 //	a member that                    waits for                                 and then
 //	follows                          1 to 2 × (timeout + 3 delays)             campaigns
 //	follows, with short sessions     a third of the shortest one, unless the   campaigns
 //	                                 voters of an election need longer
 //	has no leader                    as in the first row, longer each time     campaigns again
+//	loses large packets              up to 10 s, if another voter reaches a    campaigns
+//	                                 majority (package consensus checks that)
 //	writes its vote                  its disk                                  goes on
 //	knows of the leader's crash      a response for each voter before it       campaigns, up to 12 times
 //	has split the vote, and is best  a response                                the same
@@ -18,7 +21,8 @@
 // late leader if the others are a punctual majority: their delay and fsync are a quarter of its delay at most.
 //
 // A shorter configured timeout makes a leader's heartbeats more frequent, and its followers less patient. A
-// leader always waits as long as by default, because its step down helps no other node.
+// heartbeat that is too late for it restores the default for 10 s. A leader always waits as long as by
+// default, because its step down helps no other node.
 //
 // [Timer] has the waits that raft counts in ticks, [Campaign] the early campaigns, and [Patience] the silence
 // of a leader. The scripts in testdata show each row. Nothing here blocks, reads a clock, or is safe for

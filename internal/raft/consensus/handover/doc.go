@@ -20,6 +20,10 @@
 // has, in this order: the best verdict, a recent answer, the most links, the least scheduling delay,
 // distance and fsync, the longest log.
 //
+// No move interrupts a transfer that can succeed, and a successor that answers gets time for a slow disk.
+// If the leader's entries cannot reach the successor or a majority, the move is forced: it does not wait
+// for the successor to catch up.
+//
 // The whole cluster shares one [Budget]. The first two moves of an account wait 0.25 s, and further
 // ones 7 s, 30 s and five minutes. One move is forgotten every five minutes. A move counts once, when it
 // begins: even one that fails has interrupted writes.
