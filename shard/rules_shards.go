@@ -18,8 +18,8 @@ const (
 	// A suspect waits for its turn only if that is at most maxTurn.
 	minClearing, maxTurn = 5 * time.Second, time.Minute
 
-	// failingTime is how long a shard must keep failing after another has started well, or after the
-	// death of its owner, before errors count as its fault.
+	// failingTime is how long a shard must keep failing after another has started well. A shard that
+	// fails alone also keeps its deaths for at least that long.
 	failingTime = 30 * time.Second
 	// startSlack is how far apart two shards may start and still be compared.
 	startSlack = 2 * time.Second
@@ -186,14 +186,17 @@ func (j *shardJudge) hasRun(index int, d time.Duration) bool {
 	return j.shards[index].loaded && j.now.since(j.shards[index].since) >= d
 }
 
-// clearShards forgets the failures and deaths of the shards that run well. A shard that fails cannot
-// show that, and may kill again in its next attempt. Its deaths are forgotten once they have stopped.
+// clearShards forgets the failures and deaths of the shards that run well.
+//
+// A shard that fails cannot show that. If others fail too, as without a database, its error clears it
+// of deaths. Alone, it may kill in its next attempt, and keeps them as long as it would have to run.
 func (j *shardJudge) clearShards() {
 	var cleared bitmap
+	severalFail := len(slices.Collect(j.failed.all())) > 1
 	for index, s := range j.shards {
 		r := j.deathsOf(index)
 		survived := s.since > 0 && j.now.since(s.since) >= r.clearing
-		onlyFails := j.failed.has(index) && j.now.since(r.last.At) >= max(r.clearing, failingTime)
+		onlyFails := j.failed.has(index) && (severalFail || j.now.since(r.last.At) >= max(r.clearing, failingTime))
 		if r.deaths > 0 && (survived || onlyFails || j.ledger.isQuarantined(index)) {
 			cleared = cleared.with(index)
 		}

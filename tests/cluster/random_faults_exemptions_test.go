@@ -214,8 +214,8 @@ func (b *budget) backlogGrace(f halfFailure, n, leader *kith.Node, missed time.D
 // probationGrace is for doctor, after the links of a member have kept failing and recovering.
 var probationGrace = grace{probation, 3*time.Minute - cleanTime}
 
-// relapseGrace is for doctor, if a member has failed again after earlier faults, and all that doctor
-// finds is that its vote has not yet returned to its zone.
+// relapseGrace is for doctor, if any member may have failed repeatedly, and doctor finds only unsafe
+// zones and a probation that delays their repair.
 func (b *budget) relapseGrace(findings []kithtype.Finding) grace {
 	waits := func(f kithtype.Finding) bool { return strings.Contains(f.Text, "has worked for another") }
 	other := func(f kithtype.Finding) bool { return !waits(f) && f.About != "zones" }

@@ -21,7 +21,7 @@
 // late leader if the others are a punctual majority: their delay and fsync are a quarter of its delay at most.
 //
 // A shorter configured timeout makes a leader's heartbeats more frequent, and its followers less patient. A
-// heartbeat that is too late for it restores the default for 10 s. A leader always waits as long as by
+// heartbeat that is in time only for the default restores that for 10 s. A leader always waits as long as by
 // default, because its step down helps no other node.
 //
 // [Timer] has the waits that raft counts in ticks, [Campaign] the early campaigns, and [Patience] the silence
