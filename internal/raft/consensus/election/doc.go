@@ -7,7 +7,7 @@
 //	follows                          1 to 2 × (timeout + 3 delays)             campaigns
 //	follows, with short sessions     a third of the shortest one, unless the   campaigns
 //	                                 voters of an election need longer
-//	has no leader                    as in the first row, longer each time     campaigns again
+//	has no leader                    as in those rows, longer each time        campaigns again
 //	loses large packets              up to 10 s, if another voter reaches a    campaigns
 //	                                 majority (package consensus checks that)
 //	writes its vote                  its disk                                  goes on

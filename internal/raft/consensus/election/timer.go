@@ -121,6 +121,8 @@ func (t *Timer) Connected(now time.Duration) { t.since = now }
 
 // Timeout returns the present election timeout. Raft campaigns after one to two of them.
 func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
+	hop, response := t.needed(f)
+
 	switch f.Role {
 	case Leader:
 		ratio := t.stretch(timeouts.Election, t.heartbeat(t.response), 0) / timeouts.Election
@@ -128,7 +130,8 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	case Voting:
 		return Never
 	case Leaderless:
-		return t.stretch(t.own, t.response, now-t.since) + late.RaftRound*f.Hop
+		timeout := t.stretch(t.own, t.response, now-t.since)
+		return f.withinSessions(timeout+late.RaftRound*hop, timeout+late.RaftRound*f.Hop)
 	}
 
 	// The leader's heartbeats are only as frequent as its own setting requires.
@@ -139,8 +142,12 @@ func (t *Timer) Timeout(f Facts, now time.Duration) time.Duration {
 	generous := t.stretch(timeout, t.heartbeat(t.response), 0) + late.RaftRound*f.Hop
 
 	// The response includes the delays, once it has been measured with them.
-	hop, response := t.needed(f)
 	least := max(t.stretch(timeout, t.heartbeat(response), 0), timeout+late.RaftRound*hop)
+	return f.withinSessions(least, generous)
+}
+
+// withinSessions chooses between the timeout that an election needs and one that allows for all late voters.
+func (f Facts) withinSessions(least, generous time.Duration) time.Duration {
 	return min(generous, max(least, f.ShortestTTL/timeoutsPerTTL))
 }
 
