@@ -175,7 +175,7 @@ func (t *target) setSentinel(u *url.URL, query url.Values) error {
 
 // masterOptions returns the options of a URL with master_name that apply to the master.
 func masterOptions(o *goredis.FailoverOptions) *goredis.Options {
-	return &goredis.Options{
+	master := &goredis.Options{
 		Addr:       o.MasterName,
 		ClientName: o.ClientName,
 		Username:   o.Username,
@@ -190,6 +190,8 @@ func masterOptions(o *goredis.FailoverOptions) *goredis.Options {
 		ConnMaxIdleTime: o.ConnMaxIdleTime,
 		ConnMaxLifetime: o.ConnMaxLifetime,
 	}
+	copyNewerPoolOptions(master, o)
+	return master
 }
 
 // optionError finds the option that parse rejects. It names it unless it may be part of a password.

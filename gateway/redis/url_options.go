@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"reflect"
 
 	goredis "github.com/redis/go-redis/v9"
 )
@@ -48,6 +49,16 @@ func (t *target) takeOptions(query url.Values) error {
 		}
 	}
 	return nil
+}
+
+// copyNewerPoolOptions copies the options of the pool that only newer versions of go-redis have.
+func copyNewerPoolOptions(to *goredis.Options, from *goredis.FailoverOptions) {
+	for _, name := range []string{"ConnMaxLifetimeJitter", "MaxConcurrentDials"} {
+		field, value := reflect.ValueOf(to).Elem().FieldByName(name), reflect.ValueOf(from).Elem().FieldByName(name)
+		if field.IsValid() && value.IsValid() {
+			field.Set(value)
+		}
+	}
 }
 
 // authWithEmptyPassword makes a client authenticate if o has a user without a password. By itself,
