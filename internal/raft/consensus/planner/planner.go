@@ -272,12 +272,29 @@ func (p *planner) targetVoters(r roster) int {
 	return max(min(keep, p.votersFor(len(p.Peers))), p.votersFor(live))
 }
 
+// awaitGrowth names the learner whose probation leaves the cluster with a sole voter, if any does.
+func (p *planner) awaitGrowth(r roster) {
+	waiting := filter(r.ready, func(m Member) bool { return !m.isSteady() })
+	if len(waiting) > 0 && p.votersFor(len(r.voters)+len(r.ready)) > 1 {
+		p.wait("only one node votes until %s", firstToPass(waiting))
+	}
+}
+
+// firstToPass describes the end of the shortest probation.
+func firstToPass(waiting []Member) string {
+	first := slices.MinFunc(waiting, func(a, b Member) int { return cmp.Compare(a.Probation, b.Probation) })
+	return fmt.Sprintf("%s has worked for another %v", first.Name, (first.Probation + time.Second - 1).Truncate(time.Second))
+}
+
 // chooseVoters decides who votes. No voter that is listed and advances loses its vote unless there
 // are too many, it stops, its removal waits, or its zone has a majority (S6).
 func (p *planner) chooseVoters(next *state.Reconfiguration, stay, leave []Member) {
 	r := p.roster(stay)
 	p.limit = p.voterLimit(r)
 	target := p.targetVoters(r)
+	if target == 1 {
+		p.awaitGrowth(r)
+	}
 
 	// Silent voters that prevent the growth to five make room for learners, so that the cluster
 	// tolerates as many failures as with five.

@@ -158,9 +158,7 @@ func (p *planner) awaitProbation(r roster, crowded string, n int) {
 		return
 	}
 
-	first := slices.MinFunc(waiting, func(a, b Member) int { return cmp.Compare(a.Probation, b.Probation) })
-	p.wait("zone %s keeps its majority of the votes until %s has worked for another %v",
-		crowded, first.Name, (first.Probation + time.Second - 1).Truncate(time.Second))
+	p.wait("zone %s keeps its majority of the votes until %s", crowded, firstToPass(waiting))
 }
 
 // successor returns the learner that brings the voters closer to a safe set of n. It returns false

@@ -35,6 +35,8 @@ func parseZones(t *testing.T, members string) Cluster {
 			m.Probation = time.Second
 		case "flapping":
 			m.Probation = time.Minute
+		case "unsteady":
+			m.Probation, m.Unsteady = time.Minute, true
 		case "stopping":
 			m.Stopping = true
 		case "unknown":
@@ -101,6 +103,10 @@ func TestZones(t *testing.T) {
 		{"probation", "A1 A2 A3 C1 C2 b1:new", "zone a keeps its majority of the votes until b1 has worked for another 1s"},
 		{"probation of the third zone", "A1 A2 A3 A4 A5 b1 c1:flapping",
 			"zone a keeps its majority of the votes until c1 has worked for another 1m0s"},
+		{"probation beside a sole voter", "A1 b1 c1:unsteady", "only one node votes until c1 has worked for another 1m0s"},
+		{"the same without zones", "X1 x2:unsteady x3", "only one node votes until x2 has worked for another 1m0s"},
+		{"the probation of a second peer delays nothing", "A1 b1:unsteady", ""},
+		{"nor does that of a fourth", "A1 b1:unsteady b2 c1", "+b2 +c1"},
 		{"a steady node goes first", "A1 A2 A3 C1 C2 b1:flapping b2", "+b2 -a3"},
 		{"a steady node takes a free vote", "A1 A2 B1:stopping C1 C2 b2:flapping b3", "+b3 -b1"},
 		{"behind", "A1 A2 A3 C1 C2 b1:behind", ""},
