@@ -176,3 +176,24 @@ func TestSessionsOutlastTwoFailuresBesideSlowDisk(t *testing.T) {
 		})
 	}
 }
+
+// The voters probe at different times, so the leader can be the last to find that the fault is over.
+func TestRepairedMTUMovesNoLeader(t *testing.T) {
+	long.Test(t)
+	for lasts := 10 * time.Second; lasts < 14*time.Second; lasts += 400 * time.Millisecond {
+		withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+			leader := awaitLeader(t, c)
+			term, follower := leader.Status().Consensus.Term, otherNodes(c, leader)[0]
+			for _, n := range c.Nodes() {
+				c.DropLargePackets(n.Name(), follower.Name())
+			}
+			mustSet(t, leader, "large", string(randomBytes(largeValue)))
+			time.Sleep(lasts)
+
+			c.Heal()
+			if time.Sleep(moveTime); leader.Status().Consensus.Term != term {
+				t.Errorf("leadership has moved after a fault of %v", lasts)
+			}
+		})
+	}
+}

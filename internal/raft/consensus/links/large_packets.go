@@ -39,14 +39,31 @@ func (s *Monitor) probeAll() {
 	}
 }
 
+// retryBlocked probes the blocked links at once, because another one works again. Otherwise the voter that
+// is the first to find a repair would look better than the leader.
+func (s *Monitor) retryBlocked() {
+	for _, id := range s.blockedVoters() {
+		s.beginProbe(s.host.Link(id))
+	}
+}
+
 // Probe checks on a new connection whether large packets reach a member, unless it is too early.
 func (s *Monitor) Probe(p *Link) {
-	if p.probing || s.now < p.nextProbe || mutation.Bug(mutation.TrustHeartbeats) {
-		return
+	if !p.probing && s.now >= p.nextProbe && !mutation.Bug(mutation.TrustHeartbeats) {
+		s.beginProbe(p)
 	}
+}
 
+func (s *Monitor) beginProbe(p *Link) {
+	p.probes++
 	p.probing, p.competed = true, false
-	s.host.ProbeLarge(p.GetRaftId(), func(err error, lagging bool) { s.probed(p, err, lagging) })
+
+	probe := p.probes
+	s.host.ProbeLarge(p.GetRaftId(), func(err error, lagging bool) {
+		if probe == p.probes || err == nil && p.blocked {
+			s.probed(p, err, lagging)
+		}
+	})
 }
 
 func (s *Monitor) probed(p *Link, err error, lagging bool) {
@@ -71,6 +88,8 @@ func (s *Monitor) probed(p *Link, err error, lagging bool) {
 		s.sendReports() // so that the others probe before the leader compares
 	case !p.blocked && was:
 		s.log.Info("large packets arrive again", "to", p.GetName())
+		s.retryBlocked()
+		s.SendReport(p)
 	case err == nil && p.gaps > 1: // the path works, and this connection does not
 		p.RenewBulk()
 	case unsure: // the member counts this link again only after a report without Unsure

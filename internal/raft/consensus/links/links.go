@@ -145,6 +145,7 @@ type Link struct {
 	blocked, probing bool
 	competed         bool // the member has reported Flowing during the probe
 	nextProbe        time.Duration
+	probes           int // that have begun; only the failure of the last one counts
 }
 
 // Report returns the member's latest report, or the zero value.
@@ -332,6 +333,10 @@ func (s *Monitor) SendReport(p *Link) {
 // TakeReport takes the report of a member.
 func (s *Monitor) TakeReport(p *Link, r Report) {
 	isNew := !p.sendsReports() || !s.Hears(p)
+	if p.report.Blocked && !r.Blocked {
+		s.retryBlocked()
+	}
+
 	p.record(r, p.Incarnation(), s.now)
 	p.reportClock = s.ticked
 	switch {

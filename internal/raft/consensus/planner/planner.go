@@ -276,7 +276,7 @@ func (p *planner) targetVoters(r roster) int {
 func (p *planner) awaitGrowth(r roster) {
 	waiting := filter(r.ready, func(m Member) bool { return !m.isSteady() })
 	if len(waiting) > 0 && p.votersFor(len(r.voters)+len(r.ready)) > 1 {
-		p.wait("only one node votes until %s", firstToPass(waiting))
+		p.wait("only one node votes, at least until %s", firstToPass(waiting))
 	}
 }
 
