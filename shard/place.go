@@ -177,7 +177,7 @@ func (p placement) beginTrials(owners []int, failed bitmap) {
 
 	for w, c := range p.workers {
 		// A worker may need no trial once it learns that its shard is in quarantine.
-		excused := slices.ContainsFunc(slices.Collect(c.blamed.all()), p.verdict.withheld.has)
+		excused := slices.ContainsFunc(slices.Collect(c.blamed.all()), p.verdict.ledger.isQuarantined)
 		if c.trial == 0 || p.tries[w] != none || !c.hasRoom(counts[w]) || excused {
 			continue
 		}

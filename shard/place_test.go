@@ -140,15 +140,18 @@ func TestQuarantineCostsNoRunningShard(t *testing.T) {
 			t.Fatalf("%v after the failure, the worker asks for no trial", since)
 		}
 
-		input := placement{
-			workers: []candidate{
-				{id: 1, weight: 1},
-				{id: 2, weight: 1, standing: failing, trial: r.Trial, blamed: r.Blamed, failed: r.Failed},
-			},
-			verdict: shardVerdict{withheld: bitmap{}.with(0)},
+		workers := []candidate{
+			{id: 1, weight: 1},
+			{id: 2, weight: 1, standing: failing, trial: r.Trial, blamed: r.Blamed, failed: r.Failed},
 		}
-		if owner, _ := makePlan("tenants", heldBy(0, 1), input, nil).of(1); owner != 1 {
-			t.Errorf("%v after the failure, the sound shard moves to worker %d", since, owner)
+		for phase, v := range map[string]shardVerdict{
+			"pause": {withheld: bitmap{}.with(0)},
+			"trial": {suspects: []suspect{{index: 0, limit: 1, waits: true, trial: true}}},
+		} {
+			v.ledger.Troubles = []trouble{{Index: 0, Quarantine: quarantine{Cause: "poison"}}}
+			if owner, _ := makePlan("tenants", heldBy(0, 1), placement{workers: workers, verdict: v}, nil).of(1); owner != 1 {
+				t.Errorf("%v after the failure, in the %s: the sound shard moves to worker %d", since, phase, owner)
+			}
 		}
 	}
 }
