@@ -188,7 +188,9 @@ func TestRepairedMTUMovesNoLeader(t *testing.T) {
 				c.DropLargePackets(n.Name(), follower.Name())
 			}
 			mustSet(t, leader, "large", string(randomBytes(largeValue)))
-			time.Sleep(lasts)
+			if time.Sleep(lasts); follower.CheckReady(withTimeout(t, time.Second)) == nil {
+				t.Fatal("the fault has no effect")
+			}
 
 			c.Heal()
 			if time.Sleep(moveTime); leader.Status().Consensus.Term != term {
