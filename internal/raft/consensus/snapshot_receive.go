@@ -148,7 +148,7 @@ func (s *transfers) receiveChunks(conn net.Conn, frames *link.FrameReader, msg *
 		machine, err = s.store.ReadSnapshot(w.Content(), meta, s.member.currentKeys())
 		restored <- err
 	}()
-	err = receiveFile(conn, frames, w, meta.Size)
+	err = s.receiveFile(conn, frames, msg, w, meta.Size)
 	if err != nil {
 		w.Abort()
 	}
@@ -181,9 +181,13 @@ func (s *transfers) awaitTerm(term uint64) error {
 }
 
 // receiveFile writes the chunks of a snapshot to w.
-func receiveFile(conn net.Conn, frames *link.FrameReader, w io.Writer, size int64) error {
+func (s *transfers) receiveFile(conn net.Conn, frames *link.FrameReader, msg *pb.Message, w io.Writer, size int64) error {
 	buf := make([]byte, min(size, chunkBytes))
 	for left := size; left > 0; {
+		if s.isOutdated(msg) { // the next leader's snapshot would wait for it
+			return errors.New("the term of its sender has ended")
+		}
+
 		conn.SetDeadline(time.Now().Add(chunkTimeout))
 		kind, chunk, err := frames.ReadInto(buf)
 		if err == nil && kind != link.KindSnapshot {
@@ -198,4 +202,9 @@ func receiveFile(conn net.Conn, frames *link.FrameReader, w io.Writer, size int6
 		left -= int64(len(chunk))
 	}
 	return nil
+}
+
+// isOutdated reports whether offerSnapshot would pass a snapshot to raft, and raft would ignore it.
+func (s *transfers) isOutdated(msg *pb.Message) bool {
+	return msg.GetTerm() < s.store.SyncedTerm() && inConfState(msg.GetSnapshot().GetMetadata().GetConfState(), s.id)
 }

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kith-go/kith/internal/net/link"
+	"github.com/kith-go/kith/internal/raft/consensus/timeouts"
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/storage/snapshot"
 	"github.com/kith-go/kith/internal/testutil/bubble"
@@ -44,6 +45,33 @@ func TestSnapshotFollowsTerm(t *testing.T) {
 					t.Error("no snapshot follows the term")
 				}
 			})
+		})
+	}
+}
+
+// Raft ignores the snapshot of a former leader, and that of the next one would wait for its end. Only a new
+// member can begin with it.
+func TestElectionEndsUselessTransfer(t *testing.T) {
+	for useful, voters := range map[bool][]uint64{false: {1, 2, 3}, true: {2, 3}} {
+		bubble.Test(t, func(t *testing.T) {
+			g := newGatedMember(t)
+			here, there := net.Pipe()
+			defer here.Close()
+			hello := link.Hello{Purpose: link.Snapshot}
+			hello.ClusterID, hello.RaftID, hello.ToID, hello.Name = testCluster, 2, 1, "b"
+			go g.serve(there, hello)
+			go io.Copy(io.Discard, here)
+
+			msg := message(pb.MsgSnap, 2, 5)
+			msg.Snapshot = newSnapshot(100, 5, &pb.ConfState{Voters: voters})
+			here.Write(link.AppendFrame(nil, hello.Route(), link.KindSnapshot, snapshotHeader(1<<20, msg)))
+			g.receive(message(pb.MsgHeartbeat, 3, 6))
+			time.Sleep(timeouts.Tick)
+			here.Write(link.AppendFrame(nil, hello.Route(), link.KindSnapshot, []byte{0}))
+
+			if synctest.Wait(); (len(g.transfers.receiving) == 0) != useful {
+				t.Errorf("with the voters %v, the transfer goes on: %v", voters, !useful)
+			}
 		})
 	}
 }
