@@ -110,23 +110,25 @@ func (m *member) sendSnapshot(msg *pb.Message) {
 		t.connectedAt = to.contact.Addr
 	}
 	to.transfer = t
-	failures, waits := to.snapshotFailures, m.isPaced(to.GetRaftId())
+	term, failures, waits := msg.GetTerm(), to.snapshotFailures, m.isPaced(to.GetRaftId())
 	m.wg.Go(func() {
 		defer cancel()
 		err := m.transfers.transferSnapshot(ctx, to, t, msg, waits)
-		if err != nil {
+		failed := err != nil && m.knownTerm.Load() == term // an election is no fault of the file or the member
+		if failed {
 			m.log.Warn("cannot send a snapshot", "to", to.GetName(), "error", err)
 			m.replaceIfDamaged(msg.GetSnapshot().GetMetadata(), t)
 			wakeup.Sleep(m.ctx, time.Second<<min(failures, 5)) // raft asks for it again at once
 		}
 		m.inbox.do(func() {
 			to.transfer = nil
+			if to.snapshotFailures++; !failed {
+				to.snapshotFailures = 0
+			}
 			if err != nil {
-				to.snapshotFailures++
 				m.node.ReportSnapshot(to.GetRaftId(), raft.SnapshotFailure)
 				return
 			}
-			to.snapshotFailures = 0
 			to.snapshotIndex = t.index
 			m.node.ReportSnapshot(to.GetRaftId(), raft.SnapshotFinish)
 		})

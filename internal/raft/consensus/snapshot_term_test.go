@@ -99,3 +99,24 @@ func (g *gatedMember) receiveSnapshot(term uint64, meta snapshot.Meta) {
 	near.Write(link.AppendFrame(nil, hello.Route(), link.KindSnapshot, snapshotHeader(size, msg)))
 	near.Write(link.AppendFrame(nil, hello.Route(), link.KindSnapshot, body))
 }
+
+// A leader that is elected again must not pause for the transfers that elections have ended.
+func TestOnlyFailuresOfThisTermCount(t *testing.T) {
+	for term, want := range map[uint64]int{5: 0, 6: 1} {
+		bubble.Test(t, func(t *testing.T) {
+			g := newGatedMember(t)
+			g.receive(message(pb.MsgHeartbeat, 3, 6))
+
+			msg := &pb.Message{Type: pb.MsgSnap.Enum(), From: new(g.id), To: new(uint64(2)), Term: &term}
+			msg.Snapshot = newSnapshot(100, 5, &pb.ConfState{Voters: []uint64{1, 2, 3}})
+			g.do(func() { g.sendSnapshot(msg) }) // no member takes it
+			time.Sleep(20 * chunkTimeout)
+
+			g.do(func() {
+				if p := g.peer(2); p.transfer != nil || p.snapshotFailures != want {
+					t.Errorf("a transfer of term %d leaves %d failures, want %d", term, p.snapshotFailures, want)
+				}
+			})
+		})
+	}
+}
