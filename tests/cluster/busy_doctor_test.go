@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"net/http"
+	"sync"
 	"testing"
 	"time"
 
@@ -90,4 +91,31 @@ func TestSmallDelayHidesNoBlockedPort(t *testing.T) {
 			t.Errorf("doctor has found:\n%s", faultsText(findings))
 		}
 	})
+}
+
+// Among busy voters, an orderly hand-over takes seconds.
+func TestDoctorWaitsForElectionOfBusyVoters(t *testing.T) {
+	long.Test(t)
+	const delay = 2 * time.Second
+	for after := time.Duration(0); after <= 3*delay; after += delay / 2 {
+		withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+			becomeBusy(t, c, delay, kithtest.Names(3)...)
+			leader, next := awaitLeader(t, c), nodeByRole(t, c, "follower")
+
+			var wg sync.WaitGroup
+			defer wg.Wait()
+			wg.Go(func() {
+				if err := leader.TransferLeader(t.Context(), next.Name()); err != nil {
+					t.Error(err)
+				}
+			})
+
+			time.Sleep(after)
+			for _, f := range diagnose(t, c, leader) {
+				if f.Level != kithtype.LevelOK && f.Code != "program-busy" {
+					t.Errorf("%v after the request: %s: %s", after, f.Code, f.Text)
+				}
+			}
+		})
+	}
 }

@@ -47,7 +47,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 		_ = m.Raft.View(func(machine *state.Machine) { found.Counts = countsOf(machine) }) // a leader has a state
 	}
 	_ = m.Raft.View(func(machine *state.Machine) { found.Journals = journal.Reports(machine) }) // or other facts say why
-	f := m.settledFacts(ctx)
+	f := m.settledFacts(ctx, &raft)
 	probes.Wait()
 
 	f.Probes, f.Peers, f.DiskFree, f.Unmet = found, peers, diskFree, m.Conditions.failures()
@@ -63,9 +63,13 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 }
 
 // settledFacts gives problems with other nodes a moment to pass: right after a start or an election,
-// connections are still being opened.
-func (m *Monitor) settledFacts(ctx context.Context) *health.Node {
-	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+// connections are still being opened. Among late voters, the election itself takes that long.
+func (m *Monitor) settledFacts(ctx context.Context, raft *kithtype.ConsensusStatus) *health.Node {
+	limit := settleLimit
+	if raft.Leader == "" {
+		limit += late.RaftWrite * max(m.Late.Delay(), m.Late.Reported().Voters)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	for {
