@@ -28,17 +28,20 @@ func (m *member) electionFacts() election.Facts {
 		f.Role = election.Voting
 	}
 
-	if f.Hop == 0 {
-		return f // no node is late, so Others does not matter
+	if f.Hop > 0 { // otherwise no node is late, and Others does not matter
+		f.Others = m.electorsDelay()
 	}
+	return f
+}
 
-	f.Others = max(m.late.Peak()+m.syncs.latest(m.now), m.electorate().MajorityTime(func(id uint64) time.Duration {
+// electorsDelay returns election.Facts.Others.
+func (m *member) electorsDelay() time.Duration {
+	return max(m.late.Peak()+m.syncs.latest(m.now), m.electorate().MajorityTime(func(id uint64) time.Duration {
 		if p := m.peer(id); p != nil && id != m.lead && m.links.MayReach(p.link) {
 			return m.late.Of(m.name(id)) + p.link.Report().Sync
 		}
 		return election.Never
 	}))
-	return f
 }
 
 // tickRaft is called on each step.
@@ -125,6 +128,8 @@ func (m *member) standing() election.Standing {
 		HasLeader: m.lead != raft.None,
 		Unsynced:  !m.store.IsSynced(),
 		Response:  m.timer.Response(),
+		Reach:     m.links.Count(m.links.MayReach),
+		Hop:       min(m.hop(), m.electorsDelay()),
 	}
 }
 

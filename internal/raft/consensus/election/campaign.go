@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/kith-go/kith/internal/late"
 )
 
 const (
@@ -29,6 +31,8 @@ type Standing struct {
 	HasLeader bool
 	Unsynced  bool          // its log, term or vote is not on disk yet
 	Response  time.Duration // see [Timer.Response]
+	Reach     int           // the voters that it may reach, including itself
+	Hop       time.Duration // the scheduling delay of the fastest majority among them
 }
 
 // headStart returns the time that one campaign gets before the next.
@@ -65,12 +69,17 @@ func (c *Campaign) Meet(self, rival Candidate) {
 }
 
 // Split follows Meet if both have voted for themselves. The better one campaigns again, after the time in
-// which one of them could still win.
+// which one of them could still win: an earlier campaign would depose the winner.
 func (c *Campaign) Split(s Standing) Plan {
 	if c.outranked {
 		return Plan{Wait: Never}
 	}
-	return c.begin(s, s.headStart()+stagger)
+
+	wait := s.headStart()
+	if s.Reach > 2 { // a third voter decides, and the response may be that of a punctual leader
+		wait = max(wait, late.RaftRound*s.Hop)
+	}
+	return c.begin(s, wait+stagger)
 }
 
 // GivesWay reports whether this node must ignore the pre-votes that it gets.

@@ -17,6 +17,7 @@ import (
 //	crash FIELD=VALUE...   the leader 1 crashes; sets fields of Standing
 //	due FIELD=VALUE...     the wait of the last plan is over
 //	split FIELD=VALUE...   this Candidate has voted for itself too
+//	set FIELD=VALUE...     only sets fields of Standing
 func TestCampaign(t *testing.T) {
 	datadriven.RunTest(t, "testdata/campaign.txt", func(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder
@@ -28,6 +29,9 @@ func TestCampaign(t *testing.T) {
 		for line := range strings.Lines(d.Input) {
 			var plan election.Plan
 			switch words := strings.Fields(line); words[0] {
+			case "set":
+				fields.Set(t, &s, words[1:]...)
+				continue
 			case "crash":
 				fields.Set(t, &s, words[1:]...)
 				plan = c.LeaderCrashed(s, voters, 1)
