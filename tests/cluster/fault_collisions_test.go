@@ -199,3 +199,21 @@ func TestRepairedMTUMovesNoLeader(t *testing.T) {
 		})
 	}
 }
+
+// The leader is the only voter that has time, so its rounds are twice as fast as those of the next election.
+func TestIdleNodeOutlastsElectionOfBusyVoters(t *testing.T) {
+	long.Test(t)
+	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		leader := awaitLeader(t, c)
+		busy := otherNodes(c, leader)
+		session := sessionContext(t, c.AddObserver("web"))
+		computeMore(c, busy...)
+
+		time.Sleep(recoveryTime)
+		c.PowerOff(leader.Name())
+		if time.Sleep(kith.DefaultLongestSessionTTL); session.Err() != nil {
+			t.Error(context.Cause(session))
+		}
+		c.Heal()
+	})
+}

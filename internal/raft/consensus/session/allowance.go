@@ -20,8 +20,9 @@ type Drag struct {
 
 // Allowance has the delays that a node's session must outlast (S22). The zero value has none.
 type Allowance struct {
-	// Voters is the scheduling delay of the voters that count.
-	Voters time.Duration
+	// Voters is the highest scheduling delay of the voters that count. Second is the second highest in
+	// their majority: each round of an election waits for two voters.
+	Voters, Second time.Duration
 	// Slowness is the highest of those voters and this node.
 	Slowness time.Duration
 	// Cause has the largest share of these, or of this node's own delay.
@@ -45,17 +46,22 @@ func Allow(own Drag, heard []Drag, voters int) Allowance {
 	if i := slices.IndexFunc(heard, func(d Drag) bool { return d.Leads }); i >= 0 {
 		leader = heard[i]
 	}
-	worst := func(by func(a, b Drag) int, also Drag) Drag {
-		if len(heard) == 0 {
-			return also
+	last := min(voters/2+failTogether(heard, voters), len(heard)-1)
+	ranked := func(by func(a, b Drag) int, rank int) Drag {
+		if rank < 0 {
+			return Drag{}
 		}
 		slices.SortStableFunc(heard, by)
-		return slices.MaxFunc([]Drag{leader, heard[min(voters/2+failTogether(heard, voters), len(heard)-1)], also}, by)
+		return heard[rank]
+	}
+	worst := func(by func(a, b Drag) int, also Drag) Drag {
+		return slices.MaxFunc([]Drag{leader, ranked(by, last), also}, by)
 	}
 
 	slowest := worst(bySlowness, own)
 	return Allowance{
 		Voters:   worst(byDelay, leader).Delay,
+		Second:   ranked(byDelay, last-1).Delay,
 		Slowness: slowest.Slowness,
 		Cause:    blame(worst(byDelay, own), slowest, leader),
 	}

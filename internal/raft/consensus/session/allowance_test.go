@@ -23,19 +23,22 @@ func TestAllow(t *testing.T) {
 	// Each character is a voter, and x one that is down. Voter 0 leads, and 1 is this node.
 	for voters, want := range map[string]Allowance{
 		"...":   {},
-		"..d":   {0, slow, Cause{"2", "its disk is slow"}},
-		"..l":   {delay, 0, Cause{"2", "it runs late"}},
-		"..w":   {delay, 2 * slow, Cause{"2", "it runs late"}},
-		"fff":   {0, far, Cause{"0", "it leads, and its links to a majority are slow"}},
+		"..d":   {0, 0, slow, Cause{"2", "its disk is slow"}},
+		"..l":   {delay, 0, 0, Cause{"2", "it runs late"}},
+		"..w":   {delay, 0, 2 * slow, Cause{"2", "it runs late"}},
+		".ll":   {delay, delay, 0, Cause{"2", "it runs late"}},
+		"...ll": {delay, 0, 0, Cause{"3", "it runs late"}},
+		"..lll": {delay, delay, 0, Cause{"3", "it runs late"}},
+		"fff":   {0, 0, far, Cause{"0", "it leads, and its links to a majority are slow"}},
 		"....d": {},
 		".zzzd": {},
-		"..zzd": {0, slow, Cause{"4", "its disk is slow"}},
+		"..zzd": {0, 0, slow, Cause{"4", "its disk is slow"}},
 		"....l": {},
-		"...dd": {0, slow, Cause{"3", "its disk is slow"}},
-		"...xd": {0, slow, Cause{"4", "its disk is slow"}},
-		".d...": {0, slow, Cause{"1", "its disk is slow"}},
-		".l...": {0, 0, Cause{"1", "it runs late"}},
-		"l....": {delay, 0, Cause{"0", "it runs late"}},
+		"...dd": {0, 0, slow, Cause{"3", "its disk is slow"}},
+		"...xd": {0, 0, slow, Cause{"4", "its disk is slow"}},
+		".d...": {0, 0, slow, Cause{"1", "its disk is slow"}},
+		".l...": {0, 0, 0, Cause{"1", "it runs late"}},
+		"l....": {delay, 0, 0, Cause{"0", "it runs late"}},
 	} {
 		var heard []Drag
 		for i, kind := range voters {

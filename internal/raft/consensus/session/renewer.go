@@ -97,7 +97,7 @@ func (all *Manager) need() time.Duration {
 
 func (all *Manager) ttlFor(a Allowance) time.Duration {
 	return max(
-		all.cfg.Election*timeouts.SessionElections+timeouts.Slowness(all.cfg.Late.Delay()+a.Voters, 0),
+		all.cfg.Election*timeouts.SessionElections+timeouts.Slowness(max(all.cfg.Late.Delay(), a.Second)+a.Voters, 0),
 		all.cfg.Election*timeouts.RepairElections+a.Slowness,
 	)
 }
