@@ -1,7 +1,9 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -209,4 +211,40 @@ func TestCatchUpSendsEntriesOnce(t *testing.T) {
 			mustSet(t, late, "small", "x")
 		})
 	})
+}
+
+// Finding lost large packets, moving the leader and catching up take about twenty round trips. The first
+// two rows are the farthest clusters whose sessions do not stretch further.
+func TestFarVoterOutlastsWrongMTU(t *testing.T) {
+	long.Test(t)
+	const ms = time.Millisecond
+	for _, tt := range []struct{ ttl, own, others time.Duration }{
+		{kith.DefaultSessionTTL, 58 * ms, 58 * ms},
+		{kith.MinSessionTTL, 150 * ms, 150 * ms},
+		{kith.DefaultSessionTTL, 150 * ms, ms},
+	} {
+		t.Run(fmt.Sprint(tt.ttl, tt.own, tt.others), func(t *testing.T) {
+			opts := quietly()
+			opts.Conditions, opts.SnapshotBytes = memnet.Conditions{Delay: tt.others, Bandwidth: 1 << 20}, 4<<10
+			opts.Configure = func(_ string, c *kith.Config) {
+				c.SessionTTL, c.LongestSessionTTL = tt.ttl, kith.DefaultLongestSessionTTL
+			}
+			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
+				awaitReady(t, c)
+				leader, far := awaitLeader(t, c), nodeByRole(t, c, "follower")
+				setPathsOf(c, far, memnet.Conditions{Delay: tt.own, Bandwidth: 1 << 20})
+				session := sessionContext(t, far)
+				time.Sleep(recoveryTime + rand.N(time.Second))
+
+				c.DropLargePackets(leader.Name(), far.Name())
+				mustSet(t, leader, "large", string(randomBytes(256<<10)))
+				if time.Sleep(2 * recoveryTime); session.Err() != nil {
+					t.Error(context.Cause(session))
+				}
+				if awaitLeader(t, c) == leader {
+					t.Error("leadership has not moved")
+				}
+			})
+		})
+	}
 }

@@ -32,7 +32,7 @@ func (c *core) ages() condition.Facts {
 	f.Arrival = time.Since(c.created) - time.Duration(c.advanced.Load())
 	f.Unanswered = time.Duration(c.writeWait.Load())
 	f.Leaderless, f.Starting = time.Duration(c.leaderless.Load()), !c.HadLeader()
-	f.Hop = c.hop()
+	f.Hop, f.Repair = c.hop(), time.Duration(c.repair.Load())
 	return f
 }
 
@@ -44,6 +44,15 @@ func (c *core) noteLeaderless() {
 	if c.lead == raft.None {
 		c.leaderless.Store(int64(c.tick-c.leaderLost) * int64(timeouts.Tick))
 	}
+}
+
+// noteRepair is called with each round of reports.
+func (m *member) noteRepair() {
+	var repair time.Duration
+	if m.votes(m.id) {
+		repair = m.sessions.Repair()
+	}
+	m.repair.Store(int64(repair))
 }
 
 // noteReport takes what any voter's report says about the log. It does not need raftMu.

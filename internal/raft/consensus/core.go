@@ -56,6 +56,7 @@ type core struct {
 	hadLeader   atomic.Bool
 	writeWait   atomic.Int64 // see checkWrites
 	leaderless  atomic.Int64 // see noteLeaderless
+	repair      atomic.Int64 // see condition.Facts
 	// isolated: this voter's large packets are lost, and it reaches no majority.
 	isolated atomic.Bool
 	// overloadedUntil is the time, by the clock, until which the leader counts as overloaded.

@@ -72,6 +72,7 @@ func (m *member) checkLinks() {
 		return
 	}
 	m.noteTTL()
+	m.noteRepair()
 	m.isolated.Store(m.links.IsIsolated())
 	m.ifLeading((*leader).reportToLearners)
 

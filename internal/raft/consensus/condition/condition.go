@@ -12,6 +12,8 @@
 //	Overdue   a write without a result         5 s + 8 delays   is unready, renews behind its writes
 //	Stranded  the loss of its leader           1 s (start: 5 s) reports it, if it has no vote
 //
+// A far voter becomes Unfed up to 6 s later, because leadership takes longer to move for it.
+//
 // A node needs no answer and no Raft loop to find these. Package verdict has the leader's view of other
 // members, with words of its own.
 package condition
@@ -38,6 +40,8 @@ type Facts struct {
 
 	// Own is this node's scheduling delay, and Hop that of one hop between it and the voters.
 	Own, Hop time.Duration
+	// Repair is timeouts.Repair on a voter, and 0 on other nodes.
+	Repair time.Duration
 }
 
 // Condition is a set of symptoms. The zero value has none.
@@ -72,7 +76,7 @@ func Of(f Facts) (c Condition) {
 		{Stalled, max(f.Write, f.Loop), timeouts.Stale + within},
 		{Lagging, f.Missing, timeouts.Retry},
 		{Behind, f.Missing, timeouts.Stale + through},
-		{Unfed, min(f.Missing, f.Arrival), timeouts.Stale + through},
+		{Unfed, min(f.Missing, f.Arrival), timeouts.Stale + max(through, f.Repair)},
 		{Overdue, f.Unanswered, timeouts.Stuck + through},
 		{Stranded, f.Leaderless, election},
 	} {

@@ -165,6 +165,18 @@ func (all *Manager) Poll() {
 	}
 }
 
+// Repair returns timeouts.Repair for the node's own session, whose renewals measure the round trip.
+func (all *Manager) Repair() time.Duration {
+	r := all.renewer.Load()
+	if r == nil {
+		return 0
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return timeouts.Repair(r.took, r.stretch.allowed)
+}
+
 // presentTTL returns that of the node's latest session.
 func (all *Manager) presentTTL() time.Duration {
 	r := all.renewer.Load()

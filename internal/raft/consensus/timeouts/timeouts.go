@@ -16,6 +16,8 @@ const (
 	Ping = time.Second
 	// SlowSync is the longest fsync with which a node is guaranteed to count as sound.
 	SlowSync = 500 * time.Millisecond
+	// FarRound is the same for a round trip.
+	FarRound = 300 * time.Millisecond
 )
 
 // Elections.
@@ -107,6 +109,14 @@ const (
 // entry and the renewal take five more, and four fsyncs. A split vote adds two rounds and, under load,
 // each fsync waits for another.
 func Slowness(round, sync time.Duration) time.Duration { return 12*round + 8*min(sync, 2*SlowSync) }
+
+// Repair returns how long beyond Stale a voter must renew without entries, so that its session outlasts a
+// leader whose large packets are lost. The leader's probe, that of its successor, the election and the
+// snapshot take five round trips each. The last renewal can be a fifth of the TTL old.
+func Repair(round, ttl time.Duration) time.Duration {
+	spare := max(0, ttl-ttl/5-RepairElections*Election)
+	return max(0, 20*min(round, FarRound)-spare)
+}
 
 // IsPunctual reports whether a node with this delay has much more time than a leader that is late.
 func IsPunctual(delay, leaders time.Duration) bool { return leaders >= Tick && delay <= leaders/4 }

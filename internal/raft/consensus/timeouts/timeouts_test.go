@@ -49,6 +49,9 @@ func TestInequalities(t *testing.T) {
 		{"a paced learner may miss a heartbeat", 2 * to.PacedHeartbeat, to.LinkSilence},
 		{"a voter that is cut from the leader keeps its session", to.LinkSilence + 2*to.Report + to.Election, spare},
 		{"the locks behind lost large packets pass on in time", to.MarkSilence + 2*to.LargeProbe + election + ttl, progress},
+		{"a far voter without entries frees its locks in time", to.Stale + to.Repair(time.Minute, ttl) + ttl, progress},
+		{"also with a stretched session", to.Stale + to.Repair(time.Minute, 2*ttl) + 2*ttl, progress},
+		{"a near one renews no longer for a repair", to.Repair(roundTrip/15, ttl), time.Nanosecond},
 
 		{"a complaint counts until the next one", to.Ping + roundTrip, to.Complaint},
 		{"an observer may miss a ping", 2*to.Ping + roundTrip, to.ObserverSilence},
