@@ -128,7 +128,7 @@ func (m *member) standing() election.Standing {
 		HasLeader: m.lead != raft.None,
 		Unsynced:  !m.store.IsSynced(),
 		Response:  m.timer.Response(),
-		Reach:     m.links.Count(m.links.MayReach),
+		Winnable:  m.links.IsMajority(m.links.Count(m.links.MayReach) - 1),
 		Hop:       min(m.hop(), m.electorsDelay()),
 	}
 }

@@ -31,8 +31,8 @@ type Standing struct {
 	HasLeader bool
 	Unsynced  bool          // its log, term or vote is not on disk yet
 	Response  time.Duration // see [Timer.Response]
-	Reach     int           // the voters that it may reach, including itself
-	Hop       time.Duration // the scheduling delay of the fastest majority among them
+	Winnable  bool          // it reaches a majority even without one rival
+	Hop       time.Duration // the scheduling delay of its fastest majority
 }
 
 // headStart returns the time that one campaign gets before the next.
@@ -76,7 +76,7 @@ func (c *Campaign) Split(s Standing) Plan {
 	}
 
 	wait := s.headStart()
-	if s.Reach > 2 { // a third voter decides, and the response may be that of a punctual leader
+	if s.Winnable { // the response may be that of a punctual leader
 		wait = max(wait, late.RaftRound*s.Hop)
 	}
 	return c.begin(s, wait+stagger)

@@ -12,7 +12,7 @@
 //	                                 majority (package consensus checks that)
 //	writes its vote                  its disk                                  goes on
 //	knows of the leader's crash      a response for each voter before it       campaigns, up to 12 times
-//	has split the vote, and is best  a response; 3 delays if a third voter     the same
+//	has split the vote, and is best  a response; 3 delays if other voters      the same
 //	                                 can still decide
 //	leads                            the default timeout, for a majority       falls silent
 //	is silent                        3 s + 3 delays, a request for a           steps down
