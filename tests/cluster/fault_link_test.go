@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -234,7 +233,7 @@ func TestFarVoterOutlastsWrongMTU(t *testing.T) {
 				leader, far := awaitLeader(t, c), nodeByRole(t, c, "follower")
 				setPathsOf(c, far, memnet.Conditions{Delay: tt.own, Bandwidth: 1 << 20})
 				session := sessionContext(t, far)
-				time.Sleep(recoveryTime + rand.N(time.Second))
+				time.Sleep(recoveryTime)
 
 				c.DropLargePackets(leader.Name(), far.Name())
 				mustSet(t, leader, "large", string(randomBytes(256<<10)))

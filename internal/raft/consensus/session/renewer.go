@@ -174,7 +174,7 @@ func (all *Manager) Repair() time.Duration {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return timeouts.Repair(r.took, r.stretch.allowed)
+	return timeouts.Repair(r.took, min(r.stretch.wanted, r.stretch.allowed))
 }
 
 // presentTTL returns that of the node's latest session.
