@@ -63,7 +63,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 }
 
 // settledFacts gives problems with other nodes a moment to pass: right after a start or an election,
-// connections are still being opened. Among late voters, the election itself takes that long.
+// connections are still being opened. Without a leader, it also waits for an election among late voters.
 func (m *Monitor) settledFacts(ctx context.Context, raft *kithtype.ConsensusStatus) *health.Node {
 	limit := settleLimit
 	if raft.Leader == "" {
