@@ -41,6 +41,24 @@
 // is quarantined; see [Set.Retry]. A worker whose shards keep failing gets no others, except for a
 // trial. A fault that all workers share makes no node unready. [Set.Status] shows all of that.
 //
+// # Limits of the quarantine
+//
+// A shard that crashes its process is quarantined after five crashes at the earliest. Each crash must
+// come within 15 minutes of the previous one or, on a single node, within 30 s of the start. Other
+// shards that are suspected of the crashes may wait meanwhile.
+//
+// If workers also die for other reasons, as on spot machines, the shard's owners must die clearly
+// faster than the others. That can take three times as many crashes, and a slower killer may not be
+// found. Neither may several killers on three or four workers. A roll-out that ends workers by Close
+// or a kill counts as such deaths; one by Leave does not.
+//
+// Random kills can still quarantine a sound shard, until its first trial after 15 s. In simulations
+// that happens in up to a tenth of all series of 100 kills, and more often beside a killer.
+//
+// Crashes do not count if three or more workers are lost at once and none is left. Nor do they count
+// against a shard that returns errors together with others. If several shards begin to fail together,
+// and no other shard starts well meanwhile, kith assumes a fault that all workers share.
+//
 // # Two signals
 //
 // [Shard.Draining] asks the owner to finish. The shard is still owned, so a last write under

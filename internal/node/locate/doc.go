@@ -11,7 +11,20 @@
 //
 // A node never starts empty beside state that it recognises as its own. It uses that state, or
 // fails and names the choices. It only warns if its directory is configured, if both its label and
-// its key are new, or if only a port on loopback is the same.
+// its key are new, or if only a port on loopback is the same. Clusters on loopback whose peers files
+// both exist take turns on a port without a warning.
+//
+// Services without settings of their own are told apart as follows:
+//
+//   - A file is another cluster's if it has no control address in common with the node's lists, and is
+//     not the node's own list with new addresses.
+//   - A node that has no list yet, because its server is down, trusts the file, unless its configured
+//     label or key differs from the file's. An observer also trusts the last copy from the same URL
+//     with another query.
+//   - If PEERS_PATH names one file for two services, only another label keeps a node with a server from
+//     replacing it.
+//   - A state directory belongs to the node with the same label. Without labels, the same key or peers
+//     file decides.
 //
 // testdata/setups has the decisions for each known way to run kith.
 package locate
