@@ -119,3 +119,20 @@ func TestDoctorWaitsForElectionOfBusyVoters(t *testing.T) {
 		})
 	}
 }
+
+func TestDoctorAwaitsNoElectionWithoutMajority(t *testing.T) {
+	long.Test(t)
+	const delay = 2 * time.Second
+	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		becomeBusy(t, c, delay, kithtest.Names(3)...)
+		c.Kill("bravo")
+		c.Kill("charlie")
+		time.Sleep(2 * truthTime)
+
+		began := time.Now()
+		found := diagnose(t, c, c.Node("alpha"))
+		if took := time.Since(began); took > 3*delay || !blames(found, "bravo", "no leader") {
+			t.Errorf("after %v:\n%s", took, faultsText(found))
+		}
+	})
+}

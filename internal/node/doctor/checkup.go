@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/internal/wakeup"
 	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -66,7 +67,7 @@ func (m *Monitor) Checkup(ctx context.Context) kithtype.Checkup {
 // connections are still being opened. Without a leader, it also waits for an election among late voters.
 func (m *Monitor) settledFacts(ctx context.Context, raft *kithtype.ConsensusStatus) *health.Node {
 	limit := settleLimit
-	if raft.Leader == "" {
+	if raft.Leader == "" && m.majorityRuns(raft) {
 		limit += late.RaftWrite * max(m.Late.Delay(), m.Late.Reported().Voters)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -80,6 +81,17 @@ func (m *Monitor) settledFacts(ctx context.Context, raft *kithtype.ConsensusStat
 			return f
 		}
 	}
+}
+
+// majorityRuns reports whether gossip reaches most voters.
+func (m *Monitor) majorityRuns(raft *kithtype.ConsensusStatus) bool {
+	voters, running := health.Voters(raft), 0
+	for _, member := range m.Gossip.Members() {
+		if member.Status == membership.StatusAlive && !member.Unreachable && slices.Contains(voters, member.Name) {
+			running++
+		}
+	}
+	return 2*running > len(voters)
 }
 
 // fileCheckup is the part of a checkup that needs the disk.
