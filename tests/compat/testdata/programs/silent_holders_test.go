@@ -26,10 +26,15 @@ func TestHolderIsBehindWrongMTU(t *testing.T) {
 // One busy voter must not stretch the session of an idle holder as far as two do.
 func TestHolderLosesPowerBesideBusyVoter(t *testing.T) {
 	run(t, func(p *program) {
+		busy, ok := any(p).(interface{ SetSchedulingDelay(string, time.Duration) })
+		if !ok {
+			p.t.Fatal("releases before 0.7.0 cannot simulate a busy node")
+		}
+
 		p.observe("web")
 		p.hold("web")
 		for step := range time.Duration(20) {
-			p.SetSchedulingDelay("bravo", (step+1)*time.Second/20)
+			busy.SetSchedulingDelay("bravo", (step+1)*time.Second/20)
 			time.Sleep(time.Second)
 		}
 		time.Sleep(10 * time.Second)
