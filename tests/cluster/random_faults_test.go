@@ -428,7 +428,9 @@ func healAll(t *testing.T, c *kithtest.Cluster, names []string) {
 		}
 	}
 	add := func(list *peers.Peers) error { // a node that loses its disk forgets what it was about to edit
-		list.Info = map[string]any{"healed": true} // so that earlier edits without a result have no effect any more
+		// Each call changes the list, so that earlier edits without a result have no effect any more.
+		healed, _ := list.Info["healed"].(bool)
+		list.Info = map[string]any{"healed": !healed}
 		for _, p := range c.Peers().Peers {
 			if _, err := list.Get(p.Name); err != nil {
 				list.Peers = append(list.Peers, p)
