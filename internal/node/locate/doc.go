@@ -14,7 +14,7 @@
 // its key are new, or if only a port on loopback is the same. Clusters on loopback whose peers files
 // both exist take turns on a port without a warning.
 //
-// Services without settings of their own are told apart as follows:
+// These rules apply if several services share their paths:
 //
 //   - A file is another cluster's if it has no control address in common with the node's lists, and is
 //     not the node's own list with new addresses.
