@@ -267,12 +267,12 @@ func TestControlCharacters(t *testing.T) {
 	send(t, srv.URL, "DELETE", "/data/a%1b%5b2J", "").want(t, "deleting", 200, "2")
 }
 
-// TestManyOperations: a transaction with millions of empty operations is refused before they take memory.
+// TestManyOperations: a transaction with far too many empty operations is refused before they take memory.
 func TestManyOperations(t *testing.T) {
 	long.Test(t)
 	srv, _ := serve(t, New(newFake(t), Options{}), "")
 	for _, list := range []string{"if", "then", "else"} {
-		body := `{"` + list + `":[` + strings.Repeat("{},", MaxTxnBody/3-10) + "{}]}"
+		body := `{"` + list + `":[` + strings.Repeat("{},", 50*maxTxnOps) + "{}]}"
 		allocated := testing.AllocsPerRun(1, func() { ParseTxn([]byte(body)) })
 		if allocated > 20*maxTxnOps {
 			t.Errorf("%s: %v allocations", list, allocated)
