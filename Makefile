@@ -295,7 +295,7 @@ rules:
 bench: tools
 	CGO_ENABLED=0 $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 60m ./peers ./kithtest/memnet . ./membership
 	$(GO) test -v -run 'TestIdleCostDoesNotGrow|TestMemoryIsFlatUnderChurn' ./membership -args -big
-	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big
+	cd bench && CGO_ENABLED=0 $(GO) test -v -timeout 60m ./gossip -args -big -quiet 1h -settle 1m
 	cd bench && CGO_ENABLED=0 $(GO) run ./start
 
 # Runs all benchmarks, in under an hour, and rewrites the figures of docs/performance.md and

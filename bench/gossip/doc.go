@@ -4,7 +4,7 @@
 //	go test -v -timeout 60m ./gossip            (5 and 50 nodes)
 //	go test -v -timeout 60m ./gossip -args -big (also 200 nodes)
 //
-// False positives are counted for a virtual hour, or for the time that -quiet sets.
+// False positives are counted for a virtual minute, or for the time that -quiet sets.
 //
 // It prints a line "<name>: kith <x> memberlist <y> ratio <r>" for each metric. A ratio above 1 means
 // that kith is better.

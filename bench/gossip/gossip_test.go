@@ -19,8 +19,8 @@ import (
 
 var (
 	large     = flag.Bool("big", false, "measure 200 nodes as well")
-	quietTime = flag.Duration("quiet", time.Hour, "virtual `time` in which false positives are counted")
-	settle    = flag.Duration("settle", time.Minute, "virtual `time` between the return of a killed node and the next kill")
+	quietTime = flag.Duration("quiet", time.Minute, "virtual `time` in which false positives are counted")
+	settle    = flag.Duration("settle", 5*time.Second, "virtual `time` between the return of a killed node and the next kill")
 )
 
 const (
