@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -49,6 +50,35 @@ func TestClientWorks(t *testing.T) {
 		if kept := ownedBy(s.status(), "alpha"); len(kept) != 2 {
 			t.Errorf("while its session lasts, the client has the shards %v", kept)
 		}
+		s.awaitBalanced(1)
+	})
+}
+
+// Run waits only so long for the cluster. The session stays, so nothing else would free the shards.
+func TestClientStopsWhileWritesWait(t *testing.T) {
+	withService(t, 2, 4, func(t *testing.T, s *service) {
+		s.run("bravo", echo)
+		s.awaitBalanced(1)
+
+		client, result := s.Node("alpha").Client("job", time.Hour), make(chan error, 1)
+		ctx, stop := context.WithCancel(t.Context())
+		s.wg.Go(func() {
+			err := client.Shards(setName, s.count).Run(ctx, echo)
+			client.Close()
+			result <- err
+		})
+		s.Await("the client to own half", func() bool { return len(ownedBy(s.status(), "alpha")) == 2 })
+
+		s.Partition([]string{"alpha"})
+		s.HangDisk("alpha")
+		time.Sleep(5 * time.Second)
+		stop()
+		if err := <-result; err != nil {
+			t.Errorf("Run returned %v", err)
+		}
+
+		s.Heal()
+		s.Await("bravo to own all", func() bool { return len(ownedBy(s.status(), "bravo")) == s.count })
 		s.awaitBalanced(1)
 	})
 }

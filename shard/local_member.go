@@ -64,6 +64,7 @@ type localMember struct {
 
 	leaving time.Time // since when; zero before
 	hurry   bool      // shards are drained also without a successor
+	stopped bool      // it leaves, and its last function has returned while it had its session
 
 	tight        bool      // see checkQuota
 	tightEnd     time.Time // it stays so until then
@@ -128,6 +129,7 @@ func (m *localMember) run() {
 	for m.hasSession() {
 		m.next, m.now = time.Time{}, 0
 		m.work()
+		m.stopped = m.stopped || m.isLeaving() && m.owned == 0 && m.hasSession()
 		if m.isLeaving() && len(m.parts) == 0 && m.planner.writing == nil {
 			return
 		}
@@ -188,11 +190,15 @@ func (m *localMember) hasSession() bool {
 	return m.session.Context.Err() == nil && m.replica.Context().Err() == nil
 }
 
-// end leaves the group. Parts are left only if the session has ended, which removes their slots.
+// end leaves the group. Parts remain only if the session has ended, which removes their slots, or if the
+// handle of a client was closed. A worker that had stopped by then leaves the rest to its node.
 func (m *localMember) end() {
 	for _, p := range m.parts {
 		if p.shard != nil {
 			m.disown(p)
+		}
+		if m.stopped {
+			m.wg.Go(p.abandon)
 		}
 		m.removePart(p)
 	}
@@ -205,6 +211,8 @@ func (m *localMember) end() {
 		m.left[m.id] = true
 		m.forgetSaved()
 		_ = m.slot.Leave(m.ctx) // fails only if the slot is gone already
+	} else if m.stopped {
+		m.slot.Abandon()
 	}
 }
 

@@ -311,10 +311,11 @@ func (m *localMember) annotate(p *part, record ownerRecord) {
 
 func (m *localMember) enter(p *part) {
 	request := queue.Request{
-		Kind:   statepb.QueueName_LOCK,
-		Queue:  p.lock,
-		Member: queue.MemberName(m.set.manager.queues.Name(), m.id), // callers find the node here
-		Limit:  1,
+		Kind:    statepb.QueueName_LOCK,
+		Queue:   p.lock,
+		Member:  queue.MemberName(m.set.manager.queues.Name(), m.id), // callers find the node here
+		Limit:   1,
+		Private: true,
 	}
 
 	p.command = m.background(p.wake, func() (*queue.Slot, error) {
@@ -328,14 +329,23 @@ func (m *localMember) enter(p *part) {
 }
 
 func (m *localMember) leave(p *part) {
-	slot := p.slot
+	slot, allowed := p.slot, m.hasSession()
 	p.slot = nil
 	p.command = m.background(p.wake, func() (*queue.Slot, error) {
-		if m.hasSession() {
+		if allowed {
 			_ = slot.Leave(m.ctx) // fails only if the slot is gone already
 		}
 		return nil, nil
 	})
+}
+
+// abandon gives up the slot that the part's command may still bring.
+func (p *part) abandon() {
+	if c := p.command; c != nil {
+		if <-c.done; c.slot != nil {
+			c.slot.Abandon()
+		}
+	}
 }
 
 // own starts the function of a shard whose slot holds.

@@ -29,6 +29,8 @@ type Request struct {
 	Limit      uint64 // the slot holds only while no more than this hold; 0: all hold
 	OnlyIfHeld bool   // return a *HeldError instead of a slot that waits
 	Precedence uint64
+	// Private says that no other handle uses the name Member, as with a generated one.
+	Private bool
 }
 
 // Session returns the owner's session, and opens one if there is none. It blocks until then, or
