@@ -98,9 +98,7 @@ func (m *member) memberCrashed(id uint64, why string) {
 
 	m.log.Info("the leader has crashed", "leader", m.name(id), "reason", why)
 	m.history.lost = m.name(id) + " has crashed: " + why
-	if err := m.node.ForgetLeader(); err != nil {
-		m.log.Debug("raft does not forget the leader", "error", err)
-	}
+	m.forgetLeader()
 	m.timer.LeaderLost(m.electionFacts(), m.now)
 	m.runPlan(m.campaign.LeaderCrashed(m.standing(), m.electorate(), id))
 }
@@ -119,6 +117,20 @@ func (m *member) meetRival(request *pb.Message) {
 	m.campaign.Meet(self, election.Candidate{ID: request.GetFrom(), LastTerm: request.GetLogTerm(), LastIndex: request.GetIndex()})
 	if split {
 		m.runPlan(m.campaign.Split(m.standing()))
+	}
+}
+
+// joinElection lets raft answer a request for a vote, which it ignores while it hears a leader. A majority
+// has given the candidate its pre-votes, and the new term deposes that leader in any case (S15).
+func (m *member) joinElection(request *pb.Message) {
+	if request.GetTerm() > m.node.BasicStatus().GetTerm() && m.votes(request.GetFrom()) {
+		m.forgetLeader()
+	}
+}
+
+func (m *member) forgetLeader() {
+	if err := m.node.ForgetLeader(); err != nil {
+		m.log.Debug("raft does not forget the leader", "error", err)
 	}
 }
 

@@ -55,6 +55,22 @@ func TestSplitVote(t *testing.T) {
 	}
 }
 
+// A late heartbeat between the pre-vote and the vote does not stop the election (S15).
+func TestVoteAfterHeartbeat(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := newGatedMember(t)
+		g.receive(message(pb.MsgHeartbeat, 3, 1))
+		if g.receive(voteRequest(pb.MsgPreVote, 2, 2, 1)); len(g.take(pb.MsgPreVoteResp)) > 0 {
+			t.Error("it answers a pre-vote while it hears its leader")
+		}
+
+		g.receive(voteRequest(pb.MsgVote, 2, 2, 1))
+		if votes := g.take(pb.MsgVoteResp); len(votes) != 1 || votes[0].GetReject() {
+			t.Errorf("it answers the candidate with %v", votes)
+		}
+	})
+}
+
 // After a crash of the leader, a candidate leaves the voters time to write their votes.
 func TestEarlyCampaignsAwaitVotes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

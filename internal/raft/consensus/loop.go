@@ -238,8 +238,11 @@ func (m *member) step(msg *pb.Message) {
 // stepRaft passes a message to raft that was checked, or is this node's own.
 func (m *member) stepRaft(msg *pb.Message) {
 	switch kind := msg.GetType(); {
-	case kind == pb.MsgPreVote || kind == pb.MsgVote:
+	case kind == pb.MsgPreVote:
 		m.meetRival(msg)
+	case kind == pb.MsgVote:
+		m.meetRival(msg)
+		m.joinElection(msg)
 	case kind == pb.MsgPreVoteResp && !msg.GetReject() && m.campaign.GivesWay() && msg.GetFrom() != m.id:
 		m.takeCommitHint(msg)
 		return
