@@ -74,8 +74,8 @@ var errConnRefused = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallErro
 
 func (l *testLeader) receive(m *pb.Message) { inLoop(l.t, l.member, func() { l.step(m) }) }
 
-// elect makes it the leader of a new term, in which an entry is committed.
-func (l *testLeader) elect() {
+// win makes it the leader of a new term.
+func (l *testLeader) win() {
 	inLoop(l.t, l.member, func() {
 		l.term = l.node.BasicStatus().GetTerm() + 1
 		l.rounds = l.reads.counter
@@ -84,6 +84,11 @@ func (l *testLeader) elect() {
 	})
 	l.receive(message(pb.MsgPreVoteResp, 2, l.term))
 	l.receive(message(pb.MsgVoteResp, 2, l.term))
+}
+
+// elect is win, and commits an entry.
+func (l *testLeader) elect() {
+	l.win()
 	l.acknowledge()
 	inLoop(l.t, l.member, func() {
 		if l.lead != l.id || !l.isEstablishedLeader() {

@@ -36,12 +36,12 @@ func (l *leader) expireSessions() {
 }
 
 // renew confirms the renewals that a node has requested, after a read round: only a node that still
-// leads may promise anything (S11).
+// leads may promise anything (S11). The rounds of a new leader wait for its first commit.
 func (l *leader) renew(from uint64, received time.Duration, requests []session.Request) {
-	if !l.termCommitted || l.hung {
+	if l.hung {
 		return // the node asks again
 	}
-	if l.isConfirmedBy(from, requests) || mutation.Bug(mutation.RenewAlone) {
+	if l.termCommitted && (l.isConfirmedBy(from, requests) || mutation.Bug(mutation.RenewAlone)) {
 		l.confirmRenewals(from, received, requests)
 		return
 	}

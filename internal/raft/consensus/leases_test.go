@@ -91,6 +91,30 @@ func TestRenewalWithoutReadRound(t *testing.T) {
 	})
 }
 
+// A new leader keeps a renewal until it has committed an entry, and then asks a majority (S11).
+func TestRenewalBeforeFirstCommit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestLeader(t)
+		id := c.openSession(7)
+		renewed := func() (ok bool) {
+			inLoop(t, c.member, func() { ok = c.leader.leases.Deadline(id)-c.clock() >= time.Hour })
+			return ok
+		}
+
+		c.depose()
+		c.win()
+		inLoop(t, c.member, func() {
+			c.leader.renew(2, c.clock(), []session.Request{{Renewal: session.Renewal{Session: id}, TTL: time.Hour, Term: c.term}})
+		})
+		if c.acknowledge(); renewed() {
+			t.Error("confirmed without a round")
+		}
+		if c.confirmRounds(); !renewed() {
+			t.Error("not confirmed after the round")
+		}
+	})
+}
+
 // A tick of the leader does not take longer if there are many sessions.
 func BenchmarkIdleSessions(b *testing.B) {
 	for _, n := range []int{0, 1000, 100_000} {
