@@ -62,6 +62,31 @@ func TestSuddenLoadCostsNothing(t *testing.T) {
 	})
 }
 
+// A late node learns of a new leader a delay after the others, and reads its answer a delay after that.
+func TestSuddenLoadWhileLeaderChanges(t *testing.T) {
+	long.Test(t)
+	for age := time.Duration(0); age < time.Second; age += 200 * time.Millisecond {
+		withVoters(t, sizeWithSpare, func(t *testing.T, c *kithtest.Cluster) {
+			busy := append(addObservers(c, 1), nodeByRole(t, c, "learner"))
+			lost, leader := holdLocks(t, c), awaitLeader(t, c)
+			time.Sleep(time.Second + age)
+
+			compute(c, 48, busy...)
+			for _, n := range busy { // their renewals wait, as at a leader that is late too
+				c.Cut(n.Name(), leader.Name())
+			}
+			time.Sleep(1900 * time.Millisecond)
+			if err := leader.TransferLeader(t.Context(), ""); err != nil {
+				t.Fatal(err)
+			}
+			if time.Sleep(10 * time.Second); len(lost()) > 0 {
+				t.Errorf("%v after a renewal: %v have lost their locks", age, lost())
+			}
+			c.Heal()
+		})
+	}
+}
+
 func TestGrowingLoadCostsNothing(t *testing.T) {
 	long.Test(t)
 	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {

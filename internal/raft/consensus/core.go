@@ -85,6 +85,8 @@ type driver interface {
 	pass(tick bool)
 	// sendToLeader sends a frame to another node that leads. It returns false if it was not queued.
 	sendToLeader(kind link.Kind, body []byte) bool
+	// sendFrame does the same for any voter.
+	sendFrame(to uint64, kind link.Kind, body []byte) bool
 	// requireFeature asks the leader to raise the feature level.
 	requireFeature(level uint64)
 	// changeConf returns the configuration after a change that the state machine has accepted.

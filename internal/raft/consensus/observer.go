@@ -207,6 +207,12 @@ func (o *observer) sendToLeader(kind link.Kind, body []byte) bool {
 	return o.control.Load().Send(kind, body)
 }
 
+// sendFrame implements driver.
+func (o *observer) sendFrame(to uint64, kind link.Kind, body []byte) bool {
+	v := o.voters[to]
+	return v != nil && v.conn.Send(kind, body)
+}
+
 // requestRenewal implements driver.
 func (o *observer) requestRenewal(request session.Request) bool {
 	if !o.renewsBehindWrites() {

@@ -70,6 +70,7 @@ func (h sessionHost) Progress() session.Progress {
 func (h sessionHost) SendRenewal(r session.Request) bool {
 	if r.TTL != 0 && h.c.Feature() >= state.StretchFeature {
 		r.Term = h.c.knownTerm.Load()
+		h.c.renewAtSuccessor(r)
 	} else {
 		r.TTL = 0 // it has never changed
 	}
@@ -81,6 +82,23 @@ func (h sessionHost) Wait(ctx context.Context, ready <-chan struct{}) error {
 }
 
 func (h sessionHost) Failed(err error, result outcome.Outcome) error { return h.c.failed(err, result) }
+
+// renewAtSuccessor sends a renewal of a late node to the other voters too. One of them may lead already,
+// which this node would learn a delay later (S22). The rest ignore it.
+func (c *core) renewAtSuccessor(r session.Request) {
+	if c.late.Peak() < timeouts.RenewRetry || c.renewsBehindWrites() {
+		return
+	}
+
+	lead := c.knownLeader.Load()
+	c.inbox.do(func() {
+		for _, id := range c.voters() {
+			if id != lead {
+				c.driver.sendFrame(id, link.KindRenew, encodeValues(r.Values()...))
+			}
+		}
+	})
+}
 
 // acceptRenewed takes the body of a frame with the leader's confirmations.
 func (c *core) acceptRenewed(body []byte) error {
