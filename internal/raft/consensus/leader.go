@@ -51,7 +51,9 @@ type leader struct {
 
 	leases   session.Leases
 	deferred []renewals // until the next tick
-	crashes  crash.Reports
+	// early has the latest renewal of each session until termCommitted.
+	early   map[uint64]renewals
+	crashes crash.Reports
 
 	followers     map[uint64]*follower   // by Raft ID
 	feeds         map[uint64]*servedFeed // by the observer's ID
@@ -94,6 +96,7 @@ func newLeader(m *member) *leader {
 		patience:     election.NewPatience(m.timer.RaftTicks()),
 		leases:       session.Leases{Grace: m.cfg.SessionGrace},
 		crashes:      make(crash.Reports),
+		early:        make(map[uint64]renewals),
 		followers:    make(map[uint64]*follower),
 		feeds:        make(map[uint64]*servedFeed),
 		pending:      []string{planner.NewLeader},
@@ -179,6 +182,7 @@ func (l *leader) afterApply(last *pb.Entry, out state.Outcome) {
 func (l *leader) beginLeading() {
 	l.termCommitted, l.ledSince = true, l.tick
 	l.leases.Track(l.machine, l.clock())
+	l.renewEarly()
 	l.inbox.do(func() { // reports may have arrived before
 		if !l.isCurrent() {
 			return

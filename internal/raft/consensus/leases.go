@@ -36,12 +36,19 @@ func (l *leader) expireSessions() {
 }
 
 // renew confirms the renewals that a node has requested, after a read round: only a node that still
-// leads may promise anything (S11). The rounds of a new leader wait for its first commit.
+// leads may promise anything (S11).
 func (l *leader) renew(from uint64, received time.Duration, requests []session.Request) {
 	if l.hung {
 		return // the node asks again
 	}
-	if l.termCommitted && (l.isConfirmedBy(from, requests) || mutation.Bug(mutation.RenewAlone)) {
+	if !l.termCommitted {
+		for _, r := range requests {
+			l.early[r.Session] = renewals{from, received, []session.Request{r}}
+		}
+		return
+	}
+
+	if l.isConfirmedBy(from, requests) || mutation.Bug(mutation.RenewAlone) {
 		l.confirmRenewals(from, received, requests)
 		return
 	}
@@ -78,6 +85,14 @@ func (l *leader) renewDeferred() {
 		l.deferred = nil
 		l.confirmAfterRound(deferred...)
 	}
+}
+
+// renewEarly is called after the first commit.
+func (l *leader) renewEarly() {
+	for _, n := range l.early {
+		l.confirmAfterRound(n)
+	}
+	l.early = nil
 }
 
 func (l *leader) confirmAfterRound(all ...renewals) {
