@@ -112,18 +112,24 @@ func (m *member) meetRival(request *pb.Message) {
 		return
 	}
 
-	self := election.Candidate{ID: m.id, LastIndex: m.store.LastIndex()}
-	self.LastTerm, _ = m.store.Log().Term(self.LastIndex) // always known
-	m.campaign.Meet(self, election.Candidate{ID: request.GetFrom(), LastTerm: request.GetLogTerm(), LastIndex: request.GetIndex()})
+	m.campaign.Meet(m.candidates(request))
 	if split {
 		m.runPlan(m.campaign.Split(m.standing()))
 	}
 }
 
-// joinElection lets raft answer a request for a vote, which it ignores while it hears a leader. A majority
-// has given the candidate its pre-votes, and the new term deposes that leader in any case (S15).
+// candidates returns this node, and the sender of a request for a vote or a pre-vote.
+func (m *member) candidates(request *pb.Message) (self, rival election.Candidate) {
+	self = election.Candidate{ID: m.id, LastIndex: m.store.LastIndex()}
+	self.LastTerm, _ = m.store.Log().Term(self.LastIndex) // always known
+	return self, election.Candidate{ID: request.GetFrom(), LastTerm: request.GetLogTerm(), LastIndex: request.GetIndex()}
+}
+
+// joinElection lets raft grant a vote, which it would withhold while it hears a leader. The candidate has
+// won the pre-vote, and deposes that leader as soon as they meet (S15).
 func (m *member) joinElection(request *pb.Message) {
-	if request.GetTerm() > m.node.BasicStatus().GetTerm() && m.votes(request.GetFrom()) {
+	self, rival := m.candidates(request)
+	if request.GetTerm() > m.node.BasicStatus().GetTerm() && m.votes(rival.ID) && rival.CompareLog(self) >= 0 {
 		m.forgetLeader()
 	}
 }

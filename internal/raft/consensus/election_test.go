@@ -64,6 +64,12 @@ func TestVoteAfterHeartbeat(t *testing.T) {
 			t.Error("it answers a pre-vote while it hears its leader")
 		}
 
+		stale := voteRequest(pb.MsgVote, 2, 2, 0)
+		stale.LogTerm = nil
+		if g.receive(stale); len(g.take(pb.MsgVoteResp)) > 0 {
+			t.Error("it leaves its leader for a candidate that it rejects")
+		}
+
 		g.receive(voteRequest(pb.MsgVote, 2, 2, 1))
 		if votes := g.take(pb.MsgVoteResp); len(votes) != 1 || votes[0].GetReject() {
 			t.Errorf("it answers the candidate with %v", votes)

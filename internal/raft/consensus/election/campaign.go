@@ -48,6 +48,11 @@ type Plan struct {
 // Candidate is a voter that asks for votes or pre-votes, with its last entry.
 type Candidate struct{ ID, LastTerm, LastIndex uint64 }
 
+// CompareLog is positive if c has a newer log than other, and negative if an older one.
+func (c Candidate) CompareLog(other Candidate) int {
+	return cmp.Or(cmp.Compare(c.LastTerm, other.LastTerm), cmp.Compare(c.LastIndex, other.LastIndex))
+}
+
 // LeaderCrashed lets the other voters campaign in the order of their IDs.
 func (c *Campaign) LeaderCrashed(s Standing, v Voters, leader uint64) Plan {
 	others := slices.DeleteFunc(slices.Sorted(slices.Values(v.Incoming)), func(id uint64) bool { return id == leader })
@@ -61,11 +66,7 @@ func (c *Campaign) LeaderCrashed(s Standing, v Voters, leader uint64) Plan {
 // Meet notes a rival that runs for the same term. The one with the newer log is better, and then the one
 // with the lower ID.
 func (c *Campaign) Meet(self, rival Candidate) {
-	c.outranked = c.outranked || cmp.Or(
-		cmp.Compare(rival.LastTerm, self.LastTerm),
-		cmp.Compare(rival.LastIndex, self.LastIndex),
-		cmp.Compare(self.ID, rival.ID),
-	) > 0
+	c.outranked = c.outranked || cmp.Or(rival.CompareLog(self), cmp.Compare(self.ID, rival.ID)) > 0
 }
 
 // Split follows Meet if both have voted for themselves. The better one campaigns again, after the time in
