@@ -21,7 +21,7 @@ func (n *Node) Shards(name string, count int, options ...shard.Option) *shard.Se
 // Shards is [Node.Shards] for the client: its workers and their shards belong to its session, and
 // calls reach them through this node. Each call of Run is a separate worker, through any handle. Run
 // returns [ErrSessionEnded] when the session has ended. After [Client.Close] it returns [ErrClosed],
-// and its shards stay owned until the session ends, unless it had drained them all.
+// and the shards that it had not drained stay owned until the session ends.
 func (c *Client) Shards(name string, count int, options ...shard.Option) *shard.Set {
 	return c.shards.ClientSet(c.remote.Queues(), name, count, options...)
 }

@@ -200,7 +200,7 @@ func (w *shardWorker) all(stream context.Context) iter.Seq2[client.ShardEvent, e
 
 		defer running.Wait()
 		defer close(w.ended)
-		defer w.client.Close() // first: from now on nothing is released
+		defer w.client.Close() // first: from now on no shard that the client has is released
 
 		ttl := w.session.TTL
 		heartbeat := time.NewTicker(ttl / 5)

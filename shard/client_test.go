@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/internal/raft/queue"
 )
 
 func TestClientWorks(t *testing.T) {
@@ -56,12 +57,18 @@ func TestClientWorks(t *testing.T) {
 
 // Run waits only so long for the cluster. The session stays, so nothing else would free the shards.
 func TestClientStopsWhileWritesWait(t *testing.T) {
+	t.Run("handle", func(t *testing.T) { stopWhileWritesWait(t, context.Background()) })
+	t.Run("agent", func(t *testing.T) { stopWhileWritesWait(t, queue.ForRemoteHolder(context.Background())) })
+}
+
+func stopWhileWritesWait(t *testing.T, holder context.Context) {
 	withService(t, 2, 4, func(t *testing.T, s *service) {
 		s.run("bravo", echo)
 		s.awaitBalanced(1)
 
 		client, result := s.Node("alpha").Client("job", time.Hour), make(chan error, 1)
-		ctx, stop := context.WithCancel(t.Context())
+		ctx, stop := context.WithCancel(holder)
+		defer stop()
 		s.wg.Go(func() {
 			err := client.Shards(setName, s.count).Run(ctx, echo)
 			client.Close()

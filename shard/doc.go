@@ -59,6 +59,9 @@
 // against a shard that returns errors together with others. If several shards begin to fail together,
 // and no other shard starts well meanwhile, kith assumes a fault that all workers share.
 //
+// An owner that only loses its session counts as dead until it is back. It does not count if its node
+// ends that session before the leader does, even if the process dies next.
+//
 // # Two signals
 //
 // [Shard.Draining] asks the owner to finish. The shard is still owned, so a last write under

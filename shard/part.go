@@ -329,7 +329,7 @@ func (m *localMember) enter(p *part) {
 }
 
 func (m *localMember) leave(p *part) {
-	slot, allowed := p.slot, m.hasSession()
+	slot, allowed := p.slot, m.stopped || m.hasSession()
 	p.slot = nil
 	p.command = m.background(p.wake, func() (*queue.Slot, error) {
 		if allowed {
@@ -339,12 +339,15 @@ func (m *localMember) leave(p *part) {
 	})
 }
 
-// abandon gives up the slot that the part's command may still bring.
+// abandon gives up the slot of a removed part. It waits for a command that may still bring one.
 func (p *part) abandon() {
+	slot := p.slot
 	if c := p.command; c != nil {
-		if <-c.done; c.slot != nil {
-			c.slot.Abandon()
-		}
+		<-c.done
+		slot = c.slot
+	}
+	if slot != nil {
+		slot.Abandon()
 	}
 }
 

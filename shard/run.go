@@ -205,9 +205,10 @@ func (w *worker) join() (*localMember, error) {
 	w.wg.Go(func() { s.manager.raiseFeature(w.ctx) }) // before the first plan, if it is possible
 
 	slot, err := s.queues.Enter(w.ctx, "join", queue.Request{
-		Kind:  statepb.QueueName_GROUP,
-		Queue: s.group,
-		Data:  encodeWorker(w.firstRecord(), nil),
+		Kind:    statepb.QueueName_GROUP,
+		Queue:   s.group,
+		Data:    encodeWorker(w.firstRecord(), nil),
+		Private: true,
 	})
 	if err != nil {
 		return nil, err

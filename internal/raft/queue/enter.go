@@ -29,7 +29,7 @@ type Request struct {
 	Limit      uint64 // the slot holds only while no more than this hold; 0: all hold
 	OnlyIfHeld bool   // return a *HeldError instead of a slot that waits
 	Precedence uint64
-	// Private says that no other handle uses the name Member, as with a generated one.
+	// Private says that no other handle will continue the slot or give it up, whatever its name and holder.
 	Private bool
 }
 

@@ -58,5 +58,6 @@ func (m *Manager) Lease(ctx context.Context, session replica.Session) (context.C
 // may outlast the handle, and the node's time as a member, so the commands of such a slot must,
 // too.
 func (m *Manager) isPrivate(ctx context.Context, r *Request) bool {
-	return m.node != nil && !isForRemoteHolder(ctx) && (r.Private || r.Member == "" || r.Member == m.DefaultMember())
+	unnamed := r.Member == "" || r.Member == m.DefaultMember()
+	return m.node != nil && (r.Private || unnamed && !isForRemoteHolder(ctx))
 }
