@@ -59,8 +59,8 @@
 // against a shard that returns errors together with others. If several shards begin to fail together,
 // and no other shard starts well meanwhile, kith assumes a fault that all workers share.
 //
-// An owner that only loses its session counts as dead until it is back. It does not count if its node
-// ends that session before the leader does, even if the process dies next.
+// An owner that only loses its session counts as dead until it is back, because a shard can stall its
+// process before it kills it.
 //
 // # Two signals
 //

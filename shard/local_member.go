@@ -208,7 +208,7 @@ func (m *localMember) end() {
 	}
 
 	if m.hasSession() {
-		m.gone[m.id] = leftInOrder
+		m.left[m.id] = true
 		m.forgetSaved()
 		_ = m.slot.Leave(m.ctx) // fails only if the slot is gone already
 	} else if m.stopped {
@@ -337,11 +337,8 @@ func (m *localMember) readGroup() {
 		for _, w := range m.members {
 			if _, open := machine.Session(w.session); !open && !w.Leaving {
 				lost = append(lost, w.Node)
-				if machine.WasClosed(w.session) {
-					m.gone[w.id] = closedSession
-				}
 			} else if _, stays := q.Find(w.id); !stays {
-				m.gone[w.id] = leftInOrder
+				m.left[w.id] = true
 			}
 		}
 	})
@@ -400,7 +397,7 @@ func (m *localMember) adopt(p *plan) {
 	m.chooseTrial()
 
 	planned := p.workerIDs()
-	maps.DeleteFunc(m.gone, func(id uint64, _ departure) bool { return !planned[id] })
+	maps.DeleteFunc(m.left, func(id uint64, _ bool) bool { return !planned[id] })
 
 	for index := range m.set.count {
 		if owner, successor := p.of(index); owner == m.id || successor == m.id || m.parts[index] != nil {

@@ -60,14 +60,6 @@ func (s *Set) Retry(ctx context.Context, indexes ...int) (retried []int, err err
 	return retried, nil
 }
 
-// departure is how a worker has gone. The zero value means that it may have died.
-type departure int
-
-const (
-	leftInOrder   departure = iota + 1
-	closedSession           // its node has failed to renew the session, and has lived to end it
-)
-
 // setFacts collects what the rules need to judge the shards. before may be nil.
 func (m *localMember) setFacts(c content, before *plan) *setFacts {
 	f := &setFacts{now: instant(c.time), revision: c.revision, shards: make([]shardFacts, len(c.locks)), retries: make(map[int]uint64)}
@@ -84,11 +76,8 @@ func (m *localMember) setFacts(c content, before *plan) *setFacts {
 	if before != nil {
 		f.ledger, f.planned = before.Ledger, len(before.workerIDs())
 		for _, w := range before.Workers {
-			if w.ID != 0 && !present[w.ID] && m.gone[w.ID] != leftInOrder {
+			if w.ID != 0 && !present[w.ID] && !m.left[w.ID] {
 				f.losses = append(f.losses, loss{w, shardsLostWith(w.ID, c, before)})
-				if m.gone[w.ID] == closedSession {
-					f.survivors = append(f.survivors, w.ID)
-				}
 			}
 		}
 	}

@@ -62,8 +62,6 @@ type setFacts struct {
 	losses  []loss         // since the last plan
 	planned int            // the number of workers in the last plan
 	retries map[int]uint64 // the revisions of the calls of Retry, by index
-
-	survivors []uint64 // the IDs of the losses whose process has outlived its session
 }
 
 // shardFacts describe the owner of a shard.

@@ -77,7 +77,7 @@ func (j *shardJudge) skipOutage() {
 	}
 }
 
-// countDeaths adds the losses to the ledger. A survivor, or a worker that is back, has only lost its session.
+// countDeaths adds the losses to the ledger. A worker that is back has only lost its session.
 func (j *shardJudge) countDeaths() {
 	lives := func(run uint64) bool {
 		return slices.ContainsFunc(j.workers, func(w workerRecord) bool { return w.Run == run })
@@ -88,9 +88,7 @@ func (j *shardJudge) countDeaths() {
 	dead := slices.DeleteFunc(slices.Clone(j.losses), func(l loss) bool { return lives(l.run()) })
 	if shared := len(dead) == j.planned && j.planned > 2; !shared {
 		for _, l := range dead {
-			if !slices.Contains(j.survivors, l.ID) {
-				j.addDeath(l)
-			}
+			j.addDeath(l)
 		}
 	}
 }

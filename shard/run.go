@@ -100,9 +100,9 @@ type worker struct {
 	// These belong to the current localMember.
 	flaps      flaps
 	history    history
-	remembered *plan                // the last one seen, in any session
-	gone       map[uint64]departure // its workers that have gone, by ID
-	yielded    error                // see checkCount
+	remembered *plan           // the last one seen, in any session
+	left       map[uint64]bool // its workers that have left in order, by ID
+	yielded    error           // see checkCount
 
 	unready atomic.Pointer[string] // the last error, while it makes its node unready
 
@@ -120,7 +120,7 @@ func newWorker(ctx context.Context, s *Set, fn func(context.Context, *Shard) err
 		returned: make(chan struct{}),
 		mailbox:  newMailbox(),
 		flaps:    make(flaps),
-		gone:     make(map[uint64]departure),
+		left:     make(map[uint64]bool),
 		running:  make(map[int]bool),
 	}
 	w.ctx, w.stop = context.WithCancel(ctx)

@@ -14,8 +14,6 @@ type proposer struct {
 
 	results    map[uint64]*statepb.Result // by sequence number
 	valueBytes int                        // of the values that gets in results returned
-
-	closed uint64 // see Machine.WasClosed
 }
 
 func (p *proposer) store(seq uint64, r *statepb.Result) {

@@ -77,17 +77,6 @@ func (m *Machine) SessionsOf(member uint64) iter.Seq[Session] {
 	}
 }
 
-// WasClosed reports whether a node has ended this session itself, and has neither ended another nor started
-// again. No command depends on it, and snapshots leave it out.
-func (m *Machine) WasClosed(session uint64) bool {
-	for _, p := range m.memberProposers {
-		if p.closed == session {
-			return true
-		}
-	}
-	return false
-}
-
 // ClientSession returns the session of the remote client, or false if it has none.
 func (m *Machine) ClientSession(client string) (Session, bool) {
 	id, _ := m.clientSessions.Get(client)
@@ -214,9 +203,6 @@ func (m *Machine) endSession(id uint64, why SessionEnd) bool {
 	routine := event.Client && why == SessionClosed // a client has finished
 	if !routine {
 		m.out.Events = append(m.out.Events, event)
-	}
-	if p := m.memberProposers[s.Member]; p != nil && !s.isClient() && why == SessionClosed {
-		p.closed = id
 	}
 	m.nextRevision()
 	m.deleteKeysOf(s)
