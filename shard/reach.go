@@ -40,7 +40,7 @@ const (
 // prober is the state of a localMember that concerns the message ports of other workers.
 type prober struct {
 	nodes    map[string]probed
-	isolated bool // it reaches no node, so the fault is probably its own
+	isolated int // rounds in a row in which it has reached no node
 
 	probing *command        // nil if there is none
 	results map[string]bool // of probing: whether each node was reached
@@ -69,18 +69,23 @@ func (p probed) isReported() bool {
 	return p.failures >= probesToKeep || p.failures >= probesToReport && p.successes == 0
 }
 
-// record takes the results of a round of checks.
+// record takes the results of a round of checks. One that reaches no node counts against none, because
+// the fault is probably this node's own.
 func (p *prober) record(targets []string, reached map[string]bool) {
+	// Once all other nodes are targets, those beyond the neighbors take the place of witnesses.
+	hasWitness := len(reached) > min(len(targets), probedNeighbors)
+	if hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true) {
+		p.isolated++
+		return
+	}
+
 	nodes := make(map[string]probed)
 	for _, node := range targets {
 		if state := p.nodes[node].after(reached[node]); state != (probed{}) {
 			nodes[node] = state
 		}
 	}
-
-	// Once all other nodes are targets, those beyond the neighbors take the place of witnesses.
-	hasWitness := len(reached) > min(len(targets), probedNeighbors)
-	p.nodes, p.isolated = nodes, hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true)
+	p.nodes, p.isolated = nodes, 0
 }
 
 // report returns the nodes that this worker cannot call, sorted, and whether it can call none.
@@ -91,7 +96,7 @@ func (p *prober) report() (unreached []string, isolated bool) {
 		}
 	}
 
-	if p.isolated && unreached != nil {
+	if p.isolated >= probesToReport || p.isolated > 0 && unreached != nil {
 		return nil, true
 	}
 	slices.Sort(unreached)

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -56,6 +57,36 @@ func TestReportsFollowChecks(t *testing.T) {
 			if got := node.isReported(); got != (tt.want[i] == 'R') {
 				t.Errorf("%s: after %q, reported is %v", name, tt.checks[:i+1], got)
 			}
+		}
+	}
+}
+
+func TestIsolationAccusesNoOne(t *testing.T) {
+	// Each round has the nodes that were reached, of the targets a and b and the witness w. ! is isolation.
+	for name, tt := range map[string]struct{ rounds, want string }{
+		"all return":        {"- - - - ab ab", "- ! ! ! - -"},
+		"one returns later": {"- - - - a ab", "- ! ! ! - -"},
+		"one stays away":    {"- - - - a a", "- ! ! ! - b"},
+		"one was away":      {"a a - a", "- b ! b"},
+		"a witness answers": {"w w w w ab", "- ab ab ab ab"},
+	} {
+		var p prober
+		var got []string
+		for round := range strings.FieldsSeq(tt.rounds) {
+			reached := map[string]bool{"a": false, "b": false, "w": false}
+			for node := range reached {
+				reached[node] = strings.Contains(round, node)
+			}
+
+			p.record([]string{"a", "b"}, reached)
+			report, isolated := p.report()
+			if isolated {
+				report = append(report, "!")
+			}
+			got = append(got, cmp.Or(strings.Join(report, ""), "-"))
+		}
+		if !slices.Equal(got, strings.Fields(tt.want)) {
+			t.Errorf("%s: got %v, want %s", name, got, tt.want)
 		}
 	}
 }
