@@ -69,23 +69,28 @@ func (p probed) isReported() bool {
 	return p.failures >= probesToKeep || p.failures >= probesToReport && p.successes == 0
 }
 
-// record takes the results of a round of checks. One that reaches no node counts against none, because
-// the fault is probably this node's own.
-func (p *prober) record(targets []string, reached map[string]bool) {
+// record takes the results of a round of checks. If it has reached no node, the fault is probably this
+// node's own. Then the round counts only against the nodes that other workers report too.
+func (p *prober) record(targets []string, reached map[string]bool, reportedByOthers func(node string) bool) {
 	// Once all other nodes are targets, those beyond the neighbors take the place of witnesses.
 	hasWitness := len(reached) > min(len(targets), probedNeighbors)
 	if hasWitness && !slices.Contains(slices.Collect(maps.Values(reached)), true) {
 		p.isolated++
-		return
+	} else {
+		p.isolated = 0
 	}
 
 	nodes := make(map[string]probed)
 	for _, node := range targets {
-		if state := p.nodes[node].after(reached[node]); state != (probed{}) {
+		state := p.nodes[node]
+		if p.isolated == 0 || reportedByOthers(node) {
+			state = state.after(reached[node])
+		}
+		if state != (probed{}) {
 			nodes[node] = state
 		}
 	}
-	p.nodes, p.isolated = nodes, 0
+	p.nodes = nodes
 }
 
 // report returns the nodes that this worker cannot call, sorted, and whether it can call none.
@@ -110,7 +115,9 @@ func (m *localMember) probe() {
 		if !isClosed(p.probing.done) {
 			return
 		}
-		p.record(p.targets, p.results)
+		p.record(p.targets, p.results, func(node string) bool {
+			return m.anyOther(func(w member) bool { return slices.Contains(w.Unreached, node) })
+		})
 		p.probing = nil
 	}
 

@@ -61,14 +61,15 @@ func TestReportsFollowChecks(t *testing.T) {
 	}
 }
 
-func TestIsolationAccusesNoOne(t *testing.T) {
+func TestReportsAfterIsolation(t *testing.T) {
 	// Each round has the nodes that were reached, of the targets a and b and the witness w. ! is isolation.
-	for name, tt := range map[string]struct{ rounds, want string }{
-		"all return":        {"- - - - ab ab", "- ! ! ! - -"},
-		"one returns later": {"- - - - a ab", "- ! ! ! - -"},
-		"one stays away":    {"- - - - a a", "- ! ! ! - b"},
-		"one was away":      {"a a - a", "- b ! b"},
-		"a witness answers": {"w w w w ab", "- ab ab ab ab"},
+	for name, tt := range map[string]struct{ rounds, want, others string }{
+		"all return":        {"- - - - ab ab", "- ! ! ! - -", ""},
+		"one returns later": {"- - - - a ab", "- ! ! ! - -", ""},
+		"one stays away":    {"- - - - a a", "- ! ! ! - b", ""},
+		"one was away":      {"a a - a", "- b ! b", ""},
+		"others report one": {"- - - - ab", "- ! ! ! b", "b"},
+		"a witness answers": {"w w w w ab", "- ab ab ab ab", ""},
 	} {
 		var p prober
 		var got []string
@@ -78,7 +79,7 @@ func TestIsolationAccusesNoOne(t *testing.T) {
 				reached[node] = strings.Contains(round, node)
 			}
 
-			p.record([]string{"a", "b"}, reached)
+			p.record([]string{"a", "b"}, reached, func(node string) bool { return node == tt.others })
 			report, isolated := p.report()
 			if isolated {
 				report = append(report, "!")
