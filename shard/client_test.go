@@ -8,6 +8,7 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/raft/queue"
+	"github.com/kith-go/kith/shard"
 )
 
 func TestClientWorks(t *testing.T) {
@@ -87,5 +88,31 @@ func stopWhileWritesWait(t *testing.T, holder context.Context) {
 		s.Heal()
 		s.Await("bravo to own all", func() bool { return len(ownedBy(s.status(), "bravo")) == s.count })
 		s.awaitBalanced(1)
+	})
+}
+
+// The functions of an agent return when its stream breaks, while the client may still be working (S11).
+func TestCloseDuringDrainKeepsTheRest(t *testing.T) {
+	withService(t, 1, 2, func(t *testing.T, s *service) {
+		client := s.Node("alpha").Client("job", time.Hour)
+		defer client.Close()
+		ctx, stop := context.WithCancel(queue.ForRemoteHolder(t.Context()))
+		s.wg.Go(func() {
+			_ = client.Shards(setName, s.count).Run(ctx, func(ctx context.Context, owned *shard.Shard) error {
+				if <-owned.Draining(); owned.Index() == 0 {
+					<-client.Context().Done()
+				}
+				return nil
+			})
+		})
+		s.Await("the client to run all", func() bool { return len(ownedBy(s.status(), "alpha")) == 2 })
+		time.Sleep(time.Second)
+
+		stop()
+		s.Await("one shard to drain", func() bool { return len(ownedBy(s.status(), "alpha")) == 1 })
+		client.Close()
+		if time.Sleep(time.Minute); len(ownedBy(s.status(), "alpha")) != 1 {
+			t.Error("the other shard was released")
+		}
 	})
 }
