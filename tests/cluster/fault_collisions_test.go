@@ -217,3 +217,23 @@ func TestIdleNodeOutlastsElectionOfBusyVoters(t *testing.T) {
 		c.Heal()
 	})
 }
+
+// A learner hears only the leader, and must outlast the same election.
+func TestIdleLearnerAllowsForBusyVoters(t *testing.T) {
+	long.Test(t)
+	withVoters(t, sizeWithSpare, func(t *testing.T, c *kithtest.Cluster) {
+		leader, learner := awaitLeader(t, c), nodeByRole(t, c, "learner")
+		sessionContext(t, learner)
+		computeMore(c, slices.DeleteFunc(otherNodes(c, leader), func(n *kith.Node) bool { return n == learner })...)
+
+		time.Sleep(recoveryTime)
+		if ttl := learner.Status().Consensus.StretchedTTL; ttl != kith.DefaultLongestSessionTTL {
+			t.Errorf("its session has stretched to %v", ttl)
+		}
+
+		c.Heal()
+		if time.Sleep(calmTime); learner.Status().Consensus.StretchedTTL != 0 {
+			t.Error("its session stays long after the load")
+		}
+	})
+}

@@ -97,7 +97,9 @@ func (m *member) updateDelays() {
 		if p := m.peer(id); id == m.id {
 			heard = append(heard, own)
 		} else if p != nil && m.links.Hears(p.link) {
-			heard = append(heard, m.drag(id, m.links.Slowness(p.link), p.link.Report().Sync))
+			d := m.drag(id, m.links.Slowness(p.link), p.link.Report().Sync)
+			d.Second = min(p.link.Report().Second, m.late.Reported().Voters) // which expires
+			heard = append(heard, d)
 		}
 	}
 	allowance := m.allow(own, heard)
@@ -106,7 +108,7 @@ func (m *member) updateDelays() {
 	if m.votes(m.id) {
 		delays.Late.Voters, delays.Late.All = allowance.Voters, max(own.Delay, m.late.Reported().Own)
 	}
-	m.delays.store(links.Report{Delays: delays, Sync: own.Sync})
+	m.delays.store(links.Report{Delays: delays, Sync: own.Sync, Second: allowance.Second})
 }
 
 // updateAllowance is called with each ping.

@@ -55,6 +55,7 @@ func (h linkHost) NewReport() links.Report {
 		Overloaded:    m.queued.Load(),
 		Delays:        m.delays.load().Delays,
 		Sync:          m.syncs.latest(m.now),
+		Second:        m.delays.load().Second,
 		MoveDebt:      m.moves.Debt(handover.Links, m.now),
 		SpeedDebt:     m.moves.Debt(handover.Speed, m.now),
 	}

@@ -44,6 +44,8 @@ type Report struct {
 	SpeedDebt time.Duration
 	// Sync is how long the sender's latest fsyncs took, 0 without recent ones. Releases up to 0.7.0 lack it.
 	Sync time.Duration
+	// Second is that of the sender's session.Allowance. Those releases lack it too.
+	Second time.Duration
 }
 
 // Delays is the part of a report that decides time-outs and the TTL of sessions.

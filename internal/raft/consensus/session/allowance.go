@@ -16,6 +16,8 @@ type Drag struct {
 	// Delay is its scheduling delay, Slowness its lasting timeouts.Slowness, and Sync the time of its
 	// latest fsyncs.
 	Delay, Slowness, Sync time.Duration
+	// Second is that of its own Allowance. The leader's counts, because a learner hears no other voter.
+	Second time.Duration
 }
 
 // Allowance has the delays that a node's session must outlast (S22). The zero value has none.
@@ -61,7 +63,7 @@ func Allow(own Drag, heard []Drag, voters int) Allowance {
 	slowest := worst(bySlowness, own)
 	return Allowance{
 		Voters:   worst(byDelay, leader).Delay,
-		Second:   ranked(byDelay, last-1).Delay,
+		Second:   max(ranked(byDelay, last-1).Delay, leader.Second),
 		Slowness: slowest.Slowness,
 		Cause:    blame(worst(byDelay, own), slowest, leader),
 	}
