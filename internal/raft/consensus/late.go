@@ -98,7 +98,7 @@ func (m *member) updateDelays() {
 			heard = append(heard, own)
 		} else if p != nil && m.links.Hears(p.link) {
 			d := m.drag(id, m.links.Slowness(p.link), p.link.Report().Sync)
-			d.Second = min(p.link.Report().Second, m.late.Reported().Voters) // which expires
+			d.Second = min(p.link.Report().Second, m.late.Reported().Voters) // 0 once the reports expire
 			heard = append(heard, d)
 		}
 	}

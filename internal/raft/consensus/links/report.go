@@ -44,7 +44,7 @@ type Report struct {
 	SpeedDebt time.Duration
 	// Sync is how long the sender's latest fsyncs took, 0 without recent ones. Releases up to 0.7.0 lack it.
 	Sync time.Duration
-	// Second is that of the sender's session.Allowance. Those releases lack it too.
+	// Second is the second highest scheduling delay of the voters that count. Releases up to 0.7.0 lack it.
 	Second time.Duration
 }
 

@@ -16,7 +16,7 @@ type Drag struct {
 	// Delay is its scheduling delay, Slowness its lasting timeouts.Slowness, and Sync the time of its
 	// latest fsyncs.
 	Delay, Slowness, Sync time.Duration
-	// Second is that of its own Allowance. The leader's counts, because a learner hears no other voter.
+	// Second is the Allowance.Second that it reports. A learner hears only the leader, and relies on this.
 	Second time.Duration
 }
 
