@@ -232,7 +232,7 @@ faults-once:
 	$(REPEAT) faults:11-$(LAST_SEED) shards:11-30 requests:4-8 stops:6-20 late:6-30 operator:13-$(LAST_SEED)
 faults-race:
 	@mkdir -p bin
-	$(RUN) in . $(KEEP) -timeout 55m ./tests/cluster -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
+	$(RUN) in . $(KEEP) -timeout 55m ./tests/faults -race -run 'TestRandomFaults(WithShards)?$$' -faults.seeds 2
 
 # Checks the models of the protocols with Spin, and that it finds the faults that they can switch on.
 .PHONY: models

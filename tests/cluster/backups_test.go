@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 const backupEvery = 10 * time.Second
@@ -20,7 +21,7 @@ const backupEvery = 10 * time.Second
 // withBackups runs fn with three nodes. dir returns the directory of a node, "" for none.
 func withBackups(t *testing.T, keep int, dir func(node string) string, fn func(*testing.T, *kithtest.Cluster)) {
 	t.Helper()
-	opts := kithtest.Options{Conditions: lan, Patience: 2 * time.Minute, Configure: func(name string, cfg *kith.Config) {
+	opts := kithtest.Options{Conditions: sim.LAN, Patience: 2 * time.Minute, Configure: func(name string, cfg *kith.Config) {
 		if dir(name) != "" {
 			cfg.Backups = kith.Backups{Dir: dir(name), Every: backupEvery, Keep: keep}
 		}
@@ -34,10 +35,10 @@ func backupsIn(t *testing.T, dir string) (all []recovery.Info) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "kith-*.backup"))
 	for _, path := range paths {
 		f, err := os.Open(path)
-		must(t, err)
+		sim.Must(t, err)
 		b, err := recovery.Read(f)
 		f.Close()
-		must(t, err)
+		sim.Must(t, err)
 		all = append(all, b.Info)
 	}
 	return all
@@ -65,14 +66,14 @@ func TestScheduledBackups(t *testing.T) {
 	long.Test(t)
 	dir := filepath.Join(t.TempDir(), "new")
 	withBackups(t, 5, func(string) string { return dir }, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		awaitBackup(c, c.Node("alpha"))
 		c.Kill("alpha")
 		c.Restart("alpha")
 
 		c.Kill(awaitBackup(c, c.Node("bravo")).Node)
 		survivor := c.Nodes()[0]
-		revision := mustSet(t, survivor, "greeting", "hello")
+		revision := sim.MustSet(t, survivor, "greeting", "hello")
 		for range 5 {
 			awaitBackup(c, survivor)
 		}
@@ -95,7 +96,7 @@ func TestEachDirectoryGetsBackups(t *testing.T) {
 	shared := t.TempDir()
 	dirs := map[string]string{"alpha": shared, "bravo": shared, "charlie": t.TempDir()}
 	withBackups(t, 100, func(node string) string { return dirs[node] }, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		time.Sleep(3*backupEvery + backupEvery/2)
 		for node, dir := range dirs {
 			if n := len(backupsIn(t, dir)); n != 4 {
@@ -110,15 +111,15 @@ func TestBackupsGoRoundBadNodes(t *testing.T) {
 	long.Test(t)
 	root := t.TempDir()
 	dir := func(node string) string { return filepath.Join(root, node) }
-	must(t, os.WriteFile(dir("alpha"), nil, 0o600))
+	sim.Must(t, os.WriteFile(dir("alpha"), nil, 0o600))
 
 	withBackups(t, 100, dir, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
 		awaitBackup(c, alpha)
-		findings := diagnose(t, c, bravo)
-		if !blames(findings, "alpha", "scheduled backups fail", dir("alpha")) || alpha.Status().Backup.Failures == 0 {
-			t.Errorf("doctor does not name the directory of alpha:\n%s", faultsText(findings))
+		findings := sim.Diagnose(t, c, bravo)
+		if !sim.Blames(findings, "alpha", "scheduled backups fail", dir("alpha")) || alpha.Status().Backup.Failures == 0 {
+			t.Errorf("doctor does not name the directory of alpha:\n%s", sim.FaultsText(findings))
 		}
 
 		c.SetWallClock("charlie", 1000*time.Hour)
@@ -128,7 +129,7 @@ func TestBackupsGoRoundBadNodes(t *testing.T) {
 			t.Errorf("got %+v, want a backup of bravo", b)
 		}
 
-		must(t, os.Remove(dir("alpha")))
+		sim.Must(t, os.Remove(dir("alpha")))
 		c.Await("alpha to use its directory", func() bool { return alpha.Status().Backup.Error == "" })
 	})
 }
@@ -138,19 +139,19 @@ func TestOldBackupIsReported(t *testing.T) {
 	long.Test(t)
 	dirs := map[string]string{"alpha": t.TempDir()}
 	withBackups(t, 0, func(node string) string { return dirs[node] }, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		bravo := c.Node("bravo")
 		awaitBackup(c, c.Node("alpha"))
 		awaitWarning(t, c, bravo, "")
 
 		c.Kill("alpha")
 		awaitWarning(t, c, bravo, "the last scheduled backup is old: alpha made it")
-		if metrics := askAPI(t, bravo, "/metrics").Body.String(); !strings.Contains(metrics, "\nkith_backup_age_seconds ") {
+		if metrics := sim.AskAPI(t, bravo, "/metrics").Body.String(); !strings.Contains(metrics, "\nkith_backup_age_seconds ") {
 			t.Errorf("the metrics have no age:\n%s", metrics)
 		}
 
 		_, err := bravo.KV().Delete(t.Context(), "kith/backup")
-		must(t, err)
+		sim.Must(t, err)
 		awaitWarning(t, c, bravo, "")
 	})
 }
@@ -163,9 +164,9 @@ func TestBackupsAtQuota(t *testing.T) {
 		alpha := c.Node("alpha")
 		awaitBackup(c, alpha)
 		for i := range 8 {
-			mustSet(t, alpha, fmt.Sprint("large/", i), strings.Repeat("x", 256<<10))
+			sim.MustSet(t, alpha, fmt.Sprint("large/", i), strings.Repeat("x", 256<<10))
 		}
-		must(t, alpha.SetLimits(t.Context(), kith.Limits{StateBytes: 1 << 20}))
+		sim.Must(t, alpha.SetLimits(t.Context(), kith.Limits{StateBytes: 1 << 20}))
 
 		before := len(backupsIn(t, dir))
 		time.Sleep(3 * backupEvery)

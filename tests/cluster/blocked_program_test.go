@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -20,21 +21,21 @@ import (
 func survivesLeader(t *testing.T, c *kithtest.Cluster, leader *kith.Node) {
 	t.Helper()
 	var held []context.Context
-	for _, n := range otherNodes(c, leader) {
-		held = append(held, mustAcquire(t, n, n.Name()).Context())
+	for _, n := range sim.OtherNodes(c, leader) {
+		held = append(held, sim.MustAcquire(t, n, n.Name()).Context())
 	}
-	mustAcquire(t, leader, "leader")
+	sim.MustAcquire(t, leader, "leader")
 
 	began := time.Now()
 	c.Kill(leader.Name())
-	mustAcquire(t, c.Nodes()[0], "leader")
+	sim.MustAcquire(t, c.Nodes()[0], "leader")
 	if took := time.Since(began); took > 3*time.Second {
 		t.Errorf("the lock of the crashed leader has passed on after %v", took)
 	}
 
 	c.AwaitSeen(leader.Name(), membership.StatusFailed)
 	time.Sleep(3 * kith.DefaultSessionTTL)
-	checkCluster(t, c)
+	sim.CheckCluster(t, c)
 	for _, ctx := range held {
 		if ctx.Err() != nil {
 			t.Errorf("a lock was lost: %v", context.Cause(ctx))
@@ -44,12 +45,12 @@ func survivesLeader(t *testing.T, c *kithtest.Cluster, leader *kith.Node) {
 
 func TestBlockedLog(t *testing.T) {
 	var log syncBuffer
-	opts := kithtest.Options{Conditions: lan, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	opts := kithtest.Options{Conditions: sim.LAN, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.AwaitAlive()
-		leader := awaitLeader(t, c)
-		others := otherNodes(c, leader)
+		leader := sim.AwaitLeader(t, c)
+		others := sim.OtherNodes(c, leader)
 		for _, n := range others {
 			c.BlockLog(n.Name())
 		}
@@ -87,7 +88,7 @@ func (s stuckLog) WithGroup(string) slog.Handler             { s.block(); return
 func TestBlockedCallbacks(t *testing.T) {
 	var end chan struct{} // of the bubble
 	block := func() { <-end }
-	opts := kithtest.Options{Conditions: lan, Absent: kithtest.Names(3)}
+	opts := kithtest.Options{Conditions: sim.LAN, Absent: kithtest.Names(3)}
 	opts.Configure = func(name string, cfg *kith.Config) {
 		if name == "alpha" {
 			return
@@ -114,11 +115,11 @@ func TestBlockedCallbacks(t *testing.T) {
 		for _, name := range kithtest.Names(3) {
 			c.Restart(name)
 		}
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 
 		alpha := c.Node("alpha")
-		mustSet(t, alpha, "works", "")
-		for _, n := range otherNodes(c, alpha) {
+		sim.MustSet(t, alpha, "works", "")
+		for _, n := range sim.OtherNodes(c, alpha) {
 			blockReaders(t, n, block)
 			go alpha.Request(t.Context(), n.Name(), "work", nil)
 		}
@@ -142,7 +143,7 @@ func blockReaders(t *testing.T, n *kith.Node, block func()) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	context.AfterFunc(mustAcquire(t, n, "after-"+n.Name()).Context(), block)
+	context.AfterFunc(sim.MustAcquire(t, n, "after-"+n.Name()).Context(), block)
 
 	go n.Status()
 	go n.Checkup(ctx)
@@ -165,7 +166,7 @@ func blockReaders(t *testing.T, n *kith.Node, block func()) {
 		t.Fatal(err)
 	}
 	t.Cleanup(live.Close)
-	mustSet(t, n, n.Name(), "1")
+	sim.MustSet(t, n, n.Name(), "1")
 }
 
 func blockIn[T any](stream func(yield func(T, error) bool), block func()) {

@@ -10,24 +10,8 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
-
-// perGoroutine is the scheduling delay that each computing goroutine causes on one processor.
-const perGoroutine = 20 * time.Millisecond
-
-func compute(c *kithtest.Cluster, goroutines int, nodes ...*kith.Node) {
-	for _, n := range nodes {
-		c.SetSchedulingDelay(n.Name(), time.Duration(goroutines)*perGoroutine)
-	}
-}
-
-// computeMore raises the load to 128 goroutines in half a minute.
-func computeMore(c *kithtest.Cluster, nodes ...*kith.Node) {
-	for n := range 128 {
-		compute(c, n+1, nodes...)
-		time.Sleep(30 * time.Second / 128)
-	}
-}
 
 // forBusyNodes runs a test for each choice of busy nodes among three voters.
 func forBusyNodes(t *testing.T, test func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node)) {
@@ -36,9 +20,9 @@ func forBusyNodes(t *testing.T, test func(t *testing.T, c *kithtest.Cluster, bus
 	} {
 		t.Run(name, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				leader := awaitLeader(t, c)
-				test(t, c, append([]*kith.Node{leader}, otherNodes(c, leader)...)[part[0]:part[1]])
+				sim.AwaitReady(t, c)
+				leader := sim.AwaitLeader(t, c)
+				test(t, c, append([]*kith.Node{leader}, sim.OtherNodes(c, leader)...)[part[0]:part[1]])
 				c.Heal()
 			})
 		})
@@ -48,11 +32,11 @@ func forBusyNodes(t *testing.T, test func(t *testing.T, c *kithtest.Cluster, bus
 func TestSuddenLoadCostsNothing(t *testing.T) {
 	long.Test(t)
 	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
-		lost, leader := holdLocks(t, c), awaitLeader(t, c)
+		lost, leader := sim.HoldLocks(t, c), sim.AwaitLeader(t, c)
 		term := leader.Status().Consensus.Term
 		time.Sleep(1990 * time.Millisecond) // the last renewal is as old as it gets
 
-		compute(c, 48, busy...)
+		sim.Compute(c, 48, busy...)
 		if time.Sleep(time.Minute); len(lost()) > 0 {
 			t.Errorf("%v have lost their locks", lost())
 		}
@@ -66,12 +50,12 @@ func TestSuddenLoadCostsNothing(t *testing.T) {
 func TestSuddenLoadWhileLeaderChanges(t *testing.T) {
 	long.Test(t)
 	for age := time.Duration(0); age < time.Second; age += 200 * time.Millisecond {
-		withVoters(t, sizeWithSpare, func(t *testing.T, c *kithtest.Cluster) {
-			busy := append(addObservers(c, 1), nodeByRole(t, c, "learner"))
-			lost, leader := holdLocks(t, c), awaitLeader(t, c)
+		sim.WithVoters(t, sim.SizeWithSpare, func(t *testing.T, c *kithtest.Cluster) {
+			busy := append(sim.AddObservers(c, 1), sim.NodeByRole(t, c, "learner"))
+			lost, leader := sim.HoldLocks(t, c), sim.AwaitLeader(t, c)
 			time.Sleep(time.Second + age)
 
-			compute(c, 48, busy...)
+			sim.Compute(c, 48, busy...)
 			for _, n := range busy { // their renewals wait, as at a leader that is late too
 				c.Cut(n.Name(), leader.Name())
 			}
@@ -90,17 +74,17 @@ func TestSuddenLoadWhileLeaderChanges(t *testing.T) {
 func TestGrowingLoadCostsNothing(t *testing.T) {
 	long.Test(t)
 	forBusyNodes(t, func(t *testing.T, c *kithtest.Cluster, busy []*kith.Node) {
-		lost := holdLocks(t, c)
-		computeMore(c, busy...)
+		lost := sim.HoldLocks(t, c)
+		sim.ComputeMore(c, busy...)
 		if time.Sleep(time.Minute); len(lost()) > 0 {
 			t.Errorf("%v have lost their locks", lost())
 		}
 
-		leader := awaitLeader(t, c)
+		leader := sim.AwaitLeader(t, c)
 		if d := leader.Status().Consensus.SchedulingDelay; d > 0 && len(busy) < 3 {
 			t.Errorf("the leader runs %v late, and another voter has time", d)
 		}
-		if took := writeLatency(t, leader); len(busy) == 1 && took > perGoroutine {
+		if took := sim.WriteLatency(t, leader); len(busy) == 1 && took > sim.PerGoroutine {
 			t.Errorf("the write of an idle node takes %v", took)
 		}
 	})
@@ -109,11 +93,11 @@ func TestGrowingLoadCostsNothing(t *testing.T) {
 func TestLargeStepCostsOneSession(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		n := nodeByRole(t, c, "follower")
-		first := sessionContext(t, n)
+		sim.AwaitReady(t, c)
+		n := sim.NodeByRole(t, c, "follower")
+		first := sim.SessionContext(t, n)
 
-		compute(c, 250, c.Nodes()...)
+		sim.Compute(c, 250, c.Nodes()...)
 		<-first.Done()
 		if err := context.Cause(first); !errors.Is(err, kith.ErrSessionEnded) || !strings.Contains(err.Error(), "processors busy") {
 			t.Errorf("the session has ended with: %v", err)
@@ -135,16 +119,16 @@ func TestStretchedHolderStopsFirst(t *testing.T) {
 	long.Test(t)
 	for calm := 20 * time.Second; calm <= 2*time.Minute; calm += 25 * time.Second {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
-			holder := awaitLeader(t, c)
-			held := mustAcquire(t, holder, "job")
-			computeMore(c, c.Nodes()...)
+			sim.AwaitReady(t, c)
+			holder := sim.AwaitLeader(t, c)
+			held := sim.MustAcquire(t, holder, "job")
+			sim.ComputeMore(c, c.Nodes()...)
 			c.Heal()
 			time.Sleep(calm)
 
 			cut := time.Now()
 			c.Partition([]string{holder.Name()})
-			if _, err := otherNodes(c, holder)[0].Lock("job").Acquire(t.Context()); err != nil {
+			if _, err := sim.OtherNodes(c, holder)[0].Lock("job").Acquire(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			if held.Context().Err() == nil {
@@ -159,14 +143,14 @@ func TestStretchedHolderStopsFirst(t *testing.T) {
 
 func TestKilledHolderWithStretchedSession(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		holder := nodeByRole(t, c, "follower")
-		mustAcquire(t, holder, "job")
-		computeMore(c, holder)
+		sim.AwaitReady(t, c)
+		holder := sim.NodeByRole(t, c, "follower")
+		sim.MustAcquire(t, holder, "job")
+		sim.ComputeMore(c, holder)
 
 		killed := time.Now()
 		c.Kill(holder.Name())
-		if mustAcquire(t, c.Nodes()[0], "job"); time.Since(killed) > 100*time.Millisecond {
+		if sim.MustAcquire(t, c.Nodes()[0], "job"); time.Since(killed) > 100*time.Millisecond {
 			t.Errorf("the takeover takes %v", time.Since(killed))
 		}
 	})
@@ -184,10 +168,10 @@ func TestConfigLimitsStretch(t *testing.T) {
 			cfg.SessionTTL, cfg.ElectionTimeout, cfg.LongestSessionTTL = test.ttl, test.election, test.longest
 		}
 		kithtest.Virtual(t, 3, kithtest.Options{Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
-			n := nodeByRole(t, c, "follower")
-			mustAcquire(t, n, "job")
-			computeMore(c, n)
+			sim.AwaitReady(t, c)
+			n := sim.NodeByRole(t, c, "follower")
+			sim.MustAcquire(t, n, "job")
+			sim.ComputeMore(c, n)
 			if time.Sleep(20 * time.Second); n.Status().Consensus.StretchedTTL != test.want {
 				t.Errorf("%s: the session has stretched to %v, want %v", name, n.Status().Consensus.StretchedTTL, test.want)
 			}
@@ -201,11 +185,11 @@ func TestBusyLeaderStaysForFixedSessions(t *testing.T) {
 	long.Test(t)
 	configure := func(_ string, cfg *kith.Config) { cfg.SessionTTL = kith.DefaultSessionTTL }
 	kithtest.Virtual(t, 3, kithtest.Options{Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		lost, leader := holdLocks(t, c), awaitLeader(t, c)
-		compute(c, 40, leader, otherNodes(c, leader)[0])
-		if time.Sleep(time.Minute); len(lost()) > 0 || awaitLeader(t, c) != leader {
-			t.Errorf("%s leads in place of %s, and %v have lost their locks", awaitLeader(t, c).Name(), leader.Name(), lost())
+		sim.AwaitReady(t, c)
+		lost, leader := sim.HoldLocks(t, c), sim.AwaitLeader(t, c)
+		sim.Compute(c, 40, leader, sim.OtherNodes(c, leader)[0])
+		if time.Sleep(time.Minute); len(lost()) > 0 || sim.AwaitLeader(t, c) != leader {
+			t.Errorf("%s leads in place of %s, and %v have lost their locks", sim.AwaitLeader(t, c).Name(), leader.Name(), lost())
 		}
 		c.Heal()
 	})
@@ -214,15 +198,15 @@ func TestBusyLeaderStaysForFixedSessions(t *testing.T) {
 // A leader that waits for a majority confirms no renewal, so it must not end sessions either.
 func TestSilentLeaderEndsNoSession(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		leader := awaitLeader(t, c)
+		sim.AwaitReady(t, c)
+		leader := sim.AwaitLeader(t, c)
 		handle := newHandle(t, c, leader.Name(), 2*time.Second)
 		before, _, err := handle.Renew(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		compute(c, 1000, otherNodes(c, leader)...)
+		sim.Compute(c, 1000, sim.OtherNodes(c, leader)...)
 		time.Sleep(3 * time.Second)
 		c.Heal()
 		time.Sleep(time.Second)
@@ -235,14 +219,14 @@ func TestSilentLeaderEndsNoSession(t *testing.T) {
 // The majority of a punctual leader needs a late voter after the crash of a punctual one.
 func TestLeaderAdaptsWhenFastVoterCrashes(t *testing.T) {
 	kithtest.Virtual(t, 5, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		leader := awaitLeader(t, c)
-		others, term := otherNodes(c, leader), leader.Status().Consensus.Term
-		computeMore(c, others[:2]...)
+		sim.AwaitReady(t, c)
+		leader := sim.AwaitLeader(t, c)
+		others, term := sim.OtherNodes(c, leader), leader.Status().Consensus.Term
+		sim.ComputeMore(c, others[:2]...)
 
 		c.Kill(others[2].Name())
 		if time.Sleep(30 * time.Second); leader.Status().Consensus.Term != term {
-			t.Errorf("%s leads after an election", awaitLeader(t, c).Name())
+			t.Errorf("%s leads after an election", sim.AwaitLeader(t, c).Name())
 		}
 		c.Heal()
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 const clientTTL = 4 * time.Second
@@ -23,8 +24,8 @@ type holdings map[string]context.Context
 func holdEverything(t *testing.T, handle *kith.Client) holdings {
 	ctx := t.Context()
 	h := holdings{
-		"lock":   noError(handle.Lock("l").Acquire(ctx)).Context(),
-		"member": noError(handle.Group("g").Join(ctx)).Context(),
+		"lock":   sim.NoError(handle.Lock("l").Acquire(ctx)).Context(),
+		"member": sim.NoError(handle.Group("g").Join(ctx)).Context(),
 	}
 
 	started := make(chan context.Context, 1)
@@ -80,8 +81,8 @@ func keepRenewing(t *testing.T, handle *kith.Client, interval time.Duration) (st
 
 // followerAndOthers returns the names of a follower, the leader and the other follower.
 func followerAndOthers(t *testing.T, c *kithtest.Cluster) (follower, leader, other string) {
-	lead := awaitLeader(t, c)
-	followers := otherNodes(c, lead)
+	lead := sim.AwaitLeader(t, c)
+	followers := sim.OtherNodes(c, lead)
 	return followers[0].Name(), lead.Name(), followers[1].Name()
 }
 
@@ -94,7 +95,7 @@ func TestClientContextsEndFirst(t *testing.T) {
 		"cut off":   func(c *kithtest.Cluster, node, _ string) { c.Partition([]string{node}) },
 		"paused":    func(c *kithtest.Cluster, node, _ string) { c.Pause(node) },
 		"slow": func(c *kithtest.Cluster, node, leader string) {
-			slow := lan
+			slow := sim.LAN
 			slow.Delay = 100 * time.Millisecond
 			c.Network().SetPath(c.Addr(leader), c.Addr(node), slow)
 		},
@@ -155,9 +156,9 @@ func TestClientContextsFollowRenewals(t *testing.T) {
 func TestClientKeepsSlotsBeyondContexts(t *testing.T) {
 	withClients(t, func(t *testing.T, c *kithtest.Cluster) {
 		node, leader, other := followerAndOthers(t, c)
-		ctx, own := withTimeout(t, time.Minute), newHandle(t, c, node, clientTTL)
-		held := noError(own.Lock("l").Acquire(ctx))
-		named := noError(own.Lock("named", lock.As("x")).Acquire(ctx))
+		ctx, own := sim.WithTimeout(t, time.Minute), newHandle(t, c, node, clientTTL)
+		held := sim.NoError(own.Lock("l").Acquire(ctx))
+		named := sim.NoError(own.Lock("named", lock.As("x")).Acquire(ctx))
 		owned := make(chan context.Context, 2)
 		go own.Shards("s", 1).Run(ctx, func(ctx context.Context, _ *shard.Shard) error {
 			owned <- ctx
@@ -169,16 +170,16 @@ func TestClientKeepsSlotsBeyondContexts(t *testing.T) {
 		defer keepRenewing(t, newHandle(t, c, other, 0), time.Second)()
 		c.Partition([]string{node})
 		time.Sleep(2 * clientTTL)
-		if held.Context().Err() == nil || first.Err() == nil || len(lockQueue(t, c.Node(leader), "l")) != 1 {
+		if held.Context().Err() == nil || first.Err() == nil || len(sim.LockQueue(t, c.Node(leader), "l")) != 1 {
 			t.Fatal("the contexts must end, and the lock must stay")
 		}
 		c.Heal()
 
-		again := noError(own.Lock("named", lock.As("x")).Acquire(ctx))
+		again := sim.NoError(own.Lock("named", lock.As("x")).Acquire(ctx))
 		named.Release(ctx) // it must not affect its successor
-		mustRelease(t, held)
+		sim.MustRelease(t, held)
 		holdings{"named lock": again.Context(), "shard": <-owned}.checkHeld(t)
-		if again.Token() != named.Token() || len(lockQueue(t, c.Node(leader), "named")) != 1 {
+		if again.Token() != named.Token() || len(sim.LockQueue(t, c.Node(leader), "named")) != 1 {
 			t.Error("the named lock was not continued")
 		}
 	})
@@ -189,22 +190,22 @@ func TestClientKeepsSlotsBeyondContexts(t *testing.T) {
 func TestClientEndWaitsOnlyForSilentHandles(t *testing.T) {
 	withClients(t, func(t *testing.T, c *kithtest.Cluster) {
 		node, leader, other := followerAndOthers(t, c)
-		ctx, ending := withTimeout(t, 10*time.Minute), newHandle(t, c, other, time.Minute)
+		ctx, ending := sim.WithTimeout(t, 10*time.Minute), newHandle(t, c, other, time.Minute)
 		closed := newHandle(t, c, leader, time.Minute)
-		noError(closed.Lock("closed").Acquire(ctx))
+		sim.NoError(closed.Lock("closed").Acquire(ctx))
 		closed.Close()
-		noError(newHandle(t, c, node, 0).Lock("l").Acquire(ctx))
-		if err := ending.End(withTimeout(t, time.Second)); err != nil {
+		sim.NoError(newHandle(t, c, node, 0).Lock("l").Acquire(ctx))
+		if err := ending.End(sim.WithTimeout(t, time.Second)); err != nil {
 			t.Fatal(err)
 		}
 
-		silent := noError(newHandle(t, c, node, time.Minute).Lock("l").TryAcquire(ctx))
+		silent := sim.NoError(newHandle(t, c, node, time.Minute).Lock("l").TryAcquire(ctx))
 		c.Partition([]string{node})
-		checkError(t, "End", ending.End(withTimeout(t, time.Second)), kith.Unknown, context.DeadlineExceeded, "does not answer")
+		sim.CheckError(t, "End", ending.End(sim.WithTimeout(t, time.Second)), kith.Unknown, context.DeadlineExceeded, "does not answer")
 		_, _, err := newHandle(t, c, leader, 0).Renew(ctx)
-		checkError(t, "Renew after End", err, kith.NotDone, kith.ErrSessionEnded)
+		sim.CheckError(t, "Renew after End", err, kith.NotDone, kith.ErrSessionEnded)
 
-		noError(ending.Lock("l").TryAcquire(ctx)) // in the next session
+		sim.NoError(ending.Lock("l").TryAcquire(ctx)) // in the next session
 		if silent.Context().Err() == nil {
 			t.Error("the lock has two holders")
 		}
@@ -214,12 +215,12 @@ func TestClientEndWaitsOnlyForSilentHandles(t *testing.T) {
 // TestClientEndsInFullQueue: a limit that leaves no room for the end marker does not delay End.
 func TestClientEndsInFullQueue(t *testing.T) {
 	withClients(t, func(t *testing.T, c *kithtest.Cluster) {
-		ctx := withTimeout(t, time.Minute)
+		ctx := sim.WithTimeout(t, time.Minute)
 		if err := c.Node("alpha").SetLimits(ctx, kith.Limits{QueueSlots: 1}); err != nil {
 			t.Fatal(err)
 		}
 
-		held := noError(newHandle(t, c, "alpha", time.Hour).Lock("l").Acquire(ctx))
+		held := sim.NoError(newHandle(t, c, "alpha", time.Hour).Lock("l").Acquire(ctx))
 		if err := newHandle(t, c, "bravo", 0).End(ctx); err != nil || held.Context().Err() == nil {
 			t.Errorf("End: %v; the context: %v", err, held.Context().Err())
 		}
@@ -236,17 +237,17 @@ func TestClientEndsAfterNodeHasLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withClients(t, func(t *testing.T, c *kithtest.Cluster) {
 				node, leader, _ := followerAndOthers(t, c)
-				held := noError(newHandle(t, c, node, time.Hour).Lock("l").Acquire(t.Context()))
+				held := sim.NoError(newHandle(t, c, node, time.Hour).Lock("l").Acquire(t.Context()))
 
 				leave(c, node)
 				if cause := context.Cause(held.Context()); !errors.Is(cause, kith.ErrClosed) {
 					t.Errorf("the context has ended with %v", cause)
 				}
-				if len(lockQueue(t, c.Node(leader), "l")) != 1 {
+				if len(sim.LockQueue(t, c.Node(leader), "l")) != 1 {
 					t.Error("the lock was released")
 				}
 
-				if err := newHandle(t, c, leader, 0).End(withTimeout(t, 10*time.Second)); err != nil {
+				if err := newHandle(t, c, leader, 0).End(sim.WithTimeout(t, 10*time.Second)); err != nil {
 					t.Error(err)
 				}
 			})
@@ -265,12 +266,12 @@ func TestClientWorkerEndsOnRemovedNode(t *testing.T) {
 		}
 
 		c.Partition([]string{node}, []string{leader, other})
-		ctx, result := withTimeout(t, 5*time.Minute), make(chan error, 1)
+		ctx, result := sim.WithTimeout(t, 5*time.Minute), make(chan error, 1)
 		go func() {
 			result <- handle.Shards("s", 1).Run(ctx, func(context.Context, *shard.Shard) error { return nil })
 		}()
 
-		must(t, c.Node(leader).EditPeers(ctx, func(list *peers.Peers) error { return list.Remove(node) }))
+		sim.Must(t, c.Node(leader).EditPeers(ctx, func(list *peers.Peers) error { return list.Remove(node) }))
 		c.Await("the node is no member", func() bool { return len(c.Node(leader).Status().Consensus.Members) == 2 })
 		c.Heal()
 
@@ -282,12 +283,12 @@ func TestClientWorkerEndsOnRemovedNode(t *testing.T) {
 
 // The member is in the group, and its node does not learn that before the session ends.
 func TestJoinOfHandleEndsWithItsLease(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		follower, leader, other := followerAndOthers(t, c)
 		handle := c.Node(follower).Client("app", clientTTL)
 		defer handle.Close()
-		noError(handle.Lock("l").Acquire(t.Context()))
+		sim.NoError(handle.Lock("l").Acquire(t.Context()))
 
 		c.Cut(leader, follower)
 		c.Cut(other, follower)

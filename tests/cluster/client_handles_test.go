@@ -13,14 +13,15 @@ import (
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/shard"
 	"github.com/kith-go/kith/tests/check"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // withClients runs fn with three nodes that are ready.
 func withClients(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster)) {
-	opts := quietly()
-	opts.Conditions = lan
+	opts := sim.Quietly()
+	opts.Conditions = sim.LAN
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		fn(t, c)
 	})
 }
@@ -43,31 +44,31 @@ func TestHandlesAreSeparateHolders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withClients(t, func(t *testing.T, c *kithtest.Cluster) {
-				ctx, first := withTimeout(t, time.Minute), newHandle(t, c, "alpha", time.Hour)
-				noError(first.Lock("lock").Acquire(ctx))
-				permit := noError(first.Lock("semaphore", lock.Limit(2)).Acquire(ctx))
-				noError(first.Group("group").Join(ctx))
-				named := noError(first.Lock("named", lock.As("x")).Acquire(ctx))
-				namedMember := noError(first.Group("named").Join(ctx, group.Name("x")))
+				ctx, first := sim.WithTimeout(t, time.Minute), newHandle(t, c, "alpha", time.Hour)
+				sim.NoError(first.Lock("lock").Acquire(ctx))
+				permit := sim.NoError(first.Lock("semaphore", lock.Limit(2)).Acquire(ctx))
+				sim.NoError(first.Group("group").Join(ctx))
+				named := sim.NoError(first.Lock("named", lock.As("x")).Acquire(ctx))
+				namedMember := sim.NoError(first.Group("named").Join(ctx, group.Name("x")))
 
 				second := newHandle(t, c, prepare(c, first), 0)
 				if _, err := second.Lock("lock").TryAcquire(ctx); !errors.Is(err, lock.ErrHeld) {
 					t.Errorf("the lock: %v", err)
 				}
-				if other := noError(second.Lock("semaphore", lock.Limit(2)).Acquire(ctx)); other.Token() == permit.Token() {
+				if other := sim.NoError(second.Lock("semaphore", lock.Limit(2)).Acquire(ctx)); other.Token() == permit.Token() {
 					t.Error("both handles have the same permit")
 				}
-				if member := noError(second.Group("group").Join(ctx)); member.Position() != 1 || member.Name() != "job" {
+				if member := sim.NoError(second.Group("group").Join(ctx)); member.Position() != 1 || member.Name() != "job" {
 					t.Errorf("the second member is %q at position %d", member.Name(), member.Position())
 				}
 				if _, err := second.Group("group").Join(ctx); !errors.Is(err, group.ErrTaken) {
 					t.Errorf("joining twice through one handle: %v", err)
 				}
 
-				if again := noError(second.Lock("named", lock.As("x")).Acquire(ctx)); again.Token() != named.Token() {
+				if again := sim.NoError(second.Lock("named", lock.As("x")).Acquire(ctx)); again.Token() != named.Token() {
 					t.Error("lock.As does not continue the slot")
 				}
-				if again := noError(second.Group("named").Join(ctx, group.Name("x"))); again.Token() != namedMember.Token() {
+				if again := sim.NoError(second.Group("named").Join(ctx, group.Name("x"))); again.Token() != namedMember.Token() {
 					t.Error("group.Name does not continue the slot")
 				}
 			})
@@ -99,21 +100,21 @@ func TestHandlesAreSeparateWorkers(t *testing.T) {
 // TestClosedHandleLeavesNoWaiter: no other handle could remove the slot of a failed Acquire.
 func TestClosedHandleLeavesNoWaiter(t *testing.T) {
 	withClients(t, func(t *testing.T, c *kithtest.Cluster) {
-		held := mustAcquire(t, c.Node("bravo"), "l")
+		held := sim.MustAcquire(t, c.Node("bravo"), "l")
 		handle := newHandle(t, c, "alpha", time.Hour)
 		result := make(chan error)
 		go func() {
 			_, err := handle.Lock("l").Acquire(t.Context())
 			result <- err
 		}()
-		c.Await("the waiter", func() bool { return len(lockQueue(t, c.Node("bravo"), "l")) == 2 })
+		c.Await("the waiter", func() bool { return len(sim.LockQueue(t, c.Node("bravo"), "l")) == 2 })
 
 		c.Partition([]string{"alpha"})
 		handle.Close()
-		checkError(t, "Acquire", <-result, kith.NotDone, kith.ErrClosed)
+		sim.CheckError(t, "Acquire", <-result, kith.NotDone, kith.ErrClosed)
 		c.Heal()
 
-		mustRelease(t, held)
+		sim.MustRelease(t, held)
 		awaitEmptyLock(t, c, "l")
 	})
 }
@@ -123,9 +124,9 @@ func TestClosedHandleLeavesNoWaiter(t *testing.T) {
 func TestCutOffHandleKeepsNamedSlots(t *testing.T) {
 	withClients(t, func(t *testing.T, c *kithtest.Cluster) {
 		node, leader, other := followerAndOthers(t, c)
-		ctx, stop := context.WithCancel(withTimeout(t, time.Minute))
+		ctx, stop := context.WithCancel(sim.WithTimeout(t, time.Minute))
 		defer stop()
-		blocker := mustAcquire(t, c.Node(leader), "l")
+		blocker := sim.MustAcquire(t, c.Node(leader), "l")
 
 		old, leads := newHandle(t, c, node, clientTTL), make(chan struct{}, 2)
 		go old.Lock("l", lock.As("x")).Acquire(ctx)
@@ -135,15 +136,15 @@ func TestCutOffHandleKeepsNamedSlots(t *testing.T) {
 			return nil
 		}, group.Name("x"))
 		<-leads
-		c.Await("the waiter", func() bool { return len(lockQueue(t, c.Node(leader), "l")) == 2 })
+		c.Await("the waiter", func() bool { return len(sim.LockQueue(t, c.Node(leader), "l")) == 2 })
 
 		moved := newHandle(t, c, other, 0)
 		defer keepRenewing(t, moved, time.Second)()
 		c.Partition([]string{node})
-		mustRelease(t, blocker)
+		sim.MustRelease(t, blocker)
 		h := holdings{
-			"lock":   noError(moved.Lock("l", lock.As("x")).Acquire(ctx)).Context(),
-			"member": noError(moved.Group("g").Join(ctx, group.Name("x"))).Context(),
+			"lock":   sim.NoError(moved.Lock("l", lock.As("x")).Acquire(ctx)).Context(),
+			"member": sim.NoError(moved.Group("g").Join(ctx, group.Name("x"))).Context(),
 		}
 
 		time.Sleep(2 * clientTTL)
@@ -161,10 +162,10 @@ func TestCutOffHandleKeepsNamedSlots(t *testing.T) {
 // that the client may have continued through another handle.
 func TestClosedHandleKeepsNamedSlots(t *testing.T) {
 	withClients(t, func(t *testing.T, c *kithtest.Cluster) {
-		ctx := withTimeout(t, time.Minute)
+		ctx := sim.WithTimeout(t, time.Minute)
 		for range 20 {
 			handle := newHandle(t, c, "alpha", time.Hour)
-			held := noError(handle.Lock("l", lock.As("x")).Acquire(ctx))
+			held := sim.NoError(handle.Lock("l", lock.As("x")).Acquire(ctx))
 			released := make(chan error)
 			go func() {
 				<-held.Context().Done()
@@ -174,7 +175,7 @@ func TestClosedHandleKeepsNamedSlots(t *testing.T) {
 
 			handle.Close()
 			err := <-released
-			if !errors.Is(err, kith.ErrClosed) || len(lockQueue(t, c.Node("alpha"), "l")) != 1 {
+			if !errors.Is(err, kith.ErrClosed) || len(sim.LockQueue(t, c.Node("alpha"), "l")) != 1 {
 				t.Fatalf("the lock was released after Close: %v", err)
 			}
 		}

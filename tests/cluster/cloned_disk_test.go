@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // Of two machines with one name and one state, the one that starts later ends. It reports that the
@@ -26,7 +27,7 @@ func TestClonedDisk(t *testing.T) {
 		{"original starts before gossip has missed it", true, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+			sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 				first, second := newNewcomer(t, c, 1), newNewcomer(t, c, 2)
 				node := first.start(t)
 				c.Network().Host(first.addr).Kill()
@@ -40,7 +41,7 @@ func TestClonedDisk(t *testing.T) {
 				node = first.start(t)
 				time.Sleep(tc.pause)
 
-				later, err := second.tryStart(withTimeout(t, time.Minute), t)
+				later, err := second.tryStart(sim.WithTimeout(t, time.Minute), t)
 				if err == nil {
 					c.Await("the later node to end", func() bool { return later.Context().Err() != nil })
 					err = context.Cause(later.Context())
@@ -53,7 +54,7 @@ func TestClonedDisk(t *testing.T) {
 						t.Errorf("the error lacks %q: %v", word, err)
 					}
 				}
-				must(t, node.Context().Err())
+				sim.Must(t, node.Context().Err())
 			})
 		})
 	}

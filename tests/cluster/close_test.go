@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -28,13 +29,13 @@ func TestClosedNode(t *testing.T) {
 	}{
 		"before bootstrap": {[]string{"charlie"}, func(*testing.T, *kithtest.Cluster) {}},
 		"cut off": {nil, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
-			mustSet(t, c.Node("alpha"), "k", "v")
+			sim.AwaitReady(t, c)
+			sim.MustSet(t, c.Node("alpha"), "k", "v")
 			c.Partition([]string{"alpha"})
 		}},
 		"no majority": {nil, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
-			mustSet(t, c.Node("alpha"), "k", "v")
+			sim.AwaitReady(t, c)
+			sim.MustSet(t, c.Node("alpha"), "k", "v")
 			c.Kill("bravo")
 			c.Kill("charlie")
 			time.Sleep(time.Minute)
@@ -79,7 +80,7 @@ func TestClosedNode(t *testing.T) {
 				afterwards := allCalls(alpha)
 				afterwards["stale get"] = func(ctx context.Context) error { _, err := alpha.KV().Stale().Get(ctx, "k"); return err }
 				for what, call := range afterwards {
-					checkError(t, what+" after Close", call(context.Background()), kith.NotDone, kith.ErrClosed)
+					sim.CheckError(t, what+" after Close", call(context.Background()), kith.NotDone, kith.ErrClosed)
 				}
 			})
 		})
@@ -217,16 +218,16 @@ func TestCloseDuringPeersChange(t *testing.T) {
 func TestLeaveTransfersLeadership(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		old := awaitLeader(t, c)
-		left := otherNodes(c, old)
+		sim.AwaitReady(t, c)
+		old := sim.AwaitLeader(t, c)
+		left := sim.OtherNodes(c, old)
 		writing, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		var longest time.Duration
 		wg.Go(func() {
 			for writing.Err() == nil {
 				began := time.Now()
-				mustSet(t, left[0], "k", "v")
+				sim.MustSet(t, left[0], "k", "v")
 				longest = max(longest, time.Since(began))
 				time.Sleep(time.Millisecond)
 			}
@@ -237,16 +238,16 @@ func TestLeaveTransfersLeadership(t *testing.T) {
 		if longest > 100*time.Millisecond {
 			t.Errorf("a write took %v while the leader left", longest)
 		}
-		mustSet(t, left[1], "k", "w")
+		sim.MustSet(t, left[1], "k", "w")
 	})
 }
 
 // A node that leaves completes the requests that its handlers have begun, and refuses new ones as not done.
 func TestLeaveFinishesRequests(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{Seed: 1}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		leaving := awaitLeader(t, c)
-		caller, other := otherNodes(c, leaving)[0], otherNodes(c, leaving)[1]
+		sim.AwaitReady(t, c)
+		leaving := sim.AwaitLeader(t, c)
+		caller, other := sim.OtherNodes(c, leaving)[0], sim.OtherNodes(c, leaving)[1]
 		began := make(chan struct{})
 		handler := func(ctx context.Context, m transport.Message) (transport.Message, error) {
 			if string(m.Body) == "slow" {
@@ -278,7 +279,7 @@ func TestLeaveFinishesRequests(t *testing.T) {
 		if err := <-left; err != nil {
 			t.Error(err)
 		}
-		if got := mustGet(t, other, "done"); got != "slow" {
+		if got := sim.MustGet(t, other, "done"); got != "slow" {
 			t.Errorf("the handler wrote %q", got)
 		}
 	})
@@ -287,12 +288,12 @@ func TestLeaveFinishesRequests(t *testing.T) {
 // Writes through a node that leaves fail only as not done.
 func TestLeaveUnderLoad(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 3, kithtest.Options{Seed: 2, Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+	kithtest.Virtual(t, 3, kithtest.Options{Seed: 2, Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 3 {
-			awaitReady(t, c)
-			leaving := awaitLeader(t, c)
+			sim.AwaitReady(t, c)
+			leaving := sim.AwaitLeader(t, c)
 			if round == 2 {
-				leaving = otherNodes(c, leaving)[0]
+				leaving = sim.OtherNodes(c, leaving)[0]
 			}
 			results := make(chan error)
 			for i := range 8 {
@@ -322,7 +323,7 @@ func TestLeaveUnderLoad(t *testing.T) {
 func TestLeavingNodeDoesNotReacquireLock(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		leaving, other := c.Node("bravo"), c.Node("charlie")
 		held, err := leaving.Lock("k").Acquire(t.Context())
 		if err != nil {
@@ -339,7 +340,7 @@ func TestLeavingNodeDoesNotReacquireLock(t *testing.T) {
 		wg.Go(func() {
 			deleted := false
 			for ctx.Err() == nil {
-				holders := lockQueue(t, other, "k")
+				holders := sim.LockQueue(t, other, "k")
 				if deleted = deleted || len(holders) == 0; deleted && len(holders) > 0 {
 					t.Errorf("the leaving node has the lock again: %v", holders)
 				}

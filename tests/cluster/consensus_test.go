@@ -14,12 +14,13 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestReadsSeeWritesOfOtherNodes(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		for _, n := range c.Nodes() {
 			if s := n.Status(); !s.Healthy() {
 				t.Errorf("%s has problems: %q", n.Name(), s.Problems)
@@ -31,17 +32,17 @@ func TestReadsSeeWritesOfOtherNodes(t *testing.T) {
 // In a cluster of two the lower PID is the only voter. Writes need it, and Stale reads do not.
 func TestTwoPeers(t *testing.T) {
 	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		mustSet(t, c.Node("bravo"), "k", "both")
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, c.Node("bravo"), "k", "both")
 		c.Kill("bravo")
 		began := time.Now()
-		mustSet(t, c.Node("alpha"), "k", "alone")
+		sim.MustSet(t, c.Node("alpha"), "k", "alone")
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("without the learner a write took %v", took)
 		}
 		bravo := c.Restart("bravo")
-		checkCluster(t, c)
-		if got := mustGet(t, bravo, "k"); got != "alone" {
+		sim.CheckCluster(t, c)
+		if got := sim.MustGet(t, bravo, "k"); got != "alone" {
 			t.Errorf("after its restart the learner reads %q", got)
 		}
 
@@ -51,14 +52,14 @@ func TestTwoPeers(t *testing.T) {
 			"set": func(ctx context.Context) error { _, err := bravo.KV().Set(ctx, "k", []byte("lost")); return err },
 			"get": func(ctx context.Context) error { _, err := bravo.KV().Get(ctx, "k"); return err },
 		} {
-			checkError(t, what, call(withTimeout(t, 2*time.Second)), kith.NotDone, kith.ErrNoQuorum, "alpha")
+			sim.CheckError(t, what, call(sim.WithTimeout(t, 2*time.Second)), kith.NotDone, kith.ErrNoQuorum, "alpha")
 		}
 		if e, err := bravo.KV().Stale().Get(t.Context(), "k"); err != nil || string(e.Value) != "alone" {
 			t.Errorf("a Stale read returned %q, %v", e.Value, err)
 		}
 		c.Restart("alpha")
-		checkCluster(t, c)
-		if got := mustGet(t, bravo, "k"); got != "alone" {
+		sim.CheckCluster(t, c)
+		if got := sim.MustGet(t, bravo, "k"); got != "alone" {
 			t.Errorf("after the voter's restart the key is %q", got)
 		}
 	})
@@ -68,7 +69,7 @@ func TestTwoPeers(t *testing.T) {
 func TestLearners(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 9, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		voters := 0
 		for _, m := range c.Nodes()[0].Status().Consensus.Members {
 			if m.Voter {
@@ -79,7 +80,7 @@ func TestLearners(t *testing.T) {
 			t.Errorf("%d voters of nine", voters)
 		}
 		for _, n := range c.Nodes() {
-			mustSet(t, n, "by/"+n.Name(), "x")
+			sim.MustSet(t, n, "by/"+n.Name(), "x")
 		}
 		for _, n := range c.Nodes() {
 			page, err := n.KV().List(t.Context(), "by/")
@@ -94,23 +95,23 @@ func TestLearners(t *testing.T) {
 func TestLeaderKilled(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for round := range 5 {
-			old := awaitLeader(t, c)
+			old := sim.AwaitLeader(t, c)
 			key := fmt.Sprint("round/", round)
-			mustSet(t, old, key, "before")
-			left := otherNodes(c, old)
+			sim.MustSet(t, old, key, "before")
+			left := sim.OtherNodes(c, old)
 			began := time.Now()
 			c.Kill(old.Name())
-			mustSet(t, left[0], key+"/after", "x")
+			sim.MustSet(t, left[0], key+"/after", "x")
 			if took := time.Since(began); took > 300*time.Millisecond {
 				t.Errorf("round %d: the next write was acknowledged %v after the kill", round, took)
 			}
-			if got := mustGet(t, left[1], key); got != "before" {
+			if got := sim.MustGet(t, left[1], key); got != "before" {
 				t.Errorf("round %d: lost %s: %q", round, key, got)
 			}
 			c.Restart(old.Name())
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 		}
 	})
 }
@@ -120,12 +121,12 @@ func TestPowerLossOnAllNodes(t *testing.T) {
 	long.Test(t)
 	for seed := range uint64(5) {
 		kithtest.Virtual(t, 3, kithtest.Options{Seed: seed}, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 			want := make(map[string]string)
 			for round := range 3 {
 				for i, n := range c.Nodes() {
 					key := fmt.Sprintf("%d/%d", round, i)
-					mustSet(t, n, key, key)
+					sim.MustSet(t, n, key, key)
 					want[key] = key
 				}
 				for _, name := range kithtest.Names(3) {
@@ -134,10 +135,10 @@ func TestPowerLossOnAllNodes(t *testing.T) {
 				for _, name := range kithtest.Names(3) {
 					c.Restart(name)
 				}
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				for _, n := range c.Nodes() {
 					for key, value := range want {
-						if got := mustGet(t, n, key); got != value {
+						if got := sim.MustGet(t, n, key); got != value {
 							t.Fatalf("seed %d: %s: %s is %q, acknowledged was %q", seed, n.Name(), key, got, value)
 						}
 					}
@@ -150,7 +151,7 @@ func TestPowerLossOnAllNodes(t *testing.T) {
 // Without a majority calls end with their context, as not done, and name the missing voters.
 func TestWithoutQuorum(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.PowerOff("bravo")
 		c.PowerOff("charlie")
 		alpha := c.Node("alpha")
@@ -174,8 +175,8 @@ func TestWithoutQuorum(t *testing.T) {
 			}
 		}
 		c.Restart("bravo")
-		awaitReady(t, c)
-		mustSet(t, alpha, "k", "back")
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, alpha, "k", "back")
 	})
 }
 
@@ -183,12 +184,12 @@ func TestWithoutQuorum(t *testing.T) {
 func TestNoStaleReadsFromDeposedLeader(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond, Jitter: time.Millisecond}}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		var answered atomic.Int64
 		for round := range 20 {
-			old := awaitLeader(t, c)
-			left := otherNodes(c, old)
-			mustSet(t, old, "k", fmt.Sprint(round))
+			old := sim.AwaitLeader(t, c)
+			left := sim.OtherNodes(c, old)
+			sim.MustSet(t, old, "k", fmt.Sprint(round))
 			var acknowledged atomic.Uint64 // revision of the newest acknowledged write
 			ctx, stop := context.WithCancel(t.Context())
 			var wg sync.WaitGroup

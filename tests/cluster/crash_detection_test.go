@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // Ephemeral keys of a killed node are deleted within milliseconds, since its kernel refuses connections (S12).
@@ -32,15 +33,15 @@ func TestCrashDetectedWithinMilliseconds(t *testing.T) {
 		{2, "learner", 20 * time.Millisecond},
 	} {
 		t.Run(fmt.Sprint(tc.holder, " of ", tc.nodes), func(t *testing.T) {
-			kithtest.Virtual(t, tc.nodes, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+			kithtest.Virtual(t, tc.nodes, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 				for round := range 5 {
-					awaitReady(t, c)
+					sim.AwaitReady(t, c)
 					time.Sleep(time.Second + time.Duration(round)*7*time.Millisecond)
-					holder := nodeByRole(t, c, tc.holder)
-					setEphemeral(t, holder, "mine")
+					holder := sim.NodeByRole(t, c, tc.holder)
+					sim.SetEphemeral(t, holder, "mine")
 					// Each round kills the node at another moment between two renewals.
 					time.Sleep(time.Duration(round) * time.Duration(round) * 617 * time.Millisecond)
-					deleted := watchDeletion(t, otherNodes(c, holder)[0], "mine")
+					deleted := sim.WatchDeletion(t, sim.OtherNodes(c, holder)[0], "mine")
 					killed := time.Now()
 					c.Kill(holder.Name())
 					if took, ok := deleted(killed, time.Minute); !ok || took > tc.most {
@@ -58,16 +59,16 @@ func TestCrashDetectedWithinMilliseconds(t *testing.T) {
 // A new leader detects the crash of its predecessor and of another node that died at the same moment (S12, S15).
 func TestLeaderAndAnotherNodeKilled(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 5, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+	kithtest.Virtual(t, 5, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 5 {
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 			time.Sleep(time.Second)
-			lead := awaitLeader(t, c)
-			left := otherNodes(c, lead)
+			lead := sim.AwaitLeader(t, c)
+			left := sim.OtherNodes(c, lead)
 			holder, observer := left[round%4], left[(round+1)%4]
-			setEphemeral(t, holder, "mine")
-			setEphemeral(t, lead, "theirs")
-			deleted, theirs := watchDeletion(t, observer, "mine"), watchDeletion(t, observer, "theirs")
+			sim.SetEphemeral(t, holder, "mine")
+			sim.SetEphemeral(t, lead, "theirs")
+			deleted, theirs := sim.WatchDeletion(t, observer, "mine"), sim.WatchDeletion(t, observer, "theirs")
 			killed := time.Now()
 			c.Kill(holder.Name())
 			c.Kill(lead.Name())
@@ -105,12 +106,12 @@ func TestForgedRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			opts, networks := refusingNetworks(func(cfg *kith.Config) { cfg.NoCrashDetection, cfg.RefusalMeansCrash = tc.ignore, !tc.ignore })
 			kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				time.Sleep(time.Second)
-				lead, holder := awaitLeader(t, c), nodeByRole(t, c, "follower")
-				session := setEphemeral(t, holder, "mine")
+				lead, holder := sim.AwaitLeader(t, c), sim.NodeByRole(t, c, "follower")
+				session := sim.SetEphemeral(t, holder, "mine")
 				time.Sleep(3 * ttl)
-				deleted := watchDeletion(t, lead, "mine")
+				deleted := sim.WatchDeletion(t, lead, "mine")
 				address := holder.Self().ControlEndpoint()
 				faultTime := time.Now()
 				var deceived []string
@@ -143,9 +144,9 @@ func TestForgedRefusalsAreRecorded(t *testing.T) {
 	const ttl = kith.DefaultSessionTTL
 	opts, networks := refusingNetworks(trustRefusals)
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		time.Sleep(time.Second)
-		lead, holder := awaitLeader(t, c), nodeByRole(t, c, "follower")
+		lead, holder := sim.AwaitLeader(t, c), sim.NodeByRole(t, c, "follower")
 		address := holder.Self().ControlEndpoint()
 		recorded := func(want bool) {
 			t.Helper()
@@ -160,18 +161,18 @@ func TestForgedRefusalsAreRecorded(t *testing.T) {
 		// fault makes the other nodes see refusals until the key is deleted, and returns how long that took.
 		fault := func() time.Duration {
 			t.Helper()
-			setEphemeral(t, holder, "mine")
+			sim.SetEphemeral(t, holder, "mine")
 			time.Sleep(time.Second)
-			deleted := watchDeletion(t, lead, "mine")
+			deleted := sim.WatchDeletion(t, lead, "mine")
 			faultTime := time.Now()
-			for _, n := range otherNodes(c, holder) {
+			for _, n := range sim.OtherNodes(c, holder) {
 				networks(n.Name()).refuse(address, syscall.ECONNREFUSED)
 			}
 			took, ok := deleted(faultTime, 4*ttl)
 			if !ok {
 				t.Fatal("the key was not deleted")
 			}
-			for _, n := range otherNodes(c, holder) {
+			for _, n := range sim.OtherNodes(c, holder) {
 				networks(n.Name()).accept(address)
 			}
 			return took
@@ -244,7 +245,7 @@ func (f *refusingNetwork) accept(address string) {
 func refusingNetworks(configure func(cfg *kith.Config)) (kithtest.Options, func(name string) *refusingNetwork) {
 	var mu sync.Mutex // guards networks
 	networks := make(map[string]*refusingNetwork)
-	opts := kithtest.Options{Conditions: lan, Configure: func(name string, cfg *kith.Config) {
+	opts := kithtest.Options{Conditions: sim.LAN, Configure: func(name string, cfg *kith.Config) {
 		mu.Lock()
 		defer mu.Unlock()
 		networks[name] = &refusingNetwork{

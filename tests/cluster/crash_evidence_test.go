@@ -11,16 +11,10 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 var holderRoles = []string{"follower", "leader", "observer"}
-
-// putBehindProxy makes all connections to the control port of n pass a proxy, until Heal.
-func putBehindProxy(c *kithtest.Cluster, n *kith.Node) {
-	c.Network().Proxy(n.Status().ControlAddr)
-	c.ResetConnections(n.Name())
-	time.Sleep(2 * time.Second)
-}
 
 // networkFaults end the connections of a live node, and refuse new ones.
 var networkFaults = []struct {
@@ -33,7 +27,7 @@ var networkFaults = []struct {
 		c.ResetConnections(n.Name())
 	}},
 	{"proxy", func(c *kithtest.Cluster, n *kith.Node) {
-		putBehindProxy(c, n)
+		sim.PutBehindProxy(c, n)
 		c.Network().KillProxy(n.Status().ControlAddr)
 		c.Network().Reject(c.Addr(n.Name())) // an observer has dialled its connections itself
 	}},
@@ -47,9 +41,9 @@ func TestRefusalIsNoCrash(t *testing.T) {
 		for _, role := range holderRoles {
 			t.Run(fault.name+"/"+role, func(t *testing.T) {
 				withObservers(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, _ []*kith.Node) {
-					holder := nodeByRole(t, c, role)
-					lost := recordEnd(mustAcquire(t, holder, "db").Context())
-					next := acquireAsync(t, t.Context(), otherNodes(c, holder)[0], "db")
+					holder := sim.NodeByRole(t, c, role)
+					lost := recordEnd(sim.MustAcquire(t, holder, "db").Context())
+					next := acquireAsync(t, t.Context(), sim.OtherNodes(c, holder)[0], "db")
 					time.Sleep(time.Second)
 
 					fault.apply(c, holder)
@@ -59,7 +53,7 @@ func TestRefusalIsNoCrash(t *testing.T) {
 
 					c.Heal()
 					time.Sleep(15 * time.Second)
-					awaitReady(t, c)
+					sim.AwaitReady(t, c)
 					if took := timeTakeover(t, c, holder, c.Kill); took > atOnce {
 						t.Errorf("after the fault, a crash was detected after %v", took)
 					}
@@ -75,8 +69,8 @@ const atOnce = 100 * time.Millisecond
 // timeTakeover returns how long after stop the session of holder ends.
 func timeTakeover(t *testing.T, c *kithtest.Cluster, holder *kith.Node, stop func(name string)) time.Duration {
 	t.Helper()
-	setEphemeral(t, holder, "mine")
-	deleted := watchDeletion(t, otherNodes(c, holder)[0], "mine")
+	sim.SetEphemeral(t, holder, "mine")
+	deleted := sim.WatchDeletion(t, sim.OtherNodes(c, holder)[0], "mine")
 
 	stopped := time.Now()
 	stop(holder.Name())
@@ -111,7 +105,7 @@ func TestSentinelsAreReady(t *testing.T) {
 		for _, role := range holderRoles {
 			t.Run(tc.name+"/"+role, func(t *testing.T) {
 				withObservers(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, _ []*kith.Node) {
-					name, stop := nodeByRole(t, c, role).Name(), c.Kill
+					name, stop := sim.NodeByRole(t, c, role).Name(), c.Kill
 					if tc.close {
 						stop = func(name string) { c.Node(name).Close() }
 					}
@@ -129,12 +123,12 @@ func TestSentinelsAreReady(t *testing.T) {
 // A learner that has got a vote takes part in crash detection: here no majority is left without it.
 func TestPromotedLearnerDetectsCrashes(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 4, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		time.Sleep(5 * time.Second)
-		c.Leave(nodeByRole(t, c, "follower").Name())
+		c.Leave(sim.NodeByRole(t, c, "follower").Name())
 
-		if took := timeTakeover(t, c, awaitLeader(t, c), c.Kill); took > atOnce {
+		if took := timeTakeover(t, c, sim.AwaitLeader(t, c), c.Kill); took > atOnce {
 			t.Errorf("the session ended after %v", took)
 		}
 	})
@@ -148,13 +142,13 @@ func TestCrashNoticeEndsWithTheVotersRuns(t *testing.T) {
 	opts := kithtest.Options{Configure: func(_ string, cfg *kith.Config) { cfg.RefusalMeansCrash = oldRule }}
 	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		observer := observers[0]
-		putBehindProxy(c, observer)
+		sim.PutBehindProxy(c, observer)
 		if len(observer.Status().Consensus.UndetectableCrashes) == 0 {
 			t.Fatal("the observer does not know of the proxy")
 		}
 
 		oldRule = true
-		for _, voter := range otherNodes(c, observer) {
+		for _, voter := range sim.OtherNodes(c, observer) {
 			c.Leave(voter.Name())
 			c.Restart(voter.Name())
 			time.Sleep(15 * time.Second)
@@ -174,7 +168,7 @@ func TestCrashBehindProxy(t *testing.T) {
 			t.Run(fmt.Sprint(role, "/RefusalMeansCrash=", oldRule), func(t *testing.T) {
 				opts := kithtest.Options{Configure: func(_ string, cfg *kith.Config) { cfg.RefusalMeansCrash = oldRule }}
 				withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, _ []*kith.Node) {
-					lead, holder := awaitLeader(t, c), nodeByRole(t, c, role)
+					lead, holder := sim.AwaitLeader(t, c), sim.NodeByRole(t, c, role)
 					checkNotice := func(want bool) {
 						t.Helper()
 						time.Sleep(5 * time.Second)
@@ -189,13 +183,13 @@ func TestCrashBehindProxy(t *testing.T) {
 						}
 					}
 
-					putBehindProxy(c, holder)
+					sim.PutBehindProxy(c, holder)
 					checkNotice(!oldRule)
 					c.Heal()
 					c.ResetConnections(holder.Name())
 					checkNotice(false)
 
-					putBehindProxy(c, holder)
+					sim.PutBehindProxy(c, holder)
 					if took := timeTakeover(t, c, holder, c.Kill); (took <= atOnce) != oldRule {
 						t.Errorf("the session ended after %v", took)
 					}

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -25,15 +26,15 @@ func withDrainTimeout(t *testing.T, size int, timeout time.Duration, fn func(*te
 	}
 	opts.Conditions.Delay = time.Millisecond
 	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		fn(t, c)
 	})
 }
 
 // startHolder returns the context of a holder on the node, which calls finish when it is to stop.
-func startHolder(t *testing.T, n *kith.Node, how holding, finish func()) context.Context {
+func startHolder(t *testing.T, n *kith.Node, how sim.Holding, finish func()) context.Context {
 	holds := make(chan context.Context, 1)
-	go how.run(t.Context(), n, func(ctx context.Context, stop func() <-chan struct{}) {
+	go how.Run(t.Context(), n, func(ctx context.Context, stop func() <-chan struct{}) {
 		holds <- ctx
 		<-stop()
 		finish()
@@ -52,22 +53,22 @@ func TestHoldersOutlastRunningHandlers(t *testing.T) {
 		"Retire":          {0, 1900 * ms, (*kith.Node).Retire, context.Background()},
 		"short timeout":   {300 * ms, 250 * ms, (*kith.Node).Leave, context.Background()},
 		"long timeout":    {time.Minute, 1900 * ms, (*kith.Node).Leave, context.Background()},
-		"Leave after ctx": {0, 200 * ms, (*kith.Node).Leave, canceledContext()},
+		"Leave after ctx": {0, 200 * ms, (*kith.Node).Leave, sim.CanceledContext()},
 		"Close":           {0, 400 * ms, func(n *kith.Node, _ context.Context) error { return n.Close() }, nil},
 	} {
-		for _, how := range []holding{asLeader, asHolder, asMember} {
-			t.Run(name+"/"+how.name, func(t *testing.T) {
+		for _, how := range []sim.Holding{sim.AsLeader, sim.AsHolder, sim.AsMember} {
+			t.Run(name+"/"+how.Name, func(t *testing.T) {
 				withDrainTimeout(t, 2, tt.timeout, func(t *testing.T, c *kithtest.Cluster) {
 					node, written := c.Node("bravo"), make(chan error, 1)
 					held := startHolder(t, node, how, func() {})
-					startHandler(t, node, "work", func(context.Context) {
+					sim.StartHandler(t, node, "work", func(context.Context) {
 						time.Sleep(tt.work)
 						_, err := node.KV().Set(held, "result", nil)
 						written <- err
 					})
 
-					must(t, tt.stop(node, tt.ctx))
-					must(t, <-written)
+					sim.Must(t, tt.stop(node, tt.ctx))
+					sim.Must(t, <-written)
 				})
 			})
 		}
@@ -84,20 +85,20 @@ func TestLeaderHasItsTimeAfterTheHeadStart(t *testing.T) {
 		"default":       {0, 2000 * ms, 1950 * ms, context.Background()},
 		"short timeout": {300 * ms, 300 * ms, 250 * ms, context.Background()},
 		"long timeout":  {time.Minute, 2000 * ms, 59 * time.Second, context.Background()},
-		"after ctx":     {0, 250 * ms, 1450 * ms, canceledContext()},
+		"after ctx":     {0, 250 * ms, 1450 * ms, sim.CanceledContext()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDrainTimeout(t, 1, tt.timeout, func(t *testing.T, c *kithtest.Cluster) {
 				node, result := c.Node("alpha"), make(chan error, 1)
-				session := sessionContext(t, node)
-				leading := startHolder(t, node, asLeader, func() {
+				session := sim.SessionContext(t, node)
+				leading := startHolder(t, node, sim.AsLeader, func() {
 					time.Sleep(tt.need)
 					result <- context.Cause(session)
 				})
-				startHandler(t, node, "poll", func(context.Context) { <-leading.Done() })
+				sim.StartHandler(t, node, "poll", func(context.Context) { <-leading.Done() })
 
 				ended, start := recordEnd(leading), time.Now()
-				must(t, errors.Join(node.Leave(tt.ctx), <-result))
+				sim.Must(t, errors.Join(node.Leave(tt.ctx), <-result))
 				if took := ended().Sub(start); took != tt.headStart {
 					t.Errorf("the head start lasts %v, want %v", took, tt.headStart)
 				}
@@ -110,36 +111,15 @@ func TestLeaderHasItsTimeAfterTheHeadStart(t *testing.T) {
 func TestLeaveWaitsForRemovedHandler(t *testing.T) {
 	withDrainTimeout(t, 1, time.Minute, func(t *testing.T, c *kithtest.Cluster) {
 		node, result := c.Node("alpha"), make(chan error, 1)
-		startHolder(t, node, asLeader, func() { node.Unhandle("work") })
-		startHandler(t, node, "work", func(ctx context.Context) {
+		startHolder(t, node, sim.AsLeader, func() { node.Unhandle("work") })
+		sim.StartHandler(t, node, "work", func(ctx context.Context) {
 			time.Sleep(10 * time.Second)
 			result <- ctx.Err()
 		})
 
 		c.Leave("alpha")
-		must(t, <-result)
+		sim.Must(t, <-result)
 	})
-}
-
-// sendToMembers sends notices from a node to the member called name as long as Members shows that it
-// runs. It returns how many Send has accepted, and an error if a Send has blocked.
-func sendToMembers(ctx context.Context, from *kith.Node, name string) (accepted int64, err error) {
-	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-		m, _ := membership.View{Members: from.Members()}.Find(name)
-		if m.Status != membership.StatusAlive && m.Status != membership.StatusLeaving {
-			break
-		}
-
-		sending, cancel := context.WithTimeout(ctx, 5*time.Second)
-		err := from.Send(sending, name, "notice", nil)
-		cancel()
-		if err == nil {
-			accepted++
-		} else if !errors.Is(err, transport.ErrNoPeer) { // it has retired
-			return accepted, fmt.Errorf("while %s is %v: %w", name, m.Status, err)
-		}
-	}
-	return accepted, nil
 }
 
 // announceTime bounds Leave after the end of the session. Gossip takes up to two and a half seconds: it picks
@@ -158,7 +138,7 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 		"observer":     {ctx: context.Background(), observer: true},
 		"long timeout": {ctx: context.Background(), timeout: time.Minute},
 		"busy":         {ctx: context.Background(), busy: true},
-		"after ctx":    {ctx: canceledContext()},
+		"after ctx":    {ctx: sim.CanceledContext()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDrainTimeout(t, 3, tt.timeout, func(t *testing.T, c *kithtest.Cluster) {
@@ -167,10 +147,10 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 					leaver = c.AddObserver("web")
 				}
 				c.AwaitSeen(leaver.Name(), membership.StatusAlive)
-				session := sessionContext(t, leaver)
+				session := sim.SessionContext(t, leaver)
 
 				var handled atomic.Int64
-				must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+				sim.Must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
 					time.Sleep(100 * time.Millisecond) // so that some always run
 					_, err := leaver.KV().Set(ctx, "notice", nil)
 					if err == nil {
@@ -180,7 +160,7 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 				}))
 				want := 250 * time.Millisecond // the running handlers, and then the first late ones
 				if tt.busy {
-					startHandler(t, leaver, "poll", func(ctx context.Context) { <-ctx.Done() })
+					sim.StartHandler(t, leaver, "poll", func(ctx context.Context) { <-ctx.Done() })
 					want += kith.DefaultDrainTimeout
 				}
 
@@ -188,14 +168,14 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 				var accepted int64
 				sender.Go(func() {
 					var err error
-					if accepted, err = sendToMembers(t.Context(), c.Node("alpha"), leaver.Name()); err != nil {
+					if accepted, err = sim.SendToMembers(t.Context(), c.Node("alpha"), leaver.Name()); err != nil {
 						t.Error(err)
 					}
 				})
 				time.Sleep(time.Second)
 
 				ended, start := recordEnd(session), time.Now()
-				must(t, leaver.Leave(tt.ctx))
+				sim.Must(t, leaver.Leave(tt.ctx))
 				if passed, took := ended().Sub(start), time.Since(start); passed > want || took > want+announceTime {
 					t.Errorf("the session ends after %v, and Leave after %v", passed, took)
 				}
@@ -212,10 +192,10 @@ func TestLeavingNodeHandlesMessagesUntilItHasLeft(t *testing.T) {
 func TestLateMessagesGetLocks(t *testing.T) {
 	withDrainTimeout(t, 3, 0, func(t *testing.T, c *kithtest.Cluster) {
 		leaver := c.Node("charlie")
-		session := sessionContext(t, leaver)
+		session := sim.SessionContext(t, leaver)
 
 		var handled atomic.Int64
-		must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+		sim.Must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
 			held, err := leaver.Lock(fmt.Sprint("order/", handled.Add(1))).Acquire(ctx)
 			if err == nil {
 				time.Sleep(50 * time.Millisecond)
@@ -237,13 +217,13 @@ func TestLateMessagesGetLocks(t *testing.T) {
 
 		accepted := make(chan int64)
 		go func() {
-			n, _ := sendToMembers(t.Context(), c.Node("alpha"), leaver.Name())
+			n, _ := sim.SendToMembers(t.Context(), c.Node("alpha"), leaver.Name())
 			accepted <- n
 		}()
 		time.Sleep(time.Second)
 
 		ended, start := recordEnd(session), time.Now()
-		must(t, leaver.Leave(t.Context()))
+		sim.Must(t, leaver.Leave(t.Context()))
 		if n, passed := <-accepted, ended().Sub(start); handled.Load() != n || passed > 200*time.Millisecond {
 			t.Errorf("%d of %d messages are handled, and the session ends after %v", handled.Load(), n, passed)
 		}
@@ -264,7 +244,7 @@ func TestSendWaitsForTheNextRun(t *testing.T) {
 			t.Fatalf("Send to a node that has left: %v", <-sent)
 		}
 		c.Restart("bravo")
-		must(t, <-sent)
+		sim.Must(t, <-sent)
 	})
 }
 
@@ -291,13 +271,13 @@ func TestGraceOfClose(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withDrainTimeout(t, 1, 0, func(t *testing.T, c *kithtest.Cluster) {
 				node := c.Node("alpha")
-				ended := recordEnd(sessionContext(t, node))
+				ended := recordEnd(sim.SessionContext(t, node))
 				if tt.holds > 0 {
-					held := mustAcquire(t, node, "duty")
+					held := sim.MustAcquire(t, node, "duty")
 					defer time.AfterFunc(tt.holds, func() { held.Release(t.Context()) }).Stop()
 				}
 				if tt.runs > 0 {
-					startHandler(t, node, "work", func(context.Context) { time.Sleep(tt.runs) })
+					sim.StartHandler(t, node, "work", func(context.Context) { time.Sleep(tt.runs) })
 				}
 
 				start := time.Now()

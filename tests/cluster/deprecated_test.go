@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestDeprecatedFounders(t *testing.T) {
@@ -28,7 +29,7 @@ func TestDeprecatedFounders(t *testing.T) {
 			Configure: func(_ string, cfg *kith.Config) { cfg.Founders = founders },
 		}
 		kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-			err := c.Node("alpha").Ready(withTimeout(t, 20*time.Second))
+			err := c.Node("alpha").Ready(sim.WithTimeout(t, 20*time.Second))
 			s := c.Node("alpha").Status()
 
 			switch {
@@ -68,13 +69,13 @@ func TestDeprecatedIgnoreRefusals(t *testing.T) {
 	for _, ignore := range []bool{false, true} {
 		opts := kithtest.Options{Configure: func(_ string, cfg *kith.Config) { cfg.IgnoreRefusals = ignore }}
 		kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-			ctx := withTimeout(t, time.Minute)
-			noError(c.Node("charlie").Lock("l").Acquire(ctx))
+			ctx := sim.WithTimeout(t, time.Minute)
+			sim.NoError(c.Node("charlie").Lock("l").Acquire(ctx))
 			time.Sleep(3 * time.Second) // until all connections exist
 
 			start := time.Now()
 			c.Kill("charlie")
-			noError(c.Node("alpha").Lock("l").Acquire(ctx))
+			sim.NoError(c.Node("alpha").Lock("l").Acquire(ctx))
 			if waited := time.Since(start) > kith.DefaultSessionTTL/2; waited != ignore {
 				t.Errorf("IgnoreRefusals %v: the lock passed on after %v", ignore, time.Since(start))
 			}
@@ -228,7 +229,7 @@ func TestDeprecatedQuery(t *testing.T) {
 
 func TestDeprecatedClientQueues(t *testing.T) {
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		ctx := withTimeout(t, time.Minute)
+		ctx := sim.WithTimeout(t, time.Minute)
 		a, b := c.Node("alpha").Client("a", time.Minute), c.Node("alpha").Client("b", time.Minute)
 		defer a.Close()
 		defer b.Close()
@@ -240,12 +241,12 @@ func TestDeprecatedClientQueues(t *testing.T) {
 			t.Fatalf("got %+v, %v", q, err)
 		}
 
-		entered := noError(a.Enter(ctx, kith.EnterRequest{Queue: name, Member: "job#1", Limit: 1}))
+		entered := sim.NoError(a.Enter(ctx, kith.EnterRequest{Queue: name, Member: "job#1", Limit: 1}))
 		q, err, _ := next()
 		if err != nil || len(q.Places) != 1 || q.Revision != entered.Revision || !q.Holds(0) || q.Holds(1) {
 			t.Fatalf("got %+v, %v", q, err)
 		}
-		if other := noError(a.Look(ctx, kith.QueueName{Kind: kith.GroupQueue, Name: "l"})); len(other.Places) != 0 {
+		if other := sim.NoError(a.Look(ctx, kith.QueueName{Kind: kith.GroupQueue, Name: "l"})); len(other.Places) != 0 {
 			t.Errorf("the group with the same name: %+v", other)
 		}
 
@@ -254,9 +255,9 @@ func TestDeprecatedClientQueues(t *testing.T) {
 			t.Errorf("Try: %v", err)
 		}
 
-		noError(a.Update(ctx, name, entered.Token, []byte("data")))
-		noError(b.Break(ctx, name, entered.Token))
-		p := noError(b.Look(ctx, name)).Places[0]
+		sim.NoError(a.Update(ctx, name, entered.Token, []byte("data")))
+		sim.NoError(b.Break(ctx, name, entered.Token))
+		p := sim.NoError(b.Look(ctx, name)).Places[0]
 		if p.Member != "job#1" || p.Name != "job" || string(p.Data) != "data" || !p.Revoked || p.Session != entered.Session {
 			t.Errorf("got %+v", p)
 		}
@@ -264,7 +265,7 @@ func TestDeprecatedClientQueues(t *testing.T) {
 		if _, err := b.Leave(ctx, name, 0, entered.Token); !errors.Is(err, lock.ErrInvalid) {
 			t.Errorf("Leave without a session: %v", err)
 		}
-		noError(a.Leave(ctx, name, entered.Session, entered.Token))
+		sim.NoError(a.Leave(ctx, name, entered.Session, entered.Token))
 		if q, err, _ := next(); len(q.Places) != 0 || err != nil {
 			t.Errorf("after Leave: %+v, %v", q, err)
 		}

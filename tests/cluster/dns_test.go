@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -29,24 +30,14 @@ var outages = map[string]func(c *kithtest.Cluster){
 
 // withHostNames runs fn with three voters that are listed by host name, and an observer.
 func withHostNames(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster)) {
-	opts := kithtest.Options{HostNames: true, Conditions: lan, SnapshotBytes: 16 << 10, Patience: time.Minute}
+	opts := kithtest.Options{HostNames: true, Conditions: sim.LAN, SnapshotBytes: 16 << 10, Patience: time.Minute}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.AddObserver("watcher")
 		c.AwaitAlive()
 		time.Sleep(2 * time.Second)
 		fn(t, c)
 	})
-}
-
-// takesAtMost runs fn, and fails the test if it takes too long.
-func takesAtMost(t *testing.T, limit time.Duration, what string, fn func()) {
-	t.Helper()
-	began := time.Now()
-	fn()
-	if took := time.Since(began); took > limit {
-		t.Errorf("%s after %v, want %v at most", what, took, limit)
-	}
 }
 
 // awaitMessages waits until each node has reached each other one with a request.
@@ -55,7 +46,7 @@ func awaitMessages(t *testing.T, c *kithtest.Cluster) {
 	for _, from := range c.Nodes() {
 		for _, to := range c.Nodes() {
 			c.Await(fmt.Sprintf("a reply from %s to %s", to.Name(), from.Name()), func() bool {
-				_, err := from.Request(withTimeout(t, time.Second), to.Name(), transport.SubjectPing, nil)
+				_, err := from.Request(sim.WithTimeout(t, time.Second), to.Name(), transport.SubjectPing, nil)
 				return err == nil
 			})
 		}
@@ -76,14 +67,14 @@ func TestDNSDownAndConnectionsReset(t *testing.T) {
 	for name, begin := range outages {
 		t.Run(name, func(t *testing.T) {
 			withHostNames(t, func(t *testing.T, c *kithtest.Cluster) {
-				lost := holdLocks(t, c)
+				lost := sim.HoldLocks(t, c)
 				begin(c)
 				for _, n := range c.Nodes() {
 					c.ResetConnections(n.Name())
 				}
 
-				takesAtMost(t, 2*time.Second, "writes and messages work", func() {
-					checkCluster(t, c)
+				sim.TakesAtMost(t, 2*time.Second, "writes and messages work", func() {
+					sim.CheckCluster(t, c)
 					awaitMessages(t, c)
 				})
 
@@ -134,18 +125,18 @@ func TestRestartsWhileDNSIsDown(t *testing.T) {
 				begin(c)
 
 				// The crash is detected, and the node needs a snapshot at its new address.
-				mustAcquire(t, c.Node("charlie"), "lock")
+				sim.MustAcquire(t, c.Node("charlie"), "lock")
 				c.Kill("charlie")
-				takesAtMost(t, time.Second, "the lock passes on", func() { mustAcquire(t, c.Node("alpha"), "lock") })
+				sim.TakesAtMost(t, time.Second, "the lock passes on", func() { sim.MustAcquire(t, c.Node("alpha"), "lock") })
 				for i := range 40 {
-					mustSet(t, c.Node("alpha"), fmt.Sprint(i), strings.Repeat("x", 16<<10))
+					sim.MustSet(t, c.Node("alpha"), fmt.Sprint(i), strings.Repeat("x", 16<<10))
 				}
 
 				c.Move("charlie")
 				begin(c)
-				takesAtMost(t, 10*time.Second, "charlie is back", func() {
+				sim.TakesAtMost(t, 10*time.Second, "charlie is back", func() {
 					c.Restart("charlie")
-					checkCluster(t, c)
+					sim.CheckCluster(t, c)
 					awaitMessages(t, c)
 				})
 				c.AwaitAlive()
@@ -157,8 +148,8 @@ func TestRestartsWhileDNSIsDown(t *testing.T) {
 				for _, name := range kithtest.Names(3) {
 					c.Restart(name)
 				}
-				takesAtMost(t, 10*time.Second, "all are back", func() {
-					checkCluster(t, c)
+				sim.TakesAtMost(t, 10*time.Second, "all are back", func() {
+					sim.CheckCluster(t, c)
 					awaitMessages(t, c)
 				})
 				c.AwaitAlive()
@@ -194,13 +185,13 @@ func TestAllNodesMoveWithStaleDNS(t *testing.T) {
 			}
 		}
 
-		takesAtMost(t, 2*time.Second, "voters write", func() {
+		sim.TakesAtMost(t, 2*time.Second, "voters write", func() {
 			for _, name := range names {
-				mustSet(t, c.Node(name), "key", name)
+				sim.MustSet(t, c.Node(name), "key", name)
 			}
 		})
-		takesAtMost(t, 5*time.Second, "the observer and messages work", func() {
-			checkCluster(t, c)
+		sim.TakesAtMost(t, 5*time.Second, "the observer and messages work", func() {
+			sim.CheckCluster(t, c)
 			awaitMessages(t, c)
 		})
 		for _, name := range names {
@@ -211,10 +202,10 @@ func TestAllNodesMoveWithStaleDNS(t *testing.T) {
 
 // The names of all pods are stale. That of their service is not.
 func TestMovedVotersMeetAtJoinAddress(t *testing.T) {
-	opts := kithtest.Options{HostNames: true, Conditions: lan}
+	opts := kithtest.Options{HostNames: true, Conditions: sim.LAN}
 	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Join = "service:8318" }
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		cache := c.Network().Names()
 		for _, name := range kithtest.Names(3) {
 			c.Kill(name)
@@ -228,8 +219,8 @@ func TestMovedVotersMeetAtJoinAddress(t *testing.T) {
 		for _, name := range kithtest.Names(3) {
 			c.Restart(name)
 		}
-		takesAtMost(t, 5*time.Second, "the cluster works", func() {
-			checkCluster(t, c)
+		sim.TakesAtMost(t, 5*time.Second, "the cluster works", func() {
+			sim.CheckCluster(t, c)
 			awaitMessages(t, c)
 		})
 	})
@@ -238,10 +229,10 @@ func TestMovedVotersMeetAtJoinAddress(t *testing.T) {
 // Nothing answers at the former addresses, and the service has the new ones only after a while.
 // A start waits up to three seconds for a member, and must look for one meanwhile.
 func TestMovedVotersMeetWhileTheyStart(t *testing.T) {
-	opts := kithtest.Options{HostNames: true, Conditions: lan}
+	opts := kithtest.Options{HostNames: true, Conditions: sim.LAN}
 	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Join = "service:8318" }
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		time.Sleep(5 * time.Second) // the nodes save each other's addresses
 
 		cache := c.Network().Names()
@@ -263,8 +254,8 @@ func TestMovedVotersMeetWhileTheyStart(t *testing.T) {
 		time.Sleep(700 * time.Millisecond)
 		c.Network().SetName("service", moved...)
 
-		takesAtMost(t, 2*time.Second, "the starts end", starts.Wait)
-		checkCluster(t, c)
+		sim.TakesAtMost(t, 2*time.Second, "the starts end", starts.Wait)
+		sim.CheckCluster(t, c)
 	})
 }
 
@@ -276,9 +267,9 @@ func TestEmptyNodeMovesWithStaleDNS(t *testing.T) {
 		c.Wipe("charlie")
 		c.Move("charlie")
 
-		takesAtMost(t, 20*time.Second, "charlie is back", func() {
+		sim.TakesAtMost(t, 20*time.Second, "charlie is back", func() {
 			c.Restart("charlie")
-			checkCluster(t, c)
+			sim.CheckCluster(t, c)
 			c.Await("gossip has its address", func() bool { return announces(c, "charlie") })
 			awaitMessages(t, c)
 		})

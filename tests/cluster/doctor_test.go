@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 var allRoles = flag.Bool("doctor.all", false, "give each fault of TestDoctorNamesTheFault to each role, not to one")
@@ -47,7 +48,7 @@ var truthCases = []truthCase{
 	{
 		name: "large packets from all",
 		begin: func(c *kithtest.Cluster, sick, _ string) {
-			for _, n := range otherNodes(c, c.Node(sick)) {
+			for _, n := range sim.OtherNodes(c, c.Node(sick)) {
 				c.DropLargePackets(n.Name(), sick)
 			}
 		},
@@ -149,10 +150,10 @@ func TestDoctorNamesTheFault(t *testing.T) {
 }
 
 func testTruth(t *testing.T, fault truthCase, role string) {
-	opts := kithtest.Options{Conditions: lan, HostNames: true, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
+	opts := kithtest.Options{Conditions: sim.LAN, HostNames: true, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
 		sick, other, sound := castRoles(t, c, role)
-		if found := faultsText(diagnose(t, c, sound)); found != "" {
+		if found := sim.FaultsText(sim.Diagnose(t, c, sound)); found != "" {
 			t.Fatalf("before the fault:\n%s", found)
 		}
 
@@ -161,13 +162,13 @@ func testTruth(t *testing.T, fault truthCase, role string) {
 		fault.begin(c, sick, other)
 		time.Sleep(truthTime)
 
-		findings := diagnose(t, c, sound)
-		t.Logf("%s is sick, the other one is %s, and %s finds:\n%s", sick, other, sound.Name(), faultsText(findings))
-		if !blames(findings, sick, fault.cause) {
+		findings := sim.Diagnose(t, c, sound)
+		t.Logf("%s is sick, the other one is %s, and %s finds:\n%s", sick, other, sound.Name(), sim.FaultsText(findings))
+		if !sim.Blames(findings, sick, fault.cause) {
 			t.Errorf("no finding has %s and %q", sick, fault.cause)
 		}
 		for _, n := range c.Nodes() {
-			if text := faultsText(findings) + strings.Join(n.Status().Problems, "\n"); strings.Contains(text, "kith recover") {
+			if text := sim.FaultsText(findings) + strings.Join(n.Status().Problems, "\n"); strings.Contains(text, "kith recover") {
 				t.Errorf("all voters are alive, and %s advises:\n%s", n.Name(), text)
 			}
 		}
@@ -180,7 +181,7 @@ func testTruth(t *testing.T, fault truthCase, role string) {
 		c.Heal()
 		c.Resume(sick)
 		time.Sleep(fault.lingers + truthTime)
-		if found := faultsText(diagnose(t, c, sound)); found != "" {
+		if found := sim.FaultsText(sim.Diagnose(t, c, sound)); found != "" {
 			t.Errorf("after the fault:\n%s", found)
 		}
 	})
@@ -191,7 +192,7 @@ func testTruth(t *testing.T, fault truthCase, role string) {
 func checkViewsAgree(t *testing.T, n *kith.Node) {
 	t.Helper()
 	before := n.Status()
-	metrics, ready := askAPI(t, n, "/metrics").Body.String(), askAPI(t, n, "/readyz").Code == http.StatusOK
+	metrics, ready := sim.AskAPI(t, n, "/metrics").Body.String(), sim.AskAPI(t, n, "/readyz").Code == http.StatusOK
 
 	for _, f := range n.Status().Findings {
 		if !slices.ContainsFunc(before.Findings, func(g kithtype.Finding) bool { return g.Code == f.Code }) {
@@ -225,7 +226,7 @@ func TestStatusHasUnmetCondition(t *testing.T) {
 			return nil
 		})
 
-		askAPI(t, node, "/readyz")
+		sim.AskAPI(t, node, "/readyz")
 		if found := node.Status().Findings; len(found) != 1 || found[0].Code != "condition-unmet" || !found[0].Unready {
 			t.Fatalf("the findings are %+v", found)
 		}
@@ -240,7 +241,7 @@ func TestStatusHasUnmetCondition(t *testing.T) {
 // callers have given up.
 func checkReadiness(t *testing.T, n *kith.Node) {
 	write := func() error {
-		_, err := n.KV().Set(withTimeout(t, 8*time.Second), "probe", randomBytes(4<<10))
+		_, err := n.KV().Set(sim.WithTimeout(t, 8*time.Second), "probe", sim.RandomBytes(4<<10))
 		return err
 	}
 	if write() == nil {
@@ -248,7 +249,7 @@ func checkReadiness(t *testing.T, n *kith.Node) {
 	}
 
 	time.Sleep(truthTime)
-	w, status := askAPI(t, n, "/readyz"), n.Status()
+	w, status := sim.AskAPI(t, n, "/readyz"), n.Status()
 	if err := write(); err != nil && (w.Code != http.StatusServiceUnavailable || status.Healthy()) {
 		t.Errorf("%s cannot write: %v\n/readyz: %d %s\nproblems: %q", n.Name(), err, w.Code, w.Body, status.Problems)
 	}
@@ -258,16 +259,16 @@ func checkReadiness(t *testing.T, n *kith.Node) {
 // role, the other end of its link to or from the leader, and a third node that is a voter.
 func castRoles(t *testing.T, c *kithtest.Cluster, role string) (sick, other string, sound *kith.Node) {
 	sick = c.AddObserver("web").Name()
-	awaitReady(t, c)
+	sim.AwaitReady(t, c)
 	c.AwaitAlive()
 
-	leader := awaitLeader(t, c)
+	leader := sim.AwaitLeader(t, c)
 	c.Await("the learner's admission is over", func() bool { return len(leader.Status().Consensus.Pending) == 0 })
 	if role != "observer" {
-		sick = nodeByRole(t, c, role).Name()
+		sick = sim.NodeByRole(t, c, role).Name()
 	}
 	if other = leader.Name(); role == "leader" {
-		other = nodeByRole(t, c, "follower").Name()
+		other = sim.NodeByRole(t, c, "follower").Name()
 	}
 
 	for _, m := range leader.Status().Consensus.Members {
@@ -284,7 +285,7 @@ func keepWriting(t *testing.T, n *kith.Node) (stop func()) {
 	var writing sync.WaitGroup
 	writing.Go(func() {
 		for ctx.Err() == nil {
-			n.KV().Set(ctx, "load", randomBytes(16<<10)) // the tests of progress check the results
+			n.KV().Set(ctx, "load", sim.RandomBytes(16<<10)) // the tests of progress check the results
 			time.Sleep(time.Second)
 		}
 	})
@@ -308,28 +309,28 @@ func TestStalledLeaderIsNotHealthy(t *testing.T) {
 		{(*kithtest.Cluster).FillDisk, "no space", http.StatusOK},
 	} {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
-			sick := awaitLeader(t, c)
+			sim.AwaitReady(t, c)
+			sick := sim.AwaitLeader(t, c)
 			tt.begin(c, sick.Name())
 			defer c.Heal()
 
 			var writing sync.WaitGroup
 			t.Cleanup(writing.Wait)
-			writing.Go(func() { sick.KV().Set(withTimeout(t, time.Second), "k", nil) })
+			writing.Go(func() { sick.KV().Set(sim.WithTimeout(t, time.Second), "k", nil) })
 			time.Sleep(truthTime)
 
 			if s := sick.Status(); s.Consensus.State != "stalled" || !strings.Contains(strings.Join(s.Problems, ""), tt.cause) {
 				t.Errorf("the state is %s, with the problems %q", s.Consensus.State, s.Problems)
 			}
-			if w := askAPI(t, sick, "/readyz"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), tt.cause) {
+			if w := sim.AskAPI(t, sick, "/readyz"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), tt.cause) {
 				t.Errorf("/readyz: %d %s", w.Code, w.Body)
 			}
-			if found := diagnose(t, c, sick); !blames(found, sick.Name(), tt.cause) || !blames(found, sick.Name(), "if one more voter fails") {
-				t.Errorf("doctor finds:\n%s", faultsText(found))
+			if found := sim.Diagnose(t, c, sick); !sim.Blames(found, sick.Name(), tt.cause) || !sim.Blames(found, sick.Name(), "if one more voter fails") {
+				t.Errorf("doctor finds:\n%s", sim.FaultsText(found))
 			}
 
 			time.Sleep(time.Minute)
-			if w := askAPI(t, sick, "/livez"); w.Code != tt.livez {
+			if w := sim.AskAPI(t, sick, "/livez"); w.Code != tt.livez {
 				t.Errorf("/livez: %d %s, want %d", w.Code, w.Body, tt.livez)
 			}
 		})
@@ -344,12 +345,12 @@ func TestDoctorTriesObserversOfFleet(t *testing.T) {
 		for i := range 9 {
 			c.AddObserver(fmt.Sprint("web-", i))
 		}
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.AwaitAlive()
 
 		c.BlockMessagePort("web-7")
-		if found := diagnose(t, c, c.Node("alpha")); !blames(found, "web-7", "cannot send messages to web-7") {
-			t.Errorf("doctor finds:\n%s", faultsText(found))
+		if found := sim.Diagnose(t, c, c.Node("alpha")); !sim.Blames(found, "web-7", "cannot send messages to web-7") {
+			t.Errorf("doctor finds:\n%s", sim.FaultsText(found))
 		}
 	})
 }
@@ -357,14 +358,14 @@ func TestDoctorTriesObserversOfFleet(t *testing.T) {
 // TestCheckupOutlastsHungFiles: a checkup does not hang with a check that waits for the disk.
 func TestCheckupOutlastsHungFiles(t *testing.T) {
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		node, release := c.Node("alpha"), make(chan struct{})
 		defer close(release)
 		node.AddWarnings(func() []string { <-release; return nil })
 		node.RequireForReady("cache", func() error { return errors.New("loading") })
 
-		if found := diagnose(t, c, node); !blames(found, "alpha", "disk that hangs") || !blames(found, "alpha", "not ready: cache: loading") {
-			t.Errorf("doctor finds:\n%s", faultsText(found))
+		if found := sim.Diagnose(t, c, node); !sim.Blames(found, "alpha", "disk that hangs") || !sim.Blames(found, "alpha", "not ready: cache: loading") {
+			t.Errorf("doctor finds:\n%s", sim.FaultsText(found))
 		}
 	})
 }
@@ -374,7 +375,7 @@ func TestCheckupOutlastsHungFiles(t *testing.T) {
 func TestFirstStartMissesNoVoter(t *testing.T) {
 	names := kithtest.Names(3)
 	for _, gap := range []time.Duration{0, 300 * time.Millisecond, 10 * time.Second} {
-		kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan, Absent: names}, func(t *testing.T, c *kithtest.Cluster) {
+		kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN, Absent: names}, func(t *testing.T, c *kithtest.Cluster) {
 			for _, name := range names {
 				time.Sleep(gap)
 				c.Restart(name)

@@ -23,6 +23,7 @@ import (
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestKeyLookup(t *testing.T) {
@@ -131,26 +132,26 @@ func TestWrongKey(t *testing.T) {
 		}
 	}}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		ctx := withTimeout(t, 10*time.Second)
-		checkError(t, "before bootstrap", c.Node("alpha").Ready(ctx), kith.NotDone, kith.ErrNoQuorum, "charlie", "cluster key differs")
+		ctx := sim.WithTimeout(t, 10*time.Second)
+		sim.CheckError(t, "before bootstrap", c.Node("alpha").Ready(ctx), kith.NotDone, kith.ErrNoQuorum, "charlie", "cluster key differs")
 		c.Kill("charlie")
 		wrong = false
 		c.Restart("charlie")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		c.Kill("charlie")
 		wrong = true
 		c.Restart("charlie")
-		mustSet(t, c.Node("alpha"), "k", "v")
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		awaitProblem(t, c, c.Node("alpha"), "charlie", "cluster key differs")
 		awaitProblem(t, c, c.Node("charlie"), "alpha", "cluster key differs", "no leader")
-		ctx = withTimeout(t, 5*time.Second)
+		ctx = sim.WithTimeout(t, 5*time.Second)
 		_, err := c.Node("charlie").KV().Get(ctx, "k")
-		checkError(t, "on the node with the wrong key", err, kith.NotDone, kith.ErrNoQuorum, "alpha", "bravo")
+		sim.CheckError(t, "on the node with the wrong key", err, kith.NotDone, kith.ErrNoQuorum, "alpha", "bravo")
 		c.Kill("charlie")
 		wrong = false
 		c.Restart("charlie")
-		checkCluster(t, c)
-		if got := mustGet(t, c.Node("charlie"), "k"); got != "v" {
+		sim.CheckCluster(t, c)
+		if got := sim.MustGet(t, c.Node("charlie"), "k"); got != "v" {
 			t.Errorf("with the right key it reads %q", got)
 		}
 	})
@@ -176,7 +177,7 @@ func TestKeyRotation(t *testing.T) {
 			c.Kill(name)
 			handleWhoami(t, c.Restart(name))
 			c.AwaitAlive()
-			checkCluster(t, c)
+			sim.CheckCluster(t, c)
 			checkAllRequests(t, c)
 			if t.Failed() {
 				t.Fatalf("after the restart of %s in step %d", name, step+1)
@@ -201,7 +202,7 @@ func TestKeyUnchangedByPeersEdit(t *testing.T) {
 	more := list.Clone()
 	more.Add(&peers.Peer{PID: 3, Name: "charlie", IPAddr: "127.0.0.1", Port: 1, ControlPort: 2})
 	writePeers(t, more, path)
-	ctx := withTimeout(t, time.Minute)
+	ctx := sim.WithTimeout(t, time.Minute)
 	before := findMember(bravo, "alpha").Since
 	for change := range alpha.WatchPeers(ctx) {
 		if len(change.Current.Peers) == 3 {

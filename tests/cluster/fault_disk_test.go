@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // fillDisk makes the creation of files fail with ENOSPC until free is called. Existing files can still be written.
@@ -37,25 +38,25 @@ func TestDiskFull(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				victim := nodeByRole(t, c, role)
-				writer := otherNodes(c, victim)[0]
+				sim.AwaitReady(t, c)
+				victim := sim.NodeByRole(t, c, role)
+				writer := sim.OtherNodes(c, victim)[0]
 				free := fillDisk(c.Disk(victim.Name()))
 				want := make(map[string]string)
 				for i := range 20 {
-					key, value := fmt.Sprintf("bulk/%02d", i), string(randomBytes(100<<10))
-					mustSet(t, writer, key, value)
+					key, value := fmt.Sprintf("bulk/%02d", i), string(sim.RandomBytes(100<<10))
+					sim.MustSet(t, writer, key, value)
 					want[key] = value
 				}
 				awaitProblem(t, c, victim, "no space left", "/"+victim.Name()+"/log", "retrying")
-				if took := writeLatency(t, writer); took > time.Second {
+				if took := sim.WriteLatency(t, writer); took > time.Second {
 					t.Errorf("with one disk full a write took %v", took)
 				}
 				time.Sleep(2 * time.Second) // a leader works on until it hands over
 				if now := writer.Status().Consensus.Leader; now == victim.Name() || now == "" {
 					t.Errorf("the leader is %q while the disk of %s is full", now, victim.Name())
 				}
-				_, err := victim.KV().Set(withTimeout(t, 5*time.Second), "late", nil)
+				_, err := victim.KV().Set(sim.WithTimeout(t, 5*time.Second), "late", nil)
 				if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "space") {
 					t.Errorf("a write on the node with the full disk: %v", err)
 				}
@@ -67,8 +68,8 @@ func TestDiskFull(t *testing.T) {
 				} else {
 					free()
 				}
-				checkCluster(t, c)
-				if got := localKeys(t, victim, "bulk/"); !maps.Equal(got, want) {
+				sim.CheckCluster(t, c)
+				if got := sim.LocalKeys(t, victim, "bulk/"); !maps.Equal(got, want) {
 					t.Errorf("%s has %d of %d keys", victim.Name(), len(got), len(want))
 				}
 				c.Await("the problem to end", func() bool { return victim.Status().Healthy() })
@@ -80,7 +81,7 @@ func TestDiskFull(t *testing.T) {
 // With all disks full no write is acknowledged and none is lost. When there is space writes go on.
 func TestAllDisksFull(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		var frees []func()
 		for _, n := range c.Nodes() {
 			frees = append(frees, fillDisk(c.Disk(n.Name())))
@@ -88,8 +89,8 @@ func TestAllDisksFull(t *testing.T) {
 		alpha := c.Node("alpha")
 		acknowledged := make(map[string]string)
 		for i := 0; ; i++ {
-			key, value := fmt.Sprintf("bulk/%02d", i), string(randomBytes(100<<10))
-			_, err := alpha.KV().Set(withTimeout(t, 5*time.Second), key, []byte(value))
+			key, value := fmt.Sprintf("bulk/%02d", i), string(sim.RandomBytes(100<<10))
+			_, err := alpha.KV().Set(sim.WithTimeout(t, 5*time.Second), key, []byte(value))
 			if err != nil {
 				if !errors.Is(err, context.DeadlineExceeded) || kith.OutcomeOf(err) == kith.Done {
 					t.Errorf("write to full disks: %v", err)
@@ -107,9 +108,9 @@ func TestAllDisksFull(t *testing.T) {
 		for _, free := range frees {
 			free()
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		for _, n := range c.Nodes() {
-			got := localKeys(t, n, "bulk/")
+			got := sim.LocalKeys(t, n, "bulk/")
 			for key, value := range acknowledged {
 				if got[key] != value {
 					t.Errorf("%s lost the acknowledged key %s", n.Name(), key)
@@ -122,20 +123,20 @@ func TestAllDisksFull(t *testing.T) {
 // Disks that were full for a while do not delay the election of a leader.
 func TestElectionAfterFullDisks(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		writer := nodeByRole(t, c, "leader")
+		sim.AwaitReady(t, c)
+		writer := sim.NodeByRole(t, c, "leader")
 		var frees []func()
-		for _, n := range otherNodes(c, writer) {
+		for _, n := range sim.OtherNodes(c, writer) {
 			frees = append(frees, fillDisk(c.Disk(n.Name())))
 		}
 		for i := 0; i < 50 && writer.Status().Consensus.Leader != ""; i++ {
-			writer.KV().Set(withTimeout(t, time.Second), "bulk", randomBytes(100<<10))
+			writer.KV().Set(sim.WithTimeout(t, time.Second), "bulk", sim.RandomBytes(100<<10))
 		}
 		time.Sleep(10 * time.Second)
 		for _, free := range frees {
 			free()
 		}
-		if took := writeLatency(t, writer); took > 2*time.Second {
+		if took := sim.WriteLatency(t, writer); took > 2*time.Second {
 			t.Errorf("after the disks had room again a write took %v", took)
 		}
 	})
@@ -148,13 +149,13 @@ func TestRecoversFromShortages(t *testing.T) {
 	for _, no := range []syscall.Errno{syscall.EMFILE, syscall.ENOSPC} {
 		t.Run(no.Error(), func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{SnapshotBytes: 1 << 20}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				victim := c.Node("charlie")
 				want := make(map[string]string)
 				load := func() {
 					for range 6 {
-						key, value := fmt.Sprintf("bulk/%02d", len(want)), string(randomBytes(100<<10))
-						mustSet(t, c.Node("alpha"), key, value)
+						key, value := fmt.Sprintf("bulk/%02d", len(want)), string(sim.RandomBytes(100<<10))
+						sim.MustSet(t, c.Node("alpha"), key, value)
 						want[key] = value
 					}
 				}
@@ -183,7 +184,7 @@ func TestRecoversFromShortages(t *testing.T) {
 				load()
 				awaitProblem(t, c, victim, no.Error(), "retrying")
 				fail(0)
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 				c.Await("the problem to end", func() bool { return victim.Status().Healthy() })
 
 				// The node starts during a shortage.
@@ -205,8 +206,8 @@ func TestRecoversFromShortages(t *testing.T) {
 				mu.Lock()
 				blocked = false
 				mu.Unlock()
-				checkCluster(t, c)
-				if got := localKeys(t, victim, "bulk/"); len(got) != len(want) {
+				sim.CheckCluster(t, c)
+				if got := sim.LocalKeys(t, victim, "bulk/"); len(got) != len(want) {
 					t.Errorf("charlie has %d of %d keys", len(got), len(want))
 				}
 				c.Await("the problem to end", func() bool { return victim.Status().Healthy() })
@@ -222,15 +223,15 @@ func TestFsyncFails(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				victim := nodeByRole(t, c, role)
-				left := otherNodes(c, victim)
-				mustSet(t, victim, "before", "x")
-				session := setEphemeral(t, victim, "mine")
+				sim.AwaitReady(t, c)
+				victim := sim.NodeByRole(t, c, role)
+				left := sim.OtherNodes(c, victim)
+				sim.MustSet(t, victim, "before", "x")
+				session := sim.SetEphemeral(t, victim, "mine")
 				time.Sleep(time.Second)
 				before := victim.Status().Consensus.RaftID
 				failSync(c, victim.Name())
-				if took := writeLatency(t, left[0]); took > 3*time.Second {
+				if took := sim.WriteLatency(t, left[0]); took > 3*time.Second {
 					t.Errorf("the write during the failure took %v", took)
 				}
 				<-session.Done()
@@ -238,9 +239,9 @@ func TestFsyncFails(t *testing.T) {
 					t.Errorf("the session has ended with %v", cause)
 				}
 				awaitReturn(t, c, victim.Name(), before)
-				c.Await("the ephemeral key to be deleted", func() bool { return !keyExists(t, left[0], "mine") })
-				setEphemeral(t, victim, "mine")
-				mustSet(t, left[0], "after", "y")
+				c.Await("the ephemeral key to be deleted", func() bool { return !sim.KeyExists(t, left[0], "mine") })
+				sim.SetEphemeral(t, victim, "mine")
+				sim.MustSet(t, left[0], "after", "y")
 				for _, name := range kithtest.Names(3) {
 					c.PowerOff(name)
 				}
@@ -248,7 +249,7 @@ func TestFsyncFails(t *testing.T) {
 					c.Restart(name)
 				}
 				for _, n := range c.Nodes() {
-					if mustGet(t, n, "before") != "x" || mustGet(t, n, "after") != "y" {
+					if sim.MustGet(t, n, "before") != "x" || sim.MustGet(t, n, "after") != "y" {
 						t.Errorf("%s lost acknowledged writes", n.Name())
 					}
 				}
@@ -260,8 +261,8 @@ func TestFsyncFails(t *testing.T) {
 // A disk that becomes read-only keeps the node out of consensus. When that is repaired, the node returns by itself.
 func TestReadOnlyDisk(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		var repaired atomic.Bool
 		c.Disk("bravo").OnOp(func(op memdisk.Op) error {
 			if op.Kind.Changes() && !repaired.Load() {
@@ -269,13 +270,13 @@ func TestReadOnlyDisk(t *testing.T) {
 			}
 			return nil
 		})
-		mustSet(t, c.Node("alpha"), "k", "v")
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		bravo := c.Node("bravo")
 		awaitProblem(t, c, bravo, "takes no part in consensus", "read-only")
 		time.Sleep(10 * time.Minute)
 		_, err := bravo.KV().Get(t.Context(), "k")
-		checkError(t, "a read", err, kith.NotDone, kith.ErrStateLost)
-		mustSet(t, c.Node("alpha"), "k", "w")
+		sim.CheckError(t, "a read", err, kith.NotDone, kith.ErrStateLost)
+		sim.MustSet(t, c.Node("alpha"), "k", "w")
 		repaired.Store(true)
 		awaitReturn(t, c, "bravo", 3)
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // growDelay raises the scheduling delay of the nodes to d in so many steps, one each second.
@@ -57,7 +58,7 @@ func TestLateMembersStayAlive(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d nodes by %v in %d steps", load.nodes, load.delay, load.steps), func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				defer forbidFailures(t, c)()
 
 				growDelay(c, kithtest.Names(load.nodes), load.delay, load.steps)
@@ -81,7 +82,7 @@ func TestLateMembersStayAlive(t *testing.T) {
 func TestLateMemberIsKilled(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		growDelay(c, []string{"charlie"}, 3*time.Second, 10)
 
 		c.Kill("charlie")
@@ -106,7 +107,7 @@ func TestLateMembersNoticeFailures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				names := kithtest.Names(3)
 				growDelay(c, names, time.Second, 10)
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/service"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -24,7 +25,7 @@ const busyDelay = 3 * time.Second
 // awaitLateWrite waits until a node is ready and has written a key.
 func awaitLateWrite(t *testing.T, n *kith.Node) {
 	t.Helper()
-	ctx := withTimeout(t, 200*busyDelay)
+	ctx := sim.WithTimeout(t, 200*busyDelay)
 	if err := n.Ready(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +48,8 @@ func TestLateNodesMeet(t *testing.T) {
 		{joiner, []string{"alpha", "bravo"}},
 	} {
 		t.Run(fmt.Sprint(tt.starts, " with late ", tt.busy), func(t *testing.T) {
-			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+			kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
 				c.AddObserver("observer")
 				c.Leave("observer")
 				c.Kill("charlie")
@@ -132,7 +133,7 @@ func TestLateWorkersStartShardsOnce(t *testing.T) {
 	long.Test(t)
 	for _, nodes := range []int{1, 3} {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 			growDelay(c, kithtest.Names(nodes), busyDelay, 30)
 
 			s := runLateShards(t, c)
@@ -178,12 +179,12 @@ func TestLateNodeLeavesInOrder(t *testing.T) {
 func TestLateNodeUpdatesService(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		services := c.Node("bravo").Services()
-		r := noError(services.Register(t.Context(), "web", service.Config{Address: "10.0.0.2:80"}))
+		r := sim.NoError(services.Register(t.Context(), "web", service.Config{Address: "10.0.0.2:80"}))
 		growDelay(c, kithtest.Names(3), busyDelay, 30)
 
-		for view, err := range services.Watch(withTimeout(t, time.Minute), "web") {
+		for view, err := range services.Watch(sim.WithTimeout(t, time.Minute), "web") {
 			if err == nil && view.Stale {
 				t.Error("the view is stale")
 			}
@@ -197,17 +198,17 @@ func TestLateNodeUpdatesService(t *testing.T) {
 func TestHTTPSubscriberWaitsForLatePublisher(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		agents, stop := newAgents(t, c, kithtest.Names(3))
+		agents, stop := sim.NewAgents(t, c, kithtest.Names(3))
 		defer stop()
-		api := agents.connect(0)
+		api := agents.Connect(0)
 		defer api.Close()
 		becomeBusy(t, c, 2*busyDelay, "alpha")
 
-		for p, err := range api.Subscribe(withTimeout(t, time.Minute), "news") {
-			if must(t, err); p.Topic == "news" {
+		for p, err := range api.Subscribe(sim.WithTimeout(t, time.Minute), "news") {
+			if sim.Must(t, err); p.Topic == "news" {
 				return
 			}
-			noError(c.Node("alpha").Publish(t.Context(), "news", nil)) // the subscription is ready
+			sim.NoError(c.Node("alpha").Publish(t.Context(), "news", nil)) // the subscription is ready
 		}
 		t.Error("the publication was lost")
 	})

@@ -3,33 +3,17 @@ package cluster_test
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
-	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 )
-
-// slowSyncs makes each fsync of the nodes' logs take d.
-func slowSyncs(c *kithtest.Cluster, names []string, d time.Duration) {
-	for _, name := range names {
-		c.Disk(name).OnOp(func(op memdisk.Op) error {
-			if op.Kind == memdisk.Sync && strings.HasSuffix(op.Path, ".wal") {
-				time.Sleep(d)
-			}
-			return nil
-		})
-	}
-}
-
-func term(n *kith.Node) uint64 { return n.Status().Consensus.Term }
 
 // On slow networks and disks reads, sessions and elections work, and take longer in proportion.
 func TestNoTimeoutsOnSlowCluster(t *testing.T) {
@@ -42,19 +26,19 @@ func TestNoTimeoutsOnSlowCluster(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("rtt=%v sync=%v", slow.roundTrip, slow.sync), func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{Conditions: memnet.Conditions{Delay: slow.roundTrip / 2}}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				slowSyncs(c, kithtest.Names(3), slow.sync)
-				defer slowSyncs(c, kithtest.Names(3), 0)
-				lost := holdLocks(t, c)
+				sim.AwaitReady(t, c)
+				sim.SlowSyncs(c, kithtest.Names(3), slow.sync)
+				defer sim.SlowSyncs(c, kithtest.Names(3), 0)
+				lost := sim.HoldLocks(t, c)
 				writing, stop := context.WithCancel(t.Context())
 				var wg sync.WaitGroup
 				wg.Go(func() {
 					for writing.Err() == nil {
-						awaitLeader(t, c).KV().Set(writing, "k", []byte("v"))
+						sim.AwaitLeader(t, c).KV().Set(writing, "k", []byte("v"))
 					}
 				})
 				time.Sleep(5 * time.Second) // for timeouts to adapt
-				before := term(awaitLeader(t, c))
+				before := sim.Term(sim.AwaitLeader(t, c))
 				limit := 3*slow.roundTrip + 6*slow.sync + 200*time.Millisecond
 				for range 10 {
 					for _, n := range c.Nodes() {
@@ -64,13 +48,13 @@ func TestNoTimeoutsOnSlowCluster(t *testing.T) {
 							}
 						}
 						began := time.Now()
-						_, err := n.KV().Get(withTimeout(t, 10*time.Second), "k")
+						_, err := n.KV().Get(sim.WithTimeout(t, 10*time.Second), "k")
 						if took := time.Since(began); err != nil || took > limit {
 							t.Errorf("a read at %s took %v, want %v at most: %v", n.Name(), took, limit, err)
 						}
 					}
 				}
-				if after := term(awaitLeader(t, c)); after != before {
+				if after := sim.Term(sim.AwaitLeader(t, c)); after != before {
 					t.Errorf("the leader changed: term %d, then %d", before, after)
 				}
 				stop()
@@ -78,9 +62,9 @@ func TestNoTimeoutsOnSlowCluster(t *testing.T) {
 				if all := lost(); len(all) > 0 {
 					t.Errorf("locks were lost: %q", all)
 				}
-				c.Kill(awaitLeader(t, c).Name())
+				c.Kill(sim.AwaitLeader(t, c).Name())
 				began := time.Now()
-				ctx := withTimeout(t, time.Minute)
+				ctx := sim.WithTimeout(t, time.Minute)
 				if _, err := c.Nodes()[0].KV().Set(ctx, "k", []byte("after")); err != nil {
 					t.Errorf("no write after the leader was killed: %v", err)
 				}
@@ -97,16 +81,16 @@ func TestThroughputRecoversAfterSlowness(t *testing.T) {
 	long.Test(t)
 	good := memnet.Conditions{Delay: 20 * time.Millisecond, Bandwidth: 1 << 20}
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: good}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		l := awaitLeader(t, c)
+		sim.AwaitReady(t, c)
+		l := sim.AwaitLeader(t, c)
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		var done atomic.Int64
-		value := randomBytes(16 << 10)
+		value := sim.RandomBytes(16 << 10)
 		for i := range 50 {
 			wg.Go(func() {
 				for ctx.Err() == nil {
-					if _, err := otherNodes(c, l)[0].KV().Set(ctx, fmt.Sprintf("k/%03d", i), value); err == nil {
+					if _, err := sim.OtherNodes(c, l)[0].KV().Set(ctx, fmt.Sprintf("k/%03d", i), value); err == nil {
 						done.Add(1)
 					}
 				}
@@ -136,14 +120,14 @@ func TestThroughputRecoversAfterSlowness(t *testing.T) {
 func TestSaturatedLink(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond, Bandwidth: 12_500_000 / 8}}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		lost := holdLocks(t, c)
-		before := term(awaitLeader(t, c))
+		sim.AwaitReady(t, c)
+		lost := sim.HoldLocks(t, c)
+		before := sim.Term(sim.AwaitLeader(t, c))
 		ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
 		defer stop()
 		var wg sync.WaitGroup
 		var written atomic.Int64
-		value := randomBytes(128 << 10)
+		value := sim.RandomBytes(128 << 10)
 		for i := range 12 {
 			wg.Go(func() {
 				for ctx.Err() == nil {
@@ -157,7 +141,7 @@ func TestSaturatedLink(t *testing.T) {
 		if all := lost(); len(all) > 0 {
 			t.Errorf("locks were lost: %q", all)
 		}
-		if after := term(awaitLeader(t, c)); after != before {
+		if after := sim.Term(sim.AwaitLeader(t, c)); after != before {
 			t.Errorf("the leader changed: term %d, then %d", before, after)
 		}
 		if n := written.Load(); n < 40 {

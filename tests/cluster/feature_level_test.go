@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/raft/state"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // withUpgraded runs fn with three voters whose cluster an earlier release has formed, so that it
@@ -51,7 +52,7 @@ func TestNewClusterHasHighestFeatureLevel(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		kithtest.Virtual(t, size, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 			check := func(when string) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				for _, n := range c.Nodes() {
 					if level := n.Status().Consensus.FeatureLevel; level != state.Feature {
 						t.Errorf("%d voters, %s: %s has level %d", size, when, n.Name(), level)
@@ -75,25 +76,25 @@ func TestFeatureLevelRisesOnDemand(t *testing.T) {
 	for name, need := range map[string]func(*testing.T, *kithtest.Cluster){
 		"observer": func(t *testing.T, c *kithtest.Cluster) { c.AddObserver("web") },
 		"observer while a voter is down": func(t *testing.T, c *kithtest.Cluster) {
-			c.Kill(awaitLeader(t, c).Name())
+			c.Kill(sim.AwaitLeader(t, c).Name())
 			c.AddObserver("web")
 		},
 		"shards": func(t *testing.T, c *kithtest.Cluster) {
 			idle := func(context.Context, *shard.Shard) error { return nil }
-			if err := c.Node("alpha").Shards("tenants", 4).Run(withTimeout(t, time.Second), idle); err != nil {
+			if err := c.Node("alpha").Shards("tenants", 4).Run(sim.WithTimeout(t, time.Second), idle); err != nil {
 				t.Fatal(err)
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withUpgraded(t, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				time.Sleep(10 * time.Second)
-				before := awaitLeader(t, c).Status().Consensus.FeatureLevel
+				before := sim.AwaitLeader(t, c).Status().Consensus.FeatureLevel
 
 				need(t, c)
 				time.Sleep(time.Second)
-				if now := awaitLeader(t, c).Status().Consensus.FeatureLevel; before != 1 || now != 2 {
+				if now := sim.AwaitLeader(t, c).Status().Consensus.FeatureLevel; before != 1 || now != 2 {
 					t.Errorf("the level was %d and is %d", before, now)
 				}
 			})

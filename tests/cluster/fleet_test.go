@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 var (
@@ -26,10 +27,10 @@ var (
 // Learners beyond the spare ones are paced like observers, and one of them still takes a free vote.
 func TestManyLearners(t *testing.T) {
 	long.Test(t)
-	opts := quietly()
-	opts.Conditions = lan
+	opts := sim.Quietly()
+	opts.Conditions = sim.LAN
 	kithtest.Virtual(t, 12, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		time.Sleep(15 * time.Second)
 
 		nodes := c.Nodes()
@@ -38,13 +39,13 @@ func TestManyLearners(t *testing.T) {
 				t.Errorf("a learner has this member: %+v", m)
 			}
 		}
-		checkPacing(t, awaitLeader(t, c), nodes[10], nodes[11])
+		checkPacing(t, sim.AwaitLeader(t, c), nodes[10], nodes[11])
 
-		held := mustAcquire(t, nodes[11], "db")
+		held := sim.MustAcquire(t, nodes[11], "db")
 		for _, n := range nodes[:7] {
 			c.Leave(n.Name())
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		if s := nodes[11].Status().Consensus; s.State == "learner" || held.Context().Err() != nil {
 			t.Errorf("the last of five nodes is a %s; its lock: %v", s.State, context.Cause(held.Context()))
 		}
@@ -85,20 +86,20 @@ func fleetTraffic(t *testing.T, role string, size int) (each traffic) {
 		listed = 3
 	}
 
-	opts := quietly()
+	opts := sim.Quietly()
 	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true } // TLS is most of the test's time
 	kithtest.Virtual(t, listed, opts, func(t *testing.T, c *kithtest.Cluster) {
-		addObservers(c, size-listed)
-		awaitReady(t, c)
+		sim.AddObservers(c, size-listed)
+		sim.AwaitReady(t, c)
 		for _, n := range c.Nodes() {
-			sessionContext(t, n)
+			sim.SessionContext(t, n)
 		}
 		time.Sleep(20*time.Second + time.Duration(size)*400*time.Millisecond) // for the news of the start to spread
 
 		const seconds = 10
-		leader, before, writes := awaitLeader(t, c), c.Network().Stats(), c.Network().StreamWrites()
+		leader, before, writes := sim.AwaitLeader(t, c), c.Network().Stats(), c.Network().StreamWrites()
 		for range 20 * seconds {
-			mustSet(t, leader, "k", "v")
+			sim.MustSet(t, leader, "k", "v")
 			time.Sleep(time.Second / 20)
 		}
 
@@ -116,12 +117,12 @@ const profileRate = 16 << 10
 // notice the death of one of their own no sooner.
 func TestFleetDiesAtOnce(t *testing.T) {
 	long.Test(t)
-	opts := quietly()
+	opts := sim.Quietly()
 	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
 
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		addObservers(c, 60)
-		awaitReady(t, c)
+		sim.AddObservers(c, 60)
+		sim.AwaitReady(t, c)
 		for _, n := range c.Nodes()[:3] {
 			c.Await("gossip to know all", func() bool { return len(n.Members()) == 63 })
 		}
@@ -148,11 +149,11 @@ func TestFleetDiesAtOnce(t *testing.T) {
 // nothing about the observer that has the name now.
 func TestSuccessorIsNotDeclaredFailed(t *testing.T) {
 	long.Test(t)
-	opts := quietly()
+	opts := sim.Quietly()
 	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
 
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		addObservers(c, 20)
+		sim.AddObservers(c, 20)
 		c.AddObserver("web")
 		late := c.AddObserver("late")
 		time.Sleep(40 * time.Second)
@@ -167,7 +168,7 @@ func TestSuccessorIsNotDeclaredFailed(t *testing.T) {
 		c.Heal()
 
 		// Gossip itself may spread a suspicion, which the successor refutes in time.
-		for view := range c.Node("alpha").WatchMembers(withTimeout(t, 40*time.Second)) {
+		for view := range c.Node("alpha").WatchMembers(sim.WithTimeout(t, 40*time.Second)) {
 			if _, found := view.Find(successor.Name()); !found {
 				t.Fatalf("alpha has lost the successor: %+v", view.Changes)
 			}
@@ -181,20 +182,20 @@ func TestFleetForgetsDepartures(t *testing.T) {
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = profileRate
 
-	opts := quietly()
+	opts := sim.Quietly()
 	opts.SnapshotBytes = 32 << 10
 	opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
 
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 		witness := c.AddObserver("witness")
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 
 		joined := 0
 		churn := func(n int) (heap uint64, snapshot int) {
 			for range n {
 				joined++
 				name := fmt.Sprint("web-", joined)
-				sessionContext(t, c.AddObserver(name))
+				sim.SessionContext(t, c.AddObserver(name))
 				[]func(string){c.Retire, c.Kill, c.PowerOff}[joined%3](name)
 			}
 			c.Await("all lists to forget them", func() bool { return len(registered(witness)) == 1 && len(witness.Members()) == 4 })

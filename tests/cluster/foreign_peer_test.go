@@ -24,6 +24,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // Two clusters whose peers lists are merged by mistake stay separate, keep their state and report each other.
@@ -44,9 +45,9 @@ func TestTwoClustersStayApart(t *testing.T) {
 		cfg.Peers.Peers = kept
 	}
 	kithtest.Virtual(t, 4, kithtest.Options{Configure: apart}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		mustSet(t, c.Node("alpha"), "whose", "first")
-		mustSet(t, c.Node("bravo"), "whose", "second")
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, c.Node("alpha"), "whose", "first")
+		sim.MustSet(t, c.Node("bravo"), "whose", "second")
 		one, two := c.Node("alpha").Status().Consensus.ClusterID, c.Node("bravo").Status().Consensus.ClusterID
 		if one == two || one == "" {
 			t.Fatalf("clusters %q and %q", one, two)
@@ -64,10 +65,10 @@ func TestTwoClustersStayApart(t *testing.T) {
 			}
 			for range 2 { // also after a restart
 				n := c.Node(name)
-				if got := mustGet(t, n, "whose"); got != want || n.Status().Consensus.ClusterID != cluster {
+				if got := sim.MustGet(t, n, "whose"); got != want || n.Status().Consensus.ClusterID != cluster {
 					t.Errorf("%s reads %q in cluster %s", name, got, n.Status().Consensus.ClusterID)
 				}
-				mustSet(t, n, "by/"+name, "x")
+				sim.MustSet(t, n, "by/"+name, "x")
 				c.Kill(name)
 				c.Restart(name)
 				c.SetPeers(c.Peers())
@@ -95,7 +96,7 @@ func TestTwoClustersStayApart(t *testing.T) {
 // Random bytes from 50 hosts without a key do not disturb the cluster.
 func TestGarbageOnControlPort(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		chance := rand.New(rand.NewPCG(2, 0))
 		for i := range 50 {
 			host := c.Network().Host(netip.AddrFrom4([4]byte{10, 0, 8, byte(i + 1)}))
@@ -121,7 +122,7 @@ func TestGarbageOnControlPort(t *testing.T) {
 				}
 			}
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		for _, n := range c.Nodes() {
 			if s := n.Status(); !s.Healthy() || s.Alive != 3 {
 				t.Errorf("%s sees %d nodes and has problems: %q", n.Name(), s.Alive, s.Problems)
@@ -134,7 +135,7 @@ func TestGarbageOnControlPort(t *testing.T) {
 // neither the state nor the membership of the cluster.
 func TestGarbageFrames(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		chance := rand.New(rand.NewPCG(1, 0))
 		randomBody := func(n int) []byte {
 			b := make([]byte, n)
@@ -198,9 +199,9 @@ func TestGarbageFrames(t *testing.T) {
 			conn.Write(whole[:len(whole)/2])
 			conn.Close()
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		for _, n := range c.Nodes() {
-			if keys := localKeys(t, n, ""); len(keys) != 1 {
+			if keys := sim.LocalKeys(t, n, ""); len(keys) != 1 {
 				t.Errorf("%s holds %v", n.Name(), keys)
 			}
 			if s := n.Status(); !s.Healthy() {
@@ -243,7 +244,7 @@ func encodeHeartbeat(from, to, term, commit uint64) []byte {
 func TestFutureVersion(t *testing.T) {
 	open := func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
 	kithtest.Virtual(t, 3, kithtest.Options{Configure: open}, func(t *testing.T, c *kithtest.Cluster) {
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		at := c.Node("charlie").Status().ControlAddr
 		c.Kill("charlie")
 		host := c.Network().Host(c.Addr("charlie"))
@@ -278,11 +279,11 @@ func TestFutureVersion(t *testing.T) {
 		}
 		c.AwaitSeen("charlie", membership.StatusFailed)
 		awaitProblem(t, c, c.Node("alpha"), "charlie", "you speak 1 to 1", "update the older one")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		listener.Close()
 		<-done
 		c.Restart("charlie")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 

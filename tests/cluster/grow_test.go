@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // A cluster grows from one node to three and five, and shrinks to other three, by edits of the peers list on one node, while a client
@@ -27,9 +28,9 @@ func TestGrowAndShrink(t *testing.T) {
 		},
 	}
 	kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		alpha := c.Node("alpha")
-		mustSet(t, alpha, "k", "v")
+		sim.MustSet(t, alpha, "k", "v")
 		edit := func(names ...string) {
 			t.Helper()
 			list := c.Peers()
@@ -57,7 +58,7 @@ func TestGrowAndShrink(t *testing.T) {
 		for _, name := range []string{"bravo", "charlie"} {
 			removed := c.Node(name)
 			c.Await(name+" to notice that it was removed", func() bool {
-				_, err := removed.KV().Get(withTimeout(t, time.Second), "k")
+				_, err := removed.KV().Get(sim.WithTimeout(t, time.Second), "k")
 				return errors.Is(err, kith.ErrRemoved) || errors.Is(err, kith.ErrNotMember)
 			})
 			if s := removed.Status(); s.Healthy() {
@@ -66,11 +67,11 @@ func TestGrowAndShrink(t *testing.T) {
 			c.Leave(name)
 		}
 		for _, n := range c.Nodes() {
-			if got := mustGet(t, n, "k"); got != "v" {
+			if got := sim.MustGet(t, n, "k"); got != "v" {
 				t.Errorf("%s reads %q", n.Name(), got)
 			}
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
@@ -87,9 +88,9 @@ func awaitVoters(t *testing.T, c *kithtest.Cluster, names ...string) {
 
 // The leader hands over before it leaves the cluster.
 func TestLeaderRemoved(t *testing.T) {
-	kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		leader := nodeByRole(t, c, "leader")
+	kithtest.Virtual(t, 4, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		leader := sim.NodeByRole(t, c, "leader")
 		others := slices.DeleteFunc(kithtest.Names(4), func(name string) bool { return name == leader.Name() })
 		list := c.Peers()
 		list.Remove(leader.Name())
@@ -109,9 +110,9 @@ func TestWritesOfRemovedNode(t *testing.T) {
 	long.Test(t)
 	for _, role := range []string{"leader", "follower", "learner"} {
 		t.Run(role, func(t *testing.T) {
-			kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				leader, removed := nodeByRole(t, c, "leader"), nodeByRole(t, c, role)
+			kithtest.Virtual(t, 4, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
+				leader, removed := sim.NodeByRole(t, c, "leader"), sim.NodeByRole(t, c, role)
 				// The others acknowledge many entries at once, and the removed node is the first to apply them.
 				for _, node := range c.Nodes() {
 					delay := 30 * time.Millisecond
@@ -154,9 +155,9 @@ func TestWritesOfRemovedNode(t *testing.T) {
 // A learner gets the vote of a voter that has been silent for ReplaceAfter, and the voter returns as a learner.
 func TestSilentVoterReplaced(t *testing.T) {
 	long.Test(t)
-	opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) { cfg.ReplaceAfter = time.Minute }}
+	opts := kithtest.Options{Conditions: sim.LAN, Configure: func(_ string, cfg *kith.Config) { cfg.ReplaceAfter = time.Minute }}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		awaitVoters(t, c, "alpha", "bravo", "charlie")
 		c.Kill("bravo")
 		began := time.Now()
@@ -171,7 +172,7 @@ func TestSilentVoterReplaced(t *testing.T) {
 		}
 		bravo := c.Restart("bravo")
 		c.Await("bravo to be a learner", func() bool { return bravo.Status().Consensus.State == "learner" })
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
@@ -181,8 +182,8 @@ func TestChangeUnderWayIsShown(t *testing.T) {
 	long.Test(t)
 	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		slowSyncs(c, kithtest.Names(3), 400*time.Millisecond)
+		sim.AwaitReady(t, c)
+		sim.SlowSyncs(c, kithtest.Names(3), 400*time.Millisecond)
 		voters := func(s *kith.ConsensusStatus) (n int) {
 			for _, m := range s.Members {
 				if m.Voter {
@@ -192,7 +193,7 @@ func TestChangeUnderWayIsShown(t *testing.T) {
 			return n
 		}
 		for gap := 150 * time.Millisecond; gap < time.Second; gap += 100 * time.Millisecond {
-			leader := awaitLeader(t, c)
+			leader := sim.AwaitLeader(t, c)
 			i := slices.IndexFunc(c.Nodes(), func(n *kith.Node) bool { return n != leader })
 			other, list := c.Nodes()[i], c.Peers()
 			list.Remove(c.Nodes()[3-i-slices.Index(c.Nodes(), leader)].Name())

@@ -15,7 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/node/host"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
-	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // newcomer is a virtual machine beside a kithtest cluster, whose host name and address a test can
@@ -73,7 +73,7 @@ func (m *newcomer) tryStart(ctx context.Context, t *testing.T) (*kith.Node, erro
 // start starts the node and waits until it is ready.
 func (m *newcomer) start(t *testing.T) *kith.Node {
 	t.Helper()
-	ctx := withTimeout(t, 2*time.Minute)
+	ctx := sim.WithTimeout(t, 2*time.Minute)
 
 	node, err := m.tryStart(ctx, t)
 	if err == nil {
@@ -88,7 +88,7 @@ func (m *newcomer) start(t *testing.T) *kith.Node {
 // fails checks that the start fails with an error that has all of the words.
 func (m *newcomer) fails(t *testing.T, words ...string) {
 	t.Helper()
-	_, err := m.tryStart(withTimeout(t, 5*time.Minute), t)
+	_, err := m.tryStart(sim.WithTimeout(t, 5*time.Minute), t)
 	for _, w := range words {
 		if err == nil || !strings.Contains(err.Error(), w) {
 			t.Errorf("the error lacks %q: %v", w, err)
@@ -99,7 +99,7 @@ func (m *newcomer) fails(t *testing.T, words ...string) {
 // startTogether starts all machines at once, and waits until they are ready.
 func startTogether(t *testing.T, machines []*newcomer) []*kith.Node {
 	t.Helper()
-	ctx := withTimeout(t, 5*time.Minute)
+	ctx := sim.WithTimeout(t, 5*time.Minute)
 
 	nodes := make([]*kith.Node, len(machines))
 	var wg sync.WaitGroup
@@ -126,16 +126,6 @@ func silentAddr(c *kithtest.Cluster, n int) netip.Addr {
 	addr := netip.AddrFrom4([4]byte{10, 0, 2, byte(n)})
 	c.Network().Host(addr).PowerOff()
 	return addr
-}
-
-// withVoters runs fn with a cluster of n nodes that is ready.
-func withVoters(t *testing.T, n int, fn func(t *testing.T, c *kithtest.Cluster)) {
-	opts := quietly()
-	opts.Conditions = memnet.Conditions{Delay: time.Millisecond}
-	kithtest.Virtual(t, n, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		fn(t, c)
-	})
 }
 
 // awaitEntries waits until alpha's list has exactly these entries beside the first n, as

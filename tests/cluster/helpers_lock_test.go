@@ -2,36 +2,14 @@ package cluster_test
 
 import (
 	"context"
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/tests/sim"
 )
-
-// mustAcquire acquires a lock that is free now or soon.
-func mustAcquire(t *testing.T, n *kith.Node, name string, options ...lock.Option) *lock.Held {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	held, err := n.Lock(name, options...).Acquire(ctx)
-	if err != nil {
-		t.Fatalf("%s: %v", n.Name(), err)
-	}
-	return held
-}
-
-// mustRelease releases a lock.
-func mustRelease(t *testing.T, held *lock.Held) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if err := held.Release(ctx); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // acquireResult is the result of waiting for a lock.
 type acquireResult struct {
@@ -43,7 +21,7 @@ type acquireResult struct {
 // acquireAsync starts to wait for a lock, and returns once the cluster has the waiter in its queue.
 func acquireAsync(t *testing.T, ctx context.Context, n *kith.Node, name string) <-chan acquireResult {
 	t.Helper()
-	ahead := len(lockQueue(t, n, name))
+	ahead := len(sim.LockQueue(t, n, name))
 	came := make(chan acquireResult, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // fail instead of hanging
@@ -51,22 +29,10 @@ func acquireAsync(t *testing.T, ctx context.Context, n *kith.Node, name string) 
 		held, err := n.Lock(name).Acquire(ctx)
 		came <- acquireResult{held, err, time.Now()}
 	}()
-	for len(lockQueue(t, n, name)) <= ahead {
+	for len(sim.LockQueue(t, n, name)) <= ahead {
 		time.Sleep(time.Millisecond)
 	}
 	return came
-}
-
-// lockQueue returns the holders and waiters of a lock.
-func lockQueue(t *testing.T, n *kith.Node, name string) []lock.Contender {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	e, err := n.Lock(name).Explain(ctx)
-	if err != nil {
-		t.Fatalf("%s: %v", n.Name(), err)
-	}
-	return append(e.Holders, e.Waiters...)
 }
 
 // awaitEmptyLock waits until a lock has neither holders nor waiters on any node.
@@ -74,7 +40,7 @@ func awaitEmptyLock(t *testing.T, c *kithtest.Cluster, name string) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-			left := lockQueue(t, n, name)
+			left := sim.LockQueue(t, n, name)
 			if len(left) == 0 {
 				break
 			}
@@ -82,29 +48,6 @@ func awaitEmptyLock(t *testing.T, c *kithtest.Cluster, name string) {
 				t.Fatalf("%s still has holders or waiters: %v", n.Name(), left)
 			}
 		}
-	}
-}
-
-// holdLocks acquires a lock at each node, and returns a function that lists those that were lost.
-func holdLocks(t *testing.T, c *kithtest.Cluster) (lost func() []string) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	var held []interface{ Context() context.Context }
-	for _, n := range c.Nodes() {
-		h, err := n.Lock("held-at-" + n.Name()).Acquire(ctx)
-		if err != nil {
-			t.Fatalf("lock at %s: %v", n.Name(), err)
-		}
-		held = append(held, h)
-	}
-	return func() (all []string) {
-		for i, h := range held {
-			if h.Context().Err() != nil {
-				all = append(all, fmt.Sprintf("%s: %v", c.Nodes()[i].Name(), context.Cause(h.Context())))
-			}
-		}
-		return all
 	}
 }
 

@@ -14,12 +14,13 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 	"github.com/kith-go/kith/transport/inproc"
 	"github.com/kith-go/kith/transport/zmtp"
 )
 
-var asShardHandler = holding{"handler of a shard", func(ctx context.Context, o owner, work dutyFunc) {
+var asShardHandler = sim.Holding{Name: "handler of a shard", Run: func(ctx context.Context, o sim.Owner, work sim.DutyFunc) {
 	set := o.Shards("duty", 1)
 	set.Run(ctx, func(_ context.Context, s *shard.Shard) error {
 		s.Handle(func(ctx context.Context, m transport.Message) (transport.Message, error) {
@@ -52,19 +53,19 @@ func withLateTimers(t *testing.T, fn func(t *testing.T, node *kith.Node, jump fu
 }
 
 func TestContextsLookAtTheClock(t *testing.T) {
-	for _, how := range []holding{asHolder, asMember, asLeader, asShard, asShardHandler} {
+	for _, how := range []sim.Holding{sim.AsHolder, sim.AsMember, sim.AsLeader, sim.AsShard, asShardHandler} {
 		for _, by := range []string{"node", "handle"} {
 			for _, ask := range []string{"Err", "channel"} {
-				t.Run(how.name+"/"+by+"/"+ask, func(t *testing.T) {
+				t.Run(how.Name+"/"+by+"/"+ask, func(t *testing.T) {
 					withLateTimers(t, func(t *testing.T, node *kith.Node, jump func(time.Duration)) {
-						var o owner = node
+						var o sim.Owner = node
 						if by == "handle" {
 							o = node.Client("worker", kith.DefaultSessionTTL)
 						}
 
 						running, end := context.WithTimeout(t.Context(), time.Minute)
 						defer end()
-						how.run(running, o, func(ctx context.Context, stop func() <-chan struct{}) {
+						how.Run(running, o, func(ctx context.Context, stop func() <-chan struct{}) {
 							defer end()
 							checkEndsWhenAsked(t, ctx, jump, func() bool {
 								if ask == "Err" {

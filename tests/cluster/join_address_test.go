@@ -12,10 +12,11 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestAdvertise(t *testing.T) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		m := newNewcomer(t, c, 1)
 		c.Network().SetName("pod.test", m.addr)
 		m.cfg.Advertise = "pod.test:9000"
@@ -33,7 +34,7 @@ func TestAdvertise(t *testing.T) {
 }
 
 func TestAdvertiseContradictsList(t *testing.T) {
-	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		m := newNewcomer(t, c, 1)
 		m.cfg.Join, m.cfg.PeersPath, m.cfg.Peers = "", "", c.Peers()
 		m.cfg.Name, m.cfg.Advertise = "alpha", "10.0.1.1"
@@ -44,7 +45,7 @@ func TestAdvertiseContradictsList(t *testing.T) {
 // A node learns that members cannot reach its address, although it reaches them.
 func TestUnreachableAddressIsReported(t *testing.T) {
 	long.Test(t)
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		closed := c.Network().Host(newcomerAddr(99)).Addr()
 		for i, wrong := range []netip.Addr{silentAddr(c, 1), closed, c.Addr("bravo")} {
 			m := newNewcomer(t, c, i+1).asObserver()
@@ -60,7 +61,7 @@ func TestUnreachableAddressIsReported(t *testing.T) {
 			}
 			awaitProblem(t, c, node, "cannot reach this node at "+wrong.String()+":8318", "--advertise")
 
-			faults := node.Checkup(withTimeout(t, time.Second)).Faults
+			faults := node.Checkup(sim.WithTimeout(t, time.Second)).Faults
 			if !strings.Contains(strings.Join(faults, "\n"), "cannot reach this node") {
 				t.Errorf("the checkup has the faults %q", faults)
 			}
@@ -76,7 +77,7 @@ func TestUnreachableAddressIsReported(t *testing.T) {
 func TestNodeIsRecognisedByDirectory(t *testing.T) {
 	for _, dir := range []string{"/state", ""} {
 		t.Setenv("STATE_DIRECTORY", "/default")
-		withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 			m := newNewcomer(t, c, 1)
 			m.cfg.Dir = dir
 			node := m.start(t)
@@ -111,7 +112,7 @@ func TestNodeIsRecognisedByDirectory(t *testing.T) {
 
 // A node that its list identifies by host name is found by its directory after that has changed.
 func TestListedNodeIsRecognisedByDirectory(t *testing.T) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		m := newNewcomer(t, c, 1)
 		c.Network().SetName("delta.test", m.addr)
 
@@ -132,7 +133,7 @@ func TestListedNodeIsRecognisedByDirectory(t *testing.T) {
 // A second node without a name does not take the directory of one that was given a name.
 func TestNamedDirectoryIsNotTakenOver(t *testing.T) {
 	t.Setenv("STATE_DIRECTORY", "/default")
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		m := newNewcomer(t, c, 1)
 		m.cfg.Dir, m.cfg.Name = "", "first"
 		m.start(t).Close()
@@ -147,7 +148,7 @@ func TestNamedDirectoryIsNotTakenOver(t *testing.T) {
 func TestStaleDNSIsCorrected(t *testing.T) {
 	long.Test(t)
 	for _, stale := range []time.Duration{time.Second, 30 * time.Second, 130 * time.Second} {
-		withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 			m := newNewcomer(t, c, 1)
 			m.cfg.Advertise = "pod.test"
 			c.Network().SetName("pod.test", m.addr)

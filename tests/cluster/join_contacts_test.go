@@ -12,11 +12,12 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // One member that answers is enough, wherever it is among the contacts or the records of a name.
 func TestJoinWithSilentContacts(t *testing.T) {
-	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		var records []netip.Addr
 		var silent string
 		for i := range 40 {
@@ -39,15 +40,15 @@ func TestJoinWithSilentContacts(t *testing.T) {
 
 // A node that has a list which is outdated, and no state, finds its cluster at any record of a name.
 func TestListedNodeLooksAtAllRecords(t *testing.T) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
-		mustSet(t, c.Node("alpha"), "k", "v")
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		records := []netip.Addr{silentAddr(c, 1), silentAddr(c, 2), silentAddr(c, 3), c.Addr("alpha")}
 		c.Network().SetName("all.test", records...)
 
 		m := newNewcomer(t, c, 1)
 		m.cfg.Join, m.cfg.PeersPath = "all.test:8318", ""
 		m.cfg.Peers = &peers.Peers{Peers: []*peers.Peer{{PID: 9, Name: "delta", IPAddr: "10.0.1.1", Port: 7318}}}
-		if got := mustGet(t, m.start(t), "k"); got != "v" {
+		if got := sim.MustGet(t, m.start(t), "k"); got != "v" {
 			t.Errorf("it reads %q", got)
 		}
 	})
@@ -55,7 +56,7 @@ func TestListedNodeLooksAtAllRecords(t *testing.T) {
 
 // A member that asks for patience gets more than ten seconds, and the node says why it waits.
 func TestJoinWhileClusterIsBusy(t *testing.T) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		c.Partition([]string{"alpha"}, []string{"bravo"}, []string{"charlie"})
 		time.AfterFunc(30*time.Second, c.Heal)
 
@@ -68,7 +69,7 @@ func TestJoinWhileClusterIsBusy(t *testing.T) {
 }
 
 func TestCorrectJoinLogsNoWarning(t *testing.T) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		machines := []*newcomer{newNewcomer(t, c, 1), newNewcomer(t, c, 2).asObserver()}
 		nodes := startTogether(t, machines)
 		time.Sleep(20 * time.Second)
@@ -84,10 +85,10 @@ func TestCorrectJoinLogsNoWarning(t *testing.T) {
 // Learners and observers add a node to the list, and let an observer in.
 func TestJoinThroughNodesThatDoNotVote(t *testing.T) {
 	long.Test(t)
-	withVoters(t, 4, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 4, func(t *testing.T, c *kithtest.Cluster) {
 		observer := newNewcomer(t, c, 9).asObserver().start(t)
 
-		for i, contact := range []*kith.Node{nodeByRole(t, c, "learner"), observer} {
+		for i, contact := range []*kith.Node{sim.NodeByRole(t, c, "learner"), observer} {
 			for _, m := range []*newcomer{newNewcomer(t, c, i+1), newNewcomer(t, c, i+11).asObserver()} {
 				m.cfg.Join = contact.Status().ControlAddr.String()
 				m.start(t)
@@ -100,7 +101,7 @@ func TestJoinThroughNodesThatDoNotVote(t *testing.T) {
 // Nodes that join at once, through all voters, are added in a few writes.
 func TestManyJoinAtOnce(t *testing.T) {
 	long.Test(t)
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		revision := func() (r uint64) {
 			if err := c.Node("alpha").Sys().View(func(m *state.Machine) { r = m.Cluster().GetPeersRevision() }); err != nil {
 				t.Fatal(err)
@@ -128,7 +129,7 @@ func TestManyJoinAtOnce(t *testing.T) {
 
 // A request that the list cannot take does not fail the others of its batch.
 func TestInvalidJoinInBatch(t *testing.T) {
-	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		machines := []*newcomer{newNewcomer(t, c, 1), newNewcomer(t, c, 2), newNewcomer(t, c, 3)}
 		invalid := newNewcomer(t, c, 4)
 		invalid.cfg.PID = 1

@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // newRivals returns empty machines. Each has a list and addresses to join, as digits: "12/34" lists
@@ -38,9 +39,9 @@ func newRivals(t *testing.T, c *kithtest.Cluster, setups ...string) (machines []
 
 func expectOneCluster(t *testing.T, nodes []*kith.Node) {
 	t.Helper()
-	mustSet(t, nodes[0], "k", "v")
+	sim.MustSet(t, nodes[0], "k", "v")
 	for _, node := range nodes {
-		if got := mustGet(t, node, "k"); got != "v" {
+		if got := sim.MustGet(t, node, "k"); got != "v" {
 			t.Errorf("%s reads %q", node.Name(), got)
 		}
 	}
@@ -60,7 +61,7 @@ func TestRivalsFormOneCluster(t *testing.T) {
 		"one list":           {"123/123", "123/123", "123/123"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+			sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 				expectOneCluster(t, startTogether(t, newRivals(t, c, setups...)))
 			})
 		})
@@ -70,7 +71,7 @@ func TestRivalsFormOneCluster(t *testing.T) {
 // The starts may be any time apart, also about as long as a node listens.
 func TestRivalsThatStartInTurn(t *testing.T) {
 	for seed := range uint64(4) {
-		withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+		sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 			machines, random := newRivals(t, c, "1/123", "2/123", "3/123"), rand.New(rand.NewPCG(seed, 0))
 			started := make(chan *kith.Node)
 			for _, m := range machines {
@@ -92,7 +93,7 @@ func TestRivalsThatStartInTurn(t *testing.T) {
 
 // A rival that has stopped may have formed the cluster, so the others wait for it and say so.
 func TestSilentRivalIsAwaited(t *testing.T) {
-	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		machines := newRivals(t, c, "134/2", "2/1", "134/2", "134/2")
 		first, err := machines[0].tryStart(t.Context(), t)
 		if err != nil {
@@ -116,7 +117,7 @@ func TestSilentRivalIsAwaited(t *testing.T) {
 // A node that has not found its seed forms a cluster. When the seed turns up, the status and the log
 // warn, until it has gone again.
 func TestJoinLeadsToAnotherCluster(t *testing.T) {
-	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		machines := newRivals(t, c, "1/12", "2/")
 		node := machines[0].start(t)
 		warns := func() bool {

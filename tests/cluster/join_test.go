@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // joining returns options for a cluster that begins with alpha; the others have no peers list and join at the address that via returns.
@@ -35,9 +36,9 @@ func TestJoin(t *testing.T) {
 	long.Test(t)
 	via := "alpha:8318"
 	kithtest.Virtual(t, 5, joining(t, func() string { return via }), func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		alpha := c.Node("alpha")
-		mustSet(t, alpha, "k", "v")
+		sim.MustSet(t, alpha, "k", "v")
 		whileServing(t, alpha, func() {
 			for _, size := range []int{3, 5} {
 				names := kithtest.Names(size)
@@ -67,7 +68,7 @@ func TestJoin(t *testing.T) {
 
 		// The address in Config.Join is gone. The node starts with what it knows.
 		c.Kill("delta")
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.Restart("delta")
 		awaitVoters(t, c, "alpha", "delta", "echo")
 		if got := names(c.Node("delta").Peers()); !slices.Equal(got, []string{"alpha", "delta", "echo"}) {
@@ -78,19 +79,19 @@ func TestJoin(t *testing.T) {
 		via = "10.0.0.4:8318"
 		c.Restart("bravo")
 		c.Await("bravo to be a learner", func() bool { return c.Node("bravo").Status().Consensus.State == "learner" })
-		if got := mustGet(t, c.Node("bravo"), "k"); got != "v" {
+		if got := sim.MustGet(t, c.Node("bravo"), "k"); got != "v" {
 			t.Errorf("bravo reads %q", got)
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
 // Peers that are gone for longer than Config.ForgetAfter leave the list, unless they vote.
 func TestForgetAfter(t *testing.T) {
 	long.Test(t)
-	opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) { cfg.ForgetAfter = time.Minute }}
+	opts := kithtest.Options{Conditions: sim.LAN, Configure: func(_ string, cfg *kith.Config) { cfg.ForgetAfter = time.Minute }}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.Kill("charlie")
 		c.Kill("delta")
 		began := time.Now()
@@ -148,7 +149,7 @@ func TestCannotJoin(t *testing.T) {
 				via = "10.0.0.1:8318"
 			}
 			kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				began := time.Now()
 				_, err := c.TryStart("bravo")
 				if err == nil || tc.is != nil && !errors.Is(err, tc.is) || !strings.Contains(err.Error(), tc.words) {
@@ -170,7 +171,7 @@ func TestJoinedNodeFollowsAtOnce(t *testing.T) {
 	options := joining(t, func() string { return "alpha:8318" })
 	options.Conditions.Delay = 50 * time.Millisecond
 	kithtest.Virtual(t, 3, options, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.Restart("bravo")
 		c.Restart("charlie")
 		for _, name := range []string{"bravo", "charlie"} {

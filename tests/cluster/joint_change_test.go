@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // The cluster shrinks to one voter, alpha, which fails in the middle of that. Another node completes the
@@ -28,8 +29,8 @@ func TestLastVoterMissesEndOfChange(t *testing.T) {
 		for _, restartAll := range []bool{false, true} {
 			t.Run(fmt.Sprint(removed, restartAll), func(t *testing.T) {
 				for wait := time.Duration(0); wait <= 400*time.Millisecond; wait += 50 * time.Millisecond {
-					opts := quietly()
-					opts.Conditions = lan
+					opts := sim.Quietly()
+					opts.Conditions = sim.LAN
 					kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 						missEndOfChange(t, c, removed, wait)
 						if restartAll {
@@ -40,7 +41,7 @@ func TestLastVoterMissesEndOfChange(t *testing.T) {
 							time.Sleep(time.Minute)
 						}
 
-						if err := c.Restart("alpha").Ready(withTimeout(t, time.Minute)); err != nil {
+						if err := c.Restart("alpha").Ready(sim.WithTimeout(t, time.Minute)); err != nil {
 							t.Errorf("alpha has failed %v after the edit: %v", wait, err)
 						}
 					})
@@ -53,11 +54,11 @@ func TestLastVoterMissesEndOfChange(t *testing.T) {
 // missEndOfChange removes peers. It kills alpha after the given time and starts it again, and powers it
 // off when charlie has left the cluster.
 func missEndOfChange(t *testing.T, c *kithtest.Cluster, removed []string, wait time.Duration) {
-	awaitReady(t, c)
+	sim.AwaitReady(t, c)
 	if err := c.Node("alpha").TransferLeader(t.Context(), "alpha"); err != nil {
 		t.Fatal(err)
 	}
-	slowSyncs(c, kithtest.Names(3), 100*time.Millisecond)
+	sim.SlowSyncs(c, kithtest.Names(3), 100*time.Millisecond)
 
 	// Writes of the next leader make its log longer than alpha's.
 	var writers sync.WaitGroup
@@ -68,7 +69,7 @@ func missEndOfChange(t *testing.T, c *kithtest.Cluster, removed []string, wait t
 	for i := range 8 {
 		writers.Go(func() {
 			for time.Sleep(time.Duration(i) * 30 * time.Millisecond); ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-				[]*kith.Node{bravo, charlie}[i%2].KV().Set(withTimeout(t, 50*time.Millisecond), "k", nil)
+				[]*kith.Node{bravo, charlie}[i%2].KV().Set(sim.WithTimeout(t, 50*time.Millisecond), "k", nil)
 			}
 		})
 	}
@@ -82,7 +83,7 @@ func missEndOfChange(t *testing.T, c *kithtest.Cluster, removed []string, wait t
 	}
 	c.Restart("alpha")
 
-	for begun := time.Now(); !errors.Is(charlie.Ready(withTimeout(t, 10*time.Millisecond)), kith.ErrRemoved); time.Sleep(time.Millisecond) {
+	for begun := time.Now(); !errors.Is(charlie.Ready(sim.WithTimeout(t, 10*time.Millisecond)), kith.ErrRemoved); time.Sleep(time.Millisecond) {
 		if time.Since(begun) > time.Minute {
 			t.Fatal("charlie was not removed")
 		}
@@ -104,7 +105,7 @@ func TestNewVotersMissStartOfChange(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var hook atomic.Pointer[logHook]
-			opts := kithtest.Options{Conditions: lan}
+			opts := kithtest.Options{Conditions: sim.LAN}
 			opts.Configure = func(name string, cfg *kith.Config) {
 				cfg.Logger = slog.New(slog.NewTextHandler(hookedLog{name, &hook}, nil))
 			}
@@ -124,7 +125,7 @@ func TestNewVotersMissStartOfChange(t *testing.T) {
 				for _, name := range restart(second) {
 					c.Restart(name)
 				}
-				if err := c.Node("alpha").Ready(withTimeout(t, 2*time.Minute)); err != nil {
+				if err := c.Node("alpha").Ready(sim.WithTimeout(t, 2*time.Minute)); err != nil {
 					t.Error(err)
 				}
 			})
@@ -150,7 +151,7 @@ func (l hookedLog) Write(line []byte) (int, error) {
 // missStartOfChange removes all voters but alpha, which leads, and cuts alpha off when it applies the joint
 // change. It returns the next leader, which reaches only the learners and is still writing its first entry.
 func missStartOfChange(t *testing.T, c *kithtest.Cluster, hook *atomic.Pointer[logHook]) (second string) {
-	awaitReady(t, c)
+	sim.AwaitReady(t, c)
 	time.Sleep(10 * time.Second)
 	alpha := c.Node("alpha")
 	if err := alpha.TransferLeader(t.Context(), "alpha"); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -24,10 +25,10 @@ import (
 func TestJournalOfAClient(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		agents, stopAgents := newAgents(t, c, kithtest.Names(3))
+		sim.AwaitReady(t, c)
+		agents, stopAgents := sim.NewAgents(t, c, kithtest.Names(3))
 		defer stopAgents()
-		api := agents.connect(0)
+		api := agents.Connect(0)
 		defer api.Close()
 		time.Sleep(time.Second) // until they listen
 
@@ -97,10 +98,10 @@ func TestJournalOfAClient(t *testing.T) {
 // handler.
 func TestCallsWaitForTheJournalOfAClient(t *testing.T) {
 	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		agents, stopAgents := newAgents(t, c, kithtest.Names(2))
+		sim.AwaitReady(t, c)
+		agents, stopAgents := sim.NewAgents(t, c, kithtest.Names(2))
 		defer stopAgents()
-		api := agents.connect(0)
+		api := agents.Connect(0)
 		defer api.Close()
 		time.Sleep(time.Second) // until they listen
 
@@ -125,7 +126,7 @@ func TestCallsWaitForTheJournalOfAClient(t *testing.T) {
 			result := make(chan error, 1)
 			go func() { result <- api.RunShards(ctx, "sums", 1, own, client.ShardOptions{Handler: handlers.Serve}) }()
 
-			reply, err := c.Nodes()[0].Shards("sums", 1).Call(withTimeout(t, time.Minute), "key", nil)
+			reply, err := c.Nodes()[0].Shards("sums", 1).Call(sim.WithTimeout(t, time.Minute), "key", nil)
 			stop()
 			if err = errors.Join(err, <-result); err != nil || string(reply.Body) != want {
 				t.Fatalf("got %q and the error %v, want %s", reply.Body, err, want)
@@ -137,10 +138,10 @@ func TestCallsWaitForTheJournalOfAClient(t *testing.T) {
 // TestMachineOfAClient: the worker, the caller and the program that changes the count use HTTP.
 func TestMachineOfAClient(t *testing.T) {
 	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		agents, stopAgents := newAgents(t, c, kithtest.Names(2))
+		sim.AwaitReady(t, c)
+		agents, stopAgents := sim.NewAgents(t, c, kithtest.Names(2))
 		defer stopAgents()
-		api := agents.connect(0)
+		api := agents.Connect(0)
 		defer api.Close()
 		time.Sleep(time.Second) // until they listen
 
@@ -167,11 +168,11 @@ func TestMachineOfAClient(t *testing.T) {
 			}
 		}
 		reshard := func() error {
-			split := func(from *ledger, to func(string) *ledger) { *to("key") = *from }
-			return shard.Reshard(t.Context(), api.ShardJournals("ledger", 3), (*ledger).enter, split)
+			split := func(from *sim.Ledger, to func(string) *sim.Ledger) { *to("key") = *from }
+			return shard.Reshard(t.Context(), api.ShardJournals("ledger", 3), (*sim.Ledger).Enter, split)
 		}
 
-		with(func(ctx context.Context) error { return runClientLedger(ctx, api, 1) }, func() {
+		with(func(ctx context.Context) error { return sim.RunClientLedger(ctx, api, 1) }, func() {
 			enter(0, 1, 0)
 			_, err := shard.Do[int](t.Context(), set, "key", "text")
 			wantRefused(err, "cannot decode the event")
@@ -191,7 +192,7 @@ func TestMachineOfAClient(t *testing.T) {
 		if err := reshard(); err != nil {
 			t.Fatal(err)
 		}
-		with(func(ctx context.Context) error { return runClientLedger(ctx, api, 3) }, func() {
+		with(func(ctx context.Context) error { return sim.RunClientLedger(ctx, api, 3) }, func() {
 			enter(1, 3)
 			if reply, err := set.At(shard.Of("key", 3)).Call(t.Context(), "", nil, client.CallOptions{}); string(reply.Body) != "[0,1,2,3]" {
 				t.Errorf("the state is %s: %v", reply.Body, err)
@@ -200,7 +201,7 @@ func TestMachineOfAClient(t *testing.T) {
 
 		withoutOption := func(ctx context.Context, s *client.Shard) error {
 			if s.Index() == 0 {
-				wantRefused(serveLedger(ctx, s), "ShardOptions.Machines")
+				wantRefused(sim.ServeLedger(ctx, s), "ShardOptions.Machines")
 			}
 			return nil
 		}
@@ -217,24 +218,24 @@ func TestMachineOfAClient(t *testing.T) {
 // on prefixes. The journal still notices that an event was deleted.
 func TestJournalOfAClientAtALowFeatureLevel(t *testing.T) {
 	withUpgraded(t, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for _, name := range kithtest.Names(3) {
 			c.Kill(name)
 		}
 		node := c.Restart("bravo")
 		c.Restart("charlie")
-		awaitLeader(t, c)
+		sim.AwaitLeader(t, c)
 
-		agents, stopAgents := newAgents(t, c, kithtest.Names(3))
+		agents, stopAgents := sim.NewAgents(t, c, kithtest.Names(3))
 		defer stopAgents()
-		api := agents.connect(0)
+		api := agents.Connect(0)
 		defer api.Close()
 		time.Sleep(time.Second) // until they listen
 
 		for _, ids := range [][]int{{0, 1, 2}, {3, 0}} { // of two owners
 			ctx, stop := context.WithCancel(t.Context())
 			result := make(chan error, 1)
-			go func() { result <- runClientLedger(ctx, api, 1) }()
+			go func() { result <- sim.RunClientLedger(ctx, api, 1) }()
 
 			for _, id := range ids {
 				if id == 2 {
@@ -261,10 +262,10 @@ func TestJournalOfAClientAtALowFeatureLevel(t *testing.T) {
 // TestClientSavesAndRehearsesItsJournal: the function reads the clock, so only a snapshot keeps its state.
 func TestClientSavesAndRehearsesItsJournal(t *testing.T) {
 	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		agents, stopAgents := newAgents(t, c, kithtest.Names(2))
+		sim.AwaitReady(t, c)
+		agents, stopAgents := sim.NewAgents(t, c, kithtest.Names(2))
 		defer stopAgents()
-		api := agents.connect(0)
+		api := agents.Connect(0)
 		defer api.Close()
 		time.Sleep(time.Second) // until they listen
 
@@ -298,7 +299,7 @@ func TestClientSavesAndRehearsesItsJournal(t *testing.T) {
 			}
 
 			stamp()
-			if _, err := shard.Do[int64](withTimeout(t, 5*time.Second), set.At(1), "", 0); !strings.Contains(fmt.Sprint(err), "no database") {
+			if _, err := shard.Do[int64](sim.WithTimeout(t, 5*time.Second), set.At(1), "", 0); !strings.Contains(fmt.Sprint(err), "no database") {
 				t.Errorf("a shard that fails: %v", err)
 			}
 			stamp()

@@ -11,13 +11,14 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // Invalid requests fail on every node, name the limit and change nothing.
 func TestBadRequests(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		many := kv.Txn()
 		for i := range 129 {
 			many.Then(kv.OpSet(fmt.Sprint("many/", i), nil))
@@ -26,7 +27,7 @@ func TestBadRequests(t *testing.T) {
 		for i := range 9 {
 			heavy.Then(kv.OpSet(fmt.Sprint("heavy/", i), make([]byte, 1<<20)))
 		}
-		last := mustSet(t, c.Node("alpha"), "k", "v")
+		last := sim.MustSet(t, c.Node("alpha"), "k", "v")
 		for _, n := range c.Nodes() {
 			ctx, keys := t.Context(), n.KV()
 			for _, tc := range []struct {
@@ -50,7 +51,7 @@ func TestBadRequests(t *testing.T) {
 				}, kv.ErrTooLarge, nil},
 				{"negative TTL", func() error { _, err := keys.Set(ctx, "k", nil, kv.TTL(-1)); return err }, kv.ErrInvalid, []string{"TTL"}},
 			} {
-				checkError(t, n.Name()+": "+tc.what, tc.do(), kith.NotDone, tc.is, tc.words...)
+				sim.CheckError(t, n.Name()+": "+tc.what, tc.do(), kith.NotDone, tc.is, tc.words...)
 			}
 			if e, err := n.KV().Get(ctx, "k"); err != nil || e.Revision != last || string(e.Value) != "v" {
 				t.Errorf("%s: a refused request changed the key to %q at revision %d, %v", n.Name(), e.Value, e.Revision, err)
@@ -63,19 +64,19 @@ func TestBadRequests(t *testing.T) {
 		// The largest valid key and value are accepted.
 		for _, n := range c.Nodes() {
 			key, value := strings.Repeat(n.Name()[:1], 1024), strings.Repeat("v", 1<<20)
-			mustSet(t, n, key, value)
-			if mustGet(t, c.Node("alpha"), key) != value {
+			sim.MustSet(t, n, key, value)
+			if sim.MustGet(t, c.Node("alpha"), key) != value {
 				t.Errorf("the largest key and value, written on %s, cannot be read", n.Name())
 			}
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
 // Limits apply to all nodes. At the quota for keys deletes, sessions, locks and groups still work.
 func TestKeyQuotaReached(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
 		limits, err := alpha.Limits(t.Context())
 		if err != nil || limits.StateBytes != 1<<30 {
@@ -109,7 +110,7 @@ func TestKeyQuotaReached(t *testing.T) {
 		if _, err := alpha.KV().Delete(t.Context(), "big"); err != nil {
 			t.Errorf("delete at the quota: %v", err)
 		}
-		mustSet(t, alpha, "more", "after the delete")
+		sim.MustSet(t, alpha, "more", "after the delete")
 		limits.KeyBytes = 1
 		if err := alpha.SetLimits(t.Context(), limits); !errors.Is(err, kv.ErrInvalid) {
 			t.Errorf("limit out of range: %v", err)
@@ -121,10 +122,10 @@ func TestKeyQuotaReached(t *testing.T) {
 func TestCompactedRevision(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		alpha := c.Node("alpha")
-		first := mustSet(t, alpha, "k/000", "first")
-		mustSet(t, alpha, "deleted", "x")
+		first := sim.MustSet(t, alpha, "k/000", "first")
+		sim.MustSet(t, alpha, "deleted", "x")
 		if _, err := alpha.KV().Delete(t.Context(), "deleted"); err != nil {
 			t.Fatal(err)
 		}
@@ -182,14 +183,14 @@ func TestCompactedRevision(t *testing.T) {
 func TestKeysExpire(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		alpha := c.Node("alpha")
 		if _, err := alpha.KV().Set(t.Context(), "brief", nil, kv.TTL(10*time.Second)); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
 		time.Sleep(9 * time.Second)
-		if !keyExists(t, alpha, "brief") {
+		if !sim.KeyExists(t, alpha, "brief") {
 			t.Error("expired too early")
 		}
 		for change, err := range alpha.KV().Watch(t.Context(), "brief", 0) {
@@ -209,7 +210,7 @@ func TestKeysExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		if !keyExists(t, alpha, "brief") {
+		if !sim.KeyExists(t, alpha, "brief") {
 			t.Error("the key expired early after an idle time")
 		}
 	})
@@ -219,25 +220,25 @@ func TestKeysExpire(t *testing.T) {
 func TestTTLAcrossLeaders(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		const ttl = 2 * time.Minute
-		if _, err := awaitLeader(t, c).KV().Set(t.Context(), "key", nil, kv.TTL(ttl)); err != nil {
+		if _, err := sim.AwaitLeader(t, c).KV().Set(t.Context(), "key", nil, kv.TTL(ttl)); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()
 		for time.Since(began) < ttl-40*time.Second {
 			time.Sleep(25 * time.Second)
-			c.Partition([]string{awaitLeader(t, c).Name()})
+			c.Partition([]string{sim.AwaitLeader(t, c).Name()})
 			time.Sleep(3 * time.Second)
 			c.Heal()
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 		}
 		time.Sleep(ttl - 3*time.Second - time.Since(began))
-		if !keyExists(t, awaitLeader(t, c), "key") {
+		if !sim.KeyExists(t, sim.AwaitLeader(t, c), "key") {
 			t.Errorf("expired after %v already", time.Since(began))
 		}
 		time.Sleep(4 * time.Second)
-		if keyExists(t, awaitLeader(t, c), "key") {
+		if sim.KeyExists(t, sim.AwaitLeader(t, c), "key") {
 			t.Errorf("not expired %v after the write", time.Since(began))
 		}
 	})
@@ -246,7 +247,7 @@ func TestTTLAcrossLeaders(t *testing.T) {
 // Frequent restarts of all nodes do not delay the expiry of a key for ever.
 func TestTTLAcrossRestarts(t *testing.T) {
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		const ttl = 10 * time.Minute
 		if _, err := c.Node("alpha").KV().Set(t.Context(), "key", nil, kv.TTL(ttl)); err != nil {
 			t.Fatal(err)
@@ -256,9 +257,9 @@ func TestTTLAcrossRestarts(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			c.Kill("alpha")
 			c.Restart("alpha")
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 		}
-		if keyExists(t, c.Node("alpha"), "key") {
+		if sim.KeyExists(t, c.Node("alpha"), "key") {
 			t.Errorf("not expired %v after the write", time.Since(began))
 		}
 	})

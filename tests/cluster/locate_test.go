@@ -11,6 +11,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/kithtype"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // soleVoter is alpha of a pair, which needs no other node to write.
@@ -28,13 +29,13 @@ func TestStateSurvivesNewLabel(t *testing.T) {
 	path, list := filepath.Join(isolatedEnv(t), "peers.json"), labelledPair(t, "shop")
 	writePeers(t, list, path)
 	node := startNode(t, soleVoter())
-	mustSet(t, node, "k", "v")
+	sim.MustSet(t, node, "k", "v")
 	node.Close()
 
 	list.Info["cluster"] = "shop-eu"
 	writePeers(t, list, path)
 	node = startNode(t, soleVoter())
-	if got := mustGet(t, node, "k"); got != "v" || node.Status().Cluster != "shop-eu" {
+	if got := sim.MustGet(t, node, "k"); got != "v" || node.Status().Cluster != "shop-eu" {
 		t.Errorf("the key is %q in the cluster %s", got, node.Status().Cluster)
 	}
 
@@ -57,21 +58,21 @@ func TestPeersFileChangesOwner(t *testing.T) {
 	path, list := filepath.Join(isolatedEnv(t), "peers.json"), labelledPair(t, "")
 	writePeers(t, list, path)
 	node := startNode(t, soleVoter())
-	mustSet(t, node, "k", "v")
+	sim.MustSet(t, node, "k", "v")
 
-	must(t, os.Chown(path, 12345, 0))
+	sim.Must(t, os.Chown(path, 12345, 0))
 	awaitCheckupWarning(t, node, "another user")
 	node.Close()
 
 	list.Peers[1].Description = "edited"
 	writePeers(t, list, path)
-	must(t, os.Chown(path, 12345, 0))
+	sim.Must(t, os.Chown(path, 12345, 0))
 	node = startNode(t, soleVoter())
 	edited := func() bool { return node.Peers().Peers[1].Description == "edited" }
-	if got := mustGet(t, node, "k"); got != "v" || edited() || !strings.Contains(node.Status().PeersError, "another user") {
+	if got := sim.MustGet(t, node, "k"); got != "v" || edited() || !strings.Contains(node.Status().PeersError, "another user") {
 		t.Errorf("key %q, list %v, error %q", got, node.Peers().Peers, node.Status().PeersError)
 	}
 
-	must(t, os.Chown(path, 0, 0))
+	sim.Must(t, os.Chown(path, 0, 0))
 	wait.Until(t, "the edit applies", func() bool { return edited() && node.Status().PeersError == "" })
 }

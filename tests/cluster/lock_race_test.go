@@ -11,19 +11,20 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // A waiter on a node that is closed or leaves gets an error and leaves the queue.
 func TestCloseWhileWaitingForLock(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		for _, end := range []func(n *kith.Node){
 			func(n *kith.Node) { n.Close() },
 			func(n *kith.Node) { n.Leave(t.Context()) },
 		} {
-			awaitReady(t, c)
-			closing := nodeByRole(t, c, "follower")
-			left := otherNodes(c, closing)
-			held := mustAcquire(t, left[0], "l")
+			sim.AwaitReady(t, c)
+			closing := sim.NodeByRole(t, c, "follower")
+			left := sim.OtherNodes(c, closing)
+			held := sim.MustAcquire(t, left[0], "l")
 			waits, behind := acquireAsync(t, t.Context(), closing, "l"), acquireAsync(t, t.Context(), left[1], "l")
 			led := make(chan error, 1)
 			member, err := left[0].Group("g").Join(t.Context())
@@ -39,14 +40,14 @@ func TestCloseWhileWaitingForLock(t *testing.T) {
 				!errors.Is(got.err, kith.ErrClosed) && !errors.Is(got.err, kith.ErrSessionEnded) {
 				t.Errorf("waiting on a node that is closed ended with %v (%v)", got.err, kith.OutcomeOf(got.err))
 			}
-			checkError(t, "lead", <-led, kith.NotDone, kith.ErrClosed)
+			sim.CheckError(t, "lead", <-led, kith.NotDone, kith.ErrClosed)
 			began := time.Now()
-			c.Await("the waiter to leave the queue", func() bool { return len(lockQueue(t, left[0], "l")) == 2 })
+			c.Await("the waiter to leave the queue", func() bool { return len(sim.LockQueue(t, left[0], "l")) == 2 })
 			if took := time.Since(began); took > 100*time.Millisecond {
 				t.Errorf("the waiter left the queue only after %v", took)
 			}
-			mustRelease(t, held)
-			mustRelease(t, (<-behind).held)
+			sim.MustRelease(t, held)
+			sim.MustRelease(t, (<-behind).held)
 			if err := member.Leave(t.Context()); err != nil {
 				t.Error(err)
 			}
@@ -68,16 +69,16 @@ func raceDelays(yield func(time.Duration) bool) {
 // A leader's crash at any moment of Acquire or Release delays these, and they succeed.
 func TestLeaderKilledDuringAcquireAndRelease(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 5, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+	kithtest.Virtual(t, 5, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		var last uint64
 		for d := range raceDelays {
-			awaitReady(t, c)
-			lead := awaitLeader(t, c)
-			client, other := otherNodes(c, lead)[0], otherNodes(c, lead)[1]
+			sim.AwaitReady(t, c)
+			lead := sim.AwaitLeader(t, c)
+			client, other := sim.OtherNodes(c, lead)[0], sim.OtherNodes(c, lead)[1]
 			acquired := make(chan acquireResult, 1)
 			began := time.Now()
 			go func() {
-				ctx := withTimeout(t, time.Minute)
+				ctx := sim.WithTimeout(t, time.Minute)
 				held, err := client.Lock("l").Acquire(ctx)
 				acquired <- acquireResult{held, err, time.Now()}
 			}()
@@ -91,17 +92,17 @@ func TestLeaderKilledDuringAcquireAndRelease(t *testing.T) {
 				t.Errorf("leader killed after %v: token %d after %d, held after %v", d, got.held.Token(), last, got.at.Sub(began))
 			}
 			last = got.held.Token()
-			if all := lockQueue(t, other, "l"); len(all) != 1 || all[0].Token != last {
+			if all := sim.LockQueue(t, other, "l"); len(all) != 1 || all[0].Token != last {
 				t.Errorf("leader killed after %v: holders and waiters are %v", d, all)
 			}
 			c.Restart(lead.Name())
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 
 			waits := acquireAsync(t, t.Context(), other, "l")
-			lead = awaitLeader(t, c)
+			lead = sim.AwaitLeader(t, c)
 			if lead == client || lead == other { // only the leader may be killed here
-				mustRelease(t, got.held)
-				mustRelease(t, (<-waits).held)
+				sim.MustRelease(t, got.held)
+				sim.MustRelease(t, (<-waits).held)
 				continue
 			}
 			released := make(chan error, 1)
@@ -117,7 +118,7 @@ func TestLeaderKilledDuringAcquireAndRelease(t *testing.T) {
 				t.Errorf("leader killed after %v: the next waiter got the lock after %v, %v", d, next.at.Sub(began), next.err)
 			}
 			c.Restart(lead.Name())
-			mustRelease(t, next.held)
+			sim.MustRelease(t, next.held)
 			awaitEmptyLock(t, c, "l")
 		}
 	})
@@ -127,13 +128,13 @@ func TestLeaderKilledDuringAcquireAndRelease(t *testing.T) {
 func TestReleaseRacesSessionExpiry(t *testing.T) {
 	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		outcomes := make(map[string]int)
 		for i := range 16 {
-			awaitReady(t, c)
-			holder := nodeByRole(t, c, "follower")
-			left := otherNodes(c, holder)
-			held := mustAcquire(t, holder, "l")
+			sim.AwaitReady(t, c)
+			holder := sim.NodeByRole(t, c, "follower")
+			left := sim.OtherNodes(c, holder)
+			held := sim.MustAcquire(t, holder, "l")
 			waits, behind := acquireAsync(t, t.Context(), left[0], "l"), acquireAsync(t, t.Context(), left[1], "l")
 			c.Partition([]string{holder.Name()})
 			time.Sleep(ttl*3/4 + time.Duration(i)*ttl/32)
@@ -154,7 +155,7 @@ func TestReleaseRacesSessionExpiry(t *testing.T) {
 				if next.err != nil {
 					t.Fatal(next.err)
 				}
-				mustRelease(t, next.held)
+				sim.MustRelease(t, next.held)
 			}
 			awaitEmptyLock(t, c, "l")
 		}
@@ -167,14 +168,14 @@ func TestReleaseRacesSessionExpiry(t *testing.T) {
 // A waiter that is cancelled around its grant either has the lock or has left the queue, and the next one gets it.
 func TestAcquireCancelledAtGrant(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		nodes := c.Nodes()
 		outcomes := make(map[bool]int)
 		for d := range raceDelays {
 			for shift := range nodes {
 				holder, waiter, behind := nodes[shift], nodes[(shift+1)%3], nodes[(shift+2)%3]
-				held := mustAcquire(t, holder, "l")
+				held := sim.MustAcquire(t, holder, "l")
 				ctx, cancel := context.WithCancel(t.Context())
 				waits, next := acquireAsync(t, ctx, waiter, "l"), acquireAsync(t, t.Context(), behind, "l")
 				go held.Release(t.Context())
@@ -184,7 +185,7 @@ func TestAcquireCancelledAtGrant(t *testing.T) {
 				outcomes[got.err == nil]++
 				switch {
 				case got.err == nil:
-					mustRelease(t, got.held)
+					sim.MustRelease(t, got.held)
 				case !errors.Is(got.err, context.Canceled) || kith.OutcomeOf(got.err) != kith.NotDone:
 					t.Errorf("cancelled after %v: %v", d, got.err)
 				}
@@ -192,7 +193,7 @@ func TestAcquireCancelledAtGrant(t *testing.T) {
 				if last.err != nil {
 					t.Fatal(last.err)
 				}
-				mustRelease(t, last.held)
+				sim.MustRelease(t, last.held)
 				awaitEmptyLock(t, c, "l")
 			}
 		}
@@ -204,8 +205,8 @@ func TestAcquireCancelledAtGrant(t *testing.T) {
 
 // A waiter that is cancelled while it enters the queue leaves it.
 func TestAcquireCancelledInFlight(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		for d := range raceDelays {
 			for _, n := range c.Nodes() {
 				ctx, cancel := context.WithCancel(t.Context())
@@ -215,7 +216,7 @@ func TestAcquireCancelledInFlight(t *testing.T) {
 				time.Sleep(d)
 				cancel()
 				if held := <-acquired; held != nil {
-					mustRelease(t, held)
+					sim.MustRelease(t, held)
 				}
 				if member := <-joined; member != nil {
 					if err := member.Leave(t.Context()); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/lock"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // The next waiter gets a lock within milliseconds when the holder's node leaves or crashes, after an election if
@@ -37,12 +38,12 @@ func TestLockHandover(t *testing.T) {
 		{"leader", "leaves", true, grace, grace + 30*time.Millisecond},
 	} {
 		t.Run(fmt.Sprint(tc.holder, " ", tc.end, " ", tc.ignore), func(t *testing.T) {
-			opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) { cfg.NoCrashDetection = tc.ignore }}
+			opts := kithtest.Options{Conditions: sim.LAN, Configure: func(_ string, cfg *kith.Config) { cfg.NoCrashDetection = tc.ignore }}
 			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 				for range 2 {
-					awaitReady(t, c)
-					from := nodeByRole(t, c, tc.holder)
-					to := otherNodes(c, from)[0]
+					sim.AwaitReady(t, c)
+					from := sim.NodeByRole(t, c, tc.holder)
+					to := sim.OtherNodes(c, from)[0]
 					took := handOver(t, from, to, func() {
 						switch tc.end {
 						case "killed":
@@ -72,8 +73,8 @@ func handOver(t *testing.T, from, to *kith.Node, fault func()) (took time.Durati
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	held := mustAcquire(t, from, "a")
-	both := []*lock.Held{mustAcquire(t, from, "s", lock.Limit(2)), mustAcquire(t, from, "s", lock.Limit(2))}
+	held := sim.MustAcquire(t, from, "a")
+	both := []*lock.Held{sim.MustAcquire(t, from, "s", lock.Limit(2)), sim.MustAcquire(t, from, "s", lock.Limit(2))}
 	member, err := from.Group("g").Join(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -153,11 +154,11 @@ func TestSilentNodeKeepsLockUntilTTL(t *testing.T) {
 	} {
 		for _, role := range []string{"follower", "leader"} {
 			t.Run(name+" "+role, func(t *testing.T) {
-				kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-					awaitReady(t, c)
-					holder := nodeByRole(t, c, role)
-					left := otherNodes(c, holder)
-					held := mustAcquire(t, holder, "l")
+				kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+					sim.AwaitReady(t, c)
+					holder := sim.NodeByRole(t, c, role)
+					left := sim.OtherNodes(c, holder)
+					held := sim.MustAcquire(t, holder, "l")
 					stopped := recordEnd(held.Context())
 					waits := acquireAsync(t, t.Context(), left[0], "l")
 					time.Sleep(2 * ttl)
@@ -185,13 +186,13 @@ func TestSilentNodeKeepsLockUntilTTL(t *testing.T) {
 					time.Sleep(time.Second)
 					c.Heal()
 					c.Resume(holder.Name())
-					checkError(t, "late write", <-late, kith.NotDone, kv.ErrNotHeld)
-					checkError(t, "release of a lost lock", held.Release(t.Context()), kith.NotDone, kith.ErrSessionEnded)
-					if got := mustGet(t, holder, "guarded"); got != "next" {
+					sim.CheckError(t, "late write", <-late, kith.NotDone, kv.ErrNotHeld)
+					sim.CheckError(t, "release of a lost lock", held.Release(t.Context()), kith.NotDone, kith.ErrSessionEnded)
+					if got := sim.MustGet(t, holder, "guarded"); got != "next" {
 						t.Errorf("the key is %q", got)
 					}
-					mustRelease(t, next.held)
-					mustRelease(t, mustAcquire(t, holder, "l"))
+					sim.MustRelease(t, next.held)
+					sim.MustRelease(t, sim.MustAcquire(t, holder, "l"))
 					awaitEmptyLock(t, c, "l")
 				})
 			})
@@ -203,11 +204,11 @@ func TestSilentNodeKeepsLockUntilTTL(t *testing.T) {
 // has ended (S13).
 func TestRevokeSilentHolder(t *testing.T) {
 	const ttl = kith.DefaultSessionTTL
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		holder := nodeByRole(t, c, "follower")
-		left := otherNodes(c, holder)
-		held := mustAcquire(t, holder, "l")
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		holder := sim.NodeByRole(t, c, "follower")
+		left := sim.OtherNodes(c, holder)
+		held := sim.MustAcquire(t, holder, "l")
 		stopped := recordEnd(held.Context())
 		waits := acquireAsync(t, t.Context(), left[0], "l")
 		time.Sleep(ttl)
@@ -221,9 +222,9 @@ func TestRevokeSilentHolder(t *testing.T) {
 			t.Errorf("granted after %v, former context ended after %v, %v", next.at.Sub(faultTime), stopped().Sub(faultTime), next.err)
 		}
 		c.Heal()
-		mustRelease(t, next.held)
+		sim.MustRelease(t, next.held)
 
-		held = mustAcquire(t, holder, "l")
+		held = sim.MustAcquire(t, holder, "l")
 		waits = acquireAsync(t, t.Context(), left[0], "l")
 		if err := left[1].Lock("l").Revoke(t.Context(), held.Token()); err != nil {
 			t.Fatal(err)
@@ -238,8 +239,8 @@ func TestRevokeSilentHolder(t *testing.T) {
 			t.Error("granted although the holder has not released it")
 		default:
 		}
-		mustRelease(t, held)
-		mustRelease(t, (<-waits).held)
+		sim.MustRelease(t, held)
+		sim.MustRelease(t, (<-waits).held)
 		awaitEmptyLock(t, c, "l")
 	})
 }
@@ -249,12 +250,12 @@ func TestRevokeSilentHolder(t *testing.T) {
 func TestHolderConnectedToDeposedLeader(t *testing.T) {
 	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
-	kithtest.Virtual(t, 5, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
+	kithtest.Virtual(t, 5, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 8 {
-			awaitReady(t, c)
-			lead := awaitLeader(t, c)
-			holder, observer := otherNodes(c, lead)[0], otherNodes(c, lead)[1]
-			held := mustAcquire(t, holder, "l")
+			sim.AwaitReady(t, c)
+			lead := sim.AwaitLeader(t, c)
+			holder, observer := sim.OtherNodes(c, lead)[0], sim.OtherNodes(c, lead)[1]
+			held := sim.MustAcquire(t, holder, "l")
 			stopped := recordEnd(held.Context())
 			waits := acquireAsync(t, t.Context(), observer, "l")
 			time.Sleep(ttl + time.Duration(round)*ttl/5/8) // a renewal is sent every fifth of the TTL
@@ -265,7 +266,7 @@ func TestHolderConnectedToDeposedLeader(t *testing.T) {
 				t.Errorf("round %d: granted after %v, former context ended after %v (%v)", round, next.at.Sub(faultTime), stopped().Sub(faultTime), next.err)
 			}
 			c.Heal()
-			mustRelease(t, next.held)
+			sim.MustRelease(t, next.held)
 			awaitEmptyLock(t, c, "l")
 		}
 	})
@@ -276,9 +277,9 @@ func TestHolderConnectedToDeposedLeader(t *testing.T) {
 func TestManyWaiters(t *testing.T) {
 	long.Test(t)
 	const each, kept = 3400, 100 // on each of three nodes
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		held := mustAcquire(t, c.Node("alpha"), "l")
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		held := sim.MustAcquire(t, c.Node("alpha"), "l")
 		var mu sync.Mutex // guards tokens
 		var tokens []uint64
 		var wg sync.WaitGroup
@@ -308,11 +309,11 @@ func TestManyWaiters(t *testing.T) {
 				})
 			}
 		}
-		c.Await("all waiters to be in the queue", func() bool { return len(lockQueue(t, c.Node("bravo"), "l")) == 3*each+1 })
+		c.Await("all waiters to be in the queue", func() bool { return len(sim.LockQueue(t, c.Node("bravo"), "l")) == 3*each+1 })
 		cancelMost()
-		c.Await("the cancelled waiters to leave the queue", func() bool { return len(lockQueue(t, c.Node("bravo"), "l")) == 3*kept+1 })
+		c.Await("the cancelled waiters to leave the queue", func() bool { return len(sim.LockQueue(t, c.Node("bravo"), "l")) == 3*kept+1 })
 		began := time.Now()
-		mustRelease(t, held)
+		sim.MustRelease(t, held)
 		wg.Wait()
 		t.Logf("%d handovers in %v", len(tokens), time.Since(began))
 		if len(tokens) != 3*kept {
@@ -329,8 +330,8 @@ func TestManyWaiters(t *testing.T) {
 
 // Invalid names of locks and groups fail on every node and name the limit. Unusual valid ones work and are distinct.
 func TestLockNames(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		for _, n := range c.Nodes() {
 			for _, tc := range []struct {
 				name  string
@@ -355,21 +356,21 @@ func TestLockNames(t *testing.T) {
 						return g.Lead(ctx, 1, func(context.Context) error { return nil })
 					},
 				} {
-					checkError(t, fmt.Sprintf("%s of %.8q on %s", what, tc.name, n.Name()), call(t.Context()), kith.NotDone, is, tc.words...)
+					sim.CheckError(t, fmt.Sprintf("%s of %.8q on %s", what, tc.name, n.Name()), call(t.Context()), kith.NotDone, is, tc.words...)
 				}
 			}
 			_, err := n.Lock("l", lock.Data(make([]byte, 1<<20+1))).Acquire(t.Context())
-			checkError(t, "too much data", err, kith.NotDone, lock.ErrTooLarge, "1048577", "1048576")
+			sim.CheckError(t, "too much data", err, kith.NotDone, lock.ErrTooLarge, "1048577", "1048576")
 		}
 		var all []*lock.Held
 		for i, name := range []string{" ", "\x00", "a/b", "a", "../..", "\u00e9", "e\u0301", "\u202e", strings.Repeat("é", 512), "#1", "*"} {
 			n := c.Nodes()[i%3]
-			held := mustAcquire(t, n, name)
+			held := sim.MustAcquire(t, n, name)
 			member, err := n.Group(name).Join(t.Context(), group.Name(name), group.Data([]byte{0xff, 0}))
 			if err != nil {
 				t.Fatalf("%q: %v", name, err)
 			}
-			if holders := lockQueue(t, c.Nodes()[(i+1)%3], name); len(holders) != 1 || holders[0].Token != held.Token() {
+			if holders := sim.LockQueue(t, c.Nodes()[(i+1)%3], name); len(holders) != 1 || holders[0].Token != held.Token() {
 				t.Errorf("%q is held by %v", name, holders)
 			}
 			members, err := c.Nodes()[(i+2)%3].Group(name).Members(t.Context())
@@ -385,7 +386,7 @@ func TestLockNames(t *testing.T) {
 			if held.Context().Err() != nil {
 				t.Errorf("lock lost: %v", context.Cause(held.Context()))
 			}
-			mustRelease(t, held)
+			sim.MustRelease(t, held)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -16,9 +17,9 @@ import (
 func TestMembershipWithoutMajority(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		observer := c.AddObserver("observer")
-		awaitReady(t, c)
-		mustSet(t, observer, "key", "value")
-		session := sessionContext(t, observer)
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, observer, "key", "value")
+		session := sim.SessionContext(t, observer)
 
 		c.Kill("bravo")
 		c.Kill("charlie")
@@ -35,14 +36,14 @@ func TestMembershipWithoutMajority(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Await("a request to succeed", func() bool {
-			_, err := alpha.Request(withTimeout(t, time.Second), "observer", "greet", nil)
+			_, err := alpha.Request(sim.WithTimeout(t, time.Second), "observer", "greet", nil)
 			return err == nil
 		})
 
-		if got := localKeys(t, observer, "key"); got["key"] != "value" {
+		if got := sim.LocalKeys(t, observer, "key"); got["key"] != "value" {
 			t.Errorf("the local keys are %v", got)
 		}
-		if _, err := observer.KV().Get(withTimeout(t, time.Second), "key"); !errors.Is(err, kith.ErrNoQuorum) {
+		if _, err := observer.KV().Get(sim.WithTimeout(t, time.Second), "key"); !errors.Is(err, kith.ErrNoQuorum) {
 			t.Errorf("a read: %v", err)
 		}
 		if session.Err() == nil {
@@ -50,7 +51,7 @@ func TestMembershipWithoutMajority(t *testing.T) {
 		}
 
 		for _, m := range []*newcomer{newNewcomer(t, c, 1), newNewcomer(t, c, 2).asObserver()} {
-			_, err := m.tryStart(withTimeout(t, 15*time.Second), t)
+			_, err := m.tryStart(sim.WithTimeout(t, 15*time.Second), t)
 			if err == nil || m.cfg.Observer && !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("the start of %s returns %v", m.hostName, err)
 			}

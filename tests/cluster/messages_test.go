@@ -16,6 +16,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -33,7 +34,7 @@ func handleWhoami(t testing.TB, n *kith.Node) {
 // checkWhoami checks the answer of peer to a request from another node.
 func checkWhoami(t testing.TB, from *kith.Node, peer string) {
 	t.Helper()
-	reply, err := from.Request(withTimeout(t, time.Minute), peer, "whoami", []byte("hello"))
+	reply, err := from.Request(sim.WithTimeout(t, time.Minute), peer, "whoami", []byte("hello"))
 	want := fmt.Sprintf("%s for %s: hello", peer, from.Name())
 	if err != nil || string(reply.Body) != want || reply.Peer != peer {
 		t.Errorf("request from %s to %s: got %q from %s, %v; want %q", from.Name(), peer, reply.Body, reply.Peer, err, want)
@@ -66,7 +67,7 @@ func testMessages(t *testing.T, c *kithtest.Cluster) {
 		handleWhoami(t, n)
 	}
 	checkAllRequests(t, c)
-	ctx := withTimeout(t, time.Minute)
+	ctx := sim.WithTimeout(t, time.Minute)
 
 	// Each error has its outcome.
 	if _, err := alpha.Request(ctx, "zulu", "whoami", nil); !errors.Is(err, transport.ErrNoPeer) || kith.OutcomeOf(err) != kith.NotDone {
@@ -187,7 +188,7 @@ func TestMessagesAcrossFaults(t *testing.T) {
 		bravo := alpha.Peer("bravo")
 		say := func() string {
 			t.Helper()
-			reply, err := bravo.Request(withTimeout(t, time.Minute), "whoami", nil)
+			reply, err := bravo.Request(sim.WithTimeout(t, time.Minute), "whoami", nil)
 			if err != nil {
 				t.Errorf("request to bravo: %v", err)
 			}
@@ -209,7 +210,7 @@ func TestMessagesAcrossFaults(t *testing.T) {
 		var failedAfter time.Duration
 		var killed time.Time
 		go func() {
-			_, err := bravo.Request(withTimeout(t, time.Hour), "hang", nil)
+			_, err := bravo.Request(sim.WithTimeout(t, time.Hour), "hang", nil)
 			failedAfter = time.Since(killed)
 			failed <- err
 		}()
@@ -222,7 +223,7 @@ func TestMessagesAcrossFaults(t *testing.T) {
 		if failedAfter > 20*time.Millisecond {
 			t.Errorf("the request failed only after %v", failedAfter)
 		}
-		if _, err := bravo.Request(withTimeout(t, time.Minute), "whoami", nil, transport.FailFast()); !errors.Is(err, transport.ErrUnreachable) || kith.OutcomeOf(err) != kith.NotDone {
+		if _, err := bravo.Request(sim.WithTimeout(t, time.Minute), "whoami", nil, transport.FailFast()); !errors.Is(err, transport.ErrUnreachable) || kith.OutcomeOf(err) != kith.NotDone {
 			t.Errorf("request to the killed bravo: %v", err)
 		}
 		if state := bravo.Status(); state.State != transport.Down || state.Err == nil {
@@ -244,7 +245,7 @@ func TestMessagesAcrossFaults(t *testing.T) {
 		} {
 			say()
 			fault.begin()
-			_, err := bravo.Request(withTimeout(t, 10*time.Second), "whoami", nil)
+			_, err := bravo.Request(sim.WithTimeout(t, 10*time.Second), "whoami", nil)
 			if !errors.Is(err, transport.ErrUnreachable) {
 				t.Errorf("%s: %v", what, err)
 			}
@@ -270,14 +271,14 @@ func TestMessagesAcrossFaults(t *testing.T) {
 		if err := alpha.SetPeers(t.Context(), without); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := alpha.Request(withTimeout(t, time.Minute), "charlie", "whoami", nil); !errors.Is(err, transport.ErrNoPeer) {
+		if _, err := alpha.Request(sim.WithTimeout(t, time.Minute), "charlie", "whoami", nil); !errors.Is(err, transport.ErrNoPeer) {
 			t.Errorf("request to a removed peer: %v", err)
 		}
 		if err := alpha.SetPeers(t.Context(), c.Peers()); err != nil {
 			t.Fatal(err)
 		}
 		c.Await("alpha to reach charlie again", func() bool {
-			_, err := alpha.Request(withTimeout(t, time.Minute), "charlie", "whoami", nil)
+			_, err := alpha.Request(sim.WithTimeout(t, time.Minute), "charlie", "whoami", nil)
 			return err == nil
 		})
 	})
@@ -342,7 +343,7 @@ func TestMessagesDisabled(t *testing.T) {
 	off := func(_ string, cfg *kith.Config) { cfg.Messages.Off = true }
 	kithtest.Virtual(t, 2, kithtest.Options{Configure: off}, func(t *testing.T, c *kithtest.Cluster) {
 		alpha := c.Node("alpha")
-		if err := alpha.Ready(withTimeout(t, time.Minute)); err != nil {
+		if err := alpha.Ready(sim.WithTimeout(t, time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		ctx := t.Context() // without a deadline
@@ -404,7 +405,7 @@ func TestStreamSurvivesPeersChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx := withTimeout(t, time.Minute)
+	ctx := sim.WithTimeout(t, time.Minute)
 	s, err := alpha.OpenStream(ctx, "bravo", "echo")
 	if err != nil {
 		t.Fatal(err)

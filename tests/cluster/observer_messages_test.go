@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/cron"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -36,27 +37,27 @@ func connectedTo(n *kith.Node) string {
 // checkPublication checks that a new subscription of to gets the next publication of from.
 func checkPublication(t *testing.T, from, to *kith.Node) {
 	t.Helper()
-	ctx := withTimeout(t, time.Minute)
+	ctx := sim.WithTimeout(t, time.Minute)
 	sub, err := to.Subscribe("news")
-	must(t, err)
+	sim.Must(t, err)
 	defer sub.Close()
-	must(t, sub.Ready(ctx))
+	sim.Must(t, sub.Ready(ctx))
 
 	_, err = from.Publish(ctx, "news", nil)
-	must(t, err)
+	sim.Must(t, err)
 	if m, err := sub.Next(ctx); err != nil || m.Peer != from.Name() {
 		t.Errorf("%s got %+v, %v; want a publication of %s", to.Name(), m, err, from.Name())
 	}
 }
 
 func TestMessagesOnObservers(t *testing.T) {
-	withObservers(t, 3, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		ctx := withTimeout(t, time.Minute)
+	withObservers(t, 3, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		ctx := sim.WithTimeout(t, time.Minute)
 		one, other, alpha := observers[0], observers[1], c.Node("alpha")
 		c.AwaitAlive()
 
-		must(t, other.Handle("echo", replyWithBody))
-		must(t, other.HandleStream("greet", func(_ context.Context, s *transport.Stream) error {
+		sim.Must(t, other.Handle("echo", replyWithBody))
+		sim.Must(t, other.HandleStream("greet", func(_ context.Context, s *transport.Stream) error {
 			_, err := io.WriteString(s, "hello")
 			return err
 		}))
@@ -65,7 +66,7 @@ func TestMessagesOnObservers(t *testing.T) {
 				t.Errorf("the call of %s: %+v, %v", from.Name(), reply, err)
 			}
 			stream, err := from.OpenStream(ctx, other.Name(), "greet")
-			must(t, err)
+			sim.Must(t, err)
 			if text, err := io.ReadAll(stream); err != nil || string(text) != "hello" {
 				t.Errorf("the stream of %s: %q, %v", from.Name(), text, err)
 			}
@@ -76,7 +77,7 @@ func TestMessagesOnObservers(t *testing.T) {
 
 		replies := 0
 		for _, err := range one.RequestAll(ctx, transport.SubjectPing, nil) {
-			must(t, err)
+			sim.Must(t, err)
 			replies++
 		}
 		if replies != 6 {
@@ -91,8 +92,8 @@ func TestMessagesOnObservers(t *testing.T) {
 }
 
 func TestBroadcastAndQueryOnObservers(t *testing.T) {
-	withObservers(t, 3, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		ctx := withTimeout(t, time.Minute)
+	withObservers(t, 3, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		ctx := sim.WithTimeout(t, time.Minute)
 		c.AwaitAlive()
 
 		time.AfterFunc(time.Second, func() {
@@ -103,14 +104,14 @@ func TestBroadcastAndQueryOnObservers(t *testing.T) {
 		})
 		got := ""
 		for b, err := range observers[1].Broadcasts(ctx, "note") {
-			must(t, err)
+			sim.Must(t, err)
 			got = string(b.Payload)
 			break
 		}
 
 		observers[1].HandleQuery("who", func(context.Context, string, []byte) []byte { return []byte("y") })
 		for answer, err := range observers[2].Query(ctx, "who", nil) {
-			must(t, err)
+			sim.Must(t, err)
 			got += string(answer.Payload)
 		}
 		if got != "xy" {
@@ -121,15 +122,15 @@ func TestBroadcastAndQueryOnObservers(t *testing.T) {
 
 func TestCronOnObservers(t *testing.T) {
 	long.Test(t)
-	withObservers(t, 3, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+	withObservers(t, 3, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		fired := make(chan string, 100)
-		must(t, observers[2].Handle("tick", func(_ context.Context, m transport.Message) (transport.Message, error) {
+		sim.Must(t, observers[2].Handle("tick", func(_ context.Context, m transport.Message) (transport.Message, error) {
 			fired <- m.Header[cron.FireTime]
 			return transport.Message{}, nil
 		}))
 		for _, n := range observers[:2] {
 			schedule, err := cron.Add(t.Context(), n, "* * * * *", "tick", nil)
-			must(t, err)
+			sim.Must(t, err)
 			defer schedule.Stop()
 		}
 
@@ -146,16 +147,16 @@ func TestCronOnObservers(t *testing.T) {
 // Without any voter, observers stand in as hubs.
 func TestObserversExchangeMessagesWithoutVoters(t *testing.T) {
 	long.Test(t)
-	withObservers(t, 4, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+	withObservers(t, 4, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		c.AwaitAlive()
 		for _, name := range kithtest.Names(3) {
 			c.Kill(name)
 		}
 		from, to := observers[2], observers[3]
-		_, err := from.Request(withTimeout(t, time.Second), to.Name(), transport.SubjectPing, nil)
-		must(t, err)
+		_, err := from.Request(sim.WithTimeout(t, time.Second), to.Name(), transport.SubjectPing, nil)
+		sim.Must(t, err)
 
-		must(t, to.Handle("echo", replyWithBody))
+		sim.Must(t, to.Handle("echo", replyWithBody))
 		c.Await("a call without voters", func() bool {
 			_, err := from.Call(t.Context(), "echo", nil)
 			if err != nil && !errors.Is(err, transport.ErrNoHandler) {
@@ -172,18 +173,18 @@ func TestObserversExchangeMessagesWithoutVoters(t *testing.T) {
 func TestFirstCallOfNewObserver(t *testing.T) {
 	var log syncBuffer
 	c := kithtest.Start(t, 3, kithtest.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	awaitReady(t, c)
+	sim.AwaitReady(t, c)
 	first := c.AddObserver("web-1")
-	must(t, first.Handle("echo", replyWithBody))
-	awaitReady(t, c)
+	sim.Must(t, first.Handle("echo", replyWithBody))
+	sim.AwaitReady(t, c)
 	c.AwaitAlive()
 
 	second := c.AddObserver("web-2")
 	for _, peer := range []string{"web-1", "alpha"} {
-		_, err := second.Request(withTimeout(t, time.Minute), peer, transport.SubjectPing, nil)
-		must(t, err)
+		_, err := second.Request(sim.WithTimeout(t, time.Minute), peer, transport.SubjectPing, nil)
+		sim.Must(t, err)
 	}
-	if reply, err := second.Call(withTimeout(t, time.Minute), "echo", nil); err != nil || reply.Peer != "web-1" {
+	if reply, err := second.Call(sim.WithTimeout(t, time.Minute), "echo", nil); err != nil || reply.Peer != "web-1" {
 		t.Errorf("got %+v, %v", reply, err)
 	}
 	if strings.Contains(log.String(), "unknown key") {
@@ -194,16 +195,16 @@ func TestFirstCallOfNewObserver(t *testing.T) {
 // Peers beyond the first five are no hubs either.
 func TestMessagesOfLearners(t *testing.T) {
 	long.Test(t)
-	opts := quietly()
-	opts.Conditions = lan
+	opts := sim.Quietly()
+	opts.Conditions = sim.LAN
 	kithtest.Virtual(t, 8, opts, func(t *testing.T, c *kithtest.Cluster) {
 		c.AwaitAlive()
 		names := kithtest.Names(8)
 		from, to := c.Node(names[6]), c.Node(names[7])
 
-		must(t, to.Handle("echo", replyWithBody))
-		_, err := from.Call(withTimeout(t, time.Minute), "echo", nil)
-		must(t, err)
+		sim.Must(t, to.Handle("echo", replyWithBody))
+		_, err := from.Call(sim.WithTimeout(t, time.Minute), "echo", nil)
+		sim.Must(t, err)
 		checkPublication(t, from, to)
 
 		time.Sleep(30 * time.Second)

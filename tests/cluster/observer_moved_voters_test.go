@@ -12,13 +12,14 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // movingHosts lists the voters by host name, and starts them at new addresses after move.
 type movingHosts struct{ networks sync.Map }
 
 func (h *movingHosts) options() kithtest.Options {
-	opts := quietly()
+	opts := sim.Quietly()
 	opts.Configure = func(name string, cfg *kith.Config) {
 		if cfg.Peers != nil {
 			for _, p := range cfg.Peers.Peers {
@@ -78,7 +79,7 @@ func TestObserverFindsEmptyVotersAtNewAddresses(t *testing.T) {
 				}
 				starting.Wait()
 
-				if _, err := c.Node("alpha").KV().Set(withTimeout(t, 20*time.Second), "k", nil); err == nil {
+				if _, err := c.Node("alpha").KV().Set(sim.WithTimeout(t, 20*time.Second), "k", nil); err == nil {
 					t.Error("the empty voters have formed a second cluster")
 				}
 			})
@@ -92,7 +93,7 @@ func TestObserverKeepsLockWhileVotersMove(t *testing.T) {
 	long.Test(t)
 	var hosts movingHosts
 	withObservers(t, 1, hosts.options(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		held := mustAcquire(t, observers[0], "db")
+		held := sim.MustAcquire(t, observers[0], "db")
 
 		for _, name := range kithtest.Names(3) {
 			c.Leave(name)
@@ -101,7 +102,7 @@ func TestObserverKeepsLockWhileVotersMove(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 
 			hosts.move(c, name)
-			moved, ctx := c.Restart(name), withTimeout(t, time.Minute)
+			moved, ctx := c.Restart(name), sim.WithTimeout(t, time.Minute)
 			if err := errors.Join(moved.Ready(ctx), moved.TransferLeader(ctx, name)); err != nil {
 				t.Fatal(err)
 			}
@@ -119,7 +120,7 @@ func TestGossipAfterAllVotersRestart(t *testing.T) {
 	long.Test(t)
 	for name, hostNames := range map[string]bool{"host names": true, "addresses": false} {
 		t.Run(name, func(t *testing.T) {
-			opts := kithtest.Options{HostNames: hostNames, Conditions: lan}
+			opts := kithtest.Options{HostNames: hostNames, Conditions: sim.LAN}
 			withObservers(t, 2, opts, func(t *testing.T, c *kithtest.Cluster, _ []*kith.Node) {
 				c.AwaitAlive()
 				for _, name := range kithtest.Names(3) {
@@ -128,7 +129,7 @@ func TestGossipAfterAllVotersRestart(t *testing.T) {
 				for _, name := range kithtest.Names(3) {
 					c.Restart(name)
 				}
-				takesAtMost(t, 10*time.Second, "gossip has all current starts", c.AwaitAlive)
+				sim.TakesAtMost(t, 10*time.Second, "gossip has all current starts", c.AwaitAlive)
 			})
 		})
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestObserverSettingsThatContradict(t *testing.T) {
@@ -57,7 +58,7 @@ func TestManyObserversOnOneHost(t *testing.T) {
 }
 
 func checkObserversOnOneHost(t *testing.T, n int) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		m := newNewcomer(t, c, 1).asObserver()
 
 		names := make(map[string]bool)
@@ -78,7 +79,7 @@ func checkObserversOnOneHost(t *testing.T, n int) {
 
 // The list of an observer provides contacts. Where it differs from the cluster's, that is no edit.
 func TestObserverWithTheVotersList(t *testing.T) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		outdated := c.Peers()
 		outdated.Peers[1] = &peers.Peer{PID: 9, Name: "gone", IPAddr: silentAddr(c, 1).String(), Port: 7318}
 
@@ -116,7 +117,7 @@ func TestObserverWithTheVotersList(t *testing.T) {
 }
 
 func TestObserverWithTheNameOfAStoppedPeer(t *testing.T) {
-	withVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 3, func(t *testing.T, c *kithtest.Cluster) {
 		c.Leave("charlie")
 
 		m := newNewcomer(t, c, 1).asObserver()
@@ -126,13 +127,13 @@ func TestObserverWithTheNameOfAStoppedPeer(t *testing.T) {
 }
 
 func TestObserverWaitsForItsCluster(t *testing.T) {
-	opts := quietly()
+	opts := sim.Quietly()
 	opts.Absent = kithtest.Names(3)
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
 		m := newNewcomer(t, c, 1).asObserver()
 		m.cfg.Join = "voters.test:8318"
 
-		if _, err := m.tryStart(withTimeout(t, time.Minute), t); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "voters.test") {
+		if _, err := m.tryStart(sim.WithTimeout(t, time.Minute), t); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "voters.test") {
 			t.Errorf("when its context ends: %v", err)
 		}
 
@@ -150,18 +151,18 @@ func TestObserverWaitsForItsCluster(t *testing.T) {
 			}
 		}()
 
-		node, err := m.tryStart(withTimeout(t, time.Hour), t)
+		node, err := m.tryStart(sim.WithTimeout(t, time.Hour), t)
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustSet(t, node, "k", "v")
-		awaitReady(t, c)
+		sim.MustSet(t, node, "k", "v")
+		sim.AwaitReady(t, c)
 	})
 }
 
 // Waiting does not help an observer that is refused, although another contact is silent.
 func TestObserverWithWrongKey(t *testing.T) {
-	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		m := newNewcomer(t, c, 1).asObserver()
 		m.cfg.Key, m.cfg.Join = kith.NewKey(), silentAddr(c, 1).String()+":8318,alpha:8318"
 
@@ -175,7 +176,7 @@ func TestObserverWithWrongKey(t *testing.T) {
 // A member of release 0.3.0 ignores the fields that it does not know, so it gets no request that
 // depends on them.
 func TestNoRequestToOlderMember(t *testing.T) {
-	withVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
+	sim.WithVoters(t, 1, func(t *testing.T, c *kithtest.Cluster) {
 		key, err := clusterkey.Parse(c.Key())
 		if err != nil {
 			t.Fatal(err)

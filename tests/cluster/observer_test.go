@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,25 +13,19 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // withObservers runs fn with three voters and the observers web-1, web-2 and so on, all ready.
 func withObservers(t *testing.T, n int, opts kithtest.Options, fn func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node)) {
 	t.Helper()
-	opts.Conditions = lan
+	opts.Conditions = sim.LAN
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		observers := addObservers(c, n)
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
+		observers := sim.AddObservers(c, n)
+		sim.AwaitReady(t, c)
 		fn(t, c, observers)
 	})
-}
-
-func addObservers(c *kithtest.Cluster, n int) (observers []*kith.Node) {
-	for i := range n {
-		observers = append(observers, c.AddObserver(fmt.Sprint("web-", i+1)))
-	}
-	return observers
 }
 
 // registered returns the names of the observers in the state of n.
@@ -43,27 +36,25 @@ func registered(n *kith.Node) (names []string) {
 	return names
 }
 
-func quietly() kithtest.Options { return kithtest.Options{Logger: slog.New(slog.DiscardHandler)} }
-
 func TestObserverHasTheWholeAPI(t *testing.T) {
 	withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 
 		one, other := observers[0], observers[1]
-		held := mustAcquire(t, one, "db")
+		held := sim.MustAcquire(t, one, "db")
 		next := acquireAsync(t, t.Context(), other, "db")
-		if queue := lockQueue(t, c.Node("alpha"), "db"); queue[0].Node != "web-1" || queue[1].Node != "web-2" {
+		if queue := sim.LockQueue(t, c.Node("alpha"), "db"); queue[0].Node != "web-1" || queue[1].Node != "web-2" {
 			t.Errorf("the queue is %+v", queue)
 		}
 
 		released := time.Now()
-		mustRelease(t, held)
+		sim.MustRelease(t, held)
 		if got := <-next; got.err != nil || got.held.Token() <= held.Token() || got.at.Sub(released) > 5*time.Millisecond {
 			t.Errorf("the waiter: %+v after %v", got, got.at.Sub(released))
 		}
 
 		s := one.Status().Consensus
-		if s.State != "observer" || s.Leader != awaitLeader(t, c).Name() || s.Feeder != s.Leader || len(s.Members) != 3 || len(one.Peers().Peers) != 3 {
+		if s.State != "observer" || s.Leader != sim.AwaitLeader(t, c).Name() || s.Feeder != s.Leader || len(s.Members) != 3 || len(one.Peers().Peers) != 3 {
 			t.Errorf("status: %+v; peers: %v", s, one.Peers())
 		}
 	})
@@ -71,13 +62,13 @@ func TestObserverHasTheWholeAPI(t *testing.T) {
 
 func TestObserverOnRealSockets(t *testing.T) {
 	c := kithtest.Start(t, 3, kithtest.Options{})
-	awaitReady(t, c)
+	sim.AwaitReady(t, c)
 	observer := c.AddObserver("web")
-	checkCluster(t, c)
+	sim.CheckCluster(t, c)
 
-	mustAcquire(t, observer, "db")
+	sim.MustAcquire(t, observer, "db")
 	c.Retire("web")
-	mustAcquire(t, c.Node("alpha"), "db")
+	sim.MustAcquire(t, c.Node("alpha"), "db")
 	if names := registered(c.Node("alpha")); len(names) > 0 {
 		t.Errorf("observers after Retire: %v", names)
 	}
@@ -86,7 +77,7 @@ func TestObserverOnRealSockets(t *testing.T) {
 // A change that a caller waits for is not paced; the others arrive within a tick or two.
 func TestObserverGetsWhatItWaitsForAtOnce(t *testing.T) {
 	withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		checkPacing(t, awaitLeader(t, c), observers[0], observers[1])
+		checkPacing(t, sim.AwaitLeader(t, c), observers[0], observers[1])
 	})
 }
 
@@ -96,10 +87,10 @@ func checkPacing(t *testing.T, leader, watching, idle *kith.Node) {
 	var slowest time.Duration
 	for round := range 10 {
 		key := fmt.Sprint("key", round)
-		mustSet(t, leader, key, "v")
-		mustGet(t, watching, key)
-		mustGet(t, idle, key)
-		deleted := watchDeletion(t, watching, key)
+		sim.MustSet(t, leader, key, "v")
+		sim.MustGet(t, watching, key)
+		sim.MustGet(t, idle, key)
+		deleted := sim.WatchDeletion(t, watching, key)
 		time.Sleep(7 * time.Millisecond)
 
 		began := time.Now()
@@ -109,16 +100,16 @@ func checkPacing(t *testing.T, leader, watching, idle *kith.Node) {
 		if took, ok := deleted(began, time.Second); !ok || took > 3*time.Millisecond {
 			t.Errorf("round %d: the watch saw the change after %v", round, took)
 		}
-		for len(localKeys(t, idle, key)) > 0 && time.Since(began) < time.Second {
+		for len(sim.LocalKeys(t, idle, key)) > 0 && time.Since(began) < time.Second {
 			time.Sleep(time.Millisecond)
 		}
 		slowest = max(slowest, time.Since(began))
 
-		if took := writeLatency(t, idle); took > 4*time.Millisecond {
+		if took := sim.WriteLatency(t, idle); took > 4*time.Millisecond {
 			t.Errorf("round %d: a write on %s took %v", round, idle.Name(), took)
 		}
-		mustSet(t, leader, "read", key)
-		if began = time.Now(); mustGet(t, idle, "read") != key || time.Since(began) > 4*time.Millisecond {
+		sim.MustSet(t, leader, "read", key)
+		if began = time.Now(); sim.MustGet(t, idle, "read") != key || time.Since(began) > 4*time.Millisecond {
 			t.Errorf("round %d: a read on %s is stale, or took %v", round, idle.Name(), time.Since(began))
 		}
 	}
@@ -132,11 +123,11 @@ func TestObserverCrashIsDetected(t *testing.T) {
 	for _, victims := range [][]string{{"web-1"}, {"web-1", "leader"}} {
 		t.Run(strings.Join(victims, " and "), func(t *testing.T) {
 			withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-				mustAcquire(t, observers[0], "db")
+				sim.MustAcquire(t, observers[0], "db")
 				next := acquireAsync(t, t.Context(), observers[1], "db")
 				time.Sleep(time.Minute)
 
-				leader, killed := awaitLeader(t, c).Name(), time.Now()
+				leader, killed := sim.AwaitLeader(t, c).Name(), time.Now()
 				for _, name := range victims {
 					c.Kill(strings.Replace(name, "leader", leader, 1))
 				}
@@ -157,7 +148,7 @@ func TestObserverCrashIsDetected(t *testing.T) {
 // A silent observer keeps its lock for the TTL, and gives it up first (S11).
 func TestSilentObserver(t *testing.T) {
 	withObservers(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		lost := recordEnd(mustAcquire(t, observers[0], "db").Context())
+		lost := recordEnd(sim.MustAcquire(t, observers[0], "db").Context())
 		next := acquireAsync(t, t.Context(), observers[1], "db")
 
 		cut := time.Now()
@@ -173,8 +164,8 @@ func TestSilentObserver(t *testing.T) {
 		}
 
 		c.Heal()
-		checkCluster(t, c)
-		mustAcquire(t, observers[0], "again")
+		sim.CheckCluster(t, c)
+		sim.MustAcquire(t, observers[0], "again")
 	})
 }
 
@@ -183,7 +174,7 @@ func TestWriteOfForgottenObserver(t *testing.T) {
 	for name, snapshotBytes := range map[string]int64{"it reads the log": 0, "it needs a snapshot": 2 << 10} {
 		t.Run(name, func(t *testing.T) {
 			withObservers(t, 1, kithtest.Options{SnapshotBytes: snapshotBytes}, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-				leader := awaitLeader(t, c)
+				leader := sim.AwaitLeader(t, c)
 				for _, voter := range kithtest.Names(3) {
 					c.Cut(voter, "web-1")
 				}
@@ -193,12 +184,12 @@ func TestWriteOfForgottenObserver(t *testing.T) {
 					result <- err
 				}()
 
-				c.Await("the write", func() bool { return keyExists(t, leader, "once") })
-				mustSet(t, leader, "once", "second")
+				c.Await("the write", func() bool { return sim.KeyExists(t, leader, "once") })
+				sim.MustSet(t, leader, "once", "second")
 				c.Await("the removal", func() bool { return len(registered(leader)) == 0 })
 				time.Sleep(time.Minute)
 				for range 100 {
-					mustSet(t, leader, "filler", strings.Repeat("x", 200))
+					sim.MustSet(t, leader, "filler", strings.Repeat("x", 200))
 				}
 
 				c.Heal()
@@ -206,9 +197,9 @@ func TestWriteOfForgottenObserver(t *testing.T) {
 				if snapshotBytes == 0 && err != nil {
 					t.Errorf("the log has the result: %v", err)
 				} else if snapshotBytes > 0 {
-					checkError(t, "write", err, kith.Unknown, kith.ErrUnknown, "forgotten the result")
+					sim.CheckError(t, "write", err, kith.Unknown, kith.ErrUnknown, "forgotten the result")
 				}
-				if value := mustGet(t, observers[0], "once"); value != "second" {
+				if value := sim.MustGet(t, observers[0], "once"); value != "second" {
 					t.Errorf("the write was repeated: %q", value)
 				}
 			})
@@ -217,19 +208,19 @@ func TestWriteOfForgottenObserver(t *testing.T) {
 }
 
 func TestPausedObserverSlowsNoOtherNode(t *testing.T) {
-	withObservers(t, 4, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		leader := awaitLeader(t, c)
-		before := writeLatency(t, observers[0])
+	withObservers(t, 4, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		leader := sim.AwaitLeader(t, c)
+		before := sim.WriteLatency(t, observers[0])
 		for _, paused := range observers[1:] {
 			c.Pause(paused.Name())
 		}
 
-		value := string(randomBytes(256 << 10))
+		value := string(sim.RandomBytes(256 << 10))
 		for i := range 48 {
-			mustSet(t, leader, fmt.Sprint("large", i%4), value)
+			sim.MustSet(t, leader, fmt.Sprint("large", i%4), value)
 		}
-		mustGet(t, observers[0], "large0")
-		if took := writeLatency(t, observers[0]); took > before+time.Millisecond {
+		sim.MustGet(t, observers[0], "large0")
+		if took := sim.WriteLatency(t, observers[0]); took > before+time.Millisecond {
 			t.Errorf("a write took %v, and %v before the pause", took, before)
 		}
 
@@ -241,15 +232,15 @@ func TestPausedObserverSlowsNoOtherNode(t *testing.T) {
 		for _, paused := range observers[1:] {
 			c.Resume(paused.Name())
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
 func TestKillingHalfOfTheObservers(t *testing.T) {
-	withObservers(t, 12, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+	withObservers(t, 12, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		held := make(map[string]context.Context)
 		for _, n := range c.Nodes() {
-			held[n.Name()] = mustAcquire(t, n, "lock-"+n.Name()).Context()
+			held[n.Name()] = sim.MustAcquire(t, n, "lock-"+n.Name()).Context()
 		}
 
 		killed := time.Now()
@@ -257,7 +248,7 @@ func TestKillingHalfOfTheObservers(t *testing.T) {
 			c.Kill(n.Name())
 		}
 		for _, n := range observers[:6] {
-			mustAcquire(t, observers[6], "lock-"+n.Name())
+			sim.MustAcquire(t, observers[6], "lock-"+n.Name())
 		}
 		if took := time.Since(killed); took > 50*time.Millisecond {
 			t.Errorf("their locks passed on after %v", took)
@@ -275,17 +266,17 @@ func TestKillingHalfOfTheObservers(t *testing.T) {
 func TestObserverOutlivesAllVoters(t *testing.T) {
 	for _, paused := range []bool{false, true} {
 		t.Run(fmt.Sprint("paused=", paused), func(t *testing.T) {
-			opts := quietly()
+			opts := sim.Quietly()
 			opts.Configure = func(_ string, cfg *kith.Config) {
 				if cfg.Observer {
 					cfg.Join = "voters:8318"
 				}
 			}
 			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				c.Network().SetName("voters", c.Addr("alpha"))
 				observer := c.AddObserver("web")
-				held := mustAcquire(t, observer, "db")
+				held := sim.MustAcquire(t, observer, "db")
 				if paused {
 					c.Pause("web")
 				}
@@ -299,7 +290,7 @@ func TestObserverOutlivesAllVoters(t *testing.T) {
 				c.Network().SetName("voters", c.Addr("new-bravo"))
 				c.Resume("web")
 
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 				c.Await("the new list", func() bool { _, err := observer.Peers().Get("alpha"); return err != nil })
 				if err := context.Cause(held.Context()); err != nil && !paused {
 					t.Errorf("it has lost its lock: %v", err)
@@ -312,7 +303,7 @@ func TestObserverOutlivesAllVoters(t *testing.T) {
 // Voters that have all lost their disks do not form the cluster again beside its observers: tokens would
 // begin again.
 func TestObserversPreventAnotherBootstrap(t *testing.T) {
-	withObservers(t, 1, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+	withObservers(t, 1, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		for _, name := range kithtest.Names(3) {
 			c.Kill(name)
 			c.Wipe(name)
@@ -323,7 +314,7 @@ func TestObserversPreventAnotherBootstrap(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		for _, n := range c.Nodes() {
-			if _, err := n.KV().Set(withTimeout(t, time.Second), "k", nil); err == nil {
+			if _, err := n.KV().Set(sim.WithTimeout(t, time.Second), "k", nil); err == nil {
 				t.Errorf("%s serves", n.Name())
 			}
 		}
@@ -331,8 +322,8 @@ func TestObserversPreventAnotherBootstrap(t *testing.T) {
 }
 
 func TestObserverHaltsBesideAnotherCluster(t *testing.T) {
-	withObservers(t, 1, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		mustSet(t, observers[0], "k", "of the first cluster")
+	withObservers(t, 1, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+		sim.MustSet(t, observers[0], "k", "of the first cluster")
 		c.Partition([]string{"web-1"})
 		for _, name := range kithtest.Names(3) {
 			c.Kill(name)
@@ -341,7 +332,7 @@ func TestObserverHaltsBesideAnotherCluster(t *testing.T) {
 		for _, name := range kithtest.Names(3) {
 			c.Restart(name)
 		}
-		mustSet(t, c.Node("alpha"), "k", "of the second cluster")
+		sim.MustSet(t, c.Node("alpha"), "k", "of the second cluster")
 
 		c.Heal()
 		awaitProblem(t, c, observers[0], "restart this observer")
@@ -350,7 +341,7 @@ func TestObserverHaltsBesideAnotherCluster(t *testing.T) {
 		}
 
 		c.Kill("web-1")
-		if value := mustGet(t, c.Restart("web-1"), "k"); value != "of the second cluster" {
+		if value := sim.MustGet(t, c.Restart("web-1"), "k"); value != "of the second cluster" {
 			t.Errorf("after its restart it reads %q", value)
 		}
 	})
@@ -360,7 +351,7 @@ func TestObserverHaltsBesideAnotherCluster(t *testing.T) {
 func TestObserverBehindOneWayFirewall(t *testing.T) {
 	opts, networks := refusingNetworks(trustRefusals)
 	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		lost := recordEnd(mustAcquire(t, observers[0], "db").Context())
+		lost := recordEnd(sim.MustAcquire(t, observers[0], "db").Context())
 		next := acquireAsync(t, t.Context(), c.Node("alpha"), "db")
 		time.Sleep(1900 * time.Millisecond)
 
@@ -378,7 +369,7 @@ func TestObserverBehindOneWayFirewall(t *testing.T) {
 func TestForgedRefusalsOfObserverAreRecorded(t *testing.T) {
 	opts, networks := refusingNetworks(trustRefusals)
 	withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
-		mustAcquire(t, observers[0], "db")
+		sim.MustAcquire(t, observers[0], "db")
 		time.Sleep(time.Second)
 		for _, voter := range kithtest.Names(3) {
 			networks(voter).refuse(observers[0].Self().ControlEndpoint(), syscall.ECONNREFUSED)

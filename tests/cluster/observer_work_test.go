@@ -13,21 +13,14 @@ import (
 	"github.com/kith-go/kith/group"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
-	"github.com/kith-go/kith/lock"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
-// owner is a node or a client.
-type owner interface {
-	Lock(string, ...lock.Option) *lock.Lock
-	Group(string, ...group.Option) *group.Group
-	Shards(string, int, ...shard.Option) *shard.Set
-}
-
 // longCalls returns calls that wait for the cluster, by name. Each returns nil when it has got what
 // it waits for, and has given that up again. The queues have the given name.
-func longCalls(o owner, name string) map[string]func(context.Context) error {
+func longCalls(o sim.Owner, name string) map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
 		name + " Acquire": func(ctx context.Context) error {
 			held, err := o.Lock(name).Acquire(ctx)
@@ -66,7 +59,7 @@ func TestLongCallsSurviveSnapshot(t *testing.T) {
 	long.Test(t)
 	for _, applied := range []bool{false, true} {
 		t.Run(fmt.Sprint("applied=", applied), func(t *testing.T) {
-			opts := quietly()
+			opts := sim.Quietly()
 			opts.SnapshotBytes = 32 << 10
 			withObservers(t, 1, opts, func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 				longCallsSurviveSnapshot(t, c, observers[0], applied)
@@ -78,12 +71,12 @@ func TestLongCallsSurviveSnapshot(t *testing.T) {
 // longCallsSurviveSnapshot begins the calls when the observer receives nothing any more. With
 // applied, their first commands still reach the leader.
 func longCallsSurviveSnapshot(t *testing.T, c *kithtest.Cluster, o *kith.Node, applied bool) {
-	ctx, voter := withTimeout(t, 3*time.Minute), c.Node("alpha")
-	before := mustSet(t, voter, "start", "")
+	ctx, voter := sim.WithTimeout(t, 3*time.Minute), c.Node("alpha")
+	before := sim.MustSet(t, voter, "start", "")
 
 	client := o.Client("job", time.Hour) // it has a session, so its first commands are for slots
 	defer client.Close()
-	mustRelease(t, noError(client.Lock("first").Acquire(ctx)))
+	sim.MustRelease(t, sim.NoError(client.Lock("first").Acquire(ctx)))
 
 	calls := longCalls(o, "node")
 	for name, call := range longCalls(client, "client") {
@@ -128,14 +121,14 @@ func longCallsSurviveSnapshot(t *testing.T, c *kithtest.Cluster, o *kith.Node, a
 	}
 
 	time.Sleep(100 * time.Millisecond) // one of the calls above is opening the node's session
-	defer noError(cron.Add(ctx, o, "@every 5s", "tick", nil)).Stop()
+	defer sim.NoError(cron.Add(ctx, o, "@every 5s", "tick", nil)).Stop()
 	c.Partition([]string{o.Name()})
 	c.Await("the observer to be forgotten", func() bool { return len(registered(voter)) == 0 })
 	for range 40 {
-		mustSet(t, voter, "filler", string(make([]byte, 4096)))
+		sim.MustSet(t, voter, "filler", string(make([]byte, 4096)))
 	}
-	mustSet(t, voter, "last", "")
-	noError(voter.KV().Event("last").Fire(ctx))
+	sim.MustSet(t, voter, "last", "")
+	sim.NoError(voter.KV().Event("last").Fire(ctx))
 	time.Sleep(10 * time.Second)
 	c.Heal()
 
@@ -143,11 +136,11 @@ func longCallsSurviveSnapshot(t *testing.T, c *kithtest.Cluster, o *kith.Node, a
 	c.Await("the scheduled call", fired.Load)
 	for _, name := range []string{"node", "client"} {
 		awaitEmptyLock(t, c, name)
-		if members := noError(voter.Group(name).Members(ctx)); len(members) > 0 {
+		if members := sim.NoError(voter.Group(name).Members(ctx)); len(members) > 0 {
 			t.Errorf("the group %s still has %v", name, members)
 		}
 	}
-	if sets := noError(voter.ShardSets()); len(sets) > 0 {
+	if sets := sim.NoError(voter.ShardSets()); len(sets) > 0 {
 		t.Errorf("there still are workers: %v", sets)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // rebuild kills nodes and empties their disks.
@@ -27,7 +28,7 @@ func rebuild(c *kithtest.Cluster, names ...string) {
 // checkServesNothing checks that a node answers no read for half a minute.
 func checkServesNothing(t *testing.T, n *kith.Node) {
 	t.Helper()
-	if _, err := n.KV().Get(withTimeout(t, 30*time.Second), "owner"); err == nil || errors.Is(err, kv.ErrNotFound) {
+	if _, err := n.KV().Get(sim.WithTimeout(t, 30*time.Second), "owner"); err == nil || errors.Is(err, kv.ErrNotFound) {
 		t.Errorf("%s serves a cluster: %v", n.Name(), err)
 	}
 }
@@ -35,9 +36,9 @@ func checkServesNothing(t *testing.T, n *kith.Node) {
 // checkOwner checks that all running nodes are in the cluster that has the key "owner".
 func checkOwner(t *testing.T, c *kithtest.Cluster) {
 	t.Helper()
-	checkCluster(t, c)
+	sim.CheckCluster(t, c)
 	for _, n := range c.Nodes() {
-		if !keyExists(t, n, "owner") {
+		if !sim.KeyExists(t, n, "owner") {
 			t.Errorf("%s is in another cluster", n.Name())
 		}
 	}
@@ -47,7 +48,7 @@ func checkOwner(t *testing.T, c *kithtest.Cluster) {
 func grownCluster(t *testing.T, first int, configure func(string, *kith.Config), fn func(*testing.T, *kithtest.Cluster)) {
 	t.Helper()
 	withJoiners(t, first, 5, configure, func(t *testing.T, c *kithtest.Cluster) {
-		mustSet(t, c.Node("alpha"), "owner", "shop")
+		sim.MustSet(t, c.Node("alpha"), "owner", "shop")
 		startReady(t, c, kithtest.Names(5)[first:]...)
 		awaitVotersOf(t, c, kithtest.Names(5)...)
 		fn(t, c)
@@ -78,7 +79,7 @@ func TestFirstNodesRebuilt(t *testing.T) {
 func TestReplacedNodesReturnEmpty(t *testing.T) {
 	long.Test(t)
 	withJoiners(t, 3, 6, nil, func(t *testing.T, c *kithtest.Cluster) {
-		mustSet(t, c.Node("alpha"), "owner", "shop")
+		sim.MustSet(t, c.Node("alpha"), "owner", "shop")
 		startReady(t, c, "delta", "echo", "foxtrot")
 		for _, name := range kithtest.Names(3) {
 			c.Leave(name)
@@ -98,10 +99,10 @@ func TestListedNodeIsDialled(t *testing.T) {
 	long.Test(t)
 	grownCluster(t, 1, nil, func(t *testing.T, c *kithtest.Cluster) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
-		must(t, alpha.Retire(t.Context()))
+		sim.Must(t, alpha.Retire(t.Context()))
 		c.Wipe("alpha")
 		c.Await("the member to be removed", func() bool { return len(bravo.Status().Consensus.Members) == 4 })
-		must(t, bravo.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Add(alpha.Self()) }))
+		sim.Must(t, bravo.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Add(alpha.Self()) }))
 
 		for range 3 {
 			time.Sleep(time.Minute)
@@ -151,8 +152,8 @@ func TestRebuiltNodeWaitsForRejoiningMembers(t *testing.T) {
 // The same holds if the members spend those seconds asking each other.
 func TestRebuiltNodeWaitsForMembersThatJoinElsewhere(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 1, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		mustSet(t, c.Node("alpha"), "owner", "shop")
+	kithtest.Virtual(t, 1, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.MustSet(t, c.Node("alpha"), "owner", "shop")
 		machines := []*newcomer{newNewcomer(t, c, 1), newNewcomer(t, c, 2)}
 		members := []*kith.Node{machines[0].start(t), machines[1].start(t)}
 		time.Sleep(30 * time.Second)
@@ -176,7 +177,7 @@ func TestRebuiltNodeWaitsForMembersThatJoinElsewhere(t *testing.T) {
 			})
 		}
 
-		if !keyExists(t, c.Restart("alpha"), "owner") {
+		if !sim.KeyExists(t, c.Restart("alpha"), "owner") {
 			t.Error("alpha has formed a second cluster")
 		}
 	})
@@ -184,7 +185,7 @@ func TestRebuiltNodeWaitsForMembersThatJoinElsewhere(t *testing.T) {
 
 // New nodes that check their addresses at each other are no sign of an existing cluster.
 func TestAddressCheckDoesNotDelayBootstrap(t *testing.T) {
-	opts := kithtest.Options{Conditions: lan, Absent: kithtest.Names(3)}
+	opts := kithtest.Options{Conditions: sim.LAN, Absent: kithtest.Names(3)}
 	addrs := map[string]string{"alpha": "10.0.0.1", "bravo": "10.0.0.2", "charlie": "10.0.0.3"}
 	opts.Configure = func(name string, cfg *kith.Config) { cfg.Advertise = addrs[name] }
 
@@ -267,7 +268,7 @@ func TestLoneClusterYields(t *testing.T) {
 		rebuild(c, "alpha")
 		c.Partition([]string{"alpha"})
 		alpha := c.Restart("alpha")
-		held := mustAcquire(t, alpha, "db")
+		held := sim.MustAcquire(t, alpha, "db")
 		newer := alpha.Status().Consensus.ClusterID
 
 		c.Heal()
@@ -295,13 +296,13 @@ func TestOlderLoneClusterStays(t *testing.T) {
 	alone := func(name string, cfg *kith.Config) { cfg.Peers = sublist(cfg.Peers, name) }
 	kithtest.Virtual(t, 2, kithtest.Options{Absent: []string{"alpha"}, Configure: alone}, func(t *testing.T, c *kithtest.Cluster) {
 		bravo := c.Node("bravo")
-		mustSet(t, bravo, "owner", "shop")
+		sim.MustSet(t, bravo, "owner", "shop")
 		alpha := c.Restart("alpha")
 
 		c.SetPeers(c.Peers())
 		awaitProblem(t, c, alpha, "the older cluster")
 		time.Sleep(time.Minute)
-		mustGet(t, bravo, "owner")
+		sim.MustGet(t, bravo, "owner")
 	})
 }
 
@@ -335,7 +336,7 @@ func TestNoBootstrap(t *testing.T) {
 // The first of two peers needs an answer from the other one, which may have the vote.
 func TestOneOfTwoRebuilt(t *testing.T) {
 	withJoiners(t, 2, 2, nil, func(t *testing.T, c *kithtest.Cluster) {
-		mustSet(t, c.Node("alpha"), "owner", "shop")
+		sim.MustSet(t, c.Node("alpha"), "owner", "shop")
 		c.Leave("alpha")
 		c.Wipe("alpha")
 
@@ -358,7 +359,7 @@ func TestSeenClusterIsRemembered(t *testing.T) {
 		rebuild(c, "alpha")
 		alpha := c.Restart("alpha")
 		awaitProblem(t, c, alpha, "did not admit", "The majority is lost")
-		if found := faultsText(diagnose(t, c, alpha)); !strings.Contains(found, "kith recover") {
+		if found := sim.FaultsText(sim.Diagnose(t, c, alpha)); !strings.Contains(found, "kith recover") {
 			t.Errorf("doctor finds:\n%s", found)
 		}
 
@@ -377,7 +378,7 @@ func TestDamagedNodeWithOutdatedList(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
 			withJoiners(t, 3, 5, nil, func(t *testing.T, c *kithtest.Cluster) {
-				mustSet(t, c.Node("alpha"), "owner", "shop")
+				sim.MustSet(t, c.Node("alpha"), "owner", "shop")
 				startReady(t, c, "delta", "echo")
 				for _, name := range []string{"bravo", "charlie"} {
 					if err := c.Node(name).Retire(t.Context()); err != nil {
@@ -425,8 +426,8 @@ func TestRenamedAloneKeepsState(t *testing.T) {
 	t.Setenv("STATE_DIRECTORY", t.TempDir())
 	list, key := loopbackPeers(t, "alpha", "bravo"), kith.NewKey()
 	nodes := startAll(t, list, func(_ int, cfg *kith.Config) { cfg.Dir, cfg.Key = "", key })
-	mustSet(t, nodes[0], "owner", "shop")
-	if err := nodes[1].Ready(withTimeout(t, time.Minute)); err != nil {
+	sim.MustSet(t, nodes[0], "owner", "shop")
+	if err := nodes[1].Ready(sim.WithTimeout(t, time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	if err := nodes[1].Retire(t.Context()); err != nil {
@@ -438,7 +439,7 @@ func TestRenamedAloneKeepsState(t *testing.T) {
 	renamed := &peers.Peers{Peers: sublist(list, "alpha").Peers}
 	renamed.Peers[0].Name = "zulu"
 	zulu := startNode(t, kith.Config{Name: "zulu", Peers: renamed, Key: key})
-	if got := zulu.Status().Dir; got != dir || !keyExists(t, zulu, "owner") {
+	if got := zulu.Status().Dir; got != dir || !sim.KeyExists(t, zulu, "owner") {
 		t.Errorf("it has the directory %q, want %q with its key", got, dir)
 	}
 }
@@ -454,21 +455,21 @@ func TestLeftoverOfFormerCluster(t *testing.T) {
 			cfg.Peers = sublist(cfg.Peers, kithtest.Names(3)...)
 		}
 	}
-	opts := kithtest.Options{Conditions: lan, Absent: []string{"delta"}, Configure: configure}
+	opts := kithtest.Options{Conditions: sim.LAN, Absent: []string{"delta"}, Configure: configure}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.Kill("charlie")
 		rebuild(c, "alpha", "bravo")
 		names = []string{"alpha", "bravo", "delta"}
 		for _, name := range names {
 			c.Restart(name)
 		}
-		mustSet(t, c.Node("alpha"), "owner", "shop")
+		sim.MustSet(t, c.Node("alpha"), "owner", "shop")
 
 		c.Restart("charlie")
 		rebuild(c, "bravo")
 		startReady(t, c, "bravo")
-		mustGet(t, c.Node("bravo"), "owner")
+		sim.MustGet(t, c.Node("bravo"), "owner")
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/membership"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // Running nodes follow edits of their peers file.
@@ -39,7 +40,7 @@ func TestPeersFileEdited(t *testing.T) {
 	charlie := startNode(t, kith.Config{Name: "charlie"})
 	awaitView(t, bravo, "charlie", allAlive("charlie"))
 	awaitView(t, charlie, "all", allAlive("alpha", "bravo", "charlie"))
-	ctx := withTimeout(t, time.Minute)
+	ctx := sim.WithTimeout(t, time.Minute)
 	for change := range alpha.WatchPeers(ctx) {
 		if len(change.Current.Peers) == 3 {
 			break
@@ -110,7 +111,7 @@ func TestInvalidClusterName(t *testing.T) {
 	awaitView(t, alpha, "bravo", allAlive("bravo"))
 	list.Info = map[string]any{"cluster": strings.Repeat("c", 300)}
 	writePeers(t, list, path)
-	ctx := withTimeout(t, time.Minute)
+	ctx := sim.WithTimeout(t, time.Minute)
 	for _, node := range []*kith.Node{alpha, bravo} {
 		for _, err := range node.WatchPeers(ctx) {
 			if err != nil {
@@ -206,7 +207,7 @@ func TestPeersChangeAppliedAtRestart(t *testing.T) {
 	long.Test(t)
 	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		for _, n := range c.Nodes() {
 			handleWhoami(t, n)
 		}
@@ -223,12 +224,12 @@ func TestPeersChangeAppliedAtRestart(t *testing.T) {
 		c.Partition([]string{"alpha"}, []string{"bravo"}, []string{"charlie"})
 		time.Sleep(time.Minute) // until gossip no longer tries failed members
 		c.Heal()
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		checkAllRequests(t, c)
 		for _, name := range kithtest.Names(3) {
 			c.Leave(name)
 			handleWhoami(t, c.Restart(name))
-			checkCluster(t, c)
+			sim.CheckCluster(t, c)
 		}
 		c.AwaitAlive()
 		checkAllRequests(t, c)
@@ -247,19 +248,19 @@ func TestPeerAddedAfterBootstrap(t *testing.T) {
 			cfg.Peers.Peers = cfg.Peers.Peers[:3]
 		}
 	}}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		mustSet(t, c.Node("alpha"), "k", "v")
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		c.SetPeers(c.Peers())
 		delta := c.Restart("delta")
 		c.AwaitAlive()
-		if got := mustGet(t, delta, "k"); got != "v" {
+		if got := sim.MustGet(t, delta, "k"); got != "v" {
 			t.Errorf("delta reads %q", got)
 		}
 		c.Await("delta to be a learner", func() bool {
 			s := delta.Status()
 			return s.Consensus.State == "learner" && s.Healthy()
 		})
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
@@ -270,19 +271,19 @@ func TestPeerNotListed(t *testing.T) {
 			cfg.Peers.Peers = cfg.Peers.Peers[:3]
 		}
 	}}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		delta := c.Restart("delta")
 		c.AwaitAlive()
 		var err error
 		c.Await("delta to report ErrNotMember", func() bool {
-			_, err = delta.KV().Get(withTimeout(t, time.Second), "k")
+			_, err = delta.KV().Get(sim.WithTimeout(t, time.Second), "k")
 			return errors.Is(err, kith.ErrNotMember)
 		})
-		checkError(t, "a read", err, kith.NotDone, kith.ErrNotMember, "add it to the peers file")
+		sim.CheckError(t, "a read", err, kith.NotDone, kith.ErrNotMember, "add it to the peers file")
 		if s := delta.Status(); s.Consensus.State != "not a member" || s.Healthy() {
 			t.Errorf("status: state %q, problems %q", s.Consensus.State, s.Problems)
 		}
-		mustSet(t, c.Node("bravo"), "k", "w")
+		sim.MustSet(t, c.Node("bravo"), "k", "w")
 	})
 }
 
@@ -291,8 +292,8 @@ func TestAllAddressesChange(t *testing.T) {
 	long.Test(t)
 	opts := kithtest.Options{Conditions: memnet.Conditions{Delay: time.Millisecond}}
 	kithtest.Virtual(t, 5, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		mustSet(t, c.Node("alpha"), "k", "v")
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		id := c.Node("alpha").Status().Consensus.ClusterID
 		list := c.Peers()
 		for _, p := range list.Peers {
@@ -303,10 +304,10 @@ func TestAllAddressesChange(t *testing.T) {
 		for _, p := range list.Peers {
 			c.Restart(p.Name)
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		for _, n := range c.Nodes() {
 			s := n.Status()
-			if got := mustGet(t, n, "k"); got != "v" || s.Consensus.ClusterID != id || !s.Healthy() {
+			if got := sim.MustGet(t, n, "k"); got != "v" || s.Consensus.ClusterID != id || !s.Healthy() {
 				t.Errorf("%s reads %q in cluster %s, problems %q", n.Name(), got, s.Consensus.ClusterID, s.Problems)
 			}
 		}
@@ -321,7 +322,7 @@ func TestAllPeersRenamed(t *testing.T) {
 	dir := t.TempDir()
 	own := func(i int, cfg *kith.Config) { cfg.Dir = filepath.Join(dir, string(rune('a'+i))) }
 	nodes := startAll(t, loopbackPeers(t, "node-1", "node-2", "node-3"), own)
-	mustSet(t, nodes[0], "k", "v")
+	sim.MustSet(t, nodes[0], "k", "v")
 	id := nodes[0].Status().Consensus.ClusterID
 	closeAll(nodes)
 	if err := os.CopyFS(filepath.Join(dir, "copy"), os.DirFS(filepath.Join(dir, "a"))); err != nil {
@@ -336,10 +337,10 @@ func TestAllPeersRenamed(t *testing.T) {
 	list.Peers = list.Peers[:3]
 	nodes = startAll(t, list, own)
 	for i, n := range nodes {
-		if got := mustGet(t, n, "k"); got != "v" {
+		if got := sim.MustGet(t, n, "k"); got != "v" {
 			t.Errorf("%s reads %q", n.Name(), got)
 		}
-		mustSet(t, n, "by/"+n.Name(), "x")
+		sim.MustSet(t, n, "by/"+n.Name(), "x")
 		if err := n.Ready(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -352,7 +353,7 @@ func TestAllPeersRenamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if holders := lockQueue(t, nodes[0], "l"); len(holders) != 1 || holders[0].Node != "node-0" {
+	if holders := sim.LockQueue(t, nodes[0], "l"); len(holders) != 1 || holders[0].Node != "node-0" {
 		t.Errorf("the lock is held by %+v", holders)
 	}
 	held.Release(t.Context())
@@ -375,7 +376,7 @@ func TestAllPeersRenamed(t *testing.T) {
 	if err := copied.Ready(t.Context()); !errors.Is(err, kith.ErrStateLost) {
 		t.Errorf("Ready with a copied directory: %v", err)
 	}
-	mustSet(t, nodes[0], "k", "w")
+	sim.MustSet(t, nodes[0], "k", "w")
 	copied.Close()
 }
 
@@ -387,7 +388,7 @@ func TestRollingRename(t *testing.T) {
 	list := loopbackPeers(t, "alpha", "bravo", "charlie")
 	writePeers(t, list, path)
 	nodes := startAll(t, list, func(_ int, cfg *kith.Config) { cfg.Peers = nil })
-	mustSet(t, nodes[0], "k", "0")
+	sim.MustSet(t, nodes[0], "k", "0")
 	for _, p := range list.Peers {
 		p.Name = "db-" + p.Name
 	}
@@ -396,9 +397,9 @@ func TestRollingRename(t *testing.T) {
 		nodes[i].Close()
 		nodes[i] = startNode(t, kith.Config{Name: p.Name})
 		for _, n := range nodes {
-			mustSet(t, n, "k", p.Name)
+			sim.MustSet(t, n, "k", p.Name)
 		}
-		if got := mustGet(t, nodes[i], "k"); got != p.Name {
+		if got := sim.MustGet(t, nodes[i], "k"); got != p.Name {
 			t.Errorf("%s reads %q", p.Name, got)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // withOwnList runs fn with three nodes, and a fourth peer that is not listed and does not run. *own
@@ -19,7 +20,7 @@ import (
 func withOwnList(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, own *[]string)) {
 	t.Helper()
 	own := kithtest.Names(3)
-	opts := kithtest.Options{Conditions: lan, SnapshotBytes: 64 << 10, Patience: time.Minute, Absent: []string{"delta"}}
+	opts := kithtest.Options{Conditions: sim.LAN, SnapshotBytes: 64 << 10, Patience: time.Minute, Absent: []string{"delta"}}
 	opts.Configure = func(name string, cfg *kith.Config) {
 		if name == "alpha" {
 			cfg.Peers = sublist(cfg.Peers, own...)
@@ -28,7 +29,7 @@ func withOwnList(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, own *[
 		}
 	}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		time.Sleep(time.Second)
 		fn(t, c, &own)
 	})
@@ -36,7 +37,7 @@ func withOwnList(t *testing.T, fn func(t *testing.T, c *kithtest.Cluster, own *[
 
 func removePeer(t *testing.T, n *kith.Node, name string) {
 	t.Helper()
-	must(t, n.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove(name) }))
+	sim.Must(t, n.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove(name) }))
 }
 
 // The first list of a cluster is agreed a moment after its first leader. An edit waits for that.
@@ -54,7 +55,7 @@ func TestEditAppliesAtStart(t *testing.T) {
 	withOwnList(t, func(t *testing.T, c *kithtest.Cluster, _ *[]string) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
 		writeUntilSnapshot(t, alpha)
-		must(t, alpha.SetPeers(t.Context(), c.Peers()))
+		sim.Must(t, alpha.SetPeers(t.Context(), c.Peers()))
 		c.Await("delta to be added", func() bool { return isListed(bravo, "delta") })
 
 		c.PowerOff("alpha")
@@ -70,11 +71,11 @@ func TestUndoneEditIsNotReplayed(t *testing.T) {
 		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
 			withOwnList(t, func(t *testing.T, c *kithtest.Cluster, own *[]string) {
 				bravo := c.Node("bravo")
-				must(t, bravo.TransferLeader(t.Context(), "bravo"))
+				sim.Must(t, bravo.TransferLeader(t.Context(), "bravo"))
 				time.Sleep(time.Second)
 				c.Cut("bravo", "alpha")
 				*own = kithtest.Names(4)
-				must(t, c.Node("alpha").SetPeers(t.Context(), c.Peers()))
+				sim.Must(t, c.Node("alpha").SetPeers(t.Context(), c.Peers()))
 				c.Await("delta to be added", func() bool { return isListed(bravo, "delta") })
 				c.Kill("alpha")
 				c.Heal()
@@ -109,11 +110,11 @@ func testUndoneEditOfAnotherNode(t *testing.T, snapshot bool) {
 		bravo := c.Node("bravo")
 		c.Kill("alpha")
 		*own = kithtest.Names(4)
-		must(t, bravo.SetPeers(t.Context(), c.Peers()))
+		sim.Must(t, bravo.SetPeers(t.Context(), c.Peers()))
 		c.Await("delta to be added", func() bool { return isListed(bravo, "delta") })
 		removePeer(t, bravo, "delta")
 		if snapshot {
-			writeUntilSnapshot(t, awaitLeader(t, c))
+			writeUntilSnapshot(t, sim.AwaitLeader(t, c))
 		}
 
 		alpha := c.Restart("alpha")
@@ -123,10 +124,10 @@ func testUndoneEditOfAnotherNode(t *testing.T, snapshot bool) {
 			t.Fatal("the edit was applied twice")
 		}
 
-		must(t, alpha.SetPeers(t.Context(), sublist(c.Peers(), kithtest.Names(3)...)))
+		sim.Must(t, alpha.SetPeers(t.Context(), sublist(c.Peers(), kithtest.Names(3)...)))
 		c.Await("the report to end", isHealthy(alpha))
 		time.Sleep(time.Second)
-		must(t, alpha.SetPeers(t.Context(), c.Peers()))
+		sim.Must(t, alpha.SetPeers(t.Context(), c.Peers()))
 		c.Await("delta to be added again", func() bool { return isListed(bravo, "delta") })
 	})
 }
@@ -146,7 +147,7 @@ func TestForeignList(t *testing.T) {
 				foreign.Peers[0].Name = first
 
 				bravo := c.Node("bravo")
-				must(t, bravo.SetPeers(t.Context(), foreign))
+				sim.Must(t, bravo.SetPeers(t.Context(), foreign))
 				awaitProblem(t, c, bravo, "another cluster", "add the new peers before")
 				time.Sleep(time.Minute)
 				for _, n := range c.Nodes() {
@@ -155,9 +156,9 @@ func TestForeignList(t *testing.T) {
 					}
 				}
 
-				must(t, bravo.SetPeers(t.Context(), c.Peers()))
+				sim.Must(t, bravo.SetPeers(t.Context(), c.Peers()))
 				c.Await("the report to end", isHealthy(bravo))
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 			})
 		})
 	}
@@ -173,9 +174,9 @@ func TestRemovedFromOwnListWhileDown(t *testing.T) {
 		names = names[1:]
 		alpha := c.Restart("alpha")
 
-		c.Await("the removal", func() bool { return errors.Is(alpha.Ready(withTimeout(t, time.Second)), kith.ErrRemoved) })
+		c.Await("the removal", func() bool { return errors.Is(alpha.Ready(sim.WithTimeout(t, time.Second)), kith.ErrRemoved) })
 		c.Leave("alpha")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // All members restart with an invalid peers file. They work with the list that they remember,
@@ -31,7 +32,7 @@ func TestMembersStartWithInvalidFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "peers.json")
 	var valid *peers.Peers
 	var first sync.Once
-	opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) {
+	opts := kithtest.Options{Conditions: sim.LAN, Configure: func(_ string, cfg *kith.Config) {
 		first.Do(func() {
 			valid = cfg.Peers
 			writePeers(t, valid, path)
@@ -40,12 +41,12 @@ func TestMembersStartWithInvalidFile(t *testing.T) {
 	}}
 
 	c := kithtest.Start(t, 3, opts)
-	checkCluster(t, c)
+	sim.CheckCluster(t, c)
 	for name, content := range contents {
 		for _, node := range kithtest.Names(3) {
 			c.Kill(node)
 		}
-		must(t, os.WriteFile(path, []byte(content), 0o644))
+		sim.Must(t, os.WriteFile(path, []byte(content), 0o644))
 
 		for _, node := range kithtest.Names(3) {
 			s := c.Restart(node).Status()
@@ -53,13 +54,13 @@ func TestMembersStartWithInvalidFile(t *testing.T) {
 				t.Errorf("%s: %s has the file %q, the error %q and the problems %q", name, node, s.PeersPath, s.PeersError, s.Problems)
 			}
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		if got := c.Node("bravo").Peers(); !got.Diff(valid).Empty() {
 			t.Errorf("%s: the list has changed: %v", name, valid.Diff(got))
 		}
 	}
 
-	must(t, valid.Remove("charlie"))
+	sim.Must(t, valid.Remove("charlie"))
 	writePeers(t, valid, path)
 	c.Await("the edit to apply", func() bool {
 		alpha := c.Node("alpha")
@@ -77,10 +78,10 @@ func TestInvalidFileNeedsOwnState(t *testing.T) {
 
 	nodes := []*kith.Node{startNode(t, kith.Config{Name: "alpha"}), startNode(t, kith.Config{Name: "bravo"})}
 	for _, n := range nodes {
-		must(t, n.Ready(withTimeout(t, time.Minute)))
+		sim.Must(t, n.Ready(sim.WithTimeout(t, time.Minute)))
 	}
 	closeAll(nodes)
-	must(t, errors.Join(os.WriteFile(path, []byte("{"), 0o644), os.WriteFile(other, []byte("{"), 0o644)))
+	sim.Must(t, errors.Join(os.WriteFile(path, []byte("{"), 0o644), os.WriteFile(other, []byte("{"), 0o644)))
 
 	for name, cfg := range map[string]kith.Config{
 		"a new node":        {Name: "charlie"},
@@ -99,7 +100,7 @@ func TestInvalidFileNeedsOwnState(t *testing.T) {
 
 	nodes = []*kith.Node{startNode(t, kith.Config{Name: "alpha"}), startNode(t, kith.Config{PID: list.Peers[1].PID})}
 	for _, n := range nodes {
-		must(t, n.Ready(withTimeout(t, time.Minute)))
+		sim.Must(t, n.Ready(sim.WithTimeout(t, time.Minute)))
 		if problems := strings.Join(n.Status().Problems, "\n"); !strings.Contains(problems, path) {
 			t.Errorf("%s does not report the file: %q", n.Name(), problems)
 		}

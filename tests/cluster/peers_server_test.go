@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // withListServer returns the options of n nodes that are not started, and get their list from a server.
@@ -35,7 +36,7 @@ func withKeyedListServer(t *testing.T, n int, list func(apiKey string) *peers.Pe
 	t.Setenv("PEERS_SYNC_URL", server.URL)
 	t.Setenv("PEERS_SYNC_APIKEY", "test")
 
-	opts := kithtest.Options{Conditions: lan, Absent: kithtest.Names(n), Patience: 3 * time.Minute}
+	opts := kithtest.Options{Conditions: sim.LAN, Absent: kithtest.Names(n), Patience: 3 * time.Minute}
 	opts.Configure = func(name string, cfg *kith.Config) {
 		cfg.Peers, cfg.PeersPath = nil, filepath.Join(dir, name+".json")
 	}
@@ -104,7 +105,7 @@ func TestStaleCacheOfOneNode(t *testing.T) {
 		for _, name := range kithtest.Names(3) {
 			start(name)
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 
 		served.Store(after)
 		c.Kill("charlie")

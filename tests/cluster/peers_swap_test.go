@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // reportsText reports whether a finding of the node has this text.
@@ -42,7 +43,7 @@ func TestReplaceAllMachines(t *testing.T) {
 			old, fresh := names[:len(names)/2], names[len(names)/2:]
 
 			var served atomic.Pointer[peers.Peers]
-			opts := kithtest.Options{Conditions: lan, Absent: names, Patience: time.Minute}
+			opts := kithtest.Options{Conditions: sim.LAN, Absent: names, Patience: time.Minute}
 			if tt.source == "server" {
 				opts = withListServer(t, len(names), served.Load)
 			}
@@ -56,11 +57,11 @@ func TestReplaceAllMachines(t *testing.T) {
 				for _, name := range names {
 					c.Restart(name)
 				}
-				awaitReady(t, c)
-				n, lost := c.Node(fresh[0]), holdLocks(t, c)
+				sim.AwaitReady(t, c)
+				n, lost := c.Node(fresh[0]), sim.HoldLocks(t, c)
 
 				if served.Store(sublist(all, fresh...)); tt.source == "file" {
-					must(t, n.SetPeers(t.Context(), served.Load()))
+					sim.Must(t, n.SetPeers(t.Context(), served.Load()))
 				}
 				if awaitSwap(c, fresh[0]); len(lost()) > 0 {
 					t.Errorf("%v have lost their locks", lost())
@@ -69,9 +70,9 @@ func TestReplaceAllMachines(t *testing.T) {
 				for _, name := range old {
 					c.PowerOff(name)
 				}
-				mustSet(t, n, "owner", "new")
+				sim.MustSet(t, n, "owner", "new")
 				c.Await("only the new machines are left", func() bool {
-					return len(n.Status().Consensus.Members) == len(fresh) && len(localKeys(t, n, state.RemovalPrefix)) == 0
+					return len(n.Status().Consensus.Members) == len(fresh) && len(sim.LocalKeys(t, n, state.RemovalPrefix)) == 0
 				})
 			})
 		})
@@ -82,16 +83,16 @@ func TestReplaceAllMachines(t *testing.T) {
 func TestSwapLetsNoWrongFileApply(t *testing.T) {
 	long.Test(t)
 	wrongAtStart := false
-	opts := kithtest.Options{Conditions: lan, Configure: func(_ string, cfg *kith.Config) {
+	opts := kithtest.Options{Conditions: sim.LAN, Configure: func(_ string, cfg *kith.Config) {
 		if wrongAtStart {
 			cfg.Peers = sublist(cfg.Peers, "charlie", "delta")
 		}
 	}}
 
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		right, wrong := c.Peers(), sublist(c.Peers(), "charlie", "delta")
-		alpha, bravo := sessionContext(t, c.Node("alpha")), sessionContext(t, c.Node("bravo"))
+		alpha, bravo := sim.SessionContext(t, c.Node("alpha")), sim.SessionContext(t, c.Node("bravo"))
 		check := func(after string) {
 			t.Helper()
 			time.Sleep(5 * time.Second)
@@ -101,14 +102,14 @@ func TestSwapLetsNoWrongFileApply(t *testing.T) {
 		}
 		edit := func(name string, list *peers.Peers, what string) {
 			t.Helper()
-			must(t, c.Node(name).SetPeers(t.Context(), list))
+			sim.Must(t, c.Node(name).SetPeers(t.Context(), list))
 			check(what)
 		}
 
 		edit("delta", wrong, "a wrong file")
 		awaitSwap(c, "delta")
 
-		must(t, awaitLeader(t, c).TransferLeader(t.Context(), "delta"))
+		sim.Must(t, sim.AwaitLeader(t, c).TransferLeader(t.Context(), "delta"))
 		c.Kill("delta")
 		wrongAtStart = true
 		startReady(t, c, "delta")
@@ -128,7 +129,7 @@ func TestSwapLetsNoWrongFileApply(t *testing.T) {
 func TestSwapForOneWrongAnswerCostsNoLock(t *testing.T) {
 	long.Test(t)
 	withServedNodes(t, 4, func(t *testing.T, c *kithtest.Cluster, serve func(answers)) {
-		lost, all, delta := holdLocks(t, c), c.Peers(), c.Node("delta")
+		lost, all, delta := sim.HoldLocks(t, c), c.Peers(), c.Node("delta")
 		serve(func(n int64) *peers.Peers {
 			if n == 0 {
 				return sublist(all, "delta")
@@ -136,22 +137,22 @@ func TestSwapForOneWrongAnswerCostsNoLock(t *testing.T) {
 			return all
 		})
 
-		c.Await("delta votes", func() bool { return slices.Contains(voterNames(delta), "delta") })
-		c.Await("the announcement ends", func() bool { return len(localKeys(t, delta, state.RemovalPrefix)) == 0 })
-		if awaitAllHealthy(c); len(lost()) > 0 || len(voterNames(delta)) != 3 {
-			t.Errorf("%v have lost their locks, and %v vote", lost(), voterNames(delta))
+		c.Await("delta votes", func() bool { return slices.Contains(sim.VoterNames(delta), "delta") })
+		c.Await("the announcement ends", func() bool { return len(sim.LocalKeys(t, delta, state.RemovalPrefix)) == 0 })
+		if awaitAllHealthy(c); len(lost()) > 0 || len(sim.VoterNames(delta)) != 3 {
+			t.Errorf("%v have lost their locks, and %v vote", lost(), sim.VoterNames(delta))
 		}
 	})
 }
 
 // The status asks to keep the old machines, and is right about the majority if they go anyway.
 func TestOldMachinesGoTooEarly(t *testing.T) {
-	kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan, Patience: time.Minute}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 4, kithtest.Options{Conditions: sim.LAN, Patience: time.Minute}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		c.HangDisk("delta")
 		charlie := c.Node("charlie")
 
-		must(t, charlie.SetPeers(t.Context(), sublist(c.Peers(), "charlie", "delta")))
+		sim.Must(t, charlie.SetPeers(t.Context(), sublist(c.Peers(), "charlie", "delta")))
 		time.Sleep(10 * time.Second)
 		awaitProblem(t, c, charlie, "keep alpha", "running")
 
@@ -177,7 +178,7 @@ func TestJoinBesideServer(t *testing.T) {
 			startReady(t, c, "alpha")
 		}
 		restart()
-		held := mustAcquire(t, joined, "job")
+		held := sim.MustAcquire(t, joined, "job")
 		time.Sleep(4 * time.Minute)
 		if alpha := c.Node("alpha"); held.Context().Err() != nil || !alpha.Status().Healthy() || !reportsText(alpha, url) {
 			t.Fatalf("the lock has ended with %v, and the findings are %v", held.Context().Err(), alpha.Status().Findings)

@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/internal/testutil/wait"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func awaitReportOfFile(t *testing.T, n *kith.Node, path string) {
@@ -34,12 +35,12 @@ func TestPeersFileArrivesLate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(isolatedEnv(t), "peers.json")
 			node := startNode(t, tt.cfg)
-			held := mustAcquire(t, node, "job")
+			held := sim.MustAcquire(t, node, "job")
 
 			writePeers(t, loopbackPeers(t, "alpha", "bravo"), path)
 			awaitReportOfFile(t, node, path)
 
-			ctx := withTimeout(t, time.Minute)
+			ctx := sim.WithTimeout(t, time.Minute)
 			_, err := node.Lock("other").Acquire(ctx)
 			for what, err := range map[string]error{"Acquire": err, "CheckReady": node.CheckReady(ctx), "the holder": held.Context().Err()} {
 				if (err != nil) != tt.halts {
@@ -55,7 +56,7 @@ func TestLatePeersFileIsOutOfReach(t *testing.T) {
 	path := filepath.Join(isolatedEnv(t), "peers.json")
 	node := startNode(t, kith.Config{})
 
-	must(t, os.Symlink(path, path))
+	sim.Must(t, os.Symlink(path, path))
 	awaitReportOfFile(t, node, path)
 }
 
@@ -64,8 +65,8 @@ func TestHiddenPeersFile(t *testing.T) {
 	paths, list := peers.SearchPaths(), loopbackPeers(t, "alpha", "bravo")
 	used, hidden := paths[1], paths[2] // both in the home directory
 
-	must(t, errors.Join(sublist(list, "alpha").Dump(used), list.Dump(hidden)))
-	must(t, os.Chtimes(used, time.Time{}, time.Now().Add(-time.Hour)))
+	sim.Must(t, errors.Join(sublist(list, "alpha").Dump(used), list.Dump(hidden)))
+	sim.Must(t, os.Chtimes(used, time.Time{}, time.Now().Add(-time.Hour)))
 	awaitReportOfFile(t, startNode(t, kith.Config{Name: "alpha"}), hidden)
 }
 
@@ -80,14 +81,14 @@ func TestMembersStartWithoutFile(t *testing.T) {
 			startNode(t, kith.Config{Name: "charlie", Dir: filepath.Join(dir, "charlie")}),
 		}
 		for _, n := range nodes {
-			must(t, n.Ready(withTimeout(t, time.Minute)))
+			sim.Must(t, n.Ready(sim.WithTimeout(t, time.Minute)))
 		}
 		return nodes
 	}
 
 	writePeers(t, list, path)
 	closeAll(start())
-	must(t, os.Remove(path))
+	sim.Must(t, os.Remove(path))
 
 	nodes := start()
 	for _, n := range nodes {

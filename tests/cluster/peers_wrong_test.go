@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // answers returns a server's answer to its nth request, counted from 0. Nil is a failure.
@@ -40,7 +41,7 @@ func withServedNodes(t *testing.T, n int, fn func(t *testing.T, c *kithtest.Clus
 		for _, name := range kithtest.Names(n) {
 			c.Restart(name)
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		fn(t, c, serve)
 	})
 }
@@ -63,7 +64,7 @@ func TestWrongAnswersCostNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withServedCluster(t, func(t *testing.T, c *kithtest.Cluster, serve func(answers)) {
-				lost, all := holdLocks(t, c), c.Peers()
+				lost, all := sim.HoldLocks(t, c), c.Peers()
 				serve(func(n int64) *peers.Peers {
 					if tt.wrong(n) {
 						return sublist(all, tt.names...)
@@ -91,7 +92,7 @@ func TestWrongEntriesCostNoLock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withServedCluster(t, func(t *testing.T, c *kithtest.Cluster, serve func(answers)) {
-				lost, right, wrong := holdLocks(t, c), c.Peers(), c.Peers().Clone()
+				lost, right, wrong := sim.HoldLocks(t, c), c.Peers(), c.Peers().Clone()
 				for _, p := range wrong.Peers {
 					spoil(p)
 				}
@@ -126,9 +127,9 @@ func TestClusterConvergesToServer(t *testing.T) {
 		c.Await("all have the answer", func() bool {
 			return !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Status().Sync.Peers != 3 })
 		})
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 
-		must(t, c.Node("charlie").Retire(t.Context()))
+		sim.Must(t, c.Node("charlie").Retire(t.Context()))
 		if time.Sleep(time.Minute); isListed(alpha, "charlie") {
 			t.Error("the server has had no time to follow Retire")
 		}
@@ -164,7 +165,7 @@ func TestCopyIsNoAnswer(t *testing.T) {
 		path := c.Node("alpha").Status().PeersPath
 
 		c.Kill("alpha")
-		must(t, os.Remove(path))
+		sim.Must(t, os.Remove(path))
 		startReady(t, c, "alpha")
 
 		c.Kill("alpha")
@@ -186,7 +187,7 @@ func TestListWithoutMostVoters(t *testing.T) {
 		"corrected": {func(_ *testing.T, c *kithtest.Cluster) { c.SetPeers(c.Peers()) }, 3},
 		"agreed":    {func(_ *testing.T, c *kithtest.Cluster) { c.SetPeers(sublist(c.Peers(), "alpha")) }, 1},
 		"confirmed": {func(t *testing.T, c *kithtest.Cluster) {
-			must(t, c.Node("alpha").EditPeers(t.Context(), func(l *peers.Peers) error {
+			sim.Must(t, c.Node("alpha").EditPeers(t.Context(), func(l *peers.Peers) error {
 				return errors.Join(l.Remove("bravo"), l.Remove("charlie"))
 			}))
 		}, 1},
@@ -200,11 +201,11 @@ func TestListWithoutMostVoters(t *testing.T) {
 		}, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-				checkCluster(t, c)
-				alpha, lost := c.Node("alpha"), holdLocks(t, c)
+			kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.CheckCluster(t, c)
+				alpha, lost := c.Node("alpha"), sim.HoldLocks(t, c)
 
-				must(t, alpha.SetPeers(t.Context(), sublist(c.Peers(), "alpha")))
+				sim.Must(t, alpha.SetPeers(t.Context(), sublist(c.Peers(), "alpha")))
 				if time.Sleep(15 * time.Second); len(lost()) > 0 {
 					t.Fatalf("%v have lost their locks", lost())
 				}
@@ -226,20 +227,20 @@ func TestListWithoutMostVoters(t *testing.T) {
 func TestCorrectedListBringsItsNodeBack(t *testing.T) {
 	long.Test(t)
 	for _, restart := range []bool{false, true} {
-		kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-			checkCluster(t, c)
-			must(t, c.Node("charlie").SetPeers(t.Context(), sublist(c.Peers(), "alpha", "bravo")))
+		kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+			sim.CheckCluster(t, c)
+			sim.Must(t, c.Node("charlie").SetPeers(t.Context(), sublist(c.Peers(), "alpha", "bravo")))
 			awaitProblem(t, c, c.Node("alpha"), "charlie", "asks to be admitted")
 
 			if restart {
 				c.Kill("charlie")
 				c.Restart("charlie")
 			} else {
-				must(t, c.Node("charlie").SetPeers(t.Context(), c.Peers()))
+				sim.Must(t, c.Node("charlie").SetPeers(t.Context(), c.Peers()))
 			}
 			awaitAllHealthy(c)
 
-			must(t, c.Node("alpha").EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove("charlie") }))
+			sim.Must(t, c.Node("alpha").EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove("charlie") }))
 			if time.Sleep(20 * time.Second); isListed(c.Node("alpha"), "charlie") {
 				t.Error("the correction has applied twice")
 			}

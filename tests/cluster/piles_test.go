@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -28,7 +29,7 @@ var pilesTime = flag.Duration("piles.time", 2*time.Hour, "the virtual time of Te
 func visit(t *testing.T, c *kithtest.Cluster, i int) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
-	ok := func(_ any, err error) { t.Helper(); must(t, err) }
+	ok := func(_ any, err error) { t.Helper(); sim.Must(t, err) }
 
 	alpha, name := c.Node("alpha"), fmt.Sprintf("guest%05d", i)
 	come, depart := c.AddObserver, c.Leave
@@ -39,23 +40,23 @@ func visit(t *testing.T, c *kithtest.Cluster, i int) {
 		come, depart = c.Add, c.Retire
 	}
 	guest := come(name)
-	must(t, guest.Ready(ctx))
+	sim.Must(t, guest.Ready(ctx))
 
 	client := alpha.Client(name, time.Minute)
 	defer client.Close()
 	ok(client.Lock(name).Acquire(ctx))
 	ok(client.KV().Set(ctx, "ephemeral/"+name, nil, kv.Ephemeral()))
 	ok(guest.Group(name).Join(ctx))
-	ok(guest.KV().Set(ctx, name, randomBytes(20<<10), kv.TTL(time.Minute)))
+	ok(guest.KV().Set(ctx, name, sim.RandomBytes(20<<10), kv.TTL(time.Minute)))
 	ok(guest.Event(name).Fire(ctx))
 	ok(alpha.Event(name).Wait(ctx, 0))
-	must(t, mustAcquire(t, alpha, "own/"+name).Release(ctx))
+	sim.Must(t, sim.MustAcquire(t, alpha, "own/"+name).Release(ctx))
 
-	must(t, guest.Handle(name, func(_ context.Context, m transport.Message) (transport.Message, error) { return m, nil }))
+	sim.Must(t, guest.Handle(name, func(_ context.Context, m transport.Message) (transport.Message, error) { return m, nil }))
 	c.Await("a call", func() bool { _, err := alpha.Call(ctx, name, nil); return err == nil })
 
 	runAllShards(t, c, alpha.Shards(name, 2))
-	must(t, alpha.DrainShards(ctx, name))
+	sim.Must(t, alpha.DrainShards(ctx, name))
 	depart(name)
 }
 
@@ -105,7 +106,7 @@ func TestNothingPilesUp(t *testing.T) {
 	options := kithtest.Options{Logger: slog.New(slog.DiscardHandler), SnapshotBytes: 16 << 10}
 	kithtest.Virtual(t, 1, options, func(t *testing.T, c *kithtest.Cluster) {
 		alpha := c.Node("alpha")
-		must(t, alpha.SetLimits(t.Context(), kith.Limits{Events: 10, HistoryEvents: 100}))
+		sim.Must(t, alpha.SetLimits(t.Context(), kith.Limits{Events: 10, HistoryEvents: 100}))
 
 		// Logs and buffers grow and shrink, so each half ends with several samples.
 		const every, samples, slack = 100 * time.Second, 6, 6

@@ -15,6 +15,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -26,7 +27,7 @@ func TestPublicationGapsAreReported(t *testing.T) {
 	long.Test(t)
 	for seed := range *gapSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			opts := quietly()
+			opts := sim.Quietly()
 			opts.Seed = seed
 			opts.Configure = func(_ string, cfg *kith.Config) { cfg.Key, cfg.Insecure = "", true }
 
@@ -71,9 +72,9 @@ type gapReader struct {
 // serve subscribes on a node, and adds a function that has the node's name.
 func (g *gapTest) serve(n *kith.Node) {
 	sub, err := n.Subscribe("numbers")
-	must(g.T, err)
-	must(g.T, sub.Ready(withTimeout(g.T, time.Minute)))
-	must(g.T, n.Handle(n.Name(), replyWithBody))
+	sim.Must(g.T, err)
+	sim.Must(g.T, sub.Ready(sim.WithTimeout(g.T, time.Minute)))
+	sim.Must(g.T, n.Handle(n.Name(), replyWithBody))
 	g.readers = append(g.readers, &gapReader{node: n, sub: sub, received: map[int]bool{}})
 }
 
@@ -86,7 +87,7 @@ func (g *gapTest) read() {
 				r.missing = nil
 				continue
 			}
-			must(g.T, err)
+			sim.Must(g.T, err)
 
 			number, err := strconv.Atoi(string(m.Body))
 			if err != nil || r.received[number] {
@@ -110,7 +111,7 @@ func (g *gapTest) publishFor(limit time.Duration) {
 
 		publisher := g.readers[g.random.IntN(len(g.readers))].node
 		_, err := publisher.Publish(g.Context(), "numbers", []byte(strconv.Itoa(g.published)))
-		must(g.T, err)
+		sim.Must(g.T, err)
 	}
 }
 
@@ -132,7 +133,7 @@ func (g *gapTest) checkCalls() {
 	time.Sleep(time.Second) // connections are dialed again
 	for _, from := range g.readers {
 		for _, to := range g.readers {
-			if _, err := from.node.Call(withTimeout(g.T, time.Minute), to.node.Name(), nil); err != nil {
+			if _, err := from.node.Call(sim.WithTimeout(g.T, time.Minute), to.node.Name(), nil); err != nil {
 				g.Errorf("%s calls %s: %v", from.node.Name(), to.node.Name(), err)
 			}
 		}
@@ -217,7 +218,7 @@ func (g *gapTest) replaceHub() {
 	former := g.someHubs()[0]
 	g.c.Partition([]string{"web-1"})
 	g.serve(g.c.Add("successor"))
-	must(g.T, g.c.Node("successor").Ready(withTimeout(g.T, time.Minute)))
+	sim.Must(g.T, g.c.Node("successor").Ready(sim.WithTimeout(g.T, time.Minute)))
 	g.publishFor(5 * time.Second)
 
 	g.end(former, g.c.Retire)
@@ -228,12 +229,12 @@ func (g *gapTest) replaceHub() {
 // Two observers lose the voters' gossip, so the older one stands in. Their messages still get
 // through, and the voters, who see no reason for a stand-in, receive what they publish.
 func TestStandInPublishesThroughVoters(t *testing.T) {
-	withObservers(t, 2, quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
+	withObservers(t, 2, sim.Quietly(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 		c.AwaitAlive()
 		standIn, other := observers[0], observers[1]
 		sub, err := c.Node("alpha").Subscribe("news")
-		must(t, err)
-		must(t, sub.Ready(withTimeout(t, time.Minute)))
+		sim.Must(t, err)
+		sim.Must(t, sub.Ready(sim.WithTimeout(t, time.Minute)))
 
 		for _, voter := range kithtest.Names(3) {
 			for _, o := range observers { // this network does not carry the messages
@@ -243,8 +244,8 @@ func TestStandInPublishesThroughVoters(t *testing.T) {
 		c.Await("a stand-in", func() bool { return strings.Contains(connectedTo(other), standIn.Name()) })
 
 		_, err = standIn.Publish(t.Context(), "news", nil)
-		must(t, err)
-		if m, err := sub.Next(withTimeout(t, time.Second)); err != nil || m.Peer != standIn.Name() {
+		sim.Must(t, err)
+		if m, err := sub.Next(sim.WithTimeout(t, time.Second)); err != nil || m.Peer != standIn.Name() {
 			t.Errorf("got %+v, %v", m, err)
 		}
 	})

@@ -23,22 +23,16 @@ import (
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // failNextSync makes an fsync of a node fail, and causes one.
 func failNextSync(t *testing.T, c *kithtest.Cluster, name string) {
 	t.Helper()
-	other := otherNodes(c, c.Node(name))[0]
+	other := sim.OtherNodes(c, c.Node(name))[0]
 	c.Disk(name).Fail(memdisk.Sync, 1, syscall.EIO)
-	mustSet(t, other, "sync", "now")
+	sim.MustSet(t, other, "sync", "now")
 }
 
 // stateFiles returns the paths of the files in a folder of a node's state directory.
@@ -46,7 +40,7 @@ func stateFiles(t *testing.T, c *kithtest.Cluster, name, folder string) (paths [
 	t.Helper()
 	dir := filepath.Join(filepath.Dir(c.Nodes()[0].Status().Dir), name, folder)
 	names, err := c.Disk(name).Mount().List(dir)
-	must(t, err)
+	sim.Must(t, err)
 	for _, name := range names {
 		paths = append(paths, filepath.Join(dir, name))
 	}
@@ -56,7 +50,7 @@ func stateFiles(t *testing.T, c *kithtest.Cluster, name, folder string) (paths [
 func removeFiles(t *testing.T, c *kithtest.Cluster, name, folder string) {
 	t.Helper()
 	for _, path := range stateFiles(t, c, name, folder) {
-		must(t, c.Disk(name).Mount().Remove(path))
+		sim.Must(t, c.Disk(name).Mount().Remove(path))
 	}
 }
 
@@ -64,7 +58,7 @@ func removeFiles(t *testing.T, c *kithtest.Cluster, name, folder string) {
 func copyTree(t *testing.T, from, to disk.FS, path string) {
 	t.Helper()
 	if names, err := from.List(path); err == nil {
-		must(t, to.MkdirAll(path))
+		sim.Must(t, to.MkdirAll(path))
 		for _, name := range names {
 			copyTree(t, from, to, filepath.Join(path, name))
 		}
@@ -72,20 +66,20 @@ func copyTree(t *testing.T, from, to disk.FS, path string) {
 	}
 
 	f, err := from.Open(path)
-	must(t, err)
+	sim.Must(t, err)
 	defer f.Close()
 	size, err := f.Size()
-	must(t, err)
+	sim.Must(t, err)
 	content := make([]byte, size)
 	f.ReadAt(content, 0)
-	must(t, disk.WriteFile(to, path, content))
+	sim.Must(t, disk.WriteFile(to, path, content))
 }
 
 // writeUntilSnapshot writes until the node has written another snapshot.
 func writeUntilSnapshot(t *testing.T, n *kith.Node) {
 	t.Helper()
 	for before := n.Status().Consensus.SnapshotIndex; n.Status().Consensus.SnapshotIndex == before; {
-		mustSet(t, n, "filler", strings.Repeat("x", 4096))
+		sim.MustSet(t, n, "filler", strings.Repeat("x", 4096))
 		time.Sleep(100 * time.Millisecond)
 	}
 }
@@ -106,12 +100,12 @@ func TestUnreadableSnapshotOnLeader(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan, SnapshotBytes: 64 << 10}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+			kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN, SnapshotBytes: 64 << 10}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
 				alpha := c.Node("alpha")
-				must(t, alpha.TransferLeader(t.Context(), "alpha"))
+				sim.Must(t, alpha.TransferLeader(t.Context(), "alpha"))
 				writeUntilSnapshot(t, alpha)
-				must(t, damage(c.Disk("alpha").Mount(), slices.Max(stateFiles(t, c, "alpha", "snapshots"))))
+				sim.Must(t, damage(c.Disk("alpha").Mount(), slices.Max(stateFiles(t, c, "alpha", "snapshots"))))
 
 				rebuild(c, "charlie")
 				startReady(t, c, "charlie")
@@ -146,18 +140,18 @@ func TestRolledBackDisk(t *testing.T) {
 		{name: "by a snapshot", lost: 1, written: 1, snapshot: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan, SnapshotBytes: 64 << 10}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+			kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN, SnapshotBytes: 64 << 10}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
 				alpha := c.Node("alpha")
-				mustSet(t, alpha, "order", "open")
+				sim.MustSet(t, alpha, "order", "open")
 				time.Sleep(time.Second)
 				dir, earlier := c.Node("bravo").Status().Dir, c.Disk("bravo").Clone().Mount()
 				c.Kill("charlie")
 				if test.election {
-					must(t, alpha.TransferLeader(t.Context(), ""))
+					sim.Must(t, alpha.TransferLeader(t.Context(), ""))
 				}
 				for range test.lost {
-					mustSet(t, alpha, "order", "paid")
+					sim.MustSet(t, alpha, "order", "paid")
 				}
 				if test.compacted {
 					writeUntilSnapshot(t, alpha)
@@ -171,10 +165,10 @@ func TestRolledBackDisk(t *testing.T) {
 				bravo := c.Restart("bravo")
 				startReady(t, c, "charlie")
 				for range test.written {
-					mustSet(t, bravo, "other", "x")
+					sim.MustSet(t, bravo, "other", "x")
 				}
 				if test.snapshot {
-					writeUntilSnapshot(t, awaitLeader(t, c))
+					writeUntilSnapshot(t, sim.AwaitLeader(t, c))
 				}
 
 				for range 2 {
@@ -182,8 +176,8 @@ func TestRolledBackDisk(t *testing.T) {
 					if test.compacted { // also without a caller
 						awaitProblem(t, c, alpha, "diverged")
 					}
-					if e, err := alpha.KV().Get(withTimeout(t, time.Minute), "order"); !errors.Is(err, kith.ErrStateLost) {
-						t.Errorf("alpha reads %q, %v; the others read %q", e.Value, err, mustGet(t, bravo, "order"))
+					if e, err := alpha.KV().Get(sim.WithTimeout(t, time.Minute), "order"); !errors.Is(err, kith.ErrStateLost) {
+						t.Errorf("alpha reads %q, %v; the others read %q", e.Value, err, sim.MustGet(t, bravo, "order"))
 					}
 					awaitProblem(t, c, alpha, "diverged", "rolled back", "kith recover")
 					if kept := strings.Join(stateFiles(t, c, "alpha", ""), " "); strings.Contains(kept, ".lost-") {
@@ -204,18 +198,18 @@ func TestWorkContinuesAfterReturn(t *testing.T) {
 		"failed fsync": func(t *testing.T, c *kithtest.Cluster) { failNextSync(t, c, "delta") },
 		"removed and listed again": func(t *testing.T, c *kithtest.Cluster) {
 			alpha, delta := c.Node("alpha"), c.Node("delta")
-			must(t, alpha.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove("delta") }))
+			sim.Must(t, alpha.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Remove("delta") }))
 			c.Await("the removal", func() bool { return errors.Is(delta.Ready(t.Context()), kith.ErrRemoved) })
-			mustSet(t, alpha, "config/b", "on")
+			sim.MustSet(t, alpha, "config/b", "on")
 			time.Sleep(time.Minute)
-			must(t, alpha.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Add(delta.Self()) }))
+			sim.Must(t, alpha.EditPeers(t.Context(), func(l *peers.Peers) error { return l.Add(delta.Self()) }))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withJoiners(t, 4, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
 				alpha, delta := c.Node("alpha"), c.Node("delta")
 				before := delta.Status().Consensus.RaftID
-				mustSet(t, delta, "config/a", "on")
+				sim.MustSet(t, delta, "config/a", "on")
 
 				ctx, cancel := context.WithCancel(t.Context())
 				var wg sync.WaitGroup
@@ -226,12 +220,12 @@ func TestWorkContinuesAfterReturn(t *testing.T) {
 
 				interrupt(t, c)
 				c.Await("a new member", func() bool { return delta.Status().Consensus.RaftID > before })
-				revision := mustSet(t, alpha, "config/c", "on")
+				revision := sim.MustSet(t, alpha, "config/c", "on")
 				c.Await("the watch to continue", func() bool { return work.watched.Load() == uint64(revision) })
 				c.Await("Lead to run again", func() bool { return work.terms.Load() == 2 })
 				c.Await("the group's watch to continue", func() bool { return work.viewed.Load() == work.token.Load() })
 				c.Await("the handler to answer", func() bool {
-					_, err := alpha.Call(withTimeout(t, time.Second), "job", nil)
+					_, err := alpha.Call(sim.WithTimeout(t, time.Second), "job", nil)
 					return err == nil
 				})
 			})
@@ -248,7 +242,7 @@ type work struct {
 // startWork reads, watches and leads on a node until ctx ends, and fails the test if any of that goes back or ends.
 func startWork(t *testing.T, ctx context.Context, wg *sync.WaitGroup, n *kith.Node) *work {
 	w := new(work)
-	must(t, n.Handle("job", func(context.Context, transport.Message) (transport.Message, error) { return transport.Message{}, nil }))
+	sim.Must(t, n.Handle("job", func(context.Context, transport.Message) (transport.Message, error) { return transport.Message{}, nil }))
 
 	wg.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
@@ -296,10 +290,10 @@ func TestFeatureRaisedEarly(t *testing.T) {
 		raise := &statepb.Command_RaiseFeature{RaiseFeature: &statepb.RaiseFeature{Level: state.Feature + 1}}
 		for _, n := range c.Nodes() {
 			_, err := n.Sys().Propose(t.Context(), &statepb.Command{Op: raise})
-			checkError(t, n.Name(), err, kith.NotDone, kv.ErrInvalid, fmt.Sprint("feature level ", state.Feature+1))
+			sim.CheckError(t, n.Name(), err, kith.NotDone, kv.ErrInvalid, fmt.Sprint("feature level ", state.Feature+1))
 		}
 
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		time.Sleep(time.Second)
 		for _, m := range c.Node("alpha").Status().Consensus.Members {
 			if m.FeatureLevel != state.Feature {
@@ -322,9 +316,9 @@ func TestCloseDuringLeave(t *testing.T) {
 			}
 
 			time.Sleep(delay)
-			must(t, alpha.Close())
+			sim.Must(t, alpha.Close())
 			wg.Wait()
-			checkCluster(t, c)
+			sim.CheckCluster(t, c)
 		})
 	}
 }

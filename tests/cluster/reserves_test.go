@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func idleShard(ctx context.Context, _ *shard.Shard) error {
@@ -23,7 +24,7 @@ func idleShard(ctx context.Context, _ *shard.Shard) error {
 // runAllShards runs a worker until it has all shards of a set.
 func runAllShards(t *testing.T, c *kithtest.Cluster, set *shard.Set) {
 	t.Helper()
-	must(t, set.CheckLimits())
+	sim.Must(t, set.CheckLimits())
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -35,7 +36,7 @@ func runAllShards(t *testing.T, c *kithtest.Cluster, set *shard.Set) {
 		return err == nil && !slices.ContainsFunc(status.Shards, func(i shard.Info) bool { return i.Owner == "" })
 	})
 	stop()
-	must(t, <-ended)
+	sim.Must(t, <-ended)
 }
 
 // Clients leak until the cluster refuses them. Doctor says so, and a node that starts then works.
@@ -50,9 +51,9 @@ func TestLeaksOfClientsSpareNodes(t *testing.T) {
 		"locks, shards and sessions take ": {limits: kith.Limits{StateBytes: 1 << 20}, data: 1 << 19},
 	} {
 		kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 			alpha := c.Node("alpha")
-			must(t, alpha.SetLimits(t.Context(), tt.limits))
+			sim.Must(t, alpha.SetLimits(t.Context(), tt.limits))
 			c.Leave("charlie")
 
 			for i, size := 0, tt.data+1; size > 0; i++ {
@@ -64,15 +65,15 @@ func TestLeaksOfClientsSpareNodes(t *testing.T) {
 			}
 
 			charlie := c.Restart("charlie")
-			awaitReady(t, c)
-			if text := faultsText(diagnose(t, c, charlie)); strings.Count(text, finding) != 1 {
+			sim.AwaitReady(t, c)
+			if text := sim.FaultsText(sim.Diagnose(t, c, charlie)); strings.Count(text, finding) != 1 {
 				t.Errorf("doctor does not say %q once: %s", finding, text)
 			}
 
 			runAllShards(t, c, charlie.Shards("work", 8))
-			mustAcquire(t, charlie, "job")
+			sim.MustAcquire(t, charlie, "job")
 			_, err := charlie.Group("g").Join(t.Context())
-			must(t, err)
+			sim.Must(t, err)
 		})
 	}
 }
@@ -80,15 +81,15 @@ func TestLeaksOfClientsSpareNodes(t *testing.T) {
 func TestOldEventsGiveWay(t *testing.T) {
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		alpha := c.Node("alpha")
-		must(t, alpha.SetLimits(t.Context(), kith.Limits{KeyBytes: 16 << 10}))
+		sim.Must(t, alpha.SetLimits(t.Context(), kith.Limits{KeyBytes: 16 << 10}))
 		for i := range 100 {
 			_, err := alpha.Event(fmt.Sprintf("%016000d", i)).Fire(t.Context())
-			must(t, err)
+			sim.Must(t, err)
 		}
-		must(t, alpha.SetLimits(t.Context(), kith.Limits{StateBytes: 1 << 20}))
+		sim.Must(t, alpha.SetLimits(t.Context(), kith.Limits{StateBytes: 1 << 20}))
 
 		runAllShards(t, c, alpha.Shards("work", 8))
-		if text := faultsText(diagnose(t, c, alpha)); strings.Contains(text, "state_bytes") {
+		if text := sim.FaultsText(sim.Diagnose(t, c, alpha)); strings.Contains(text, "state_bytes") {
 			t.Errorf("doctor counts the events: %s", text)
 		}
 	})
@@ -99,11 +100,11 @@ func TestDrainMarksEndWithTheirNodes(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		alpha := c.Node("alpha")
-		mustSet(t, alpha, "data", strings.Repeat("x", 2000))
-		must(t, alpha.SetLimits(t.Context(), kith.Limits{StateBytes: 1024}))
+		sim.MustSet(t, alpha, "data", strings.Repeat("x", 2000))
+		sim.Must(t, alpha.SetLimits(t.Context(), kith.Limits{StateBytes: 1024}))
 		drain := func(n *kith.Node) string {
-			must(t, n.Ready(withTimeout(t, time.Minute)))
-			must(t, alpha.DrainShards(t.Context(), n.Name()))
+			sim.Must(t, n.Ready(sim.WithTimeout(t, time.Minute)))
+			sim.Must(t, alpha.DrainShards(t.Context(), n.Name()))
 			return n.Name()
 		}
 

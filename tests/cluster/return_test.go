@@ -22,6 +22,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // voters returns the names of the voters that a node knows, and whether that is all that it knows about members.
@@ -49,7 +50,7 @@ func awaitReturn(t *testing.T, c *kithtest.Cluster, name string, before uint64) 
 		}
 		return now > before
 	})
-	checkCluster(t, c)
+	sim.CheckCluster(t, c)
 	if s := c.Node(name).Status(); !s.Healthy() {
 		t.Errorf("%s is back, with problems %q", name, s.Problems)
 	}
@@ -67,7 +68,7 @@ func whileServing(t *testing.T, on *kith.Node, fn func()) {
 				return
 			case <-time.After(50 * time.Millisecond):
 			}
-			if _, err := on.KV().Set(withTimeout(t, 10*time.Second), "served", []byte("x")); err != nil {
+			if _, err := on.KV().Set(sim.WithTimeout(t, 10*time.Second), "served", []byte("x")); err != nil {
 				done <- err
 				return
 			}
@@ -85,18 +86,18 @@ func TestWipedVoterReturns(t *testing.T) {
 	long.Test(t)
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
-			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				victim := nodeByRole(t, c, role)
-				mustSet(t, victim, "k", "v")
+			kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
+				victim := sim.NodeByRole(t, c, role)
+				sim.MustSet(t, victim, "k", "v")
 				before := victim.Status().Consensus.RaftID
-				whileServing(t, otherNodes(c, victim)[0], func() {
+				whileServing(t, sim.OtherNodes(c, victim)[0], func() {
 					c.Kill(victim.Name())
 					c.Wipe(victim.Name())
 					c.Restart(victim.Name())
 					awaitReturn(t, c, victim.Name(), max(before, 3))
 				})
-				if got := mustGet(t, c.Node(victim.Name()), "k"); got != "v" {
+				if got := sim.MustGet(t, c.Node(victim.Name()), "k"); got != "v" {
 					t.Errorf("it reads %q", got)
 				}
 			})
@@ -107,12 +108,12 @@ func TestWipedVoterReturns(t *testing.T) {
 // Snapshots that failed while the leader's disk was full do not delay the return of a node long after that.
 func TestWipedVoterReturnsAfterFullDisk(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan, SnapshotBytes: 64 << 10}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		leader := nodeByRole(t, c, "leader")
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN, SnapshotBytes: 64 << 10}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		leader := sim.NodeByRole(t, c, "leader")
 		write := func(times int) {
 			for range times {
-				mustSet(t, leader, "k", string(randomBytes(32<<10)))
+				sim.MustSet(t, leader, "k", string(sim.RandomBytes(32<<10)))
 				time.Sleep(300 * time.Millisecond)
 			}
 		}
@@ -125,7 +126,7 @@ func TestWipedVoterReturnsAfterFullDisk(t *testing.T) {
 		})
 		write(120) // attempts are rare by now
 		c.Disk(leader.Name()).OnOp(nil)
-		victim := otherNodes(c, leader)[0]
+		victim := sim.OtherNodes(c, leader)[0]
 		c.Kill(victim.Name())
 		c.Wipe(victim.Name())
 		began := time.Now()
@@ -142,9 +143,9 @@ func TestWipedVoterReturnsAfterFullDisk(t *testing.T) {
 func TestPowerLossWhileShrinking(t *testing.T) {
 	long.Test(t)
 	for i := range 20 {
-		kithtest.Virtual(t, 3, kithtest.Options{Seed: uint64(i), Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
-			slowSyncs(c, kithtest.Names(3), 50*time.Millisecond)
+		kithtest.Virtual(t, 3, kithtest.Options{Seed: uint64(i), Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+			sim.AwaitReady(t, c)
+			sim.SlowSyncs(c, kithtest.Names(3), 50*time.Millisecond)
 			ctx, stop := context.WithCancel(t.Context())
 			var writers sync.WaitGroup
 			for _, n := range c.Nodes() {
@@ -168,7 +169,7 @@ func TestPowerLossWhileShrinking(t *testing.T) {
 			for _, name := range kithtest.Names(3) {
 				c.Restart(name)
 			}
-			if err := c.Node("alpha").Ready(withTimeout(t, time.Minute)); err != nil {
+			if err := c.Node("alpha").Ready(sim.WithTimeout(t, time.Minute)); err != nil {
 				t.Errorf("power loss after %d ms: %v", 40*i, err)
 			}
 		})
@@ -181,10 +182,10 @@ func TestReturnAmongSilentPeers(t *testing.T) {
 	long.Test(t)
 	withJoiners(t, 1, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
 		startReady(t, c, "bravo", "charlie", "delta")
-		must(t, c.Node("alpha").Retire(t.Context()))
+		sim.Must(t, c.Node("alpha").Retire(t.Context()))
 		c.Network().Host(c.Addr("alpha")).PowerOff()
 
-		must(t, c.Node("bravo").EditPeers(t.Context(), func(list *peers.Peers) (err error) {
+		sim.Must(t, c.Node("bravo").EditPeers(t.Context(), func(list *peers.Peers) (err error) {
 			for i := range 20 {
 				p := &peers.Peer{Name: fmt.Sprint("silent-", i), PID: uint32(100 + i), Domain: fmt.Sprint("10.9.0.", i+1), Port: 7318}
 				c.Network().Host(netip.MustParseAddr(p.Domain)).PowerOff()
@@ -197,7 +198,7 @@ func TestReturnAmongSilentPeers(t *testing.T) {
 			time.Sleep(time.Minute)
 			c.Kill("delta")
 			c.Wipe("delta")
-			if err := c.Restart("delta").Ready(withTimeout(t, 15*time.Second)); err != nil {
+			if err := c.Restart("delta").Ready(sim.WithTimeout(t, 15*time.Second)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -207,16 +208,16 @@ func TestReturnAmongSilentPeers(t *testing.T) {
 // Each voter in turn loses its disk. No Raft ID is used again.
 func TestAllDisksReplaced(t *testing.T) {
 	long.Test(t)
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		mustSet(t, c.Node("alpha"), "k", "v")
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		for i, name := range kithtest.Names(3) {
 			c.Kill(name)
 			c.Wipe(name)
 			c.Restart(name)
 			awaitReturn(t, c, name, uint64(3+i))
 		}
-		if got := mustGet(t, c.Node("alpha"), "k"); got != "v" {
+		if got := sim.MustGet(t, c.Node("alpha"), "k"); got != "v" {
 			t.Errorf("alpha reads %q", got)
 		}
 	})
@@ -227,12 +228,12 @@ func TestDamagedLog(t *testing.T) {
 	long.Test(t)
 	for _, what := range []string{"damaged", "missing"} {
 		t.Run(what, func(t *testing.T) {
-			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+			kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
 				for range 50 {
-					mustSet(t, c.Node("alpha"), "k", strings.Repeat("v", 1000))
+					sim.MustSet(t, c.Node("alpha"), "k", strings.Repeat("v", 1000))
 				}
-				mustGet(t, c.Node("charlie"), "k") // it has written its log
+				sim.MustGet(t, c.Node("charlie"), "k") // it has written its log
 				dir := c.Node("charlie").Status().Dir
 				c.Kill("charlie")
 				damageLog(t, c, "charlie", dir, what == "missing")
@@ -246,7 +247,7 @@ func TestDamagedLog(t *testing.T) {
 				}
 				c.Kill("charlie")
 				c.Restart("charlie")
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 			})
 		})
 	}
@@ -287,7 +288,7 @@ func TestDamagedLogAlone(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 1, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		for range 50 {
-			mustSet(t, c.Node("alpha"), "k", strings.Repeat("v", 1000))
+			sim.MustSet(t, c.Node("alpha"), "k", strings.Repeat("v", 1000))
 		}
 		dir := c.Node("alpha").Status().Dir
 		c.Kill("alpha")
@@ -297,7 +298,7 @@ func TestDamagedLogAlone(t *testing.T) {
 			awaitProblem(t, c, alpha, "takes no part in consensus", dir, "damaged")
 			time.Sleep(time.Hour)
 			_, err := alpha.KV().Get(t.Context(), "k")
-			checkError(t, "a read", err, kith.NotDone, kith.ErrStateLost)
+			sim.CheckError(t, "a read", err, kith.NotDone, kith.ErrStateLost)
 			c.Kill("alpha")
 		}
 		names, err := c.Disk("alpha").Mount().List(dir)
@@ -311,14 +312,14 @@ func TestDamagedLogAlone(t *testing.T) {
 // and returns as a new member.
 func TestFormerDirectory(t *testing.T) {
 	suffix := ""
-	opts := kithtest.Options{Conditions: lan, Configure: func(name string, cfg *kith.Config) {
+	opts := kithtest.Options{Conditions: sim.LAN, Configure: func(name string, cfg *kith.Config) {
 		if name == "bravo" {
 			cfg.Dir += suffix
 		}
 	}}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		mustSet(t, c.Node("alpha"), "k", "v")
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		for i, dir := range []string{"-other", ""} {
 			c.Kill("bravo")
 			suffix = dir
@@ -333,8 +334,8 @@ func TestRemovedNode(t *testing.T) {
 	long.Test(t)
 	for _, away := range []bool{false, true} {
 		t.Run(map[bool]string{false: "running", true: "away"}[away], func(t *testing.T) {
-			kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+			kithtest.Virtual(t, 4, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+				sim.AwaitReady(t, c)
 				alpha := c.Node("alpha")
 				setList := func(names ...string) {
 					t.Helper()
@@ -364,11 +365,11 @@ func TestRemovedNode(t *testing.T) {
 				charlie := c.Node("charlie")
 				awaitProblem(t, c, charlie, "removed from the cluster", "add it to the peers file")
 				_, err := charlie.KV().Get(t.Context(), "k")
-				checkError(t, "a read", err, kith.NotDone, kith.ErrRemoved)
-				mustSet(t, alpha, "k", "v")
+				sim.CheckError(t, "a read", err, kith.NotDone, kith.ErrRemoved)
+				sim.MustSet(t, alpha, "k", "v")
 				setList("alpha", "bravo", "charlie", "delta")
 				c.Await("charlie to be a learner", func() bool { return charlie.Status().Consensus.State == "learner" })
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 			})
 		})
 	}
@@ -376,20 +377,20 @@ func TestRemovedNode(t *testing.T) {
 
 // A node starts with a copy of the state directory of one that runs. It does not use it, and joins as a member of its own (S3).
 func TestCopiedDirectory(t *testing.T) {
-	kithtest.Virtual(t, 4, kithtest.Options{Conditions: lan, Absent: []string{"delta"}}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		mustSet(t, c.Node("alpha"), "k", "v")
+	kithtest.Virtual(t, 4, kithtest.Options{Conditions: sim.LAN, Absent: []string{"delta"}}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		sim.MustSet(t, c.Node("alpha"), "k", "v")
 		dir := c.Node("alpha").Status().Dir
 		c.Kill("alpha")
 		copyFiles(t, c.Disk("alpha").Mount(), c.Disk("delta").Mount(), dir, filepath.Join(filepath.Dir(dir), "delta"))
 		c.Restart("alpha")
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.Restart("delta")
 		c.Await("delta to be a learner", func() bool {
 			s := c.Node("delta").Status().Consensus
 			return s.State == "learner" && s.RaftID == 4
 		})
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		if id := c.Node("alpha").Status().Consensus.RaftID; id != 1 {
 			t.Errorf("alpha is member %d", id)
 		}

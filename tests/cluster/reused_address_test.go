@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -51,7 +52,7 @@ func (s *site) start(t *testing.T, names ...string) {
 	for _, name := range names {
 		m := s.machines[name]
 		m.c.Network().Host(m.addr).Start()
-		node, err := m.tryStart(withTimeout(t, time.Minute), t)
+		node, err := m.tryStart(sim.WithTimeout(t, time.Minute), t)
 		if err != nil {
 			t.Fatalf("%s at %s: %v", name, m.addr, err)
 		}
@@ -72,7 +73,7 @@ func (s *site) kill(names ...string) {
 func (s *site) form(t *testing.T, owner string) {
 	t.Helper()
 	s.start(t, kithtest.Names(len(s.machines))...)
-	mustSet(t, s.nodes["alpha"], "owner", owner)
+	sim.MustSet(t, s.nodes["alpha"], "owner", owner)
 	s.check(t, owner)
 }
 
@@ -80,7 +81,7 @@ func (s *site) form(t *testing.T, owner string) {
 func (s *site) check(t *testing.T, owner string) {
 	t.Helper()
 	for name, n := range s.nodes {
-		if got := mustGet(t, n, "owner"); got != owner {
+		if got := sim.MustGet(t, n, "owner"); got != owner {
 			t.Errorf("%s of %s has the owner %s", name, owner, got)
 		}
 	}
@@ -110,8 +111,8 @@ func startSiteObserver(t *testing.T, c *kithtest.Cluster, join string) *kith.Nod
 }
 
 func withSites(t *testing.T, fn func(*testing.T, *kithtest.Cluster)) {
-	opts := quietly()
-	opts.Conditions, opts.Patience = lan, time.Minute
+	opts := sim.Quietly()
+	opts.Conditions, opts.Patience = sim.LAN, time.Minute
 	kithtest.Virtual(t, 0, opts, fn)
 }
 
@@ -160,11 +161,11 @@ func TestReusedAddress(t *testing.T) {
 					checkWaits(t, c, reused, bravo.Status().Consensus.ClusterID)
 				}
 
-				must(t, bravo.EditPeers(t.Context(), func(l *peers.Peers) error {
+				sim.Must(t, bravo.EditPeers(t.Context(), func(l *peers.Peers) error {
 					l.Peers = slices.DeleteFunc(l.Peers, func(p *peers.Peer) bool { return p.Name == tc.reused })
 					return nil
 				}))
-				mustSet(t, reused, "owner", "staging")
+				sim.MustSet(t, reused, "owner", "staging")
 				staging.check(t, "staging")
 				production.check(t, "production")
 			})
@@ -175,7 +176,7 @@ func TestReusedAddress(t *testing.T) {
 // checkWaits checks that a node of staging serves nothing, and names both sides and the remedy.
 func checkWaits(t *testing.T, c *kithtest.Cluster, n *kith.Node, production string) {
 	t.Helper()
-	if _, err := n.KV().Set(withTimeout(t, time.Second), "from", nil); err == nil {
+	if _, err := n.KV().Set(sim.WithTimeout(t, time.Second), "from", nil); err == nil {
 		t.Fatalf("staging's %s serves cluster %s", n.Name(), n.Status().Consensus.ClusterID)
 	}
 
@@ -201,15 +202,15 @@ func TestCallsStayInTheirCluster(t *testing.T) {
 		staging.start(t, "charlie", "alpha", "bravo")
 		for range 50 {
 			for _, from := range []string{"alpha", "bravo"} {
-				if _, err := production.nodes[from].Request(withTimeout(t, 100*time.Millisecond), "charlie", transport.SubjectPing, nil); err == nil {
+				if _, err := production.nodes[from].Request(sim.WithTimeout(t, 100*time.Millisecond), "charlie", transport.SubjectPing, nil); err == nil {
 					t.Fatalf("production's %s has reached staging's charlie", from)
 				}
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 
-		_, err := staging.nodes["alpha"].Request(withTimeout(t, time.Minute), "charlie", transport.SubjectPing, nil)
-		must(t, err)
+		_, err := staging.nodes["alpha"].Request(sim.WithTimeout(t, time.Minute), "charlie", transport.SubjectPing, nil)
+		sim.Must(t, err)
 	})
 }
 
@@ -265,7 +266,7 @@ func TestRebuiltNodeWithFormerAddresses(t *testing.T) {
 			s.kill(name)
 			s.machines[name].disk = memdisk.New()
 			s.start(t, name)
-			must(t, s.nodes[name].Ready(withTimeout(t, 20*time.Second)))
+			sim.Must(t, s.nodes[name].Ready(sim.WithTimeout(t, 20*time.Second)))
 			s.check(t, "production")
 		}
 	})
@@ -425,7 +426,7 @@ func TestCallsOfRebuiltNodeStayInItsCluster(t *testing.T) {
 		production.check(t, "production")
 
 		ping := func(from *site) error {
-			_, err := from.nodes["alpha"].Request(withTimeout(t, 5*time.Second), "charlie", transport.SubjectPing, nil)
+			_, err := from.nodes["alpha"].Request(sim.WithTimeout(t, 5*time.Second), "charlie", transport.SubjectPing, nil)
 			return err
 		}
 		if ping(production) == nil {

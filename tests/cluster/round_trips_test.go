@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // A call takes one round trip at the leader and two at a follower, however many are in progress.
@@ -18,12 +19,12 @@ func TestCallsOverlap(t *testing.T) {
 	for _, roundTrip := range []time.Duration{4 * time.Millisecond, 80 * time.Millisecond} {
 		opts := kithtest.Options{Conditions: memnet.Conditions{Delay: roundTrip / 2}}
 		kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-			awaitReady(t, c)
-			leader := awaitLeader(t, c)
-			mustSet(t, leader, "key", "value")
+			sim.AwaitReady(t, c)
+			leader := sim.AwaitLeader(t, c)
+			sim.MustSet(t, leader, "key", "value")
 			time.Sleep(time.Second)
 
-			for n, trips := range map[*kith.Node]time.Duration{leader: 1, otherNodes(c, leader)[0]: 2} {
+			for n, trips := range map[*kith.Node]time.Duration{leader: 1, sim.OtherNodes(c, leader)[0]: 2} {
 				check := func(what string, call func() error) {
 					if took := slowestCall(t, roundTrip/30, call); took > trips*roundTrip+roundTrip/4 {
 						t.Errorf("a %s took %v, want about %d round trips of %v", what, took, trips, roundTrip)

@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // The session of a node that is cut off ends there before the cluster ends it, measured from the last renewal
@@ -18,13 +19,13 @@ func TestSessionEndsAtHolderFirst(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
 		for round := range 5 {
-			awaitReady(t, c)
-			holder := awaitLeader(t, c)
-			left := otherNodes(c, holder)
+			sim.AwaitReady(t, c)
+			holder := sim.AwaitLeader(t, c)
+			left := sim.OtherNodes(c, holder)
 			if _, err := holder.KV().Set(t.Context(), "mine", nil, kv.Ephemeral()); err != nil {
 				t.Fatal(err)
 			}
-			session := sessionContext(t, holder)
+			session := sim.SessionContext(t, holder)
 			// Each round cuts the node off at another moment between two renewals.
 			time.Sleep(time.Minute + time.Duration(round)*kith.DefaultSessionTTL/25)
 			if session.Err() != nil {
@@ -40,10 +41,10 @@ func TestSessionEndsAtHolderFirst(t *testing.T) {
 			if stopped := time.Since(cut); stopped > most {
 				t.Errorf("round %d: the session ended %v after the partition, want %v at most", round, stopped, most)
 			}
-			if !keyExists(t, left[0], "mine") {
+			if !sim.KeyExists(t, left[0], "mine") {
 				t.Errorf("round %d: the cluster ended the session first", round)
 			}
-			c.Await("the key to be deleted", func() bool { return !keyExists(t, left[0], "mine") })
+			c.Await("the key to be deleted", func() bool { return !sim.KeyExists(t, left[0], "mine") })
 			if deleted := time.Since(cut); deleted > 3*kith.DefaultSessionTTL {
 				t.Errorf("round %d: the key was deleted only after %v", round, deleted)
 			}
@@ -55,12 +56,12 @@ func TestSessionEndsAtHolderFirst(t *testing.T) {
 // A node without power, unlike a crashed one, keeps its ephemeral keys until its TTL has passed (S12).
 func TestSilentNodeKeepsKeysUntilTTL(t *testing.T) {
 	const ttl = kith.DefaultSessionTTL
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		holder := nodeByRole(t, c, "follower")
-		setEphemeral(t, holder, "mine")
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		holder := sim.NodeByRole(t, c, "follower")
+		sim.SetEphemeral(t, holder, "mine")
 		time.Sleep(10 * time.Second)
-		deleted := watchDeletion(t, awaitLeader(t, c), "mine")
+		deleted := sim.WatchDeletion(t, sim.AwaitLeader(t, c), "mine")
 		faultTime := time.Now()
 		c.PowerOff(holder.Name())
 		if took, ok := deleted(faultTime, 4*ttl); !ok || took < ttl*4/5 || took > ttl*5/4 {
@@ -71,17 +72,17 @@ func TestSilentNodeKeepsKeysUntilTTL(t *testing.T) {
 
 // A node that reaches the leader but not the other follower keeps its session.
 func TestSessionWithoutConnectionToFollower(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		lead, holder := awaitLeader(t, c), nodeByRole(t, c, "follower")
-		session := setEphemeral(t, holder, "mine")
-		for _, n := range otherNodes(c, holder) {
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		lead, holder := sim.AwaitLeader(t, c), sim.NodeByRole(t, c, "follower")
+		session := sim.SetEphemeral(t, holder, "mine")
+		for _, n := range sim.OtherNodes(c, holder) {
 			if n != lead {
 				c.CutBoth(holder.Name(), n.Name())
 			}
 		}
 		time.Sleep(4 * kith.DefaultSessionTTL)
-		if session.Err() != nil || !keyExists(t, lead, "mine") {
+		if session.Err() != nil || !sim.KeyExists(t, lead, "mine") {
 			t.Errorf("the session ended: %v", context.Cause(session))
 		}
 	})
@@ -94,36 +95,36 @@ func TestPauseLongerThanSession(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				holder := nodeByRole(t, c, role)
+				sim.AwaitReady(t, c)
+				holder := sim.NodeByRole(t, c, role)
 				if _, err := holder.KV().Set(t.Context(), "mine", nil, kv.Ephemeral()); err != nil {
 					t.Fatal(err)
 				}
-				session := sessionContext(t, holder)
-				observer := otherNodes(c, holder)[0]
+				session := sim.SessionContext(t, holder)
+				observer := sim.OtherNodes(c, holder)[0]
 				c.Pause(holder.Name())
-				c.Await("the key to be deleted", func() bool { return !keyExists(t, observer, "mine") })
-				mustSet(t, observer, "k", "meanwhile")
+				c.Await("the key to be deleted", func() bool { return !sim.KeyExists(t, observer, "mine") })
+				sim.MustSet(t, observer, "k", "meanwhile")
 				time.Sleep(time.Minute)
 				c.Resume(holder.Name())
 				<-session.Done()
 				if cause := context.Cause(session); !errors.Is(cause, kith.ErrSessionEnded) {
 					t.Errorf("the session ended with %v", cause)
 				}
-				if got := mustGet(t, holder, "k"); got != "meanwhile" {
+				if got := sim.MustGet(t, holder, "k"); got != "meanwhile" {
 					t.Errorf("after the pause it reads %q", got)
 				}
-				if keyExists(t, holder, "mine") {
+				if sim.KeyExists(t, holder, "mine") {
 					t.Error("the ephemeral key exists after the pause")
 				}
 				if _, err := holder.KV().Set(t.Context(), "mine", nil, kv.Ephemeral()); err != nil {
 					t.Errorf("no new session: %v", err)
 				}
 				time.Sleep(10 * kith.DefaultSessionTTL)
-				if !keyExists(t, observer, "mine") {
+				if !sim.KeyExists(t, observer, "mine") {
 					t.Error("the new session ended")
 				}
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 			})
 		})
 	}
@@ -132,12 +133,12 @@ func TestPauseLongerThanSession(t *testing.T) {
 // A session that ended on its node also ends in the cluster soon after the node is connected again, although a
 // new leader gives every session its full TTL.
 func TestLostSessionEndsOnReconnect(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		time.Sleep(time.Second)
-		holder := nodeByRole(t, c, "follower")
-		session := setEphemeral(t, holder, "mine")
-		deleted := watchDeletion(t, otherNodes(c, holder)[0], "mine")
+		holder := sim.NodeByRole(t, c, "follower")
+		session := sim.SetEphemeral(t, holder, "mine")
+		deleted := sim.WatchDeletion(t, sim.OtherNodes(c, holder)[0], "mine")
 		var names []string
 		for _, n := range c.Nodes() {
 			names = append(names, n.Name())
@@ -168,18 +169,18 @@ func TestEphemeralKeysWithoutCrashDetection(t *testing.T) {
 	configure := func(_ string, cfg *kith.Config) { cfg.SessionTTL, cfg.NoCrashDetection = ttl, true }
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
-			kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan, Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
+			kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN, Configure: configure}, func(t *testing.T, c *kithtest.Cluster) {
 				for _, back := range []bool{false, true} {
-					awaitReady(t, c)
-					holder := nodeByRole(t, c, role)
-					observer := otherNodes(c, holder)[0]
+					sim.AwaitReady(t, c)
+					holder := sim.NodeByRole(t, c, role)
+					observer := sim.OtherNodes(c, holder)[0]
 					for _, key := range []string{"mine", "kept"} {
-						setEphemeral(t, holder, key)
+						sim.SetEphemeral(t, holder, key)
 					}
-					if took, ok := watchDeletion(t, observer, "mine")(time.Now(), 3*ttl); ok {
+					if took, ok := sim.WatchDeletion(t, observer, "mine")(time.Now(), 3*ttl); ok {
 						t.Fatalf("ephemeral key of a running node deleted after %v", took)
 					}
-					deleted := watchDeletion(t, observer, "mine")
+					deleted := sim.WatchDeletion(t, observer, "mine")
 					killed := time.Now()
 					c.Kill(holder.Name())
 					// The last renewal was at most a fifth of the TTL before the end.
@@ -188,7 +189,7 @@ func TestEphemeralKeysWithoutCrashDetection(t *testing.T) {
 						time.Sleep(2 * time.Second)
 						least, most = 2*time.Second, 4*time.Second
 						c.Restart(holder.Name())
-						setEphemeral(t, c.Node(holder.Name()), "kept")
+						sim.SetEphemeral(t, c.Node(holder.Name()), "kept")
 					}
 					if took, ok := deleted(killed, 2*ttl); !ok || took < least || took > most {
 						t.Errorf("restarted %v: deleted after %v (%v), want %v to %v", back, took, ok, least, most)
@@ -198,7 +199,7 @@ func TestEphemeralKeysWithoutCrashDetection(t *testing.T) {
 						continue
 					}
 					time.Sleep(2 * ttl)
-					if !keyExists(t, observer, "kept") {
+					if !sim.KeyExists(t, observer, "kept") {
 						t.Error("a key of the new session was deleted with the old one")
 					}
 				}
@@ -210,27 +211,27 @@ func TestEphemeralKeysWithoutCrashDetection(t *testing.T) {
 // Leave deletes the node's ephemeral keys, and returns soon without a majority, too.
 func TestEphemeralKeysAfterLeave(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for range 2 {
-			holder := awaitLeader(t, c)
-			session := setEphemeral(t, holder, "mine")
-			observer := otherNodes(c, holder)[0]
+			holder := sim.AwaitLeader(t, c)
+			session := sim.SetEphemeral(t, holder, "mine")
+			observer := sim.OtherNodes(c, holder)[0]
 			c.Leave(holder.Name())
 			left := time.Now()
 			if !errors.Is(context.Cause(session), kith.ErrSessionEnded) {
 				t.Errorf("the session ended with %v", context.Cause(session))
 			}
-			if keyExists(t, observer, "mine") {
+			if sim.KeyExists(t, observer, "mine") {
 				t.Error("the ephemeral key still exists")
 			}
 			if took := time.Since(left); took > time.Second {
 				t.Errorf("a read after Leave took %v", took)
 			}
 			c.Restart(holder.Name())
-			checkCluster(t, c)
+			sim.CheckCluster(t, c)
 		}
 		alpha := c.Node("alpha")
-		setEphemeral(t, alpha, "mine")
+		sim.SetEphemeral(t, alpha, "mine")
 		c.Kill("bravo")
 		c.Kill("charlie")
 		began := time.Now()
@@ -251,17 +252,17 @@ func TestClockRateErrors(t *testing.T) {
 		"holder fast": {"alpha": 0.01, "bravo": -0.01, "charlie": -0.01},
 	} {
 		t.Run(name, func(t *testing.T) {
-			opts := kithtest.Options{Conditions: lan, Drift: drift, Configure: func(_ string, cfg *kith.Config) { cfg.SessionTTL = ttl }}
+			opts := kithtest.Options{Conditions: sim.LAN, Drift: drift, Configure: func(_ string, cfg *kith.Config) { cfg.SessionTTL = ttl }}
 			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
-				if awaitLeader(t, c).Name() == "alpha" { // losing the leader would extend the session
+				sim.AwaitReady(t, c)
+				if sim.AwaitLeader(t, c).Name() == "alpha" { // losing the leader would extend the session
 					c.Leave("alpha")
 					c.Restart("alpha")
-					awaitReady(t, c)
+					sim.AwaitReady(t, c)
 				}
-				holder, observer := c.Node("alpha"), awaitLeader(t, c)
-				session := setEphemeral(t, holder, "mine")
-				deleted := watchDeletion(t, observer, "mine")
+				holder, observer := c.Node("alpha"), sim.AwaitLeader(t, c)
+				session := sim.SetEphemeral(t, holder, "mine")
+				deleted := sim.WatchDeletion(t, observer, "mine")
 				if took, ok := deleted(time.Now(), 3*ttl); ok || session.Err() != nil {
 					t.Fatalf("lost after %v: %v", took, context.Cause(session))
 				}
@@ -277,7 +278,7 @@ func TestClockRateErrors(t *testing.T) {
 					t.Errorf("session ended after %v, key deleted after %v (%v)", stopped, free, ok)
 				}
 				c.Heal()
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				if _, err := holder.KV().Set(t.Context(), "mine", nil, kv.Ephemeral()); err != nil {
 					t.Error(err)
 				}
@@ -291,26 +292,26 @@ func TestClockRateErrors(t *testing.T) {
 func TestWallClockJumps(t *testing.T) {
 	long.Test(t)
 	const ttl = kith.DefaultSessionTTL
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		for round, ahead := range []time.Duration{time.Hour, -time.Hour, 0, time.Hour, -time.Hour, -2 * time.Hour} {
 			for _, role := range []string{"follower", "leader"} {
-				holder := nodeByRole(t, c, role)
-				observer := otherNodes(c, holder)[0]
-				session := setEphemeral(t, holder, "mine")
+				holder := sim.NodeByRole(t, c, role)
+				observer := sim.OtherNodes(c, holder)[0]
+				session := sim.SetEphemeral(t, holder, "mine")
 				c.SetWallClock(holder.Name(), ahead)
-				if took, ok := watchDeletion(t, observer, "mine")(time.Now(), 2*ttl); ok || session.Err() != nil {
+				if took, ok := sim.WatchDeletion(t, observer, "mine")(time.Now(), 2*ttl); ok || session.Err() != nil {
 					t.Fatalf("round %d: lost after %v: %v", round, took, context.Cause(session))
 				}
-				deleted := watchDeletion(t, observer, "mine")
+				deleted := sim.WatchDeletion(t, observer, "mine")
 				killed := time.Now()
 				c.Kill(holder.Name())
 				if took, ok := deleted(killed, 2*ttl); !ok || took > ttl*5/4 {
 					t.Errorf("round %d: %s: key deleted after %v (%v)", round, role, took, ok)
 				}
 				c.Restart(holder.Name())
-				awaitReady(t, c)
-				checkCluster(t, c)
+				sim.AwaitReady(t, c)
+				sim.CheckCluster(t, c)
 			}
 		}
 	})

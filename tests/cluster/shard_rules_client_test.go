@@ -12,16 +12,17 @@ import (
 	"github.com/kith-go/kith/client"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // TestClientLimitsLoadsAndEndsAQuarantine: shard 4 of a client fails until it is fixed and retried.
 func TestClientLimitsLoadsAndEndsAQuarantine(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 2, kithtest.Options{}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		agents, stopAgents := newAgents(t, c, kithtest.Names(2))
+		sim.AwaitReady(t, c)
+		agents, stopAgents := sim.NewAgents(t, c, kithtest.Names(2))
 		defer stopAgents()
-		api := agents.connect(0)
+		api := agents.Connect(0)
 		defer api.Close()
 		time.Sleep(time.Second) // until they listen
 

@@ -11,12 +11,13 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // withShortTimeout returns options that give the named nodes the least election timeout, or all
 // nodes if there are no names.
 func withShortTimeout(names ...string) kithtest.Options {
-	return kithtest.Options{Conditions: lan, Configure: func(name string, cfg *kith.Config) {
+	return kithtest.Options{Conditions: sim.LAN, Configure: func(name string, cfg *kith.Config) {
 		if len(names) == 0 || slices.Contains(names, name) {
 			cfg.ElectionTimeout = kith.MinElectionTimeout
 		}
@@ -31,18 +32,18 @@ func TestSessionsOfOneSecond(t *testing.T) {
 		t.Run(role, func(t *testing.T) {
 			withObservers(t, 1, withShortTimeout(), func(t *testing.T, c *kithtest.Cluster, observers []*kith.Node) {
 				time.Sleep(time.Second)
-				holder := nodeByRole(t, c, role)
+				holder := sim.NodeByRole(t, c, role)
 				held, err := holder.Lock("job").Acquire(t.Context())
 				if err != nil {
 					t.Fatal(err)
 				}
-				for _, n := range otherNodes(c, holder) {
-					setEphemeral(t, n, n.Name())
+				for _, n := range sim.OtherNodes(c, holder) {
+					sim.SetEphemeral(t, n, n.Name())
 				}
 
 				cut := time.Now()
 				c.Partition([]string{holder.Name()})
-				if _, err := observers[0].Lock("job").Acquire(withTimeout(t, time.Minute)); err != nil {
+				if _, err := observers[0].Lock("job").Acquire(sim.WithTimeout(t, time.Minute)); err != nil {
 					t.Fatal(err)
 				}
 				if took := time.Since(cut); took > most || held.Context().Err() == nil {
@@ -50,8 +51,8 @@ func TestSessionsOfOneSecond(t *testing.T) {
 				}
 
 				time.Sleep(3 * time.Second)
-				for _, n := range otherNodes(c, holder) {
-					if !keyExists(t, observers[0], n.Name()) {
+				for _, n := range sim.OtherNodes(c, holder) {
+					if !sim.KeyExists(t, observers[0], n.Name()) {
 						t.Errorf("%s has lost its session", n.Name())
 					}
 				}
@@ -68,7 +69,7 @@ func TestMixedElectionTimeouts(t *testing.T) {
 			opts := withShortTimeout(short...)
 			opts.Conditions = memnet.Conditions{Delay: time.Millisecond, Jitter: 15 * time.Millisecond}
 			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				alpha := c.Node("alpha")
 				if err := alpha.TransferLeader(t.Context(), "alpha"); err != nil {
 					t.Fatal(err)
@@ -91,12 +92,12 @@ func TestShortTimeoutOnSlowCluster(t *testing.T) {
 	opts := withShortTimeout()
 	opts.Conditions = memnet.Conditions{Delay: 100 * time.Millisecond}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		slowSyncs(c, kithtest.Names(3), 200*time.Millisecond)
+		sim.AwaitReady(t, c)
+		sim.SlowSyncs(c, kithtest.Names(3), 200*time.Millisecond)
 		alpha := c.Node("alpha")
 		write := func() (term uint64) {
 			for range 10 {
-				mustSet(t, alpha, "k", "v")
+				sim.MustSet(t, alpha, "k", "v")
 			}
 			return alpha.Status().Consensus.Term
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // Voters lose their power and return at once, empty and at new addresses. The observer's connections
@@ -36,7 +37,7 @@ func TestObserverFindsVotersThatReturnAtOnce(t *testing.T) {
 				}
 				starting.Wait()
 
-				if _, err := c.Node("alpha").KV().Set(withTimeout(t, 5*time.Second), "k", nil); err == nil {
+				if _, err := c.Node("alpha").KV().Set(sim.WithTimeout(t, 5*time.Second), "k", nil); err == nil {
 					t.Error("the empty voters have formed a second cluster")
 				}
 			})
@@ -61,7 +62,7 @@ func TestMembersFindLeaderThatReturnsAtOnce(t *testing.T) {
 			}
 
 			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				if err := c.Node("alpha").TransferLeader(t.Context(), "alpha"); err != nil {
 					t.Fatal(err)
 				}
@@ -78,7 +79,7 @@ func TestMembersFindLeaderThatReturnsAtOnce(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, err := alpha.KV().Get(withTimeout(t, time.Minute), "k"); err != nil {
+				if _, err := alpha.KV().Get(sim.WithTimeout(t, time.Minute), "k"); err != nil {
 					t.Errorf("alpha has not returned to its cluster: %v", err)
 				}
 			})

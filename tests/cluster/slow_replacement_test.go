@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memnet"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // A voter loses its power and returns at once: empty, at a new address, and with a list that names
@@ -34,14 +35,14 @@ func testSlowReplacement(t *testing.T, leader string, phase time.Duration) {
 	}
 
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		if err := c.Node(leader).TransferLeader(t.Context(), leader); err != nil {
 			t.Fatal(err)
 		}
-		c.Network().SetDefault(memnet.Conditions{Delay: farDelay})
-		slowSyncs(c, kithtest.Names(3), slowestSync)
+		c.Network().SetDefault(memnet.Conditions{Delay: sim.FarDelay})
+		sim.SlowSyncs(c, kithtest.Names(3), sim.SlowestSync)
 		for range 5 { // the time-outs adapt
-			mustSet(t, c.Node(leader), "k", "v")
+			sim.MustSet(t, c.Node(leader), "k", "v")
 		}
 
 		time.Sleep(phase) // of the announcements
@@ -53,7 +54,7 @@ func testSlowReplacement(t *testing.T, leader string, phase time.Duration) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if mustGet(t, alpha, "k") != "v" {
+		if sim.MustGet(t, alpha, "k") != "v" {
 			t.Error("alpha has formed a second cluster")
 		}
 	})

@@ -19,25 +19,26 @@ import (
 	"github.com/kith-go/kith/kithtest/memdisk"
 	"github.com/kith-go/kith/kithtest/memnet"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // A node that needs older entries than the log still has receives a snapshot.
 func TestCatchUpBySnapshot(t *testing.T) {
 	long.Test(t)
 	kithtest.Virtual(t, 4, kithtest.Options{SnapshotBytes: 16 << 10}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for _, away := range []string{"charlie", "delta"} { // a voter and a learner
-			mustSet(t, c.Node("alpha"), "k/before", away)
+			sim.MustSet(t, c.Node("alpha"), "k/before", away)
 			c.Kill(away)
 			for i := range 300 {
-				mustSet(t, c.Node("alpha"), fmt.Sprintf("k/%03d", i), strings.Repeat(away, 100))
+				sim.MustSet(t, c.Node("alpha"), fmt.Sprintf("k/%03d", i), strings.Repeat(away, 100))
 			}
 			c.Await("alpha and bravo to have snapshots", func() bool {
 				return c.Node("alpha").Status().Consensus.SnapshotIndex > 200 && c.Node("bravo").Status().Consensus.SnapshotIndex > 200
 			})
 			back := c.Restart(away)
-			awaitReady(t, c)
-			if got := mustGet(t, back, "k/299"); got != strings.Repeat(away, 100) {
+			sim.AwaitReady(t, c)
+			if got := sim.MustGet(t, back, "k/299"); got != strings.Repeat(away, 100) {
 				t.Errorf("%s reads %.20q", away, got)
 			}
 			page, err := back.KV().Stale().List(t.Context(), "k/")
@@ -45,7 +46,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 			if err != nil || len(page.Entries) != len(want.Entries) {
 				t.Errorf("%s holds %d keys of %d, %v", away, len(page.Entries), len(want.Entries), err)
 			}
-			mustSet(t, back, "k/after", "x")
+			sim.MustSet(t, back, "k/after", "x")
 		}
 	})
 }
@@ -56,10 +57,10 @@ func TestNewMemberBeginsWithOlderSnapshot(t *testing.T) {
 	value := strings.Repeat("x", 1000)
 	opts := kithtest.Options{SnapshotBytes: 128 << 10, Absent: []string{"delta"}}
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		alpha := c.Node("alpha")
 		for i := range 150 {
-			mustSet(t, alpha, fmt.Sprintf("k/%03d", i), value)
+			sim.MustSet(t, alpha, fmt.Sprintf("k/%03d", i), value)
 		}
 		snapshots := func() (all [3]uint64) {
 			for i, name := range kithtest.Names(3) {
@@ -73,15 +74,15 @@ func TestNewMemberBeginsWithOlderSnapshot(t *testing.T) {
 			t.Fatalf("the snapshots are of %v", before)
 		}
 		delta := c.Restart("delta")
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for range 2 {
 			c.Await("delta to have a snapshot of the others", func() bool { return slices.Contains(before[:], delta.Status().Consensus.SnapshotIndex) })
-			if got := mustGet(t, delta, "k/149"); got != value {
+			if got := sim.MustGet(t, delta, "k/149"); got != value {
 				t.Errorf("delta reads %.20q", got)
 			}
 			c.PowerOff("delta")
 			delta = c.Restart("delta")
-			awaitReady(t, c)
+			sim.AwaitReady(t, c)
 		}
 		if now := snapshots(); now != before {
 			t.Errorf("the snapshots were of %v, and are of %v", before, now)
@@ -91,7 +92,7 @@ func TestNewMemberBeginsWithOlderSnapshot(t *testing.T) {
 		}
 		c.Kill("bravo")
 		awaitVoters(t, c, "alpha", "charlie", "delta")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
@@ -101,14 +102,14 @@ func TestCatchUpAfterLogLeftMemory(t *testing.T) {
 	long.Test(t)
 	value := strings.Repeat("x", 10<<10)
 	kithtest.Virtual(t, 3, kithtest.Options{SnapshotBytes: 1 << 20}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		lead := awaitLeader(t, c)
-		away := otherNodes(c, lead)[0].Name()
+		sim.AwaitReady(t, c)
+		lead := sim.AwaitLeader(t, c)
+		away := sim.OtherNodes(c, lead)[0].Name()
 		c.Kill(away)
 		time.Sleep(3 * time.Second)
 
 		for i := range 70 {
-			mustSet(t, lead, fmt.Sprint("k/", i), value)
+			sim.MustSet(t, lead, fmt.Sprint("k/", i), value)
 		}
 		time.Sleep(time.Second)
 		if index := lead.Status().Consensus.SnapshotIndex; index != 0 {
@@ -125,7 +126,7 @@ func TestCatchUpAfterLogLeftMemory(t *testing.T) {
 		}
 
 		back := c.Restart(away)
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		c.Await("a snapshot from the leader", func() bool { return back.Status().Consensus.SnapshotIndex > 70 })
 
 		for _, name := range kithtest.Names(3) {
@@ -134,9 +135,9 @@ func TestCatchUpAfterLogLeftMemory(t *testing.T) {
 		for _, name := range kithtest.Names(3) {
 			c.Restart(name)
 		}
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for _, n := range c.Nodes() {
-			if mustGet(t, n, "k/0") != value || mustGet(t, n, "k/69") != value {
+			if sim.MustGet(t, n, "k/0") != value || sim.MustGet(t, n, "k/69") != value {
 				t.Errorf("%s has other values", n.Name())
 			}
 		}
@@ -146,15 +147,15 @@ func TestCatchUpAfterLogLeftMemory(t *testing.T) {
 // A node catches up with one snapshot while others write several times its size.
 func TestCatchUpWithOneSnapshot(t *testing.T) {
 	long.Test(t)
-	value := randomBytes(64 << 10)
+	value := sim.RandomBytes(64 << 10)
 	opts := kithtest.Options{
 		Conditions:    memnet.Conditions{Delay: 80 * time.Millisecond}, // 1.6 MiB/s at most
 		SnapshotBytes: 64 << 10,
 	}
 	kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		lead := awaitLeader(t, c)
-		away := otherNodes(c, lead)[0].Name()
+		sim.AwaitReady(t, c)
+		lead := sim.AwaitLeader(t, c)
+		away := sim.OtherNodes(c, lead)[0].Name()
 		c.Kill(away)
 		for i := range 16 {
 			if _, err := lead.KV().Set(t.Context(), fmt.Sprintf("state/%d", i), value); err != nil {
@@ -247,24 +248,24 @@ func TestSnapshotInterrupted(t *testing.T) {
 				SnapshotBytes: 1 << 20,
 			}
 			kithtest.Virtual(t, 3, opts, func(t *testing.T, c *kithtest.Cluster) {
-				awaitReady(t, c)
+				sim.AwaitReady(t, c)
 				for i := range 10 {
-					mustSet(t, c.Node("alpha"), fmt.Sprintf("k/%02d", i), "before")
+					sim.MustSet(t, c.Node("alpha"), fmt.Sprintf("k/%02d", i), "before")
 				}
-				awaitReady(t, c)
-				s := &scene{c: c, before: localKeys(t, c.Node("charlie"), "k/")}
-				s.holding = func() map[string]string { return localKeys(t, c.Node("charlie"), "k/") }
+				sim.AwaitReady(t, c)
+				s := &scene{c: c, before: sim.LocalKeys(t, c.Node("charlie"), "k/")}
+				s.holding = func() map[string]string { return sim.LocalKeys(t, c.Node("charlie"), "k/") }
 				c.Kill("charlie")
 				var wg sync.WaitGroup
 				for i := range 30 {
 					wg.Go(func() {
-						if _, err := c.Node("alpha").KV().Set(t.Context(), fmt.Sprintf("k/%02d", i), randomBytes(100<<10)); err != nil {
+						if _, err := c.Node("alpha").KV().Set(t.Context(), fmt.Sprintf("k/%02d", i), sim.RandomBytes(100<<10)); err != nil {
 							t.Errorf("write: %v", err)
 						}
 					})
 				}
 				wg.Wait()
-				want := localKeys(t, c.Node("alpha"), "k/")
+				want := sim.LocalKeys(t, c.Node("alpha"), "k/")
 				c.Await("snapshots on the other nodes", func() bool {
 					for _, n := range c.Nodes() {
 						if n.Status().Consensus.SnapshotBytes < 2<<20 {
@@ -289,13 +290,13 @@ func TestSnapshotInterrupted(t *testing.T) {
 					t.Errorf("during the transfer charlie has %d keys, before it had %d", len(got), len(s.before))
 				}
 				cut(t, s)
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 				if got := s.holding(); !maps.Equal(got, want) {
 					t.Errorf("charlie has %d keys, the others %d", len(got), len(want))
 				}
 				c.PowerOff("charlie") // the received snapshot must be durable
 				c.Restart("charlie")
-				checkCluster(t, c)
+				sim.CheckCluster(t, c)
 				if got := s.holding(); !maps.Equal(got, want) {
 					t.Errorf("after a power loss charlie has %d keys, the others %d", len(got), len(want))
 				}
@@ -322,12 +323,12 @@ func checkNoPartialSnapshots(t *testing.T, d *memdisk.Disk, dir string) {
 // The sender only waits for the answer, so no write shows it that the connection is dead.
 func TestReceiverLosesPowerAfterLastChunk(t *testing.T) {
 	kithtest.Virtual(t, 3, kithtest.Options{SnapshotBytes: 16 << 10}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		name := nodeByRole(t, c, "follower").Name()
+		sim.AwaitReady(t, c)
+		name := sim.NodeByRole(t, c, "follower").Name()
 		c.Kill(name)
 		time.Sleep(5 * time.Second)
 		for range 30 {
-			mustSet(t, c.Nodes()[0], "k", string(randomBytes(4<<10)))
+			sim.MustSet(t, c.Nodes()[0], "k", string(sim.RandomBytes(4<<10)))
 			time.Sleep(100 * time.Millisecond)
 		}
 
@@ -342,7 +343,7 @@ func TestReceiverLosesPowerAfterLastChunk(t *testing.T) {
 		c.Await("the snapshot has arrived", storing.Load)
 		c.PowerOff(name)
 
-		if err := c.Restart(name).Ready(withTimeout(t, recoveryTime)); err != nil {
+		if err := c.Restart(name).Ready(sim.WithTimeout(t, 15*time.Second)); err != nil {
 			t.Error(err)
 		}
 	})

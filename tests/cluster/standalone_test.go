@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestStartWithoutConfiguration(t *testing.T) {
@@ -143,9 +144,9 @@ func TestStandaloneNodesJoinAtRestart(t *testing.T) {
 		}
 	}
 	kithtest.Virtual(t, 3, kithtest.Options{Configure: alone}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for _, n := range c.Nodes() {
-			mustSet(t, n, "own", n.Name())
+			sim.MustSet(t, n, "own", n.Name())
 		}
 		merged = true
 		c.SetPeers(c.Peers())
@@ -154,7 +155,7 @@ func TestStandaloneNodesJoinAtRestart(t *testing.T) {
 			c.Await(n.Name()+" says what to do", func() bool {
 				return strings.Contains(strings.Join(n.Status().Problems, " "), "restart")
 			})
-			if got := mustGet(t, n, "own"); got != n.Name() {
+			if got := sim.MustGet(t, n, "own"); got != n.Name() {
 				t.Errorf("%s reads %q", n.Name(), got)
 			}
 		}
@@ -164,11 +165,11 @@ func TestStandaloneNodesJoinAtRestart(t *testing.T) {
 		}
 		c.Await("one cluster", func() bool { // Ready may fail while a node still sees an old cluster
 			return !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
-				ctx := withTimeout(t, time.Second)
+				ctx := sim.WithTimeout(t, time.Second)
 				return n.Ready(ctx) != nil
 			})
 		})
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 		for _, n := range c.Nodes() {
 			if s := n.Status(); s.Dir == "" || len(s.Consensus.Members) != 3 || !s.Healthy() {
 				t.Errorf("%s has state directory %q, %d members, problems %q", n.Name(), s.Dir, len(s.Consensus.Members), s.Problems)

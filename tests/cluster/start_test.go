@@ -18,6 +18,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/ports"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 func TestThreeNodesOnLoopback(t *testing.T) {
@@ -250,7 +251,7 @@ func TestWaitForPeersLogged(t *testing.T) {
 		if strings.Contains(log.String(), "calls wait") {
 			t.Error("logged before any call waited")
 		}
-		ctx := withTimeout(t, time.Second)
+		ctx := sim.WithTimeout(t, time.Second)
 		if err := c.Node("alpha").Ready(ctx); !errors.Is(err, kith.ErrNoQuorum) {
 			t.Errorf("ready without charlie: %v", err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kithtest/memdisk"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // A second node with the same state directory fails to start, names the process that has it, and does not
@@ -23,7 +24,7 @@ func TestStateDirectoryInUse(t *testing.T) {
 	isolatedEnv(t)
 	dir := filepath.Join(t.TempDir(), "state")
 	first := startNode(t, kith.Config{Name: "alpha", Peers: loopbackPeers(t, "alpha"), Dir: dir})
-	mustSet(t, first, "k", "v")
+	sim.MustSet(t, first, "k", "v")
 	second, err := kith.Start(t.Context(), kith.Config{Name: "alpha", Peers: loopbackPeers(t, "alpha"), Dir: dir})
 	if err == nil {
 		second.Close()
@@ -34,10 +35,10 @@ func TestStateDirectoryInUse(t *testing.T) {
 			t.Errorf("%q does not contain %q", err, word)
 		}
 	}
-	mustSet(t, first, "k", "w")
+	sim.MustSet(t, first, "k", "w")
 	first.Close()
 	again := startNode(t, kith.Config{Name: "alpha", Peers: loopbackPeers(t, "alpha"), Dir: dir})
-	if got := mustGet(t, again, "k"); got != "w" {
+	if got := sim.MustGet(t, again, "k"); got != "w" {
 		t.Errorf("after a restart the key is %q", got)
 	}
 }
@@ -48,13 +49,13 @@ func TestLastPeerKeepsState(t *testing.T) {
 	list := loopbackPeers(t, "alpha", "bravo") // one voter
 	writePeers(t, list, path)
 	alpha := startNode(t, kith.Config{Name: "alpha", BootstrapVoters: []string{"alpha"}})
-	mustSet(t, alpha, "k", "v")
+	sim.MustSet(t, alpha, "k", "v")
 	alpha.Close()
 	if err := list.Remove("bravo"); err != nil {
 		t.Fatal(err)
 	}
 	writePeers(t, list, path)
-	if got := mustGet(t, startNode(t, kith.Config{Name: "alpha"}), "k"); got != "v" {
+	if got := sim.MustGet(t, startNode(t, kith.Config{Name: "alpha"}), "k"); got != "v" {
 		t.Errorf("the key is %q", got)
 	}
 }
@@ -94,14 +95,14 @@ func TestReadOnlyDirectory(t *testing.T) {
 		}
 		refused("its first start")
 		c.Restart("charlie")
-		checkCluster(t, c)
-		mustSet(t, c.Node("charlie"), "k", "v")
+		sim.CheckCluster(t, c)
+		sim.MustSet(t, c.Node("charlie"), "k", "v")
 		c.Kill("charlie")
 		refused("a later start")
-		if got := mustGet(t, c.Restart("charlie"), "k"); got != "v" {
+		if got := sim.MustGet(t, c.Restart("charlie"), "k"); got != "v" {
 			t.Errorf("after a restart the key is %q", got)
 		}
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -16,7 +17,7 @@ func TestRetiringNodeHandlesWhatItAccepts(t *testing.T) {
 		leaver := c.Node("charlie")
 
 		var handled atomic.Int64
-		must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+		sim.Must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
 			time.Sleep(50 * time.Millisecond) // so that some always run
 			_, err := leaver.KV().Set(ctx, "notice", nil)
 			if err == nil {
@@ -27,7 +28,7 @@ func TestRetiringNodeHandlesWhatItAccepts(t *testing.T) {
 
 		accepted := make(chan int64)
 		go func() {
-			n, err := sendToMembers(t.Context(), c.Node("alpha"), leaver.Name())
+			n, err := sim.SendToMembers(t.Context(), c.Node("alpha"), leaver.Name())
 			if err != nil {
 				t.Error(err)
 			}

@@ -15,46 +15,7 @@ import (
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/kv"
 	"github.com/kith-go/kith/membership"
-	"github.com/kith-go/kith/shard"
-	"github.com/kith-go/kith/transport"
-)
-
-// holding is a way to work alone in the cluster. run calls work when it is the owner's turn, and
-// gives up the name "duty" afterwards. work is to return when ctx ends, or stop returns a closed channel.
-type holding struct {
-	name string
-	run  func(ctx context.Context, o owner, work dutyFunc)
-}
-
-type dutyFunc func(ctx context.Context, stop func() <-chan struct{})
-
-var (
-	asHolder = holding{"lock", func(ctx context.Context, o owner, work dutyFunc) {
-		if held, err := o.Lock("duty").Acquire(ctx); err == nil {
-			defer held.Release(ctx)
-			work(held.Context(), held.Context().Done)
-		}
-	}}
-	asMember = holding{"member", func(ctx context.Context, o owner, work dutyFunc) {
-		if m, err := o.Group("duty-members").Join(ctx); err == nil {
-			defer m.Leave(ctx)
-			if m.Wait(ctx, 1) == nil {
-				work(m.Context(), m.Context().Done)
-			}
-		}
-	}}
-	asLeader = holding{"leader", func(ctx context.Context, o owner, work dutyFunc) {
-		o.Group("duty").Lead(ctx, 1, func(ctx context.Context) error {
-			work(ctx, ctx.Done)
-			return nil
-		})
-	}}
-	asShard = holding{"shard", func(ctx context.Context, o owner, work dutyFunc) {
-		o.Shards("duty", 1).Run(ctx, func(ctx context.Context, s *shard.Shard) error {
-			work(ctx, s.Draining)
-			return nil
-		})
-	}}
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // stopLog has the records of all nodes.
@@ -86,51 +47,33 @@ func withStopLog(t *testing.T, size int, fn func(*testing.T, *kithtest.Cluster, 
 	log := new(stopLog)
 	opts := kithtest.Options{Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 	kithtest.Virtual(t, size, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		fn(t, c, log)
 	})
-}
-
-// startHandler returns when work has begun in a handler of the node.
-func startHandler(t *testing.T, n *kith.Node, subject string, work func(context.Context)) {
-	begun := make(chan struct{})
-	must(t, n.Handle(subject, func(ctx context.Context, m transport.Message) (transport.Message, error) {
-		close(begun)
-		work(ctx)
-		return m, nil
-	}))
-	must(t, n.Send(t.Context(), n.Name(), subject, nil))
-	<-begun
-}
-
-func canceledContext() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
 }
 
 func TestStopWaitsForHolders(t *testing.T) {
 	long.Test(t)
 	for _, tt := range []struct {
 		name string
-		how  holding
+		how  sim.Holding
 		need time.Duration
 		stop func(*kith.Node, context.Context) error
 		ctx  context.Context
 	}{
-		{"Leave", asLeader, 1900 * time.Millisecond, (*kith.Node).Leave, context.Background()},
-		{"Leave", asHolder, 450 * time.Millisecond, (*kith.Node).Leave, context.Background()},
-		{"Leave", asMember, 450 * time.Millisecond, (*kith.Node).Leave, context.Background()},
-		{"Retire", asLeader, 1900 * time.Millisecond, (*kith.Node).Retire, context.Background()},
-		{"Leave after ctx", asShard, 450 * time.Millisecond, (*kith.Node).Leave, canceledContext()},
-		{"Leave after ctx", asHolder, 450 * time.Millisecond, (*kith.Node).Leave, canceledContext()},
-		{"Retire after ctx", asLeader, 450 * time.Millisecond, (*kith.Node).Retire, canceledContext()},
+		{"Leave", sim.AsLeader, 1900 * time.Millisecond, (*kith.Node).Leave, context.Background()},
+		{"Leave", sim.AsHolder, 450 * time.Millisecond, (*kith.Node).Leave, context.Background()},
+		{"Leave", sim.AsMember, 450 * time.Millisecond, (*kith.Node).Leave, context.Background()},
+		{"Retire", sim.AsLeader, 1900 * time.Millisecond, (*kith.Node).Retire, context.Background()},
+		{"Leave after ctx", sim.AsShard, 450 * time.Millisecond, (*kith.Node).Leave, sim.CanceledContext()},
+		{"Leave after ctx", sim.AsHolder, 450 * time.Millisecond, (*kith.Node).Leave, sim.CanceledContext()},
+		{"Retire after ctx", sim.AsLeader, 450 * time.Millisecond, (*kith.Node).Retire, sim.CanceledContext()},
 	} {
-		t.Run(tt.name+"/"+tt.how.name, func(t *testing.T) {
+		t.Run(tt.name+"/"+tt.how.Name, func(t *testing.T) {
 			withStopLog(t, 2, func(t *testing.T, c *kithtest.Cluster, _ *stopLog) {
 				alpha, bravo := c.Node("alpha"), c.Node("bravo")
 				began, finished := make(chan time.Time, 1), make(chan time.Time, 1)
-				go tt.how.run(t.Context(), alpha, func(_ context.Context, stop func() <-chan struct{}) {
+				go tt.how.Run(t.Context(), alpha, func(_ context.Context, stop func() <-chan struct{}) {
 					began <- time.Now()
 					<-stop()
 					if err := alpha.CheckReady(t.Context()); !errors.Is(err, kith.ErrClosed) {
@@ -140,14 +83,14 @@ func TestStopWaitsForHolders(t *testing.T) {
 					finished <- time.Now()
 				})
 				<-began
-				go tt.how.run(t.Context(), bravo, func(context.Context, func() <-chan struct{}) { began <- time.Now() })
+				go tt.how.Run(t.Context(), bravo, func(context.Context, func() <-chan struct{}) { began <- time.Now() })
 				time.Sleep(time.Second)
 
-				must(t, tt.stop(alpha, tt.ctx))
+				sim.Must(t, tt.stop(alpha, tt.ctx))
 				if gap := (<-began).Sub(<-finished); gap < 0 || gap > 100*time.Millisecond {
 					t.Errorf("the next holder began %v after the former had finished", gap)
 				}
-				mustSet(t, bravo, "vote", "was handed over")
+				sim.MustSet(t, bravo, "vote", "was handed over")
 				if !strings.HasPrefix(tt.name, "Retire") {
 					c.AwaitSeen("alpha", membership.StatusLeft)
 				}
@@ -185,11 +128,11 @@ func TestFinishingWorkKeepsItsLocks(t *testing.T) {
 			returned <- err
 		}()
 		<-leading
-		startHandler(t, node, "work", func(context.Context) { results <- finish("handler", time.Second) })
+		sim.StartHandler(t, node, "work", func(context.Context) { results <- finish("handler", time.Second) })
 
 		c.Leave("alpha")
-		checkError(t, "Lead", <-returned, kith.Unknown, kith.ErrClosed)
-		must(t, errors.Join(<-results, <-results, <-results))
+		sim.CheckError(t, "Lead", <-returned, kith.Unknown, kith.ErrClosed)
+		sim.Must(t, errors.Join(<-results, <-results, <-results))
 	})
 }
 
@@ -198,7 +141,7 @@ func TestHandlersOfLeaderFinishFirst(t *testing.T) {
 		withStopLog(t, 1, func(t *testing.T, c *kithtest.Cluster, _ *stopLog) {
 			node, written, left := c.Node("alpha"), make(chan error, 1), make(chan error, 1)
 			node.Group("duty").Lead(t.Context(), 1, func(ctx context.Context) error {
-				startHandler(t, node, "work", func(call context.Context) {
+				sim.StartHandler(t, node, "work", func(call context.Context) {
 					time.Sleep(1800 * time.Millisecond)
 					_, err := node.KV().Set(call, "result", nil, kv.IfHeld(group.MemberOf(ctx)))
 					written <- err
@@ -212,7 +155,7 @@ func TestHandlersOfLeaderFinishFirst(t *testing.T) {
 				<-ctx.Done()
 				return nil
 			})
-			must(t, errors.Join(<-written, <-left))
+			sim.Must(t, errors.Join(<-written, <-left))
 		})
 	}
 }
@@ -220,17 +163,17 @@ func TestHandlersOfLeaderFinishFirst(t *testing.T) {
 func TestStopDoesNotWaitForWaiters(t *testing.T) {
 	withStopLog(t, 2, func(t *testing.T, c *kithtest.Cluster, _ *stopLog) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
-		mustAcquire(t, alpha, "duty")
+		sim.MustAcquire(t, alpha, "duty")
 		for _, n := range []*kith.Node{alpha, bravo} {
 			_, err := n.Group("duty").Join(t.Context(), group.Name("idle"))
-			must(t, err)
+			sim.Must(t, err)
 		}
-		for _, how := range []holding{asHolder, asLeader} {
-			go how.run(t.Context(), bravo, func(context.Context, func() <-chan struct{}) { t.Error("a waiter works") })
+		for _, how := range []sim.Holding{sim.AsHolder, sim.AsLeader} {
+			go how.Run(t.Context(), bravo, func(context.Context, func() <-chan struct{}) { t.Error("a waiter works") })
 		}
 		time.Sleep(time.Second)
 
-		ended, start := recordEnd(sessionContext(t, bravo)), time.Now()
+		ended, start := recordEnd(sim.SessionContext(t, bravo)), time.Now()
 		c.Leave("bravo")
 		if took := ended().Sub(start); took > 50*time.Millisecond {
 			t.Errorf("the session ended after %v", took)
@@ -251,16 +194,16 @@ func TestLeaveInsideLead(t *testing.T) {
 			withStopLog(t, 2, func(t *testing.T, c *kithtest.Cluster, _ *stopLog) {
 				alpha := c.Node("alpha")
 				err := alpha.Group("duty").Lead(t.Context(), 1, func(ctx context.Context) error {
-					ended, start := recordEnd(sessionContext(t, alpha)), time.Now()
-					must(t, alpha.Leave(tt.derive(ctx)))
+					ended, start := recordEnd(sim.SessionContext(t, alpha)), time.Now()
+					sim.Must(t, alpha.Leave(tt.derive(ctx)))
 					if took := ended().Sub(start); took > tt.most {
 						t.Errorf("the session ended after %v", took)
 					}
 					return nil
 				})
 
-				checkError(t, "Lead", err, kith.Unknown, kith.ErrClosed)
-				mustSet(t, c.Node("bravo"), "vote", "was handed over")
+				sim.CheckError(t, "Lead", err, kith.Unknown, kith.ErrClosed)
+				sim.MustSet(t, c.Node("bravo"), "vote", "was handed over")
 				c.AwaitSeen("alpha", membership.StatusLeft)
 			})
 		})
@@ -284,25 +227,25 @@ func TestStopIsBounded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withStopLog(t, 2, func(t *testing.T, c *kithtest.Cluster, log *stopLog) {
 				alpha := c.Node("alpha")
-				for _, how := range []holding{asHolder, asLeader} {
-					go how.run(t.Context(), alpha, func(context.Context, func() <-chan struct{}) { <-t.Context().Done() })
+				for _, how := range []sim.Holding{sim.AsHolder, sim.AsLeader} {
+					go how.Run(t.Context(), alpha, func(context.Context, func() <-chan struct{}) { <-t.Context().Done() })
 				}
-				startHandler(t, alpha, "query", func(context.Context) { <-t.Context().Done() })
+				sim.StartHandler(t, alpha, "query", func(context.Context) { <-t.Context().Done() })
 				time.Sleep(time.Second)
 				if tt.cutOff {
 					c.Partition([]string{"alpha"})
 				}
 
 				start := time.Now()
-				err := alpha.Leave(withTimeout(t, tt.timeout))
-				must(t, alpha.Close()) // as a deferred call does
+				err := alpha.Leave(sim.WithTimeout(t, tt.timeout))
+				sim.Must(t, alpha.Close()) // as a deferred call does
 				if took := time.Since(start); took > tt.most || !errors.Is(err, tt.want) {
 					t.Errorf("Leave returned %v after %v", err, took)
 				}
 
 				log.want(t, `holder of lock \"duty\"`, `leader of group \"duty\"`, "handlers=[query]")
 				if !tt.cutOff {
-					mustAcquire(t, c.Node("bravo"), "duty")
+					sim.MustAcquire(t, c.Node("bravo"), "duty")
 				}
 			})
 		})
@@ -312,21 +255,21 @@ func TestStopIsBounded(t *testing.T) {
 func TestCloseEndsTheNodeBeforeItWaits(t *testing.T) {
 	withStopLog(t, 3, func(t *testing.T, c *kithtest.Cluster, log *stopLog) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
-		mustAcquire(t, alpha, "duty")
+		sim.MustAcquire(t, alpha, "duty")
 
 		result := make(chan error, 1)
-		startHandler(t, alpha, "query", func(context.Context) {
+		sim.StartHandler(t, alpha, "query", func(context.Context) {
 			<-alpha.Context().Done()
-			_, err := bravo.Lock("duty").Acquire(withTimeout(t, time.Minute))
+			_, err := bravo.Lock("duty").Acquire(sim.WithTimeout(t, time.Minute))
 			time.Sleep(2 * time.Second)
 			result <- err
 		})
 
-		must(t, alpha.Close())
+		sim.Must(t, alpha.Close())
 		if len(result) == 0 {
 			t.Error("Close has not waited for the handler")
 		}
-		must(t, <-result)
+		sim.Must(t, <-result)
 		log.want(t, "handlers=[query]")
 	})
 }

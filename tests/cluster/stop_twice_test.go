@@ -12,6 +12,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 	"github.com/kith-go/kith/transport"
 )
 
@@ -26,7 +27,7 @@ func leaveTwice(t *testing.T, busy bool) {
 		leaver := c.Node("charlie")
 
 		var begun, handled atomic.Int64
-		must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
+		sim.Must(t, leaver.Handle("notice", func(ctx context.Context, m transport.Message) (transport.Message, error) {
 			held, err := leaver.Lock(fmt.Sprint("order/", begun.Add(1))).Acquire(ctx)
 			if err != nil {
 				return m, err
@@ -38,12 +39,12 @@ func leaveTwice(t *testing.T, busy bool) {
 		}))
 
 		if busy {
-			startHandler(t, leaver, "poll", func(ctx context.Context) { <-ctx.Done() })
+			sim.StartHandler(t, leaver, "poll", func(ctx context.Context) { <-ctx.Done() })
 		}
 
 		var others sync.WaitGroup
 		var accepted int64
-		others.Go(func() { accepted, _ = sendToMembers(t.Context(), c.Node("alpha"), leaver.Name()) })
+		others.Go(func() { accepted, _ = sim.SendToMembers(t.Context(), c.Node("alpha"), leaver.Name()) })
 		time.Sleep(time.Second)
 		others.Go(func() {
 			time.Sleep(900 * time.Millisecond)

@@ -10,6 +10,7 @@ import (
 	"github.com/kith-go/kith/internal/straggler"
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // stragglersOf returns the causes of the node's findings about work that has not stopped.
@@ -27,35 +28,35 @@ func TestWorkThatDoesNotStopIsReported(t *testing.T) {
 	type order func(*testing.T, *kithtest.Cluster, context.CancelFunc)
 	signal := func(_ *testing.T, _ *kithtest.Cluster, cancel context.CancelFunc) { cancel() }
 	cutOff := func(t *testing.T, c *kithtest.Cluster, _ context.CancelFunc) {
-		session := sessionContext(t, c.Node("bravo"))
+		session := sim.SessionContext(t, c.Node("bravo"))
 		c.Partition([]string{"bravo"})
 		<-session.Done()
 		c.Heal()
 	}
 	revokeLock := func(t *testing.T, c *kithtest.Cluster, _ context.CancelFunc) {
 		alpha := c.Node("alpha")
-		must(t, alpha.Lock("duty").Revoke(t.Context(), lockQueue(t, alpha, "duty")[0].Token))
+		sim.Must(t, alpha.Lock("duty").Revoke(t.Context(), sim.LockQueue(t, alpha, "duty")[0].Token))
 	}
 	revokeLeader := func(name string) order {
 		return func(t *testing.T, c *kithtest.Cluster, _ context.CancelFunc) {
 			g := c.Node("alpha").Group(name)
 			leader, err := g.Leader(t.Context())
-			must(t, err)
-			must(t, g.Revoke(t.Context(), leader.Token))
+			sim.Must(t, err)
+			sim.Must(t, g.Revoke(t.Context(), leader.Token))
 		}
 	}
 
 	for name, tt := range map[string]struct {
-		how  holding
+		how  sim.Holding
 		tell order
 		want string
 	}{
-		"canceled leader": {asLeader, signal, `the leader of group "duty"`},
-		"lost leader":     {asLeader, cutOff, `the leader of group "duty"`},
-		"revoked leader":  {asLeader, revokeLeader("duty"), `the leader of group "duty"`},
-		"revoked member":  {asMember, revokeLeader("duty-members"), `a member of group "duty-members"`},
-		"revoked lock":    {asHolder, revokeLock, `the holder of lock "duty"`},
-		"lost shard":      {asShard, cutOff, `a shard of "duty"`},
+		"canceled leader": {sim.AsLeader, signal, `the leader of group "duty"`},
+		"lost leader":     {sim.AsLeader, cutOff, `the leader of group "duty"`},
+		"revoked leader":  {sim.AsLeader, revokeLeader("duty"), `the leader of group "duty"`},
+		"revoked member":  {sim.AsMember, revokeLeader("duty-members"), `a member of group "duty-members"`},
+		"revoked lock":    {sim.AsHolder, revokeLock, `the holder of lock "duty"`},
+		"lost shard":      {sim.AsShard, cutOff, `a shard of "duty"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withStopLog(t, 2, func(t *testing.T, c *kithtest.Cluster, log *stopLog) {
@@ -63,7 +64,7 @@ func TestWorkThatDoesNotStopIsReported(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				wrong, stop := context.WithCancel(t.Context())
-				go tt.how.run(ctx, bravo, func(context.Context, func() <-chan struct{}) { <-wrong.Done() })
+				go tt.how.Run(ctx, bravo, func(context.Context, func() <-chan struct{}) { <-wrong.Done() })
 				time.Sleep(3 * time.Second)
 
 				tt.tell(t, c, cancel)
@@ -77,7 +78,7 @@ func TestWorkThatDoesNotStopIsReported(t *testing.T) {
 					t.Errorf("got %q, want one finding about %s", got, tt.want)
 				}
 				log.want(t, "work was told to stop and has not")
-				must(t, bravo.CheckReady(withTimeout(t, time.Minute)))
+				sim.Must(t, bravo.CheckReady(sim.WithTimeout(t, time.Minute)))
 
 				stop()
 				c.Await("the finding is gone", func() bool { return stragglersOf(bravo) == nil })

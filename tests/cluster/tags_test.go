@@ -13,6 +13,7 @@ import (
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/membership"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 type tagSet = map[string]string
@@ -55,7 +56,7 @@ func TestSetTags(t *testing.T) {
 		c.AddObserver("observer")
 		for _, name := range []string{"bravo", "observer"} {
 			c.AwaitAlive()
-			ctx, node := withTimeout(t, 10*time.Minute), c.Node(name)
+			ctx, node := sim.WithTimeout(t, 10*time.Minute), c.Node(name)
 			plain := pullUpdates(t, c.Node("alpha").WatchMembers(ctx))
 			remote, local := pullUpdates(t, c.Node("alpha").WatchTags(ctx)), pullUpdates(t, node.WatchTags(ctx))
 
@@ -93,7 +94,7 @@ func TestSetTags(t *testing.T) {
 			}
 
 			c.Kill(name)
-			checkError(t, "after Close", node.SetTags(want), kith.NotDone, kith.ErrClosed)
+			sim.CheckError(t, "after Close", node.SetTags(want), kith.NotDone, kith.ErrClosed)
 			c.Restart(name)
 			awaitTags(c, name, initial)
 		}

@@ -9,15 +9,16 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // The timeline names the member that leads a group which was empty, and has one event for all that
 // a session has lost.
 func TestTimelineOfQueues(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		holder := nodeByRole(t, c, "follower")
-		next := otherNodes(c, holder)[0]
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		holder := sim.NodeByRole(t, c, "follower")
+		next := sim.OtherNodes(c, holder)[0]
 		texts := func(since time.Time) (all []string) {
 			for _, e := range next.Timeline(since) {
 				if e.Kind == kith.TimelineGroup || e.Kind == kith.TimelineLock {

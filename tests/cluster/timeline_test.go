@@ -8,15 +8,16 @@ import (
 
 	"github.com/kith-go/kith"
 	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // The timeline explains why a job has moved: its node crashed, and with it the session that its place in the group belonged to. A node
 // that starts later does not present what it replays as new.
 func TestTimelineExplainsFailover(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
-		lead, holder := awaitLeader(t, c), nodeByRole(t, c, "follower")
-		next := otherNodes(c, holder)[0]
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
+		lead, holder := sim.AwaitLeader(t, c), sim.NodeByRole(t, c, "follower")
+		next := sim.OtherNodes(c, holder)[0]
 		for _, n := range []*kith.Node{holder, next} {
 			if _, err := n.Group("db").Join(t.Context()); err != nil {
 				t.Fatal(err)
@@ -40,7 +41,7 @@ func TestTimelineExplainsFailover(t *testing.T) {
 		c.Await("gossip to notice the crash", func() bool { return find(next.Timeline(crash), holder.Name()+" does not answer any more") >= 0 })
 
 		again := c.Restart(holder.Name())
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		if i := find(again.Timeline(time.Time{}), moved); i >= 0 {
 			t.Errorf("after its restart %s presents an old event as a new one", again.Name())
 		}
@@ -57,20 +58,20 @@ func find(events []kith.TimelineEvent, text string) int {
 
 // Elections have a cause, too.
 func TestTimelineOfElections(t *testing.T) {
-	kithtest.Virtual(t, 3, kithtest.Options{Conditions: lan}, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+	kithtest.Virtual(t, 3, kithtest.Options{Conditions: sim.LAN}, func(t *testing.T, c *kithtest.Cluster) {
+		sim.AwaitReady(t, c)
 		for _, fault := range []struct {
 			cause string
 			do    func(leader string)
 		}{
 			{"has handed leadership over", func(string) {
-				if err := c.Nodes()[0].TransferLeader(withTimeout(t, 5*time.Second), ""); err != nil {
+				if err := c.Nodes()[0].TransferLeader(sim.WithTimeout(t, 5*time.Second), ""); err != nil {
 					t.Fatal(err)
 				}
 			}},
 			{"has crashed", c.Kill},
 		} {
-			former, began := awaitLeader(t, c).Name(), time.Now()
+			former, began := sim.AwaitLeader(t, c).Name(), time.Now()
 			time.Sleep(time.Second)
 			fault.do(former)
 			var causes []string // as the nodes see it

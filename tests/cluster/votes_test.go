@@ -9,6 +9,7 @@ import (
 	"github.com/kith-go/kith/internal/testutil/long"
 	"github.com/kith-go/kith/kithtest"
 	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // sublist returns the entries of a list that have these names.
@@ -25,7 +26,7 @@ func withJoiners(t *testing.T, first, n int, configure func(name string, cfg *ki
 	names := kithtest.Names(n)
 	var cluster *kithtest.Cluster
 
-	opts := kithtest.Options{Conditions: lan, Patience: time.Minute, Absent: names[first:]}
+	opts := kithtest.Options{Conditions: sim.LAN, Patience: time.Minute, Absent: names[first:]}
 	opts.Configure = func(name string, cfg *kith.Config) {
 		cfg.Peers = sublist(cfg.Peers, names[:first]...)
 		if slices.Index(names, name) >= first {
@@ -41,7 +42,7 @@ func withJoiners(t *testing.T, first, n int, configure func(name string, cfg *ki
 
 	kithtest.Virtual(t, n, opts, func(t *testing.T, c *kithtest.Cluster) {
 		cluster = c
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		fn(t, c)
 	})
 }
@@ -50,28 +51,17 @@ func withJoiners(t *testing.T, first, n int, configure func(name string, cfg *ki
 func startReady(t *testing.T, c *kithtest.Cluster, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if err := c.Restart(name).Ready(withTimeout(t, time.Minute)); err != nil {
+		if err := c.Restart(name).Ready(sim.WithTimeout(t, time.Minute)); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
-}
-
-// voterNames returns the voters that a node knows, sorted.
-func voterNames(n *kith.Node) (names []string) {
-	for _, m := range n.Status().Consensus.Members {
-		if m.Voter {
-			names = append(names, m.Name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 // awaitVotersOf waits until the last running node has these voters.
 func awaitVotersOf(t *testing.T, c *kithtest.Cluster, want ...string) {
 	t.Helper()
 	nodes := c.Nodes()
-	c.Await("the voters", func() bool { return slices.Equal(voterNames(nodes[len(nodes)-1]), want) })
+	c.Await("the voters", func() bool { return slices.Equal(sim.VoterNames(nodes[len(nodes)-1]), want) })
 }
 
 func isListed(n *kith.Node, name string) bool {
@@ -91,7 +81,7 @@ func TestRolloutWithNewNames(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withJoiners(t, 3, 6, nil, func(t *testing.T, c *kithtest.Cluster) {
-				mustSet(t, c.Node("alpha"), "owner", "shop")
+				sim.MustSet(t, c.Node("alpha"), "owner", "shop")
 				for _, step := range steps {
 					if step[0] == '+' {
 						startReady(t, c, step[1:])
@@ -102,8 +92,8 @@ func TestRolloutWithNewNames(t *testing.T) {
 
 				awaitVotersOf(t, c, "delta", "echo", "foxtrot")
 				c.Kill("delta")
-				checkCluster(t, c)
-				if got := mustGet(t, c.Node("foxtrot"), "owner"); got != "shop" {
+				sim.CheckCluster(t, c)
+				if got := sim.MustGet(t, c.Node("foxtrot"), "owner"); got != "shop" {
 					t.Errorf("the key has the value %q", got)
 				}
 			})
@@ -122,7 +112,7 @@ func TestScaleDownByStopping(t *testing.T) {
 		c.Leave("echo")
 		awaitVotersOf(t, c, "bravo", "charlie", "delta")
 		c.Kill("bravo")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 
 		startReady(t, c, "bravo", "alpha", "echo")
 		awaitVotersOf(t, c, kithtest.Names(5)...)
@@ -152,7 +142,7 @@ func TestRestartKeepsThreeVoters(t *testing.T) {
 			if took := time.Since(began); took > 3*time.Second {
 				t.Errorf("%s took %v to leave", name, took)
 			}
-			if got := voterNames(c.Nodes()[0]); len(got) != 3 {
+			if got := sim.VoterNames(c.Nodes()[0]); len(got) != 3 {
 				t.Errorf("after %s has left, the voters are %v", name, got)
 			}
 			startReady(t, c, name)
@@ -164,11 +154,11 @@ func TestRestartKeepsThreeVoters(t *testing.T) {
 func TestOnlyVoterLeaves(t *testing.T) {
 	withJoiners(t, 2, 2, nil, func(t *testing.T, c *kithtest.Cluster) {
 		c.Leave("alpha")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 
 		startReady(t, c, "alpha")
 		c.Leave("bravo")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
@@ -182,7 +172,7 @@ func TestReadyMeansVoting(t *testing.T) {
 			startReady(t, c, "charlie")
 
 			c.Kill(next)
-			checkCluster(t, c)
+			sim.CheckCluster(t, c)
 			startReady(t, c, next)
 		}
 	})
@@ -192,13 +182,13 @@ func TestRetire(t *testing.T) {
 	withJoiners(t, 3, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
 		startReady(t, c, "delta")
 		delta := c.Node("delta")
-		mustSet(t, delta, "owner", "shop")
+		sim.MustSet(t, delta, "owner", "shop")
 
 		for i, name := range []string{"alpha", "bravo", "charlie"} {
 			if err := c.Node(name).Retire(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			checkCluster(t, c)
+			sim.CheckCluster(t, c)
 			c.Await("the member to be removed", func() bool { return len(delta.Status().Consensus.Members) == 3-i })
 			if isListed(delta, name) {
 				t.Errorf("%s is still listed", name)
@@ -206,7 +196,7 @@ func TestRetire(t *testing.T) {
 		}
 
 		err := delta.Retire(t.Context())
-		checkError(t, "the last node retires", err, kith.NotDone, err, "last peer")
+		sim.CheckError(t, "the last node retires", err, kith.NotDone, err, "last peer")
 		if delta.Context().Err() == nil {
 			t.Error("the node still runs")
 		}
@@ -217,7 +207,7 @@ func TestRetireWithoutQuorum(t *testing.T) {
 	withJoiners(t, 3, 3, nil, func(t *testing.T, c *kithtest.Cluster) {
 		c.Kill("bravo")
 		c.Kill("charlie")
-		checkError(t, "Retire", c.Node("alpha").Retire(t.Context()), kith.NotDone, kith.ErrNoQuorum, "bravo", "charlie")
+		sim.CheckError(t, "Retire", c.Node("alpha").Retire(t.Context()), kith.NotDone, kith.ErrNoQuorum, "bravo", "charlie")
 	})
 }
 
@@ -232,7 +222,7 @@ func TestStopIsRemembered(t *testing.T) {
 
 		startReady(t, c, "delta")
 		c.Kill("bravo")
-		checkCluster(t, c)
+		sim.CheckCluster(t, c)
 	})
 }
 
@@ -240,7 +230,7 @@ func TestStopIsRemembered(t *testing.T) {
 func TestRetireAfterRename(t *testing.T) {
 	withJoiners(t, 4, 4, nil, func(t *testing.T, c *kithtest.Cluster) {
 		alpha, bravo := c.Node("alpha"), c.Node("bravo")
-		must(t, alpha.EditPeers(t.Context(), func(l *peers.Peers) error {
+		sim.Must(t, alpha.EditPeers(t.Context(), func(l *peers.Peers) error {
 			l.Peers[1].Name = "zulu"
 			return nil
 		}))
@@ -248,9 +238,9 @@ func TestRetireAfterRename(t *testing.T) {
 		retired := make(chan error)
 		go func() { retired <- bravo.Retire(t.Context()) }()
 		time.Sleep(5 * time.Millisecond)
-		checkError(t, "Ready", bravo.Ready(t.Context()), kith.NotDone, kith.ErrClosed)
+		sim.CheckError(t, "Ready", bravo.Ready(t.Context()), kith.NotDone, kith.ErrClosed)
 
-		must(t, <-retired)
+		sim.Must(t, <-retired)
 		if isListed(alpha, "zulu") {
 			t.Error("the entry is still listed")
 		}

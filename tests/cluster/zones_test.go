@@ -17,6 +17,7 @@ import (
 	"github.com/kith-go/kith/kithtype"
 	"github.com/kith-go/kith/peers"
 	"github.com/kith-go/kith/shard"
+	"github.com/kith-go/kith/tests/sim"
 )
 
 // zoned is a cluster whose nodes are in zones.
@@ -34,10 +35,10 @@ func withZones(t *testing.T, letters string, replaceAfter time.Duration, fn func
 		zones[name] = letters[i : i+1]
 	}
 
-	opts := kithtest.Options{Conditions: lan, Patience: time.Minute}
+	opts := kithtest.Options{Conditions: sim.LAN, Patience: time.Minute}
 	opts.Configure = func(name string, cfg *kith.Config) { cfg.Zone, cfg.ReplaceAfter = zones[name], replaceAfter }
 	kithtest.Virtual(t, len(letters), opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		fn(t, zoned{c, t, zones})
 	})
 }
@@ -49,7 +50,7 @@ func (z zoned) nodesOf(zone string) []string {
 // votes returns the zones of the leader's voters, sorted: "aabbc".
 func (z zoned) votes() string {
 	var zones []string
-	for _, name := range voterNames(awaitLeader(z.t, z.Cluster)) {
+	for _, name := range sim.VoterNames(sim.AwaitLeader(z.t, z.Cluster)) {
 		zones = append(zones, z.zones[name])
 	}
 	slices.Sort(zones)
@@ -97,22 +98,22 @@ func TestZoneOutage(t *testing.T) {
 				z.each(drained, z.Leave)
 				startReady(t, z.Cluster, z.nodesOf(drained)...)
 				z.mustBeSafe("after the maintenance")
-				if findings := diagnose(t, z.Cluster, z.Nodes()[0]); !slices.ContainsFunc(findings, anyZoneMayFail) {
-					t.Errorf("doctor says:\n%s", faultsText(findings))
+				if findings := sim.Diagnose(t, z.Cluster, z.Nodes()[0]); !slices.ContainsFunc(findings, anyZoneMayFail) {
+					t.Errorf("doctor says:\n%s", sim.FaultsText(findings))
 				}
 
 				// The worst case: the zone has the leader.
-				voters := voterNames(awaitLeader(t, z.Cluster))
+				voters := sim.VoterNames(sim.AwaitLeader(t, z.Cluster))
 				leader := voters[slices.IndexFunc(voters, func(name string) bool { return z.zones[name] == lost })]
-				if err := z.Node(leader).TransferLeader(withTimeout(t, time.Minute), leader); err != nil {
+				if err := z.Node(leader).TransferLeader(sim.WithTimeout(t, time.Minute), leader); err != nil {
 					t.Fatal(err)
 				}
-				mustSet(t, z.Node(leader), "owner", "shop")
+				sim.MustSet(t, z.Node(leader), "owner", "shop")
 
 				start := time.Now()
 				z.each(lost, z.PowerOff)
 				for _, n := range z.Nodes() {
-					mustSet(t, n, "writer", n.Name())
+					sim.MustSet(t, n, "writer", n.Name())
 				}
 				if took := time.Since(start); took > electionTimeout {
 					if repeated || took > 3*electionTimeout {
@@ -120,7 +121,7 @@ func TestZoneOutage(t *testing.T) {
 					}
 					repeated = true
 				}
-				if got := mustGet(t, z.Nodes()[0], "owner"); got != "shop" {
+				if got := sim.MustGet(t, z.Nodes()[0], "owner"); got != "shop" {
 					t.Errorf("the key has the value %q", got)
 				}
 			})
@@ -145,8 +146,8 @@ func TestZoneDownForLong(t *testing.T) {
 			t.Errorf("before ReplaceAfter, the votes are in the zones %s", votes)
 		}
 		z.Await("the other zones have the votes", func() bool { return z.votes() == "aaacc" })
-		if findings := diagnose(t, z.Cluster, z.Nodes()[0]); !blames(findings, "alpha", "if zone a fails", "bravo") {
-			t.Errorf("doctor says:\n%s", faultsText(findings))
+		if findings := sim.Diagnose(t, z.Cluster, z.Nodes()[0]); !sim.Blames(findings, "alpha", "if zone a fails", "bravo") {
+			t.Errorf("doctor says:\n%s", sim.FaultsText(findings))
 		}
 
 		startReady(t, z.Cluster, z.nodesOf("b")...)
@@ -182,7 +183,7 @@ func TestZoneWithHalfWorkingNode(t *testing.T) {
 	} {
 		t.Run(reason, func(t *testing.T) {
 			withZones(t, "abcc", 5*time.Second, func(t *testing.T, z zoned) {
-				if err := z.Node("alpha").TransferLeader(withTimeout(t, time.Minute), "alpha"); err != nil {
+				if err := z.Node("alpha").TransferLeader(sim.WithTimeout(t, time.Minute), "alpha"); err != nil {
 					t.Fatal(err)
 				}
 				z.Kill("charlie")
@@ -190,15 +191,15 @@ func TestZoneWithHalfWorkingNode(t *testing.T) {
 				impair(z)
 
 				time.Sleep(20 * time.Second)
-				if voters := voterNames(z.Node("alpha")); slices.Contains(voters, "delta") {
+				if voters := sim.VoterNames(z.Node("alpha")); slices.Contains(voters, "delta") {
 					t.Errorf("the voters are %v", voters)
 				}
-				if findings := diagnose(t, z.Cluster, z.Node("alpha")); !blames(findings, "delta", reason) {
-					t.Errorf("doctor says:\n%s", faultsText(findings))
+				if findings := sim.Diagnose(t, z.Cluster, z.Node("alpha")); !sim.Blames(findings, "delta", reason) {
+					t.Errorf("doctor says:\n%s", sim.FaultsText(findings))
 				}
 
 				z.Heal()
-				z.Await("delta votes", func() bool { return slices.Contains(voterNames(z.Node("alpha")), "delta") })
+				z.Await("delta votes", func() bool { return slices.Contains(sim.VoterNames(z.Node("alpha")), "delta") })
 			})
 		})
 	}
@@ -223,9 +224,9 @@ func TestFarZonesGetVotes(t *testing.T) {
 			}
 			z.Restart(name)
 		}
-		slowSyncs(z.Cluster, far, 500*time.Millisecond)
-		defer slowSyncs(z.Cluster, far, 0)
-		defer writeFromManyCallers(t, z.Cluster)()
+		sim.SlowSyncs(z.Cluster, far, 500*time.Millisecond)
+		defer sim.SlowSyncs(z.Cluster, far, 0)
+		defer sim.WriteFromManyCallers(t, z.Cluster)()
 
 		z.Await("each zone has a vote", func() bool { return z.votes() == "abc" })
 		for range 20 {
@@ -239,7 +240,7 @@ func TestFarZonesGetVotes(t *testing.T) {
 // and the successors of shards without a restart.
 func TestChangedZone(t *testing.T) {
 	long.Test(t)
-	opts := kithtest.Options{Conditions: lan, Patience: time.Minute}
+	opts := kithtest.Options{Conditions: sim.LAN, Patience: time.Minute}
 	opts.Configure = func(name string, cfg *kith.Config) {
 		cfg.Tags = map[string]string{"zone": map[string]string{"alpha": "x", "bravo": "b", "charlie": "c", "delta": "c"}[name]}
 		if name == "alpha" {
@@ -248,13 +249,13 @@ func TestChangedZone(t *testing.T) {
 	}
 
 	kithtest.Virtual(t, 4, opts, func(t *testing.T, c *kithtest.Cluster) {
-		awaitReady(t, c)
+		sim.AwaitReady(t, c)
 		for _, n := range c.Nodes() {
 			go n.Shards("tenants", 12).Run(t.Context(), func(ctx context.Context, _ *shard.Shard) error { return nil })
 		}
 		awaitZones(t, c, map[string]string{"alpha": "a", "bravo": "b", "charlie": "c", "delta": "c"})
 
-		err := c.Node("bravo").EditPeers(withTimeout(t, time.Minute), func(list *peers.Peers) error {
+		err := c.Node("bravo").EditPeers(sim.WithTimeout(t, time.Minute), func(list *peers.Peers) error {
 			list.Peers[0].Zone, list.Peers[2].Zone = "y", "b"
 			return nil
 		})
@@ -272,7 +273,7 @@ func awaitZones(t *testing.T, c *kithtest.Cluster, zones map[string]string) {
 	for _, n := range c.Nodes() {
 		c.Await(n.Name()+" shows the zones", func() bool {
 			var reply httpapi.Nodes
-			if err := json.Unmarshal(askAPI(t, n, "/nodes").Body.Bytes(), &reply); err != nil {
+			if err := json.Unmarshal(sim.AskAPI(t, n, "/nodes").Body.Bytes(), &reply); err != nil {
 				t.Fatal(err)
 			}
 			return n.Status().Zone == zones[n.Name()] &&

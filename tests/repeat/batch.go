@@ -15,11 +15,11 @@ type suite struct {
 }
 
 var suites = []suite{
-	{"faults", "./tests/cluster", "TestRandomFaults", "faults"},
-	{"shards", "./tests/cluster", "TestRandomFaultsWithShards", "faults"},
-	{"requests", "./tests/cluster", "TestRandomFaultsWithRequests", "faults"},
-	{"stops", "./tests/cluster", "TestRandomStops", "faults"},
-	{"late", "./tests/cluster", "TestRandomLateNodes", "faults"},
+	{"faults", "./tests/faults", "TestRandomFaults", "faults"},
+	{"shards", "./tests/faults", "TestRandomFaultsWithShards", "faults"},
+	{"requests", "./tests/faults", "TestRandomFaultsWithRequests", "faults"},
+	{"stops", "./tests/faults", "TestRandomStops", "faults"},
+	{"late", "./tests/faults", "TestRandomLateNodes", "faults"},
 	{"operator", "./tests/operator", "TestOperator", "operator"},
 	{"expect", "./tests/operator", "TestSameConfiguration", "operator"},
 	{"memory", "./tests/repeat/testdata/memory", "TestMemory", "memory"},

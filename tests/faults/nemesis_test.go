@@ -1,0 +1,274 @@
+package faults_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kith-go/kith"
+	"github.com/kith-go/kith/kithtest"
+	"github.com/kith-go/kith/peers"
+	"github.com/kith-go/kith/tests/sim"
+)
+
+// nemesis injects random faults.
+type nemesis struct {
+	c      *kithtest.Cluster
+	names  []string
+	chance *rand.Rand
+	onStop func(name string) // called before a process ends, if not nil
+}
+
+func (m *nemesis) randomNode() string { return m.names[m.chance.IntN(len(m.names))] }
+
+func (m *nemesis) running(name string) bool {
+	return slices.ContainsFunc(m.c.Nodes(), func(n *kith.Node) bool { return n.Name() == name })
+}
+
+// run injects faults until ctx ends.
+func (m *nemesis) run(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(time.Duration(200+m.chance.IntN(1500)) * time.Millisecond):
+		case <-ctx.Done():
+			return
+		}
+		m.injectFault()
+	}
+}
+
+func (m *nemesis) injectFault() {
+	name := m.randomNode()
+	switch m.chance.IntN(24) {
+	case 0, 1:
+		m.stop(name, m.c.Kill)
+	case 2, 3:
+		m.stop(name, m.c.PowerOff)
+	case 4: // all nodes
+		for _, n := range m.names {
+			m.stop(n, m.c.PowerOff)
+		}
+	case 5:
+		m.c.Pause(name)
+		m.afterWhile(func() { m.c.Resume(name) })
+	case 6:
+		m.c.Cut(name, m.randomNode())
+		m.afterWhile(m.c.Heal)
+	case 7:
+		m.c.Partition([]string{name})
+		m.afterWhile(m.c.Heal)
+	case 8:
+		m.c.Partition([]string{name, m.randomNode()})
+		m.afterWhile(m.c.Heal)
+	case 9: // the leader
+		for _, n := range m.c.Nodes() {
+			if s := n.Status().Consensus; s != nil && s.State == "leader" {
+				m.stop(n.Name(), m.c.Kill)
+				break
+			}
+		}
+	case 10: // longer than its session
+		m.c.Pause(name)
+		time.Sleep(kith.MinSessionTTL + time.Duration(m.chance.IntN(2000))*time.Millisecond)
+		m.c.Resume(name)
+	case 11: // wall clocks are wrong
+		m.c.SetWallClock(name, []time.Duration{-time.Hour, 0, time.Hour}[m.chance.IntN(3)])
+	case 12: // it leaves, if it can
+		if m.running(name) {
+			m.c.Node(name).Leave(context.Background())
+		}
+	case 13, 14:
+		m.loseDisk(name)
+	case 15, 16:
+		m.removePeer(name)
+	case 17, 18, 19:
+		m.failInPart(name)
+	case 20:
+		m.replaceBehindStaleDNS(name)
+	case 21:
+		m.losePowerBehindCommit()
+	case 22:
+		m.reject(name)
+	case 23:
+		m.killProxy(name)
+	}
+	for _, n := range m.names {
+		switch {
+		case m.running(n) || m.chance.IntN(2) != 0:
+		case !isObserver(m.c, n):
+			m.c.Restart(n)
+		case m.hasLeader(): // else its Start would wait for voters that only this goroutine starts
+			host := m.c.Network().Host(m.c.Addr(n))
+			host.PowerOn()
+			host.Start()
+			_, _ = m.c.TryStart(n) // the leader may have been about to step down; healAll starts it then
+		}
+	}
+}
+
+// failInPart applies a half fault, for up to twice as long as other faults.
+func (m *nemesis) failInPart(name string) {
+	fault, other := halfFaults[m.chance.IntN(len(halfFaults))], m.randomNode()
+	if m.running(name) && other != name {
+		fault.apply(m.c, name, other)
+		time.Sleep(time.Duration(m.chance.IntN(3000)) * time.Millisecond)
+		m.afterWhile(m.c.Heal)
+	}
+}
+
+// reject puts a node behind a firewall that answers with resets, sometimes also on idle connections.
+func (m *nemesis) reject(name string) {
+	m.c.Network().Reject(m.c.Addr(name))
+	if m.chance.IntN(2) == 0 {
+		m.c.ResetConnections(name)
+	}
+	m.afterWhile(m.c.Heal)
+}
+
+// killProxy puts the control port of a node behind a proxy, which then dies.
+func (m *nemesis) killProxy(name string) {
+	if m.running(name) {
+		port := m.c.Node(name).Status().ControlAddr
+		sim.PutBehindProxy(m.c, m.c.Node(name))
+		m.c.Network().KillProxy(port)
+		m.afterWhile(m.c.Heal)
+	}
+}
+
+// replaceBehindStaleDNS starts a member at another address, while its name leads to the former one.
+func (m *nemesis) replaceBehindStaleDNS(name string) {
+	if p, err := m.c.Peers().Get(name); err != nil || p.IPAddr != "" {
+		return
+	}
+
+	m.c.FreezeDNS()
+	m.stop(name, m.c.Kill)
+	m.c.Move(name)
+	m.c.Restart(name)
+	m.afterWhile(m.c.Heal)
+}
+
+func isObserver(c *kithtest.Cluster, name string) bool {
+	_, err := c.Peers().Get(name)
+	return err != nil
+}
+
+func (m *nemesis) hasLeader() bool {
+	time.Sleep(100 * time.Millisecond) // for Status
+	return slices.ContainsFunc(m.c.Nodes(), func(n *kith.Node) bool { return n.Status().Consensus.State == "leader" })
+}
+
+func (m *nemesis) stop(name string, how func(string)) {
+	if m.running(name) {
+		if m.onStop != nil {
+			m.onStop(name)
+		}
+		how(name)
+	}
+}
+
+// loseDisk replaces the disk of a node, unless others have lost theirs and are not voters again: the state would be lost with
+// a majority of the disks.
+func (m *nemesis) loseDisk(name string) {
+	var voters, own []uint64
+	for _, n := range m.c.Nodes() {
+		s := n.Status().Consensus
+		if !s.Observer {
+			own = append(own, s.RaftID)
+		}
+		if s.State == "leader" {
+			if voters = nil; len(s.Pending) > 0 { // a majority of the former voters may be needed
+				return
+			}
+			for _, member := range s.Members {
+				if member.Voter {
+					voters = append(voters, member.RaftID)
+				}
+			}
+		}
+	}
+	slices.Sort(own)
+	if len(own) == len(m.c.Peers().Peers) && slices.Equal(own, voters) {
+		m.stop(name, m.c.Kill)
+		m.c.Wipe(name)
+	}
+}
+
+// removePeer removes a node from the peers list of another one for a while, and so from the cluster. The other one must be a member: a node
+// with an empty disk would form a cluster of its own with a list for which it is the only voter.
+func (m *nemesis) removePeer(name string) {
+	i := slices.IndexFunc(m.c.Nodes(), func(n *kith.Node) bool {
+		return n.Name() != name && slices.Contains([]string{"leader", "follower"}, n.Status().Consensus.State)
+	})
+	if i < 0 {
+		return
+	}
+	list := m.c.Peers()
+	list.Remove(name)
+	on := m.c.Nodes()[i]
+	if on.SetPeers(context.Background(), list) == nil {
+		m.afterWhile(func() { on.SetPeers(context.Background(), m.c.Peers()) })
+	}
+}
+
+// afterWhile sleeps for a random time, then calls undo.
+func (m *nemesis) afterWhile(undo func()) {
+	time.Sleep(time.Duration(100+m.chance.IntN(3000)) * time.Millisecond)
+	undo()
+}
+
+// healAll ends all faults and waits until all nodes are ready.
+func healAll(t *testing.T, c *kithtest.Cluster, names []string) {
+	t.Helper()
+	c.Heal()
+	for _, name := range names {
+		c.Resume(name)
+		if !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.Name() == name }) {
+			c.Restart(name) // observers are last
+		}
+	}
+	add := func(list *peers.Peers) error { // a node that loses its disk forgets what it was about to edit
+		// Each call changes the list, so that earlier edits without a result have no effect any more.
+		healed, _ := list.Info["healed"].(bool)
+		list.Info = map[string]any{"healed": !healed}
+		for _, p := range c.Peers().Peers {
+			if _, err := list.Get(p.Name); err != nil {
+				list.Peers = append(list.Peers, p)
+			}
+		}
+		return nil
+	}
+	c.Await("the list to be complete", func() bool {
+		return slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool { return n.EditPeers(sim.WithTimeout(t, 5*time.Second), add) == nil })
+	})
+	c.Await("all nodes to be members", func() bool {
+		return !slices.ContainsFunc(c.Nodes(), func(n *kith.Node) bool {
+			return len(n.Peers().Peers) < len(c.Peers().Peers) || n.Ready(sim.WithTimeout(t, 10*time.Second)) != nil
+		})
+	})
+	sim.AwaitReady(t, c)
+}
+
+// losePowerBehindCommit lets the leader commit while its disk stores nothing. Then the leader loses
+// power, and each other node may.
+func (m *nemesis) losePowerBehindCommit() {
+	nodes := m.c.Nodes()
+	i := slices.IndexFunc(nodes, func(n *kith.Node) bool { return n.Status().Consensus.State == "leader" })
+	if i < 0 {
+		return
+	}
+
+	leader := nodes[i].Name()
+	m.c.HangDisk(leader)
+	time.Sleep(time.Duration(100+m.chance.IntN(1800)) * time.Millisecond)
+	m.stop(leader, m.c.PowerOff)
+	m.c.Disk(leader).Heal()
+
+	for _, name := range m.names {
+		if m.chance.IntN(3) == 0 {
+			m.stop(name, m.c.PowerOff)
+		}
+	}
+}
